@@ -64,6 +64,15 @@ pub trait File {
     fn set_len(&self, len: u64) -> Result<(), Error>;
     /// Makes the contents and the length durable.
     fn sync(&self) -> Result<(), Error>;
+    /// Begins to read bytes in the background, so that [`File::read_at`] need not wait for them. A disk may ignore this.
+    fn read_ahead(&self, _offset: u64, _len: u64) {}
+    /// Begins to write the changes so far to the device in the background, so that the next [`File::sync`] has less to do.
+    /// That sync reports an error of the write-back. A disk may ignore this.
+    fn write_back(&self) {}
+    /// Whether a [`File::write_back`] is under way.
+    fn is_writing_back(&self) -> bool {
+        false
+    }
 }
 
 /// How often recovery tries to read a place that the device fails to read, before it gives the data up. With a few more

@@ -4,6 +4,8 @@
 //! followed: anybody who can place them below the root can read and write there anyway. A lock is an advisory lock on a
 //! file, which the operating system releases when the process ends. Some file systems cannot sync directories. On such
 //! a file system the disk logs a warning, and goes on.
+//!
+//! The kernel reads ahead in the background when it is asked to. A write-back is a sync on a thread of its own.
 
 #![expect(clippy::disallowed_types, reason = "this is the one place where the engine's disk meets real files")]
 
@@ -13,8 +15,10 @@ use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread::{self, JoinHandle};
 
 use super::{Disk, Error, ErrorKind, File, check_path};
+use crate::lock::Lock;
 
 /// A directory of the operating system as a disk. Clones share it.
 #[derive(Clone, Debug)]
@@ -87,7 +91,7 @@ impl Disk for OsDisk {
     type Lock = OsLock;
 
     fn open(&self, path: &str) -> Result<OsFile, Error> {
-        Ok(OsFile { file: self.open_file("open", path)?, path: path.to_owned() })
+        Ok(OsFile { file: Arc::new(self.open_file("open", path)?), path: path.to_owned(), write_back: Lock::default() })
     }
 
     fn exists(&self, path: &str) -> Result<bool, Error> {
@@ -156,8 +160,10 @@ impl Disk for OsDisk {
 
 #[derive(Debug)]
 pub struct OsFile {
-    file: fs::File,
+    file: Arc<fs::File>,
     path: String,
+    /// The last write-back, until a sync has taken its result.
+    write_back: Lock<Option<JoinHandle<io::Result<()>>>>,
 }
 
 impl OsFile {
@@ -184,7 +190,32 @@ impl File for OsFile {
     }
 
     fn sync(&self) -> Result<(), Error> {
-        self.file.sync_all().map_err(|error| self.failed("sync", &error))
+        // The kernel reports a lost write once, and may have reported it to the write-back.
+        let written = self.write_back.write().take().map_or(Ok(()), |thread| thread.join().expect("it only syncs"));
+        written.and_then(|()| self.file.sync_all()).map_err(|error| self.failed("sync", &error))
+    }
+
+    #[cfg(any(target_os = "linux", target_os = "freebsd"))]
+    fn read_ahead(&self, offset: u64, len: u64) {
+        let Some(len) = std::num::NonZero::new(len) else { return };
+        if let Err(error) = rustix::fs::fadvise(&self.file, offset, Some(len), rustix::fs::Advice::WillNeed) {
+            tracing::debug!(path = self.path, %error, "cannot read ahead");
+        }
+    }
+
+    fn write_back(&self) {
+        let mut write_back = self.write_back.write();
+        if write_back.is_none() {
+            let file = Arc::clone(&self.file);
+            match thread::Builder::new().name("write-back".into()).spawn(move || file.sync_data()) {
+                Ok(thread) => *write_back = Some(thread),
+                Err(error) => tracing::debug!(path = self.path, %error, "cannot write back, so the next sync does it"),
+            }
+        }
+    }
+
+    fn is_writing_back(&self) -> bool {
+        self.write_back.read().as_ref().is_some_and(|thread| !thread.is_finished())
     }
 }
 
@@ -238,6 +269,20 @@ mod tests {
         assert_eq!(kind(28), ErrorKind::NoSpace);
         assert_eq!(kind(2), ErrorKind::NotFound);
         assert!(matches!(kind(13), ErrorKind::Other(message) if message.contains("denied")));
+    }
+
+    #[test]
+    fn a_sync_reports_the_error_of_a_write_back() {
+        let scratch = Scratch::new("write-back");
+        let file = OsDisk::new(scratch.path().to_path_buf()).open("a").unwrap();
+        file.write_at(b"data", 0).unwrap();
+        file.write_back();
+        file.sync().unwrap();
+        assert!(!file.is_writing_back());
+        *file.write_back.write() = thread::Builder::new().spawn(|| Err(io::Error::from_raw_os_error(EIO))).ok();
+        // Another write-back must not replace the result.
+        file.write_back();
+        assert_eq!(file.sync().unwrap_err().kind, ErrorKind::Io);
     }
 
     struct Warnings(Arc<AtomicUsize>);
