@@ -2,7 +2,7 @@
 
 use super::{
     BTree, BTreeOptions, Batch, BitCask, BitCaskOptions, Block, Entry, Error, Flushing, KeyRange, Memory, Pair, Status,
-    Storage,
+    Storage, Survey,
 };
 use crate::disk::Disk;
 
@@ -113,6 +113,18 @@ macro_rules! any_storage {
             fn close(&mut self) -> Result<(), Error> {
                 match self {
                     $(Self::$Engine(store) => store.close(),)*
+                }
+            }
+
+            fn sample(&self) -> Result<Option<Survey>, Error> {
+                match self {
+                    $(Self::$Engine(store) => store.sample(),)*
+                }
+            }
+
+            fn room_to_spill(&self) -> Result<Option<u64>, Error> {
+                match self {
+                    $(Self::$Engine(store) => store.room_to_spill(),)*
                 }
             }
 

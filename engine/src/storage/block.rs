@@ -27,9 +27,12 @@ impl Block {
 
     /// A block of one pair.
     pub(super) fn of(key: &[u8], value: &[u8]) -> Self {
-        let mut leaf = Leaf::default();
-        leaf.set(key, value);
-        Self { leaf: Arc::new(leaf), values: None }
+        Self::of_sorted([[key, &[], value]].into_iter(), key.len() + value.len())
+    }
+
+    /// See [`Leaf::of_sorted`].
+    pub(super) fn of_sorted<'a>(pairs: impl ExactSizeIterator<Item = [&'a [u8]; 3]>, capacity: usize) -> Self {
+        Self { leaf: Arc::new(Leaf::of_sorted(pairs, capacity)), values: None }
     }
 
     pub fn len(&self) -> usize {

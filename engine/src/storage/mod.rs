@@ -12,6 +12,7 @@ mod bitcask;
 mod block;
 mod btree;
 mod memory;
+mod report;
 #[cfg(test)]
 mod tests;
 
@@ -21,8 +22,9 @@ use std::ops::Bound;
 pub use any::{AnyStorage, Engine};
 pub use bitcask::{BitCask, BitCaskOptions};
 pub use block::Block;
-pub use btree::{BTree, BTreeOptions, Level, Replacement, Survey};
+pub use btree::{BTree, BTreeOptions, Level, PoolUse, Replacement, Survey};
 pub use memory::Memory;
+pub use report::Report;
 
 use crate::disk;
 
@@ -90,6 +92,15 @@ pub trait Storage {
         Ok(())
     }
     fn status(&self) -> Status;
+    /// What the pages are used for, from a sample of bounded size. `None` if the store has no pages.
+    fn sample(&self) -> Result<Option<Survey>, Error> {
+        Ok(None)
+    }
+    /// The free bytes of the disk, if a large transaction saves memory by spilling its writes into this store. `None` if the
+    /// store keeps its keys in memory.
+    fn room_to_spill(&self) -> Result<Option<u64>, Error> {
+        Ok(None)
+    }
 }
 
 /// Operations that take effect together or not at all.

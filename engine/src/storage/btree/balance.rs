@@ -72,11 +72,14 @@ impl<D: Disk> Pages<D> {
     }
 
     /// Inserts a cell at the end of a path. Splits nodes that are full.
-    pub fn insert(&mut self, mut path: Path, cell: &Cell<'_>) -> Result<(), Error> {
+    fn insert(&mut self, path: Path, cell: &Cell<'_>) -> Result<(), Error> {
+        let &(number, position) = path.last().expect("a path has a node");
+        if self.change(number)?.insert(position, cell) { Ok(()) } else { self.split(path, cell) }
+    }
+
+    /// Inserts a cell into the full node at the end of a path.
+    pub fn split(&mut self, mut path: Path, cell: &Cell<'_>) -> Result<(), Error> {
         let (mut number, position) = path.pop().expect("a path has a node");
-        if self.change(number)?.insert(position, cell) {
-            return Ok(());
-        }
         if number == ROOT {
             number = self.grow()?;
             path.push((ROOT, 0));
@@ -115,7 +118,7 @@ impl<D: Disk> Pages<D> {
             if number == ROOT {
                 return self.shrink();
             }
-            if self.read(number)?.used() >= self.page_size() / 4 || !self.join(&path)? {
+            if !self.read(number)?.is_underfull() || !self.join(&path)? {
                 return Ok(());
             }
         }
@@ -143,6 +146,7 @@ impl<D: Disk> Pages<D> {
         cells.append(&mut others);
         if packed(level, &cells) <= self.page_size() {
             self.change(numbers[0])?.pack(level, &cells);
+            probe!("two nodes of a B+ tree are merged");
             self.free(numbers[1])?;
             self.remove_separator(parent_number, second, level, separator.spill)?;
             return Ok(true);
@@ -155,6 +159,7 @@ impl<D: Disk> Pages<D> {
             (middle..border).find(|&cut| self.can_cut(level, &cells, cut))
         };
         if let Some(cut) = cut {
+            probe!("a node of a B+ tree takes cells from its neighbour");
             let new = self.divide(level, &cells, cut, numbers)?;
             self.remove_separator(parent_number, second, level, separator.spill)?;
             let mut path = path.clone();

@@ -53,12 +53,16 @@ impl<D: Disk> Pages<D> {
         Ok(())
     }
 
+    /// The number of pages of a spill.
+    pub fn chain_len(&self, spill: Spill) -> usize {
+        (spill.key as usize + spill.value as usize).div_ceil(self.page_size() - BYTES)
+    }
+
     /// Frees the pages of a spill.
     pub fn drop_spill(&mut self, spill: Option<Spill>) -> Result<(), Error> {
         let Some(spill) = spill else { return Ok(()) };
-        let pages = (spill.key as usize + spill.value as usize).div_ceil(self.page_size() - BYTES);
         let mut number = spill.page;
-        for _ in 0..pages {
+        for _ in 0..self.chain_len(spill) {
             let next = u32_at(self.read(number)?.bytes(), NEXT);
             self.free(number)?;
             number = next;

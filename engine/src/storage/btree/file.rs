@@ -11,7 +11,7 @@
 
 use std::sync::Arc;
 
-use super::page::{Kind, Page, PageNo, put, u32_at, u64_at};
+use super::page::{Kind, Page, PageNo, put, u32_at, u64_at, zeros};
 use crate::disk::{self, File};
 use crate::storage::Error;
 
@@ -79,7 +79,7 @@ impl<F: File> DataFile<F> {
     /// Makes room for a page in use. Fails without consequences if the disk is full.
     pub fn reserve(&mut self, number: PageNo) -> Result<(), Error> {
         while self.len <= number {
-            self.file.write_at(&vec![0; self.page_size], self.offset(self.len))?;
+            self.file.write_at(zeros(self.page_size), self.offset(self.len))?;
             self.len += 1;
         }
         Ok(())
@@ -109,6 +109,18 @@ impl<F: File> DataFile<F> {
         self.file.write_at(page.bytes(), self.offset(number))?;
         self.len = self.len.max(number + 1);
         Ok(())
+    }
+
+    pub fn read_ahead(&self, first: PageNo, count: usize) {
+        self.file.read_ahead(self.offset(first), (count * self.page_size) as u64);
+    }
+
+    pub fn write_back(&self) {
+        self.file.write_back();
+    }
+
+    pub fn is_writing_back(&self) -> bool {
+        self.file.is_writing_back()
     }
 
     pub fn sync(&self) -> Result<(), Error> {

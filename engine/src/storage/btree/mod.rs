@@ -6,7 +6,7 @@
 //!     versions                      which version of each page the data file must have
 //!     pages                         transactions: commit, undo, redo
 //!       pool, replacement           the pages in memory
-//!       file                        the pages on disk
+//!       file, read_ahead            the pages on disk
 //!       log, checkpoint             what happened to pages since a checkpoint
 //! ```
 //!
@@ -34,7 +34,9 @@ mod page;
 mod pages;
 mod patch;
 mod pool;
+mod read_ahead;
 mod replacement;
+mod sample;
 mod scan;
 mod survey;
 #[cfg(test)]
@@ -45,7 +47,7 @@ mod versions;
 use std::sync::Arc;
 
 pub use self::replacement::Replacement;
-pub use self::survey::{Level, Survey};
+pub use self::survey::{Level, PoolUse, Survey};
 
 use self::directory::{DAMAGE, DAMAGED, DATA, Directory};
 use self::file::{DataFile, MAX_PAGE, MIN_PAGE, is_page_size};
@@ -59,7 +61,6 @@ use self::pool::Pool;
 use self::scan::Scan;
 use self::tree::Cut;
 use super::bitcask::check_size;
-use super::memory::Leaf;
 use super::{Batch, Block, Entry, Error, Flushing, KeyRange, Pair, Status, Storage};
 use crate::disk::{self, Disk, ErrorKind, File as _};
 use crate::lock::Lock;
@@ -111,7 +112,8 @@ impl<D: Disk> BTree<D> {
             let (path, file) = (directory.file(DATA), directory.open(DAMAGE)?);
             let mut reason = vec![0; file.len()? as usize];
             disk::read_steadily(&file, &mut reason, 0).map_err(Error::from_read)?;
-            let reason = format!("damage was found before: {}", String::from_utf8_lossy(&reason));
+            let (found, note) = (String::from_utf8_lossy(&reason), directory.file(DAMAGE));
+            let reason = format!("damage was found before ({found}); restore a backup, or remove {note:?} to read the other pages");
             return Err(Error::Corrupt { path, offset: 0, reason });
         }
         Self::recover(directory, lock, options)
@@ -171,6 +173,21 @@ impl<D: Disk> BTree<D> {
         if pages.is_watched { result } else { self.note(result) }
     }
 
+    /// Copies a pair and some neighbours on each side, up to the next long pair. Other readers need not wait for the copy.
+    fn block(&self, leaf: &Page, position: usize, neighbours: usize) -> Result<(Block, usize), Error> {
+        let cell = leaf.cell(position);
+        if cell.spill.is_some() {
+            let (key, value) = self.read(|pages| pair(pages, &cell))?;
+            return Ok((Block::of(&key, &value), 0));
+        }
+        let is_short = |&position: &usize| !leaf.has_spill(position);
+        let before = (0..position).rev().take(neighbours).take_while(is_short).count();
+        let end = position + 1 + (position + 1..leaf.count()).take(neighbours).take_while(is_short).count();
+        let cells = (position - before..end).map(|position| leaf.cell(position));
+        let capacity = cells.len() * (cell.prefix.len() + leaf.used() / leaf.count());
+        Ok((Block::of_sorted(cells.map(|cell| [cell.prefix, cell.suffix, cell.value]), capacity), before))
+    }
+
     /// Ends the use of the store if the result is an error other than a full disk, and notes damage.
     fn note<T>(&self, result: Result<T, Error>) -> Result<T, Error> {
         if let Err(error) = &result
@@ -190,6 +207,7 @@ impl<D: Disk> BTree<D> {
         match run(&mut pages, batch) {
             Err(error) if is_full(&error) => {
                 pages.abort().map_err(|error| self.health.end(error))?;
+                self.note(pages.free_log(self.options.log_bytes))?;
                 Err(error)
             }
             result => self.note(result),
@@ -229,10 +247,11 @@ fn run<D: Disk>(pages: &mut Pages<D>, batch: &Batch) -> Result<Status, Error> {
     // stays the last.
     let mut operations: Vec<&(Vec<u8>, Option<Vec<u8>>)> = batch.operations.iter().collect();
     operations.sort_by_key(|(key, _)| key);
+    let mut finger = None;
     for (key, value) in operations {
         let old = match value {
-            Some(value) => pages.set(key, value)?,
-            None => pages.remove(key)?,
+            Some(value) => pages.set(key, value, &mut finger)?,
+            None => pages.remove(key, &mut finger)?,
         };
         if let Some(old) = old {
             (keys, size) = (keys - 1, size - (key.len() + old) as u64);
@@ -253,24 +272,6 @@ fn status<D: Disk>(pages: &mut Pages<D>) -> Result<Status, Error> {
     let (all, free) = pages.page_counts()?;
     let bytes = |count: u32| u64::from(count) * pages.page_size() as u64;
     Ok(Status { name: "btree", keys, size, disk_size: bytes(all), live_disk_size: bytes(all - free.min(all)) })
-}
-
-/// Copies a pair and its neighbours, without long values that nobody has asked for.
-fn block<D: Disk>(pages: &mut Pages<D>, leaf: &Page, position: usize) -> Result<(Block, usize), Error> {
-    let is_short = |&position: &usize| leaf.cell(position).spill.is_none();
-    let before = (0..position).rev().take_while(is_short).count();
-    let after = (position + 1..leaf.count()).take_while(is_short).count();
-    let (mut copy, mut key) = (Leaf::default(), Vec::new());
-    for position in position - before..=position + after {
-        let cell = leaf.cell(position);
-        if cell.spill.is_none() {
-            cell.key_into(&mut key);
-            copy.set(&key, cell.value);
-        } else {
-            copy.set(&pages.key(&cell)?, &pages.value(&cell)?);
-        }
-    }
-    Ok((Block::new(&Arc::new(copy), None), before))
 }
 
 fn pair<D: Disk>(pages: &mut Pages<D>, cell: &Cell<'_>) -> Result<Pair, Error> {
@@ -298,19 +299,14 @@ impl<D: Disk> Storage for BTree<D> {
     }
 
     fn find(&self, key: &[u8], reverse: bool) -> Result<Option<(Block, usize)>, Error> {
-        self.read(|pages| {
-            let cut = if reverse { Cut::After(key) } else { Cut::Before(key) };
-            let found = pages.seek(cut, reverse)?;
-            found.map(|(leaf, position)| block(pages, &leaf, position)).transpose()
-        })
+        let cut = if reverse { Cut::After(key) } else { Cut::Before(key) };
+        let found = self.read(|pages| pages.seek_to_scan(cut, reverse))?;
+        found.map(|(leaf, position)| self.block(&leaf, position, usize::MAX)).transpose()
     }
 
     fn find_last(&self, key: &[u8]) -> Result<Option<(Block, usize)>, Error> {
-        self.read(|pages| {
-            let Some((leaf, position)) = pages.seek(Cut::After(key), true)? else { return Ok(None) };
-            let (key, value) = pair(pages, &leaf.cell(position))?;
-            Ok(Some((Block::of(&key, &value), 0)))
-        })
+        let found = self.read(|pages| pages.seek(Cut::After(key), true))?;
+        found.map(|(leaf, position)| self.block(&leaf, position, 0)).transpose()
     }
 
     fn apply(&mut self, batch: Batch) -> Result<(), Error> {
@@ -352,6 +348,14 @@ impl<D: Disk> Storage for BTree<D> {
 
     fn flushing(&self) -> Option<Flushing> {
         Some(Box::new(self.pages.read().log.syncing()))
+    }
+
+    fn sample(&self) -> Result<Option<Survey>, Error> {
+        self.read(sample::sample).map(Some)
+    }
+
+    fn room_to_spill(&self) -> Result<Option<u64>, Error> {
+        Ok(Some(self.disk().free_space()?.unwrap_or(u64::MAX)))
     }
 
     fn status(&self) -> Status {

@@ -75,13 +75,6 @@ impl<'a> Cell<'a> {
         [self.prefix, self.suffix].concat()
     }
 
-    /// Puts the stored part of the key into a buffer.
-    pub fn key_into(&self, key: &mut Vec<u8>) {
-        key.clear();
-        key.extend_from_slice(self.prefix);
-        key.extend_from_slice(self.suffix);
-    }
-
     /// Whether this is the stored part of the key.
     pub fn has_key(&self, key: &[u8]) -> bool {
         key.strip_prefix(self.prefix) == Some(self.suffix)
@@ -194,6 +187,10 @@ impl Page {
         SLOTS + self.count() * SLOT + self.size() - self.field(HEAP) - self.field(GARBAGE)
     }
 
+    pub fn is_underfull(&self) -> bool {
+        self.used() < self.size() / 4
+    }
+
     /// The bytes of a cell from its start on, to the end of the page.
     fn cell_bytes(&self, position: usize) -> &[u8] {
         &self.bytes()[self.field(SLOTS + position * SLOT)..]
@@ -202,6 +199,10 @@ impl Page {
     pub fn cell(&self, position: usize) -> Cell<'_> {
         let prefix = if position < self.first_key() { &[] } else { self.prefix() };
         decode(prefix, self.cell_bytes(position)).expect("the page was checked")
+    }
+
+    pub fn has_spill(&self, position: usize) -> bool {
+        u16_at(self.cell_bytes(position), 2) & SPILLED != 0
     }
 
     pub fn cells(&self) -> Vec<Cell<'_>> {

@@ -14,6 +14,8 @@ use std::sync::Arc;
 
 use rustc_hash::FxBuildHasher;
 
+use super::file::MAX_PAGE;
+
 /// The position of a page in the data file, in pages.
 pub(super) type PageNo = u32;
 
@@ -54,7 +56,7 @@ pub(super) struct Page(Arc<[u8]>);
 impl Page {
     /// A page of zeros.
     pub fn new(size: usize) -> Self {
-        Self(vec![0; size].into())
+        Self(zeros(size).into())
     }
 
     pub fn bytes(&self) -> &[u8] {
@@ -101,6 +103,12 @@ impl Page {
     pub fn is_sealed(&self, generation: u64, number: PageNo) -> bool {
         u32_at(&self.0, NUMBER) == number && u32_at(&self.0, CRC) == checksum(&self.0, generation)
     }
+}
+
+/// The bytes of an empty page.
+pub(super) fn zeros(size: usize) -> &'static [u8] {
+    static ZEROS: [u8; MAX_PAGE] = [0; MAX_PAGE];
+    &ZEROS[..size]
 }
 
 fn checksum(bytes: &[u8], generation: u64) -> u32 {

@@ -12,6 +12,8 @@
 
 use std::collections::BTreeMap;
 
+use super::checkpoint::Checkpoint;
+use super::read_ahead::Streak;
 use super::file::DataFile;
 use super::log::{Builder, Change, Kind, Log, Record};
 use super::page::{HEADER, Lsn, Page, PageNo};
@@ -38,7 +40,7 @@ pub(super) struct Pages<D: Disk> {
     pub log: Log<D>,
     pub pool: Pool,
     /// How many pages the pool and `before` hold together.
-    capacity: usize,
+    pub capacity: usize,
     /// The pages that have changed since the last record, as they were. All of them are in the pool.
     before: BTreeMap<PageNo, Page>,
     /// The last record of the open transaction, or the next one to undo. 0 if there is none.
@@ -49,12 +51,14 @@ pub(super) struct Pages<D: Disk> {
     pub written: BTreeMap<PageNo, u32>,
     /// Whether reads leave the pool as it is.
     pub is_watched: bool,
+    pub checkpoint: Checkpoint,
+    pub streak: Streak,
 }
 
 impl<D: Disk> Pages<D> {
     pub fn new(file: DataFile<D::File>, log: Log<D>, pool: Pool, capacity: usize) -> Self {
-        let (before, record, written, is_undoing, is_watched) = Default::default();
-        Self { file, log, pool, capacity, before, open: 0, is_undoing, record, written, is_watched }
+        let (before, record, written, is_undoing, is_watched, checkpoint, streak) = Default::default();
+        Self { file, log, pool, capacity, before, open: 0, is_undoing, record, written, is_watched, checkpoint, streak }
     }
 
     pub fn page_size(&self) -> usize {
@@ -62,7 +66,7 @@ impl<D: Disk> Pages<D> {
     }
 
     pub fn read(&mut self, number: PageNo) -> Result<Page, Error> {
-        let known = if self.is_watched { self.pool.look(number) } else { self.pool.get(number).map(|page| &*page) };
+        let known = if self.is_watched { self.pool.look(number) } else { self.pool.request(number) };
         if let Some(page) = known {
             return Ok(page.clone());
         }
@@ -73,6 +77,9 @@ impl<D: Disk> Pages<D> {
         let page = self.file.read(number)?;
         if version.is_some_and(|version| version != page.version()) {
             return Err(self.file.corrupt(number, "the file has another version of this page than was written"));
+        }
+        if page.lsn() >= self.log.end() {
+            return Err(self.file.corrupt(number, "the page has a change that the log has lost"));
         }
         if !self.is_watched {
             self.pool.insert(number, page.clone());
@@ -176,6 +183,7 @@ impl<D: Disk> Pages<D> {
             return Ok(None);
         }
         let lsn = log.append(record, kind)?;
+        self.checkpoint.changed += before.len();
         for number in std::mem::take(before).into_keys() {
             pool.soil(number, lsn);
         }

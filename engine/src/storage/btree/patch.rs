@@ -15,20 +15,15 @@ const RUN: usize = 4;
 
 /// Appends the patch that turns `from` into `to`, which have the same size.
 pub(super) fn diff(from: &[u8], to: &[u8], out: &mut Vec<u8>) {
-    let differs = |at: usize| from[at..at + WORD] != to[at..at + WORD];
-    let mut at = HEADER;
-    while at < to.len() {
-        if !differs(at) {
-            at += WORD;
-            continue;
-        }
-        let start = at;
-        while at < to.len() && differs(at) {
-            at += WORD;
-        }
-        out.extend_from_slice(&(start as u16).to_be_bytes());
-        out.extend_from_slice(&((at - start) as u16).to_be_bytes());
-        out.extend_from_slice(&to[start..at]);
+    let (old, new) = (from.as_chunks::<WORD>().0, to.as_chunks::<WORD>().0);
+    let words = |at: usize| old[at..].iter().zip(&new[at..]);
+    let mut at = HEADER / WORD;
+    while let Some(equal) = words(at).position(|(old, new)| old != new) {
+        let start = at + equal;
+        at = start + words(start).take_while(|(old, new)| old != new).count();
+        out.extend_from_slice(&((start * WORD) as u16).to_be_bytes());
+        out.extend_from_slice(&(((at - start) * WORD) as u16).to_be_bytes());
+        out.extend_from_slice(new[start..at].as_flattened());
     }
 }
 

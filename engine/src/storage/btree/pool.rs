@@ -19,11 +19,14 @@ pub(super) struct Pool {
     /// All dirty pages, the one with the oldest change first.
     dirty: BTreeSet<(Lsn, PageNo)>,
     policy: Box<dyn Policy>,
+    /// How many requests have found their page, and how many have not.
+    pub hits: u64,
+    pub misses: u64,
 }
 
 impl Pool {
     pub fn new(replacement: Replacement, capacity: usize) -> Self {
-        Self { frames: PageMap::default(), dirty: BTreeSet::new(), policy: replacement.policy(capacity) }
+        Self { frames: PageMap::default(), dirty: BTreeSet::new(), policy: replacement.policy(capacity), hits: 0, misses: 0 }
     }
 
     pub fn len(&self) -> usize {
@@ -34,6 +37,21 @@ impl Pool {
         let frame = self.frames.get_mut(&number)?;
         self.policy.touch(number);
         Some(&mut frame.page)
+    }
+
+    /// Like [`Pool::get`], and counts a hit or a miss.
+    pub fn request(&mut self, number: PageNo) -> Option<&Page> {
+        let Some(frame) = self.frames.get(&number) else {
+            self.misses += 1;
+            return None;
+        };
+        self.hits += 1;
+        self.policy.touch(number);
+        Some(&frame.page)
+    }
+
+    pub fn dirty_len(&self) -> usize {
+        self.dirty.len()
     }
 
     /// Like [`Pool::get`], but does not count as a use.

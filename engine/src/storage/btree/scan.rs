@@ -74,7 +74,7 @@ impl<'a, T, D: Disk> Scan<'a, T, D> {
             Bound::Excluded(key) => Cut::Before(key),
             Bound::Unbounded => Cut::End,
         };
-        let Some((leaf, _)) = pages.seek(if reverse { end } else { start }, reverse)? else { return Ok(None) };
+        let Some((leaf, _)) = pages.seek_to_scan(if reverse { end } else { start }, reverse)? else { return Ok(None) };
         let positions = pages.count_before(&leaf, start)?..pages.count_before(&leaf, end)?;
         let is_last = if reverse { positions.start > 0 } else { positions.end < leaf.count() };
         if !is_last {

@@ -32,6 +32,34 @@ pub struct Survey {
     pub size: u64,
     /// The bytes of the log since the last checkpoint.
     pub log: u64,
+    pub pool: PoolUse,
+    /// Whether `levels` and `long` are estimated from a sample of the nodes.
+    pub estimated: bool,
+}
+
+/// The buffer pool since the store was opened.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct PoolUse {
+    /// How many pages fit into the pool, and how many are in it.
+    pub capacity: usize,
+    pub pages: usize,
+    /// The pages that the data file lacks.
+    pub dirty: usize,
+    /// How often a page was in the pool, and how often it was read from the disk.
+    pub hits: u64,
+    pub misses: u64,
+}
+
+impl Survey {
+    /// What is known without a look at the tree.
+    pub(super) fn of_counters<D: Disk>(pages: &mut Pages<D>) -> Result<Self, Error> {
+        let ((all, free), Totals { keys, size }) = (pages.page_counts()?, pages.totals()?);
+        let Pages { pool, capacity, log, .. } = &*pages;
+        let (hits, misses) = (pool.hits, pool.misses);
+        let pool = PoolUse { capacity: *capacity, pages: pool.len(), dirty: pool.dirty_len(), hits, misses };
+        let log = log.end() - log.first();
+        Ok(Self { page_size: pages.page_size(), pages: all, free, keys, size, log, pool, ..Self::default() })
+    }
 }
 
 /// The nodes with the same distance from the leaves.
@@ -47,6 +75,13 @@ pub struct Level {
     pub each: Vec<(u32, u32)>,
 }
 
+impl Level {
+    /// The fill factor of the nodes.
+    pub fn fill_percent(&self, page_size: usize) -> u64 {
+        100 * self.used / (u64::from(self.nodes) * page_size as u64).max(1)
+    }
+}
+
 struct Walk<'a, D: Disk> {
     pages: &'a mut Pages<D>,
     survey: Survey,
@@ -57,7 +92,7 @@ struct Walk<'a, D: Disk> {
 
 pub(super) fn survey<D: Disk>(pages: &mut Pages<D>) -> Result<Survey, Error> {
     let (all, free) = pages.page_counts()?;
-    let survey = Survey { page_size: pages.page_size(), pages: all, log: pages.log.len(), ..Survey::default() };
+    let survey = Survey { free: 0, keys: 0, size: 0, ..Survey::of_counters(pages)? };
     let mut walk = Walk { pages, survey, seen: vec![false; all as usize], last: None };
     walk.node(ROOT, &[], None)?;
     walk.free()?;
@@ -134,10 +169,7 @@ impl<D: Disk> Walk<'_, D> {
 
     /// Visits the pages with the rest of a pair.
     fn chain(&mut self, spill: Option<Spill>) -> Result<(), Error> {
-        let Some(Spill { page, key, value }) = spill else { return Ok(()) };
-        let room = self.pages.page_size() - FIELDS - size_of::<PageNo>();
-        self.list(page, (key as usize + value as usize).div_ceil(room), Kind::Chain)?;
-        Ok(())
+        spill.map_or(Ok(()), |spill| self.list(spill.page, self.pages.chain_len(spill), Kind::Chain))
     }
 
     /// Visits the free pages.

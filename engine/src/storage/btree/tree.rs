@@ -26,8 +26,35 @@ pub(super) type Path = Vec<(PageNo, usize)>;
 /// What a leaf had for a key: the length of the value, and what the cell has spilled.
 type Old = (usize, Option<Spill>);
 
+/// The place of the last change. A batch changes keys in ascending order, so the next key is often in the same leaf, and
+/// needs no search from the root. A bulk load searches once for each leaf.
+pub(super) struct Finger {
+    path: Path,
+    /// The separator behind the leaf, as a cell of a branch. The last leaf has none.
+    end: Option<(Page, usize)>,
+}
+
+impl Finger {
+    /// Whether a key that is not less than the last one certainly belongs into the same leaf.
+    fn covers(&self, key: &[u8]) -> bool {
+        self.end.as_ref().is_none_or(|(branch, position)| {
+            let Cell { prefix, suffix, .. } = branch.cell(*position);
+            key.strip_prefix(prefix).map_or_else(|| key < prefix, |rest| rest < suffix)
+        })
+    }
+
+    fn place(&self) -> (PageNo, usize) {
+        *self.path.last().expect("a path has a leaf")
+    }
+
+    /// Ends the finger before branches change. Otherwise they would be copied for it.
+    fn into_path(self) -> Path {
+        self.path
+    }
+}
+
 impl<D: Disk> Pages<D> {
-    fn root(&mut self) -> Result<Page, Error> {
+    pub fn root(&mut self) -> Result<Page, Error> {
         let page = self.read(ROOT)?;
         let is_root = page.is(Kind::Node) && (page.level() == 0 || page.count() > 0);
         if is_root { Ok(page) } else { Err(self.file.corrupt(ROOT, "the root of the tree is no node")) }
@@ -107,6 +134,15 @@ impl<D: Disk> Pages<D> {
 
     /// Finds the first pair after a cut, or with `reverse` the last one before it, as a position in its leaf.
     pub fn seek(&mut self, cut: Cut<'_>, reverse: bool) -> Result<Option<(Page, usize)>, Error> {
+        self.search(cut, reverse, false)
+    }
+
+    /// Like [`Pages::seek`], for a reader that may go on with the next leaves.
+    pub fn seek_to_scan(&mut self, cut: Cut<'_>, reverse: bool) -> Result<Option<(Page, usize)>, Error> {
+        self.search(cut, reverse, true)
+    }
+
+    fn search(&mut self, cut: Cut<'_>, reverse: bool, scans: bool) -> Result<Option<(Page, usize)>, Error> {
         let mut node = self.root()?;
         // The lowest branch on the way with a child next to the one that was taken.
         let mut neighbour = None;
@@ -116,6 +152,9 @@ impl<D: Disk> Pages<D> {
                 Cut::Before(key) | Cut::After(key) => self.count_before(&node, Cut::After(key))?,
                 Cut::End => node.count(),
             } - 1;
+            if scans && node.level() == 1 {
+                self.read_ahead(&node, position, reverse);
+            }
             let child = self.child(&node, position)?;
             let next = if reverse { position.checked_sub(1) } else { Some(position + 1) };
             if let Some(next) = next.filter(|&next| next < node.count()) {
@@ -137,62 +176,79 @@ impl<D: Disk> Pages<D> {
     }
 
     /// Finds the leaf for a key. Passes the branches on the way to `visit`, with the positions of the children.
-    fn leaf(&mut self, key: &[u8], mut visit: impl FnMut(PageNo, usize)) -> Result<(PageNo, Page), Error> {
+    fn leaf(&mut self, key: &[u8], mut visit: impl FnMut(PageNo, Page, usize)) -> Result<(PageNo, Page), Error> {
         let (mut number, mut node) = (ROOT, self.root()?);
         while node.level() > 0 {
             let position = self.count_before(&node, Cut::After(key))? - 1;
-            visit(number, position);
-            number = node.cell(position).child();
-            node = self.child(&node, position)?;
+            let child = (node.cell(position).child(), self.child(&node, position)?);
+            visit(number, node, position);
+            (number, node) = child;
         }
         Ok((number, node))
     }
 
     pub fn get(&mut self, key: &[u8]) -> Result<Option<Vec<u8>>, Error> {
-        let (_, leaf) = self.leaf(key, |_, _| {})?;
+        let (_, leaf) = self.leaf(key, |_, _, _| {})?;
         let (position, found) = self.locate(&leaf, key)?;
         found.then(|| self.value(&leaf.cell(position))).transpose()
     }
 
-    /// The path to a key, or to where it would be, and what is there.
-    fn path(&mut self, key: &[u8]) -> Result<(Path, Option<Old>), Error> {
-        let mut path = Path::new();
-        let (number, leaf) = self.leaf(key, |number, position| path.push((number, position)))?;
+    /// The place of a key, or where it would be, and what is there.
+    fn reach(&mut self, key: &[u8], last: Option<Finger>) -> Result<(Finger, Option<Old>), Error> {
+        let is_near = last.as_ref().is_some_and(|last| last.covers(key));
+        let Finger { mut path, mut end } = last.unwrap_or(Finger { path: Path::new(), end: None });
+        let (number, leaf) = if is_near && let Some((number, _)) = path.pop() {
+            (number, self.read(number)?)
+        } else {
+            path.clear();
+            end = None;
+            self.leaf(key, |number, branch, position| {
+                path.push((number, position));
+                if position + 1 < branch.count() {
+                    end = Some((branch, position + 1));
+                }
+            })?
+        };
         let (position, found) = self.locate(&leaf, key)?;
         path.push((number, position));
         let old = found.then(|| leaf.cell(position)).map(|cell| (cell.value_len(), cell.spill));
-        Ok((path, old))
+        Ok((Finger { path, end }, old))
     }
 
     /// Sets the value of a key. Returns the length of the old value, if there was one.
-    pub fn set(&mut self, key: &[u8], value: &[u8]) -> Result<Option<usize>, Error> {
-        let (path, old) = self.path(key)?;
+    pub fn set(&mut self, key: &[u8], value: &[u8], last: &mut Option<Finger>) -> Result<Option<usize>, Error> {
+        let (finger, old) = self.reach(key, last.take())?;
         let (part, rest) = key.split_at(key.len().min(stored(self.page_size())));
         let cell = if fits_cell(key, value.len(), self.page_size()) {
             Cell::new(part, value, None)
         } else {
             Cell::new(part, &[], Some(self.spill(rest, value)?))
         };
-        let Some((len, spill)) = old else {
-            self.insert(path, &cell)?;
-            return Ok(None);
-        };
-        self.drop_spill(spill)?;
-        let &(leaf, position) = path.last().expect("a path has a leaf");
-        if !self.change(leaf)?.replace(position, &cell) {
-            self.insert(path, &cell)?;
+        self.drop_spill(old.and_then(|(_, spill)| spill))?;
+        let (leaf, position) = finger.place();
+        let leaf = self.change(leaf)?;
+        let fits = if old.is_some() { leaf.replace(position, &cell) } else { leaf.insert(position, &cell) };
+        if fits {
+            *last = Some(finger);
+        } else {
+            self.split(finger.into_path(), &cell)?;
         }
-        Ok(Some(len))
+        Ok(old.map(|(len, _)| len))
     }
 
     /// Removes a key. Returns the length of its value, if there was one.
-    pub fn remove(&mut self, key: &[u8]) -> Result<Option<usize>, Error> {
-        let (path, old) = self.path(key)?;
+    pub fn remove(&mut self, key: &[u8], last: &mut Option<Finger>) -> Result<Option<usize>, Error> {
+        let (finger, old) = self.reach(key, last.take())?;
         let Some((len, spill)) = old else { return Ok(None) };
         self.drop_spill(spill)?;
-        let &(leaf, position) = path.last().expect("a path has a leaf");
-        self.change(leaf)?.remove(position);
-        self.balance(path)?;
+        let (leaf, position) = finger.place();
+        let leaf = self.change(leaf)?;
+        leaf.remove(position);
+        if leaf.is_underfull() {
+            self.balance(finger.into_path())?;
+        } else {
+            *last = Some(finger);
+        }
         Ok(Some(len))
     }
 }

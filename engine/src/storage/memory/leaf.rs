@@ -64,6 +64,23 @@ pub struct Leaf {
 }
 
 impl Leaf {
+    /// A leaf of pairs in ascending order. Each has two pieces of its key, and its value.
+    pub fn of_sorted<'a>(pairs: impl ExactSizeIterator<Item = [&'a [u8]; 3]>, capacity: usize) -> Self {
+        let bytes = Vec::with_capacity(capacity + pairs.len() * size_of::<Length>());
+        let mut leaf = Self { slots: Vec::with_capacity(pairs.len()), bytes, ..Self::default() };
+        for [prefix, suffix, value] in pairs {
+            let (start, key) = (leaf.bytes.len(), prefix.len() + suffix.len());
+            for piece in [&(key as u32).to_le_bytes(), prefix, suffix, value] {
+                leaf.bytes.extend_from_slice(piece);
+            }
+            let head = head(&leaf.bytes[start + size_of::<Length>()..][..key]);
+            leaf.slots.push(Slot { head, start: start as u32, size: (key + value.len()) as u32 });
+            leaf.live += key + value.len();
+        }
+        leaf.share();
+        leaf
+    }
+
     /// A number that a reader derives from the keys. It is kept until they change.
     #[inline]
     pub fn noted(&self, derive: impl FnOnce() -> u64) -> u64 {

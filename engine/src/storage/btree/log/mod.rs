@@ -24,6 +24,11 @@ pub(super) use self::segment::Analysis;
 /// The LSN of the first record of a store. 0 stands for none.
 const FIRST: Lsn = 1;
 
+knob! {
+    /// The free space of the disk is checked each time that the log has grown by this many bytes.
+    SPACE_CHECK = "btree.space_check", 1 << 20, at least 1 << 16
+}
+
 pub(super) struct Log<D: Disk> {
     directory: Directory<D>,
     health: Arc<Health>,
@@ -36,6 +41,8 @@ pub(super) struct Log<D: Disk> {
     reserved: Lsn,
     /// How many bytes it may take to undo the open transaction.
     debt: u64,
+    /// The free space of the disk, and the end of the log when that was checked.
+    space: (Option<u64>, Lsn),
 }
 
 impl<D: Disk> Log<D> {
@@ -70,7 +77,7 @@ impl<D: Disk> Log<D> {
             directory.remove(&Directory::<D>::log(number))?;
         }
         let end = analysis.end;
-        let log = Self { directory, health, current: Arc::new(current), old, end, reserved: end, debt: 0 };
+        let log = Self { directory, health, current: Arc::new(current), old, end, reserved: end, debt: 0, space: (None, 0) };
         Ok((log, analysis))
     }
 
@@ -92,6 +99,17 @@ impl<D: Disk> Log<D> {
     /// The bytes of the current log.
     pub fn len(&self) -> u64 {
         self.end - self.current.start
+    }
+
+    /// Whether the current log is long enough for a checkpoint. That comes sooner on a disk that is nearly full, because
+    /// a checkpoint needs some space before it frees the log.
+    pub fn is_due(&mut self, log_bytes: u64) -> Result<bool, Error> {
+        let step = SPACE_CHECK.get() as u64;
+        if self.end >= self.space.1 + step {
+            self.space = (self.directory.disk().free_space()?, self.end);
+        }
+        let affordable = self.space.0.map_or(u64::MAX, |free| step.max(free / 4));
+        Ok(self.len() >= log_bytes.min(affordable))
     }
 
     /// The LSN of the first record that the data file may need.
@@ -148,6 +166,13 @@ impl<D: Disk> Log<D> {
     /// To be called when no transaction is open any more.
     pub fn settle(&mut self) {
         self.debt = 0;
+    }
+
+    /// Gives back the space that was reserved for a transaction which is undone now.
+    pub fn release(&mut self) -> Result<(), Error> {
+        self.current.cut(self.end)?;
+        (self.reserved, self.space) = (self.end, (self.directory.disk().free_space()?, self.end));
+        Ok(())
     }
 
     /// Makes all records durable.

@@ -10,7 +10,7 @@
 //! covers the number of its log and its LSN, which are not stored. So a record that was written elsewhere does not pass
 //! for one here.
 
-use crate::storage::btree::page::{Lsn, Page, PageNo, put, u32_at, u64_at};
+use crate::storage::btree::page::{Lsn, Page, PageNo, put, u32_at, u64_at, zeros};
 use crate::storage::btree::patch;
 
 const FILE_MAGIC: [u8; 4] = *b"OPL1";
@@ -115,7 +115,7 @@ impl Builder {
         put(&mut self.bytes, start, number.to_be_bytes());
         self.bytes[start + 4] = u8::from(whole);
         if whole {
-            patch::diff(Page::new(after.size()).bytes(), after.bytes(), &mut self.bytes);
+            patch::diff(zeros(after.size()), after.bytes(), &mut self.bytes);
         } else {
             patch::diff(before.bytes(), after.bytes(), &mut self.bytes);
         }
