@@ -11,7 +11,7 @@ use std::process::ExitCode;
 use anyhow::{Context, bail};
 use clap::Args;
 use engine::disk::OsDisk;
-use engine::storage::{BTree, BTreeOptions, BitCask, BitCaskOptions, Engine, KeyRange, Level, Status, Storage, Survey};
+use engine::storage::{BTree, BTreeOptions, BitCask, BitCaskOptions, Engine, KeyRange, Level, PoolUse, Report, Storage, Survey};
 use serde::Serialize;
 use server::directory;
 
@@ -20,7 +20,7 @@ use server::directory;
 pub struct Arguments {
     /// The directory of a database: of a node, or of a program that embeds one
     directory: PathBuf,
-    /// Read everything, and check it. This also tells how the nodes of a tree are filled
+    /// Read everything, and check it
     #[arg(long)]
     check: bool,
     /// Draw the tree as an SVG picture. This reads everything too
@@ -32,19 +32,11 @@ pub struct Arguments {
 }
 
 #[derive(Serialize)]
-struct Report {
-    engine: &'static str,
-    keys: u64,
-    /// The bytes of keys and values.
-    size: u64,
-    disk_size: u64,
-    /// The part of `disk_size` that new data can use, at once or after a compaction.
-    free_disk_size: u64,
+struct Inspection {
+    #[serde(flatten)]
+    report: Report,
     /// Whether everything was read and is in order.
     checked: bool,
-    /// What the pages of a B+ tree are used for, if everything was read.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pages: Option<Survey>,
 }
 
 pub fn run(arguments: &Arguments) -> anyhow::Result<ExitCode> {
@@ -65,46 +57,47 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<ExitCode> {
                 // Each value has a checksum, which is compared when the value is read.
                 store.scan(ALL).try_for_each(|pair| pair.map(drop))?;
             }
-            Report::new(&store.status(), checks, None)
+            Report::of(&store)?
         }
         Some(Engine::BTree) => {
             let store = BTree::open(disk, dir, BTreeOptions::default())?;
-            let survey = checks.then(|| store.survey()).transpose()?;
-            Report::new(&store.status(), checks, survey)
+            let report = Report::of(&store)?;
+            if checks { Report { pages: Some(store.survey()?), ..report } } else { report }
         }
     };
     if let Some(file) = svg {
         let survey = report.pages.as_ref().with_context(|| format!("{} has no tree to draw", directory.display()))?;
         commands::files::write(file, picture::draw(survey).as_bytes())?;
     }
-    let text = if *json { serde_json::to_string(&report)? + "\n" } else { report.text() };
+    let inspection = Inspection { report, checked: checks };
+    let text = if *json { serde_json::to_string(&inspection)? + "\n" } else { inspection.text() };
     io::stdout().write_all(text.as_bytes())?;
     Ok(ExitCode::SUCCESS)
 }
 
 const ALL: KeyRange = (Bound::Unbounded, Bound::Unbounded);
 
-impl Report {
-    fn new(status: &Status, checked: bool, pages: Option<Survey>) -> Self {
-        let &Status { name: engine, keys, size, disk_size, .. } = status;
-        Self { engine, keys, size, disk_size, free_disk_size: status.garbage_disk_size(), checked, pages }
-    }
-
+impl Inspection {
     fn text(&self) -> String {
-        let Self { engine, keys, size, disk_size, free_disk_size, checked, pages } = self;
+        let Self { report: Report { engine, keys, size, disk_size, free_disk_size, pages }, checked } = self;
         let mut text = String::new();
         let mut line = |label: &str, value: String| writeln!(text, "{label:<8} {value}").expect("a string takes it");
         line("engine", (*engine).to_owned());
         line("data", format!("{keys} keys, {} with their values", bytes(*size)));
         line("disk", format!("{}, of which {} are free", bytes(*disk_size), bytes(*free_disk_size)));
-        if let Some(Survey { page_size, pages, free, long, levels, log, .. }) = pages {
+        if let Some(Survey { page_size, pages, free, long, levels, log, pool, estimated, .. }) = pages {
             line("log", format!("{} since the last checkpoint", bytes(*log)));
             line("pages", format!("{pages} of {page_size} bytes, {free} free, {long} for long values"));
-            for (level, Level { nodes, cells, used, .. }) in levels.iter().enumerate().rev() {
+            let PoolUse { capacity, pages, dirty, hits, misses } = pool;
+            line("pool", format!("{pages} of {capacity} pages in use, {dirty} dirty, {hits} hits, {misses} misses"));
+            for (level, all @ Level { nodes, cells, .. }) in levels.iter().enumerate().rev() {
                 let (what, of) = if level == 0 { ("leaves", "pairs") } else { ("branches", "children") };
-                let filled = 100 * used / (u64::from(*nodes) * *page_size as u64);
+                let filled = all.fill_percent(*page_size);
                 let each = *cells as f64 / f64::from(*nodes);
                 line(&format!("level {level}"), format!("{what}: {nodes}, {filled} % filled, {each:.1} {of} each"));
+            }
+            if *estimated {
+                line("", "The levels are estimated from a sample. --check counts them.".to_owned());
             }
         }
         if *checked {

@@ -165,6 +165,10 @@ pub trait Transaction {
     fn snapshot(&self) -> Option<Snapshot> {
         None
     }
+    /// The present figures of the storage, if the transaction runs on one.
+    fn storage(&self) -> Result<Option<storage::Report>, Error> {
+        Ok(None)
+    }
     /// The isolation level, and whether the transaction is read-only.
     fn modes(&self) -> (Isolation, bool);
     /// A flag that somebody sets to cancel the statements of the transaction.

@@ -8,7 +8,7 @@ use super::past::{Past, PastView};
 use super::reader::Reader;
 use super::{Change, Cursor, Error, Isolation, Read, RowNumber, Savepoint, Scan, Snapshot, Store, Transaction, Txn};
 use crate::lock::Lock;
-use crate::storage::{KeyRange, Pair, Storage, is_empty_range};
+use crate::storage::{KeyRange, Pair, Report, Storage, is_empty_range};
 
 /// A store at the transaction's snapshot, with the transaction's own writes on top.
 pub struct View<'a, S: Storage> {
@@ -79,6 +79,10 @@ impl<S: Storage> Transaction for View<'_, S> {
     fn snapshot(&self) -> Option<Snapshot> {
         let is_bare = !self.txn.has_writes() && !self.txn.validates(Read::Schema);
         if is_bare { self.reader.with(|store| store.snapshot(self.txn.snapshot())) } else { None }
+    }
+
+    fn storage(&self) -> Result<Option<Report>, Error> {
+        Ok(Some(self.reader.with(|store| Report::of(store.storage()))?))
     }
 
     fn modes(&self) -> (Isolation, bool) {

@@ -338,6 +338,10 @@ fn show(what: &str, catalog: &Catalog<'_>, environment: Environment<'_>) -> Resu
             let names = objects.into_iter().filter(|(_, object)| !matches!(object, Object::Index(_)));
             (vec![text("table_name")], names.map(|(name, _)| vec![name.into()]).collect())
         }
+        "storage" => {
+            let rows = catalog.storage()?.into_iter().map(|(name, value)| vec![name.into(), value.into()]);
+            (vec![text("name"), text("value")], rows.collect())
+        }
         "all" => (["name", "setting", "description"].map(text).to_vec(), variables.show_all()),
         other => {
             let (name, value) = variables.show(other, catalog.modes())?;

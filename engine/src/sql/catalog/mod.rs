@@ -124,6 +124,11 @@ impl<'a> Catalog<'a> {
         self.txn.modes()
     }
 
+    /// The figures of the storage, each with its name.
+    pub(super) fn storage(&self) -> Result<Vec<(String, String)>> {
+        Ok(self.txn.storage()?.map(|report| report.rows()).unwrap_or_default())
+    }
+
     /// The keys that have been read, to validate a cached plan later.
     pub fn into_seen(self) -> Seen {
         self.seen.into_inner()
