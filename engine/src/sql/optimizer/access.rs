@@ -283,6 +283,10 @@ fn is_value(expr: &Expr, datatype: DataType) -> bool {
         Expr::Constant(_) | Expr::Parameter(_) | Expr::Outer { .. } => true,
         Expr::Cast(inner, to) => *to == datatype && is_value(inner, datatype),
         Expr::Unary(_, inner) => is_value(inner, datatype),
+        Expr::Binary(Binary::Add | Binary::Subtract | Binary::Multiply, a, b) => {
+            // As in `BETWEEN $1 AND $1 + 999`.
+            [a, b].iter().all(|operand| matches!(***operand, Expr::Constant(_) | Expr::Parameter(_)))
+        }
         _ => false,
     }
 }
