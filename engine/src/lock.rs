@@ -13,11 +13,15 @@ pub(crate) mod schedule;
 
 use std::ops::{Deref, DerefMut};
 use std::sync::RwLock;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 /// Data that many threads can read at the same time, or one can change.
 #[derive(Debug, Default)]
 pub struct Lock<T> {
     content: RwLock<T>,
+    /// How many threads have begun to wait for the lock, and how many of them have got it.
+    waited: AtomicUsize,
+    served: AtomicUsize,
     #[cfg(test)]
     turns: schedule::Turns,
 }
@@ -35,6 +39,8 @@ impl<T> Lock<T> {
     pub fn new(content: T) -> Self {
         Self {
             content: RwLock::new(content),
+            waited: AtomicUsize::new(0),
+            served: AtomicUsize::new(0),
             #[cfg(test)]
             turns: schedule::Turns::default(),
         }
@@ -45,12 +51,29 @@ impl<T> Lock<T> {
         self.content.get_mut().ok()
     }
 
+    #[cold]
+    fn wait<G>(&self, take: impl FnOnce() -> G) -> G {
+        self.waited.fetch_add(1, Ordering::Relaxed);
+        let guard = take();
+        self.served.fetch_add(1, Ordering::Relaxed);
+        guard
+    }
+
+    /// Lets the threads that wait now take the lock. The lock is not fair, so a thread that takes it again at once would
+    /// keep them out.
+    pub fn give_way(&self) {
+        let waited = self.waited.load(Ordering::Relaxed);
+        while self.served.load(Ordering::Relaxed) < waited {
+            std::thread::yield_now();
+        }
+    }
+
     /// # Panics
     /// If a thread has panicked while it changed the content.
     pub fn read(&self) -> impl Deref<Target = T> {
         #[cfg(test)]
         let turn = self.turns.read();
-        let content = self.content.read().expect(IN_DOUBT);
+        let content = self.content.try_read().or_else(|_| self.wait(|| self.content.read())).expect(IN_DOUBT);
         #[cfg(test)]
         let content = schedule::Guard { content, _turn: turn };
         content
@@ -61,7 +84,7 @@ impl<T> Lock<T> {
     pub fn write(&self) -> impl DerefMut<Target = T> {
         #[cfg(test)]
         let turn = self.turns.write();
-        let content = self.content.write().expect(IN_DOUBT);
+        let content = self.content.try_write().or_else(|_| self.wait(|| self.content.write())).expect(IN_DOUBT);
         #[cfg(test)]
         let content = schedule::Guard { content, _turn: turn };
         content

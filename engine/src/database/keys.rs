@@ -46,7 +46,8 @@ impl<S: Storage> Database<S> {
         loop {
             let hold = self.0.hold_end();
             let mut txn = Txn::new(hold.at, Isolation::Serializable, false);
-            let result = change(&mut Keys(&mut View::shared(&self.0.store, &mut txn)));
+            let result = change(&mut Keys(&mut self.0.view(&mut txn)));
+            let _spill = self.0.spill_guard(&txn);
             let last = if result.is_ok() && txn.has_writes() {
                 match self.0.commit(&mut self.0.committing.write(), txn) {
                     Err(Failure::Sql(Error { state: SqlState::SERIALIZATION_FAILURE, .. })) => continue,

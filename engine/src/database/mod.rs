@@ -132,7 +132,7 @@ impl<S: Storage> Database<S> {
     }
 
     fn with(storage: S, options: DatabaseOptions, temporary: Option<CreateTemporary<S>>) -> Result<Self, Failure> {
-        Ok(Self(Arc::new(Shared::new(Store::new(storage)?, options, temporary))))
+        Ok(Self(Arc::new(Shared::new(Store::new(storage)?, options, temporary)?)))
     }
 
     pub fn session(&self) -> Session<S> {

@@ -3,8 +3,8 @@
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
-use super::shared::{Hold, Shared};
-use crate::mvcc::{Isolation, Txn, Version, View};
+use super::shared::{Hold, Shared, SpillGuard};
+use crate::mvcc::{Isolation, Txn, Version};
 use crate::node::Abort;
 use crate::sql::executor::Settings;
 use crate::sql::types::Value;
@@ -24,12 +24,13 @@ pub struct Session<S: Storage> {
     state: SessionState,
     /// Keeps what the open transaction reads.
     hold: Option<Hold<S>>,
+    spill: Option<SpillGuard<S>>,
 }
 
 impl<S: Storage> Session<S> {
     pub(super) fn new(shared: Arc<Shared<S>>, number: u64) -> Self {
         let variables = Variables::new(shared.options.statements, Settings::UNLIMITED);
-        Self { shared, number, transactions: 0, state: SessionState::new(variables), hold: None }
+        Self { shared, number, transactions: 0, state: SessionState::new(variables), hold: None, spill: None }
     }
 
     pub fn in_transaction(&self) -> bool {
@@ -72,7 +73,7 @@ impl<S: Storage> Session<S> {
         }
         let result = self.in_a_transaction(prepared, |shared, txn, variables| {
             shared.with_environment(variables, |environment| {
-                let mut view = View::shared(&shared.store, txn);
+                let mut view = shared.view(txn);
                 let plan = catch_panic(|| prepared.plan(params, &view, environment))?;
                 // Only a query opens as rows. Any other statement runs as a whole below.
                 {
@@ -132,7 +133,11 @@ impl<S: Storage> Session<S> {
             self.hold = Some(hold);
         }
         let (txn, variables) = self.state.parts(prepared.statement())?;
-        work(&self.shared, txn, variables)
+        let result = work(&self.shared, txn, variables);
+        if self.spill.is_none() {
+            self.spill = self.shared.spill_guard(txn);
+        }
+        result
     }
 
     /// Runs a statement that may write as a transaction of its own. It records no reads, because it commits only if
@@ -148,6 +153,7 @@ impl<S: Storage> Session<S> {
             let hold = shared.hold_end();
             let mut txn = self.transaction(hold.at, isolation, false).alone();
             let result = work(&shared, &mut txn, self.state.variables());
+            let _spill = shared.spill_guard(&txn);
             let last = if result.is_ok() && txn.has_writes() {
                 let committing = committing.get_or_insert_with(|| shared.committing.write());
                 if shared.store.read().applied() != hold.at {
@@ -167,8 +173,8 @@ impl<S: Storage> Session<S> {
     /// Runs a statement that controls the session or its transaction.
     fn control(&mut self, kind: Kind) -> Result<Output> {
         let step = self.state.step(kind);
-        // However the transaction ends, nobody needs its snapshot after this.
-        let _hold = if self.in_transaction() { None } else { self.hold.take() };
+        // However the transaction ends, nobody needs its snapshot or its spilled writes after this.
+        let _guards = (!self.in_transaction()).then(|| (self.hold.take(), self.spill.take()));
         Ok(match step? {
             Step::Done(output) => output,
             Step::Begin { isolation, read_only, as_of } => {

@@ -15,7 +15,7 @@ use super::DatabaseOptions;
 use super::snapshots::Snapshots;
 use crate::disk;
 use crate::lock::Lock;
-use crate::mvcc::{self, Commit, Store, Time, Txn, Version, View};
+use crate::mvcc::{self, Commit, SpillId, Store, Time, Txn, Version, View};
 use crate::node::Abort;
 use crate::sql::executor::{Spill, SpillFile};
 use crate::sql::functions::Registry;
@@ -52,6 +52,8 @@ pub(super) struct Shared<S: Storage> {
     temporary: Option<CreateTemporary<S>>,
     /// The number of temporary files so far.
     files: AtomicU64,
+    /// Whether large transactions spill into the store.
+    spills: bool,
 }
 
 impl<S: Storage> Drop for Shared<S> {
@@ -82,12 +84,62 @@ impl<S: Storage> Drop for Hold<S> {
     }
 }
 
+/// Discards the spilled writes of a transaction when it is dropped.
+pub(super) struct SpillGuard<S: Storage> {
+    shared: Arc<Shared<S>>,
+    id: SpillId,
+}
+
+impl<S: Storage> Drop for SpillGuard<S> {
+    fn drop(&mut self) {
+        // A panic may have poisoned the lock. The next process finds the writes.
+        if std::thread::panicking() {
+            return;
+        }
+        self.shared.store.write().end_spill(self.id);
+        if let Err(error) = self.shared.in_steps(|store| store.discard_step(Some(self.id))) {
+            tracing::warn!(%error, "the writes of a large transaction stay until the database is opened again");
+        }
+    }
+}
+
 impl<S: Storage> Shared<S> {
-    pub fn new(store: Store<S>, options: DatabaseOptions, temporary: Option<CreateTemporary<S>>) -> Self {
+    pub fn new(store: Store<S>, options: DatabaseOptions, temporary: Option<CreateTemporary<S>>) -> Result<Self> {
+        let spills = store.storage().room_to_spill()?.is_some();
         let snapshots = Snapshots::new(store.applied(), store.watermark());
         let (committing, syncing, functions, sessions, passed, files) = Default::default();
         let store = Lock::new(store);
-        Self { store, snapshots, committing, syncing, functions, options, sessions, passed, temporary, files }
+        Ok(Self {
+            store,
+            snapshots,
+            committing,
+            syncing,
+            functions,
+            options,
+            sessions,
+            passed,
+            temporary,
+            files,
+            spills,
+        })
+    }
+
+    /// The store as a transaction sees it. After writes, the caller must ask for a [`Shared::spill_guard`].
+    pub fn view<'a>(&'a self, txn: &'a mut Txn) -> View<'a, S> {
+        if self.spills { View::spilling(&self.store, txn) } else { View::shared(&self.store, txn) }
+    }
+
+    /// The guard of a transaction that has spilled. The caller keeps it until the transaction has ended.
+    pub fn spill_guard(self: &Arc<Self>, txn: &Txn) -> Option<SpillGuard<S>> {
+        txn.spill_id().map(|id| SpillGuard { shared: Arc::clone(self), id })
+    }
+
+    /// Repeats a step until it returns false. Threads that wait for the store get their turn in between.
+    fn in_steps(&self, mut step: impl FnMut(&mut Store<S>) -> std::result::Result<bool, mvcc::Error>) -> Result<()> {
+        while step(&mut self.store.write())? {
+            self.store.give_way();
+        }
+        Ok(())
     }
 
     /// The present time, if the database can tell it.
@@ -140,13 +192,52 @@ impl<S: Storage> Shared<S> {
         variables: &Variables,
     ) -> Result<Output> {
         self.with_environment(variables, |environment| {
-            catch_panic(|| prepared.execute(params, &mut View::shared(&self.store, txn), environment))
+            catch_panic(|| prepared.execute(params, &mut self.view(txn), environment))
         })
     }
 
     /// Commits a transaction that has writes, unless it is in conflict with an earlier one. Returns its position, which
     /// the caller must [publish](Shared::publish).
     pub fn commit(&self, committing: &mut Committing, txn: Txn) -> Result<Version> {
+        if self.spills && self.store.read().has_leftovers() {
+            self.in_steps(Store::undo_step)?;
+            self.store.write().discard_step(None)?;
+        }
+        let position = if txn.spill_id().is_some() {
+            self.commit_large(committing, txn)?
+        } else {
+            self.commit_small(committing, txn)?
+        };
+        // Collect once as many versions were written as about half of the keys there are. So the work stays in
+        // proportion to the writes.
+        if committing.written > COLLECT_AFTER.get() as u64
+            && committing.written > self.store.read().storage().status().keys / 2
+            && self.collect(position)?
+        {
+            committing.written = 0;
+        }
+        Ok(position)
+    }
+
+    /// Commits spilled writes. Others can read meanwhile.
+    fn commit_large(&self, committing: &mut Committing, txn: Txn) -> Result<Version> {
+        if let Err(conflict) = txn.validate(&self.store.read())? {
+            return Err(Error::from(Abort::from(conflict)).into());
+        }
+        let mut commit = self.store.write().begin_large(txn)?;
+        self.in_steps(|store| store.continue_large(&mut commit))?;
+        committing.written += commit.written;
+        let now = self.now();
+        let mut store = self.store.write();
+        Ok(store.finish_large(&commit, self.commit_time(now))?)
+    }
+
+    /// The time of a commit. The caller must have locked the store, see [`Shared::position_at`].
+    fn commit_time(&self, now: Option<Time>) -> Option<Time> {
+        now.map(|now| now.max(self.passed.load(Ordering::Relaxed)))
+    }
+
+    fn commit_small(&self, committing: &mut Committing, txn: Txn) -> Result<Version> {
         let alone = txn.is_alone();
         let commit = txn.into_commit();
         // Others can read during a validation.
@@ -158,14 +249,7 @@ impl<S: Storage> Shared<S> {
         let mut store = self.store.write();
         assert!(!alone || snapshot == store.applied(), "somebody has committed during a single statement");
         let position = store.applied() + 1;
-        store.commit_at(now.map(|now| now.max(self.passed.load(Ordering::Relaxed))), position, writes, [])?;
-        // Collect once as many versions were written as about half of the keys there are. So the work stays in
-        // proportion to the writes.
-        let enough = (COLLECT_AFTER.get() as u64).max(store.storage().status().keys / 2);
-        drop(store);
-        if committing.written > enough && self.collect(position)? {
-            committing.written = 0;
-        }
+        store.commit_at(self.commit_time(now), position, writes, [])?;
         Ok(position)
     }
 

@@ -14,6 +14,8 @@ use crate::storage::{self, KeyRange};
 /// The first byte of every storage key.
 const META: u8 = 0;
 const VERSIONED: u8 = 1;
+/// See [`super::spill`].
+pub(super) const SPILLED: u8 = 2;
 
 /// The store's own metadata. In the caller's keys, the byte after [`META`] is 1.
 pub(super) const APPLIED: &[u8] = &[META, 0, 0];

@@ -13,6 +13,7 @@ mod reader;
 mod reads;
 mod recent;
 mod scan;
+mod spill;
 mod store;
 mod txn;
 mod view;
@@ -22,6 +23,7 @@ use std::ops::ControlFlow;
 use std::sync::atomic::AtomicBool;
 
 pub use past::Past;
+pub(crate) use spill::SpillId;
 pub use store::Store;
 pub use txn::{Commit, Conflict, Txn};
 pub use view::View;
@@ -164,6 +166,10 @@ pub trait Transaction {
     /// equal snapshots read the same, so a caller can reuse what it derived from an earlier one.
     fn snapshot(&self) -> Option<Snapshot> {
         None
+    }
+    /// Whether writes move to the disk when they are many. A statement then saves memory by writing in parts.
+    fn can_spill(&self) -> bool {
+        false
     }
     /// The present figures of the storage, if the transaction runs on one.
     fn storage(&self) -> Result<Option<storage::Report>, Error> {

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, btree_map};
 use std::sync::atomic::AtomicBool;
 
 use super::reader::Reader;
-use super::view::{Merge, Own};
+use super::view::Merge;
 use super::{Change, Error, Isolation, Read, RowNumber, Savepoint, Scan, Transaction, Txn};
 use crate::storage::{KeyRange, Storage, is_empty_range};
 
@@ -17,7 +17,10 @@ use crate::storage::{KeyRange, Storage, is_empty_range};
 /// the savepoint.
 #[derive(Debug)]
 pub struct Past {
-    /// The length of the undo log that is included in `hidden`.
+    /// The number of writes at the savepoint.
+    savepoint: usize,
+    /// The numbers of writes that had spilled, and of all writes, when `hidden` was brought up to date.
+    spilled: usize,
     known: usize,
     /// The keys written since the savepoint, each with the transaction's earlier write to it, if there was one.
     hidden: BTreeMap<Vec<u8>, Option<Change>>,
@@ -25,17 +28,22 @@ pub struct Past {
 
 impl Past {
     pub fn at(Savepoint(known): Savepoint) -> Self {
-        Self { known, hidden: BTreeMap::new() }
+        Self { savepoint: known, spilled: 0, known, hidden: BTreeMap::new() }
     }
 
-    fn catch_up(&mut self, undo: &[(Vec<u8>, Option<Change>)]) {
-        for (key, before) in &undo[self.known..] {
+    fn catch_up(&mut self, txn: &Txn) {
+        if self.spilled != txn.spilled_count() {
+            // Spilled writes have sequence numbers, which tell the later ones from the earlier ones.
+            self.spilled = txn.spilled_count();
+            self.hidden.clear();
+        }
+        for (key, before) in &txn.undo()[self.known.saturating_sub(self.spilled)..] {
             // The first entry since the savepoint holds what the key was at the savepoint.
             if let btree_map::Entry::Vacant(entry) = self.hidden.entry(key.clone()) {
                 entry.insert(before.clone());
             }
         }
-        self.known = undo.len();
+        self.known = txn.savepoint().0;
     }
 }
 
@@ -48,7 +56,7 @@ pub(super) struct PastView<'a, S: Storage> {
 
 impl<'a, S: Storage> PastView<'a, S> {
     pub fn new(reader: Reader<'a, S>, txn: &'a Txn, past: &'a mut Past) -> Self {
-        past.catch_up(txn.undo());
+        past.catch_up(txn);
         Self { reader, txn, past }
     }
 }
@@ -66,6 +74,9 @@ impl<S: Storage> Transaction for PastView<'_, S> {
         if let Some(value) = own {
             return Ok(value.as_deref().map(Cow::Borrowed));
         }
+        if let Some(value) = self.reader.spilled(self.txn, key, self.past.savepoint)? {
+            return Ok(value.map(Cow::Owned));
+        }
         self.txn.record_key(key, read);
         self.reader.get(key)
     }
@@ -80,11 +91,11 @@ impl<S: Storage> Transaction for PastView<'_, S> {
         let hidden = &self.past.hidden;
         let bounds = (range.0.as_ref(), range.1.as_ref());
         let before = hidden.range::<Vec<u8>, _>(bounds).filter_map(|(key, before)| Some((key, before.as_ref()?)));
-        let mut own: Vec<Own<'_>> = self.txn.own_in(&range).filter(|(key, _)| !hidden.contains_key(*key)).collect();
+        let mut own: Vec<_> = self.txn.own_in(&range).filter(|(key, _)| !hidden.contains_key(*key)).collect();
         own.extend(before);
         own.sort_unstable_by_key(|(key, _)| *key);
-        let stored = self.reader.scan(&range)?;
-        Ok(Box::new(Merge::new(stored, own.into_iter())))
+        let stored = self.reader.scan_with_spilled(self.txn, &range, self.past.savepoint)?;
+        Ok(Box::new(Merge::new(stored, own.into_iter().map(|(key, change)| Ok((key.clone(), change.clone()))))))
     }
 
     fn modes(&self) -> (Isolation, bool) {

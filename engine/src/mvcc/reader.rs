@@ -11,7 +11,9 @@ use std::sync::atomic::AtomicBool;
 use super::cursor::Visible;
 use super::layout::{VersionKey, VersionRef};
 use super::scan::SnapshotScan;
-use super::{Cursor, Error, Scan, Store, Version};
+use super::spill::SpilledScan;
+use super::view::Merge;
+use super::{Change, Cursor, Error, Scan, Store, Txn, Version};
 use crate::lock::Lock;
 use crate::storage::{self, Block, KeyRange, Storage};
 
@@ -119,6 +121,20 @@ impl<'a, S: Storage> Reader<'a, S> {
             value.extend_from_slice(&block.value(*position)?);
         }
         Ok(found.is_some())
+    }
+
+    /// A transaction's last spilled write to a key, up to a savepoint.
+    #[inline]
+    pub fn spilled(self, txn: &Txn, key: &[u8], up_to: usize) -> Result<Option<Change>, Error> {
+        let Some(spilled) = txn.spilled() else { return Ok(None) };
+        self.with(|store| spilled.get(store.storage(), key, up_to))
+    }
+
+    /// Like [`Reader::scan`], with a transaction's spilled writes up to a savepoint on top.
+    pub fn scan_with_spilled(self, txn: &'a Txn, range: &KeyRange, up_to: usize) -> Result<Scan<'a>, Error> {
+        let stored = self.scan(range)?;
+        let Some(spilled) = txn.spilled() else { return Ok(stored) };
+        Ok(Box::new(Merge::new(stored, SpilledScan::new(self, spilled, range, up_to))))
     }
 
     /// Reads a range in one direction.

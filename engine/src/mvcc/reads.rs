@@ -12,7 +12,7 @@ use crate::storage::KeyRange;
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(super) struct Reads {
-    keys: BTreeSet<Vec<u8>>,
+    pub keys: BTreeSet<Vec<u8>>,
     /// The end of each range by its first key. No range is empty, and no two overlap or touch.
     ranges: BTreeMap<Vec<u8>, End>,
 }

@@ -51,6 +51,12 @@ impl Recent {
         position >= self.since
     }
 
+    /// The keys that have changed after a position.
+    pub fn keys_since(&self, position: Version) -> impl Iterator<Item = &Vec<u8>> {
+        assert!(self.covers(position), "changes after {position} are forgotten");
+        self.commits.iter().rev().take_while(move |(commit, _)| *commit > position).flat_map(|(_, keys)| keys)
+    }
+
     /// The first key of a range that has changed after a position, and the first position at which it has.
     pub fn change_since(&self, range: &KeyRange, position: Version) -> Option<(&[u8], Version)> {
         assert!(self.covers(position), "changes after {position} are forgotten");

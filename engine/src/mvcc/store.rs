@@ -4,10 +4,13 @@
 //! oldest readable position, takes a position too when it moves. What no readable position sees is then removed step by
 //! step (`garbage`).
 
+mod large;
+
 use std::borrow::Cow;
 use std::ops::Bound;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use self::large::Spills;
 use super::garbage::{Sweep, is_garbage};
 use super::layout::{self, APPLIED, SWEPT, VersionKey, VersionRef, WATERMARK, invalid};
 use super::reader::Reader;
@@ -24,6 +27,7 @@ pub struct Store<S: Storage> {
     /// The time of the last commit that had one; 0 before the first.
     time: Time,
     recent: Recent,
+    spills: Spills,
     /// The last position that may have changed the schema.
     schema: Version,
     /// Tells this store from others, for [`Snapshot`].
@@ -47,9 +51,10 @@ impl<S: Storage> Store<S> {
         if swept > watermark || watermark > applied {
             return Err(invalid(format!("applied {applied}, watermark {watermark}, swept {swept} are out of order")));
         }
+        let spills = Spills::find(&storage, applied)?;
         let sweep = (swept < watermark).then(|| Sweep::new(watermark));
         let (recent, number) = (Recent::new(applied), OPENED.fetch_add(1, Ordering::Relaxed));
-        let mut store = Self { storage, applied, watermark, sweep, time: 0, recent, schema: applied, number };
+        let mut store = Self { storage, applied, watermark, sweep, time: 0, recent, spills, schema: applied, number };
         store.time = store.time_up_to(Version::MAX)?;
         Ok(store)
     }
@@ -126,7 +131,7 @@ impl<S: Storage> Store<S> {
 
     /// The newest version of a key. A tombstone counts as one.
     pub fn latest_version(&self, key: &[u8]) -> Result<Option<Version>, Error> {
-        let last = VersionKey::new(key, Version::MAX, false);
+        let last = VersionKey::new(key, self.last_committed(), false);
         let newest = self.storage.last_up_to(last.as_bytes())?.filter(|entry| last.is_of_same_key(&entry.key));
         newest.map(|entry| Ok(VersionRef::parse(&entry.key)?.version())).transpose()
     }
@@ -149,7 +154,7 @@ impl<S: Storage> Store<S> {
         for entry in self.storage.entries(layout::versions_in(range)) {
             let Entry { key, .. } = entry?;
             let found = VersionRef::parse(&key)?;
-            if found.version() > since {
+            if found.version() > since && found.version() <= self.last_committed() {
                 let mut user_key = Vec::new();
                 found.user_key_into(&mut user_key)?;
                 return Ok(Some((user_key, found.version())));
@@ -268,6 +273,7 @@ impl<S: Storage> Store<S> {
         time: Option<(Vec<u8>, Time)>,
     ) -> Result<(), Error> {
         assert!(version > self.applied, "position {version} is not after {}", self.applied);
+        self.undo_unfinished()?;
         let writes = writes.into_iter();
         let (count, _) = writes.size_hint();
         // With the time and the applied position.
@@ -292,11 +298,17 @@ impl<S: Storage> Store<S> {
         // In the same batch as the writes, so that a crash cannot separate them.
         batch.set(APPLIED.to_vec(), version.to_be_bytes().to_vec());
         self.storage.apply(batch)?;
-        if let Some(sweep) = &mut self.sweep {
-            sweep.note_written(keys.len());
-        }
+        let written = keys.len();
         self.recent.push(version, keys);
         self.applied = version;
+        self.keep_sweeping(written)
+    }
+
+    /// Continues garbage collection in proportion to the number of versions that were written.
+    fn keep_sweeping(&mut self, written: usize) -> Result<(), Error> {
+        if let Some(sweep) = &mut self.sweep {
+            sweep.note_written(written);
+        }
         while self.sweep.as_ref().is_some_and(Sweep::is_behind) && self.try_sweep()? {}
         Ok(())
     }
@@ -307,6 +319,7 @@ impl<S: Storage> Store<S> {
         assert!(version > self.applied, "position {version} is not after {}", self.applied);
         assert!(watermark >= self.watermark, "watermark {watermark} is before {}", self.watermark);
         assert!(watermark <= version, "watermark {watermark} is after position {version}");
+        self.undo_unfinished()?;
         let mut batch = Batch::default();
         batch.set(APPLIED.to_vec(), version.to_be_bytes().to_vec());
         batch.set(WATERMARK.to_vec(), watermark.to_be_bytes().to_vec());
@@ -369,7 +382,7 @@ impl<S: Storage> Store<S> {
     pub fn digest(&self) -> Result<u64, Error> {
         let mut hasher = crc32fast::Hasher::new();
         let mut bytes = 0u64;
-        let mut pairs = self.storage.scan((Bound::Unbounded, Bound::Unbounded)).peekable();
+        let mut pairs = self.storage.scan((Bound::Unbounded, layout::collected().1)).peekable();
         while let Some(pair) = pairs.next() {
             let (key, value) = pair?;
             let next = pairs.peek().and_then(|next| next.as_ref().ok());

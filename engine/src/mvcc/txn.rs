@@ -1,6 +1,7 @@
 //! A transaction's own state: its snapshot, its buffered writes, and the reads that its commit validates.
 //!
-//! The state is plain data. It can be stored or sent, and continued over any replica that has applied its snapshot.
+//! The state is plain data. It can be stored or sent, and continued over any replica that has applied its snapshot. Only
+//! an embedded database lets writes [spill](super::spill), which ties the transaction to its store.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, btree_map};
@@ -8,8 +9,12 @@ use std::collections::{BTreeMap, btree_map};
 use serde::{Deserialize, Serialize};
 
 use super::reads::Reads;
+use super::spill::{SpillId, Spilled};
 use super::{Change, Error, Isolation, Read, RowNumber, Savepoint, Store, Version};
-use crate::storage::{KeyRange, Storage};
+use crate::storage::{Batch, KeyRange, Storage};
+
+/// The memory of a buffered write besides its key and value, roughly.
+const WRITE: usize = 192;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Txn {
@@ -29,6 +34,24 @@ pub struct Txn {
     alone: bool,
     /// See [`Txn::in_the_past`].
     past: bool,
+    #[serde(skip)]
+    overflow: Overflow,
+}
+
+/// What a transaction needs to grow beyond memory.
+#[derive(Clone, Debug, Default)]
+struct Overflow {
+    /// The memory of the writes since the last spill, roughly.
+    buffered: usize,
+    /// The writes before those in memory.
+    spilled: Option<Box<Spilled>>,
+}
+
+/// The estimate of memory does not count, because it is not serialised.
+impl PartialEq for Overflow {
+    fn eq(&self, other: &Self) -> bool {
+        self.spilled == other.spilled
+    }
 }
 
 /// A transaction's request to commit.
@@ -66,8 +89,8 @@ pub enum Conflict {
 
 impl Txn {
     pub fn new(snapshot: Version, isolation: Isolation, read_only: bool) -> Self {
-        let (writes, undo, reads, identity, rows, alone, past) = Default::default();
-        Self { snapshot, isolation, read_only, writes, undo, reads, identity, rows, alone, past }
+        let (writes, undo, reads, identity, rows, alone, past, overflow) = Default::default();
+        Self { snapshot, isolation, read_only, writes, undo, reads, identity, rows, alone, past, overflow }
     }
 
     /// Sets the transaction's identity: its client, and the client's number of it. Transactions at the same snapshot
@@ -113,7 +136,7 @@ impl Txn {
     }
 
     pub fn has_writes(&self) -> bool {
-        !self.writes.is_empty()
+        !self.writes.is_empty() || self.spilled().is_some_and(Spilled::has_writes)
     }
 
     /// Turns the transaction into its request to commit.
@@ -165,6 +188,7 @@ impl Txn {
         if self.read_only {
             return Err(Error::ReadOnly);
         }
+        self.overflow.buffered += WRITE + 2 * key.len() + value.as_ref().map_or(0, Vec::len);
         let before = self.writes.insert(key.clone(), value);
         self.undo.push((key, before));
         Ok(())
@@ -179,7 +203,7 @@ impl Txn {
 
     /// Changes the modes. Fails once the transaction has written, or read under validation.
     pub fn set_modes(&mut self, isolation: Option<Isolation>, read_only: Option<bool>) -> Result<(), Error> {
-        if self.has_writes() || !self.reads.borrow().is_empty() {
+        if self.needs_validation() {
             return Err(Error::Running);
         }
         self.isolation = isolation.unwrap_or(self.isolation);
@@ -194,29 +218,88 @@ impl Txn {
         if to <= self.snapshot {
             return Ok(Ok(()));
         }
-        if self.has_writes() || !self.reads.borrow().is_empty() {
-            let commit = self.clone().into_commit();
-            if let Err(conflict) = store.validate(&commit)? {
-                return Ok(Err(conflict));
-            }
+        if self.needs_validation()
+            && let Err(conflict) = self.validate(store)?
+        {
+            return Ok(Err(conflict));
         }
         self.snapshot = to;
         Ok(Ok(()))
     }
 
+    fn needs_validation(&self) -> bool {
+        self.has_writes() || !self.reads.borrow().is_empty() || self.spilled().is_some()
+    }
+
+    /// Decides whether the transaction could commit now, see [`Store::validate`].
+    pub(crate) fn validate<S: Storage>(&self, store: &Store<S>) -> Result<Result<(), Conflict>, Error> {
+        match store.validate(&self.clone().into_commit())? {
+            Ok(()) => store.validate_spilled(self),
+            conflict => Ok(conflict),
+        }
+    }
+
     /// See [`super::Transaction::savepoint`].
     pub fn savepoint(&self) -> Savepoint {
-        Savepoint(self.undo.len())
+        Savepoint(self.spilled_count() + self.undo.len())
     }
 
     /// Undoes all writes since the savepoint, the latest first.
     pub fn rollback_to(&mut self, savepoint: Savepoint) {
-        assert!(savepoint.0 <= self.undo.len(), "the savepoint is not of an earlier state of this transaction");
-        for (key, before) in self.undo.drain(savepoint.0..).rev() {
+        assert!(savepoint.0 <= self.savepoint().0, "the savepoint is not of an earlier state of this transaction");
+        if let Some(spilled) = self.overflow.spilled.as_mut().filter(|spilled| savepoint.0 < spilled.count) {
+            spilled.roll_back(savepoint.0);
+        }
+        let kept = savepoint.0.saturating_sub(self.spilled_count());
+        for (key, before) in self.undo.drain(kept..).rev() {
             match before {
                 Some(value) => self.writes.insert(key, value),
                 None => self.writes.remove(&key),
             };
         }
+    }
+}
+
+/// Writes that move to the store.
+impl Txn {
+    pub(super) fn buffered(&self) -> usize {
+        self.overflow.buffered
+    }
+
+    pub(super) fn spilled(&self) -> Option<&Spilled> {
+        self.overflow.spilled.as_deref()
+    }
+
+    /// How many writes came before the first one of [`Txn::undo`].
+    pub(super) fn spilled_count(&self) -> usize {
+        self.spilled().map_or(0, |spilled| spilled.count)
+    }
+
+    /// The key space that the store has to discard when the transaction has ended.
+    pub(crate) fn spill_id(&self) -> Option<SpillId> {
+        self.spilled().map(|spilled| spilled.id)
+    }
+
+    /// All writes and read keys in memory, as a spill stores them. A savepoint may need a write that was replaced since.
+    pub(super) fn spill_batch(&self, id: SpillId) -> Batch {
+        let read = &self.reads.borrow().keys;
+        let only_read = read.iter().filter(|key| !self.writes.contains_key(*key));
+        let mut replaced: BTreeMap<&[u8], &Change> = BTreeMap::new();
+        let writes = self.undo.iter().enumerate().rev().map(|(number, (key, before))| {
+            let change = replaced.remove(&key[..]).unwrap_or_else(|| &self.writes[key]);
+            replaced.extend(before.as_ref().map(|before| (&key[..], before)));
+            id.pair(key, self.spilled_count() + number + 1, Some(change), read.contains(key))
+        });
+        let pairs = writes.chain(only_read.map(|key| id.pair(key, 0, None, true)));
+        Batch { operations: pairs.map(|(key, value)| (key, Some(value))).collect() }
+    }
+
+    /// Frees the memory of what [`Txn::spill_batch`] has returned.
+    pub(super) fn note_spilled(&mut self, id: SpillId) {
+        self.overflow.spilled.get_or_insert_with(|| Box::new(Spilled::new(id))).count += self.undo.len();
+        self.overflow.buffered = 0;
+        self.writes.clear();
+        self.undo.clear();
+        self.reads.get_mut().keys.clear();
     }
 }

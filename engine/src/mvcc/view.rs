@@ -10,26 +10,47 @@ use super::{Change, Cursor, Error, Isolation, Read, RowNumber, Savepoint, Scan, 
 use crate::lock::Lock;
 use crate::storage::{KeyRange, Pair, Report, Storage, is_empty_range};
 
+knob! {
+    /// A transaction that can spill does so when its writes take more memory than this.
+    BUFFER = "mvcc.write_buffer", 16 << 20, at least 0
+}
+
 /// A store at the transaction's snapshot, with the transaction's own writes on top.
 pub struct View<'a, S: Storage> {
     reader: Reader<'a, S>,
     txn: &'a mut Txn,
+    /// The store, if writes may spill into it.
+    spill: Option<&'a Lock<Store<S>>>,
 }
 
 impl<'a, S: Storage> View<'a, S> {
     /// Runs `txn` over a replica's store, which must have applied its snapshot.
     pub fn new(store: &'a Store<S>, txn: &'a mut Txn) -> Self {
-        Self { reader: Reader::new(store, txn.snapshot()), txn }
+        Self { reader: Reader::new(store, txn.snapshot()), txn, spill: None }
     }
 
     /// Like [`View::new`], but others may use the store, and change it.
     pub(crate) fn shared(store: &'a Lock<Store<S>>, txn: &'a mut Txn) -> Self {
-        Self { reader: Reader::shared(store, txn.snapshot()), txn }
+        Self { reader: Reader::shared(store, txn.snapshot()), txn, spill: None }
+    }
+
+    /// Like [`View::shared`], and many writes spill into the store. See [`Txn::spill_id`] for what the caller owes then.
+    pub(crate) fn spilling(store: &'a Lock<Store<S>>, txn: &'a mut Txn) -> Self {
+        Self { spill: Some(store), ..Self::shared(store, txn) }
+    }
+
+    fn write(&mut self, key: Vec<u8>, value: Change) -> Result<(), Error> {
+        if let Some(store) = self.spill
+            && self.txn.buffered() > BUFFER.get()
+        {
+            store.write().spill(self.txn)?;
+        }
+        self.txn.write(key, value)
     }
 
     /// Calls `pause` before each block that is read. Setting `cancelled` ends the statement at its next step.
     pub(crate) fn interrupted(self, pause: &'a dyn Fn(), cancelled: &'a AtomicBool) -> Self {
-        Self { reader: self.reader.interrupted(pause, cancelled), txn: self.txn }
+        Self { reader: self.reader.interrupted(pause, cancelled), ..self }
     }
 }
 
@@ -43,6 +64,9 @@ impl<S: Storage> Transaction for View<'_, S> {
         if let Some(value) = self.txn.own(key) {
             return Ok(value.as_deref().map(Cow::Borrowed));
         }
+        if let Some(value) = self.reader.spilled(self.txn, key, usize::MAX)? {
+            return Ok(value.map(Cow::Owned));
+        }
         self.txn.record_key(key, read);
         self.reader.get(key)
     }
@@ -53,6 +77,11 @@ impl<S: Storage> Transaction for View<'_, S> {
             value.extend_from_slice(own.as_deref().unwrap_or_default());
             return Ok(own.is_some());
         }
+        if let Some(own) = self.reader.spilled(self.txn, key, usize::MAX)? {
+            let is_there = own.is_some();
+            *value = own.unwrap_or_default();
+            return Ok(is_there);
+        }
         self.txn.record_key(key, read);
         self.reader.get_to(value, key)
     }
@@ -62,14 +91,14 @@ impl<S: Storage> Transaction for View<'_, S> {
         if !self.txn.has_writes() || is_empty_range(&range) {
             return self.reader.scan(&range);
         }
-        let own = self.txn.own_in(&range);
-        let stored = self.reader.scan(&range)?;
+        let own = self.txn.own_in(&range).map(|(key, change)| Ok((key.clone(), change.clone())));
+        let stored = self.reader.scan_with_spilled(self.txn, &range, usize::MAX)?;
         Ok(Box::new(Merge::new(stored, own)))
     }
 
     fn cursor(&self, range: KeyRange, reverse: bool, read: Read) -> Result<Box<dyn Cursor + '_>, Error> {
         // Without own writes in the range, the store can lend its pairs.
-        if is_empty_range(&range) || self.txn.own_in(&range).next().is_none() {
+        if is_empty_range(&range) || self.txn.spilled().is_none() && self.txn.own_in(&range).next().is_none() {
             self.txn.record_range(&range, read);
             return self.reader.cursor(&range, reverse);
         }
@@ -81,6 +110,10 @@ impl<S: Storage> Transaction for View<'_, S> {
         if is_bare { self.reader.with(|store| store.snapshot(self.txn.snapshot())) } else { None }
     }
 
+    fn can_spill(&self) -> bool {
+        self.spill.is_some()
+    }
+
     fn storage(&self) -> Result<Option<Report>, Error> {
         Ok(Some(self.reader.with(|store| Report::of(store.storage()))?))
     }
@@ -90,11 +123,11 @@ impl<S: Storage> Transaction for View<'_, S> {
     }
 
     fn set(&mut self, key: Vec<u8>, value: Vec<u8>) -> Result<(), Error> {
-        self.txn.write(key, Some(value))
+        self.write(key, Some(value))
     }
 
     fn delete(&mut self, key: Vec<u8>) -> Result<(), Error> {
-        self.txn.write(key, None)
+        self.write(key, None)
     }
 
     fn savepoint(&self) -> Savepoint {
@@ -118,7 +151,7 @@ impl<S: Storage> Transaction for View<'_, S> {
     }
 }
 
-pub(super) type Own<'a> = (&'a Vec<u8>, &'a Change);
+pub(super) type Own = (Vec<u8>, Change);
 
 /// Merges a transaction's own writes with stored pairs, from both ends. An own write hides the stored pair of its key.
 pub(super) struct Merge<'a, O> {
@@ -128,11 +161,11 @@ pub(super) struct Merge<'a, O> {
     /// next.
     stored_front: Option<Pair>,
     stored_back: Option<Pair>,
-    own_front: Option<Own<'a>>,
-    own_back: Option<Own<'a>>,
+    own_front: Option<Own>,
+    own_back: Option<Own>,
 }
 
-impl<'a, O: DoubleEndedIterator<Item = Own<'a>>> Merge<'a, O> {
+impl<'a, O: DoubleEndedIterator<Item = Result<Own, Error>>> Merge<'a, O> {
     pub fn new(stored: Scan<'a>, own: O) -> Self {
         Self { stored, own, stored_front: None, stored_back: None, own_front: None, own_back: None }
     }
@@ -143,19 +176,18 @@ impl<'a, O: DoubleEndedIterator<Item = Own<'a>>> Merge<'a, O> {
                 self.stored_front = self.stored.next().transpose()?.or_else(|| self.stored_back.take());
             }
             if self.own_front.is_none() {
-                self.own_front = self.own.next().or_else(|| self.own_back.take());
+                self.own_front = self.own.next().transpose()?.or_else(|| self.own_back.take());
             }
-            let Some((key, value)) = self.own_front else { return Ok(self.stored_front.take()) };
+            let Some((key, _)) = &self.own_front else { return Ok(self.stored_front.take()) };
             // The smaller key comes first. An own write hides the stored pair of its key.
             match &self.stored_front {
                 Some((stored, _)) if stored < key => return Ok(self.stored_front.take()),
                 Some((stored, _)) if stored == key => self.stored_front = None,
                 _ => {}
             }
-            self.own_front = None;
             // A removal gives no pair, so go on with the next key.
-            if let Some(value) = value {
-                return Ok(Some((key.clone(), value.clone())));
+            if let Some((key, Some(value))) = self.own_front.take() {
+                return Ok(Some((key, value)));
             }
         }
     }
@@ -166,24 +198,23 @@ impl<'a, O: DoubleEndedIterator<Item = Own<'a>>> Merge<'a, O> {
                 self.stored_back = self.stored.next_back().transpose()?.or_else(|| self.stored_front.take());
             }
             if self.own_back.is_none() {
-                self.own_back = self.own.next_back().or_else(|| self.own_front.take());
+                self.own_back = self.own.next_back().transpose()?.or_else(|| self.own_front.take());
             }
-            let Some((key, value)) = self.own_back else { return Ok(self.stored_back.take()) };
+            let Some((key, _)) = &self.own_back else { return Ok(self.stored_back.take()) };
             // As in `try_next`, but the larger key comes first.
             match &self.stored_back {
                 Some((stored, _)) if stored > key => return Ok(self.stored_back.take()),
                 Some((stored, _)) if stored == key => self.stored_back = None,
                 _ => {}
             }
-            self.own_back = None;
-            if let Some(value) = value {
-                return Ok(Some((key.clone(), value.clone())));
+            if let Some((key, Some(value))) = self.own_back.take() {
+                return Ok(Some((key, value)));
             }
         }
     }
 }
 
-impl<'a, O: DoubleEndedIterator<Item = Own<'a>>> Iterator for Merge<'a, O> {
+impl<O: DoubleEndedIterator<Item = Result<Own, Error>>> Iterator for Merge<'_, O> {
     type Item = Result<Pair, Error>;
 
     fn next(&mut self) -> Option<Self::Item> {
@@ -191,7 +222,7 @@ impl<'a, O: DoubleEndedIterator<Item = Own<'a>>> Iterator for Merge<'a, O> {
     }
 }
 
-impl<'a, O: DoubleEndedIterator<Item = Own<'a>>> DoubleEndedIterator for Merge<'a, O> {
+impl<O: DoubleEndedIterator<Item = Result<Own, Error>>> DoubleEndedIterator for Merge<'_, O> {
     fn next_back(&mut self) -> Option<Self::Item> {
         self.try_next_back().transpose()
     }

@@ -4,6 +4,7 @@
 mod files;
 mod full;
 mod keys;
+mod large;
 mod schedules;
 mod sessions;
 mod threads;

@@ -26,6 +26,9 @@ enum Step {
     Rollback(Slot),
     Commit(Slot),
     Resume(Slot),
+    Spill(Slot),
+    /// Begins a large commit, and gives it up after some steps.
+    GiveUp(Slot, u8),
     Collect(u8),
 }
 
@@ -102,6 +105,8 @@ fn play(steps: &[Step]) {
         | Step::Past(slot, _)
         | Step::Rollback(slot)
         | Step::Commit(slot)
+        | Step::Spill(slot)
+        | Step::GiveUp(slot, _)
         | Step::Resume(slot)) = step
         else {
             unreachable!("handled above")
@@ -194,6 +199,15 @@ fn play(steps: &[Step]) {
                     *own = then;
                 }
             }
+            Step::Spill(_) => store.spill(txn).unwrap(),
+            Step::GiveUp(_, steps) => {
+                store.spill(txn).unwrap();
+                let id = txn.spill_id().unwrap();
+                let mut commit = store.begin_large(running.swap_remove(slot).txn).unwrap();
+                (0..steps % 8).for_each(|_| _ = store.continue_large(&mut commit).unwrap());
+                store.end_spill(id);
+            }
+            Step::Resume(_) if txn.spill_id().is_some() => {}
             Step::Resume(_) => {
                 let bytes = crate::encoding::value::serialize(txn).unwrap();
                 *txn = crate::encoding::value::deserialize(&bytes).unwrap();
@@ -201,18 +215,25 @@ fn play(steps: &[Step]) {
             Step::Commit(_) => {
                 let Running { txn, own, read, .. } = running.swap_remove(slot);
                 let serializable = txn.isolation() == Isolation::Serializable;
-                let commit = txn.into_commit();
+                let spill = txn.spill_id();
+                assert_eq!(txn.has_writes(), !own.is_empty());
                 let changed = |range: &KeyRange| {
                     model.iter().any(|(key, versions)| range.contains(key) && versions.range(at + 1..).next().is_some())
                 };
                 let key_range = |key: &Vec<u8>| (Bound::Included(key.clone()), Bound::Included(key.clone()));
                 let conflict =
                     own.keys().any(|key| changed(&key_range(key))) || serializable && read.iter().any(changed);
-                match store.validate(&commit).unwrap() {
+                match txn.validate(&store).unwrap() {
                     Ok(()) => {
-                        assert!(!too_old && !conflict, "a conflict was missed: {commit:?}");
+                        assert!(!too_old && !conflict, "a conflict was missed: {txn:?}");
                         let version = store.applied() + 1;
-                        store.commit(version, commit.writes, []).unwrap();
+                        if spill.is_some() {
+                            let mut commit = store.begin_large(txn).unwrap();
+                            while store.continue_large(&mut commit).unwrap() {}
+                            assert_eq!(store.finish_large(&commit, None), Ok(version));
+                        } else {
+                            store.commit(version, txn.into_commit().writes, []).unwrap();
+                        }
                         for (key, value) in own {
                             model.entry(key).or_default().insert(version, value);
                         }
@@ -220,9 +241,17 @@ fn play(steps: &[Step]) {
                     Err(Conflict::TooOld { .. }) => assert!(too_old),
                     Err(found) => assert!(conflict, "no conflict, but {found:?}"),
                 }
+                if let Some(id) = spill {
+                    store.end_spill(id);
+                }
             }
         }
     }
+    // The next process finds what open transactions have spilled.
+    let mut store = Store::new(store.storage().clone()).unwrap();
+    while store.discard_step(None).unwrap() {}
+    assert_eq!(store.storage().scan((Bound::Included(vec![layout::SPILLED]), Bound::Unbounded)).count(), 0);
+    store.commit(store.applied() + 1, [], []).unwrap();
     // Each position that is still readable has the state that the model has for it.
     for at in store.watermark()..=store.applied() {
         let state: BTreeMap<_, _> =
@@ -250,6 +279,33 @@ fn busy_transactions_behave_as_the_model() {
                 steps.push(Step::Collect(*age));
             }
             steps.push(Step::Commit(value.wrapping_mul(*age)));
+        }
+        play(&steps);
+    });
+}
+
+/// One long transaction that spills often, beside short ones.
+#[test]
+fn transactions_that_spill_behave_as_the_model() {
+    check!().with_type::<(u8, Vec<(u8, Key, Limits)>)>().with_iterations(3_000).for_each(|(first, rounds)| {
+        spill::CHUNK.set(1 + usize::from(*first));
+        let begin = Step::Begin { serializable: first % 2 == 0, age: 0 };
+        let mut steps = vec![begin.clone()];
+        for (value, key, limits) in rounds.iter().cloned() {
+            steps.extend(match value % 32 {
+                0..8 => vec![Step::Set(0, key, value)],
+                8..11 => vec![Step::Delete(0, key)],
+                11..16 => vec![Step::Spill(0)],
+                16..19 => vec![Step::Savepoint(0)],
+                19..22 => vec![Step::Rollback(0)],
+                22..25 => vec![Step::Get(0, key)],
+                25 => vec![Step::Past(0, limits)],
+                26 => vec![Step::Scan(0, limits, vec![value > 99, true, false, false])],
+                27 => vec![begin.clone(), Step::Set(1, key, value), Step::Commit(1)],
+                28 => vec![begin.clone(), Step::Delete(1, key), Step::Spill(1), Step::Commit(1)],
+                29 => vec![begin.clone(), Step::Set(1, key, value), Step::GiveUp(1, value)],
+                _ => vec![Step::Commit(0), begin.clone()],
+            });
         }
         play(&steps);
     });

@@ -3,7 +3,7 @@
 use super::super::ast;
 use super::super::binder::column;
 use super::super::catalog::{Object, put, put_table, remove};
-use super::super::dml::{put_entry, rows_of};
+use super::super::dml::put_entry;
 use super::super::error::{Error, SqlState};
 use super::super::schema::{Index, IndexColumn, Table};
 use super::{Change, Result};
@@ -52,10 +52,9 @@ impl Change<'_> {
         // The number of a dropped index may be reused, since its entries were deleted.
         let id = table.indexes.iter().map(|index| index.id + 1).max().unwrap_or(0);
         let index = Index { id, name: name.to_string(), columns, unique, constraint };
-        let rows = rows_of(table, &*self.txn)?.collect::<Result<Vec<_>>>()?;
-        for (key, row) in rows {
-            put_entry(table, &index, &row, &key, self.txn)?;
-        }
+        self.for_each_pair(table.range(None), |txn, (key, row)| {
+            put_entry(table, &index, &table.decode_row(&row)?, &table.parse_row_key(&key)?, txn)
+        })?;
         table.indexes.push(index);
         put(self.txn, name, Object::Index(table.name.clone()))
     }

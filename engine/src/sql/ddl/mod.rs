@@ -10,6 +10,8 @@ mod create;
 mod drop;
 mod index;
 
+use std::ops::Bound;
+
 use super::ast::{self, Node};
 use super::binder::{Binder, Target};
 use super::catalog::{Catalog, Object, Statistics};
@@ -18,6 +20,12 @@ use super::functions::Registry;
 use super::output::Output;
 use super::schema::Table;
 use crate::mvcc::{Read, Transaction};
+use crate::storage::{KeyRange, Pair};
+
+knob! {
+    /// How many rows or index entries a schema change reads at once.
+    PAIRS = "ddl.pairs", 1024, at least 1
+}
 
 type Result<T> = std::result::Result<T, Failure>;
 
@@ -113,13 +121,24 @@ impl Change<'_> {
     }
 
     /// Deletes all keys in a range.
-    fn clear(&mut self, range: crate::storage::KeyRange) -> Result<()> {
-        // Validated at commit, so that a concurrent insert into the range is not missed.
-        let keys = self.txn.scan(range, Read::Constraint)?.map(|pair| pair.map(|(key, _)| key));
-        for key in keys.collect::<std::result::Result<Vec<_>, _>>()? {
-            self.txn.delete(key)?;
+    fn clear(&mut self, range: KeyRange) -> Result<()> {
+        self.for_each_pair(range, |txn, (key, _)| Ok(txn.delete(key)?))
+    }
+
+    /// Reads a range in parts, and lets `write` use the transaction in between. It must not add keys to the range.
+    fn for_each_pair(
+        &mut self,
+        (mut start, end): KeyRange,
+        mut write: impl FnMut(&mut dyn Transaction, Pair) -> Result<()>,
+    ) -> Result<()> {
+        loop {
+            // Validated at commit, so that a concurrent insert into the range is not missed.
+            let pairs = self.txn.scan((start, end.clone()), Read::Constraint)?.take(PAIRS.get());
+            let pairs = pairs.collect::<std::result::Result<Vec<_>, _>>()?;
+            let Some((last, _)) = pairs.last() else { return Ok(()) };
+            start = Bound::Excluded(last.clone());
+            pairs.into_iter().try_for_each(|pair| write(self.txn, pair))?;
         }
-        Ok(())
     }
 
     fn analyze(&mut self, names: &[ast::Name]) -> Result<()> {

@@ -66,7 +66,12 @@ impl References {
 
     /// A row was deleted, or changed to `new`.
     pub fn removed(&mut self, table: &Arc<Table>, old: Row, new: Option<Row>) {
-        if !table.referenced_by.is_empty() {
+        // Only keys can be referred to. An update of other columns needs no memory for its rows.
+        let keeps_keys = |new: &Row| {
+            let unique = table.indexes.iter().filter(|index| index.unique).flat_map(|index| &index.columns);
+            unique.map(|by| &by.column).chain(&table.primary_key).all(|&column| old[column] == new[column])
+        };
+        if !table.referenced_by.is_empty() && !new.as_ref().is_some_and(keeps_keys) {
             self.gone.push((Arc::clone(table), old, new));
         }
     }

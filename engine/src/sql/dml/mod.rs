@@ -9,10 +9,12 @@
 mod foreign;
 mod write;
 
+use std::collections::BTreeSet;
+
 use super::algebra::{Expr, Node};
 use super::binder::{Delete, Insert, OnConflict, Returning, Update};
 use super::error::{Error, Failure, SqlState};
-use super::executor;
+use super::executor::{self, Spool};
 use super::plan::Environment;
 use super::schema::keys::RowKey;
 use super::schema::{Row, Table};
@@ -23,7 +25,7 @@ pub(super) use foreign::{has_key, violation};
 pub(super) use write::{check_row, put_entry, put_row, rows_of};
 
 use foreign::References;
-use write::{Change, apply};
+use write::{Change, add_new, apply, remove_old};
 
 type Result<T> = std::result::Result<T, Failure>;
 
@@ -64,12 +66,26 @@ impl Writing<'_> {
         self.start(returning.into_iter().flat_map(|returning| &returning.exprs))
     }
 
-    fn collect(&self, node: &Node) -> Result<Vec<Row>> {
-        let context = self.context();
-        match node {
-            Node::Values { rows, .. } => executor::values(rows, &context),
-            node => executor::open(node, &context)?.collect(),
+    fn collect(&self, node: &Node) -> Result<Spool> {
+        Spool::of(node, &self.context())
+    }
+}
+
+/// The rows that a statement has met. A join can return a row several times, and only the first counts. Without one, the
+/// keys need no memory.
+struct Seen(Option<BTreeSet<RowKey>>);
+
+impl Seen {
+    fn of(source: &Node) -> Self {
+        match source {
+            Node::Scan(_) => Self(None),
+            Node::Project { input, .. } | Node::Filter { input, .. } => Self::of(input),
+            _ => Self(Some(BTreeSet::new())),
         }
+    }
+
+    fn is_new(&mut self, key: &RowKey) -> bool {
+        self.0.as_mut().is_none_or(|keys| keys.insert(key.clone()))
     }
 }
 
@@ -100,7 +116,7 @@ impl Written {
 
 pub(super) fn insert(insert: &Insert, writing: &mut Writing<'_>) -> Result<Written> {
     let Insert { target, source, conflict, returning } = insert;
-    let rows = writing.collect(source)?;
+    let rows = writing.collect(source)?.rows();
     // The source has been read and nothing is written yet: this is the state that later expressions see.
     let start = writing.start_of(returning.as_ref());
     let update = conflict.as_ref().and_then(|conflict| conflict.update.as_ref());
@@ -112,9 +128,9 @@ pub(super) fn insert(insert: &Insert, writing: &mut Writing<'_>) -> Result<Writt
     let mut count = 0;
     // The rows that this statement inserted or updated under ON CONFLICT DO UPDATE. It may not update one again,
     // because the result would depend on the order of the input.
-    let mut touched: Vec<RowKey> = Vec::new();
+    let mut touched: BTreeSet<RowKey> = BTreeSet::new();
     for row in rows {
-        let row = check_row(target, row, writing.params)?;
+        let row = check_row(target, row?, writing.params)?;
         if let Some(conflict) = conflict
             && let Some((key, old)) = conflicting(&target.table, conflict, &row, writing.txn)?
         {
@@ -152,7 +168,7 @@ pub(super) fn insert(insert: &Insert, writing: &mut Writing<'_>) -> Result<Writt
         let key = put_row(&target.table, &row, writing.txn)?;
         references.inserted(&target.table, &row);
         if conflict.as_ref().is_some_and(|conflict| conflict.update.is_some()) {
-            touched.push(key);
+            touched.insert(key);
         }
         count += 1;
         if keep {
@@ -199,16 +215,45 @@ fn conflicting(
 /// UPDATE. Each source row has the table's columns, the row's key, the new values, and then what RETURNING reads
 /// besides.
 pub(super) fn update(update: &Update, writing: &mut Writing<'_>) -> Result<Written> {
-    let Update { target, source, columns, returning } = update;
-    let table = &target.table;
-    let width = table.columns.len();
-    let mut changes = Vec::new();
-    let mut written = Vec::new();
-    let mut seen = std::collections::BTreeSet::new();
-    for mut row in writing.collect(source)? {
+    let Update { target, source, returning, .. } = update;
+    let parts = writing.collect(source)?;
+    let start = writing.start_of(returning.as_ref());
+    // All old keys go before the first new one comes, so several parts need two passes.
+    let first_pass = parts.again();
+    let has_two_passes = first_pass.is_some();
+    let mut seen = Seen::of(source);
+    for rows in first_pass.into_iter().flatten() {
+        let changes = updates(update, rows?, &mut seen, &mut Vec::new(), writing)?;
+        remove_old(&target.table, &changes, writing.txn)?;
+    }
+    seen = Seen::of(source);
+    let (mut count, mut written, mut references) = (0, Vec::new(), References::default());
+    for rows in parts {
+        let changes = updates(update, rows?, &mut seen, &mut written, writing)?;
+        count += changes.len();
+        if !has_two_passes {
+            remove_old(&target.table, &changes, writing.txn)?;
+        }
+        add_new(&target.table, changes, writing.txn, &mut references)?;
+    }
+    references.settle(writing)?;
+    Written::new(count, &written, returning.as_ref(), writing, start)
+}
+
+/// The changes for some source rows of an UPDATE. Appends to `written` what RETURNING reads.
+fn updates(
+    update: &Update,
+    rows: Vec<Row>,
+    seen: &mut Seen,
+    written: &mut Vec<Row>,
+    writing: &Writing<'_>,
+) -> Result<Vec<Change>> {
+    let Update { target, columns, returning, .. } = update;
+    let width = target.table.columns.len();
+    let mut changes = Vec::with_capacity(rows.len());
+    for mut row in rows {
         let key = RowKey::from_value(&row[width])?;
-        // UPDATE ... FROM may join a row with several others. Only the first counts.
-        if !seen.insert(key.clone()) {
+        if !seen.is_new(&key) {
             continue;
         }
         let rest = row.split_off(width + 1);
@@ -224,36 +269,33 @@ pub(super) fn update(update: &Update, writing: &mut Writing<'_>) -> Result<Writt
         }
         changes.push(Change { key, old: Some(row), new: Some(new) });
     }
-    let count = changes.len();
-    let start = writing.start_of(returning.as_ref());
-    let mut references = References::default();
-    apply(table, changes, writing.txn, &mut references)?;
-    references.settle(writing)?;
-    Written::new(count, &written, returning.as_ref(), writing, start)
+    Ok(changes)
 }
 
 /// DELETE. Each source row has the table's columns, the row's key, and then what RETURNING reads besides.
 pub(super) fn delete(delete: &Delete, writing: &mut Writing<'_>) -> Result<Written> {
     let Delete { target, source, returning } = delete;
     let width = target.table.columns.len();
-    let mut changes = Vec::new();
-    let mut written = Vec::new();
-    let mut seen = std::collections::BTreeSet::new();
-    for mut row in writing.collect(source)? {
-        let key = RowKey::from_value(&row[width])?;
-        if !seen.insert(key.clone()) {
-            continue;
-        }
-        if returning.is_some() {
-            written.push(row[..width].iter().chain(&row[width + 1..]).cloned().collect());
-        }
-        row.truncate(width);
-        changes.push(Change { key, old: Some(row), new: None });
-    }
-    let count = changes.len();
+    let parts = writing.collect(source)?;
     let start = writing.start_of(returning.as_ref());
-    let mut references = References::default();
-    apply(&target.table, changes, writing.txn, &mut references)?;
+    let (mut count, mut written, mut references) = (0, Vec::new(), References::default());
+    let mut seen = Seen::of(source);
+    for rows in parts {
+        let mut changes = Vec::new();
+        for mut row in rows? {
+            let key = RowKey::from_value(&row[width])?;
+            if !seen.is_new(&key) {
+                continue;
+            }
+            if returning.is_some() {
+                written.push(row[..width].iter().chain(&row[width + 1..]).cloned().collect());
+            }
+            row.truncate(width);
+            changes.push(Change { key, old: Some(row), new: None });
+        }
+        count += changes.len();
+        apply(&target.table, changes, writing.txn, &mut references)?;
+    }
     references.settle(writing)?;
     Written::new(count, &written, returning.as_ref(), writing, start)
 }

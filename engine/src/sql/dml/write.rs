@@ -19,8 +19,8 @@ const MAX_KEY: usize = 8 << 10;
 pub(super) struct Change {
     pub key: RowKey,
     /// The row before; `None` for an insert, which ignores `key`.
-    /// The row after; `None` for a delete.
     pub old: Option<Row>,
+    /// The row after; `None` for a delete.
     pub new: Option<Row>,
 }
 
@@ -166,8 +166,13 @@ pub(super) fn apply(
     txn: &mut dyn Transaction,
     references: &mut References,
 ) -> Result<Vec<RowKey>> {
-    let mut keys = Vec::with_capacity(changes.len());
-    for Change { key, old, new } in &changes {
+    remove_old(table, &changes, txn)?;
+    add_new(table, changes, txn, references)
+}
+
+/// The first half of [`apply`].
+pub(super) fn remove_old(table: &Table, changes: &[Change], txn: &mut dyn Transaction) -> Result<()> {
+    for Change { key, old, new } in changes {
         let Some(old) = old else { continue };
         // A new primary key moves the row.
         let moved = match new {
@@ -184,6 +189,17 @@ pub(super) fn apply(
             txn.delete(table.row_key(key))?;
         }
     }
+    Ok(())
+}
+
+/// The second half of [`apply`].
+pub(super) fn add_new(
+    table: &std::sync::Arc<Table>,
+    changes: Vec<Change>,
+    txn: &mut dyn Transaction,
+    references: &mut References,
+) -> Result<Vec<RowKey>> {
+    let mut keys = Vec::with_capacity(changes.len());
     for Change { key, old, new } in changes {
         let Some(new) = new else {
             if let Some(old) = old {

@@ -40,6 +40,7 @@ mod set;
 mod sort;
 mod sort_keys;
 mod spill;
+mod spool;
 mod store;
 mod subquery;
 
@@ -55,6 +56,7 @@ pub use batch::Batch;
 use batch::WANTED;
 pub use context::{Clock, Context, Profile, STEPS_PER_MILLISECOND, Settings, Tally};
 pub use spill::{DiskSpill, Spill, SpillFile};
+pub(super) use spool::Spool;
 
 use evaluate::{Env, Tuple};
 
