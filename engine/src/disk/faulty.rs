@@ -36,7 +36,7 @@ pub(crate) enum Fault {
 #[derive(Clone, Default)]
 pub(crate) struct FaultyDisk(Rc<RefCell<State>>);
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct State {
     names: BTreeMap<String, Entry>,
     /// The names as of the last syncs of their directories.
@@ -56,6 +56,7 @@ struct State {
     space: Option<usize>,
     powerless: bool,
     counts: Counts,
+    read_ahead: Vec<std::ops::Range<u64>>,
 }
 
 /// The number of writes and syncs of files.
@@ -71,13 +72,14 @@ enum Entry {
     File(usize),
 }
 
+#[derive(Clone)]
 enum Change {
     Create(String, Entry),
     Rename(String, String, Entry),
     Remove(String, Entry),
 }
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct Contents {
     current: Vec<u8>,
     durable: Vec<u8>,
@@ -85,6 +87,7 @@ struct Contents {
     pieces: Vec<Piece>,
 }
 
+#[derive(Clone)]
 enum Piece {
     Write(usize, Vec<u8>),
     SetLen(usize),
@@ -130,6 +133,16 @@ impl FaultyDisk {
     /// Sets a fault for one operation, by its number since the last restart.
     pub(crate) fn fault_at(&self, operation: usize, fault: Fault) {
         self.0.borrow_mut().fault = Some((operation, fault));
+    }
+
+    /// Another disk in the same state.
+    pub(crate) fn fork(&self) -> Self {
+        Self(Rc::new(RefCell::new(self.0.borrow().clone())))
+    }
+
+    /// The ranges of bytes that were to be read ahead since the last call.
+    pub(crate) fn take_read_ahead(&self) -> Vec<std::ops::Range<u64>> {
+        std::mem::take(&mut self.0.borrow_mut().read_ahead)
     }
 
     /// Cancels the fault.
@@ -430,6 +443,10 @@ impl File for FaultyFile {
             }
             if missing == 0 { Ok(()) } else { Err(ErrorKind::NoSpace) }
         })
+    }
+
+    fn read_ahead(&self, offset: u64, len: u64) {
+        self.disk.0.borrow_mut().read_ahead.push(offset..offset + len);
     }
 
     fn len(&self) -> Result<u64, Error> {

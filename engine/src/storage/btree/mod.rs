@@ -113,7 +113,9 @@ impl<D: Disk> BTree<D> {
             let mut reason = vec![0; file.len()? as usize];
             disk::read_steadily(&file, &mut reason, 0).map_err(Error::from_read)?;
             let (found, note) = (String::from_utf8_lossy(&reason), directory.file(DAMAGE));
-            let reason = format!("damage was found before ({found}); restore a backup, or remove {note:?} to read the other pages");
+            let reason = format!(
+                "damage was found before ({found}); restore a backup, or remove {note:?} to read the other pages"
+            );
             return Err(Error::Corrupt { path, offset: 0, reason });
         }
         Self::recover(directory, lock, options)

@@ -13,12 +13,12 @@
 use std::collections::BTreeMap;
 
 use super::checkpoint::Checkpoint;
-use super::read_ahead::Streak;
 use super::file::DataFile;
 use super::log::{Builder, Change, Kind, Log, Record};
 use super::page::{HEADER, Lsn, Page, PageNo};
 use super::patch;
 use super::pool::Pool;
+use super::read_ahead::Streak;
 use crate::disk::Disk;
 use crate::storage::Error;
 

@@ -26,7 +26,13 @@ pub(super) struct Pool {
 
 impl Pool {
     pub fn new(replacement: Replacement, capacity: usize) -> Self {
-        Self { frames: PageMap::default(), dirty: BTreeSet::new(), policy: replacement.policy(capacity), hits: 0, misses: 0 }
+        Self {
+            frames: PageMap::default(),
+            dirty: BTreeSet::new(),
+            policy: replacement.policy(capacity),
+            hits: 0,
+            misses: 0,
+        }
     }
 
     pub fn len(&self) -> usize {

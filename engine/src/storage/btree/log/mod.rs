@@ -77,7 +77,8 @@ impl<D: Disk> Log<D> {
             directory.remove(&Directory::<D>::log(number))?;
         }
         let end = analysis.end;
-        let log = Self { directory, health, current: Arc::new(current), old, end, reserved: end, debt: 0, space: (None, 0) };
+        let log =
+            Self { directory, health, current: Arc::new(current), old, end, reserved: end, debt: 0, space: (None, 0) };
         Ok((log, analysis))
     }
 

@@ -8,6 +8,7 @@ use super::*;
 
 /// The states that a store may have after a crash: one after each batch, beginning with the last one that is durable
 /// for certain.
+#[derive(Clone)]
 pub(super) struct Possible {
     states: Vec<Map>,
 }
@@ -146,6 +147,7 @@ fn recovers(disk: &FaultyDisk, options: BTreeOptions, mut possible: Possible, ra
     };
     disk.disarm();
     possible.found(contents(&store).expect("reads"));
+    store.survey().expect("is in order");
     run(&mut store, &mut possible, &script()[..6]).expect("goes on");
     drop(store);
     disk.lose_power(random);
@@ -190,6 +192,24 @@ fn power_is_lost_again_during_recovery() {
             recovers(disk, TINY, possible, &mut random);
         });
     }
+}
+
+#[test]
+fn power_is_lost_at_every_operation_of_every_recovery() {
+    let options = BTreeOptions { log_bytes: 3_000, ..TINY };
+    with_each_fault(Fault::PowerLoss, options, |crashed, possible, first| {
+        crashed.lose_power(&mut Random(first));
+        for second in 0.. {
+            let disk = crashed.fork();
+            disk.fault_at(second, Fault::PowerLoss);
+            let Err(error) = open(&disk, options) else { break };
+            assert!(disk.is_powerless(), "{error}");
+            disk.lose_power(&mut Random(first << 32 | second as u64));
+            let store = open(&disk, options).expect("opens");
+            possible.clone().found(contents(&store).expect("reads"));
+            store.survey().expect("is in order");
+        }
+    });
 }
 
 #[test]

@@ -2,6 +2,7 @@
 
 mod crash;
 mod damage;
+mod long;
 mod shape;
 mod space;
 

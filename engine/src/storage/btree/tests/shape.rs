@@ -164,3 +164,40 @@ fn a_survey_finds_what_is_out_of_order() {
         assert!(error.contains(expected), "{error}");
     }
 }
+
+/// A tree whose leaves are in no order in the file.
+fn scattered<D: Disk>(disk: &D) -> BTree<D> {
+    let mut store = open(disk, BTreeOptions { page_size: 2_048, log_bytes: 1 << 20, ..SMALL }).unwrap();
+    for number in 0..3_000_u32 {
+        let key = (number * 7_919 % 3_000).to_be_bytes().to_vec();
+        store.apply(Batch { operations: vec![(key, Some(vec![1; 200]))] }).unwrap();
+    }
+    store
+}
+
+#[test]
+fn scans_read_most_leaves_ahead_and_lookups_none() {
+    let disk = faulty::FaultyDisk::default();
+    let store = scattered(&disk);
+    let leaves = u64::from(store.survey().unwrap().levels[0].nodes);
+    (0..3_000_u32).for_each(|number| assert!(store.get(&number.to_be_bytes()).unwrap().is_some()));
+    assert_eq!(disk.take_read_ahead(), []);
+    for reverse in [false, true] {
+        let scan = store.scan_keys((Bound::Unbounded, Bound::Unbounded));
+        assert_eq!(
+            if reverse { scan.rev().map(Result::unwrap).collect::<Vec<_>>().len() } else { scan.count() },
+            3_000
+        );
+        let pages = disk.take_read_ahead().iter().map(|bytes| bytes.end - bytes.start).sum::<u64>() / 2_048;
+        assert!((leaves * 9 / 10..leaves).contains(&pages), "{pages} of {leaves} leaves");
+    }
+}
+
+#[test]
+fn a_sample_is_close_to_a_survey() {
+    let store = scattered(&MemDisk::new());
+    let (sample, survey) = (store.sample().unwrap().unwrap(), store.survey().unwrap());
+    assert!(sample.estimated && !survey.estimated);
+    assert_eq!((sample.levels.len(), sample.levels[0].nodes), (survey.levels.len(), survey.levels[0].nodes));
+    assert!(sample.levels[0].fill_percent(2_048).abs_diff(survey.levels[0].fill_percent(2_048)) <= 3);
+}
