@@ -26,7 +26,7 @@ pub const TICK: Duration = Duration::from_millis(100);
 const STEPS_AT_ONCE: u64 = 5_000;
 
 /// The storage engine of new nodes.
-const ENGINE: Engine = Engine::BitCask;
+const ENGINE: Engine = Engine::BTree;
 
 /// A statement that runs apart from the node.
 pub struct Job {
@@ -118,6 +118,16 @@ impl Host {
             start(Job { job, replica: self.node.replica() });
         }
         Ok(more)
+    }
+}
+
+impl Drop for Host {
+    fn drop(&mut self) {
+        if !std::thread::panicking()
+            && let Err(error) = self.node.close()
+        {
+            tracing::warn!(%error, "the store was not closed, so it takes longer to open it again");
+        }
     }
 }
 

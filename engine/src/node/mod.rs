@@ -332,6 +332,11 @@ impl<D: Disk, S: Storage> Node<D, S> {
         }
     }
 
+    /// Prepares the store for a quick start, before the node is dropped. Nothing is lost without it.
+    pub fn close(&mut self) -> Result<(), Error> {
+        Ok(self.replica().0.write().storage_mut().close()?)
+    }
+
     pub fn id(&self) -> NodeId {
         self.config.id
     }
