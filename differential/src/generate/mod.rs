@@ -109,7 +109,7 @@ fn is_join(from: &From) -> bool {
 pub fn case(u: &mut Unstructured<'_>) -> Case {
     let mut draw = Draw(u);
     let wild = draw.chance(1, 5);
-    let reopen = draw.chance(1, 200);
+    let reopen = draw.chance(1, 20);
     let mut generator = Generator {
         draw,
         wild,

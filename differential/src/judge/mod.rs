@@ -12,7 +12,7 @@
 //! | references | after a write: as a query for rows that violate a foreign key |
 //! | indexes | after a write or a rollback: as the entries of each index |
 //! | transactions | after BEGIN, COMMIT, a savepoint or a rollback: all rows, as the other databases have them |
-//! | reopen | after the database was closed and opened again |
+//! | reopen | after the database was closed and opened again: BitCask, and a B+ tree into which each write spills |
 //!
 //! A difference is excused only by one of these rules, and each use is counted:
 //!
@@ -25,6 +25,8 @@
 //! - *RESTRICT at once*: SQLite checks RESTRICT during the statement, the engine at its end.
 //! - *a key of its own*: SQLite (3.54) rejects an UPDATE that leaves a row's key unchanged, if the row itself and
 //!   others refer to that key. The judge *references* still finds real violations.
+//! - *an orphan in SQLite*: SQLite accepts an UPDATE of rows that refer to each other, and its own `foreign_key_check` then
+//!   finds the violation that the engine has refused.
 //! - *gone already*: SQLite's count omits rows that a cascade removed before the DELETE reached them.
 //! - *a schema that was rolled back*: a failed statement has undone a schema change that later ones need. The case ends.
 //! - *a row twice*: ON CONFLICT DO UPDATE meets a row that the same statement wrote (21000). SQLite updates it again.

@@ -2,7 +2,9 @@
 
 use engine::Database;
 use engine::database::DatabaseOptions;
+use engine::knob::{self, Knob};
 use engine::sql::Failure;
+use engine::storage::Engine;
 
 use super::answer::{Answer, Rows, same};
 use super::engine::{USUAL, answer, parsed};
@@ -19,6 +21,24 @@ pub(super) fn judge(case: &Case, mut judged: Session<'_>) -> anyhow::Result<Opti
     let case = &Case { steps, ..*case };
     judged.engine.run(&parsed("ROLLBACK"), &[]);
     judged.follow(case, case.steps.len() - 1, false);
+    if let Some(mismatch) = judge_on(Engine::BitCask, case, &mut judged)? {
+        return Ok(Some(mismatch));
+    }
+    set_spill_knobs(|knob| knob.least);
+    let found = judge_on(Engine::BTree, case, &mut judged);
+    set_spill_knobs(|knob| knob.default);
+    found
+}
+
+/// With their least values, each transaction is treated like one that is larger than memory.
+fn set_spill_knobs(value: fn(&Knob) -> usize) {
+    for name in ["mvcc.write_buffer", "mvcc.spill_chunk", "spool.memory", "ddl.pairs"] {
+        let knob = knob::all().into_iter().find(|knob| knob.name == name).expect("the engine has this knob");
+        knob.set(value(knob));
+    }
+}
+
+fn judge_on(engine: Engine, case: &Case, judged: &mut Session<'_>) -> anyhow::Result<Option<Mismatch>> {
     let directory = tempfile::tempdir()?;
     let options = DatabaseOptions { sync: false, ..DatabaseOptions::default() };
     let texts = script(case, Dialect::Engine);
@@ -27,7 +47,7 @@ pub(super) fn judge(case: &Case, mut judged: Session<'_>) -> anyhow::Result<Opti
         Err(Failure::Sql(error)) => Answer::Error { state: error.state.code().to_string(), message: error.to_string() },
         Err(Failure::Storage(error)) => Answer::Error { state: "storage".to_string(), message: error.to_string() },
     };
-    let database = Database::open_with(directory.path(), options)?;
+    let database = Database::open_any(directory.path(), engine, options)?;
     let mut session = database.session();
     for (step, text) in case.steps.iter().zip(&texts) {
         // Errors are ignored, since the same statements failed in memory. The rows are compared below.
@@ -46,7 +66,7 @@ pub(super) fn judge(case: &Case, mut judged: Session<'_>) -> anyhow::Result<Opti
     let before: Vec<Answer> = queries.iter().map(|(_, sql)| run(&mut session, sql)).collect();
     drop(session);
     drop(database);
-    let database = Database::open_with(directory.path(), options)?;
+    let database = Database::open_any(directory.path(), engine, options)?;
     let mut session = database.session();
     for ((position, sql), before) in queries.iter().zip(before) {
         let after = run(&mut session, sql);
@@ -61,7 +81,7 @@ pub(super) fn judge(case: &Case, mut judged: Session<'_>) -> anyhow::Result<Opti
         if !fine(&memory, &before) || !fine(&before, &after) {
             let sides = vec![
                 (sql.clone(), memory),
-                ("in a directory".to_string(), before),
+                (format!("in a directory, with {engine:?}"), before),
                 ("after opening it again".to_string(), after),
             ];
             return Ok(Some(Mismatch { judge: "reopen", step: *position, sides }));

@@ -71,6 +71,11 @@ impl Sqlite {
         !self.connection.is_autocommit()
     }
 
+    /// Whether a row violates a foreign key, by SQLite's own check.
+    pub fn has_orphans(&self) -> bool {
+        matches!(self.run("PRAGMA foreign_key_check"), Answer::Rows { rows, .. } if !rows.is_empty())
+    }
+
     /// Replaces the rows of the tables.
     pub fn replace(&self, tables: Vec<TableRows<'_>>) -> anyhow::Result<()> {
         // The rows are consistent as a whole, but not while they are replaced. Unlike this option, the pragma does

@@ -228,6 +228,7 @@ impl Session<'_> {
             // The judge of references has already checked that no row violates a foreign key.
             (None, Some("23503")) if family.restricts => Some("RESTRICT at once"),
             (None, Some("23503")) if update && family.refers_to_itself => Some("a key of its own"),
+            (Some("23503"), None) if sqlite.has_orphans() => Some("an orphan in SQLite"),
             (Some("21000"), _) if found.state().is_none() || found.is_class("23") => Some("a row twice"),
             _ => None,
         };
