@@ -1,6 +1,7 @@
 //! Open files: reads, writes and syncs, and the faults that can hit each of them.
 
 use super::SimDisk;
+use super::background::{Background, WriteBack};
 use super::contents::Contents;
 use super::decisions::{Decision, Kind, Topic};
 use super::directory::FileRef;
@@ -8,6 +9,7 @@ use super::journal::sectors;
 use super::options::MAX_FILE_LEN;
 use super::state::State;
 use engine::disk::{Error, ErrorKind, File};
+use std::cell::RefCell;
 use std::fmt;
 use std::ops::Range;
 use std::rc::Rc;
@@ -17,6 +19,7 @@ pub struct SimFile {
     disk: SimDisk,
     path: Rc<str>,
     contents: FileRef,
+    background: RefCell<Background>,
 }
 
 impl fmt::Debug for SimFile {
@@ -27,7 +30,7 @@ impl fmt::Debug for SimFile {
 
 impl SimFile {
     pub(super) fn new(disk: SimDisk, path: &str, contents: FileRef) -> Self {
-        Self { disk, path: path.into(), contents }
+        Self { disk, path: path.into(), contents, background: RefCell::default() }
     }
 
     fn operate<T>(
@@ -49,7 +52,12 @@ impl SimFile {
 
 impl File for SimFile {
     fn read_at(&self, buf: &mut [u8], offset: u64) -> Result<(), Error> {
+        let busy_us = self.disk.state.borrow().busy_us;
         self.operate("read", Kind::Read, |state, contents, ordinal| {
+            if let Some(arrival_us) = self.background.borrow().arrival_us(offset, buf.len()) {
+                state.busy_us = busy_us;
+                state.wait_until(arrival_us);
+            }
             let range = range(offset, buf.len())?.ok_or(ErrorKind::UnexpectedEof)?;
             // Checked before the faults, so a read past the end always fails in the same way.
             let bytes = contents.get(range.clone()).ok_or(ErrorKind::UnexpectedEof)?;
@@ -128,19 +136,53 @@ impl File for SimFile {
     fn sync(&self) -> Result<(), Error> {
         self.operate("sync", Kind::Sync, |state, contents, ordinal| {
             state.counters.syncs += 1;
-            if state.fail_sync(ordinal) {
-                // Linux can treat a failed writeback like this: the pages count as clean, and the next sync succeeds.
-                if contents.is_unsynced()
-                    && state.decide(Decision::PagesDropped(ordinal), state.device.sync_failure_drops_ppm)
-                {
-                    state.counters.dropped_pages += contents.drop_unsynced();
+            if let Some(WriteBack { end_us, has_failed }) = self.background.borrow_mut().write_back.take() {
+                state.wait_until(end_us);
+                if has_failed {
+                    return Err(ErrorKind::Io);
                 }
-                return Err(ErrorKind::Io);
             }
+            write_out(state, contents, ordinal)?;
             contents.sync();
             Ok(())
         })
     }
+
+    fn read_ahead(&self, offset: u64, len: u64) {
+        let state = self.disk.state.borrow();
+        let end_us = state.now_us().saturating_add(state.options.read_us).saturating_add(state.stall_us);
+        self.background.borrow_mut().request(offset..offset.saturating_add(len), end_us);
+    }
+
+    fn write_back(&self) {
+        self.background.borrow_mut().write_back.get_or_insert_with(|| {
+            let busy_us = self.disk.state.borrow().busy_us;
+            let has_failed = self.operate("write back", Kind::Sync, write_out).is_err();
+            let mut state = self.disk.state.borrow_mut();
+            let end_us = state.now_us();
+            state.busy_us = busy_us;
+            WriteBack { end_us, has_failed }
+        });
+    }
+
+    fn is_writing_back(&self) -> bool {
+        let mut state = self.disk.state.borrow_mut();
+        // The question takes time, so a process that asks again and again comes to an end.
+        state.busy_us = state.busy_us.saturating_add(1);
+        self.background.borrow().write_back.is_some_and(|write_back| state.now_us() < write_back.end_us)
+    }
+}
+
+/// Decides whether the device fails to take the unsynced changes.
+fn write_out(state: &mut State, contents: &mut Contents, ordinal: u64) -> Result<(), ErrorKind> {
+    if !state.fail_sync(ordinal) {
+        return Ok(());
+    }
+    // Linux can treat a failed writeback like this: the pages count as clean, and the next sync succeeds.
+    if contents.is_unsynced() && state.decide(Decision::PagesDropped(ordinal), state.device.sync_failure_drops_ppm) {
+        state.counters.dropped_pages += contents.drop_unsynced();
+    }
+    Err(ErrorKind::Io)
 }
 
 /// Replaces the bytes of a read by wrong ones, if such a fault happens.

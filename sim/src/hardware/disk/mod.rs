@@ -34,6 +34,7 @@
 //! changes; damage to names; sectors that are torn within; a device that acknowledges a sync and does nothing; files
 //! that locks leave behind; links, permissions, and the removal of directories.
 
+mod background;
 mod contents;
 mod counters;
 mod damage;
@@ -211,7 +212,15 @@ impl SimDisk {
 
     /// Returns the time that operations have taken since the last call, in microseconds.
     pub fn take_busy_us(&self) -> u64 {
-        std::mem::take(&mut self.state.borrow_mut().busy_us)
+        let mut state = self.state.borrow_mut();
+        state.since_us = state.now_us();
+        std::mem::take(&mut state.busy_us)
+    }
+
+    /// Tells the present time, so that work in the background goes on while the process is idle.
+    pub fn tell_time_us(&self, now_us: u64) {
+        let mut state = self.state.borrow_mut();
+        state.since_us = state.since_us.max(now_us);
     }
 
     /// The counts since the disk was created, over all processes.

@@ -35,6 +35,8 @@ pub(super) struct State {
     pub(super) stall_us: u64,
     /// The time that operations have taken and that the host has not asked for yet.
     pub(super) busy_us: u64,
+    /// The time at which `busy_us` began.
+    pub(super) since_us: u64,
     pub(super) names: Directory,
     /// The sum over all files that have a name.
     pub(super) account: Account,
@@ -91,6 +93,7 @@ impl State {
             crash_after: None,
             stall_us: 0,
             busy_us: 0,
+            since_us: 0,
             names: Directory::new(device.sector as usize),
             account: Account::default(),
             capacity: None,
@@ -100,6 +103,15 @@ impl State {
             next_lock: 0,
             counters: Counters::default(),
         }
+    }
+
+    pub(super) fn now_us(&self) -> u64 {
+        self.since_us.saturating_add(self.busy_us)
+    }
+
+    /// Lets the process wait until a time.
+    pub(super) fn wait_until(&mut self, time_us: u64) {
+        self.busy_us = self.busy_us.max(time_us.saturating_sub(self.since_us));
     }
 
     /// The size of a sector in bytes.
