@@ -70,8 +70,8 @@ impl StorageOptions {
     /// Replaces a drawn store by one of pages in some runs. These draws came later, so they are the last of their record. A
     /// page has whole sectors: otherwise a write could not repair a sector that cannot be read.
     pub(crate) fn or_pages<const N: usize>(self, record: &mut Record<N>, sector: u32) -> Self {
-        let in_pages = record.percent(35);
-        let page_size = record.choose(&[512, 512, 1_024, 4_096]).max(sector);
+        let in_pages = record.percent(52);
+        let page_size = [512, 1_024, 4_096, 8_192, 32_768][record.weighted(&[60, 25, 11, 3, 1])].max(sector);
         let pages = record.scale(4, 256) as u32;
         let replacement = record.choose(&[Replacement::Lru, Replacement::Lru2, Replacement::Clock, Replacement::Arc]);
         // A checkpoint syncs several times. One for each batch would take longer than an election.

@@ -4,6 +4,7 @@
 
 use super::Size;
 use super::region::{Record, Region};
+use crate::knobs::Knobs;
 use crate::scenario::{Clock, DiskOptions, EngineOptions, FaultsMode, Latency, NetworkOptions};
 use crate::storage::StorageOptions;
 
@@ -138,5 +139,18 @@ pub(super) fn engine(
         storage: storage.or_pages(record, disk.sector),
         flush_every,
         cached_statements,
+    }
+}
+
+/// In some runs, each statement is a job that reads small leaves, and garbage is collected while it does. A reader's bugs
+/// need all three at once, which independent draws rarely give.
+pub(super) fn slow_readers(record: &mut Record<192>, engine: &mut EngineOptions, knobs: &mut Knobs) {
+    let (are_jobs, leaf) = (record.percent(25), record.scale(16, 128));
+    let (collects, retention) = (record.percent(60), record.range(3, 8));
+    if are_jobs {
+        knobs.extend([("node.steps_at_once".to_owned(), 0), ("memory.leaf".to_owned(), leaf as usize)]);
+        if collects {
+            engine.retention = Some(retention);
+        }
     }
 }

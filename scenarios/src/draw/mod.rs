@@ -78,7 +78,7 @@ impl Scenario {
         let network = environment::network(&mut region("network").record(), faults_mode);
         let disk = environment::disk(&mut region("disk").record(), faults_mode);
         let clocks = environment::clocks(&mut region("clocks"), size.nodes, faults_mode);
-        let engine = environment::engine(&mut options, &size, &network, &disk);
+        let mut engine = environment::engine(&mut options, &size, &network, &disk);
         let election_us = u64::from(engine.tick_ms) * u64::from(engine.election_ticks) * 1_000;
         let client_timeout_ms = (election_us * options.range(1, 4) / 1_000).clamp(200, 5_000) as u32;
         let patience = options.range(1, 8) as u32;
@@ -93,7 +93,8 @@ impl Scenario {
         let buggify = if acts_up { options.range(1, u64::from(u32::MAX)) } else { 0 };
         let core = Self::core(&mut options, size.nodes, faults_mode);
         let (changed, of_knobs) = (options.percent(70), options.range(0, u64::from(u32::MAX)));
-        let knobs = if changed { knobs::draw(of_knobs) } else { Knobs::new() };
+        let mut knobs = if changed { knobs::draw(of_knobs) } else { Knobs::new() };
+        environment::slow_readers(&mut options, &mut engine, &mut knobs);
 
         let plan = clients::Plan::draw(&mut region("workload").record(), &size, overrides.scenario);
         let clients = (1..=size.clients)

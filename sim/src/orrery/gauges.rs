@@ -5,7 +5,7 @@
 
 use engine::mvcc;
 use engine::raft::Role;
-use engine::storage::{Status, Storage as _};
+use engine::storage::{AnyStorage, Status, Storage as _, Survey};
 use scenarios::{EngineOptions, StorageOptions};
 
 use super::node::OrreryNode;
@@ -14,6 +14,9 @@ use crate::universe::system::Gauge;
 /// A log and a store. Of each there can be an old one that was set aside, and a new one that is not complete. A store of
 /// pages has a log too, and perhaps the one before.
 const FILES: u64 = 8;
+
+/// Only a batch begins a checkpoint. So a log of pages can keep what the batches during the last checkpoint wrote.
+const LAST_BATCHES: u64 = 4 << 20;
 
 /// Reads a node's gauges. `clients` may be connected.
 pub fn read(
@@ -45,6 +48,12 @@ pub fn read(
         let status = store.storage().status();
         let bound = most_garbage(&status, compact_garbage_percent, compact_min_bytes);
         gauges.push(gauge("garbage-bytes", status.garbage_disk_size(), bound));
+    }
+    if let (AnyStorage::BTree(tree), StorageOptions::BTree { log_bytes, .. }) = (store.storage(), &options.storage) {
+        // The survey also fails if keys are out of order, or if a page has no use or two.
+        let Survey { log, pool, .. } = tree.survey()?;
+        gauges.push(gauge("pool-pages", pool.pages as u64, pool.capacity as u64));
+        gauges.push(gauge("page-log-bytes", log, 2 * log_bytes + LAST_BATCHES));
     }
     Ok(gauges)
 }

@@ -75,6 +75,11 @@ impl System for Orrery {
         }
     }
 
+    fn belongs_to(target: Target, path: &str) -> bool {
+        // A B+ tree has logs of its own.
+        path == Self::path(target) || target == Target::Store && path.starts_with("store/log.")
+    }
+
     fn open(&self, id: u8, seed: u64, disk: &SimDisk) -> Result<OrreryNode, Death> {
         let mut opened = OrreryNode::open(&self.scenario, id, seed, disk)?;
         opened.node.share_statements(Arc::clone(&self.parsed));

@@ -18,6 +18,9 @@ use crate::hardware::network::Address;
 use crate::universe::Death;
 use crate::universe::system::{Gauge, Input, Node, Output, Repair, Role, Status};
 
+/// With a retention up to this, a statement can wait for the next garbage collection before its client gives up.
+const SHORT_RETENTION: u64 = 20;
+
 pub struct OrreryNode {
     pub node: node::Node<SimDisk, AnyStorage<SimDisk>>,
     pub disk: SimDisk,
@@ -104,7 +107,7 @@ impl Node for OrreryNode {
     fn repair(&self) -> Repair {
         match self.node.repaired() {
             node::Repair::Nothing => Repair::Nothing,
-            node::Repair::StoreRebuilt(_) => Repair::StoreRebuilt,
+            node::Repair::StoreRebuilt(error) => Repair::StoreRebuilt(error.to_string()),
             node::Repair::LogLost(_) => Repair::LogLost,
         }
     }
@@ -149,13 +152,25 @@ impl Node for OrreryNode {
     }
 
     fn work(&mut self, now_ns: u64) -> Result<(), Death> {
+        if self.jobs.is_empty() && self.running.is_empty() {
+            return Ok(());
+        }
+        let watermark = self.node.machine().store().watermark();
         let longest_ns = u64::from(self.client_timeout_ms) * 500_000;
+        let collects_soon = self.options.retention.is_some_and(|retention| retention <= SHORT_RETENTION);
         for job in self.jobs.drain(..) {
-            self.running.push(Running::start(job, self.node.replica(), now_ns, longest_ns, &mut self.paces));
+            self.running.push(Running::start(
+                job,
+                self.node.replica(),
+                now_ns,
+                longest_ns,
+                collects_soon,
+                &mut self.paces,
+            ));
         }
         let mut done = Vec::new();
         self.running.retain_mut(|running| {
-            let result = running.go_on(now_ns);
+            let result = running.go_on(now_ns, watermark);
             let goes_on = result.is_none();
             done.extend(result);
             goes_on

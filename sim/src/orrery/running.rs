@@ -16,6 +16,10 @@ use crate::hardware::draw::{Dice, below};
 /// can happen before each access.
 const PACES: [u64; 4] = [50_000, 50_000, 1_000_000, 20_000_000];
 
+/// Some statements stall at one of their first accesses, like a thread that loses its core, and go on when garbage has been
+/// collected. That is the worst moment for a reader. This many accesses are candidates.
+const STALLS: u64 = 12;
+
 /// In bytes. Enough for the deepest statement in a debug build. Only the used part takes memory.
 const STACK: usize = 256 << 20;
 
@@ -27,6 +31,15 @@ pub(super) struct Running {
     /// From then on, accesses take no time. A client that asks again ends the statement, so one that always took longer
     /// would never end.
     patient_until_ns: u64,
+    stall: Stall,
+}
+
+enum Stall {
+    Never,
+    /// After this many more accesses.
+    After(u64),
+    /// Until the watermark is another one.
+    At(u64),
 }
 
 impl Running {
@@ -35,17 +48,26 @@ impl Running {
         replica: Replica<AnyStorage<SimDisk>>,
         now_ns: u64,
         longest_ns: u64,
+        collects_soon: bool,
         dice: &mut Dice,
     ) -> Self {
         let stack = DefaultStack::new(STACK).expect("the machine has address space for a stack");
         let coroutine = Coroutine::with_stack(stack, move |coroutine, ()| job.run(&replica, &|| coroutine.suspend(())));
         let pace_ns = PACES[below(dice, PACES.len() as u64) as usize];
-        Self { coroutine, next_ns: now_ns, pace_ns, patient_until_ns: now_ns + longest_ns }
+        let stall =
+            if collects_soon && below(dice, 2) == 0 { Stall::After(3 + below(dice, STALLS)) } else { Stall::Never };
+        Self { coroutine, next_ns: now_ns, pace_ns, patient_until_ns: now_ns + longest_ns, stall }
     }
 
     /// Goes on with what is over by now. Returns the result at the end.
-    pub fn go_on(&mut self, now_ns: u64) -> Option<Done> {
+    pub fn go_on(&mut self, now_ns: u64, watermark: u64) -> Option<Done> {
         while self.next_ns <= now_ns || self.patient_until_ns <= now_ns {
+            self.stall = match self.stall {
+                Stall::At(before) if before == watermark && now_ns < self.patient_until_ns => return None,
+                Stall::At(_) | Stall::Never => Stall::Never,
+                Stall::After(0) => Stall::At(watermark),
+                Stall::After(accesses) => Stall::After(accesses - 1),
+            };
             self.next_ns += self.pace_ns;
             if let CoroutineResult::Return(done) = self.coroutine.resume(()) {
                 return Some(done);

@@ -10,6 +10,7 @@
 //!
 //! A blocked fault is counted and has no effect.
 
+use engine::disk::READ_TRIES;
 use scenarios::{Damage, Mode, Target};
 
 use super::Universe;
@@ -23,7 +24,9 @@ impl<S: System> Universe<S> {
     /// Damages a file of a node, unless the atlas blocks that.
     pub fn damage(&self, node: u8, file: Target, damage: Damage, permille: u32) {
         let slot = self.node(node);
-        let path = S::path(file);
+        let mut files = slot.disk.files();
+        files.retain(|(path, _)| S::belongs_to(file, path));
+        let path = files.get(permille as usize % files.len().max(1)).map_or(S::path(file), |(path, _)| path);
         // Rot at the end of the log looks like a torn write. A sector that cannot be read is always noticed.
         let silent = match damage {
             Damage::Rot => !slot.disk.is_sealed_at(path, permille),
@@ -113,12 +116,12 @@ impl<S: System> Universe<S> {
 
     /// A node has recovered from its disk, so it has now lost what the damage took from it. Returns whether it may have
     /// lost something without noticing.
-    pub fn note_opened(&self, node: u8, repair: Repair, recovering: bool) -> bool {
+    pub fn note_opened(&self, node: u8, repair: &Repair, recovering: bool) -> bool {
         let slot = self.node(node);
         slot.rotten.set(false);
         // If the damage was not silent, the node has either noticed it or lost nothing. The monitor checks that.
         // A node that starts once more during the same recovery has lost nothing else.
-        let again = slot.repeats.get() && recovering && repair == Repair::LogLost;
+        let again = slot.repeats.get() && recovering && *repair == Repair::LogLost;
         let silent = slot.silent.replace(false) || again;
         slot.repeats.set(silent && recovering);
         slot.recovering.set(recovering);
@@ -128,10 +131,16 @@ impl<S: System> Universe<S> {
                 slot.image.set(false);
                 self.count("log given up");
             }
-            Repair::StoreRebuilt => self.count("store rebuilt"),
+            Repair::StoreRebuilt(damage) => {
+                self.count("store rebuilt");
+                // A store must recover from crashes by itself. In an embedded database, no other log would repair it.
+                if !self.explains_damage(node) && slot.disk.counters().eio_reads < u64::from(READ_TRIES) {
+                    self.report("durability", "corruption", damage.clone(), Vec::new(), Some(node));
+                }
+            }
             Repair::Nothing => {}
         }
-        if silent || repair == Repair::LogLost {
+        if silent || *repair == Repair::LogLost {
             // The monitor must not expect what the node may have lost. Until its log is as long as before, the node
             // does not count as undamaged.
             let mut monitor = self.monitor.borrow_mut();

@@ -29,7 +29,7 @@ async fn run<S: System>(universe: &Rc<Universe<S>>, id: u8, life: u32) -> Result
     if let Some(time) = universe.time_of(id) {
         node.tell_time(time);
     }
-    let silent = universe.note_opened(id, node.repair(), node.status().recovering);
+    let silent = universe.note_opened(id, &node.repair(), node.status().recovering);
     // The node takes no input before the time of its recovery has passed.
     wait_for_disk(universe, id, &disk).await;
     universe.observe_restart(id, &node, silent);
@@ -41,7 +41,9 @@ async fn run<S: System>(universe: &Rc<Universe<S>>, id: u8, life: u32) -> Result
         slot.signal.wait(|| (!slot.inbox.borrow().is_empty()).then_some(())).await;
         universe.film_probes(None);
         universe.acting.set(Some(id));
-        node.work(tasks::now_ns())?;
+        let now_ns = tasks::now_ns();
+        disk.tell_time_us(now_ns / 1_000);
+        node.work(now_ns)?;
         resume_caught_panic();
         while take_input(universe, id, &mut node)? {}
         let mut more = true;

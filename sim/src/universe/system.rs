@@ -33,8 +33,13 @@ pub trait System: Sized + 'static {
     /// Prepares a new disk. This takes no virtual time and meets no faults.
     fn format(disk: &SimDisk);
 
-    /// The file that a fault damages when it names this target.
+    /// The main file of a target of faults.
     fn path(target: Target) -> &'static str;
+
+    /// Whether faults of this target can damage a file.
+    fn belongs_to(target: Target, path: &str) -> bool {
+        path == Self::path(target)
+    }
 
     /// Recovers a node from its disk. Each process of the node gets another `seed`.
     fn open(&self, id: u8, seed: u64, disk: &SimDisk) -> Result<Self::Node, Death>;
@@ -164,12 +169,12 @@ pub struct Gauge {
 }
 
 /// What a node found when it recovered.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Repair {
     /// All data were intact.
     Nothing,
-    /// The applied state was damaged. The node builds it again from the log.
-    StoreRebuilt,
+    /// The applied state was damaged in this way. The node builds it again from the log.
+    StoreRebuilt(String),
     /// The log was lost, so the node does not know what it has promised.
     LogLost,
 }
