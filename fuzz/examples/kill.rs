@@ -1,0 +1,120 @@
+//! Kills a process that writes to a B+ tree on real files, again and again: `cargo run --release -p fuzz --example kill`.
+//!
+//! The child commits numbered transactions, and prints each number after its commit. Some transactions spill. The parent
+//! sends SIGKILL at a random moment, which can be during recovery. It then checks the structure of the tree, and that the
+//! pairs are exactly those after the last printed transaction or the next one. The page cache survives a kill, so this
+//! does not test syncs; the simulated disk does.
+
+#![expect(clippy::print_stdout, clippy::disallowed_methods, reason = "a program that waits for another one")]
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::time::Duration;
+
+use anyhow::{Result, ensure};
+use clap::Parser;
+use commands::Progress;
+use engine::database::{Database, DatabaseOptions};
+use engine::disk::OsDisk;
+use engine::storage::{BTree, BTreeOptions};
+use rand_core::Rng as _;
+use scenarios::streams::stream;
+
+/// Kills a writing process again and again, and checks its database.
+#[derive(Parser)]
+struct Arguments {
+    #[arg(long, default_value_t = 1_000)]
+    kills: u64,
+    /// Where the files go [default: the directory for temporary files]
+    #[arg(long)]
+    dir: Option<PathBuf>,
+    /// Be the process that writes to this directory
+    #[arg(long, hide = true)]
+    child: Option<PathBuf>,
+}
+
+/// The key with the number of the last transaction.
+const LAST: &str = "last";
+
+fn store(dir: &Path) -> Result<BTree<OsDisk>> {
+    let options = BTreeOptions { memory: 256 << 10, log_bytes: 1 << 20, ..BTreeOptions::default() };
+    Ok(BTree::open(OsDisk::create(dir)?, "data", options)?)
+}
+
+/// Opens the database. Also returns the number of its last transaction.
+fn open(store: BTree<OsDisk>) -> Result<(Database<BTree<OsDisk>>, u64)> {
+    let database = Database::on(store, DatabaseOptions { history: 3, ..DatabaseOptions::default() })?;
+    let last = database.view(|keys| keys.get(LAST))?.unwrap_or(b"0".to_vec());
+    Ok((database, String::from_utf8(last)?.parse()?))
+}
+
+/// The writes of a transaction.
+fn writes(number: u64) -> impl Iterator<Item = (Vec<u8>, Option<Vec<u8>>)> {
+    let mut random = stream(number, "writes", 0);
+    let writes = (0..1 << (random.next_u32() % 9)).map(move |_| {
+        let (key, kind) = (random.next_u32() % 2_000, random.next_u32() % 100);
+        let value = (kind < 70).then(|| number.to_be_bytes().repeat(if kind == 0 { 900 } else { kind as usize / 3 }));
+        (key.to_be_bytes().to_vec(), value)
+    });
+    writes.chain([(LAST.into(), Some(number.to_string().into()))])
+}
+
+fn write(dir: &Path) -> Result<()> {
+    let knobs = [("mvcc.write_buffer", 20_000), ("mvcc.spill_chunk", 5_000), ("database.collect_after", 100)];
+    scenarios::knobs::apply(&knobs.map(|(name, value)| (name.to_owned(), value)).into());
+    let (database, mut number) = open(store(dir)?)?;
+    loop {
+        number += 1;
+        database.update(|keys| {
+            writes(number).try_for_each(|(key, value)| match value {
+                Some(value) => keys.set(key, value),
+                None => keys.remove(key),
+            })
+        })?;
+        println!("{number}");
+    }
+}
+
+/// Runs a child for a while. Returns the last number that it has printed.
+fn kill_after(time: Duration, dir: &Path) -> Result<Option<u64>> {
+    let mut child = Command::new(std::env::current_exe()?).arg("--child").arg(dir).stdout(Stdio::piped()).spawn()?;
+    std::thread::sleep(time);
+    child.kill()?;
+    let output = child.wait_with_output()?;
+    ensure!(output.status.code().is_none(), "the child has ended by itself: {}", output.status);
+    Ok(String::from_utf8(output.stdout)?.lines().last().map(str::parse).transpose()?)
+}
+
+fn main() -> Result<()> {
+    let Arguments { kills, dir, child } = Arguments::parse();
+    if let Some(dir) = child {
+        return write(&dir);
+    }
+    let dir = tempfile::tempdir_in(dir.unwrap_or_else(std::env::temp_dir))?;
+    let (mut random, progress) = (stream(0, "kills", 0), Progress::new(kills, "kills", None));
+    let (mut model, mut checked, mut possible) = (BTreeMap::new(), 0, 0..=0);
+    for kill in 1..=kills {
+        possible = match kill_after(Duration::from_micros(random.next_u64() % 100_000), dir.path())? {
+            Some(printed) => printed..=printed + 1,
+            None => *possible.start()..=possible.end() + 1,
+        };
+        progress.advance(1);
+        // Otherwise no child would have anything to recover.
+        if kill < kills && random.next_u32().is_multiple_of(2) {
+            continue;
+        }
+        let store = store(dir.path())?;
+        store.survey()?;
+        let (database, last) = open(store)?;
+        ensure!(possible.contains(&last), "after kill {kill}, the last transaction is {last}, and not in {possible:?}");
+        model.extend((checked + 1..=last).flat_map(writes));
+        let found = database.view(|keys| keys.prefix("")?.collect::<Result<Vec<_>, _>>())?;
+        let expected = model.iter().filter_map(|(key, value)| Some((key.clone(), value.clone()?)));
+        ensure!(expected.eq(found), "after kill {kill}, the pairs are not those of transaction {last}");
+        (checked, possible) = (last, last..=last);
+    }
+    ensure!(checked > 0, "no child has lived long enough to commit");
+    println!("{kills} kills, {checked} transactions: none is lost, and none is there in part");
+    Ok(())
+}
