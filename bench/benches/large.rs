@@ -98,10 +98,10 @@ fn main() -> Result<()> {
         }
         Ok(())
     })?;
-    let range = session.prepare("SELECT count(n) FROM t WHERE id BETWEEN $1 AND $2")?;
+    let range = session.prepare("SELECT count(n) FROM t WHERE id BETWEEN $1 AND $1 + 999")?;
     timed("1,000 scans of 1,000 rows", || {
         for id in ids(1_000).map(|id| id.min(rows - 1_000)) {
-            assert_eq!(last(&mut session, &range, &[id.into(), (id + 999).into()])?, 1_000.into());
+            assert_eq!(last(&mut session, &range, &[id.into()])?, 1_000.into());
         }
         Ok(())
     })?;
@@ -112,5 +112,30 @@ fn main() -> Result<()> {
     timed("an update of 100,000 rows", || {
         session.execute(&format!("UPDATE t SET n = n + 1 WHERE id < {}", rows.min(100_000)))
     })?;
-    Ok(())
+    let Value::Integer(before) = last(&mut session, &sum, &[])? else { return Err("a sum is an integer".into()) };
+    timed("an update of all rows", || session.execute("UPDATE t SET n = n + 1"))?;
+    assert_eq!(last(&mut session, &sum, &[])?, (before + rows).into());
+    drop(session);
+    [1_000, 10_000, 40_000].into_iter().try_for_each(|updates| recover(directory.path(), ids(updates)))
+}
+
+/// Updates rows, and opens a copy of the files as a crash would have left them.
+fn recover(path: &Path, ids: impl Iterator<Item = i64>) -> Result<()> {
+    let mut session = open(path)?;
+    let update = session.prepare("UPDATE t SET n = n + 1 WHERE id = $1")?;
+    for some in ids.collect::<Vec<_>>().chunks(100) {
+        session.execute("BEGIN")?;
+        some.iter().try_for_each(|&id| session.run(&update, &[id.into()]).map(drop))?;
+        session.execute("COMMIT")?;
+    }
+    let (copy, mut log) = (tempfile::tempdir_in(path)?, 0);
+    std::fs::create_dir(copy.path().join("data"))?;
+    for file in std::fs::read_dir(path.join("data"))? {
+        let name = Path::new("data").join(file?.file_name());
+        let bytes = std::fs::copy(path.join(&name), copy.path().join(&name))?;
+        std::fs::File::open(copy.path().join(&name))?.sync_all()?;
+        log += if name.ends_with("data") { 0 } else { bytes };
+    }
+    drop(session);
+    timed(&format!("open after a crash, {} MiB of log", log >> 20), || open(copy.path())).map(drop)
 }

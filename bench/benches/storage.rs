@@ -9,6 +9,7 @@
 
 #![expect(clippy::print_stdout, clippy::disallowed_methods, reason = "a report about files of the host")]
 
+use std::cell::Cell;
 use std::ops::Bound;
 use std::path::{Path, PathBuf};
 
@@ -43,8 +44,8 @@ trait Peer {
 fn value(key: u64, first: u8) -> [u8; VALUE] {
     let mut numbers = Numbers(key);
     let mut bytes = [0; VALUE];
-    for byte in &mut bytes {
-        *byte = numbers.below(256) as u8;
+    for pair in bytes.as_chunks_mut::<2>().0 {
+        *pair = (numbers.below(1 << 16) as u16).to_le_bytes();
     }
     bytes[0] = first;
     bytes
@@ -127,17 +128,24 @@ impl Peer for Fjall {
     }
 }
 
+thread_local! {
+    static SQLITE_SYNCS: Cell<Option<bool>> = const { Cell::new(None) };
+}
+
 impl Peer for rusqlite::Connection {
     fn write(&mut self, keys: &[u64], first: u8, sync: bool) -> Result<()> {
         let level = if sync { "FULL" } else { "OFF" };
-        self.execute_batch(&format!("PRAGMA synchronous = {level}"))?;
-        let transaction = self.transaction()?;
-        let mut statement = transaction.prepare_cached("REPLACE INTO pairs VALUES (?1, ?2)")?;
+        // Only when it changes, because parsing it would count as the time of a write.
+        if SQLITE_SYNCS.replace(Some(sync)) != Some(sync) {
+            self.execute_batch(&format!("PRAGMA synchronous = {level}"))?;
+        }
+        self.prepare_cached("BEGIN")?.execute([])?;
+        let mut statement = self.prepare_cached("REPLACE INTO pairs VALUES (?1, ?2)")?;
         for key in keys {
             statement.execute((key.to_be_bytes(), value(*key, first)))?;
         }
-        drop(statement);
-        Ok(transaction.commit()?)
+        self.prepare_cached("COMMIT")?.execute([])?;
+        Ok(())
     }
 
     fn read(&self, key: u64) -> Result<Option<u8>> {
@@ -189,76 +197,93 @@ fn open(name: &str, path: &Path) -> Result<Box<dyn Peer>> {
 /// The order matters: the ratio compares the first one with the second and the third.
 const PEERS: [&str; 5] = ["B+ tree", "redb", "SQLite", "fjall", "BitCask"];
 
-/// What a task does, how many keys it touches, and its name.
 #[derive(Clone, Copy)]
 enum Task {
-    /// Sets all keys in their order, or in a random one.
-    Load {
-        sorted: bool,
-    },
-    /// Sets random keys, some in each transaction.
+    /// Inserts all keys in their order.
+    Load,
+    /// Sets keys, some in each transaction.
     Write {
-        each: usize,
+        keys: Keys,
+        each: u64,
         sync: bool,
     },
     Read,
     Scan,
-    /// Reads a random key, and sets another one.
-    Mix,
+    /// Reads a random key, and updates another one.
+    Mix {
+        sync: bool,
+    },
 }
 
-const TASKS: [(&str, Task); 12] = [
-    ("load in order, 10,000 each", Task::Load { sorted: true }),
-    ("point reads", Task::Read),
-    ("scans of 100", Task::Scan),
-    ("random writes, 10,000 each", Task::Write { each: 10_000, sync: false }),
-    ("random writes, 100 each", Task::Write { each: 100, sync: false }),
-    ("random writes, 1 each", Task::Write { each: 1, sync: false }),
-    ("reads and writes in turn", Task::Mix),
-    ("synced, 10,000 each", Task::Write { each: 10_000, sync: true }),
-    ("synced, 100 each", Task::Write { each: 100, sync: true }),
-    ("synced, 1 each", Task::Write { each: 1, sync: true }),
-    ("point reads after that", Task::Read),
-    ("every key again, in random order", Task::Load { sorted: false }),
-];
+#[derive(Clone, Copy)]
+enum Keys {
+    /// New keys behind all others.
+    Sorted,
+    /// New keys between the loaded ones.
+    Random,
+    /// Random ones of the loaded keys.
+    Loaded,
+}
+
+/// The distance between two loaded keys, which leaves room for random inserts.
+const GAP: u64 = 1 << 16;
+
+fn tasks() -> Vec<(String, Task)> {
+    let named = |name: &str, task| (name.to_owned(), task);
+    let mut tasks =
+        vec![named("load in order", Task::Load), named("point reads", Task::Read), named("scans of 100", Task::Scan)];
+    for (sync, how) in [(false, ""), (true, ", synced")] {
+        for (keys, what) in [(Keys::Sorted, "sorted inserts"), (Keys::Random, "random inserts")] {
+            tasks.extend(
+                [10_000, 100, 1].map(|each| (format!("{what}, {each} each{how}"), Task::Write { keys, each, sync })),
+            );
+        }
+        tasks.push((format!("updates, 100 each{how}"), Task::Write { keys: Keys::Loaded, each: 100, sync }));
+        tasks.push((format!("reads and updates in turn{how}"), Task::Mix { sync }));
+    }
+    tasks.push(named("point reads after that", Task::Read));
+    tasks
+}
 
 impl Task {
     /// Runs the task, and returns how many keys it has touched. `number` decides which keys and values.
-    fn run(self, number: u8, peer: &mut dyn Peer, keys: u64) -> Result<u64> {
+    fn run(self, number: u8, peer: &mut dyn Peer, loaded: u64) -> Result<u64> {
         let mut numbers = Numbers(u64::from(number));
         let count = match self {
-            Self::Load { .. } => keys,
-            Self::Write { each: 1, sync: true } => 1_000,
-            Self::Write { sync: true, .. } => (keys / 10).min(100_000),
-            _ => (keys / 5).min(200_000),
+            Self::Load => loaded,
+            Self::Write { each: 1, sync: true, .. } | Self::Mix { sync: true } => 2_000,
+            Self::Scan => 1_000_000,
+            _ => 100_000,
         };
         match self {
-            Self::Load { sorted } => {
-                // An odd factor leaves no key out, since the number of keys is a power of ten.
-                let at = |number: u64| if sorted { number } else { number * 7_919 % keys };
-                let all: Vec<u64> = (0..keys).map(at).collect();
+            Self::Load => {
+                let all: Vec<u64> = (0..loaded).map(|at| at * GAP).collect();
                 all.chunks(10_000).try_for_each(|some| peer.write(some, number, false))?;
             }
-            Self::Write { each, sync } => {
-                for _ in 0..count / each as u64 {
-                    let some: Vec<u64> = (0..each).map(|_| numbers.below(keys)).collect();
-                    peer.write(&some, number, sync)?;
+            Self::Write { keys, each, sync } => {
+                for first in (0..count).step_by(each as usize) {
+                    let key = |at| match keys {
+                        Keys::Sorted => loaded * GAP + (u64::from(number) << 32) + at,
+                        Keys::Random => numbers.below(loaded) * GAP + 1 + numbers.below(GAP - 1),
+                        Keys::Loaded => numbers.below(loaded) * GAP,
+                    };
+                    peer.write(&(first..first + each).map(key).collect::<Vec<_>>(), number, sync)?;
                 }
             }
             Self::Read => {
                 for _ in 0..count {
-                    assert!(peer.read(numbers.below(keys))?.is_some());
+                    assert!(peer.read(numbers.below(loaded) * GAP)?.is_some());
                 }
             }
             Self::Scan => {
                 for _ in 0..count / 100 {
-                    assert_eq!(peer.scan(numbers.below(keys - 100), 100)?, 100);
+                    assert_eq!(peer.scan(numbers.below(loaded - 100) * GAP, 100)?, 100);
                 }
             }
-            Self::Mix => {
+            Self::Mix { sync } => {
                 for _ in 0..count / 2 {
-                    assert!(peer.read(numbers.below(keys))?.is_some());
-                    peer.write(&[numbers.below(keys)], number, false)?;
+                    assert!(peer.read(numbers.below(loaded) * GAP)?.is_some());
+                    peer.write(&[numbers.below(loaded) * GAP], number, sync)?;
                 }
             }
         }
@@ -303,7 +328,7 @@ fn main() -> Result<()> {
     for (place, name) in names.iter().enumerate() {
         peers.push(open(name, &directory.path().join(place.to_string()))?);
     }
-    for (number, (task, run)) in (0..).zip(TASKS) {
+    for (number, (task, run)) in (0..).zip(tasks()) {
         print!("{task:<34}");
         let mut times = Vec::new();
         for peer in &mut peers {
@@ -313,7 +338,7 @@ fn main() -> Result<()> {
             print!(" {:>9.2} {:>6.0}", times[times.len() - 1], (written() - before) as f64 / count);
         }
         match times[..] {
-            [own, redb, sqlite, ..] if names.len() == PEERS.len() => println!("  {:.2}", own / redb.min(sqlite)),
+            [own, redb, sqlite, ..] if names.starts_with(&PEERS[..3]) => println!("  {:.2}", own / redb.min(sqlite)),
             _ => println!(),
         }
     }
