@@ -1,7 +1,7 @@
 //! Measures how the simulator finds planted bugs: how many seeds and how much CPU time it needs, which checker fails,
 //! how small the failing run becomes, and whether the report names the function that has the bug.
 //!
-//! Universes and random SQL take turns of about a second, because nobody knows in advance which of them finds a bug.
+//! Universes, random SQL and runs of a single store take turns, because nobody knows in advance which of them finds a bug.
 //!
 //! `plants/run` builds this with all plants and runs it. Each search runs in a process of its own, because a plant is
 //! switched on by the environment variable `PLANT`.
@@ -33,8 +33,13 @@ const HEADER: &str =
 /// How long universes are played before it is the turn of random SQL, in microseconds of CPU time.
 const TURN_US: u64 = 1_000_000;
 
-/// How many random queries are a turn.
-const QUERIES: &str = "500";
+/// How many random queries are a turn, and how many runs of a store for each kind of fault.
+const QUERIES: &str = "200";
+const STORE_SEEDS: &str = "3";
+
+/// As in the program `sim`.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 /// Measures how the simulator finds planted bugs.
 #[derive(Parser)]
@@ -59,6 +64,9 @@ struct Arguments {
     /// The program `differential` with the same plants. Without it, only universes are played.
     #[arg(long)]
     differential: Option<PathBuf>,
+    /// The example `stores` with the same plants, which runs the B+ tree without a cluster.
+    #[arg(long)]
+    stores: Option<PathBuf>,
     /// Search with a corpus instead of fresh seeds.
     #[arg(long)]
     corpus: Option<PathBuf>,
@@ -282,6 +290,7 @@ fn hunt(arguments: &Arguments) -> anyhow::Result<Found> {
             found.report = inspect::show(trace.path())?.0.lines().take(20).collect::<Vec<_>>().join("\n");
         }
         Some(Failure::Query(judge)) => found.signature = format!("random SQL: {judge}"),
+        Some(Failure::Store(text)) => found.signature = format!("a store alone: {text}"),
         None => {}
     }
     Ok(found)
@@ -291,6 +300,8 @@ enum Failure {
     Universe(Box<Scenario>),
     /// The judge that found a wrong answer to a random query.
     Query(String),
+    /// The fault under which a store has failed.
+    Store(String),
 }
 
 struct Hunt<'a> {
@@ -324,6 +335,11 @@ impl Hunt<'_> {
             {
                 return Ok(Some(Failure::Query(judge)));
             }
+            if let Some(program) = &self.arguments.stores
+                && let Some(fault) = self.stores(program)?
+            {
+                return Ok(Some(Failure::Store(fault)));
+            }
         }
         Ok(None)
     }
@@ -341,6 +357,16 @@ impl Hunt<'_> {
         self.cpu_us += report.cpu_us;
         self.seeds += 1;
         (!report.outcome.is_pass()).then_some(scenario)
+    }
+
+    /// Runs a store under each kind of fault, and returns the first kind under which it has failed.
+    fn stores(&mut self, program: &Path) -> anyhow::Result<Option<String>> {
+        let seed = (self.first_seed + self.seeds).to_string();
+        let output = Command::new(program).args(["--no-peer", "--seeds", STORE_SEEDS, "--from", &seed]).output()?;
+        let (table, failures) = (String::from_utf8(output.stdout)?, String::from_utf8(output.stderr)?);
+        let (_, seconds) = table.split_once("CPU seconds: ").context("a report has its CPU time")?;
+        self.cpu_us += (seconds.trim().parse::<f64>()? * 1e6) as u64;
+        Ok(failures.split(", ").nth(1).filter(|_| !output.status.success()).map(str::to_string))
     }
 
     /// Runs random SQL, and returns the judge that found a wrong answer.

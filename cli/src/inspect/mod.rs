@@ -11,7 +11,9 @@ use std::process::ExitCode;
 use anyhow::{Context, bail};
 use clap::Args;
 use engine::disk::OsDisk;
-use engine::storage::{BTree, BTreeOptions, BitCask, BitCaskOptions, Engine, KeyRange, Level, PoolUse, Report, Storage, Survey};
+use engine::storage::{
+    BTree, BTreeOptions, BitCask, BitCaskOptions, Engine, KeyRange, Level, PoolUse, Report, Storage, Survey,
+};
 use serde::Serialize;
 use server::directory;
 
