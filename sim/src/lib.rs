@@ -9,7 +9,7 @@
 pub mod cli;
 pub mod explain;
 pub mod hardware;
-mod host;
+pub mod host;
 mod logging;
 pub mod orrery;
 mod play;

@@ -86,7 +86,7 @@ fn show(answer: &Answer) -> String {
     }
 }
 
-fn show_row(row: &Row) -> String {
+pub(super) fn show_row(row: &Row) -> String {
     let value = |value: &Option<i64>| value.map_or("NULL".to_owned(), |value| value.to_string());
     format!("({})", row.map(|column| value(&column)).join(", "))
 }

@@ -42,6 +42,12 @@ impl Tables {
         versions.iter().rfind(|version| version.row.as_ref() == Some(row))?.writer
     }
 
+    /// All rows that were ever written with a stamp.
+    pub(super) fn stamped(&self, table: u8, stamp: Value) -> impl Iterator<Item = Row> {
+        let rows = self.0.range(all(table)).flat_map(|(_, versions)| versions).filter_map(|version| version.row);
+        rows.filter(move |row| row[Column::Stamp as usize] == stamp)
+    }
+
     fn rows(&self, table: u8, position: u64) -> Rows {
         let versions = self.0.range(all(table));
         versions.filter_map(|(&(_, id), versions)| Some((id, newest(versions, position)?.row?))).collect()

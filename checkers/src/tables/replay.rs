@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::action::{Answer, Refusal, Row};
-use super::compare::{Difference, difference};
+use super::action::{Action, Answer, Column, Refusal, Row};
+use super::compare::{Difference, difference, show_row};
 use super::model::{Open, Tables};
 use super::{Isolation, Statement, Transaction};
 use crate::history::Outcome;
@@ -161,7 +161,29 @@ impl<'h> Replay<'h> {
         let deleted = seen.filter(|_| expected.is_none());
         let of_expected = expected.or(deleted).and_then(|row| self.tables.writer((table, row[0]), snapshot));
         let of_seen = seen.and_then(|row| self.tables.writer_of(table, &row));
-        self.violation(anomaly, format!("{place}: {text}: {what}"), transaction, [of_expected, of_seen])
+        let miswritten = seen.filter(|_| of_seen.is_none()).and_then(|row| self.miswritten(table, &row));
+        let cause = match (&miswritten, position) {
+            (_, Some(_)) => transaction.unvalidated(statement),
+            (Some((_, cause)), None) => cause.clone(),
+            (None, None) => String::new(),
+        };
+        let others = [of_expected, of_seen, miswritten.map(|(writer, _)| writer)];
+        self.violation(anomaly, format!("{place}: {text}: {what}{cause}"), transaction, others)
+    }
+
+    /// Names the committed statement whose stamp a row has, if it should have written other rows.
+    fn miswritten(&self, table: u8, row: &Row) -> Option<(u64, String)> {
+        let stamp = row[Column::Stamp as usize];
+        let right: Vec<String> = self.tables.stamped(table, stamp).map(|row| show_row(&row)).collect();
+        let right = match &right[..] {
+            [] => return None,
+            [_, _, _, _, ..] => format!("{} other rows", right.len()),
+            few => few.join(", "),
+        };
+        self.transactions.iter().find_map(|Transaction { record, body }| {
+            let Statement { text, .. } = body.statements.iter().find(|statement| Some(statement.stamp) == stamp)?;
+            Some((record.id, format!(". T{} has written this row instead of {right}: {text}", record.id)))
+        })
     }
 
     /// The evidence has the transaction and the `others`, in the order in which they began.
@@ -200,6 +222,15 @@ impl Transaction {
     /// Under READ COMMITTED, a statement that was refused for the sake of the rows does not tell at which snapshot.
     fn hides_snapshot(&self, statement: &Statement) -> bool {
         self.body.isolation == Isolation::ReadCommitted && statement.answer == Answer::Refused(Refusal::Duplicate)
+    }
+
+    /// Says why a serializable transaction has committed, though the answer to one of its statements was outdated.
+    fn unvalidated(&self, statement: &Statement) -> String {
+        let mut later = self.body.statements.iter().skip_while(|other| !std::ptr::eq(*other, statement));
+        let rollback = later.find(|later| matches!(later.action, Action::RollbackTo { .. }));
+        let despite =
+            rollback.map_or(String::new(), |rollback| format!(", which still counts after {}", rollback.text));
+        format!(". The commit has not validated this read{despite}")
     }
 
     fn describe(&self) -> String {

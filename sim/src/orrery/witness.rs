@@ -119,12 +119,14 @@ impl Witness<Orrery> for OrreryWitness {
         let store = node.machine().store();
         let store = &*store;
         films.extend(audit.compactions.observes(id, &store.storage().status()).map(film));
+        films.extend(audit.times.observes(id, store.applied(), store.time()).map(film));
         // The answers of this turn can rest on entries that were applied in it.
         audit.replica.follow(raft.entries(1, store.applied()));
         for (_, packet) in &output.packets {
             let Packet::Reply(reply) = packet else { continue };
             let name = self.ledger.transactions(&[(reply.client, reply.request)]);
-            let mistake = slot.observe(|| store.storage().unnoticed(|| audit.queries.replies(store, reply, &name)));
+            let mistake = slot
+                .observe(|| store.storage().unnoticed(|| audit.queries.replies(store, &audit.replica, reply, &name)));
             // If the tables are inconsistent, every plan can return wrong rows. Then the plan is not the mistake.
             let mistake = mistake.filter(|_| !audit.replica.has_broken_tables());
             // If lookups search for wrong keys, the ranges of the plan are right.

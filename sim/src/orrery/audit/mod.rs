@@ -18,6 +18,7 @@ mod replica;
 mod rules;
 mod steps;
 mod tables;
+mod times;
 mod unlisted;
 
 use std::fmt;
@@ -31,6 +32,7 @@ use queries::Queries;
 use replica::Replica;
 pub use replica::Ruling;
 pub use rules::Rules;
+use times::Times;
 
 /// A function of the engine that keeps a rule.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -112,6 +114,10 @@ pub mod places {
     pub const VALIDATE: Place = Place { file: "engine/src/mvcc/store.rs", function: "validate" };
     /// A commit stores a version of each key that it has written.
     pub const COMMIT_BATCH: Place = Place { file: "engine/src/mvcc/store.rs", function: "commit_batch" };
+    /// The times of commits never go back.
+    pub const COMMIT_AT: Place = Place { file: "engine/src/mvcc/store.rs", function: "commit_at" };
+    /// A reader fails as soon as its snapshot is below the watermark.
+    pub const LOOK: Place = Place { file: "engine/src/mvcc/reader.rs", function: "look" };
     /// Garbage collection removes only versions that no snapshot sees.
     pub const IS_GARBAGE: Place = Place { file: "engine/src/mvcc/garbage.rs", function: "is_garbage" };
     /// Garbage collection goes up to the watermark, and not up to its own position.
@@ -169,6 +175,8 @@ pub mod places {
         RESOLVE,
         VALIDATE,
         COMMIT_BATCH,
+        COMMIT_AT,
+        LOOK,
         IS_GARBAGE,
         MOVE_WATERMARK,
         READ_KEY,
@@ -223,6 +231,8 @@ pub struct Audit {
     pub commits: Commits,
     /// The files of the stores.
     pub compactions: Compactions,
+    /// The times of commits.
+    pub times: Times,
 }
 
 impl Audit {
@@ -236,6 +246,7 @@ impl Audit {
             queries: Queries::default(),
             commits: Commits::default(),
             compactions: Compactions::default(),
+            times: Times::default(),
         }
     }
 }

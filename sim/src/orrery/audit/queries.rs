@@ -10,7 +10,7 @@ use engine::sql::types::Value;
 use engine::sql::{self, Kind, Options, Output, Statement};
 use engine::storage::Storage;
 
-use super::{Mistake, places};
+use super::{Mistake, Replica, places};
 
 /// The maximum length of a plan in a message, in characters.
 const PLAN: usize = 300;
@@ -41,7 +41,13 @@ impl Queries {
     }
 
     /// A node has answered a client. `store` is the node's, and `name` is the name of the transaction.
-    pub fn replies<S: Storage>(&mut self, store: &Store<S>, reply: &Reply, name: &str) -> Option<Mistake> {
+    pub fn replies<S: Storage>(
+        &mut self,
+        store: &Store<S>,
+        replica: &Replica,
+        reply: &Reply,
+        name: &str,
+    ) -> Option<Mistake> {
         let Reply { client, request, body } = reply;
         let Query { transaction, sql, params } = self.asked.remove(&(*client, *request))?;
         let ReplyBody::Executed { output, snapshot, .. } = body else { return None };
@@ -53,14 +59,24 @@ impl Queries {
             }
             return None;
         };
-        // The store no longer has versions before its watermark.
-        let at = snapshot.filter(|at| (store.watermark()..=store.applied()).contains(at))?;
+        let at = snapshot.filter(|at| *at <= store.applied())?;
         // Without an order, a query with LIMIT may return any of its rows. SHOW answers from the settings of the session,
         // which are not known here.
         if self.writers.get(client) == Some(&transaction) || sql.contains("LIMIT") || sql.starts_with("SHOW") {
             return None;
         }
         let statement = sql::parse(&sql).ok().filter(|statement| matches!(statement.kind(), Kind::Query))?;
+        if at < store.watermark() {
+            let (past, mut txn) = (replica.state_at(at)?, Txn::new(at, Isolation::Snapshot, true));
+            let right = sql::execute(&statement, &params, &mut View::new(&past, &mut txn));
+            let Ok(Output::Select { rows: right, .. }) = right else { return None };
+            let text = format!(
+                "answers {name} with {} instead of {}: garbage collection has passed its snapshot {at}, so it must fail: {sql}",
+                told(rows),
+                told(&right)
+            );
+            return (!same(rows, &right)).then(|| Mistake::new(places::LOOK, text));
+        }
         let run = |statement: &Statement, optimize| {
             let mut txn = Txn::new(at, Isolation::Snapshot, true);
             let options = Options { optimize, ..Options::default() };
@@ -128,7 +144,9 @@ mod tests {
             let body = Body::Execute { sql, params: Vec::new(), transaction, begun: false, retry: false };
             queries.is_asked(&Request { client: 1, connection: 1, request, body });
             let body = ReplyBody::Executed { output, snapshot: Some(2), committed: None };
-            queries.replies(&store, &Reply { client: 1, request, body }, "c1.1").map(|mistake| mistake.text)
+            queries
+                .replies(&store, &Replica::default(), &Reply { client: 1, request, body }, "c1.1")
+                .map(|mistake| mistake.text)
         };
         let rows = |ids: &[i64]| Output::Select {
             columns: Vec::new(),

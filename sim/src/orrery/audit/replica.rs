@@ -7,7 +7,7 @@ use std::ops::{Bound, RangeBounds as _};
 use engine::mvcc::{Commit, Store};
 use engine::node::{Abort, Command, Decided};
 use engine::raft::{Entry, Index, Payload, Term};
-use engine::storage::{KeyRange, Storage};
+use engine::storage::{KeyRange, Memory, Storage};
 
 use super::collection::is_collected_at;
 use super::tables::Tables;
@@ -202,6 +202,16 @@ impl Replica {
             (Err(_), Some(before)) => format!("nothing changes: {name} was aborted by entry {before}"),
         };
         Ruling { text, wrong: None }
+    }
+
+    /// A store with the right state at one position, also if the nodes have collected it.
+    pub fn state_at(&self, at: Index) -> Option<Store<Memory>> {
+        let mut store = Store::new(Memory::new()).ok().filter(|_| (1..=self.outcomes.len() as Index).contains(&at))?;
+        let newest = |(key, versions): (&Vec<u8>, &Vec<Version>)| {
+            versions.iter().rfind(|(version, _)| *version <= at).map(|(_, value)| (key.clone(), value.clone()))
+        };
+        store.commit(at, self.versions.iter().filter_map(newest), []).ok()?;
+        Some(store)
     }
 
     /// Returns the first problem in the tables since an entry, unless it was reported before.
