@@ -248,6 +248,7 @@ impl Raft {
     }
 
     /// What the host must sync before it calls [`Raft::take_messages`]. `None` if everything is durable.
+    #[inline]
     pub fn unpersisted(&self) -> Option<Unpersisted<'_>> {
         let hard_state = (self.hard_state != self.persisted_hard_state).then_some(self.hard_state);
         let entries = self.log.unpersisted();

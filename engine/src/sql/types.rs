@@ -101,6 +101,16 @@ impl Value {
         std::iter::repeat_with(|| Self::Null).take(count)
     }
 
+    /// Like an assignment. That would have to drop the old value; the compiler then builds the new one in pieces and copies
+    /// it as a whole, and the processor stalls on that copy until the pieces are written.
+    #[inline]
+    pub(crate) fn set_integer(&mut self, n: i64) {
+        if let Self::Text(_) = self {
+            *self = Self::Null;
+        }
+        std::mem::forget(std::mem::replace(self, Self::Integer(n)));
+    }
+
     /// Moves the value out, and leaves NULL.
     pub(crate) fn take(&mut self) -> Self {
         std::mem::replace(self, Self::Null)

@@ -49,9 +49,8 @@ impl<'a> Way<'a> {
         key.reserve(32);
         key.extend_from_slice(&self.prefix);
         for (expr, &column) in range.prefix.iter().zip(&self.table.primary_key) {
-            let value = env.value(expr, Tuple::of(&[]))?;
             let column = KeyColumn { column, datatype: self.table.columns[column].datatype, descending: false };
-            if !keys::equal_into(key, &value, &column) {
+            if !env.with_value(expr, Tuple::of(&[]), |value| Ok(keys::equal_into(key, value, &column)))? {
                 return Ok(false);
             }
         }

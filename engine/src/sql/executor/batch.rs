@@ -123,25 +123,35 @@ impl Batch {
     /// Appends joined pairs: each row of `left`, which is moved, with the row of `right` at its position, or with NULLs
     /// for `None`. Copies column by column: the reads from `right` are random accesses, and a tight loop lets the
     /// processor overlap more cache misses.
-    pub(super) fn extend_pairs(&mut self, left: Self, right: &Self, positions: &[Option<u32>]) {
+    pub(super) fn extend_pairs(&mut self, mut left: Self, right: &Self, positions: &[Option<u32>]) {
         assert_eq!(self.width, left.width + right.width, "pairs of another width");
         assert_eq!(left.rows, positions.len(), "a position for each row");
         let start = self.values.len();
         self.rows += left.rows;
-        self.values.reserve(left.rows * self.width);
-        let mut values = left.values.into_iter();
-        for _ in 0..left.rows {
-            self.values.extend(values.by_ref().take(left.width));
-            self.values.extend(Value::nulls(right.width));
+        self.values.extend(Value::nulls(left.rows * self.width));
+        for column in 0..left.width {
+            move_column((&mut left.values, left.width, column), (&mut self.values[start..], self.width, column));
         }
         for column in 0..right.width {
-            let to = self.values[start..].iter_mut().skip(left.width + column).step_by(self.width);
+            let to = self.values[start..].chunks_exact_mut(self.width).map(|row| &mut row[left.width + column]);
             for (to, position) in to.zip(positions) {
                 if let Some(position) = position {
-                    *to = right.values[*position as usize * right.width + column].clone();
+                    match &right.values[*position as usize * right.width + column] {
+                        Value::Integer(n) => to.set_integer(*n),
+                        other => *to = other.clone(),
+                    }
                 }
             }
         }
+    }
+
+    /// Keeps some columns, in this order. None may come twice.
+    pub(super) fn select(mut self, columns: impl ExactSizeIterator<Item = usize>) -> Self {
+        let mut out = Self::nulls(columns.len(), self.rows);
+        for (to, from) in columns.enumerate() {
+            move_column((&mut self.values, self.width, from), (&mut out.values, out.width, to));
+        }
+        out
     }
 
     pub(super) fn append(&mut self, mut other: Self) {
@@ -158,6 +168,15 @@ impl Batch {
         if self.values.capacity() > 2 * self.values.len() {
             self.values.shrink_to_fit();
         }
+    }
+
+    /// Widens each row by columns of NULLs.
+    pub(super) fn widened(mut self, width: usize) -> Self {
+        let mut out = Self::nulls(width, self.rows);
+        for column in 0..self.width {
+            move_column((&mut self.values, self.width, column), (&mut out.values, width, column));
+        }
+        out
     }
 
     pub(super) fn pop(&mut self) {
@@ -221,6 +240,19 @@ impl Batch {
 
     pub(super) fn size(&self) -> usize {
         Self::size_of(&self.values)
+    }
+}
+
+/// The values of some rows, their width, and a column.
+type Column<'a> = (&'a mut [Value], usize, usize);
+
+/// Moves a column to one of NULLs.
+fn move_column((from, from_width, from_column): Column<'_>, (to, to_width, to_column): Column<'_>) {
+    for (from, to) in from.chunks_exact_mut(from_width).zip(to.chunks_exact_mut(to_width)) {
+        match &mut from[from_column] {
+            Value::Integer(n) => to[to_column].set_integer(*n),
+            other => std::mem::swap(other, &mut to[to_column]),
+        }
     }
 }
 

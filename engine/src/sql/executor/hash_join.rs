@@ -96,6 +96,12 @@ impl Table {
         let mut unknown = Vec::new();
         let keys = condition.right.of_any_rows(&batch, &mut unknown, env)?;
         let images: Vec<Option<Image>> = keys.comparable_images().collect();
+        if self.rows.is_empty() && self.keys.fill_dense(&images) {
+            size += batch.len() * (KeyTable::size_of(keys.key(0)) + 8);
+            self.partnered.resize(if condition.shape.gives_lone_right() { batch.len() } else { 0 }, false);
+            self.rows = batch;
+            return Ok(size);
+        }
         self.keys.reserve(batch.len());
         if let Some(chains) = &mut self.chains {
             chains.following.reserve(batch.len());
@@ -155,11 +161,16 @@ impl Table {
     ) -> Result<(), Failure> {
         let mut unknown = Vec::new();
         let keys = condition.left.of_any_rows(left, &mut unknown, env)?;
-        let images: Vec<Option<Image>> = keys.comparable_images().collect();
         let find = |(position, image): (usize, Option<Image>)| {
             image.and_then(|image| self.keys.find(image, keys.key(position))).map_or(NONE, |number| number as u32)
         };
-        firsts.extend(images.into_iter().enumerate().map(find));
+        if self.keys.is_dense() {
+            firsts.extend(keys.comparable_images().enumerate().map(find));
+        } else {
+            // All hashes first, so that the processor overlaps the cache misses of the lookups.
+            let images: Vec<Option<Image>> = keys.comparable_images().collect();
+            firsts.extend(images.into_iter().enumerate().map(find));
+        }
         if let Some(chains) = &self.chains {
             for first in firsts.iter_mut().filter(|first| **first != NONE) {
                 *first = chains.ends[*first as usize].0;
@@ -234,10 +245,14 @@ impl Probe {
     ) -> Result<(), Failure> {
         let count = (self.rows.len() - self.next).min(want - out.len());
         let firsts = &self.firsts[self.next..self.next + count];
-        let mut left = self.rows.take(self.next, count);
-        self.next += count;
+        let mut left = if count == self.rows.len() {
+            std::mem::take(&mut self.rows)
+        } else {
+            self.next += count;
+            self.rows.take(self.next - count, count)
+        };
         let mut partners: Vec<Option<u32>> = firsts.iter().map(|&first| (first != NONE).then_some(first)).collect();
-        if !condition.shape.gives_lone_left() {
+        if !condition.shape.gives_lone_left() && firsts.contains(&NONE) {
             let mut firsts = firsts.iter();
             left.try_retain(|_| Ok::<_, Failure>(firsts.next() != Some(&NONE)))?;
             partners.retain(Option::is_some);
@@ -372,6 +387,7 @@ impl<'a> HashJoin<'a> {
         let env = Env::new(ctx, outer);
         let State::Memory { table, .. } = &mut self.state else { return Ok(()) };
         let mut fits = true;
+        right.expect_all();
         while let Some(batch) = right.next(outer, WANTED.get())? {
             ctx.step(batch.len())?;
             let size = table.add(batch, &mut self.condition, env)?;

@@ -41,6 +41,12 @@ struct Integers {
     greatest: i64,
 }
 
+impl Integers {
+    fn with(self, n: i64) -> Self {
+        Self { count: self.count + 1, least: self.least.min(n), greatest: self.greatest.max(n) }
+    }
+}
+
 impl Default for Integers {
     fn default() -> Self {
         Self { count: 0, least: i64::MAX, greatest: i64::MIN }
@@ -101,13 +107,41 @@ impl KeyTable {
         number
     }
 
+    pub fn is_dense(&self) -> bool {
+        self.dense.is_some()
+    }
+
+    /// Fills an empty table at once, if the keys are distinct integers that lie close together, as those of a primary key
+    /// often do. Otherwise returns false, and changes nothing. A whole float is stored as the integer that it equals.
+    pub fn fill_dense(&mut self, images: &[Option<Image>]) -> bool {
+        assert_eq!(self.len(), 0, "the table is empty");
+        let numbers =
+            images.iter().map_while(|image| image.filter(|image| image.is_integer)).map(|image| image.bits as i64);
+        let Integers { count, least, greatest } = numbers.clone().fold(Integers::default(), Integers::with);
+        if count < SOME.max(images.len()) {
+            return false;
+        }
+        let Some(mut dense) = Dense::between(least, greatest, count) else { return false };
+        for (number, n) in numbers.clone().enumerate() {
+            if dense.get(n).is_some() {
+                return false;
+            }
+            dense.set(n, number as u32);
+        }
+        self.values.extend(Value::nulls(count));
+        self.values.iter_mut().zip(numbers).for_each(|(value, n)| value.set_integer(n));
+        self.hashes.reserve(count);
+        self.hashes.extend(images.iter().flatten().map(|image| image.hash));
+        (self.dense, self.integers) = (Some(dense), Integers { count, least, greatest });
+        true
+    }
+
     /// Adds an integer to the array, if there is one or it is time for one. Returns false if the key belongs in the
     /// hash table.
     fn insert_dense(&mut self, entry: Entry) -> bool {
         let n = entry.bits as i64;
+        self.integers = self.integers.with(n);
         let Integers { count, least, greatest } = self.integers;
-        let (count, least, greatest) = (count + 1, n.min(least), n.max(greatest));
-        self.integers = Integers { count, least, greatest };
         let hashes = &self.hashes;
         // Checks for density only when the count reaches a power of two, so all conversions together cost no more than
         // the insertions. Skips it if most keys are not integers.

@@ -19,9 +19,6 @@ pub(super) struct LookupJoin<'a> {
     widths: [usize; 2],
     /// Whether left rows without a partner are returned.
     gives_lone: bool,
-    /// The current left batch, and the position of its next row.
-    rows: Batch,
-    next: usize,
 }
 
 /// Whether a lateral join only looks up rows. A profile counts the rows of the right side, which has no operator here.
@@ -37,37 +34,34 @@ impl<'a> LookupJoin<'a> {
         let Node::Scan(scan) = &join.right else { unreachable!("the right side is a lookup") };
         let widths = [join.left.width(), join.right.width()];
         let gives_lone = join.kind == JoinKind::Left;
-        Ok(Self { ctx, left, right: Scan::new(ctx, scan)?, widths, gives_lone, rows: Batch::default(), next: 0 })
+        Ok(Self { ctx, left, right: Scan::new(ctx, scan)?, widths, gives_lone })
     }
 }
 
 impl Operator for LookupJoin<'_> {
     fn next(&mut self, outer: Option<&Outer<'_>>, want: usize) -> Result<Option<Batch>, Failure> {
         let [left, right] = self.widths;
-        let mut out = Batch::new(left + right);
-        while out.len() < want {
-            if self.next == self.rows.len() {
-                let Some(rows) = self.left.next(outer, want)? else { break };
-                out.reserve(rows.len().min(want - out.len()));
-                (self.rows, self.next) = (rows, 0);
-            }
-            let row = self.rows.row_mut(self.next);
-            self.next += 1;
-            let (to, partner) = out.spare().split_at_mut(left);
-            let inner = Outer { row: Tuple::of(row), around: outer };
-            let found = self.right.look_up(partner, Env::new(self.ctx, Some(&inner)))?;
-            // Like a lateral join: one for the left row, one for the lookup, and one for the partner.
-            self.ctx.step(2 + usize::from(found))?;
-            if found || self.gives_lone {
-                if !found {
+        // No left row has more than one partner, so none of these is looked up in vain.
+        while let Some(rows) = self.left.next(outer, want)? {
+            let (mut out, mut lone) = (rows.widened(left + right), Vec::new());
+            for position in 0..out.len() {
+                let (row, partner) = out.row_mut(position).split_at_mut(left);
+                let inner = Outer { row: Tuple::of(row), around: outer };
+                if !self.right.look_up(partner, Env::new(self.ctx, Some(&inner)))? {
                     partner.fill(Value::Null);
+                    lone.push(position);
                 }
-                to.swap_with_slice(row);
-                out.keep();
+            }
+            // Like a lateral join: one for each left row, one for its lookup, and one for its partner.
+            self.ctx.step(3 * out.len() - lone.len())?;
+            if !self.gives_lone && !lone.is_empty() {
+                let (mut lone, mut positions) = (lone.into_iter().peekable(), 0..);
+                out.try_retain(|_| Ok::<_, Failure>(positions.next().and_then(|at| lone.next_if_eq(&at)).is_none()))?;
+            }
+            if !out.is_empty() {
+                return Ok(Some(out));
             }
         }
-        // Drops the place of a rejected row.
-        out.truncate(out.len());
-        Ok((!out.is_empty()).then_some(out))
+        Ok(None)
     }
 }

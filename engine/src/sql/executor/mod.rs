@@ -83,6 +83,9 @@ trait Operator {
     /// leave them out. Each call replaces the one before.
     fn narrow(&mut self, _column: usize, _range: RangeInclusive<i64>) {}
 
+    /// Tells that the caller reads all rows, so the first batches need not be small.
+    fn expect_all(&mut self) {}
+
     /// Starts again, for another outer row. Returns false if only a new operator can do that.
     fn restart(&mut self) -> bool {
         false

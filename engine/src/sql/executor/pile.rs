@@ -4,7 +4,7 @@
 //! large pile stays in the caches while rows are taken in random order. From the first other value on, rows stay in
 //! batches.
 
-use std::mem::{forget, replace, swap};
+use std::mem::swap;
 use std::ops::Range;
 
 use super::super::types::Value;
@@ -104,12 +104,12 @@ impl Pile {
             if batches.is_empty() {
                 self.taken.clear();
                 self.taken.extend(positions.clone().map(|position| integers[position * width + column]));
-                to.zip(&self.taken).for_each(|(to, n)| put(to, *n));
+                to.zip(&self.taken).for_each(|(to, n)| to.set_integer(*n));
                 continue;
             }
             for (to, position) in to.zip(positions.clone()) {
                 match position.checked_sub(self.rows) {
-                    None => put(to, integers[position * width + column]),
+                    None => to.set_integer(integers[position * width + column]),
                     Some(rest) => swap(to, &mut batches[rest / BATCH].values_mut()[rest % BATCH * width + column]),
                 }
             }
@@ -121,14 +121,6 @@ impl Pile {
     pub fn size(&self) -> usize {
         self.size
     }
-}
-
-/// Replaces a NULL by an integer. A plain assignment would have to drop the old value; the compiler then builds the new
-/// one in pieces and copies it as a whole, and the processor stalls on that copy until the pieces are written.
-#[inline]
-fn put(to: &mut Value, n: i64) {
-    debug_assert!(matches!(to, Value::Null), "it would not be dropped");
-    forget(replace(to, Value::Integer(n)));
 }
 
 #[cfg(test)]

@@ -156,6 +156,9 @@ impl Operator for Project<'_> {
         };
         let end = input.len().min(start + want);
         self.ctx.step(end - start)?;
+        if end - start == input.len() && self.moved.iter().all(Option::is_some) {
+            return Ok(Some(input.select(self.moved.iter().map(|column| column.expect("each one is moved")))));
+        }
         let env = Env::new(self.ctx, outer);
         let mut batch = Batch::with_capacity(self.exprs.len(), end - start);
         let mut texts = 0;

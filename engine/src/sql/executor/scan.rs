@@ -295,6 +295,10 @@ impl Operator for Scan<'_> {
         true
     }
 
+    fn expect_all(&mut self) {
+        self.size = WANTED.get().min(8 * FIRST.get());
+    }
+
     fn narrow(&mut self, column: usize, range: RangeInclusive<i64>) {
         if let Source::Row(stored) = &mut self.source {
             stored.narrow = Screen::new(self.plan, column, range);

@@ -144,7 +144,8 @@ fn after_long(bytes: &[u8], at: usize) -> usize {
 }
 
 /// The integer of `length` bytes that ends at `end`; `None` if the row ends before.
-#[inline]
+#[expect(clippy::inline_always, reason = "a call takes as long as the work")]
+#[inline(always)]
 fn integer(bytes: &[u8], end: usize, length: usize) -> Option<i64> {
     if length == 0 {
         return Some(0);
@@ -199,7 +200,7 @@ fn decode_to(bytes: &[u8], at: usize, value: &mut Value) -> Result<usize, Error>
         let length = usize::from(tag - INTEGER);
         let end = at + 1 + length;
         if let Some(n) = integer(bytes, end, length) {
-            *value = Value::Integer(n);
+            value.set_integer(n);
             return Ok(end);
         }
     }
@@ -260,9 +261,10 @@ impl Decoder {
     /// Writes the selected columns of a row to their places in `out`, and leaves the other places as they are.
     #[inline]
     pub fn decode(&self, bytes: &[u8], out: &mut [Value]) -> Result<(), Error> {
-        if self.wanted.is_empty() {
-            return Ok(());
-        }
+        if self.wanted.is_empty() { Ok(()) } else { self.decode_some(bytes, out) }
+    }
+
+    fn decode_some(&self, bytes: &[u8], out: &mut [Value]) -> Result<(), Error> {
         let mut rest = bytes;
         let count = length(&mut rest)?;
         let (mut at, mut position) = (bytes.len() - rest.len(), 0);

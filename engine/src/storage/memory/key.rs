@@ -34,6 +34,22 @@ impl Key {
         Self::Few(words)
     }
 
+    /// Apart from [`Ord::cmp`], so that a search can inline the comparison of short keys.
+    #[inline(never)]
+    fn cmp_bytes(&self, other: &Self) -> Ordering {
+        self.with_bytes(|own| other.with_bytes(|other| own.cmp(other)))
+    }
+
+    fn with_bytes<T>(&self, take: impl FnOnce(&[u8]) -> T) -> T {
+        match self {
+            Self::Few(words) => {
+                let (bytes, length) = Self::bytes(*words);
+                take(&bytes[..length])
+            }
+            Self::Many(bytes) => take(bytes),
+        }
+    }
+
     /// The padded bytes of an inline key, and the key's length.
     fn bytes(words: [u64; WORDS]) -> ([u8; 8 * WORDS], usize) {
         let mut bytes = [0; 8 * WORDS];
@@ -53,15 +69,11 @@ impl PartialOrd for Key {
 impl Ord for Key {
     #[inline]
     fn cmp(&self, other: &Self) -> Ordering {
-        let few_and_many = |few: [u64; WORDS], many: &[u8]| {
-            let (bytes, length) = Self::bytes(few);
-            bytes[..length].cmp(many)
-        };
         match (self, other) {
-            (Self::Few(a), Self::Few(b)) => a.cmp(b),
-            (Self::Few(a), Self::Many(b)) => few_and_many(*a, b),
-            (Self::Many(a), Self::Few(b)) => few_and_many(*b, a).reverse(),
-            (Self::Many(a), Self::Many(b)) => a.cmp(b),
+            (Self::Few(a), Self::Few(b)) => {
+                a.iter().zip(b).find(|(a, b)| a != b).map_or(Ordering::Equal, |(a, b)| a.cmp(b))
+            }
+            _ => self.cmp_bytes(other),
         }
     }
 }

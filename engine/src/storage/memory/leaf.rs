@@ -160,14 +160,20 @@ impl Leaf {
         }
     }
 
-    /// The number of slots with a smaller head. First checks one slot per cache line, then those of one line. Unlike a
-    /// binary search, no check depends on the result of another, so the processor loads the lines at the same time.
+    /// The number of slots with a smaller head. Checks one slot of every fourth cache line, then one of each line in between,
+    /// then those of one line. Unlike in a binary search, the checks of a round do not depend on each other, so the processor
+    /// loads their lines at the same time.
     #[inline]
     fn heads_below(&self, head: u64) -> usize {
-        let below = |slot: &&Slot| slot.head < head;
-        let lines = self.slots.iter().step_by(LINE).filter(below).count();
-        let start = lines.saturating_sub(1) * LINE;
-        start + self.slots[start..].iter().take(LINE).filter(below).count()
+        /// The slots in those of the first groups whose last head is smaller.
+        #[inline]
+        fn skipped<const GROUP: usize>(slots: &[Slot], groups: usize, head: u64) -> usize {
+            let groups = slots.as_chunks::<GROUP>().0.iter().take(groups);
+            groups.fold(0, |sum: usize, group| sum.wrapping_add(GROUP * usize::from(group[GROUP - 1].head < head)))
+        }
+        let mut count = skipped::<{ 4 * LINE }>(&self.slots, usize::MAX, head);
+        count += skipped::<LINE>(&self.slots[count..], 3, head);
+        count + skipped::<1>(&self.slots[count..], LINE - 1, head)
     }
 
     /// The pairs between two bounds. The first must not be after the second.
