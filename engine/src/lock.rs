@@ -51,6 +51,11 @@ impl<T> Lock<T> {
         self.content.get_mut().ok()
     }
 
+    /// Whether a thread has panicked while it changed the content.
+    pub fn is_poisoned(&self) -> bool {
+        self.content.is_poisoned()
+    }
+
     #[cold]
     fn wait<G>(&self, take: impl FnOnce() -> G) -> G {
         self.waited.fetch_add(1, Ordering::Relaxed);

@@ -32,7 +32,7 @@ pub(super) fn judge(case: &Case, mut judged: Session<'_>) -> anyhow::Result<Opti
 
 /// With their least values, each transaction is treated like one that is larger than memory.
 fn set_spill_knobs(value: fn(&Knob) -> usize) {
-    for name in ["mvcc.write_buffer", "mvcc.spill_chunk", "spool.memory", "ddl.pairs"] {
+    for name in ["mvcc.write_buffer", "mvcc.spill_chunk", "spool.memory", "ddl.memory"] {
         let knob = knob::all().into_iter().find(|knob| knob.name == name).expect("the engine has this knob");
         knob.set(value(knob));
     }

@@ -92,8 +92,8 @@ pub(super) struct SpillGuard<S: Storage> {
 
 impl<S: Storage> Drop for SpillGuard<S> {
     fn drop(&mut self) {
-        // A panic may have poisoned the lock. The next process finds the writes.
-        if std::thread::panicking() {
+        // The next process finds the writes.
+        if self.shared.store.is_poisoned() {
             return;
         }
         self.shared.store.write().end_spill(self.id);
@@ -221,7 +221,7 @@ impl<S: Storage> Shared<S> {
 
     /// Commits spilled writes. Others can read meanwhile.
     fn commit_large(&self, committing: &mut Committing, txn: Txn) -> Result<Version> {
-        if let Err(conflict) = txn.validate(&self.store.read())? {
+        if let Err(conflict) = txn.validate_shared(&self.store)? {
             return Err(Error::from(Abort::from(conflict)).into());
         }
         let mut commit = self.store.write().begin_large(txn)?;

@@ -26,6 +26,11 @@ knob! {
     pub(super) CHUNK = "mvcc.spill_chunk", 1 << 18, at least 1
 }
 
+knob! {
+    /// A reader goes through this many writes to one key, and then searches for the last one. Tiny in tests.
+    WALKED = "mvcc.spill_walked", if cfg!(test) { 2 } else { 16 }, at least 0
+}
+
 /// The bits of a kind.
 const SET: u8 = 1;
 const REMOVED: u8 = 2;
@@ -143,18 +148,18 @@ impl Spilled {
         }
     }
 
-    /// Takes about this many bytes of keys from one end of a storage range, each with its last write up to a sequence
-    /// number. Returns none only if the range has no more.
+    /// Takes about this many bytes of keys from one end of a storage range, and returns none only if the range has no
+    /// more. A reader names the sequence number `up_to` which it sees writes, and does not learn which keys were read.
     pub fn take(
         &self,
         storage: &impl Storage,
         rest: &mut KeyRange,
         reverse: bool,
-        up_to: usize,
+        up_to: Option<usize>,
         bytes: usize,
     ) -> Result<Vec<Use>, Error> {
         let mut pairs = storage.scan(rest.clone());
-        let (mut uses, mut last, mut size) = (Vec::<Use>::new(), Vec::new(), 0);
+        let (mut uses, mut last, mut size, mut writes) = (Vec::<Use>::new(), Vec::new(), 0, 0);
         while let Some(pair) = if reverse { pairs.next_back() } else { pairs.next() } {
             let (stored, value) = pair?;
             let (stem, sequence) = split(&stored)?;
@@ -165,12 +170,22 @@ impl Spilled {
                 let escaped = stem.get(1 + size_of::<SpillId>()..).ok_or_else(|| no_write(stem))?;
                 let (key, _) = unescape(escaped).map_err(storage::Error::from)?;
                 uses.push(Use { key, change: None, was_read: false });
+                writes = 0;
             }
             size += stored.len() + value.len();
             let (change, was_read) = decode(value)?;
             let found = uses.last_mut().ok_or_else(|| no_write(stem))?;
             found.was_read |= was_read;
-            if sequence <= up_to && self.last_kept(sequence) == sequence && !(reverse && found.change.is_some()) {
+            writes += 1;
+            if let Some(up_to) = up_to.filter(|_| writes > WALKED.get()) {
+                found.change = self.get(storage, &found.key, up_to)?;
+                last = self.id.key(&found.key, if reverse { 0 } else { usize::MAX });
+                break;
+            }
+            if up_to.is_none_or(|up_to| sequence <= up_to)
+                && self.last_kept(sequence) == sequence
+                && !(reverse && found.change.is_some())
+            {
                 found.change = change;
             }
             last = stored;
@@ -220,7 +235,7 @@ impl<'a, S: Storage> SpilledScan<'a, S> {
         let (near, far) = if reverse { (back, front) } else { (front, back) };
         loop {
             if near.is_empty() && *bytes > 0 {
-                *near = reader.with(|store| spilled.take(store.storage(), rest, reverse, *up_to, *bytes))?.into();
+                *near = reader.with(|store| spilled.take(store.storage(), rest, reverse, Some(*up_to), *bytes))?.into();
                 *bytes = if near.is_empty() { 0 } else { CHUNK.get().min(*bytes * 16) };
             }
             let Some(Use { key, change, .. }) = near.pop_front().or_else(|| far.pop_back()) else { return Ok(None) };

@@ -8,9 +8,11 @@ use std::collections::{BTreeMap, btree_map};
 
 use serde::{Deserialize, Serialize};
 
+use super::reader::Reader;
 use super::reads::Reads;
 use super::spill::{SpillId, Spilled};
 use super::{Change, Error, Isolation, Read, RowNumber, Savepoint, Store, Version};
+use crate::lock::Lock;
 use crate::storage::{Batch, KeyRange, Storage};
 
 /// The memory of a buffered write besides its key and value, roughly.
@@ -233,9 +235,19 @@ impl Txn {
 
     /// Decides whether the transaction could commit now, see [`Store::validate`].
     pub(crate) fn validate<S: Storage>(&self, store: &Store<S>) -> Result<Result<(), Conflict>, Error> {
-        match store.validate(&self.clone().into_commit())? {
-            Ok(()) => store.validate_spilled(self),
-            conflict => Ok(conflict),
+        self.validate_by(Reader::new(store, self.snapshot))
+    }
+
+    /// Like [`Txn::validate`], while others use the store. Nobody may commit meanwhile.
+    pub(crate) fn validate_shared<S: Storage>(&self, store: &Lock<Store<S>>) -> Result<Result<(), Conflict>, Error> {
+        self.validate_by(Reader::shared(store, self.snapshot))
+    }
+
+    fn validate_by<S: Storage>(&self, reader: Reader<'_, S>) -> Result<Result<(), Conflict>, Error> {
+        let commit = self.clone().into_commit();
+        match (reader.with(|store| store.validate(&commit))?, self.spilled()) {
+            (Ok(()), Some(spilled)) => Store::validate_spilled(reader, spilled),
+            (result, _) => Ok(result),
         }
     }
 

@@ -15,7 +15,8 @@ fn open<D: Disk>(disk: &D) -> Result<Database<BTree<D>>, Failure> {
         ("mvcc.spill_chunk", 200),
         ("spool.memory", 0),
         ("executor.batch", 3),
-        ("ddl.pairs", 3),
+        ("ddl.memory", 300),
+        ("mvcc.spill_reserve", 0),
     ];
     for (name, value) in knobs {
         crate::knob::all().into_iter().find(|knob| knob.name == name).unwrap().set(value);
@@ -123,7 +124,7 @@ fn a_crash_at_any_operation_leaves_all_or_nothing() {
 
 #[test]
 fn a_full_disk_at_any_point_leaves_all_or_nothing() {
-    for space in std::iter::successors(Some(0), |space| Some(space + space / 5 + 400)) {
+    for space in std::iter::successors(Some(0), |space| Some(space + space / 30 + 400)) {
         let disk = FaultyDisk::default();
         let database = open(&disk).unwrap();
         let mut session = database.session();
@@ -138,7 +139,7 @@ fn a_full_disk_at_any_point_leaves_all_or_nothing() {
         disk.limit_space(1 << 30);
         cleans_up(&database, sum);
         if sum == AFTER {
-            assert!(space > 4_000, "the update needs only {space} bytes");
+            assert!((4_000..1 << 20).contains(&space), "the update needs {space} bytes");
             break;
         }
     }

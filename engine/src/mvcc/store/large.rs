@@ -14,6 +14,7 @@ use super::Store;
 use crate::disk::{self, ErrorKind};
 use crate::encoding::keycode::prefix_range;
 use crate::mvcc::layout::VersionKey;
+use crate::mvcc::reader::Reader;
 use crate::mvcc::recent::Recent;
 use crate::mvcc::spill::{CHUNK, SpillId, Spilled, Use};
 use crate::mvcc::{Conflict, Error, Time, Txn, Version};
@@ -80,8 +81,11 @@ impl<S: Storage> Store<S> {
     }
 
     fn check_room(&self) -> Result<(), storage::Error> {
+        // With enough free pages, only the log grows. So the pages of a transaction that has filled the disk can be used.
+        let reserve = RESERVE.get() as u64;
+        let needed = if self.storage.status().garbage_disk_size() < reserve { reserve } else { reserve / 4 };
         match self.storage.room_to_spill()? {
-            Some(room) if room < RESERVE.get() as u64 => {
+            Some(room) if room < needed => {
                 Err(disk::Error::new("write a large transaction to", "data", ErrorKind::NoSpace).into())
             }
             _ => Ok(()),
@@ -93,21 +97,15 @@ impl<S: Storage> Store<S> {
         if self.spills.unfinished.is_some() { self.applied } else { Version::MAX }
     }
 
-    /// Like [`Store::validate`], for the spilled part of a transaction.
-    pub(crate) fn validate_spilled(&self, txn: &Txn) -> Result<Result<(), Conflict>, Error> {
-        let Some(spilled) = txn.spilled() else { return Ok(Ok(())) };
-        let since = txn.snapshot();
-        // Other transactions have mostly changed far fewer keys than this one.
-        let ranges: Vec<KeyRange> = if self.recent.covers(since) {
-            let single = |key: &Vec<u8>| (Bound::Included(key.clone()), Bound::Included(key.clone()));
-            self.recent.keys_since(since).map(|key| spilled.id.range(&single(key))).collect()
-        } else {
-            vec![spilled.id.all()]
-        };
-        for mut rest in ranges {
-            while let Some(uses) = self.next_uses(spilled, &mut rest)? {
+    /// Like [`Store::validate`], for the spilled part of a transaction. It holds no lock between two chunks.
+    pub(in crate::mvcc) fn validate_spilled(
+        reader: Reader<'_, S>,
+        spilled: &Spilled,
+    ) -> Result<Result<(), Conflict>, Error> {
+        for mut rest in reader.with(|store| store.ranges_to_validate(spilled.id, reader.at)) {
+            while let Some(uses) = reader.with(|store| store.next_uses(spilled, &mut rest))? {
                 for Use { key, change, was_read } in uses {
-                    match self.latest_version(&key)?.filter(|&version| version > since) {
+                    match reader.with(|store| store.latest_version(&key))?.filter(|&version| version > reader.at) {
                         Some(version) if change.is_some() => return Ok(Err(Conflict::Write { key, version })),
                         Some(version) if was_read => return Ok(Err(Conflict::Read { key, version })),
                         _ => {}
@@ -118,8 +116,17 @@ impl<S: Storage> Store<S> {
         Ok(Ok(()))
     }
 
+    /// Other transactions have mostly changed far fewer keys than a large one, so only those are looked up if they are known.
+    fn ranges_to_validate(&self, id: SpillId, since: Version) -> Vec<KeyRange> {
+        if !self.recent.covers(since) {
+            return vec![id.all()];
+        }
+        let single = |key: &Vec<u8>| id.range(&(Bound::Included(key.clone()), Bound::Included(key.clone())));
+        self.recent.keys_since(since).map(single).collect()
+    }
+
     fn next_uses(&self, spilled: &Spilled, rest: &mut KeyRange) -> Result<Option<Vec<Use>>, Error> {
-        let uses = spilled.take(&self.storage, rest, false, usize::MAX, CHUNK.get())?;
+        let uses = spilled.take(&self.storage, rest, false, None, CHUNK.get())?;
         Ok((!uses.is_empty()).then_some(uses))
     }
 

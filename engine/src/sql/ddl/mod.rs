@@ -23,8 +23,8 @@ use crate::mvcc::{Read, Transaction};
 use crate::storage::{KeyRange, Pair};
 
 knob! {
-    /// How many rows or index entries a schema change reads at once.
-    PAIRS = "ddl.pairs", 1024, at least 1
+    /// How many bytes of rows or index entries a schema change reads at once.
+    PART = "ddl.memory", 8 << 20, at least 0
 }
 
 type Result<T> = std::result::Result<T, Failure>;
@@ -131,13 +131,22 @@ impl Change<'_> {
         (mut start, end): KeyRange,
         mut write: impl FnMut(&mut dyn Transaction, Pair) -> Result<()>,
     ) -> Result<()> {
+        let most = PART.get();
         loop {
+            let (mut pairs, mut size) = (Vec::new(), 0);
             // Validated at commit, so that a concurrent insert into the range is not missed.
-            let pairs = self.txn.scan((start, end.clone()), Read::Constraint)?.take(PAIRS.get());
-            let pairs = pairs.collect::<std::result::Result<Vec<_>, _>>()?;
-            let Some((last, _)) = pairs.last() else { return Ok(()) };
-            start = Bound::Excluded(last.clone());
+            for pair in self.txn.scan((start, end.clone()), Read::Constraint)? {
+                let (key, value) = pair?;
+                size += size_of::<Pair>() + key.len() + value.len();
+                pairs.push((key, value));
+                if size > most {
+                    break;
+                }
+            }
+            let last = pairs.last().filter(|_| size > most).map(|(key, _)| key.clone());
             pairs.into_iter().try_for_each(|pair| write(self.txn, pair))?;
+            let Some(last) = last else { return Ok(()) };
+            start = Bound::Excluded(last);
         }
     }
 
