@@ -36,7 +36,11 @@ impl redb::StorageBackend for Backend {
     }
 
     fn set_len(&self, len: u64) -> Result<(), BackendError> {
-        with_file(|file| file.set_len(len))
+        // The simulated disk extends a file as far as there is space. redb relies on `ftruncate`, which does all or nothing.
+        with_file(|file| {
+            let before = file.len()?;
+            file.set_len(len).or_else(|error| file.set_len(before).and(Err(error)))
+        })
     }
 
     fn sync_data(&self) -> Result<(), BackendError> {
