@@ -37,10 +37,6 @@ const TURN_US: u64 = 1_000_000;
 const QUERIES: &str = "200";
 const STORE_SEEDS: &str = "3";
 
-/// As in the program `sim`.
-#[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
-
 /// Measures how the simulator finds planted bugs.
 #[derive(Parser)]
 struct Arguments {

@@ -2,10 +2,6 @@
 
 use std::process::ExitCode;
 
-/// The allocator of the system takes a tenth of the time of a universe.
-#[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
-
 fn main() -> ExitCode {
     sim::cli::main()
 }

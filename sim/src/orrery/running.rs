@@ -4,6 +4,8 @@
 //! access to the store and goes on in a later turn of the node. In between, the node serves others, applies commits and
 //! collects garbage, as it does beside the threads of a server.
 
+use std::cell::RefCell;
+
 use corosensei::stack::DefaultStack;
 use corosensei::{Coroutine, CoroutineResult};
 use engine::node::{Done, Job, Replica};
@@ -23,8 +25,14 @@ const STALLS: u64 = 12;
 /// In bytes. Enough for the deepest statement in a debug build. Only the used part takes memory.
 const STACK: usize = 256 << 20;
 
+thread_local! {
+    /// The stacks of statements that have ended. A new stack costs more than most statements.
+    static STACKS: RefCell<Vec<DefaultStack>> = const { RefCell::new(Vec::new()) };
+}
+
 pub(super) struct Running {
-    coroutine: Coroutine<(), (), Done>,
+    /// `None` only while this is dropped.
+    coroutine: Option<Coroutine<(), (), Done>>,
     /// When the next access is over.
     next_ns: u64,
     pace_ns: u64,
@@ -51,12 +59,13 @@ impl Running {
         collects_soon: bool,
         dice: &mut Dice,
     ) -> Self {
-        let stack = DefaultStack::new(STACK).expect("the machine has address space for a stack");
+        let new = || DefaultStack::new(STACK).expect("the machine has address space for a stack");
+        let stack = STACKS.with_borrow_mut(Vec::pop).unwrap_or_else(new);
         let coroutine = Coroutine::with_stack(stack, move |coroutine, ()| job.run(&replica, &|| coroutine.suspend(())));
         let pace_ns = PACES[below(dice, PACES.len() as u64) as usize];
         let stall =
             if collects_soon && below(dice, 2) == 0 { Stall::After(3 + below(dice, STALLS)) } else { Stall::Never };
-        Self { coroutine, next_ns: now_ns, pace_ns, patient_until_ns: now_ns + longest_ns, stall }
+        Self { coroutine: Some(coroutine), next_ns: now_ns, pace_ns, patient_until_ns: now_ns + longest_ns, stall }
     }
 
     /// Goes on with what is over by now. Returns the result at the end.
@@ -69,7 +78,7 @@ impl Running {
                 Stall::After(accesses) => Stall::After(accesses - 1),
             };
             self.next_ns += self.pace_ns;
-            if let CoroutineResult::Return(done) = self.coroutine.resume(()) {
+            if let CoroutineResult::Return(done) = self.coroutine.as_mut()?.resume(()) {
                 return Some(done);
             }
         }
@@ -81,8 +90,11 @@ impl Running {
 /// node is gone, which has cancelled it.
 impl Drop for Running {
     fn drop(&mut self) {
-        while !self.coroutine.done() {
-            self.coroutine.resume(());
+        let Some(mut coroutine) = self.coroutine.take() else { return };
+        while !coroutine.done() {
+            coroutine.resume(());
         }
+        // After a panic, this can happen while the thread ends, which needs no stack any more.
+        _ = STACKS.try_with(|stacks| stacks.borrow_mut().push(coroutine.into_stack()));
     }
 }
