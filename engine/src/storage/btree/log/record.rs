@@ -72,12 +72,17 @@ pub(super) struct Header {
 }
 
 impl Header {
+    /// What [`Header::synced`] is if the bytes are a header.
+    pub fn claimed(bytes: &[u8]) -> Lsn {
+        u64_at(bytes, 8)
+    }
+
     /// Decodes the header of the record at an LSN. `None` if the bytes are not one.
     pub fn decode(bytes: &[u8], number: u64, lsn: Lsn) -> Option<Self> {
         let valid = bytes[..4] == RECORD_MAGIC && u32_at(bytes, 20) == header_crc(bytes, number, lsn);
         valid.then(|| Self {
             length: u32_at(bytes, 4) as usize,
-            synced: u64_at(bytes, 8),
+            synced: Self::claimed(bytes),
             content_crc: u32_at(bytes, 16),
         })
     }

@@ -19,6 +19,9 @@ knob! {
     CHUNK = "btree.log_chunk", 1 << 20, at least 4096
 }
 
+/// The smallest unit that a device writes.
+const SECTOR: usize = 512;
+
 pub(super) struct Segment<F> {
     file: F,
     path: String,
@@ -167,15 +170,15 @@ impl<F: File> Segment<F> {
     /// Finds a record header behind `bad` which says that more than what is before `bad` was durable. It can start at any
     /// byte, because a bad record does not tell where the next one starts.
     fn claim(&self, bad: Lsn) -> Result<Option<Lsn>, Error> {
-        let (mut at, len) = (bad + 1, self.len()?);
+        let (mut at, len) = (bad, self.len()?);
         while at + RECORD_HEADER as u64 <= len {
             let mut bytes = vec![0; (len - at).min(CHUNK.get() as u64) as usize];
             disk::read_steadily(&self.file, &mut bytes, self.offset(at)).map_err(Error::from_read)?;
             for (position, window) in bytes.windows(RECORD_HEADER).enumerate() {
                 if window[..4] == RECORD_MAGIC
                     && let lsn = at + position as u64
-                    && let Some(header) = Header::decode(window, self.number, lsn)
-                    && header.synced > bad
+                    && Header::claimed(window) > bad
+                    && self.has_written(window, lsn, len)
                 {
                     return Ok(Some(lsn));
                 }
@@ -184,6 +187,13 @@ impl<F: File> Segment<F> {
             at += (bytes.len() - RECORD_HEADER + 1) as u64;
         }
         Ok(None)
+    }
+
+    /// Whether the bytes at an LSN are the header of a record of this log. A misdirected write can have put it a whole number
+    /// of sectors before its place. It may then be the only witness of the records that it has destroyed.
+    fn has_written(&self, header: &[u8], lsn: Lsn, len: Lsn) -> bool {
+        let skipped = Header::claimed(header).min(len).saturating_sub(lsn).next_multiple_of(SECTOR as u64);
+        (lsn + skipped..len).step_by(SECTOR).any(|place| Header::decode(header, self.number, place).is_some())
     }
 
     /// Cuts a torn end, and makes the rest durable. What was read may be in the page cache only: if an earlier process saw

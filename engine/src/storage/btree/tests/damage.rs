@@ -168,3 +168,22 @@ fn a_lost_write_is_noticed() {
     }
     assert!(lost > 3, "{lost}");
 }
+
+/// The last record of the log lands on the one before, and no other record says that this one was durable.
+#[test]
+fn a_misdirected_record_does_not_pass_for_a_torn_end() {
+    let (disk, options) = (MemDisk::new(), BTreeOptions::default());
+    let mut store = open(&disk, options).unwrap();
+    let ends = [3_000, 10].map(|len| {
+        store.apply(batch(1, [(len as u8, Some(len))])).and_then(|()| store.flush()).unwrap();
+        disk.open(&format!("{DIR}/log.1")).unwrap().len().unwrap() as usize
+    });
+    let damaged = copy(&disk, |name, bytes| {
+        if name == "log.1" {
+            bytes.copy_within(ends[0].., ends[0] - 1_024);
+            bytes[ends[0]..].fill(0);
+        }
+    });
+    let error = open(&damaged, options).err().expect("refuses");
+    assert!(error.to_string().contains("says that it was durable"), "{error}");
+}
