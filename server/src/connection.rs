@@ -11,7 +11,7 @@ use engine::sql::types::Value;
 use pgwire::messages::PgWireFrontendMessage as Message;
 use pgwire::messages::response::{CommandComplete, EmptyQueryResponse, ReadyForQuery, TransactionStatus};
 
-use crate::client::{Answer, Statement, Status};
+use crate::client::{Statement, Status};
 use crate::command::Command;
 use crate::extended::{Portal, Prepared};
 use crate::failure::Failure;
@@ -124,25 +124,24 @@ impl<'w> Connection<'w> {
             Command::Copy(copy) => self.copy(copy, last).await,
             Command::Cursor(cursor) => self.cursor(cursor, &[], false).await,
             Command::Statement(statement) => {
-                let answer = self.execute(statement, &[], last).await?;
+                let mut results = self.execute(statement, &[], last).await?;
+                if let Some(columns) = results.columns() {
+                    self.wire.put(&value::describe(&columns, &[]))?;
+                }
+                let (rows, _) = results.send(&mut self.session, self.wire, &[], usize::MAX).await?;
                 if last {
                     // The client learns that the statement is complete only if the transaction commits.
                     self.session.finish().await?;
                 }
-                let mut results = Results::new(answer);
-                if let Some(columns) = results.columns() {
-                    self.wire.put(&value::describe(&columns, &[]))?;
-                }
-                let (rows, _) = results.send(self.wire, &[], usize::MAX).await?;
                 self.wire.put(&CommandComplete::new(tag(results.output(), rows)))
             }
         }
     }
 
     /// Runs a statement, and warns if it begins or ends a transaction to no effect.
-    pub async fn execute(&mut self, statement: &Statement, params: &[Value], last: bool) -> Result<Answer, Failure> {
+    pub async fn execute(&mut self, statement: &Statement, params: &[Value], last: bool) -> Result<Results, Failure> {
         let begun = self.session.has_begun();
-        let answer = self.session.run(statement, params, last).await?;
+        let results = self.session.start(statement, params, last).await?;
         let warning = match statement.kind {
             Kind::Begin { .. } if begun => Some(("25001", "there is already a transaction in progress")),
             Kind::Commit | Kind::Rollback if !begun => Some(("25P01", "there is no transaction in progress")),
@@ -151,7 +150,7 @@ impl<'w> Connection<'w> {
         if let Some((code, message)) = warning {
             self.wire.put(&Report::error(code, message).into_warning())?;
         }
-        Ok(answer)
+        Ok(results)
     }
 
     /// Refuses an SQL text that is not UTF-8.

@@ -14,7 +14,6 @@ use crate::connection::Connection;
 use crate::extended::Portal;
 use crate::failure::Failure;
 use crate::report::Report;
-use crate::rows::Results;
 use crate::script;
 use crate::value::{self, Format};
 
@@ -144,11 +143,11 @@ impl Connection<'_> {
         if self.portals.contains_key(name) {
             return Err(Report::error("42P03", format!("the cursor {name:?} exists already")).into());
         }
-        let answer = self.session.run(query, &[], true).await.map_err(Failure::without_position)?;
-        if !matches!(*answer, Output::Select { .. }) {
+        let results = self.session.start(query, &[], true).await.map_err(Failure::without_position)?;
+        if !matches!(results.output(), Output::Select { .. }) {
             return Err(Report::error("42601", "a cursor needs a query").into());
         }
-        let portal = Portal::of_cursor(Command::Statement(query.clone()), Results::new(answer));
+        let portal = Portal::of_cursor(Command::Statement(query.clone()), results);
         self.portals.insert(name.to_owned(), portal);
         Ok(())
     }
@@ -165,6 +164,6 @@ impl Connection<'_> {
         if let (false, Some(columns)) = (described, results.columns()) {
             self.wire.put(&value::describe(&columns, formats))?;
         }
-        Ok(results.send(self.wire, formats, most).await?.0)
+        Ok(results.send(&mut self.session, self.wire, formats, most).await?.0)
     }
 }

@@ -147,9 +147,8 @@ impl Connection<'_> {
         }
         // A query runs now, which saves planning it twice. Nobody notices, as it changes nothing.
         if let Command::Statement(statement @ Statement { kind: Kind::Query, writes: false, .. }) = &command {
-            let answer =
+            let results =
                 self.execute(statement, &params, true).await.map_err(|failure| failure.within(&text, &text))?;
-            let results = Results::new(answer);
             let columns = results.columns().map(Cow::into_owned);
             self.portal(name)?.results = Some(results);
             return self.describe(columns.as_deref(), &formats);
@@ -238,10 +237,10 @@ impl Connection<'_> {
             results
         } else {
             let last = self.wire.sync_follows();
-            let answer = self.execute(statement, params, last).await;
-            results.insert(Results::new(answer.map_err(|failure| failure.within(text, text))?))
+            let started = self.execute(statement, params, last).await;
+            results.insert(started.map_err(|failure| failure.within(text, text))?)
         };
-        let (rows, more) = results.send(self.wire, formats, most).await?;
+        let (rows, more) = results.send(&mut self.session, self.wire, formats, most).await?;
         *done = !more;
         if more {
             self.wire.put(&PortalSuspended::new())

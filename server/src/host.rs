@@ -5,6 +5,7 @@
 //! run on any thread, so that others need not wait for them.
 
 use std::collections::BTreeSet;
+use std::ops::ControlFlow;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime};
@@ -13,7 +14,7 @@ use engine::disk::OsDisk;
 use engine::node::protocol::{ClientId, Reply, Request};
 use engine::node::{self, Config, Done, Freshness, GatewayOptions, Input, Node, Ready, Replica};
 use engine::raft::{self, Role};
-use engine::sql::{self, executor::Settings};
+use engine::sql::{self, Output, executor::Settings};
 use engine::storage::{AnyStorage, Engine};
 
 use crate::directory::{Directory, STORE};
@@ -38,6 +39,15 @@ impl Job {
     /// Runs the statement to its end. [`Host::finish`] takes the result.
     pub fn run(self) -> Done {
         self.job.run(&self.replica, &|| {})
+    }
+
+    /// Like [`Job::run`], and passes the rows of a query to `take` in parts.
+    pub fn stream(self, mut take: impl FnMut(Output) -> ControlFlow<()>) -> Done {
+        self.job.stream(&self.replica, &mut take)
+    }
+
+    pub fn client(&self) -> ClientId {
+        self.job.client()
     }
 }
 

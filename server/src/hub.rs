@@ -5,6 +5,7 @@
 //! node remembers the last transaction of every id for good.
 
 use std::collections::BTreeMap;
+use std::ops::ControlFlow;
 use std::path::PathBuf;
 use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Mutex, PoisonError, Weak, mpsc};
@@ -13,7 +14,9 @@ use std::time::Instant;
 
 use engine::node::Done;
 use engine::node::protocol::{ClientId, Reply, Request};
+use engine::sql::Output;
 use tokio::runtime::Handle;
+use tokio::sync::mpsc::{Receiver, Sender, channel};
 use tokio::sync::oneshot;
 
 use crate::client::Client;
@@ -24,11 +27,18 @@ use crate::host::{Host, Job};
 /// half of the smaller size with it. Only the used part takes memory.
 pub const STACK: usize = if cfg!(debug_assertions) { 256 << 20 } else { 32 << 20 };
 
+/// Where the answer to a request goes.
+struct Waiter {
+    reply: oneshot::Sender<Arc<Reply>>,
+    /// Takes the first parts of a large result, if the client can use them.
+    parts: Option<Sender<Output>>,
+}
+
 enum Message {
     Request {
         request: Request,
         /// Where the reply goes; `None` if there is none.
-        reply: Option<oneshot::Sender<Arc<Reply>>>,
+        reply: Option<Waiter>,
     },
     Done(Done),
     Cancel(ClientId),
@@ -95,8 +105,15 @@ impl Hub {
     /// Returns `None` if the node has stopped.
     pub async fn ask(&self, request: Request) -> Option<Arc<Reply>> {
         let (reply, answer) = oneshot::channel();
-        self.send(request, Some(reply));
+        self.send(request, Some(Waiter { reply, parts: None }));
         answer.await.ok()
+    }
+
+    /// Sends a query. The first parts of its result come before its reply, and its job waits while nobody takes them.
+    pub fn ask_in_parts(&self, request: Request) -> (Receiver<Output>, oneshot::Receiver<Arc<Reply>>) {
+        let ((sender, parts), (reply, answer)) = (channel(1), oneshot::channel());
+        self.send(request, Some(Waiter { reply, parts: Some(sender) }));
+        (parts, answer)
     }
 
     /// Cancels the statement that a client waits for, if it runs for long.
@@ -105,7 +122,7 @@ impl Hub {
         let _ = self.inbox.send(Message::Cancel(client));
     }
 
-    fn send(&self, request: Request, reply: Option<oneshot::Sender<Arc<Reply>>>) {
+    fn send(&self, request: Request, reply: Option<Waiter>) {
         // A node that has stopped drops the request, and so whoever waits for the reply notices.
         let _ = self.inbox.send(Message::Request { request, reply });
     }
@@ -118,10 +135,15 @@ struct Jobs {
 }
 
 impl Jobs {
-    fn start(&self, job: Job) {
+    fn start(&self, job: Job, parts: Option<Sender<Output>>) {
         let inbox = Weak::clone(&self.inbox);
         self.workers.spawn_blocking(move || {
-            let done = job.run();
+            let done = match parts {
+                Some(parts) => {
+                    job.stream(|part| parts.blocking_send(part).map_or(ControlFlow::Break(()), ControlFlow::Continue))
+                }
+                None => job.run(),
+            };
             if let Some(inbox) = inbox.upgrade() {
                 // A node that has stopped needs no results.
                 let _ = inbox.send(Message::Done(done));
@@ -133,7 +155,7 @@ impl Jobs {
 /// Runs the node until nobody can send requests any more.
 fn run(host: &mut Host, inbox: &mpsc::Receiver<Message>, jobs: &Jobs) -> Result<(), Error> {
     // A client waits for one reply at a time.
-    let mut waiting: BTreeMap<ClientId, oneshot::Sender<Arc<Reply>>> = BTreeMap::new();
+    let mut waiting: BTreeMap<ClientId, Waiter> = BTreeMap::new();
     let mut more = false;
     loop {
         if !more {
@@ -149,20 +171,21 @@ fn run(host: &mut Host, inbox: &mpsc::Receiver<Message>, jobs: &Jobs) -> Result<
         }
         host.tick()?;
         let answer = |reply: Arc<Reply>| {
-            if let Some(sender) = waiting.remove(&reply.client) {
+            if let Some(waiter) = waiting.remove(&reply.client) {
                 // A client that is gone needs no reply.
-                let _ = sender.send(reply);
+                let _ = waiter.reply.send(reply);
             }
         };
-        more = host.turn(answer, |job| jobs.start(job))?;
+        let mut started = Vec::new();
+        more = host.turn(answer, |job| started.push(job))?;
+        for job in started {
+            let parts = waiting.get_mut(&job.client()).and_then(|waiter| waiter.parts.take());
+            jobs.start(job, parts);
+        }
     }
 }
 
-fn take(
-    host: &mut Host,
-    message: Message,
-    waiting: &mut BTreeMap<ClientId, oneshot::Sender<Arc<Reply>>>,
-) -> Result<(), Error> {
+fn take(host: &mut Host, message: Message, waiting: &mut BTreeMap<ClientId, Waiter>) -> Result<(), Error> {
     let (request, reply) = match message {
         Message::Request { request, reply } => (request, reply),
         Message::Done(done) => return host.finish(done),

@@ -27,6 +27,7 @@ pub mod script;
 mod server;
 mod session;
 mod startup;
+mod stream;
 mod value;
 mod wire;
 

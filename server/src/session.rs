@@ -6,17 +6,20 @@
 //! A request to cancel takes effect between statements, and on a statement that runs apart from the node. One that the node
 //! runs itself is over at once.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Weak};
 
-use engine::node::protocol::ClientId;
+use engine::node::protocol::{ClientId, Reply};
 use engine::sql::types::Value;
 use engine::sql::{Kind, SqlState};
+use tokio::sync::{Mutex, oneshot};
 
 use crate::client::{Answer, Client, Statement, Status};
 use crate::failure::Failure;
 use crate::hub::Hub;
 use crate::report::Report;
+use crate::rows::Results;
+use crate::stream::{Part, Stream};
 
 /// How often a statement outside of a transaction is tried, before the client gets its conflict.
 const TRIES: usize = 10;
@@ -28,12 +31,17 @@ pub struct Session {
     implicit: bool,
     /// Set by another connection, to cancel what this one does.
     pub cancelled: Arc<AtomicBool>,
+    /// The reply to a query whose rows are still on their way.
+    unanswered: Option<oneshot::Receiver<Arc<Reply>>>,
+    /// These rows, as long as somebody wants them.
+    stream: Weak<Mutex<Stream>>,
 }
 
 impl Session {
     pub async fn connect(hub: Hub) -> Result<Self, Failure> {
         let client = hub.client();
-        let mut session = Self { hub, client, implicit: false, cancelled: Arc::default() };
+        let mut session =
+            Self { hub, client, implicit: false, cancelled: Arc::default(), unanswered: None, stream: Weak::new() };
         let request = session.client.connect();
         let reply = session.hub.ask(request).await.ok_or_else(stopped)?;
         session.client.connected(&reply);
@@ -56,9 +64,7 @@ impl Session {
 
     /// Runs a statement. `last` says that the client waits for its result before it sends more.
     pub async fn run(&mut self, statement: &Statement, params: &[Value], last: bool) -> Result<Answer, Failure> {
-        if self.cancelled.swap(false, Ordering::Relaxed) {
-            return Err(Report::error("57014", "the statement was cancelled").into());
-        }
+        self.check_cancelled()?;
         let alone = self.status() == Status::Idle;
         if alone && !last && statement.writes && statement.kind == Kind::Query {
             self.control("BEGIN").await?;
@@ -78,7 +84,66 @@ impl Session {
         self.try_out(statement, params).await
     }
 
+    fn check_cancelled(&self) -> Result<(), Report> {
+        let is_cancelled = self.cancelled.swap(false, Ordering::Relaxed);
+        if is_cancelled { Err(Report::error("57014", "the statement was cancelled")) } else { Ok(()) }
+    }
+
+    /// Like [`Session::run`], but returns as soon as a query has its first rows.
+    pub async fn start(&mut self, statement: &Statement, params: &[Value], last: bool) -> Result<Results, Failure> {
+        if statement.writes || statement.kind != Kind::Query {
+            return Ok(Results::new(Part::Last(self.run(statement, params, last).await?), None));
+        }
+        self.check_cancelled()?;
+        self.settle(true).await?;
+        let (mut parts, reply) = self.hub.ask_in_parts(self.client.execute(statement, params.to_vec()));
+        self.unanswered = Some(reply);
+        let Some(first) = parts.recv().await else { return Ok(Results::new(Part::Last(self.answer().await?), None)) };
+        let stream = Arc::new(Mutex::new(Stream::new(parts)));
+        self.stream = Arc::downgrade(&stream);
+        Ok(Results::new(Part::Early(first), Some(stream)))
+    }
+
+    /// Takes the reply to a query whose early parts have ended.
+    pub async fn answer(&mut self) -> Result<Answer, Failure> {
+        let reply = self.unanswered.take().expect("a stream ends once").await.map_err(|_| stopped())?;
+        Ok(self.client.executed(&Kind::Query, reply)?)
+    }
+
+    /// Ends a query that still runs, so that the node can take another statement. With `keeps`, its rows can still be
+    /// fetched. Fails if the query has failed the transaction.
+    async fn settle(&mut self, keeps: bool) -> Result<(), Failure> {
+        if self.unanswered.is_none() {
+            return Ok(());
+        }
+        let mut whole = None;
+        if let Some(stream) = self.stream.upgrade() {
+            let mut stream = stream.lock_owned().await;
+            if keeps && stream.keep_rest().await { whole = Some(stream) } else { stream.close() }
+        }
+        match (self.answer().await, whole) {
+            (Ok(answer), Some(mut stream)) => stream.keep_last(answer),
+            (Ok(_), None) => {}
+            // The error is in rows that nobody wants, and the query was a transaction of its own.
+            (Err(Failure::Report(_)), None) if self.status() == Status::Idle => {}
+            (Err(failure), _) => return Err(failure.without_position()),
+        }
+        Ok(())
+    }
+
     async fn try_out(&mut self, statement: &Statement, params: &[Value]) -> Result<Answer, Failure> {
+        let settled = self.settle(!matches!(statement.kind, Kind::Commit | Kind::Rollback)).await;
+        match (settled, &statement.kind) {
+            (Ok(()), _) | (Err(Failure::Report(_)), Kind::Rollback | Kind::RollbackTo(_)) => {
+                self.ask(statement, params).await
+            }
+            // The transaction ends, and the client learns why it has not committed.
+            (Err(failure), Kind::Commit) => self.ask(statement, params).await.and(Err(failure)),
+            (Err(failure), _) => Err(failure),
+        }
+    }
+
+    async fn ask(&mut self, statement: &Statement, params: &[Value]) -> Result<Answer, Failure> {
         let request = self.client.execute(statement, params.to_vec());
         let reply = self.hub.ask(request).await.ok_or_else(stopped)?;
         Ok(self.client.executed(&statement.kind, reply)?)

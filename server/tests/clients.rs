@@ -184,3 +184,68 @@ fn a_long_query_runs_beside_others() {
         assert_eq!(texts(&short, "SELECT n FROM t").await, ["20"]);
     });
 }
+
+/// The pairs of a table with 300 rows, which are several parts of a result.
+const PAIRS: &str = "SELECT a.n * 300 + b.n FROM t a, t b";
+
+async fn with_numbers(server: &Server) -> Client {
+    let client = server.client().await;
+    let sql = "CREATE TABLE t (n INTEGER PRIMARY KEY); INSERT INTO t SELECT i FROM generate_series(0, 299) AS g(i)";
+    client.batch_execute(sql).await.unwrap();
+    client
+}
+
+fn assert_all_pairs(mut numbers: Vec<i64>) {
+    numbers.sort_unstable();
+    assert!(numbers.into_iter().eq(0..90_000));
+}
+
+#[test]
+fn a_result_can_be_larger_than_the_memory_of_its_statement() {
+    with_server(async |server| {
+        let client = with_numbers(&server).await;
+        client.batch_execute("SET work_mem = '1MB'").await.unwrap();
+        assert_all_pairs(client.query(PAIRS, &[]).await.unwrap().iter().map(|row| row.get(0)).collect());
+        // In an implicit transaction, which commits after the last row.
+        assert_eq!(texts(&client, &format!("CREATE TABLE u (n INTEGER); {PAIRS}")).await.len(), 90_000);
+        let error = client.simple_query("SELECT 1 / (598 - a.n - b.n) FROM t a, t b").await.unwrap_err();
+        assert_eq!(error.code(), Some(&SqlState::DIVISION_BY_ZERO));
+        assert_eq!(texts(&client, "SELECT count(*) FROM u").await, ["0"]);
+    });
+}
+
+#[test]
+fn a_cursor_gives_its_first_rows_at_once_and_holds_up_nobody() {
+    with_server(async |server| {
+        let (client, other) = (with_numbers(&server).await, server.client().await);
+        for (id, end) in [(1_000, "CLOSE c; SELECT 1; COMMIT"), (1_001, "COMMIT")] {
+            // It has more than 10^12 rows.
+            let sql = format!(
+                "BEGIN; INSERT INTO t VALUES ({id}); DECLARE c CURSOR FOR SELECT a.n FROM t a, t b, t c, t d, t e; FETCH 3 FROM c"
+            );
+            assert_eq!(texts(&client, &sql).await.len(), 3);
+            other.batch_execute("DELETE FROM t WHERE n = 7").await.unwrap();
+            client.batch_execute(end).await.unwrap();
+        }
+        assert_eq!(texts(&other, "SELECT n FROM t WHERE n > 999").await, ["1000", "1001"]);
+    });
+}
+
+#[test]
+fn a_portal_keeps_its_rows_while_other_statements_run() {
+    with_server(async |server| {
+        let mut client = with_numbers(&server).await;
+        let transaction = client.transaction().await.unwrap();
+        let portals = [transaction.bind(PAIRS, &[]).await.unwrap(), transaction.bind(PAIRS, &[]).await.unwrap()];
+        let mut found = [Vec::new(), Vec::new()];
+        for most in [10, 20_000, 0] {
+            for (portal, found) in portals.iter().zip(&mut found) {
+                found.extend(
+                    transaction.query_portal(portal, most).await.unwrap().iter().map(|row| row.get::<_, i64>(0)),
+                );
+            }
+            transaction.batch_execute("DELETE FROM t").await.unwrap();
+        }
+        found.into_iter().for_each(assert_all_pairs);
+    });
+}

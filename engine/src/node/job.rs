@@ -16,17 +16,26 @@
 //! The watermark does not wait for jobs, because it moves at the same log index on every replica. A job whose snapshot is
 //! then too old fails, as the next statement of a transaction would.
 
+use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use super::protocol::ClientId;
 use crate::lock::Lock;
 use crate::mvcc::{Store, Transaction, Txn, View};
-use crate::sql::executor::STEPS_PER_MILLISECOND;
+use crate::sql::executor::{Rows, STEPS_PER_MILLISECOND};
 use crate::sql::functions::Registry;
-use crate::sql::types::Value;
+use crate::sql::types::{Column, Value};
 use crate::sql::{Block, Environment, Failure, Options, Output, Prepared, SqlState, Variables, catch_panic};
 use crate::storage::Storage;
+
+knob! {
+    /// How many bytes of rows are a part of a result.
+    PART = "node.result_part", 1 << 18, at least 0
+}
+
+/// Takes a part of a query's result, as an [`Output::Select`]. Breaks if nobody wants the rest.
+type TakePart<'a> = &'a mut dyn FnMut(Output) -> ControlFlow<()>;
 
 /// The store of a node, for its jobs.
 pub struct Replica<S: Storage>(pub(super) Arc<Lock<Store<S>>>);
@@ -101,9 +110,23 @@ impl Place {
 
 impl Job {
     /// Runs the statement to its end. Calls `pause` before each access to the store, when the node may take inputs.
-    pub fn run<S: Storage>(mut self, replica: &Replica<S>, pause: &dyn Fn()) -> Done {
+    pub fn run<S: Storage>(self, replica: &Replica<S>, pause: &dyn Fn()) -> Done {
+        self.run_with(replica, pause, None)
+    }
+
+    /// Like [`Job::run`], but passes the rows of a query on as they come, so that they need no memory. The reply has only the
+    /// rows after the last part. If `take` breaks, the query succeeds without more rows.
+    pub fn stream<S: Storage>(self, replica: &Replica<S>, take: TakePart<'_>) -> Done {
+        self.run_with(replica, &|| {}, Some(take))
+    }
+
+    pub fn client(&self) -> ClientId {
+        self.client
+    }
+
+    fn run_with<S: Storage>(mut self, replica: &Replica<S>, pause: &dyn Fn(), take: Option<TakePart<'_>>) -> Done {
         let mut view = View::shared(&replica.0, self.place.txn()).interrupted(pause, &self.cancelled);
-        let result = execute(&self.statement, &self.params, &mut view, &self.variables, self.variables.options());
+        let result = execute(&self.statement, &self.params, &mut view, &self.variables, self.variables.options(), take);
         self.done(result)
     }
 
@@ -113,7 +136,7 @@ impl Job {
         let allowed = options.settings.steps.min(options.settings.timeout.saturating_mul(STEPS_PER_MILLISECOND));
         options.settings.steps = options.settings.steps.min(most);
         let mut view = View::new(store, self.place.txn());
-        match execute(&self.statement, &self.params, &mut view, &self.variables, options) {
+        match execute(&self.statement, &self.params, &mut view, &self.variables, options, None) {
             Err(Failure::Sql(error)) if error.state == SqlState::QUERY_CANCELED && most < allowed => None,
             result => Some(result),
         }
@@ -132,10 +155,36 @@ fn execute(
     txn: &mut dyn Transaction,
     variables: &Variables,
     options: Options,
+    take: Option<TakePart<'_>>,
 ) -> Result<Output, Failure> {
     let functions = Registry::default();
     // A node's time does not advance while it runs a statement, so there is no clock to measure with.
     let environment =
         Environment { functions: &functions, options, variables: Some(variables), spill: None, clock: None };
-    catch_panic(|| statement.execute(params, txn, environment))
+    catch_panic(|| {
+        let plan = statement.plan(params, txn, environment)?;
+        if let (Some(take), Some(columns)) = (take, plan.columns())
+            && let Some(rows) = plan.open(&environment.context(&*txn, params))?
+        {
+            return in_parts(rows, columns, take);
+        }
+        plan.execute(params, txn, environment)
+    })
+}
+
+/// Passes all parts of a result to `take`, except for the last one.
+fn in_parts(mut source: Rows<'_>, columns: &[Column], take: TakePart<'_>) -> Result<Output, Failure> {
+    let part = |rows| Output::Select { columns: columns.to_vec(), rows };
+    let (mut rows, mut size) = (Vec::new(), 0);
+    while let Some(batch) = source.next_batch()? {
+        size += batch.size() + batch.len() * size_of::<Vec<Value>>();
+        batch.into_rows(&mut rows);
+        if size > PART.get() {
+            size = 0;
+            if take(part(std::mem::take(&mut rows))).is_break() {
+                break;
+            }
+        }
+    }
+    Ok(part(rows))
 }

@@ -80,20 +80,27 @@ impl Connection<'_> {
     }
 
     async fn copy_out(&mut self, query: &str, format: &Format) -> Result<usize, Failure> {
-        let answer = self.session.run(&Statement::parse(query)?, &[], true).await?;
-        let Output::Select { columns, rows } = &*answer else {
+        let mut results = self.session.start(&Statement::parse(query)?, &[], true).await?;
+        let Output::Select { columns, .. } = results.output() else {
             return Err(Report::error("42601", "COPY needs a query").into());
         };
         self.wire.put(&CopyOutResponse::new(0, columns.len() as i16, vec![0; columns.len()]))?;
         let names: Vec<Value> = columns.iter().map(|column| column.name.as_str().into()).collect();
-        for row in format.header.then_some(&names).into_iter().chain(rows) {
-            let mut line = Vec::new();
-            format.write(row, &mut line);
-            self.wire.put(&CopyData::new(line.into()))?;
-            self.wire.relieve().await?;
+        let (mut header, mut count) = (format.header.then_some(&names), 0);
+        while let Output::Select { rows, .. } = results.output() {
+            for row in header.take().into_iter().chain(rows) {
+                let mut line = Vec::new();
+                format.write(row, &mut line);
+                self.wire.put(&CopyData::new(line.into()))?;
+                self.wire.relieve().await?;
+            }
+            count += rows.len();
+            if !results.advance(&mut self.session).await? {
+                break;
+            }
         }
         self.wire.put(&CopyDone::new())?;
-        Ok(rows.len())
+        Ok(count)
     }
 }
 

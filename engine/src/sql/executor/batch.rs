@@ -233,12 +233,12 @@ impl Batch {
     }
 
     /// Approximate size of a row in bytes.
-    pub(super) fn size_of(row: &[Value]) -> usize {
+    pub fn size_of(row: &[Value]) -> usize {
         let texts = row.iter().map(|value| if let Value::Text(text) = value { text.len() } else { 0 });
         size_of_val(row) + texts.sum::<usize>()
     }
 
-    pub(super) fn size(&self) -> usize {
+    pub(crate) fn size(&self) -> usize {
         Self::size_of(&self.values)
     }
 }
