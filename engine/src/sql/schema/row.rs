@@ -194,7 +194,8 @@ pub fn decode_value(bytes: &mut &[u8]) -> Result<Value, Error> {
 
 /// Decodes the value at a position in place, because moving it there would take longer than decoding it. Returns where
 /// the next value begins.
-#[inline]
+#[expect(clippy::inline_always, reason = "a call takes as long as the work")]
+#[inline(always)]
 fn decode_to(bytes: &[u8], at: usize, value: &mut Value) -> Result<usize, Error> {
     if let Some(&tag @ INTEGER..FLOAT) = bytes.get(at) {
         let length = usize::from(tag - INTEGER);

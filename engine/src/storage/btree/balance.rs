@@ -1,7 +1,7 @@
 //! Keeps the nodes of the tree between a quarter full and full.
 //!
 //! A node that is too full is split. If keys come in ascending order, it is split at the new one, so that sorted insertions
-//! leave full nodes. A node below a quarter is joined with a neighbour, or takes pairs from it if one page cannot hold both.
+//! leave nearly full nodes. A node below a quarter is joined with a neighbour, or takes pairs from it if one page cannot hold both.
 
 use super::meta::ROOT;
 use super::node::{Cell, Spill, packed, stored};
@@ -10,6 +10,10 @@ use super::pages::Pages;
 use super::tree::Path;
 use crate::disk::Disk;
 use crate::storage::Error;
+
+/// Sorted insertions leave room for one cell in this many. Each update of a row adds a version beside it, and would split a
+/// full leaf.
+const SLACK: usize = 10;
 
 /// A key that divides two neighbours, as a branch stores it.
 struct Separator {
@@ -90,7 +94,8 @@ impl<D: Disk> Pages<D> {
         let level = node.level();
         let (here, middle) = (position.clamp(least(level), cells.len() - least(level)), middle(level, &cells));
         // More keys will follow this one, so what is behind it goes to the other page, or it begins that.
-        let follows = node.continues(position).then_some([position + 1, here]);
+        let follows =
+            node.continues(position).then_some([position + 1, here.min(cells.len() - cells.len() / SLACK), here]);
         // A cell at either end can shorten the prefix that the others share. Then it goes to another page than they.
         let mut cuts = follows.into_iter().flatten().chain([middle, here]);
         let cut = cuts.find(|&cut| self.can_cut(level, &cells, cut));

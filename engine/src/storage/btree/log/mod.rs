@@ -24,6 +24,10 @@ pub(super) use self::segment::Analysis;
 /// The LSN of the first record of a store. 0 stands for none.
 const FIRST: Lsn = 1;
 
+/// With this many bytes to spare, no space is reserved for an undo, because the zeros would triple what a large batch writes.
+/// If others take all of it during the batch, the undo fails, and is completed when the store is opened again.
+const AMPLE: u64 = 1 << 30;
+
 knob! {
     /// The free space of the disk is checked each time that the log has grown by this many bytes.
     SPACE_CHECK = "btree.space_check", 1 << 20, at least 1 << 16
@@ -157,7 +161,9 @@ impl<D: Disk> Log<D> {
 
     /// Extends the file with zeros. Fails without consequences if the disk is full.
     fn reserve(&mut self, end: Lsn) -> Result<(), Error> {
-        if self.reserved.max(self.end) < end {
+        let (free, since) = self.space;
+        let is_ample = free.is_some_and(|free| free > AMPLE + 4 * (end - since));
+        if !is_ample && self.reserved.max(self.end) < end {
             self.current.extend(self.reserved.max(self.end), end)?;
             self.reserved = end;
         }
