@@ -33,6 +33,8 @@ pub(super) struct Gateway {
     pub(super) options: GatewayOptions,
     /// Ticks since the node opened.
     pub(super) now: u64,
+    /// No session has been idle for too long before this tick.
+    idle_check: u64,
     next_connection: u64,
     pub(super) sessions: BTreeMap<ClientId, Session>,
     statements: Statements,
@@ -58,7 +60,20 @@ impl Gateway {
         let statements = Statements::new(options.cached_statements);
         let (now, time, space, leader) = (0, None, None, None);
         let (sessions, reads, proposals, times) = Default::default();
-        Self { options, now, next_connection, sessions, statements, reads, proposals, time, space, times, leader }
+        Self {
+            idle_check: 0,
+            options,
+            now,
+            next_connection,
+            sessions,
+            statements,
+            reads,
+            proposals,
+            time,
+            space,
+            times,
+            leader,
+        }
     }
 
     pub fn share_statements(&mut self, shared: Arc<ParsedStatements>) {
@@ -91,6 +106,12 @@ impl Gateway {
         self.reads.ask_again(late);
         self.proposals.send_again(now, late);
         self.times.send_again(now, late, &mut self.proposals);
+        if now >= self.idle_check {
+            self.end_idle_sessions();
+        }
+    }
+
+    fn end_idle_sessions(&mut self) {
         let idle: Vec<ClientId> = self
             .sessions
             .iter()
@@ -102,6 +123,8 @@ impl Gateway {
             tracing::debug!(client, "ended an idle session");
             self.end(client);
         }
+        let oldest = self.sessions.values().map(|session| session.active).min().unwrap_or(self.now);
+        self.idle_check = oldest.saturating_add(self.options.idle_ticks);
     }
 
     /// Sets the time that commits carry and that AS OF resolves against.
@@ -116,7 +139,9 @@ impl Gateway {
 
     /// Releases the requests that wait for a time which the log has now passed.
     pub fn time_passed<S: Storage>(&mut self, machine: &Machine<S>) {
-        while let Some(waiting) = self.times.take_passed(machine.store().time()) {
+        while self.times.under_way() > 0
+            && let Some(waiting) = self.times.take_passed(machine.store().time())
+        {
             self.reads.release(machine.applied(), waiting);
         }
     }
@@ -375,6 +400,9 @@ impl Gateway {
 
     /// Runs the requests whose read index the replica has applied.
     pub fn run_reads<S: Storage>(&mut self, machine: &Machine<S>, out: &mut Ready) -> Result<(), Error> {
+        if !self.reads.has_confirmed() {
+            return Ok(());
+        }
         // A read may see a later state than its read index, so everything runs at the applied index.
         let applied = machine.applied();
         for (client, request) in self.reads.take_ready(applied) {

@@ -309,6 +309,9 @@ impl<D: Disk, S: Storage> Node<D, S> {
 
     /// Hands the gateway's commands to the leader, which may be this node.
     fn send_proposals(&mut self) {
+        if !self.gateway.proposals.are_to_send() {
+            return;
+        }
         for command in self.gateway.proposals.take() {
             match self.raft.leader() {
                 Some(to) if to == self.config.id => self.leader.propose(command, &mut self.raft),

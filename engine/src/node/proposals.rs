@@ -59,6 +59,10 @@ impl Proposals {
         self.open.extract_if((client, 0)..=(client, u64::MAX), |_, _| true).for_each(drop);
     }
 
+    pub fn are_to_send(&self) -> bool {
+        !self.to_send.is_empty()
+    }
+
     /// Takes the commands to send to the leader. Without a leader the caller may drop them: a later tick sends them
     /// again.
     pub fn take(&mut self) -> Vec<Arc<[u8]>> {

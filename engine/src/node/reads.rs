@@ -81,6 +81,10 @@ impl Reads {
         self.confirmed.push((index, waiting));
     }
 
+    pub fn has_confirmed(&self) -> bool {
+        !self.confirmed.is_empty()
+    }
+
     /// Takes the requests whose read index the replica has applied.
     pub fn take_ready(&mut self, applied: Index) -> Vec<Waiter> {
         let is_ready = |(index, _): &mut (Index, Vec<Waiter>)| {

@@ -42,6 +42,7 @@ impl MemoryLog {
         self.persisted
     }
 
+    #[inline]
     pub(super) fn unpersisted(&self) -> &[Entry] {
         &self.entries[self.offset(self.persisted + 1)..]
     }

@@ -134,9 +134,12 @@ impl Node for OrreryNode {
         // Moved and not copied. The emptied buffers are used again in the next turn.
         let messages = self.ready.messages.drain(..);
         output.packets.extend(messages.map(|message| (Address::Node(message.to()), Packet::Peer(message))));
-        let replies = self.ready.replies.drain(..);
-        output.packets.extend(replies.map(|reply| (Address::Client(reply.client as u32), Packet::Reply(reply))));
-        self.jobs.append(&mut self.ready.jobs);
+        // Most turns have nothing to do with clients.
+        if !self.ready.replies.is_empty() || !self.ready.jobs.is_empty() {
+            let replies = self.ready.replies.drain(..);
+            output.packets.extend(replies.map(|reply| (Address::Client(reply.client as u32), Packet::Reply(reply))));
+            self.jobs.append(&mut self.ready.jobs);
+        }
         output.persisted = self.ready.persisted;
         output.applied.clear();
         let applied = self.ready.applied.iter();

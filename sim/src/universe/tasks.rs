@@ -12,8 +12,6 @@
 //! madsim, which gives it the same randomness and the same clock in each run where a library asks the system for them.
 
 use std::cell::{Cell, RefCell};
-use std::cmp::Reverse;
-use std::collections::BinaryHeap;
 use std::future::{Future, poll_fn};
 use std::mem;
 use std::pin::Pin;
@@ -54,10 +52,9 @@ struct Tasks {
     /// How many tasks there were.
     spawned: u32,
     ready: Vec<Task>,
-    /// By time, and then in the order in which they were set.
-    timers: BinaryHeap<Reverse<(u64, u64, Task)>>,
-    /// How many timers were set.
-    set: u64,
+    /// The next one is the last, and of equal times the one that was set first. Most new timers are due soon and belong near
+    /// the end, so this is faster than a heap.
+    timers: Vec<(u64, Task)>,
     /// Owners whose tasks do not run.
     frozen: Vec<Owner>,
     /// The ready tasks of frozen owners.
@@ -97,8 +94,7 @@ pub fn run<T: 'static>(seed: u64, main: impl Future<Output = T> + 'static) -> T 
         vacant: Vec::new(),
         spawned: 0,
         ready: Vec::new(),
-        timers: BinaryHeap::new(),
-        set: 0,
+        timers: Vec::new(),
         frozen: Vec::new(),
         waiting: Vec::new(),
         dead: Vec::new(),
@@ -111,8 +107,9 @@ pub fn run<T: 'static>(seed: u64, main: impl Future<Output = T> + 'static) -> T 
     spawn(UNIVERSE, async move { place.set(Some(main.await)) });
     let mut context = Context::from_waker(Waker::noop());
     loop {
-        let dead = with(|tasks| mem::take(&mut tasks.dead));
-        drop(dead);
+        if with(|tasks| !tasks.dead.is_empty()) {
+            drop(with(|tasks| mem::take(&mut tasks.dead)));
+        }
         if let Some(output) = result.take() {
             return output;
         }
@@ -248,8 +245,8 @@ impl Tasks {
     }
 
     fn set_timer(&mut self, at: u64, task: Task) {
-        self.set += 1;
-        self.timers.push(Reverse((at, self.set, task)));
+        let place = self.timers.iter().rposition(|&(due, _)| due > at).map_or(0, |later| later + 1);
+        self.timers.insert(place, (at, task));
     }
 
     /// Takes a ready task to run it.
@@ -297,12 +294,9 @@ impl Tasks {
 
     /// Jumps to the next time for which there is a timer, and wakes its tasks.
     fn pass_time(&mut self) {
-        let Reverse((at, ..)) = *self.timers.peek().expect("a task that waits for nothing would wait forever");
+        let (at, _) = *self.timers.last().expect("a task that waits for nothing would wait forever");
         NOW.set(at);
-        while let Some(Reverse((due, _, task))) = self.timers.peek().copied()
-            && due <= at
-        {
-            self.timers.pop();
+        while let Some((_, task)) = self.timers.pop_if(|(due, _)| *due <= at) {
             self.wake(task);
         }
     }

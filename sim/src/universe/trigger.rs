@@ -35,6 +35,10 @@ impl<S: System> Universe<S> {
             return;
         }
         let mut waiting = self.triggers.waiting.borrow_mut();
+        // This runs after each turn of a node, and hardly ever finds anything.
+        if !waiting.iter().any(|(when, _)| happened(*when)) {
+            return;
+        }
         waiting.retain(|(when, kind)| {
             let now = happened(*when);
             if now {
