@@ -56,18 +56,17 @@ pub struct Client {
     id: ClientId,
     /// The number that the node has given the connection.
     connection: u64,
-    request: u64,
     /// The number of the present transaction, or of the last one.
     transaction: u64,
-    /// The next number of a transaction, for all clients of the process.
-    transactions: Arc<AtomicU64>,
+    /// The next number of a transaction or request, for all clients of the process.
+    numbers: Arc<AtomicU64>,
     status: Status,
 }
 
 impl Client {
     /// Two clients with the same id must not exist at the same time.
-    pub fn new(id: ClientId, transactions: Arc<AtomicU64>) -> Self {
-        Self { id, connection: 0, request: 0, transaction: 0, transactions, status: Status::Idle }
+    pub fn new(id: ClientId, numbers: Arc<AtomicU64>) -> Self {
+        Self { id, connection: 0, transaction: 0, numbers, status: Status::Idle }
     }
 
     pub fn id(&self) -> ClientId {
@@ -78,23 +77,24 @@ impl Client {
         self.status
     }
 
-    fn request(&mut self, body: Body) -> Request {
-        self.request += 1;
-        Request { client: self.id, connection: self.connection, request: self.request, body }
+    fn request(&self, body: Body) -> Request {
+        // A job or a reply can outlive its client. It must not pass for one of the next client with the same id.
+        let request = self.numbers.fetch_add(1, Ordering::Relaxed);
+        Request { client: self.id, connection: self.connection, request, body }
     }
 
-    pub fn connect(&mut self) -> Request {
+    pub fn connect(&self) -> Request {
         self.request(Body::Connect)
     }
 
-    pub fn disconnect(&mut self) -> Request {
+    pub fn disconnect(&self) -> Request {
         self.request(Body::Disconnect)
     }
 
     pub fn execute(&mut self, statement: &Statement, params: Vec<Value>) -> Request {
         let begun = self.status != Status::Idle;
         if !begun {
-            self.transaction = self.transactions.fetch_add(1, Ordering::Relaxed);
+            self.transaction = self.numbers.fetch_add(1, Ordering::Relaxed);
         }
         let sql = Arc::clone(&statement.sql);
         self.request(Body::Execute { sql, params, transaction: self.transaction, begun, retry: false })

@@ -4,7 +4,6 @@
 //! `extended` has the messages for prepared statements, and `copy` has COPY.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::Ordering;
 
 use engine::sql::Kind;
 use engine::sql::types::Value;
@@ -40,8 +39,7 @@ impl<'w> Connection<'w> {
         let (mut skipping, mut idle) = (false, true);
         while let Some(message) = self.wire.receive().await? {
             if std::mem::take(&mut idle) {
-                // A request to cancel that came too late must not cancel what comes next.
-                self.session.cancelled.store(false, Ordering::Relaxed);
+                self.session.activity.set_busy(true);
             }
             match message {
                 Message::Terminate(_) => break,
@@ -89,6 +87,7 @@ impl<'w> Connection<'w> {
     }
 
     fn ready(&mut self) -> Result<(), Failure> {
+        self.session.activity.set_busy(false);
         let status = match self.session.status() {
             Status::Idle => TransactionStatus::Idle,
             Status::Open => TransactionStatus::Transaction,

@@ -5,6 +5,7 @@
 //! node remembers the last transaction of every id for good.
 
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::ops::ControlFlow;
 use std::path::PathBuf;
 use std::sync::atomic::AtomicU64;
@@ -29,6 +30,7 @@ pub const STACK: usize = if cfg!(debug_assertions) { 256 << 20 } else { 32 << 20
 
 /// Where the answer to a request goes.
 struct Waiter {
+    request: u64,
     reply: oneshot::Sender<Arc<Reply>>,
     /// Takes the first parts of a large result, if the client can use them.
     parts: Option<Sender<Output>>,
@@ -97,7 +99,7 @@ impl Hub {
     }
 
     /// Ends a client, so that its id is free again.
-    pub fn leave(&self, client: &mut Client) {
+    pub fn leave(&self, client: &Client) {
         self.send(client.disconnect(), None);
         self.clients.lock().unwrap_or_else(PoisonError::into_inner)[client.id() as usize] = false;
     }
@@ -105,14 +107,16 @@ impl Hub {
     /// Returns `None` if the node has stopped.
     pub async fn ask(&self, request: Request) -> Option<Arc<Reply>> {
         let (reply, answer) = oneshot::channel();
-        self.send(request, Some(Waiter { reply, parts: None }));
+        let waiter = Waiter { request: request.request, reply, parts: None };
+        self.send(request, Some(waiter));
         answer.await.ok()
     }
 
     /// Sends a query. The first parts of its result come before its reply, and its job waits while nobody takes them.
     pub fn ask_in_parts(&self, request: Request) -> (Receiver<Output>, oneshot::Receiver<Arc<Reply>>) {
         let ((sender, parts), (reply, answer)) = (channel(1), oneshot::channel());
-        self.send(request, Some(Waiter { reply, parts: Some(sender) }));
+        let waiter = Waiter { request: request.request, reply, parts: Some(sender) };
+        self.send(request, Some(waiter));
         (parts, answer)
     }
 
@@ -171,9 +175,11 @@ fn run(host: &mut Host, inbox: &mpsc::Receiver<Message>, jobs: &Jobs) -> Result<
         }
         host.tick()?;
         let answer = |reply: Arc<Reply>| {
-            if let Some(waiter) = waiting.remove(&reply.client) {
+            if let Entry::Occupied(waiter) = waiting.entry(reply.client)
+                && waiter.get().request == reply.request
+            {
                 // A client that is gone needs no reply.
-                let _ = waiter.reply.send(reply);
+                let _ = waiter.remove().reply.send(reply);
             }
         };
         let mut started = Vec::new();

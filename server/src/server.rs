@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::future::Future;
 use std::net::{SocketAddr, TcpListener};
 use std::path::PathBuf;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -21,12 +20,16 @@ use crate::connection::Connection;
 use crate::failure::{Error, Failure};
 use crate::hub::{Hub, STACK};
 use crate::report::Report;
-use crate::session::Session;
+use crate::session::{Activity, Session};
 use crate::startup::{self, Opening};
 use crate::wire::Wire;
 
 /// How long the server waits for its clients to take their last message.
 const FAREWELL: Duration = Duration::from_secs(2);
+
+/// A connection has one job at most, which keeps its thread while its client does not fetch. So there must be a thread for
+/// each connection, or idle cursors would hold up other jobs.
+const JOBS: usize = 1 << 20;
 
 #[derive(Clone, Debug)]
 pub struct Options {
@@ -51,7 +54,7 @@ type Sessions = Arc<Mutex<BTreeMap<i32, Cancellable>>>;
 struct Cancellable {
     /// Only who knows the key can cancel.
     key: i32,
-    cancelled: Arc<AtomicBool>,
+    activity: Arc<Activity>,
     client: ClientId,
 }
 
@@ -66,7 +69,11 @@ impl Server {
         let listener = TcpListener::bind(listen).map_err(failed)?;
         let address = listener.local_addr().map_err(failed)?;
         listener.set_nonblocking(true).map_err(failed)?;
-        let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().thread_stack_size(STACK).build();
+        let runtime = tokio::runtime::Builder::new_multi_thread()
+            .enable_all()
+            .thread_stack_size(STACK)
+            .max_blocking_threads(JOBS)
+            .build();
         let runtime = runtime.map_err(Error::Thread)?;
         let (hub, stopped) = Hub::start(data, runtime.handle().clone())?;
         Ok(Self { runtime, listener, address, hub, stopped })
@@ -165,8 +172,8 @@ async fn converse(wire: &mut Wire, hub: Hub, sessions: &Sessions) -> Result<(), 
     };
     let mut session = Session::connect(hub).await?;
     let key = crate::random().map_err(|error| Failure::End(Report::error("58000", error.to_string())))? as i32;
-    let cancelled = Arc::clone(&session.cancelled);
-    let entry = Entry::new(sessions, Cancellable { key, cancelled, client: session.client() });
+    let activity = Arc::clone(&session.activity);
+    let entry = Entry::new(sessions, Cancellable { key, activity, client: session.client() });
     startup::introduce(wire, &mut session, &settings, (entry.process, key)).await?;
     Connection::new(wire, session).run().await
 }
@@ -174,10 +181,10 @@ async fn converse(wire: &mut Wire, hub: Hub, sessions: &Sessions) -> Result<(), 
 /// Cancels what a session does. As in PostgreSQL, there is no answer, and a wrong key does nothing.
 fn cancel(sessions: &Sessions, hub: &Hub, request: &CancelRequest) {
     let sessions = sessions.lock().unwrap_or_else(PoisonError::into_inner);
-    if let Some(Cancellable { key, cancelled, client }) = sessions.get(&request.pid)
+    if let Some(Cancellable { key, activity, client }) = sessions.get(&request.pid)
         && request.secret_key.eq_value(&SecretKey::I32(*key))
+        && activity.cancel()
     {
-        cancelled.store(true, Ordering::Relaxed);
         hub.cancel(*client);
     }
 }

@@ -24,13 +24,33 @@ use crate::stream::{Part, Stream};
 /// How often a statement outside of a transaction is tried, before the client gets its conflict.
 const TRIES: usize = 10;
 
+/// What another connection needs to cancel the work of a session.
+#[derive(Default)]
+pub struct Activity {
+    busy: AtomicBool,
+    cancelled: AtomicBool,
+}
+
+impl Activity {
+    pub fn set_busy(&self, busy: bool) {
+        self.cancelled.store(false, Ordering::Relaxed);
+        self.busy.store(busy, Ordering::Release);
+    }
+
+    /// Returns false if the request comes too late. It must then cancel neither the next statement nor an open cursor.
+    pub fn cancel(&self) -> bool {
+        let is_busy = self.busy.load(Ordering::Acquire);
+        self.cancelled.fetch_or(is_busy, Ordering::Relaxed);
+        is_busy
+    }
+}
+
 pub struct Session {
     hub: Hub,
     client: Client,
     /// Whether the open transaction is implicit.
     implicit: bool,
-    /// Set by another connection, to cancel what this one does.
-    pub cancelled: Arc<AtomicBool>,
+    pub activity: Arc<Activity>,
     /// The reply to a query whose rows are still on their way.
     unanswered: Option<oneshot::Receiver<Arc<Reply>>>,
     /// These rows, as long as somebody wants them.
@@ -41,7 +61,7 @@ impl Session {
     pub async fn connect(hub: Hub) -> Result<Self, Failure> {
         let client = hub.client();
         let mut session =
-            Self { hub, client, implicit: false, cancelled: Arc::default(), unanswered: None, stream: Weak::new() };
+            Self { hub, client, implicit: false, activity: Arc::default(), unanswered: None, stream: Weak::new() };
         let request = session.client.connect();
         let reply = session.hub.ask(request).await.ok_or_else(stopped)?;
         session.client.connected(&reply);
@@ -65,6 +85,10 @@ impl Session {
     /// Runs a statement. `last` says that the client waits for its result before it sends more.
     pub async fn run(&mut self, statement: &Statement, params: &[Value], last: bool) -> Result<Answer, Failure> {
         self.check_cancelled()?;
+        if matches!(statement.kind, Kind::Begin { .. }) {
+            // If an open query fails here, the implicit transaction must stay implicit.
+            self.settle(true).await?;
+        }
         let alone = self.status() == Status::Idle;
         if alone && !last && statement.writes && statement.kind == Kind::Query {
             self.control("BEGIN").await?;
@@ -85,7 +109,7 @@ impl Session {
     }
 
     fn check_cancelled(&self) -> Result<(), Report> {
-        let is_cancelled = self.cancelled.swap(false, Ordering::Relaxed);
+        let is_cancelled = self.activity.cancelled.swap(false, Ordering::Relaxed);
         if is_cancelled { Err(Report::error("57014", "the statement was cancelled")) } else { Ok(()) }
     }
 
@@ -132,6 +156,10 @@ impl Session {
     }
 
     async fn try_out(&mut self, statement: &Statement, params: &[Value]) -> Result<Answer, Failure> {
+        if statement.kind == Kind::Rollback && self.unanswered.is_some() {
+            // Otherwise the job would go on until it has its next part.
+            self.hub.cancel(self.client.id());
+        }
         let settled = self.settle(!matches!(statement.kind, Kind::Commit | Kind::Rollback)).await;
         match (settled, &statement.kind) {
             (Ok(()), _) | (Err(Failure::Report(_)), Kind::Rollback | Kind::RollbackTo(_)) => {
@@ -179,7 +207,7 @@ impl Session {
 /// Rolls the open transaction back.
 impl Drop for Session {
     fn drop(&mut self) {
-        self.hub.leave(&mut self.client);
+        self.hub.leave(&self.client);
     }
 }
 

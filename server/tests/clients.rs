@@ -225,6 +225,10 @@ fn a_cursor_gives_its_first_rows_at_once_and_holds_up_nobody() {
             );
             assert_eq!(texts(&client, &sql).await.len(), 3);
             other.batch_execute("DELETE FROM t WHERE n = 7").await.unwrap();
+            // A request to cancel that comes after the fetch has no effect.
+            client.cancel_token().cancel_query(NoTls).await.unwrap();
+            tokio::time::sleep(Duration::from_millis(200)).await;
+            assert_eq!(texts(&client, "FETCH 30000 FROM c").await.len(), 30_000);
             client.batch_execute(end).await.unwrap();
         }
         assert_eq!(texts(&other, "SELECT n FROM t WHERE n > 999").await, ["1000", "1001"]);
