@@ -89,8 +89,9 @@ impl Scenario {
         let unrestricted = options.percent(20) && faults_mode == FaultsMode::Full;
         let drawn = if unrestricted { Mode::Unrestricted } else { Mode::Recoverable };
         let mode = overrides.mode.unwrap_or(drawn);
-        let acts_up = options.percent(60) && faults_mode != FaultsMode::None;
-        let buggify = if acts_up { options.range(1, u64::from(u32::MAX)) } else { 0 };
+        // It is drawn without faults too, so that the later draws stay the same.
+        let buggify = options.percent(60).then(|| options.range(1, u64::from(u32::MAX)));
+        let buggify = buggify.filter(|_| faults_mode != FaultsMode::None).unwrap_or(0);
         let core = Self::core(&mut options, size.nodes, faults_mode);
         let (changed, of_knobs) = (options.percent(70), options.range(0, u64::from(u32::MAX)));
         let mut knobs = if changed { knobs::draw(of_knobs) } else { Knobs::new() };
