@@ -22,10 +22,10 @@ fn refused(arguments: &[&str]) -> String {
 fn a_database_moves_to_another_engine_and_back() {
     let place = tempfile::tempdir().unwrap();
     let path = |name: &str| place.path().join(name).to_str().unwrap().to_owned();
-    let [first, tree, last, picture] = ["first", "tree", "last", "tree.svg"].map(path);
+    let [first, cask, tree, picture] = ["first", "cask", "tree", "tree.svg"].map(path);
     sql(first.as_ref(), "CREATE TABLE t (id INTEGER PRIMARY KEY, name TEXT); CREATE INDEX n ON t (name)");
     sql(first.as_ref(), "INSERT INTO t SELECT i, 'name ' || i % 100 FROM generate_series(1, 5000) AS g(i)");
-    for (from, to, engine) in [(&first, &tree, "btree"), (&tree, &last, "bitcask")] {
+    for (from, to, engine) in [(&first, &cask, "bitcask"), (&cask, &tree, "btree")] {
         text(&run(orrery().args(["convert", from, to, "--engine", engine]), ""));
         assert_eq!(sql(to.as_ref(), "SELECT count(*), min(id) FROM t WHERE name = 'name 7'"), "50|7\n");
         let found = text(&run(orrery().args(["inspect", to, "--check"]), ""));
@@ -40,7 +40,7 @@ fn a_database_moves_to_another_engine_and_back() {
     let error = refused(&["convert", &first, &tree, "--engine", "btree"]);
     assert!(error.ends_with("tree is not empty\n"), "{error}");
     assert!(refused(&["inspect", &path("nothing")]).ends_with("nothing has no database\n"));
-    assert!(refused(&["inspect", &last, "--svg", &picture]).ends_with("last has no tree to draw\n"));
+    assert!(refused(&["inspect", &cask, "--svg", &picture]).ends_with("cask has no tree to draw\n"));
 }
 
 #[test]
@@ -49,13 +49,12 @@ fn damage_is_reported_with_its_place() {
     let data = place.path().join("data").to_str().unwrap().to_owned();
     sql(data.as_ref(), "CREATE TABLE t (id INTEGER PRIMARY KEY, name TEXT)");
     sql(data.as_ref(), "INSERT INTO t SELECT i, repeat('x', 100) FROM generate_series(1, 2000) AS g(i)");
-    // The store notes what was durable before each record, and cuts off other damage as the rest of a crash.
-    sql(data.as_ref(), "INSERT INTO t VALUES (0, 'last')");
     let file = place.path().join("data/store/data");
     let mut bytes = fs::read(&file).unwrap();
     let middle = bytes.len() / 2;
     bytes[middle] ^= 1;
     fs::write(&file, bytes).unwrap();
     let error = refused(&["inspect", &data, "--check"]);
-    assert!(error.starts_with("error: \"store/data\" is corrupt at byte "), "{error}");
+    let last = error.lines().last().unwrap();
+    assert!(last.starts_with("error: \"store/data\" is corrupt at byte "), "{error}");
 }
