@@ -330,3 +330,31 @@ fn any_lives_lose_nothing_that_was_flushed() {
         },
     );
 }
+
+/// With a small pool or log, evictions and checkpoints sync the log all the time, which hides a missing sync.
+const ROOMY: BTreeOptions = BTreeOptions { memory: 1 << 20, log_bytes: 1 << 20, ..SMALL };
+
+/// Runs the steps on a store whose data file has some long values, and loses power after the last step.
+fn power_is_lost_after(steps: &[Step]) {
+    for seed in 0..16 {
+        let (disk, mut possible) = (FaultyDisk::default(), Possible::new());
+        let mut store = open(&disk, ROOMY).unwrap();
+        let first = [Step::Apply(batch(1, (0..4).map(|key| (key, Some(40_000))))), Step::Flush];
+        run(&mut store, &mut possible, &first).unwrap();
+        store.close().unwrap();
+        drop(store);
+        run(&mut open(&disk, ROOMY).unwrap(), &mut possible, steps).unwrap();
+        disk.lose_power(&mut Random(seed));
+        possible.found(contents(&open(&disk, ROOMY).unwrap()).unwrap());
+    }
+}
+
+#[test]
+fn a_flush_alone_makes_a_batch_durable() {
+    power_is_lost_after(&[Step::Apply(batch(2, [(9, Some(10))])), Step::Flush]);
+}
+
+#[test]
+fn a_reused_page_keeps_its_bytes_until_the_log_is_durable() {
+    power_is_lost_after(&[Step::Apply(batch(2, [(1, None)])), Step::Apply(batch(3, [(9, Some(2_000))]))]);
+}
