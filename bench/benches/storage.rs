@@ -249,10 +249,10 @@ impl Task {
     /// Runs the task, and returns how many keys it has touched. `number` decides which keys and values.
     fn run(self, number: u8, peer: &mut dyn Peer, loaded: u64) -> Result<u64> {
         let mut numbers = Numbers(u64::from(number));
-        // With fewer keys, one checkpoint for the writes of the task before would decide the time of a task.
         let count = match self {
             Self::Load => loaded,
-            Self::Write { each: 1, sync: true, .. } | Self::Mix { sync: true } => 30_000,
+            Self::Write { each: 1, sync: true, .. } | Self::Mix { sync: true } => 2_000,
+            // With fewer keys, one checkpoint for the writes of the task before would decide the time of a task.
             Self::Scan | Self::Write { keys: Keys::Sorted, each: 100.., .. } => 1_000_000,
             _ => 100_000,
         };
