@@ -112,6 +112,7 @@ pub fn judge(case: &Case, tally: &mut Tally) -> anyhow::Result<Option<Mismatch>>
     let referenced = keys.map(|key| (key.parent.clone(), key.referenced.clone())).collect();
     let (schema, made, planned, failed) = Default::default();
     let mut session = Session { engine, twin, sqlite, schema, made, planned, failed, referenced, tally, step: 0 };
+    let mut aborting = Vec::new();
     for (position, step) in case.steps.iter().enumerate() {
         session.step = position;
         session.failed = false;
@@ -120,6 +121,9 @@ pub fn judge(case: &Case, tally: &mut Tally) -> anyhow::Result<Option<Mismatch>>
             return Ok(Some(mismatch));
         }
         let expected = session.follow(case, position, had_failed);
+        if !had_failed && session.engine.has_failed() {
+            aborting.push(position);
+        }
         if matches!(step, Step::Control(_))
             && !session.engine.has_failed()
             && let Err(mismatch) = session.compare_all(step)
@@ -133,7 +137,7 @@ pub fn judge(case: &Case, tally: &mut Tally) -> anyhow::Result<Option<Mismatch>>
     let files = session.engine.files();
     *session.tally.judges.entry("spilling").or_default() += files;
     if case.reopen {
-        return reopen::judge(case, session);
+        return reopen::judge(case, &aborting, session);
     }
     Ok(None)
 }
