@@ -136,11 +136,12 @@ impl Contents {
         !self.journal.is_empty()
     }
 
-    /// Whether the device holds everything that the page cache shows.
+    /// Whether the device holds everything that the page cache shows. The device can hold more, if a failed sync has
+    /// dropped a truncation.
     pub(super) fn is_durable(&self) -> bool {
         let same = match &self.durable {
             Durable::Followed { .. } => true,
-            Durable::Apart(apart) => apart.device.bytes == self.cached,
+            Durable::Apart(apart) => apart.device.bytes.starts_with(&self.cached),
         };
         same && !self.is_unsynced()
     }
