@@ -17,7 +17,7 @@ use crate::disk::{self, File};
 use crate::storage::Error;
 
 knob! {
-    /// How many bytes are read at once: at least a header, so that the search for one moves on.
+    /// How many bytes are read at once.
     pub(super) CHUNK = "raft.recovery_chunk", 256 * 1024, at least HEADER
 }
 
@@ -156,7 +156,8 @@ impl<F: File> Reader<'_, F> {
     fn find_synced_beyond(&mut self, bad: u64) -> Result<Option<(u64, u64)>, Error> {
         let mut position = bad;
         while position + HEADER as u64 <= self.length {
-            let bytes = self.bytes(position, chunk().min(self.length - position))?;
+            // The overlap comes on top of a chunk. Otherwise a small chunk would advance by single bytes.
+            let bytes = self.bytes(position, (chunk() + HEADER as u64 - 1).min(self.length - position))?;
             let starts = bytes.len() - HEADER + 1;
             for offset in (0..starts).filter(|&offset| bytes[offset] == record::FIRST_BYTE) {
                 let at = position + offset as u64;

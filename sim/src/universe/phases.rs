@@ -411,6 +411,7 @@ impl<S: System> Universe<S> {
             let slot = self.node(id);
             let state = match (slot.gone.get(), slot.up.get()) {
                 (true, _) => "gone",
+                (_, true) if slot.status.get().is_none() => "still reads its disk to start",
                 (_, true) => "up",
                 (_, false) => "down",
             };
