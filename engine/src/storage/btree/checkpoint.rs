@@ -8,7 +8,7 @@ use crate::disk::Disk;
 use crate::storage::Error;
 
 knob! {
-    /// How many pages a step writes, besides one for each page that has changed since the last step.
+    /// How many more pages a step writes if the store is idle, or if the next checkpoint is due.
     CHECKPOINT_PAGES = "btree.checkpoint_pages", 64, at least 1
 }
 
@@ -28,7 +28,9 @@ impl<D: Disk> Pages<D> {
         if !self.log.has_old() {
             return if is_due { self.log.begin() } else { Ok(()) };
         }
-        for _ in 0..CHECKPOINT_PAGES.get() + changed {
+        // A batch writes as many pages as it has changed, so a checkpoint slows small and large batches alike.
+        let more = if changed == 0 || is_due { CHECKPOINT_PAGES.get() } else { 0 };
+        for _ in 0..changed + more {
             match self.pool.oldest_dirty(self.log.start()) {
                 Some(number) => self.write(number)?,
                 // If the next checkpoint is due already, the writer waits for the disk.

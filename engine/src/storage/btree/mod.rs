@@ -175,11 +175,23 @@ impl<D: Disk> BTree<D> {
         if pages.is_watched { result } else { self.note(result) }
     }
 
+    /// The pair of a cell. Only a long one needs other pages, and so the lock.
+    fn pair(&self, cell: &Cell<'_>) -> Result<Pair, Error> {
+        if cell.spill.is_none() {
+            return Ok((cell.key(), cell.value.to_vec()));
+        }
+        self.read(|pages| Ok((pages.key(cell)?, pages.value(cell)?)))
+    }
+
+    fn key(&self, cell: &Cell<'_>) -> Result<Vec<u8>, Error> {
+        if cell.spill.is_none() { Ok(cell.key()) } else { self.read(|pages| pages.key(cell)) }
+    }
+
     /// Copies a pair and some neighbours on each side, up to the next long pair. Other readers need not wait for the copy.
     fn block(&self, leaf: &Page, position: usize, neighbours: usize) -> Result<(Block, usize), Error> {
         let cell = leaf.cell(position);
         if cell.spill.is_some() {
-            let (key, value) = self.read(|pages| pair(pages, &cell))?;
+            let (key, value) = self.pair(&cell)?;
             return Ok((Block::of(&key, &value), 0));
         }
         let is_short = |&position: &usize| !leaf.has_spill(position);
@@ -276,21 +288,17 @@ fn status<D: Disk>(pages: &mut Pages<D>) -> Result<Status, Error> {
     Ok(Status { name: "btree", keys, size, disk_size: bytes(all), live_disk_size: bytes(all - free.min(all)) })
 }
 
-fn pair<D: Disk>(pages: &mut Pages<D>, cell: &Cell<'_>) -> Result<Pair, Error> {
-    Ok((pages.key(cell)?, pages.value(cell)?))
-}
-
 impl<D: Disk> Storage for BTree<D> {
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, Error> {
         self.read(|pages| pages.get(key))
     }
 
     fn scan(&self, range: KeyRange) -> impl DoubleEndedIterator<Item = Result<Pair, Error>> + '_ {
-        Scan::new(self, range, pair)
+        Scan::new(self, range, Self::pair)
     }
 
     fn scan_keys(&self, range: KeyRange) -> impl DoubleEndedIterator<Item = Result<Vec<u8>, Error>> + '_ {
-        Scan::new(self, range, Pages::key)
+        Scan::new(self, range, Self::key)
     }
 
     fn last_up_to(&self, key: &[u8]) -> Result<Option<Entry<'_>>, Error> {

@@ -19,7 +19,7 @@ struct Run {
 }
 
 /// Makes an item of a cell.
-pub(super) type Make<T, D> = fn(&mut Pages<D>, &Cell<'_>) -> Result<T, Error>;
+pub(super) type Make<T, D> = fn(&BTree<D>, &Cell<'_>) -> Result<T, Error>;
 
 pub(super) struct Scan<'a, T, D: Disk> {
     store: &'a BTree<D>,
@@ -37,29 +37,29 @@ impl<'a, T, D: Disk> Scan<'a, T, D> {
     }
 
     fn step(&mut self, reverse: bool) -> Option<Result<T, Error>> {
-        let result = self.store.read(|pages| self.find(pages, reverse)).transpose();
+        let result = self.find(reverse).transpose();
         if let Some(Err(_)) = result {
             (self.rest, self.runs) = (None, [None, None]);
         }
         result
     }
 
-    fn find(&mut self, pages: &mut Pages<D>, reverse: bool) -> Result<Option<T>, Error> {
+    fn find(&mut self, reverse: bool) -> Result<Option<T>, Error> {
         let (own, other) = if reverse { (1, 0) } else { (0, 1) };
         loop {
-            if let Some(item) = self.take(own, reverse, pages)? {
+            if let Some(item) = self.take(own, reverse)? {
                 return Ok(Some(item));
             }
-            let Some(range) = self.rest.take() else { return self.take(other, reverse, pages) };
-            self.runs[own] = self.run(pages, range, reverse)?;
+            let Some(range) = self.rest.take() else { return self.take(other, reverse) };
+            self.runs[own] = self.store.read(|pages| self.run(pages, range, reverse))?;
         }
     }
 
     /// Takes the next item of a run.
-    fn take(&mut self, run: usize, reverse: bool, pages: &mut Pages<D>) -> Result<Option<T>, Error> {
+    fn take(&mut self, run: usize, reverse: bool) -> Result<Option<T>, Error> {
         let Some(Run { leaf, positions }) = &mut self.runs[run] else { return Ok(None) };
         let position = if reverse { positions.next_back() } else { positions.next() };
-        position.map(|position| (self.make)(pages, &leaf.cell(position))).transpose()
+        position.map(|position| (self.make)(self.store, &leaf.cell(position))).transpose()
     }
 
     /// Reads the leaf at an end of a range, and keeps the rest of the range.
