@@ -128,6 +128,20 @@ impl<'a> VersionRef<'a> {
     }
 }
 
+/// Appends the storage key of a version with a value.
+#[inline]
+pub(super) fn version_into(bytes: &mut Vec<u8>, key: &[u8], version: Version) {
+    prefix_into(bytes, key);
+    bytes.extend_from_slice(&version.to_be_bytes());
+    bytes.push(VALUE);
+}
+
+/// Whether any storage key is that of a value, and of the same key as the version `wanted`.
+#[inline]
+pub(super) fn is_value_for(found: &[u8], wanted: &[u8]) -> bool {
+    found.len() == wanted.len() && found.last() == Some(&VALUE) && found.starts_with(VersionRef(wanted).stem())
+}
+
 /// The storage key of a caller's metadata.
 pub(super) fn meta_key(key: &[u8]) -> Vec<u8> {
     [&[META, 1], key].concat()
@@ -184,6 +198,7 @@ fn prefix(key: &[u8]) -> Vec<u8> {
 }
 
 /// Appends what [`prefix`] returns.
+#[inline]
 fn prefix_into(bytes: &mut Vec<u8>, key: &[u8]) {
     // One byte before the key, two after it, the suffix, and a few escapes.
     bytes.reserve(key.len() + SUFFIX + 7);

@@ -28,7 +28,8 @@ pub use store::Store;
 pub use txn::{Commit, Conflict, Txn};
 pub use view::View;
 
-use crate::storage::{self, KeyRange, Pair};
+pub use crate::storage::Lent;
+use crate::storage::{self, KeyRange, Packed, Pair};
 
 /// The position of a commit: the index of the Raft entry that wrote a version. 0 is before the first commit.
 pub type Version = u64;
@@ -68,8 +69,8 @@ type Change = Option<Vec<u8>>;
 
 pub type Scan<'a> = Box<dyn DoubleEndedIterator<Item = Result<Pair, Error>> + 'a>;
 
-/// A key and its value, borrowed from a [`Cursor`].
-pub type Lent<'a> = (&'a [u8], &'a [u8]);
+/// Takes the number of a key in a list, and its pair.
+pub type TakePair<'a> = &'a mut dyn FnMut(usize, Lent<'_>);
 
 /// Reads visible pairs one after the other. Each is lent until the next call, which is cheaper than a [`Scan`] with a
 /// copy of each.
@@ -148,6 +149,11 @@ pub trait Transaction {
         value.extend_from_slice(found.as_deref().unwrap_or_default());
         Ok(found.is_some())
     }
+    /// Passes the pairs of the keys that are there to `take`, which must not use the transaction. Cheaper than as many
+    /// single reads.
+    fn read_all(&self, keys: &Packed, read: Read, take: TakePair<'_>) -> Result<(), Error> {
+        read_each(self, keys, read, take)
+    }
     /// Scans a range, with the transaction's own writes. The iterator goes both ways.
     fn scan(&self, range: KeyRange, read: Read) -> Result<Scan<'_>, Error>;
     /// Like [`Transaction::scan`], but in one direction and without copies.
@@ -186,6 +192,17 @@ pub trait Transaction {
     /// A number for a row without a primary key. It is unique among all transactions, and greater than all that this
     /// one has given out before.
     fn fresh_row(&mut self) -> RowNumber;
+}
+
+/// [`Transaction::read_all`], key by key.
+fn read_each(txn: &(impl Transaction + ?Sized), keys: &Packed, read: Read, take: TakePair<'_>) -> Result<(), Error> {
+    let mut value = Vec::new();
+    for (number, key) in keys.iter().enumerate() {
+        if txn.read_to(&mut value, key, read)? {
+            take(number, (key, &value));
+        }
+    }
+    Ok(())
 }
 
 /// Why a read or a write in a transaction fails.

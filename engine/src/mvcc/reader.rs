@@ -9,13 +9,13 @@ use std::borrow::Cow;
 use std::sync::atomic::AtomicBool;
 
 use super::cursor::Visible;
-use super::layout::{VersionKey, VersionRef};
+use super::layout::{self, VersionKey, VersionRef};
 use super::scan::SnapshotScan;
 use super::spill::SpilledScan;
 use super::view::Merge;
-use super::{Change, Cursor, Error, Scan, Store, Txn, Version};
+use super::{Change, Cursor, Error, Scan, Store, TakePair, Txn, Version};
 use crate::lock::Lock;
-use crate::storage::{self, Block, KeyRange, Storage};
+use crate::storage::{self, Block, KeyRange, Packed, Storage};
 
 /// A store at a snapshot.
 pub(super) struct Reader<'a, S: Storage> {
@@ -121,6 +121,21 @@ impl<'a, S: Storage> Reader<'a, S> {
             value.extend_from_slice(&block.value(*position)?);
         }
         Ok(found.is_some())
+    }
+
+    /// Reads many keys under one lock. Returns false, and reads nothing, if the store is not in memory.
+    pub fn lend_all(self, keys: &Packed, take: TakePair<'_>) -> Result<bool, Error> {
+        let mut wanted = Packed::with_capacity(keys.iter().len());
+        keys.iter().for_each(|key| wanted.push_with(|bytes| layout::version_into(bytes, key, self.at)));
+        self.look(|storage| {
+            let Some(found) = storage.lend_last(&wanted) else { return Ok(false) };
+            for (number, ((key, wanted), found)) in keys.iter().zip(wanted.iter()).zip(found).enumerate() {
+                if let Some((_, value)) = found.filter(|(found, _)| layout::is_value_for(found, wanted)) {
+                    take(number, (key, value));
+                }
+            }
+            Ok(true)
+        })
     }
 
     /// A transaction's last spilled write to a key, up to a savepoint.

@@ -6,9 +6,12 @@ use std::sync::atomic::AtomicBool;
 use super::cursor::Pairs;
 use super::past::{Past, PastView};
 use super::reader::Reader;
-use super::{Change, Cursor, Error, Isolation, Read, RowNumber, Savepoint, Scan, Snapshot, Store, Transaction, Txn};
+use super::{
+    Change, Cursor, Error, Isolation, Read, RowNumber, Savepoint, Scan, Snapshot, Store, TakePair, Transaction, Txn,
+    read_each,
+};
 use crate::lock::Lock;
-use crate::storage::{KeyRange, Pair, Report, Storage, is_empty_range};
+use crate::storage::{KeyRange, Packed, Pair, Report, Storage, is_empty_range};
 
 knob! {
     /// A transaction that can spill does so when its writes take more memory than this.
@@ -84,6 +87,13 @@ impl<S: Storage> Transaction for View<'_, S> {
         }
         self.txn.record_key(key, read);
         self.reader.get_to(value, key)
+    }
+
+    fn read_all(&self, keys: &Packed, read: Read, take: TakePair<'_>) -> Result<(), Error> {
+        if self.txn.has_writes() || self.txn.validates(read) || !self.reader.lend_all(keys, take)? {
+            return read_each(self, keys, read, take);
+        }
+        Ok(())
     }
 
     fn scan(&self, range: KeyRange, read: Read) -> Result<Scan<'_>, Error> {

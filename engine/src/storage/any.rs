@@ -1,8 +1,8 @@
 //! A store whose engine is chosen when it is opened.
 
 use super::{
-    BTree, BTreeOptions, Batch, BitCask, BitCaskOptions, Block, Entry, Error, Flushing, KeyRange, Memory, Pair, Status,
-    Storage, Survey,
+    BTree, BTreeOptions, Batch, BitCask, BitCaskOptions, Block, Entry, Error, Flushing, KeyRange, Lent, Memory, Packed,
+    Pair, Status, Storage, Survey,
 };
 use crate::disk::Disk;
 
@@ -89,6 +89,12 @@ macro_rules! any_storage {
             fn apply(&mut self, batch: Batch) -> Result<(), Error> {
                 match self {
                     $(Self::$Engine(store) => store.apply(batch),)*
+                }
+            }
+
+            fn lend_last(&self, keys: &Packed) -> Option<Vec<Option<Lent<'_>>>> {
+                match self {
+                    $(Self::$Engine(store) => store.lend_last(keys),)*
                 }
             }
 

@@ -12,6 +12,7 @@ mod bitcask;
 mod block;
 mod btree;
 mod memory;
+mod packed;
 mod report;
 #[cfg(test)]
 mod tests;
@@ -24,6 +25,7 @@ pub use bitcask::{BitCask, BitCaskOptions};
 pub use block::Block;
 pub use btree::{BTree, BTreeOptions, Level, PoolUse, Replacement, Survey};
 pub use memory::Memory;
+pub use packed::Packed;
 pub use report::Report;
 
 use crate::disk;
@@ -32,6 +34,9 @@ use crate::disk;
 pub type KeyRange = (Bound<Vec<u8>>, Bound<Vec<u8>>);
 
 pub type Pair = (Vec<u8>, Vec<u8>);
+
+/// A key and its value, borrowed.
+pub type Lent<'a> = (&'a [u8], &'a [u8]);
 
 /// A key, with its value if the store has it in memory.
 #[derive(Clone, Debug)]
@@ -57,6 +62,10 @@ pub trait Storage {
     /// The last key that is less than or equal to `key`.
     fn last_up_to(&self, key: &[u8]) -> Result<Option<Entry<'_>>, Error> {
         self.entries((Bound::Unbounded, Bound::Included(key.to_vec()))).next_back().transpose()
+    }
+    /// The last pair up to each key. `None` if the store would have to read its disk for that.
+    fn lend_last(&self, _keys: &Packed) -> Option<Vec<Option<Lent<'_>>>> {
+        None
     }
     /// Finds the first pair from `key` on, or with `reverse` the last one up to it. Returns a block that the caller owns,
     /// and the pair's position in it.

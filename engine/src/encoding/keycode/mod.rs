@@ -77,6 +77,7 @@ pub fn prefix_range(prefix: &[u8]) -> KeyRange {
 }
 
 /// Appends a byte string, escaped and terminated.
+#[inline]
 pub fn escape_into(bytes: &mut Vec<u8>, content: &[u8]) {
     let mut rest = content;
     while let Some(position) = rest.iter().position(|&byte| byte == 0x00) {

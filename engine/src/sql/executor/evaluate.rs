@@ -119,7 +119,7 @@ impl<'e> Env<'e> {
     /// The value if it needs no evaluation: most comparisons are between columns, constants and parameters. `None` also
     /// for a missing parameter, which `value` then reports.
     #[inline]
-    fn standing<'v>(self, expr: &'v Expr, row: Tuple<'v>) -> Option<&'v Value>
+    pub fn standing<'v>(self, expr: &'v Expr, row: Tuple<'v>) -> Option<&'v Value>
     where
         'e: 'v,
     {

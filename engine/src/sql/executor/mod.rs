@@ -176,9 +176,13 @@ pub fn values(rows: &[Vec<Expr>], ctx: &Context<'_>) -> Result<Vec<Row>, Failure
     let env = Env::new(ctx, None);
     let mut values = Vec::with_capacity(rows.len());
     for exprs in rows {
-        let mut row = Vec::with_capacity(exprs.len());
-        for expr in exprs {
-            row.push(env.evaluate(expr, Tuple::of(&[]))?);
+        let mut row: Row = Value::nulls(exprs.len()).collect();
+        for (value, expr) in row.iter_mut().zip(exprs) {
+            match env.standing(expr, Tuple::of(&[])) {
+                Some(Value::Integer(n)) => value.set_integer(*n),
+                Some(other) => value.clone_from(other),
+                None => *value = env.evaluate(expr, Tuple::of(&[]))?,
+            }
         }
         values.push(row);
     }
@@ -215,7 +219,7 @@ fn build<'a>(node: &'a Node, ctx: &'a Context<'a>, depth: usize) -> Result<Boxed
                 Surplus::boxed(join::NestedLoop::new(ctx, join, below(&join.left)?, below(&join.right)?))
             }
             JoinMethod::Lateral if lookup_join::fits(join, ctx) => {
-                Box::new(lookup_join::LookupJoin::new(ctx, join, below(&join.left)?)?)
+                Box::new(lookup_join::LookupJoin::new(ctx, join, below(&join.left)?))
             }
             JoinMethod::Lateral => Box::new(join::Lateral::new(ctx, join, below(&join.left)?, depth + 1)?),
             JoinMethod::Hash { keys, residual } => Box::new(hash_join::HashJoin::new(

@@ -2,7 +2,7 @@
 
 use std::ops::{ControlFlow, RangeInclusive};
 
-use super::super::algebra::{self, Expr};
+use super::super::algebra;
 use super::super::error::{Error, Failure, SqlState};
 use super::super::schema::keys::{self, RowKey};
 use super::super::schema::row::Decoder;
@@ -81,19 +81,6 @@ impl<'a> Scan<'a> {
             size: FIRST.get(),
             found: Default::default(),
         })
-    }
-
-    /// Whether a scan finds at most one row, by a key that needs no evaluation and so cannot fail.
-    pub fn is_lookup(plan: &algebra::Scan) -> bool {
-        let [range] = plan.access.ranges.as_slice() else { return false };
-        let is_known = |expr: &Expr| matches!(expr, Expr::Outer { .. } | Expr::Constant(_));
-        Way::new(&plan.table, plan.access.index).is_row(range) && range.prefix.iter().all(is_known)
-    }
-
-    /// Decodes the row for the current outer row. Returns false if there is none. Only for [lookups](Self::is_lookup).
-    pub fn look_up(&mut self, row: &mut [Value], env: Env<'_>) -> Result<bool, Failure> {
-        let can_exist = self.way.row_key_to(&mut self.found.0, &self.plan.access.ranges[0], env)?;
-        Ok(can_exist && self.read_found(row, env)?)
     }
 
     /// Decodes the row whose key is in `found`. Returns false if it is not there, or if the filter rejects it.

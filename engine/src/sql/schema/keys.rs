@@ -190,6 +190,7 @@ pub fn point(start: &[u8], columns: &[KeyColumn], equal: &[Value]) -> Option<Vec
 }
 
 /// Appends the value of the column's type that equals `value`. Returns false if there is none.
+#[inline]
 pub fn equal_into(bytes: &mut Vec<u8>, value: &Value, column: &KeyColumn) -> bool {
     if value.datatype() == Some(column.datatype) {
         encode_into(bytes, value, column.descending);
@@ -300,6 +301,7 @@ fn fit(bound: &Bound<Value>, datatype: DataType, low: bool) -> Option<Bound<Valu
 }
 
 /// Appends the encoding of a value.
+#[inline]
 pub fn encode_into(bytes: &mut Vec<u8>, value: &Value, descending: bool) {
     let start = bytes.len();
     match value {
@@ -321,13 +323,17 @@ pub fn encode_into(bytes: &mut Vec<u8>, value: &Value, descending: bool) {
     }
 }
 
+#[inline]
 fn integer_into(bytes: &mut Vec<u8>, n: i64) {
     let magnitude = n.unsigned_abs();
     // 0 has no bytes besides the tag.
     let length = 8 - magnitude.leading_zeros() as usize / 8;
     let (tag, content) = if n < 0 { (ZERO - length as u8, !magnitude) } else { (ZERO + length as u8, magnitude) };
     bytes.push(tag);
-    bytes.extend_from_slice(&content.to_be_bytes()[8 - length..]);
+    // A copy of fixed length needs no call.
+    let end = bytes.len() + length;
+    bytes.extend_from_slice(&content.unbounded_shl(64 - 8 * length as u32).to_be_bytes());
+    bytes.truncate(end);
 }
 
 /// Removes a value from the start of a key, and decodes it.

@@ -38,6 +38,7 @@ pub fn encode(row: &[Value]) -> Vec<u8> {
     bytes
 }
 
+#[inline]
 pub fn encode_into(bytes: &mut Vec<u8>, value: &Value) {
     match value {
         Value::Null => bytes.push(NULL),
@@ -47,7 +48,10 @@ pub fn encode_into(bytes: &mut Vec<u8>, value: &Value) {
             let bits = if *n == 0 { 0 } else { 65 - (n ^ (n >> 63)).leading_zeros() };
             let length = bits.div_ceil(8) as usize;
             bytes.push(INTEGER + length as u8);
-            bytes.extend_from_slice(&n.to_le_bytes()[..length]);
+            // A copy of fixed length needs no call.
+            let end = bytes.len() + length;
+            bytes.extend_from_slice(&n.to_le_bytes());
+            bytes.truncate(end);
         }
         Value::Float(x) => {
             bytes.push(FLOAT);

@@ -146,7 +146,7 @@ impl Leaf {
     #[inline]
     fn search(&self, key: &[u8], wanted: impl Fn(Ordering) -> bool) -> usize {
         let shared = &self.shared[..self.common];
-        match shared.cmp(&key[..shared.len().min(key.len())]) {
+        match compare(shared, &key[..shared.len().min(key.len())]) {
             Ordering::Less => self.len(),
             Ordering::Greater => 0,
             Ordering::Equal => {
@@ -155,7 +155,7 @@ impl Leaf {
                 let from = self.heads_below(head);
                 let alike = self.slots[from..].iter().take_while(|slot| slot.head == head).count();
                 let alike = &self.slots[from..from + alike];
-                from + alike.partition_point(|slot| wanted(self.key(slot).cmp(key)))
+                from + alike.partition_point(|slot| wanted(compare(self.key(slot), key)))
             }
         }
     }
@@ -360,7 +360,17 @@ fn head(bytes: &[u8]) -> u64 {
     if let Some(head) = bytes.first_chunk() {
         return u64::from_be_bytes(*head);
     }
-    let mut head = [0; 8];
-    head[..bytes.len()].copy_from_slice(bytes);
-    u64::from_be_bytes(head)
+    bytes.iter().fold(0u64, |head, byte| head << 8 | u64::from(*byte)).unbounded_shl(64 - 8 * bytes.len() as u32)
+}
+
+/// The order of two keys. For short keys, a call of `memcmp` would take longer than the comparison.
+#[inline]
+fn compare(mut a: &[u8], mut b: &[u8]) -> Ordering {
+    while let (Some((x, rest_a)), Some((y, rest_b))) = (a.split_first_chunk::<8>(), b.split_first_chunk::<8>()) {
+        if x != y {
+            return u64::from_be_bytes(*x).cmp(&u64::from_be_bytes(*y));
+        }
+        (a, b) = (rest_a, rest_b);
+    }
+    a.iter().zip(b).find(|(x, y)| x != y).map_or(a.len().cmp(&b.len()), |(x, y)| x.cmp(y))
 }

@@ -1,31 +1,28 @@
-//! Storage in memory: a two-level tree of leaves with packed pairs. Nothing survives the process; a node that uses it
+//! Storage in memory: a tree of leaves with packed pairs. Nothing survives the process; a node that uses it
 //! applies its whole log again.
 //!
-//! The upper level is an ordered map from a lower bound of each leaf's keys to the [`leaf::Leaf`]. So a scan reads
-//! memory in order, and a search takes few steps.
+//! An [`index`] finds the [`leaf::Leaf`] for a key. So a scan reads memory in order, and a search takes few steps.
 //!
 //! Readers can keep a leaf. A batch that changes it then changes a copy, and the reader's one stays as it was.
 
-mod key;
+mod index;
 mod leaf;
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
 use std::ops::Bound;
 use std::sync::Arc;
 
-use self::key::Key;
+use self::index::{Index, Place};
 use self::leaf::LEAF;
 use super::bitcask::check_size;
-use super::{Batch, Block, Entry, Error, Flushing, KeyRange, Pair, Status, Storage, is_empty_range};
+use super::{Batch, Block, Entry, Error, Flushing, KeyRange, Lent, Packed, Pair, Status, Storage, is_empty_range};
 
 pub use self::leaf::Leaf;
 
 #[derive(Clone, Debug, Default)]
 pub struct Memory {
-    /// Each leaf by a key that is greater than all keys of the leaf before, and at most the leaf's first key. For the
-    /// first leaf it is the empty key. No leaf is empty.
-    leaves: BTreeMap<Key, Arc<Leaf>>,
+    /// No leaf is empty.
+    leaves: Index,
     keys: u64,
     size: u64,
 }
@@ -35,60 +32,55 @@ impl Memory {
         Self::default()
     }
 
-    /// The only leaf that can hold a key.
-    #[inline]
-    fn leaf(&self, key: &[u8]) -> Option<(&Key, &Arc<Leaf>)> {
-        self.leaves.range(..=Key::new(key)).next_back()
-    }
-
     pub(super) fn value(&self, key: &[u8]) -> Option<&[u8]> {
-        self.leaf(key)?.1.get(key)
+        self.leaves[self.leaves.find(key)?].get(key)
     }
 
     /// The first pair from `key` on, or with `reverse` the last one up to it, as a position in its leaf.
     pub(super) fn seek(&self, key: &[u8], reverse: bool) -> Option<(&Arc<Leaf>, usize)> {
-        let (first, leaf) = self.leaf(key)?;
+        let place = self.leaves.find(key)?;
         if reverse {
-            return match leaf.up_to(key) {
-                0 => {
-                    let (_, before) = self.leaves.range(..first).next_back()?;
-                    Some((before, before.len() - 1))
-                }
-                count => Some((leaf, count - 1)),
-            };
+            return self.last_in(place, key);
         }
-        let position = leaf.before(key);
-        if position < leaf.len() {
-            return Some((leaf, position));
+        let position = self.leaves[place].before(key);
+        if position < self.leaves[place].len() {
+            return Some((&self.leaves[place], position));
         }
-        let (_, next) = self.leaves.range((Bound::Excluded(first), Bound::Unbounded)).next()?;
-        Some((next, 0))
+        Some((&self.leaves[self.leaves.next(place)?], 0))
+    }
+
+    /// The last pair up to `key`, given the leaf that can hold the key.
+    #[inline]
+    fn last_in(&self, place: Place, key: &[u8]) -> Option<(&Arc<Leaf>, usize)> {
+        let leaf = &self.leaves[place];
+        match leaf.up_to(key) {
+            0 => {
+                let before = &self.leaves[self.leaves.previous(place)?];
+                Some((before, before.len() - 1))
+            }
+            count => Some((leaf, count - 1)),
+        }
     }
 
     pub(super) fn pairs(&self, range: KeyRange) -> impl DoubleEndedIterator<Item = (&[u8], &[u8])> {
-        let leaves = (!is_empty_range(&range)).then(|| {
-            // The range may begin inside a leaf, so start with the leaf that can hold the first key.
-            let start = match &range.0 {
-                Bound::Included(key) | Bound::Excluded(key) => self.leaf(key).map(|(key, _)| key.clone()),
-                Bound::Unbounded => None,
-            };
-            let end = range.1.as_ref().map(|key| Key::new(key));
-            self.leaves.range((start.map_or(Bound::Unbounded, Bound::Included), end))
-        });
-        leaves.into_iter().flatten().flat_map(move |(_, leaf)| {
-            leaf.within(range.0.as_ref().map(Vec::as_slice), range.1.as_ref().map(Vec::as_slice))
-        })
+        let place = |bound: &Bound<Vec<u8>>, open| match bound {
+            Bound::Included(key) | Bound::Excluded(key) => self.leaves.find(key),
+            Bound::Unbounded => open,
+        };
+        let ends = place(&range.0, Some((0, 0))).zip(place(&range.1, self.leaves.last()));
+        let leaves = ends.filter(|_| !is_empty_range(&range)).map(|(first, last)| self.leaves.between(first, last));
+        leaves
+            .into_iter()
+            .flatten()
+            .flat_map(move |leaf| leaf.within(range.0.as_ref().map(Vec::as_slice), range.1.as_ref().map(Vec::as_slice)))
     }
 
     pub(super) fn set(&mut self, key: &[u8], value: &[u8]) {
-        let leaf = match self.leaves.range_mut(..=Key::new(key)).next_back() {
-            Some((_, leaf)) => leaf,
-            None => self.leaves.entry(Key::new(&[])).or_default(),
-        };
-        let leaf = Arc::make_mut(leaf);
+        let place = self.leaves.find(key).unwrap_or_else(|| self.leaves.begin());
+        let leaf = Arc::make_mut(&mut self.leaves[place]);
         let old = leaf.set(key, value);
         if let Some(right) = leaf.split() {
-            self.leaves.insert(Key::new(right.pair(0).0), Arc::new(right));
+            self.leaves.insert_after(place, right);
         }
         self.keys += u64::from(old.is_none());
         let before = old.map_or(0, |old| key.len() + old);
@@ -96,7 +88,8 @@ impl Memory {
     }
 
     pub(super) fn remove(&mut self, key: &[u8]) {
-        let Some((first, leaf)) = self.leaves.range_mut(..=Key::new(key)).next_back() else { return };
+        let Some(place) = self.leaves.find(key) else { return };
+        let leaf = &mut self.leaves[place];
         // Look first: a removal of nothing must not copy a leaf that a reader has.
         if leaf.get(key).is_none() {
             return;
@@ -104,8 +97,7 @@ impl Memory {
         let leaf = Arc::make_mut(leaf);
         let Some(value) = leaf.remove(key) else { return };
         if leaf.live() < LEAF.get() / 4 {
-            let first = first.clone();
-            self.join(&first);
+            self.join(place);
         }
         self.size -= (key.len() + value) as u64;
         self.keys -= 1;
@@ -113,16 +105,14 @@ impl Memory {
 
     /// Merges an underfull leaf with its successor if both together fill at most half a leaf, and removes a leaf that
     /// is empty.
-    fn join(&mut self, first: &Key) {
-        let mut leaves = self.leaves.range_mut(first..);
-        let Some((_, leaf)) = leaves.next() else { return };
-        match leaves.next() {
-            Some((next, other)) if leaf.len() == 0 || leaf.live() + other.live() <= LEAF.get() / 2 => {
-                Arc::make_mut(leaf).append(other);
-                let next = next.clone();
-                self.leaves.remove(&next);
+    fn join(&mut self, place: Place) {
+        let leaf = &self.leaves[place];
+        match self.leaves.next(place) {
+            Some(next) if leaf.len() == 0 || leaf.live() + self.leaves[next].live() <= LEAF.get() / 2 => {
+                let other = self.leaves.remove(next);
+                Arc::make_mut(&mut self.leaves[place]).append(&other);
             }
-            None if leaf.len() == 0 => drop(self.leaves.remove(first)),
+            None if leaf.len() == 0 => drop(self.leaves.remove(place)),
             _ => {}
         }
     }
@@ -150,6 +140,13 @@ impl Storage for Memory {
             let (key, value) = leaf.pair(position);
             Entry { key: Cow::Borrowed(key), value: Some(value) }
         }))
+    }
+
+    fn lend_last(&self, keys: &Packed) -> Option<Vec<Option<Lent<'_>>>> {
+        // One level for all keys, then the next: the searches of a short loop overlap in the processor.
+        let places: Vec<Option<Place>> = keys.iter().map(|key| self.leaves.find(key)).collect();
+        let last = |(key, place): (_, Option<Place>)| self.last_in(place?, key).map(|(leaf, at)| leaf.pair(at));
+        Some(keys.iter().zip(places).map(last).collect())
     }
 
     fn find(&self, key: &[u8], reverse: bool) -> Result<Option<(Block, usize)>, Error> {
@@ -184,6 +181,8 @@ impl Storage for Memory {
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeMap;
+
     use bolero::{TypeGenerator, check};
 
     use super::*;
@@ -197,8 +196,13 @@ mod tests {
         RemoveRun(u16, u8),
     }
 
+    /// The keys from 300 on differ only behind what the index compares as a number.
     fn key(number: u16) -> Vec<u8> {
-        format!("{:03}", number % 400).into_bytes()
+        format!("{}{:03}", if number % 400 < 300 { "" } else { "a-common-prefix-" }, number % 400).into_bytes()
+    }
+
+    fn places(memory: &Memory) -> impl Iterator<Item = Place> {
+        std::iter::successors(memory.leaves.find(&[]), |place| memory.leaves.next(*place))
     }
 
     impl Step {
@@ -234,13 +238,11 @@ mod tests {
                 memory.apply(batch).unwrap();
                 let found: Vec<Pair> = memory.scan((Bound::Unbounded, Bound::Unbounded)).map(Result::unwrap).collect();
                 assert!(found.iter().map(|(key, value)| (key, value)).eq(&model));
-                let mut leaves = memory.leaves.iter().peekable();
                 let mut live = 0;
-                while let Some((first, leaf)) = leaves.next() {
+                for place in places(&memory) {
+                    let leaf = &memory.leaves[place];
                     assert!(leaf.len() > 0, "a leaf is empty");
-                    assert!(*first <= Key::new(leaf.pair(0).0), "a leaf begins before its key");
-                    let last = Key::new(leaf.pair(leaf.len() - 1).0);
-                    assert!(leaves.peek().is_none_or(|(next, _)| last < **next), "leaves overlap");
+                    assert_eq!([0, leaf.len() - 1].map(|at| memory.leaves.find(leaf.pair(at).0)), [Some(place); 2]);
                     live += leaf.live() as u64;
                 }
                 assert_eq!(live, memory.size);
@@ -264,8 +266,9 @@ mod tests {
             if follows {
                 memory.set(b"x", b"");
             }
-            (0..400).for_each(|number| memory.set(&key(number), b"12345"));
-            assert!(memory.leaves.len() <= 400 * 8 / 48 + 2, "{} leaves", memory.leaves.len());
+            (0..300).for_each(|number| memory.set(&key(number), b"12345"));
+            let leaves = places(&memory).count();
+            assert!(leaves <= 300 * 8 / 48 + 2, "{leaves} leaves");
         }
     }
 }
