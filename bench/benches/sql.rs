@@ -239,18 +239,21 @@ fn point_insert(both: &mut Both, rows: u64) -> Result<()> {
     let new = |id: u64| rows as i64 + id as i64;
     let sql = "INSERT INTO facts VALUES ($1, $2, $3, $4, $5)";
     let insert = both.session.prepare(sql)?;
-    let start = seconds();
-    for id in 0..COUNT {
-        let [id, customer, product, amount] = [new(id), 1, 2, 3].map(Value::Integer);
-        both.session.run(&insert, &[id, customer, product, amount, Value::from("note")])?;
-    }
-    let ours = seconds() - start;
     let mut statement = both.sqlite.prepare(sql)?;
-    let start = seconds();
-    for id in 0..COUNT {
-        statement.execute((new(id), 1, 2, 3, "note"))?;
+    let (mut ours, mut theirs) = (0.0, 0.0);
+    // In turns, so that a change in the speed of the machine meets both.
+    for ids in (0..10).map(|turn| turn * COUNT / 10..(turn + 1) * COUNT / 10) {
+        let start = seconds();
+        for id in ids.clone() {
+            let [id, customer, product, amount] = [new(id), 1, 2, 3].map(Value::Integer);
+            both.session.run(&insert, &[id, customer, product, amount, Value::from("note")])?;
+        }
+        let middle = seconds();
+        for id in ids {
+            statement.execute((new(id), 1, 2, 3, "note"))?;
+        }
+        (ours, theirs) = (ours + middle - start, theirs + seconds() - middle);
     }
-    let theirs = seconds() - start;
     report(POINT_INSERT, rows, (ours / COUNT as f64, theirs / COUNT as f64), (1e6, "us"));
     Ok(())
 }

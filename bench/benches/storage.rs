@@ -2,7 +2,8 @@
 //!
 //! Each line shows one task at one size: the CPU time of the process for one key, kernel and background threads included, and
 //! the bytes that were written for it. The ratio is that of the B+ tree's time to the better one of redb and SQLite. All
-//! stores have the same memory for pages, and files in the same directory. They take turns with each task, in one run.
+//! stores have the same memory for pages, and files in the same directory. They take ten turns with each task, in changing
+//! order, so that a change in the speed of the machine meets all of them.
 //!
 //! `-- KEYS` sets the number of keys, and `-- DIR` where the files go. Any other word selects the stores whose names
 //! contain it.
@@ -228,6 +229,8 @@ enum Keys {
 /// The distance between two loaded keys, which leaves room for random inserts.
 const GAP: u64 = 1 << 16;
 
+const TURNS: u64 = 10;
+
 fn tasks() -> Vec<(String, Task)> {
     let named = |name: &str, task| (name.to_owned(), task);
     let mut tasks =
@@ -246,23 +249,25 @@ fn tasks() -> Vec<(String, Task)> {
 }
 
 impl Task {
-    /// Runs the task, and returns how many keys it has touched. `number` decides which keys and values.
-    fn run(self, number: u8, peer: &mut dyn Peer, loaded: u64) -> Result<u64> {
-        let mut numbers = Numbers(u64::from(number));
-        let count = match self {
+    /// Runs one turn of the task, and returns how many keys it has touched. `number` decides which keys and values.
+    fn run(self, number: u8, turn: u64, peer: &mut dyn Peer, loaded: u64) -> Result<u64> {
+        let mut numbers = Numbers(u64::from(number) * TURNS + turn);
+        let all = match self {
             Self::Load => loaded,
             Self::Write { each: 1, sync: true, .. } | Self::Mix { sync: true } => 2_000,
             // With fewer keys, one checkpoint for the writes of the task before would decide the time of a task.
             Self::Scan | Self::Write { keys: Keys::Sorted, each: 100.., .. } => 1_000_000,
             _ => 100_000,
         };
+        let part = all * turn / TURNS..all * (turn + 1) / TURNS;
+        let count = part.end - part.start;
         match self {
             Self::Load => {
-                let all: Vec<u64> = (0..loaded).map(|at| at * GAP).collect();
+                let all: Vec<u64> = part.map(|at| at * GAP).collect();
                 all.chunks(10_000).try_for_each(|some| peer.write(some, number, false))?;
             }
             Self::Write { keys, each, sync } => {
-                for first in (0..count).step_by(each as usize) {
+                for first in part.step_by(each as usize) {
                     let key = |at| match keys {
                         Keys::Sorted => loaded * GAP + (u64::from(number) << 32) + at,
                         Keys::Random => numbers.below(loaded) * GAP + 1 + numbers.below(GAP - 1),
@@ -298,6 +303,17 @@ fn seconds() -> f64 {
     time.tv_sec as f64 + time.tv_nsec as f64 * 1e-9
 }
 
+/// Like [`seconds`], once the background threads are idle. Their work would count for the next store.
+fn seconds_at_rest() -> f64 {
+    loop {
+        let before = seconds();
+        std::thread::sleep(std::time::Duration::from_millis(20));
+        if seconds() - before < 0.000_5 {
+            return before;
+        }
+    }
+}
+
 /// The bytes that the process has passed to the kernel to write.
 fn written() -> u64 {
     let counts = std::fs::read_to_string("/proc/self/io").unwrap_or_default();
@@ -331,12 +347,17 @@ fn main() -> Result<()> {
     }
     for (number, (task, run)) in (0..).zip(tasks()) {
         print!("{task:<34}");
-        let mut times = Vec::new();
-        for peer in &mut peers {
-            let (start, before) = (seconds(), written());
-            let count = run.run(number, &mut **peer, keys)? as f64;
-            times.push((seconds() - start) * 1e6 / count);
-            print!(" {:>9.2} {:>6.0}", times[times.len() - 1], (written() - before) as f64 / count);
+        let (mut times, mut bytes, mut counts) = (vec![0.0; peers.len()], vec![0; peers.len()], vec![0; peers.len()]);
+        for turn in 0..TURNS {
+            for peer in (0..peers.len()).cycle().skip(turn as usize).take(peers.len()) {
+                let (start, before) = (seconds(), written());
+                counts[peer] += run.run(number, turn, &mut *peers[peer], keys)?;
+                times[peer] += seconds_at_rest() - start;
+                bytes[peer] += written() - before;
+            }
+        }
+        for ((time, bytes), count) in times.iter().zip(bytes).zip(counts) {
+            print!(" {:>9.2} {:>6}", time * 1e6 / count as f64, bytes / count);
         }
         match times[..] {
             [own, redb, sqlite, ..] if names.starts_with(&PEERS[..3]) => println!("  {:.2}", own / redb.min(sqlite)),
