@@ -19,6 +19,7 @@
 
 mod ddmin;
 mod leap;
+mod miniature;
 mod nodes;
 mod options;
 mod passes;

@@ -4,6 +4,7 @@
 use scenarios::{Clock, EngineOptions, FaultsMode, Latency, Scenario, StorageOptions};
 
 use super::Shrinker;
+use crate::hardware::draw::{Dice, below};
 
 /// The rates of random faults that [fates](scenarios::Fate) can replace.
 pub(super) const RATES: [fn(&mut Scenario) -> &mut u32; 11] = [
@@ -44,7 +45,19 @@ const PLAIN: [fn(&mut Scenario); 16] = [
 ];
 
 /// If an option cannot be plain, its extreme is simpler than a random value, and takes fewer operations to matter.
-const EXTREME: [fn(&mut Scenario); 3] = [
+const EXTREME: [fn(&mut Scenario); 7] = [
+    |s| s.engine.retention = s.engine.retention.map(|retention| retention.min(2)),
+    |s| s.disk.sector = 512,
+    |s| {
+        for knob in engine::knob::all() {
+            s.knobs.entry(knob.name.to_owned()).and_modify(|value| *value = knob.least);
+        }
+    },
+    |s| {
+        if let StorageOptions::BTree { page_size, pages, log_bytes, .. } = &mut s.engine.storage {
+            (*page_size, *pages, *log_bytes) = (s.disk.sector, 4, 16 * u64::from(s.disk.sector));
+        }
+    },
     |s| s.disk.lose_unsynced_ppm = if s.disk.lose_unsynced_ppm == 0 { 0 } else { 1_000_000 },
     |s| {
         if let StorageOptions::BitCask { compact_garbage_percent, compact_min_bytes } = &mut s.engine.storage {
@@ -73,6 +86,14 @@ fn plain(scenario: &Scenario, kept: &[usize]) -> Scenario {
 /// Makes all options plain.
 pub(super) fn all_plain(scenario: &Scenario) -> Scenario {
     plain(scenario, &[])
+}
+
+/// Makes a random third of the options plain, half of them extreme, and most rates zero.
+pub(super) fn mixed(scenario: &Scenario, dice: &mut Dice) -> Scenario {
+    let is_kept = |place: &usize| if *place < PLAIN.len() { below(dice, 3) > 0 } else { below(dice, 4) == 0 };
+    let mut mixed = plain(scenario, &(0..PLAIN.len() + RATES.len()).filter(is_kept).collect::<Vec<_>>());
+    EXTREME.iter().filter(|_| below(dice, 2) == 0).for_each(|change| change(&mut mixed));
+    mixed
 }
 
 /// Makes as many options plain as possible.

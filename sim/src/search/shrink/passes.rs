@@ -1,6 +1,7 @@
 //! The passes of the shrinker and their order. Each one tries a different way to make the scenario smaller or simpler.
 
 use super::leap::leap;
+use super::miniature::miniature;
 use super::nodes::nodes;
 use super::options::options;
 use super::rates::fates;
@@ -11,10 +12,12 @@ use super::{SEEDS, Shrinker};
 
 /// Repeats all passes as long as they make progress.
 pub(super) fn run(shrinker: &mut Shrinker<'_>) {
+    miniature(shrinker, 320);
     leap(shrinker);
     // Other seeds cost many runs. So they are tried when the scenario is small already.
     for seeds in [0, SEEDS] {
         shrinker.seeds = seeds;
+        miniature(shrinker, 1_600);
         rounds(shrinker);
     }
     fates(shrinker);
