@@ -127,6 +127,7 @@ impl Witness<Orrery> for OrreryWitness {
             let name = self.ledger.transactions(&[(reply.client, reply.request)]);
             let mistake = slot
                 .observe(|| store.storage().unnoticed(|| audit.queries.replies(store, &audit.replica, reply, &name)));
+            let mistake = mistake.or(audit.writes.replies(&audit.replica, store.watermark(), reply, &name));
             // If the tables are inconsistent, every plan can return wrong rows. Then the plan is not the mistake.
             let mistake = mistake.filter(|_| !audit.replica.has_broken_tables());
             // If lookups search for wrong keys, the ranges of the plan are right.
@@ -203,6 +204,7 @@ impl Witness<Orrery> for OrreryWitness {
             (Address::Node(id), Packet::Request(request)) => {
                 self.audit.rules.is_asked(now_ns(), id, request);
                 self.audit.queries.is_asked(request);
+                self.audit.writes.is_asked(request);
                 self.audit.commits.is_asked(request);
             }
             (Address::Node(_), Packet::Peer(Message::Raft(envelope))) if up => {

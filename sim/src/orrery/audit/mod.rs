@@ -20,6 +20,7 @@ mod steps;
 mod tables;
 mod times;
 mod unlisted;
+mod writes;
 
 use std::fmt;
 
@@ -33,6 +34,7 @@ use replica::Replica;
 pub use replica::Ruling;
 pub use rules::Rules;
 use times::Times;
+use writes::Writes;
 
 /// A function of the engine that keeps a rule.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -132,6 +134,8 @@ pub mod places {
     pub const PUT_ENTRY: Place = Place { file: "engine/src/sql/dml/write.rs", function: "put_entry" };
     /// A changed row changes its index entries too.
     pub const APPLY_ROWS: Place = Place { file: "engine/src/sql/dml/write.rs", function: "apply" };
+    /// An UPDATE changes each row once, whatever its plan is.
+    pub const UPDATES: Place = Place { file: "engine/src/sql/dml/mod.rs", function: "updates" };
     /// A foreign key refers to an existing row.
     pub const SETTLE_REFERENCES: Place = Place { file: "engine/src/sql/dml/foreign.rs", function: "settle" };
     /// The row that a foreign key refers to is read for a constraint.
@@ -184,6 +188,7 @@ pub mod places {
         VISIBLE,
         PUT_ENTRY,
         APPLY_ROWS,
+        UPDATES,
         SETTLE_REFERENCES,
         HAS_KEY,
         MATCHING,
@@ -227,6 +232,8 @@ pub struct Audit {
     pub replica: Replica,
     /// The queries of clients, which are run again.
     pub queries: Queries,
+    /// Their updates and deletions, which are run again too.
+    pub writes: Writes,
     /// The answers to COMMIT.
     pub commits: Commits,
     /// The files of the stores.
@@ -244,6 +251,7 @@ impl Audit {
             appends: Appends::default(),
             replica: Replica::default(),
             queries: Queries::default(),
+            writes: Writes::default(),
             commits: Commits::default(),
             compactions: Compactions::default(),
             times: Times::default(),
