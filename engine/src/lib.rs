@@ -14,7 +14,7 @@ pub mod probe;
 #[macro_use]
 pub mod knob;
 
-mod lock;
+mod latch;
 mod mix;
 
 pub mod buggify;

@@ -14,7 +14,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use super::DatabaseOptions;
 use super::snapshots::Snapshots;
 use crate::disk;
-use crate::lock::Lock;
+use crate::latch::Latch;
 use crate::mvcc::{self, Commit, SpillId, Store, Time, Txn, Version, View};
 use crate::node::Abort;
 use crate::sql::executor::{Spill, SpillFile};
@@ -35,14 +35,14 @@ knob! {
 pub(super) type CreateTemporary<S> = fn(&S, &AtomicU64) -> std::result::Result<Box<dyn SpillFile>, disk::Error>;
 
 pub(super) struct Shared<S: Storage> {
-    pub store: Lock<Store<S>>,
+    pub store: Latch<Store<S>>,
     pub snapshots: Snapshots,
     /// Held by the thread that commits.
-    pub committing: Lock<Committing>,
+    pub committing: Latch<Committing>,
     /// Held by the thread that syncs.
-    syncing: Lock<()>,
+    syncing: Latch<()>,
     /// Statements take a copy, so that functions can be added while they run.
-    pub functions: Lock<Registry>,
+    pub functions: Latch<Registry>,
     pub options: DatabaseOptions,
     /// The number of sessions so far.
     pub sessions: AtomicU64,
@@ -108,7 +108,7 @@ impl<S: Storage> Shared<S> {
         let spills = store.storage().room_to_spill()?.is_some();
         let snapshots = Snapshots::new(store.applied(), store.watermark());
         let (committing, syncing, functions, sessions, passed, files) = Default::default();
-        let store = Lock::new(store);
+        let store = Latch::new(store);
         Ok(Self {
             store,
             snapshots,

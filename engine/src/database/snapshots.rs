@@ -2,14 +2,14 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use crate::lock::Lock;
+use crate::latch::Latch;
 use crate::mvcc::{Error, Version};
 
 #[derive(Debug)]
 pub(super) struct Snapshots {
     /// The position that new transactions read: everything up to it is durable. It only grows.
     latest: AtomicU64,
-    open: Lock<Open>,
+    open: Latch<Open>,
 }
 
 #[derive(Debug)]
@@ -22,7 +22,7 @@ struct Open {
 
 impl Snapshots {
     pub fn new(latest: Version, oldest: Version) -> Self {
-        Self { latest: latest.into(), open: Lock::new(Open { oldest, positions: Vec::new() }) }
+        Self { latest: latest.into(), open: Latch::new(Open { oldest, positions: Vec::new() }) }
     }
 
     pub fn latest(&self) -> Version {

@@ -18,7 +18,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::{self, JoinHandle};
 
 use super::{Disk, Error, ErrorKind, File, check_path};
-use crate::lock::Lock;
+use crate::latch::Latch;
 
 /// A directory of the operating system as a disk. Clones share it.
 #[derive(Clone, Debug)]
@@ -91,7 +91,11 @@ impl Disk for OsDisk {
     type Lock = OsLock;
 
     fn open(&self, path: &str) -> Result<OsFile, Error> {
-        Ok(OsFile { file: Arc::new(self.open_file("open", path)?), path: path.to_owned(), write_back: Lock::default() })
+        Ok(OsFile {
+            file: Arc::new(self.open_file("open", path)?),
+            path: path.to_owned(),
+            write_back: Latch::default(),
+        })
     }
 
     fn exists(&self, path: &str) -> Result<bool, Error> {
@@ -163,7 +167,7 @@ pub struct OsFile {
     file: Arc<fs::File>,
     path: String,
     /// The last write-back, until a sync has taken its result.
-    write_back: Lock<Option<JoinHandle<io::Result<()>>>>,
+    write_back: Latch<Option<JoinHandle<io::Result<()>>>>,
 }
 
 impl OsFile {

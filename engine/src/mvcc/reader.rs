@@ -14,7 +14,7 @@ use super::scan::SnapshotScan;
 use super::spill::SpilledScan;
 use super::view::Merge;
 use super::{Change, Cursor, Error, Scan, Store, TakePair, Txn, Version};
-use crate::lock::Lock;
+use crate::latch::Latch;
 use crate::storage::{self, Block, KeyRange, Packed, Storage};
 
 /// A store at a snapshot.
@@ -28,7 +28,7 @@ pub(super) struct Reader<'a, S: Storage> {
 enum Source<'a, S: Storage> {
     /// Nobody changes the store meanwhile.
     Still(&'a Store<S>),
-    Shared(&'a Lock<Store<S>>),
+    Shared(&'a Latch<Store<S>>),
 }
 
 impl<S: Storage> Clone for Source<'_, S> {
@@ -52,7 +52,7 @@ impl<'a, S: Storage> Reader<'a, S> {
         Self { store: Source::Still(store), at, interrupts: None }
     }
 
-    pub fn shared(store: &'a Lock<Store<S>>, at: Version) -> Self {
+    pub fn shared(store: &'a Latch<Store<S>>, at: Version) -> Self {
         Self { store: Source::Shared(store), at, interrupts: None }
     }
 

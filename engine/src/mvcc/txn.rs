@@ -12,7 +12,7 @@ use super::reader::Reader;
 use super::reads::Reads;
 use super::spill::{SpillId, Spilled};
 use super::{Change, Error, Isolation, Read, RowNumber, Savepoint, Store, Version};
-use crate::lock::Lock;
+use crate::latch::Latch;
 use crate::storage::{Batch, KeyRange, Storage};
 
 /// The memory of a buffered write besides its key and value, roughly.
@@ -239,7 +239,7 @@ impl Txn {
     }
 
     /// Like [`Txn::validate`], while others use the store. Nobody may commit meanwhile.
-    pub(crate) fn validate_shared<S: Storage>(&self, store: &Lock<Store<S>>) -> Result<Result<(), Conflict>, Error> {
+    pub(crate) fn validate_shared<S: Storage>(&self, store: &Latch<Store<S>>) -> Result<Result<(), Conflict>, Error> {
         self.validate_by(Reader::shared(store, self.snapshot))
     }
 

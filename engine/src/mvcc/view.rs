@@ -10,7 +10,7 @@ use super::{
     Change, Cursor, Error, Isolation, Read, RowNumber, Savepoint, Scan, Snapshot, Store, TakePair, Transaction, Txn,
     read_each,
 };
-use crate::lock::Lock;
+use crate::latch::Latch;
 use crate::storage::{KeyRange, Packed, Pair, Report, Storage, is_empty_range};
 
 knob! {
@@ -23,7 +23,7 @@ pub struct View<'a, S: Storage> {
     reader: Reader<'a, S>,
     txn: &'a mut Txn,
     /// The store, if writes may spill into it.
-    spill: Option<&'a Lock<Store<S>>>,
+    spill: Option<&'a Latch<Store<S>>>,
 }
 
 impl<'a, S: Storage> View<'a, S> {
@@ -33,12 +33,12 @@ impl<'a, S: Storage> View<'a, S> {
     }
 
     /// Like [`View::new`], but others may use the store, and change it.
-    pub(crate) fn shared(store: &'a Lock<Store<S>>, txn: &'a mut Txn) -> Self {
+    pub(crate) fn shared(store: &'a Latch<Store<S>>, txn: &'a mut Txn) -> Self {
         Self { reader: Reader::shared(store, txn.snapshot()), txn, spill: None }
     }
 
     /// Like [`View::shared`], and many writes spill into the store. See [`Txn::spill_id`] for what the caller owes then.
-    pub(crate) fn spilling(store: &'a Lock<Store<S>>, txn: &'a mut Txn) -> Self {
+    pub(crate) fn spilling(store: &'a Latch<Store<S>>, txn: &'a mut Txn) -> Self {
         Self { spill: Some(store), ..Self::shared(store, txn) }
     }
 

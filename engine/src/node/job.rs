@@ -21,7 +21,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use super::protocol::ClientId;
-use crate::lock::Lock;
+use crate::latch::Latch;
 use crate::mvcc::{Store, Transaction, Txn, View};
 use crate::sql::executor::{Rows, STEPS_PER_MILLISECOND};
 use crate::sql::functions::Registry;
@@ -38,7 +38,7 @@ knob! {
 type TakePart<'a> = &'a mut dyn FnMut(Output) -> ControlFlow<()>;
 
 /// The store of a node, for its jobs.
-pub struct Replica<S: Storage>(pub(super) Arc<Lock<Store<S>>>);
+pub struct Replica<S: Storage>(pub(super) Arc<Latch<Store<S>>>);
 
 impl<S: Storage> Clone for Replica<S> {
     fn clone(&self) -> Self {

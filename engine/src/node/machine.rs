@@ -14,7 +14,7 @@ use super::command::{Abort, Command, Outcome};
 use super::job::Replica;
 use super::protocol::ClientId;
 use crate::encoding::value::Format;
-use crate::lock::Lock;
+use crate::latch::Latch;
 use crate::mvcc::{self, Commit, Conflict, Store, Time, Version};
 use crate::raft::{Entry, Index, Payload};
 use crate::sql::Output;
@@ -76,7 +76,7 @@ impl From<&Applied> for Decided {
 /// The state machine over a store, which is flushed after every `flush_every` entries.
 pub struct Machine<S: Storage> {
     /// Jobs read it too.
-    store: Arc<Lock<Store<S>>>,
+    store: Arc<Latch<Store<S>>>,
     /// The index of the last applied entry. The store knows it too, but the node asks for it all the time, and a lock costs
     /// more than the answer.
     applied: Index,
@@ -90,7 +90,7 @@ impl<S: Storage> Machine<S> {
     pub fn new(store: Store<S>, flush_every: u64) -> Self {
         assert!(flush_every > 0, "flush_every must be at least 1");
         let applied = store.applied();
-        Self { store: Arc::new(Lock::new(store)), applied, flush_every, unflushed: 0 }
+        Self { store: Arc::new(Latch::new(store)), applied, flush_every, unflushed: 0 }
     }
 
     pub fn store(&self) -> impl Deref<Target = Store<S>> {

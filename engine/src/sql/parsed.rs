@@ -9,13 +9,13 @@ use std::sync::Arc;
 use super::ast::Statement;
 use super::error::Error;
 use super::parse::{Limits, parse_within};
-use crate::lock::Lock;
+use crate::latch::Latch;
 
 /// By text, and by the limits that applied to parsing.
 type Statements = BTreeMap<(Arc<str>, Limits), Arc<Statement>>;
 
 #[derive(Debug, Default)]
-pub struct ParsedStatements(Lock<Statements>);
+pub struct ParsedStatements(Latch<Statements>);
 
 impl ParsedStatements {
     /// Parses a statement, unless it is known. Errors are not kept.

@@ -18,7 +18,7 @@ use super::optimizer::{self, Facts};
 use super::output::{Output, Write};
 use super::settings::Variables;
 use super::types::{Column, DataType, Value};
-use crate::lock::Lock;
+use crate::latch::Latch;
 use crate::mvcc::{Read, Snapshot, Transaction};
 
 #[derive(Clone, Copy, Debug)]
@@ -69,7 +69,7 @@ pub struct Plan {
     /// The catalog entries that the plan depends on.
     seen: Seen,
     /// The last snapshot at which `seen` was found unchanged; saves the check for statements with the same schema.
-    current: Lock<Option<Snapshot>>,
+    current: Latch<Option<Snapshot>>,
     /// The parameter types; `None` for a parameter that was NULL.
     params: Vec<Option<DataType>>,
     /// The plan contains data, such as rows of a system table, and must not be reused.
@@ -143,7 +143,7 @@ impl Plan {
         let computed = matches!(node, ast::Node::Show(_) | ast::Node::Types(_));
         let momentary = binder.is_momentary() || computed || matches!(body, Body::Direct(_));
         let optimized = environment.options.optimize;
-        let (seen, current) = (catalog.into_seen(), Lock::new(txn.snapshot()));
+        let (seen, current) = (catalog.into_seen(), Latch::new(txn.snapshot()));
         Ok(Self { body, seen, current, params: params.to_vec(), momentary, optimized })
     }
 

@@ -7,7 +7,7 @@ use super::error::Failure;
 use super::output::Output;
 use super::plan::{Environment, Plan};
 use super::types::{DataType, Value};
-use crate::lock::Lock;
+use crate::latch::Latch;
 use crate::mvcc::Transaction;
 
 /// A parsed statement. It is planned at its first execution, and again when the schema or the types of the parameters
@@ -15,12 +15,12 @@ use crate::mvcc::Transaction;
 #[derive(Debug)]
 pub struct Prepared {
     statement: Arc<Statement>,
-    plan: Lock<Option<Arc<Plan>>>,
+    plan: Latch<Option<Arc<Plan>>>,
 }
 
 impl Prepared {
     pub fn new(statement: impl Into<Arc<Statement>>) -> Self {
-        Self { statement: statement.into(), plan: Lock::default() }
+        Self { statement: statement.into(), plan: Latch::default() }
     }
 
     pub fn statement(&self) -> &Statement {

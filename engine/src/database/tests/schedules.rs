@@ -7,7 +7,7 @@ use shuttle::thread;
 
 use super::*;
 use crate::knob;
-use crate::lock::schedule;
+use crate::latch::schedule;
 use crate::sql::types::Value;
 use crate::sql::{Output, SqlState};
 use crate::storage::{Batch, Error, Flushing, KeyRange, Pair, Status};

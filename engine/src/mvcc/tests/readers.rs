@@ -7,7 +7,7 @@ use bolero::{TypeGenerator, check};
 
 use super::sweep::Recorder;
 use crate::disk::MemDisk;
-use crate::lock::Lock;
+use crate::latch::Latch;
 use crate::mvcc::{Isolation, Read, Store, Transaction as _, Txn, View};
 use crate::storage::{BitCask, BitCaskOptions, Memory, Pair, Storage};
 
@@ -37,7 +37,7 @@ fn play(storage: impl Storage, before: &[Writes], steps: &[Step]) {
     let at = store.applied();
     let all = || (Bound::Unbounded, Bound::Unbounded);
     let expected: Vec<Pair> = store.snapshot_scan(all(), at).unwrap().map(Result::unwrap).collect();
-    let store = Lock::new(store);
+    let store = Latch::new(store);
     let mut txn = Txn::new(at, Isolation::Snapshot, true);
     let view = View::shared(&store, &mut txn);
     let mut cursors = [false, true].map(|reverse| view.cursor(all(), reverse, Read::Data).unwrap());
@@ -101,7 +101,7 @@ fn a_removed_key_does_not_come_back_between_two_blocks() {
         }
         commit(&mut store, &vec![(1, None)]);
         let at = store.applied();
-        let store = Lock::new(store);
+        let store = Latch::new(store);
         let mut txn = Txn::new(at, Isolation::Snapshot, true);
         let view = View::shared(&store, &mut txn);
         let mut cursor = view.cursor((Bound::Unbounded, Bound::Unbounded), false, Read::Data).unwrap();

@@ -8,7 +8,7 @@ use bolero::{TypeGenerator, check};
 
 use crate::disk::faulty::{FaultyDisk, Random};
 use crate::knob;
-use crate::lock::Lock;
+use crate::latch::Latch;
 use crate::mvcc::reader::Reader;
 use crate::mvcc::{Cursor, Store, Version};
 use crate::storage::{BitCask, BitCaskOptions, Pair, Storage};
@@ -52,7 +52,7 @@ struct Reading<'a> {
 }
 
 impl<'a> Reading<'a> {
-    fn new(store: &'a Lock<Store<impl Storage>>, at: Version, reverse: bool) -> Self {
+    fn new(store: &'a Latch<Store<impl Storage>>, at: Version, reverse: bool) -> Self {
         let cursor = Reader::shared(store, at).cursor(&(Bound::Unbounded, Bound::Unbounded), reverse).unwrap();
         Self { at, reverse, cursor, pairs: Vec::new() }
     }
@@ -78,7 +78,7 @@ fn share(share: u8, from: Version, to: Version) -> Version {
 }
 
 /// Every position that can be read has the state that the commits until then have left.
-fn check_all(store: &Lock<Store<impl Storage>>, commits: &[Writes]) {
+fn check_all(store: &Latch<Store<impl Storage>>, commits: &[Writes]) {
     let (watermark, applied) = (store.read().watermark(), store.read().applied());
     (watermark..=applied).for_each(|at| Reading::new(store, at, at % 2 == 0).finish(commits));
 }
@@ -86,7 +86,7 @@ fn check_all(store: &Lock<Store<impl Storage>>, commits: &[Writes]) {
 /// Plays one process, and returns the last position that is durable for certain.
 fn live(disk: &FaultyDisk, commits: &mut Vec<Writes>, durable: Version, steps: &[Step]) -> Version {
     let options = BitCaskOptions { compact_garbage_bytes: 100, compact_garbage_percent: 30, compact_on_open: false };
-    let store = Lock::new(Store::new(BitCask::open(disk.clone(), "store", options).unwrap()).unwrap());
+    let store = Latch::new(Store::new(BitCask::open(disk.clone(), "store", options).unwrap()).unwrap());
     let found = store.read().applied();
     assert!((durable..=commits.len() as Version).contains(&found), "{found} of {durable}..{}", commits.len());
     commits.truncate(found as usize);

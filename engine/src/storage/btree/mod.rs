@@ -63,7 +63,7 @@ use self::tree::Cut;
 use super::bitcask::check_size;
 use super::{Batch, Block, Entry, Error, Flushing, KeyRange, Pair, Status, Storage};
 use crate::disk::{self, Disk, ErrorKind, File as _};
-use crate::lock::Lock;
+use crate::latch::Latch;
 
 knob! {
     /// A store that is closed leaves a log of fewer bytes as it is.
@@ -92,7 +92,7 @@ impl Default for BTreeOptions {
 
 /// A store for data that is larger than memory: a B+ tree of pages, with a log.
 pub struct BTree<D: Disk> {
-    pages: Lock<Pages<D>>,
+    pages: Latch<Pages<D>>,
     health: Arc<Health>,
     directory: Directory<D>,
     options: BTreeOptions,
@@ -147,7 +147,7 @@ impl<D: Disk> BTree<D> {
         let mut pages = Pages::new(file, log, Pool::new(options.replacement, capacity), capacity);
         pages.recover(analysis.open)?;
         let status = status(&mut pages)?;
-        Ok(Self { pages: Lock::new(pages), health, directory, options, status, _lock: lock })
+        Ok(Self { pages: Latch::new(pages), health, directory, options, status, _lock: lock })
     }
 
     /// Reads the whole store, checks it, and tells what its pages are used for.

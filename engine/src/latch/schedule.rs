@@ -1,6 +1,6 @@
 //! Runs the threads of a test one at a time, in an order that a seed decides.
 //!
-//! Each [`Lock`](super::Lock) that is created during such a run first takes a lock of shuttle, which decides who gets it. So
+//! Each [`Latch`](super::Latch) that is created during such a run first takes a lock of shuttle, which decides who gets it. So
 //! the lock behind that never blocks. All threads of a run share one thread of the operating system, and other tests are
 //! not concerned.
 

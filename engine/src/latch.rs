@@ -1,12 +1,12 @@
 //! The one place where threads wait for each other.
 //!
-//! The engine itself has no threads, but a host may use a database from several. What these share is behind a [`Lock`].
-//! What readers need is only locked for moments, never while a statement runs or a disk syncs for long. Nobody takes a lock
-//! that he holds already.
+//! The engine itself has no threads, but a host may use a database from several. What these share is behind a [`Latch`].
+//! What readers need is only locked for moments, never while a statement runs or a disk syncs for long. Nobody takes a latch
+//! that the same thread holds already.
 //!
-//! Tests can run threads by a schedule (`schedule`), which decides at each lock who goes on.
+//! Tests can run threads by a schedule (`schedule`), which decides at each latch who goes on.
 
-#![expect(clippy::disallowed_types, reason = "all other code uses this lock")]
+#![expect(clippy::disallowed_types, reason = "all other code uses this latch")]
 
 #[cfg(test)]
 pub(crate) mod schedule;
@@ -17,16 +17,16 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 /// Data that many threads can read at the same time, or one can change.
 #[derive(Debug, Default)]
-pub struct Lock<T> {
+pub struct Latch<T> {
     content: RwLock<T>,
-    /// How many threads have begun to wait for the lock, and how many of them have got it.
+    /// How many threads have begun to wait for the latch, and how many of them have got it.
     waited: AtomicUsize,
     served: AtomicUsize,
     #[cfg(test)]
     turns: schedule::Turns,
 }
 
-impl<T: Clone> Clone for Lock<T> {
+impl<T: Clone> Clone for Latch<T> {
     fn clone(&self) -> Self {
         Self::new(self.read().clone())
     }
@@ -35,7 +35,7 @@ impl<T: Clone> Clone for Lock<T> {
 /// After a panic halfway through a change, the data is in doubt.
 const IN_DOUBT: &str = "a thread has panicked while it changed shared data";
 
-impl<T> Lock<T> {
+impl<T> Latch<T> {
     pub fn new(content: T) -> Self {
         Self {
             content: RwLock::new(content),
@@ -64,7 +64,7 @@ impl<T> Lock<T> {
         guard
     }
 
-    /// Lets the threads that wait now take the lock. The lock is not fair, so a thread that takes it again at once would
+    /// Lets the threads that wait now take the latch. The latch is not fair, so a thread that takes it again at once would
     /// keep them out.
     pub fn give_way(&self) {
         let waited = self.waited.load(Ordering::Relaxed);
@@ -85,7 +85,7 @@ impl<T> Lock<T> {
     }
 
     /// # Panics
-    /// As [`Lock::read`].
+    /// As [`Latch::read`].
     pub fn write(&self) -> impl DerefMut<Target = T> {
         #[cfg(test)]
         let turn = self.turns.write();
