@@ -45,7 +45,7 @@ fn sample(scenario: &Scenario, dice: &mut Dice) -> Scenario {
     sample.faults.retain(|_| faults.takes(dice));
     // The faults keep their order, and come after the first election.
     let mut us = 1_000 * u64::from(sample.engine.tick_ms * sample.engine.election_ticks) + below(dice, 300_000);
-    for fault in sample.faults.iter_mut().filter(|fault| fault.when.us().is_some()) {
+    for fault in sample.faults.iter_mut().filter(|fault| !matches!(fault.when, When::Leads { .. })) {
         us += below(dice, pause_us + 10_000);
         fault.when = When::Time { us };
     }

@@ -28,6 +28,7 @@ pub(super) fn durations(shrinker: &mut Shrinker<'_>) {
         shorter
     });
     while shrinker.adopt(vec![sooner(&shrinker.best)]) {}
+    while shrinker.adopt(vec![at_earlier_events(&shrinker.best)]) {}
     // The run must last until the last fault has had an effect. How long that takes is unknown, so try a few values.
     let best = &shrinker.best;
     let last = best.faults.iter().filter_map(|fault| fault.when.us()).max().unwrap_or(0);
@@ -47,6 +48,19 @@ fn sooner(scenario: &Scenario) -> Scenario {
         }
     }
     sooner
+}
+
+/// A fault that waits for a late entry or sync needs all operations before that. This lets it wait for an earlier one.
+fn at_earlier_events(scenario: &Scenario) -> Scenario {
+    let mut earlier = scenario.clone();
+    for fault in &mut earlier.faults {
+        if let When::Appended { index, .. } | When::Applied { index, .. } | When::Synced { count: index, .. } =
+            &mut fault.when
+        {
+            *index -= *index / 4;
+        }
+    }
+    earlier
 }
 
 /// Replaces the fixed time of each fault by the nearest event before it, so that the trace still fails if the code
