@@ -23,6 +23,11 @@ pub const MIN_PAGE: usize = 512;
 /// The largest page. Positions in a page have 16 bits, of which a cell needs one.
 pub const MAX_PAGE: usize = 32 << 10;
 
+knob! {
+    /// A file with this many pages grows by several at once, which saves calls of the system.
+    LARGE = "btree.large_file", 4096, at least 0
+}
+
 pub(super) struct DataFile<F> {
     file: F,
     path: Arc<str>,
@@ -79,8 +84,9 @@ impl<F: File> DataFile<F> {
     /// Makes room for a page in use. Fails without consequences if the disk is full.
     pub fn reserve(&mut self, number: PageNo) -> Result<(), Error> {
         while self.len <= number {
-            self.file.write_at(zeros(self.page_size), self.offset(self.len))?;
-            self.len += 1;
+            let pages = if self.len as usize >= LARGE.get() { MAX_PAGE / self.page_size } else { 1 };
+            self.file.write_at(zeros(pages * self.page_size), self.offset(self.len))?;
+            self.len = self.len.saturating_add(pages as PageNo);
         }
         Ok(())
     }

@@ -23,13 +23,14 @@ use crate::disk::Disk;
 use crate::storage::Error;
 
 knob! {
-    /// A transaction that has changed this many pages logs them before it changes more.
-    LOGGED_PAGES = "btree.logged_pages", 1024, at least 1
+    /// A transaction that has changed this many pages logs them before it changes more. They are then still in the
+    /// processor's cache.
+    LOGGED_PAGES = "btree.logged_pages", 384, at least 1
 }
 
 knob! {
     /// A larger buffer for records shrinks to this size.
-    KEEP_RECORD = "btree.keep_record", 1 << 20, at least 0
+    KEEP_RECORD = "btree.keep_record", 4 << 20, at least 0
 }
 
 /// The fewest pages of a pool. A change needs the page twice.

@@ -16,15 +16,27 @@ const RUN: usize = 4;
 /// Appends the patch that turns `from` into `to`, which have the same size.
 pub(super) fn diff(from: &[u8], to: &[u8], out: &mut Vec<u8>) {
     let (old, new) = (from.as_chunks::<WORD>().0, to.as_chunks::<WORD>().0);
-    let words = |at: usize| old[at..].iter().zip(&new[at..]);
     let mut at = HEADER / WORD;
-    while let Some(equal) = words(at).position(|(old, new)| old != new) {
-        let start = at + equal;
-        at = start + words(start).take_while(|(old, new)| old != new).count();
+    loop {
+        let start = at + leading(&old[at..], &new[at..], |old, new| old == new);
+        if start == old.len() {
+            return;
+        }
+        at = start + leading(&old[start..], &new[start..], |old, new| old != new);
         out.extend_from_slice(&((start * WORD) as u16).to_be_bytes());
         out.extend_from_slice(&(((at - start) * WORD) as u16).to_be_bytes());
         out.extend_from_slice(new[start..at].as_flattened());
     }
+}
+
+/// The number of words at the start that meet a condition. Tests eight at once, without a branch.
+#[inline]
+fn leading(old: &[[u8; WORD]], new: &[[u8; WORD]], holds: impl Fn(u64, u64) -> bool) -> usize {
+    let holds = |(old, new): (&[u8; WORD], &[u8; WORD])| holds(u64::from_ne_bytes(*old), u64::from_ne_bytes(*new));
+    let lines = old.as_chunks::<8>().0.iter().zip(new.as_chunks::<8>().0);
+    let whole =
+        8 * lines.take_while(|(old, new)| old.iter().zip(*new).fold(true, |all, pair| all & holds(pair))).count();
+    whole + old[whole..].iter().zip(&new[whole..]).take_while(|pair| holds(*pair)).count()
 }
 
 /// Applies a patch. `None` if it is invalid.
