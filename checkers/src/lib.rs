@@ -15,6 +15,7 @@ pub mod formats;
 pub mod generate;
 pub mod history;
 pub mod linearizability;
+pub mod locks;
 pub mod queue;
 pub mod raft;
 pub mod replicas;
