@@ -22,6 +22,7 @@ pub mod disk;
 pub mod encoding;
 pub mod storage;
 
+pub mod locks;
 pub mod mvcc;
 pub mod raft;
 

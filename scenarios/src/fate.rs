@@ -109,11 +109,13 @@ pub enum MessageKind {
     Request,
     /// From a gateway to a client.
     Reply,
+    /// Between a gateway and the lock table of the leader.
+    Locks,
 }
 
 impl MessageKind {
     /// In the order of declaration, so a kind's number is its index here.
-    pub const ALL: [Self; 15] = [
+    pub const ALL: [Self; 16] = [
         Self::PreVote,
         Self::PreVoteGranted,
         Self::Vote,
@@ -129,6 +131,7 @@ impl MessageKind {
         Self::Propose,
         Self::Request,
         Self::Reply,
+        Self::Locks,
     ];
 
     /// The name in texts for people. JSON has underscores instead of hyphens.
@@ -149,6 +152,7 @@ impl MessageKind {
             Self::Propose => "propose",
             Self::Request => "request",
             Self::Reply => "reply",
+            Self::Locks => "locks",
         }
     }
 }

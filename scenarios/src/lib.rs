@@ -34,6 +34,6 @@ pub use scenario::{
 pub use storage::{Replacement, StorageOptions};
 pub use validate::{Error, MAX_CLIENTS, MAX_NODES, MAX_STEPS};
 pub use workloads::{
-    FinalRead, Isolation, MicroOperation, Number, OnDelete, Operation, RowOperation, SchemaChange, Setup, SetupError,
-    Start, Way, Workload, WorkloadKind, run_client, run_final, run_oldest, run_setup, run_write,
+    FinalRead, Guard, Isolation, MicroOperation, Number, OnDelete, Operation, RowOperation, SchemaChange, Setup,
+    SetupError, Start, Way, Workload, WorkloadKind, run_client, run_final, run_oldest, run_setup, run_write,
 };

@@ -130,6 +130,9 @@ pub struct EngineOptions {
     pub flush_every: u32,
     /// How many parsed statements a gateway caches.
     pub cached_statements: u32,
+    /// Whether sessions start with `implicit_locks = on`. Otherwise transactions do not wait for each other.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub locks: bool,
 }
 
 /// A distribution of latencies: a minimum plus an exponentially distributed part.

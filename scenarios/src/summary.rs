@@ -67,10 +67,11 @@ impl Scenario {
             Some(positions) => format!("versions kept for {positions} positions"),
         };
         format!(
-            "{}; flushed every {}; {retention}; {} parsed statements kept",
+            "{}; flushed every {}; {retention}; {} parsed statements kept{}",
             self.engine.storage,
             entries(self.engine.flush_every),
-            self.engine.cached_statements
+            self.engine.cached_statements,
+            if self.engine.locks { "; transactions wait for locks" } else { "" }
         )
     }
 

@@ -11,17 +11,19 @@ use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime};
 
 use engine::disk::OsDisk;
+use engine::mvcc::Isolation;
 use engine::node::protocol::{ClientId, Reply, Request};
 use engine::node::{self, Config, Done, Freshness, GatewayOptions, Input, Node, Ready, Replica};
 use engine::raft::{self, Role};
-use engine::sql::{self, Output, executor::Settings};
+use engine::sql::{self, Locking, Output, executor::Settings};
 use engine::storage::{AnyStorage, Engine};
 
 use crate::directory::{Directory, STORE};
 use crate::failure::Error;
 
-/// The unit of the node's timeouts. Nothing is lost on the way within a process, so only garbage collection needs it.
-pub const TICK: Duration = Duration::from_millis(100);
+/// The unit of the node's timeouts. Nothing is lost on the way within a process, so only garbage collection and
+/// `lock_timeout` need it.
+pub const TICK: Duration = Duration::from_millis(25);
 
 /// A statement that needs more steps runs apart from the node: others wait for a few milliseconds at most.
 const STEPS_AT_ONCE: u64 = 5_000;
@@ -109,7 +111,7 @@ impl Host {
         Ok(self.node.step(Input::Client(request))?)
     }
 
-    /// Cancels the job that a client waits for.
+    /// Cancels the job or the lock that a client waits for.
     pub fn cancel(&mut self, client: ClientId) {
         self.node.cancel(client);
     }
@@ -152,6 +154,11 @@ fn config(directory: &Directory) -> Config {
         gateway: GatewayOptions {
             // The server ends the sessions of clients that are gone. A client may be idle for as long as it likes.
             idle_ticks: u64::MAX,
+            idle_lock_ticks: u64::MAX,
+            tick_ms: TICK.as_millis() as u64,
+            // As in PostgreSQL.
+            isolation: Isolation::ReadCommitted,
+            locking: Locking::On,
             // COPY inserts a whole table in one transaction.
             max_commit_bytes: 256 << 20,
             steps_at_once: STEPS_AT_ONCE,

@@ -42,7 +42,7 @@ enum Message {
         /// Where the reply goes; `None` if there is none.
         reply: Option<Waiter>,
     },
-    Done(Done),
+    Done(Box<Done>),
     Cancel(ClientId),
 }
 
@@ -95,13 +95,14 @@ impl Hub {
             Some(taken) => *taken = true,
             None => clients.push(true),
         }
-        Client::new(id as ClientId, Arc::clone(&self.transactions))
+        // Clients see the id as the number of a process, which is never 0.
+        Client::new(id as ClientId + 1, Arc::clone(&self.transactions))
     }
 
     /// Ends a client, so that its id is free again.
     pub fn leave(&self, client: &Client) {
         self.send(client.disconnect(), None);
-        self.clients.lock().unwrap_or_else(PoisonError::into_inner)[client.id() as usize] = false;
+        self.clients.lock().unwrap_or_else(PoisonError::into_inner)[client.id() as usize - 1] = false;
     }
 
     /// Returns `None` if the node has stopped.
@@ -150,7 +151,7 @@ impl Jobs {
             };
             if let Some(inbox) = inbox.upgrade() {
                 // A node that has stopped needs no results.
-                let _ = inbox.send(Message::Done(done));
+                let _ = inbox.send(Message::Done(Box::new(done)));
             }
         });
     }
@@ -194,7 +195,7 @@ fn run(host: &mut Host, inbox: &mpsc::Receiver<Message>, jobs: &Jobs) -> Result<
 fn take(host: &mut Host, message: Message, waiting: &mut BTreeMap<ClientId, Waiter>) -> Result<(), Error> {
     let (request, reply) = match message {
         Message::Request { request, reply } => (request, reply),
-        Message::Done(done) => return host.finish(done),
+        Message::Done(done) => return host.finish(*done),
         Message::Cancel(client) => {
             host.cancel(client);
             return Ok(());

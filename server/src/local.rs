@@ -21,7 +21,7 @@ pub struct Local {
 impl Local {
     pub fn open(path: &Path) -> Result<Self, Error> {
         let host = Host::open(path)?;
-        let client = Client::new(0, Arc::new(AtomicU64::new(host.first_transaction())));
+        let client = Client::new(1, Arc::new(AtomicU64::new(host.first_transaction())));
         let mut local = Self { host, client };
         let request = local.client.connect();
         let reply = local.ask(request)?;

@@ -1,6 +1,6 @@
 //! Errors and notices for the client, and the tags of completed statements.
 
-use engine::sql::{self, Output, SqlState, Write};
+use engine::sql::{self, Output, Write};
 use pgwire::messages::response::{ErrorResponse, NoticeResponse};
 
 /// An error or a notice, as the protocol has it.
@@ -48,10 +48,6 @@ impl Report {
     pub fn without_position(mut self) -> Self {
         self.position = None;
         self
-    }
-
-    pub fn is(&self, state: SqlState) -> bool {
-        self.code == state.code()
     }
 
     fn fields(self, severity: &str) -> Vec<(u8, String)> {
@@ -113,6 +109,7 @@ pub fn tag(output: &Output, rows: usize) -> String {
         Output::CreateView => "CREATE VIEW",
         Output::DropView => "DROP VIEW",
         Output::Truncate => "TRUNCATE TABLE",
+        Output::LockTable => "LOCK TABLE",
         Output::Analyze => "ANALYZE",
         Output::Savepoint => "SAVEPOINT",
         Output::Release => "RELEASE",

@@ -175,7 +175,11 @@ async fn converse(wire: &mut Wire, hub: Hub, sessions: &Sessions) -> Result<(), 
     let activity = Arc::clone(&session.activity);
     let entry = Entry::new(sessions, Cancellable { key, activity, client: session.client() });
     startup::introduce(wire, &mut session, &settings, (entry.process, key)).await?;
-    Connection::new(wire, session).run().await
+    let mut connection = Connection::new(wire, session);
+    let result = connection.run().await;
+    // Before the session ends, because the next one can get the same number.
+    drop(entry);
+    result
 }
 
 /// Cancels what a session does. As in PostgreSQL, there is no answer, and a wrong key does nothing.
@@ -198,7 +202,7 @@ struct Entry<'s> {
 impl<'s> Entry<'s> {
     fn new(sessions: &'s Sessions, session: Cancellable) -> Self {
         let mut entries = sessions.lock().unwrap_or_else(PoisonError::into_inner);
-        let process = entries.last_key_value().map_or(1, |(last, _)| last.wrapping_add(1));
+        let process = session.client as i32;
         entries.insert(process, session);
         Self { sessions, process }
     }

@@ -3,15 +3,15 @@
 //! As in PostgreSQL, the statements that a client sends at once are one transaction, unless they contain BEGIN or
 //! COMMIT. The session opens this *implicit* transaction when a statement writes and another one may follow.
 //!
-//! A request to cancel takes effect between statements, and on a statement that runs apart from the node. One that the node
-//! runs itself is over at once.
+//! A request to cancel takes effect between statements, and on a statement that runs apart from the node or waits for a
+//! lock. One that the node runs itself is over at once.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 
 use engine::node::protocol::{ClientId, Reply};
+use engine::sql::Kind;
 use engine::sql::types::Value;
-use engine::sql::{Kind, SqlState};
 use tokio::sync::{Mutex, oneshot};
 
 use crate::client::{Answer, Client, Statement, Status};
@@ -20,9 +20,6 @@ use crate::hub::Hub;
 use crate::report::Report;
 use crate::rows::Results;
 use crate::stream::{Part, Stream};
-
-/// How often a statement outside of a transaction is tried, before the client gets its conflict.
-const TRIES: usize = 10;
 
 /// What another connection needs to cancel the work of a session.
 #[derive(Default)]
@@ -96,14 +93,6 @@ impl Session {
         } else if matches!(statement.kind, Kind::Begin { .. } | Kind::Commit | Kind::Rollback) {
             // The client takes the transaction over, or has ended it.
             self.implicit = false;
-        }
-        for _ in 1..TRIES {
-            match self.try_out(statement, params).await {
-                // The statement had no effect, and another transaction has succeeded.
-                Err(Failure::Report(report))
-                    if alone && !self.implicit && report.is(SqlState::SERIALIZATION_FAILURE) => {}
-                result => return result,
-            }
         }
         self.try_out(statement, params).await
     }

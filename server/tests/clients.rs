@@ -138,7 +138,8 @@ fn clients_work_at_the_same_time() {
         };
         tokio::join!(count(&a), count(&b));
         assert_eq!(texts(&a, "SELECT n FROM t").await, ["100"]);
-        // Transactions do: the first one to commit wins.
+        // Without locks, the first transaction to commit wins.
+        a.batch_execute("SET implicit_locks = off").await.unwrap();
         a.batch_execute("BEGIN ISOLATION LEVEL REPEATABLE READ; UPDATE t SET n = 1").await.unwrap();
         b.batch_execute("UPDATE t SET n = 2").await.unwrap();
         let error = a.batch_execute("COMMIT").await.unwrap_err();

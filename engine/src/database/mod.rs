@@ -14,11 +14,13 @@
 //! ```
 //!
 //! Sessions share the database, and their transactions can interleave. If two conflict, the first one to commit wins, and
-//! the other one fails with 40001. A statement outside a transaction is a transaction of its own, and never conflicts. A
+//! the other one fails with 40001. Under READ COMMITTED, they wait for each other instead.
+//! A statement outside a transaction is a transaction of its own, and never conflicts. A
 //! commit is durable when it returns, unless [`DatabaseOptions::sync`] is off. Each thread can have sessions of its own, if
 //! the storage can be shared between threads; [`Memory`] and [`BitCask`] on files can.
 
 mod keys;
+mod locks;
 mod session;
 mod shared;
 mod snapshots;

@@ -2,18 +2,27 @@
 
 use std::ops::ControlFlow;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
+use super::locks::Patience;
 use super::shared::{Hold, Shared, SpillGuard};
-use crate::mvcc::{Isolation, Txn, Version};
+use crate::locks::Request;
+use crate::mvcc::{Isolation, Txn, space};
 use crate::node::Abort;
 use crate::sql::executor::Settings;
+use crate::sql::locking::{Locker, Next};
 use crate::sql::types::Value;
 use crate::sql::{
-    self, AsOf, Error, Failure, Kind, Output, Prepared, SessionState, SqlState, Step, Variables, catch_panic,
+    self, AsOf, Error, Failure, Kind, Locking, Output, Prepared, SessionState, SqlState, Step, Variables, catch_panic,
 };
 use crate::storage::Storage;
 
 type Result<T> = std::result::Result<T, Failure>;
+
+/// Runs a statement once.
+trait Work<S: Storage, T>: FnMut(&Shared<S>, &mut Txn, &Variables) -> Result<T> {}
+
+impl<S: Storage, T, F: FnMut(&Shared<S>, &mut Txn, &Variables) -> Result<T>> Work<S, T> for F {}
 
 pub struct Session<S: Storage> {
     shared: Arc<Shared<S>>,
@@ -22,6 +31,7 @@ pub struct Session<S: Storage> {
     /// The number of transactions so far, which tells them apart.
     transactions: u64,
     state: SessionState,
+    locker: Locker,
     /// Keeps what the open transaction reads.
     hold: Option<Hold<S>>,
     spill: Option<SpillGuard<S>>,
@@ -30,7 +40,15 @@ pub struct Session<S: Storage> {
 impl<S: Storage> Session<S> {
     pub(super) fn new(shared: Arc<Shared<S>>, number: u64) -> Self {
         let variables = Variables::new(shared.options.statements, Settings::UNLIMITED);
-        Self { shared, number, transactions: 0, state: SessionState::new(variables), hold: None, spill: None }
+        Self {
+            shared,
+            number,
+            transactions: 0,
+            state: SessionState::new(variables),
+            locker: Locker::new(number),
+            hold: None,
+            spill: None,
+        }
     }
 
     pub fn in_transaction(&self) -> bool {
@@ -41,7 +59,7 @@ impl<S: Storage> Session<S> {
     /// statement is a transaction of its own.
     pub fn execute(&mut self, sql: &str) -> Result<Vec<Output>> {
         let statements = catch_panic(|| sql::parse_all_within(sql, self.state.variables().limits()));
-        let statements = statements.map_err(|error| self.fail(error.into()))?;
+        let statements = self.end(statements.map_err(Failure::from))?;
         statements.into_iter().map(|statement| self.run(&Prepared::new(statement), &[])).collect()
     }
 
@@ -57,7 +75,7 @@ impl<S: Storage> Session<S> {
                 .in_a_transaction(prepared, |shared, txn, variables| shared.execute(prepared, params, txn, variables)),
             kind => self.control(kind),
         };
-        result.map_err(|failure| self.fail(failure))
+        self.end(result)
     }
 
     /// Runs a query, and passes its rows to `row` one by one until that breaks. Only rows that the query itself needs
@@ -75,8 +93,7 @@ impl<S: Storage> Session<S> {
             shared.with_environment(variables, |environment| {
                 let mut view = shared.view(txn);
                 let plan = catch_panic(|| prepared.plan(params, &view, environment))?;
-                // Only a query opens as rows. Any other statement runs as a whole below.
-                {
+                if plan.streams(&view)? {
                     let context = environment.context(&view, params);
                     if let Some(mut rows) = catch_panic(|| plan.open(&context))? {
                         // Only the database's panics are caught. A panic in `row` is the caller's.
@@ -85,77 +102,100 @@ impl<S: Storage> Session<S> {
                                 break;
                             }
                         }
-                        return Ok(());
+                        return Ok(Vec::new());
                     }
                 }
-                catch_panic(|| plan.execute(params, &mut view, environment)).map(drop)
+                Ok(match catch_panic(|| plan.execute(params, &mut view, environment))? {
+                    Output::Select { rows, .. } => rows,
+                    _ => Vec::new(),
+                })
             })
         });
-        result.map_err(|failure| self.fail(failure))
+        // The rows of a query with locks are final only now.
+        _ = self.end(result)?.iter().try_for_each(|values| row(values));
+        Ok(())
     }
 
-    /// Marks the open transaction as failed, so that it can only be rolled back.
-    fn fail(&mut self, failure: Failure) -> Failure {
-        let panicked = matches!(&failure, Failure::Sql(error) if error.state == SqlState::INTERNAL_ERROR);
-        self.state.fail(panicked);
-        failure
-    }
-
-    /// Runs `work` in the open transaction, or in one of its own.
-    fn in_a_transaction<T>(
-        &mut self,
-        prepared: &Prepared,
-        mut work: impl FnMut(&Shared<S>, &mut Txn, &Variables) -> Result<T>,
-    ) -> Result<T> {
-        if self.in_transaction() {
-            return self.in_open(prepared, work);
+    /// Ends a statement. After a failure, the open transaction can only be rolled back.
+    fn end<T>(&mut self, result: Result<T>) -> Result<T> {
+        if let Err(failure) = &result {
+            self.state.fail(matches!(failure, Failure::Sql(error) if error.state == SqlState::INTERNAL_ERROR));
         }
-        let (isolation, read_only) = self.state.variables().modes();
-        if read_only || prepared.statement().is_read_only() {
-            let (mut txn, _hold) = self.begin(prepared.statement().as_of(), isolation, true)?;
-            return work(&self.shared, &mut txn, self.state.variables());
-        }
-        self.alone(isolation, work)
-    }
-
-    fn in_open<T>(
-        &mut self,
-        prepared: &Prepared,
-        mut work: impl FnMut(&Shared<S>, &mut Txn, &Variables) -> Result<T>,
-    ) -> Result<T> {
-        let (txn, _) = self.state.parts(prepared.statement())?;
-        // Under READ COMMITTED each statement reads the latest commit.
-        if txn.moves() {
-            let hold = self.shared.hold(None)?;
-            if let Err(conflict) = txn.advance(&self.shared.store.read(), hold.at)? {
-                return Err(Error::from(Abort::from(conflict)).into());
-            }
-            self.hold = Some(hold);
-        }
-        let (txn, variables) = self.state.parts(prepared.statement())?;
-        let result = work(&self.shared, txn, variables);
-        if self.spill.is_none() {
-            self.spill = self.shared.spill_guard(txn);
+        if let Some(request) = self.locker.release(self.state.txn(), result.is_ok()) {
+            self.shared.locks.tell(self.number, request);
         }
         result
     }
 
-    /// Runs a statement that may write as a transaction of its own. It records no reads, because it commits only if
-    /// nobody else has committed since it began. If somebody has, it runs again, and keeps others from committing.
-    fn alone<T>(
-        &mut self,
-        isolation: Isolation,
-        mut work: impl FnMut(&Shared<S>, &mut Txn, &Variables) -> Result<T>,
-    ) -> Result<T> {
-        let shared = Arc::clone(&self.shared);
+    /// Runs `work` in the open transaction, or in one of its own, until its result stands.
+    fn in_a_transaction<T>(&mut self, prepared: &Prepared, mut work: impl Work<S, T>) -> Result<T> {
+        let is_reading = self.state.variables().modes().1 || prepared.statement().is_read_only();
+        let (is_reading, is_open) = (is_reading || prepared.statement().as_of().is_some(), self.in_transaction());
+        let takes_locks = self.state.variables().locking() != Locking::Off;
+        loop {
+            let locks = &self.shared.locks;
+            let waits = takes_locks && !is_open && if is_reading { locks.has_closed_tables() } else { locks.is_used() };
+            let result = match () {
+                () if is_open => self.in_open(prepared, &mut work),
+                () if waits || self.locker.is_needed() => self.alone_with_locks(prepared, &mut work),
+                () if is_reading => self.read_alone(prepared, &mut work),
+                () => self.write_alone(&mut work),
+            };
+            if let Some(output) = result? {
+                return Ok(output);
+            }
+        }
+    }
+
+    /// Like the next three functions, returns `None` if the statement has to run again.
+    fn in_open<T>(&mut self, prepared: &Prepared, work: &mut impl Work<S, T>) -> Result<Option<T>> {
+        let (txn, variables) = self.state.parts(prepared.statement())?;
+        // Under READ COMMITTED each statement reads the latest commit.
+        let moves = txn.moves() || self.locker.is_unread() && !txn.is_in_the_past();
+        let hold =
+            (moves && txn.snapshot() < self.shared.snapshots.latest()).then(|| self.shared.hold(None)).transpose()?;
+        let latest = hold.as_ref().map_or(txn.snapshot(), |hold| hold.at);
+        if hold.is_some() {
+            if txn.moves()
+                && let Err(conflict) = txn.advance(&self.shared.store.read(), latest)?
+            {
+                return Err(Error::from(Abort::from(conflict)).into());
+            }
+            self.hold = hold;
+        }
+        self.locker.prepare(txn, prepared.statement(), variables.locking(), latest);
+        let result = work(&self.shared, txn, variables);
+        if self.spill.is_none() {
+            self.spill = self.shared.spill_guard(txn);
+        }
+        lock(&self.shared, &mut self.locker, txn, variables, result)
+    }
+
+    fn read_alone<T>(&mut self, prepared: &Prepared, work: &mut impl Work<S, T>) -> Result<Option<T>> {
+        let (mut txn, _hold) = self.begin(prepared.statement().as_of(), self.state.variables().modes().0, true)?;
+        let result = work(&self.shared, &mut txn, self.state.variables());
+        lock(&self.shared, &mut self.locker, &mut txn, self.state.variables(), result)
+    }
+
+    /// Runs a statement that may write as a transaction of its own, while nobody has locks. It records no reads, because it
+    /// commits only if nobody else has committed since it began. If somebody has, it runs again, and keeps others from
+    /// committing.
+    fn write_alone<T>(&mut self, work: &mut impl Work<S, T>) -> Result<Option<T>> {
+        let (shared, variables) = (&self.shared, self.state.variables());
         let mut committing = None;
         loop {
             let hold = shared.hold_end();
-            let mut txn = self.transaction(hold.at, isolation, false).alone();
-            let result = work(&shared, &mut txn, self.state.variables());
+            self.transactions += 1;
+            let mut txn =
+                Txn::new(hold.at, variables.modes().0, false).identified(self.number, self.transactions).alone();
+            let result = work(shared, &mut txn, variables);
             let _spill = shared.spill_guard(&txn);
-            let last = if result.is_ok() && txn.has_writes() {
+            let result = lock(shared, &mut self.locker, &mut txn, variables, result);
+            let last = if matches!(result, Ok(Some(_))) && txn.has_writes() {
                 let committing = committing.get_or_insert_with(|| shared.committing.write());
+                if shared.locks.is_used() && variables.locking() != Locking::Off {
+                    return Ok(None);
+                }
                 if shared.store.read().applied() != hold.at {
                     continue;
                 }
@@ -170,6 +210,26 @@ impl<S: Storage> Session<S> {
         }
     }
 
+    fn alone_with_locks<T>(&mut self, prepared: &Prepared, work: &mut impl Work<S, T>) -> Result<Option<T>> {
+        let ((isolation, read_only), as_of) = (self.state.variables().modes(), prepared.statement().as_of());
+        let (mut txn, _hold) = self.begin(as_of, isolation, read_only || as_of.is_some())?;
+        let (shared, variables) = (&self.shared, self.state.variables());
+        self.locker.prepare_alone(&mut txn, variables.locking() != Locking::Off);
+        let result = work(shared, &mut txn, variables);
+        let _spill = shared.spill_guard(&txn);
+        let output = lock(shared, &mut self.locker, &mut txn, variables, result)?;
+        if output.is_some() && txn.has_writes() {
+            let committed = shared.commit(&mut shared.committing.write(), txn);
+            match committed {
+                Err(Failure::Sql(Error { state: SqlState::SERIALIZATION_FAILURE, .. })) => {
+                    return shared.publish_all().map(|()| None);
+                }
+                committed => shared.publish(committed?)?,
+            }
+        }
+        Ok(output)
+    }
+
     /// Runs a statement that controls the session or its transaction.
     fn control(&mut self, kind: Kind) -> Result<Output> {
         let step = self.state.step(kind);
@@ -179,6 +239,8 @@ impl<S: Storage> Session<S> {
             Step::Done(output) => output,
             Step::Begin { isolation, read_only, as_of } => {
                 let (txn, hold) = self.begin(as_of, isolation, read_only)?;
+                let began = (txn.snapshot(), self.shared.begins.fetch_add(1, Ordering::Relaxed));
+                self.locker.begin(began, self.state.variables().locking());
                 self.state.began(txn);
                 self.hold = Some(hold);
                 Output::Begin
@@ -202,12 +264,55 @@ impl<S: Storage> Session<S> {
             Some(past) => Some(self.shared.position_at(past.time(self.shared.now())?)?),
         };
         let hold = self.shared.hold(at)?;
-        let txn = self.transaction(hold.at, isolation, read_only);
+        self.transactions += 1;
+        let txn = Txn::new(hold.at, isolation, read_only).identified(self.number, self.transactions);
         Ok((if as_of.is_some() { txn.in_the_past() } else { txn }, hold))
     }
+}
 
-    fn transaction(&mut self, at: Version, isolation: Isolation, read_only: bool) -> Txn {
-        self.transactions += 1;
-        Txn::new(at, isolation, read_only).identified(self.number, self.transactions)
+impl<S: Storage> Drop for Session<S> {
+    fn drop(&mut self) {
+        self.shared.locks.leave(self.number);
+    }
+}
+
+/// Gets the locks that a statement has claimed. Returns `None` if it has to run again.
+#[inline]
+fn lock<S: Storage, T>(
+    shared: &Shared<S>,
+    locker: &mut Locker,
+    txn: &mut Txn,
+    variables: &Variables,
+    result: Result<T>,
+) -> Result<Option<T>> {
+    if result.is_ok() && !locker.is_needed() {
+        return result.map(Some);
+    }
+    let mut next = locker.ran(txn, result.as_ref().err())?;
+    loop {
+        next = match next {
+            Next::Done => return result.map(Some),
+            Next::Again => return shared.publish_all().map(|()| None),
+            Next::Ask(request) => {
+                let is_explicit = txn.claims().is_some_and(|claims| claims.attempt.is_explicit);
+                let patience = match variables.longest_wait() {
+                    Some(ms) => Patience::Milliseconds(ms),
+                    None if is_explicit || variables.locking() == Locking::On => Patience::ForEver,
+                    None => Patience::ForOthers,
+                };
+                let writes =
+                    matches!(&request, Request::Acquire(wanted) if !wanted.locks.iter().all(space::is_of_query));
+                let answer =
+                    shared.locks.ask(locker.session(), request, patience).ok_or_else(|| variables.waited_too_long())?;
+                if writes {
+                    // A single statement that has seen no locks may be committing.
+                    drop(shared.committing.read());
+                }
+                if is_explicit {
+                    shared.publish_all()?;
+                }
+                locker.answered(answer, txn, &shared.store.read())?
+            }
+        };
     }
 }

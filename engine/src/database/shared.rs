@@ -12,6 +12,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use super::DatabaseOptions;
+use super::locks::Locks;
 use super::snapshots::Snapshots;
 use crate::disk;
 use crate::latch::Latch;
@@ -37,6 +38,9 @@ pub(super) type CreateTemporary<S> = fn(&S, &AtomicU64) -> std::result::Result<B
 pub(super) struct Shared<S: Storage> {
     pub store: Latch<Store<S>>,
     pub snapshots: Snapshots,
+    pub locks: Locks,
+    /// Counts BEGINs, to tell the younger of two transactions at one snapshot.
+    pub begins: AtomicU64,
     /// Held by the thread that commits.
     pub committing: Latch<Committing>,
     /// Held by the thread that syncs.
@@ -54,6 +58,8 @@ pub(super) struct Shared<S: Storage> {
     files: AtomicU64,
     /// Whether large transactions spill into the store.
     spills: bool,
+    /// Whether a commit waits for a sync.
+    syncs: bool,
 }
 
 impl<S: Storage> Drop for Shared<S> {
@@ -106,12 +112,15 @@ impl<S: Storage> Drop for SpillGuard<S> {
 impl<S: Storage> Shared<S> {
     pub fn new(store: Store<S>, options: DatabaseOptions, temporary: Option<CreateTemporary<S>>) -> Result<Self> {
         let spills = store.storage().room_to_spill()?.is_some();
+        let syncs = options.sync && !store.storage().is_volatile();
         let snapshots = Snapshots::new(store.applied(), store.watermark());
         let (committing, syncing, functions, sessions, passed, files) = Default::default();
         let store = Latch::new(store);
         Ok(Self {
             store,
             snapshots,
+            locks: Locks::default(),
+            begins: AtomicU64::new(0),
             committing,
             syncing,
             functions,
@@ -121,6 +130,7 @@ impl<S: Storage> Shared<S> {
             temporary,
             files,
             spills,
+            syncs,
         })
     }
 
@@ -239,10 +249,13 @@ impl<S: Storage> Shared<S> {
 
     fn commit_small(&self, committing: &mut Committing, txn: Txn) -> Result<Version> {
         let alone = txn.is_alone();
+        let existing = txn.existing();
         let commit = txn.into_commit();
         // Others can read during a validation.
-        if !alone && let Err(conflict) = self.store.read().validate(&commit)? {
-            return Err(Error::from(Abort::from(conflict)).into());
+        if !alone {
+            let store = self.store.read();
+            let valid = store.validate(&commit)?.and(store.validate_existing(&existing, commit.snapshot)?);
+            valid.map_err(|conflict| Error::from(Abort::from(conflict)))?;
         }
         let (Commit { writes, snapshot, .. }, now) = (commit, self.now());
         committing.written += writes.len() as u64;
@@ -268,10 +281,20 @@ impl<S: Storage> Shared<S> {
         }
     }
 
+    /// Lets the next snapshot see all commits so far.
+    pub fn publish_all(&self) -> Result<()> {
+        let applied = self.store.read().applied();
+        self.publish(applied)
+    }
+
     /// Makes the commits up to a position durable, and then visible to new transactions.
     pub fn publish(&self, position: Version) -> Result<()> {
         let is_done = || self.snapshots.latest() >= position;
         if is_done() {
+            return Ok(());
+        }
+        if !self.syncs {
+            self.snapshots.publish(position);
             return Ok(());
         }
         let _turn = self.syncing.write();
@@ -283,11 +306,9 @@ impl<S: Storage> Shared<S> {
             let store = self.store.read();
             (store.applied(), store.storage().flushing())
         };
-        if self.options.sync {
-            match flushing {
-                Some(flush) => flush()?,
-                None => self.store.write().storage_mut().flush()?,
-            }
+        match flushing {
+            Some(flush) => flush()?,
+            None => self.store.write().storage_mut().flush()?,
         }
         self.snapshots.publish(applied);
         Ok(())

@@ -5,6 +5,7 @@
 //! Validation is optimistic: a transaction buffers its writes, and its commit fails if another one has changed what it
 //! wrote, or read under validation, since its snapshot (first committer wins).
 
+mod claims;
 mod cursor;
 mod garbage;
 mod layout;
@@ -13,15 +14,19 @@ mod reader;
 mod reads;
 mod recent;
 mod scan;
+pub(crate) mod space;
 mod spill;
 mod store;
 mod txn;
 mod view;
 
 use std::borrow::Cow;
+use std::cell::RefMut;
 use std::ops::ControlFlow;
 use std::sync::atomic::AtomicBool;
 
+pub use claims::Claims;
+pub(crate) use claims::{Known, Mark};
 pub use past::Past;
 pub(crate) use spill::SpillId;
 pub use store::Store;
@@ -148,6 +153,15 @@ pub trait Transaction {
         value.clear();
         value.extend_from_slice(found.as_deref().unwrap_or_default());
         Ok(found.is_some())
+    }
+    /// Whether a key is there, for a constraint. The caller writes a missing key, or does not depend on it. A transaction with
+    /// locks then lets others change the value.
+    fn exists(&self, key: &[u8]) -> Result<bool, Error> {
+        Ok(self.read(key, Read::Constraint)?.is_some())
+    }
+    /// The locks that the transaction needs. `None` if it takes none.
+    fn claims(&self) -> Option<RefMut<'_, Claims>> {
+        None
     }
     /// Passes the pairs of the keys that are there to `take`, which must not use the transaction. Cheaper than as many
     /// single reads.

@@ -5,12 +5,13 @@
 //! the writes.
 
 use std::borrow::Cow;
+use std::cell::RefMut;
 use std::collections::{BTreeMap, btree_map};
 use std::sync::atomic::AtomicBool;
 
 use super::reader::Reader;
 use super::view::Merge;
-use super::{Change, Error, Isolation, Read, RowNumber, Savepoint, Scan, Transaction, Txn};
+use super::{Change, Claims, Error, Isolation, Read, RowNumber, Savepoint, Scan, Transaction, Txn};
 use crate::storage::{KeyRange, Storage, is_empty_range};
 
 /// The state of a transaction's writes at a savepoint. While it is in use, the transaction must not roll back beyond
@@ -96,6 +97,10 @@ impl<S: Storage> Transaction for PastView<'_, S> {
         own.sort_unstable_by_key(|(key, _)| *key);
         let stored = self.reader.scan_with_spilled(self.txn, &range, self.past.savepoint)?;
         Ok(Box::new(Merge::new(stored, own.into_iter().map(|(key, change)| Ok((key.clone(), change.clone()))))))
+    }
+
+    fn claims(&self) -> Option<RefMut<'_, Claims>> {
+        self.txn.claims()
     }
 
     fn modes(&self) -> (Isolation, bool) {

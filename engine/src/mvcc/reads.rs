@@ -84,7 +84,7 @@ impl Reads {
         (keys, self.ranges.into_iter().map(bounds).collect())
     }
 
-    fn covers(&self, key: &[u8]) -> bool {
+    pub fn covers(&self, key: &[u8]) -> bool {
         self.last_up_to(key).is_some_and(|(_, end)| end.is_after(key))
     }
 

@@ -163,6 +163,28 @@ impl<S: Storage> Store<S> {
         Ok(None)
     }
 
+    /// The keys that have changed after a readable position, if they are known without a scan.
+    pub(super) fn keys_since(&self, since: Version) -> Option<impl Iterator<Item = &Vec<u8>>> {
+        (since >= self.watermark && self.recent.covers(since)).then(|| self.recent.keys_since(since))
+    }
+
+    /// The position after `since` at which a key was removed, if the key is not there now.
+    pub(crate) fn removed_since(&self, key: &[u8], since: Version) -> Result<Option<Version>, Error> {
+        let Some(version) = self.latest_version(key)?.filter(|version| *version > since) else { return Ok(None) };
+        Ok(self.snapshot_read(key, self.applied)?.is_none().then_some(version))
+    }
+
+    /// Decides whether keys that a snapshot has seen are still there. [`Store::validate`] refuses a snapshot that is too old.
+    pub(crate) fn validate_existing(&self, keys: &[Vec<u8>], snapshot: Version) -> Result<Result<(), Conflict>, Error> {
+        // Below the watermark, replicas have collected different tombstones.
+        for key in keys.iter().filter(|_| (self.watermark..self.applied).contains(&snapshot)) {
+            if let Some(version) = self.removed_since(key, snapshot)? {
+                return Ok(Err(Conflict::Read { key: key.clone(), version }));
+            }
+        }
+        Ok(Ok(()))
+    }
+
     pub fn get_meta(&self, key: &[u8]) -> Result<Option<Vec<u8>>, Error> {
         Ok(self.storage.get(&layout::meta_key(key))?)
     }

@@ -3,6 +3,8 @@
 //! The state is plain data. It can be stored or sent, and continued over any replica that has applied its snapshot. Only
 //! an embedded database lets writes [spill](super::spill), which ties the transaction to its store.
 
+mod locking;
+
 use std::cell::RefCell;
 use std::collections::{BTreeMap, btree_map};
 
@@ -11,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use super::reader::Reader;
 use super::reads::Reads;
 use super::spill::{SpillId, Spilled};
-use super::{Change, Error, Isolation, Read, RowNumber, Savepoint, Store, Version};
+use super::{Change, Claims, Error, Isolation, Read, RowNumber, Savepoint, Store, Version};
 use crate::latch::Latch;
 use crate::storage::{Batch, KeyRange, Storage};
 
@@ -38,6 +40,9 @@ pub struct Txn {
     past: bool,
     #[serde(skip)]
     overflow: Overflow,
+    /// `None` if the transaction takes no locks.
+    #[serde(default)]
+    claims: Option<Box<RefCell<Claims>>>,
 }
 
 /// What a transaction needs to grow beyond memory.
@@ -92,7 +97,20 @@ pub enum Conflict {
 impl Txn {
     pub fn new(snapshot: Version, isolation: Isolation, read_only: bool) -> Self {
         let (writes, undo, reads, identity, rows, alone, past, overflow) = Default::default();
-        Self { snapshot, isolation, read_only, writes, undo, reads, identity, rows, alone, past, overflow }
+        Self {
+            snapshot,
+            isolation,
+            read_only,
+            writes,
+            undo,
+            reads,
+            identity,
+            rows,
+            alone,
+            past,
+            overflow,
+            claims: None,
+        }
     }
 
     /// Sets the transaction's identity: its client, and the client's number of it. Transactions at the same snapshot
@@ -120,6 +138,10 @@ impl Txn {
         Self { past: true, ..self }
     }
 
+    pub(crate) fn is_in_the_past(&self) -> bool {
+        self.past
+    }
+
     /// Whether each statement reads a new snapshot.
     pub fn moves(&self) -> bool {
         self.isolation == Isolation::ReadCommitted && !self.past
@@ -143,6 +165,7 @@ impl Txn {
 
     /// Turns the transaction into its request to commit.
     pub fn into_commit(self) -> Commit {
+        self.record_claimed_reads();
         let (mut read_keys, mut read_ranges) = (Vec::new(), Vec::new());
         let reads = self.reads.into_inner();
         if !reads.is_empty() {
@@ -170,13 +193,13 @@ impl Txn {
     }
 
     pub(super) fn record_key(&self, key: &[u8], read: Read) {
-        if self.validates(read) {
+        if !self.claims_key(key, read) && self.validates(read) {
             self.reads.borrow_mut().add_key(key);
         }
     }
 
     pub(super) fn record_range(&self, range: &KeyRange, read: Read) {
-        if self.validates(read) {
+        if self.validates(read) && !self.claims_range(range, read) {
             self.reads.borrow_mut().add_range(range);
         }
     }
@@ -189,6 +212,9 @@ impl Txn {
     pub(super) fn write(&mut self, key: Vec<u8>, value: Change) -> Result<(), Error> {
         if self.read_only {
             return Err(Error::ReadOnly);
+        }
+        if let Some(mut claims) = self.implicit_claims() {
+            claims.wrote(&key, value.is_none());
         }
         self.overflow.buffered += WRITE + 2 * key.len() + value.as_ref().map_or(0, Vec::len);
         let before = self.writes.insert(key.clone(), value);
@@ -230,7 +256,10 @@ impl Txn {
     }
 
     fn needs_validation(&self) -> bool {
-        self.has_writes() || !self.reads.borrow().is_empty() || self.spilled().is_some()
+        self.has_writes()
+            || !self.reads.borrow().is_empty()
+            || self.spilled().is_some()
+            || self.claims().is_some_and(|claims| !claims.reads().is_empty())
     }
 
     /// Decides whether the transaction could commit now, see [`Store::validate`].
@@ -244,6 +273,12 @@ impl Txn {
     }
 
     fn validate_by<S: Storage>(&self, reader: Reader<'_, S>) -> Result<Result<(), Conflict>, Error> {
+        if self.claims.is_some() && reader.with(|store| self.is_untouched(store))? {
+            return Ok(Ok(()));
+        }
+        if let Err(conflict) = reader.with(|store| store.validate_existing(&self.existing(), self.snapshot))? {
+            return Ok(Err(conflict));
+        }
         let commit = self.clone().into_commit();
         match (reader.with(|store| store.validate(&commit))?, self.spilled()) {
             (Ok(()), Some(spilled)) => Store::validate_spilled(reader, spilled),

@@ -1,14 +1,15 @@
 //! A transaction over a store, as the SQL layer uses it.
 
 use std::borrow::Cow;
+use std::cell::RefMut;
 use std::sync::atomic::AtomicBool;
 
 use super::cursor::Pairs;
 use super::past::{Past, PastView};
 use super::reader::Reader;
 use super::{
-    Change, Cursor, Error, Isolation, Read, RowNumber, Savepoint, Scan, Snapshot, Store, TakePair, Transaction, Txn,
-    read_each,
+    Change, Claims, Cursor, Error, Isolation, Read, RowNumber, Savepoint, Scan, Snapshot, Store, TakePair, Transaction,
+    Txn, read_each,
 };
 use crate::latch::Latch;
 use crate::storage::{KeyRange, Packed, Pair, Report, Storage, is_empty_range};
@@ -116,7 +117,7 @@ impl<S: Storage> Transaction for View<'_, S> {
     }
 
     fn snapshot(&self) -> Option<Snapshot> {
-        let is_bare = !self.txn.has_writes() && !self.txn.validates(Read::Schema);
+        let is_bare = !self.txn.has_writes() && !self.txn.validates(Read::Schema) && self.txn.claims().is_none();
         if is_bare { self.reader.with(|store| store.snapshot(self.txn.snapshot())) } else { None }
     }
 
@@ -126,6 +127,22 @@ impl<S: Storage> Transaction for View<'_, S> {
 
     fn storage(&self) -> Result<Option<Report>, Error> {
         Ok(Some(self.reader.with(|store| Report::of(store.storage()))?))
+    }
+
+    fn exists(&self, key: &[u8]) -> Result<bool, Error> {
+        if self.txn.implicit_claims().is_none() || self.txn.own(key).is_some() {
+            return Ok(self.read(key, Read::Constraint)?.is_some());
+        }
+        if let Some(own) = self.reader.spilled(self.txn, key, usize::MAX)? {
+            return Ok(own.is_some());
+        }
+        let exists = self.reader.get(key)?.is_some();
+        self.txn.record_existence(key, exists);
+        Ok(exists)
+    }
+
+    fn claims(&self) -> Option<RefMut<'_, Claims>> {
+        self.txn.claims()
     }
 
     fn modes(&self) -> (Isolation, bool) {

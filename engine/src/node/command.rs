@@ -49,6 +49,19 @@ pub enum Command {
         /// In milliseconds since 1970.
         time: Time,
     },
+    /// `Commit` of a transaction that takes locks.
+    CommitLocked {
+        time: Option<Time>,
+        client: ClientId,
+        transaction: u64,
+        output: Output,
+        commit: Commit,
+        /// Keys that must still be there, with any value.
+        existing: Vec<Vec<u8>>,
+        /// Whether the gateway runs the statement again if the validation fails. That failure is then not recorded, because
+        /// it would answer the next attempt.
+        is_attempt: bool,
+    },
 }
 
 const FORMAT: Format = Format { what: "a command in the log", number: 1 };

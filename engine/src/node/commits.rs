@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use super::answers::{executed, settled};
-use super::command::{Command, Outcome};
+use super::command::{Abort, Command, Outcome};
 use super::gateway::Gateway;
+use super::locks::Call;
 use super::machine::{Applied, Machine};
-use super::proposals::Key;
 use super::protocol::ClientId;
-use super::session::Waiting;
+use super::session::{Execution, Waiting};
 use super::{Error, Ready};
 use crate::mvcc::Txn;
 use crate::sql::{self, Output, SqlState, Variables};
@@ -32,12 +32,15 @@ impl Gateway {
         variables: Option<Variables>,
         out: &mut Ready,
     ) {
-        if txn.has_writes() {
-            if let Err(error) = self.propose_commit(client, transaction, Output::Commit, txn, variables) {
+        let session = self.session(client);
+        let held = txn.claims().map_or(Ok(()), |claims| session.locker.check_held(claims.locks()));
+        if let Err(error) = held {
+            session.fail(client, error, &mut out.replies);
+        } else if txn.has_writes() {
+            if let Err(error) = self.propose_commit(client, transaction, Output::Commit, txn, variables, None) {
                 self.session(client).fail(client, error, &mut out.replies);
             }
         } else {
-            let session = self.session(client);
             session.state.committed(variables);
             // Without writes there is nothing to put into the log: the leader has confirmed what the transaction read.
             session.reply(client, executed(Output::Commit, Some(txn.snapshot())), &mut out.replies);
@@ -60,10 +63,8 @@ impl Gateway {
             return Ok(());
         }
         probe!("a COMMIT in doubt was put to the log");
-        let command = Command::Resolve { client, transaction }.encode().map_err(crate::storage::Error::from)?;
-        self.session(client).waiting = Waiting::Commit { transaction, error: None, variables: None };
-        self.propose((client, transaction), command);
-        Ok(())
+        self.session(client).waiting = Waiting::Commit { transaction, error: None, variables: None, again: None };
+        self.resolve(client, transaction)
     }
 
     /// Proposes a commit. The session waits until it is applied here. Fails if the transaction is too large for the log or the
@@ -75,9 +76,15 @@ impl Gateway {
         output: Output,
         txn: Txn,
         variables: Option<Variables>,
+        again: Option<Execution>,
     ) -> Result<(), sql::Error> {
+        let takes_locks = txn.claims().is_some();
+        let (existing, is_attempt) = (txn.existing(), again.is_some());
         let commit = txn.into_commit();
         let command = match self.time {
+            time if takes_locks => {
+                Command::CommitLocked { time, client, transaction, output, commit, existing, is_attempt }
+            }
             Some(time) => Command::CommitAt { time, client, transaction, output, commit },
             None => Command::Commit { client, transaction, output, commit },
         };
@@ -90,8 +97,13 @@ impl Gateway {
             return Err(sql::Error::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message));
         }
         self.take_space(size)?;
-        self.session(client).waiting = Waiting::Commit { transaction, error: None, variables };
-        self.propose((client, transaction), command);
+        self.session(client).waiting = Waiting::Commit { transaction, error: None, variables, again };
+        if self.session(client).locker.is_involved() {
+            self.proposals.expect((client, transaction), Arc::clone(&command));
+            self.call(client, Call::Propose(command));
+        } else {
+            self.proposals.add((client, transaction), command, self.now);
+        }
         Ok(())
     }
 
@@ -129,35 +141,44 @@ impl Gateway {
             return Ok(());
         }
         probe!("a statement fails that may have happened before");
+        self.session(client).waiting =
+            Waiting::Commit { transaction, error: Some(error), variables: None, again: None };
+        self.resolve(client, transaction)
+    }
+
+    /// Proposes to abort a transaction, unless its commit comes first.
+    pub(super) fn resolve(&mut self, client: ClientId, transaction: u64) -> Result<(), Error> {
         let command = Command::Resolve { client, transaction }.encode().map_err(crate::storage::Error::from)?;
-        self.session(client).waiting = Waiting::Commit { transaction, error: Some(error), variables: None };
-        self.propose((client, transaction), command);
+        self.proposals.add((client, transaction), command, self.now);
         Ok(())
     }
 
-    pub(super) fn propose(&mut self, key: Key, command: Arc<[u8]>) {
-        self.proposals.add(key, command, self.now);
-    }
-
     /// Takes a transaction's outcome from the log, and answers its client if it waits on this gateway.
-    pub fn settle(&mut self, applied: Applied, out: &mut Ready) {
+    pub fn settle<S: Storage>(&mut self, applied: Applied, machine: &Machine<S>, out: &mut Ready) -> Result<(), Error> {
         let Applied { client, transaction: decided, outcome } = applied;
         // Every replica sees the outcome; only the gateway that proposed the transaction answers.
-        if !self.proposals.remove((client, decided)) {
-            return;
+        let Some(session) = self.sessions.get_mut(&client) else { return Ok(()) };
+        let Waiting::Commit { transaction, error, variables, again } = &mut session.waiting else { return Ok(()) };
+        if *transaction != decided {
+            return Ok(());
         }
-        let Some(session) = self.sessions.get_mut(&client) else { return };
-        if let Waiting::Commit { transaction, .. } = &session.waiting
-            && *transaction == decided
+        if let Outcome::Aborted(abort) = &outcome
+            && machine.was_attempt()
         {
-            let Waiting::Commit { error, variables, .. } = std::mem::replace(&mut session.waiting, Waiting::Nothing)
-            else {
-                unreachable!("matched above")
-            };
+            // Another attempt may still commit, so a session that cannot run the statement again waits for its own command.
+            let Some(execution) = again.take() else { return Ok(()) };
+            if matches!(abort, Abort::TooOld { .. }) && !session.locker.may_renew() {
+                return self.fail_alone(client, decided, true, abort.clone().into(), out);
+            }
+            probe!("a single statement runs again after a conflict");
+            self.run_again(client, execution);
+        } else if self.proposals.remove((client, decided)) {
+            let (error, variables) = (error.take(), variables.take());
             if let Outcome::Committed { .. } = outcome {
                 session.state.committed(variables);
             }
             session.reply(client, settled(outcome, error), &mut out.replies);
         }
+        Ok(())
     }
 }

@@ -1,7 +1,7 @@
 //! The gateway: runs the sessions of the clients that are connected to this node.
 //!
 //! BEGIN, and a statement outside a transaction, first need a read index from the leader (`reads`). Statements inside a
-//! transaction run at once on its snapshot. A commit is proposed to the leader, and answered when this replica applies it
+//! transaction run at once on its snapshot (`execution`). A commit is proposed to the leader, and answered when this replica applies it
 //! (`commits`).
 //!
 //! A proposal or read request may get lost. The gateway sends it again after a while, or as soon as a new leader is known.
@@ -14,7 +14,8 @@ use std::sync::Arc;
 
 use super::answers::{executed, settled};
 use super::command::Abort;
-use super::job::{Canceller, Done, Job, Place};
+use super::job::{Job, Place};
+use super::locks::{Call, Link};
 use super::machine::Machine;
 use super::past::{Past, Times, past};
 use super::proposals::Proposals;
@@ -23,10 +24,12 @@ use super::reads::{Reads, Waiter};
 use super::session::{Execution, Session, Waiting};
 use super::statements::Statements;
 use super::{Error, GatewayOptions, Ready};
+use crate::locks;
+use crate::mix::splitmix64;
 use crate::mvcc::{Time, Txn, Version};
 use crate::raft::{Index, NodeId, Raft};
 use crate::sql::types::Value;
-use crate::sql::{self, Failure, Kind, Output, ParsedStatements, Prepared, SqlState, Step, Variables};
+use crate::sql::{self, Failure, Kind, Locking, Output, ParsedStatements, SqlState, Step};
 use crate::storage::Storage;
 
 pub(super) struct Gateway {
@@ -38,7 +41,7 @@ pub(super) struct Gateway {
     next_connection: u64,
     pub(super) sessions: BTreeMap<ClientId, Session>,
     statements: Statements,
-    reads: Reads,
+    pub(super) reads: Reads,
     pub(super) proposals: Proposals,
     /// The host's latest report of its clock; `None` if it never reported.
     pub(super) time: Option<Time>,
@@ -48,12 +51,20 @@ pub(super) struct Gateway {
     times: Times,
     /// The leader as of the last tick, to notice a new one.
     leader: Option<NodeId>,
+    /// `None` while no session has locks.
+    pub(super) link: Option<Link>,
+    /// Counts the links, from a start that no other gateway has.
+    pub(super) links: u64,
+    /// Counts BEGINs, to tell the younger of two transactions at one snapshot.
+    begins: u64,
+    /// Whether a single query may have to wait for a table. Only the leader knows that without a message.
+    pub(super) has_closed_tables: bool,
 }
 
 impl Gateway {
     /// Starts without sessions. Connection numbers start at a place that depends on `seed`, so that a restarted gateway
     /// refuses requests on the connections of its earlier life.
-    pub fn new(options: GatewayOptions, seed: u64) -> Self {
+    pub fn new(options: GatewayOptions, id: NodeId, seed: u64) -> Self {
         // An odd multiplier puts nearby seeds far apart. Connection numbers stay odd, so none is 0, the number in
         // Connect.
         let next_connection = seed.wrapping_add(1).wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1;
@@ -73,6 +84,10 @@ impl Gateway {
             space,
             times,
             leader,
+            link: None,
+            links: splitmix64(seed) ^ u64::from(id) << 56,
+            begins: 0,
+            has_closed_tables: false,
         }
     }
 
@@ -178,6 +193,7 @@ impl Gateway {
             // The client has stopped waiting, so do not send the commit again. It may still be applied.
             self.proposals.remove((client, transaction));
         }
+        self.release(client);
         match body {
             Body::Connect => unreachable!("handled above"),
             Body::Disconnect => {
@@ -204,8 +220,7 @@ impl Gateway {
         self.end(client);
         let connection = self.next_connection;
         self.next_connection = self.next_connection.wrapping_add(2);
-        let mut session =
-            Session::new(connection, request, self.now, Variables::new(self.options.statements, self.options.most));
+        let mut session = Session::new(client, connection, request, self.now, self.options.variables());
         session.reply(client, ReplyBody::Connected(connection), &mut out.replies);
         self.sessions.insert(client, session);
     }
@@ -215,9 +230,11 @@ impl Gateway {
         self.end(client);
     }
 
-    /// Ends a session: rolls back its open transaction, and stops sending its proposals.
+    /// Ends a session: rolls back its open transaction, releases its locks, and stops sending its proposals.
     fn end(&mut self, client: ClientId) {
-        self.sessions.remove(&client);
+        if self.sessions.remove(&client).is_some_and(|session| session.locker.is_involved()) {
+            self.call(client, Call::Table(locks::Request::END));
+        }
         self.proposals.remove_all(client);
     }
 
@@ -273,6 +290,7 @@ impl Gateway {
             if matches!(kind, Kind::Begin { .. }) {
                 session.state.roll_back();
             }
+            self.release(client);
             self.wait_for_read(client, Execution { statement, params, transaction, retry, time: None });
             return Ok(());
         }
@@ -289,86 +307,6 @@ impl Gateway {
 
     pub(super) fn session(&mut self, client: ClientId) -> &mut Session {
         self.sessions.get_mut(&client).expect("the caller has found the session")
-    }
-
-    /// Runs a statement in the session's open transaction.
-    fn run_in_open<S: Storage>(
-        &mut self,
-        client: ClientId,
-        statement: Arc<Prepared>,
-        params: Vec<Value>,
-        machine: &Machine<S>,
-        out: &mut Ready,
-    ) -> Result<(), Error> {
-        let session = self.session(client);
-        match session.state.lend(statement.statement()) {
-            Ok((block, variables)) => {
-                let (request, place, cancelled) = (session.request, Place::Open(block), Arc::default());
-                self.run(Job { client, request, place, statement, params, variables, cancelled }, machine, out)
-            }
-            Err(error) => {
-                session.fail(client, error, &mut out.replies);
-                Ok(())
-            }
-        }
-    }
-
-    /// Runs a statement at once. If it needs too many steps, hands it out as a job instead.
-    fn run<S: Storage>(&mut self, mut job: Job, machine: &Machine<S>, out: &mut Ready) -> Result<(), Error> {
-        self.session(job.client).waiting = Waiting::Job(Canceller(Arc::clone(&job.cancelled)));
-        let result = job.run_at_once(&machine.store(), self.options.steps_at_once);
-        if let Some(result) = result {
-            return self.finish(job.done(result), out);
-        }
-        probe!("a statement became a job");
-        out.jobs.push(job);
-        Ok(())
-    }
-
-    /// Makes the statement fail that a client waits for, if it runs as a job.
-    pub fn cancel(&self, client: ClientId) {
-        if let Some(Session { waiting: Waiting::Job(canceller), .. }) = self.sessions.get(&client) {
-            canceller.cancel();
-        }
-    }
-
-    /// Takes back a statement that has run, at once or as a job. If its session no longer waits for it, nothing happens,
-    /// and its transaction is rolled back.
-    pub fn finish(&mut self, done: Done, out: &mut Ready) -> Result<(), Error> {
-        let Done { client, request, place, result } = done;
-        let waits = |session: &&mut Session| session.request == request && matches!(session.waiting, Waiting::Job(_));
-        let Some(session) = self.sessions.get_mut(&client).filter(waits) else {
-            return Ok(());
-        };
-        let result = match result {
-            Ok(output) => Ok(output),
-            Err(Failure::Sql(error)) => Err(error),
-            Err(Failure::Storage(error)) => return Err(error.into()),
-        };
-        match (place, result) {
-            (Place::Open(block), result) => {
-                let snapshot = block.txn.snapshot();
-                session.state.take_back(block);
-                match result {
-                    Ok(output) => session.reply(client, executed(output, Some(snapshot)), &mut out.replies),
-                    Err(error) => session.fail(client, error, &mut out.replies),
-                }
-            }
-            // On a retry an earlier attempt may still be on its way to the log. The log must decide between the two, even
-            // if this attempt has nothing to write.
-            (Place::Alone { txn, transaction, retry }, Ok(output)) if txn.has_writes() || retry => {
-                if let Err(error) = self.propose_commit(client, transaction, output, txn, None) {
-                    self.fail_alone(client, transaction, retry, error, out)?;
-                }
-            }
-            (Place::Alone { txn, .. }, Ok(output)) => {
-                session.reply(client, executed(output, Some(txn.snapshot())), &mut out.replies);
-            }
-            (Place::Alone { transaction, retry, .. }, Err(error)) => {
-                self.fail_alone(client, transaction, retry, error, out)?;
-            }
-        }
-        Ok(())
     }
 
     fn wait_for_read(&mut self, client: ClientId, execution: Execution) {
@@ -456,16 +394,20 @@ impl Gateway {
                 None => Txn::new(snapshot, isolation, read_only).identified(client, transaction),
             };
             let snapshot = txn.snapshot();
+            self.begins += 1;
+            session.locker.begin((snapshot, self.begins), session.state.variables().locking());
             session.state.began(txn);
             session.transaction = transaction;
             session.reply(client, executed(Output::Begin, Some(snapshot)), &mut out.replies);
             return Ok(());
         }
-        // Inside a transaction only READ COMMITTED waits for a read index: its snapshot moves forward.
+        // Inside a transaction only READ COMMITTED moves its snapshot forward.
         if session.has_open(transaction)
             && let Some(txn) = session.state.txn_mut()
         {
-            if let Err(conflict) = txn.advance(&machine.store(), snapshot)? {
+            if txn.moves()
+                && let Err(conflict) = txn.advance(&machine.store(), snapshot)?
+            {
                 session.fail(client, Abort::from(conflict).into(), &mut out.replies);
                 return Ok(());
             }
@@ -484,7 +426,14 @@ impl Gateway {
         }
         let variables = session.state.variables().clone();
         let (isolation, read_only) = variables.modes();
-        let txn = Txn::new(past.unwrap_or(snapshot), isolation, read_only || !writes).identified(client, transaction);
+        // A subquery may lock rows, which a read-only transaction refuses.
+        let read_only =
+            read_only || past.is_some() || !writes && !session.locker.is_needed() && !self.has_closed_tables;
+        let mut txn = Txn::new(past.unwrap_or(snapshot), isolation, read_only).identified(client, transaction);
+        session.locker.prepare_alone(
+            &mut txn,
+            variables.locking() != Locking::Off && past.is_none() && (writes || self.has_closed_tables),
+        );
         let (place, cancelled) = (Place::Alone { txn, transaction, retry: writes && retry }, Arc::default());
         self.run(Job { client, request, place, statement, params, variables, cancelled }, machine, out)
     }

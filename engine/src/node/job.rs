@@ -25,6 +25,7 @@ use crate::latch::Latch;
 use crate::mvcc::{Store, Transaction, Txn, View};
 use crate::sql::executor::{Rows, STEPS_PER_MILLISECOND};
 use crate::sql::functions::Registry;
+use crate::sql::locking::locks_first;
 use crate::sql::types::{Column, Value};
 use crate::sql::{Block, Environment, Failure, Options, Output, Prepared, SqlState, Variables, catch_panic};
 use crate::storage::Storage;
@@ -81,6 +82,9 @@ pub struct Done {
     pub(super) client: ClientId,
     pub(super) request: u64,
     pub(super) place: Place,
+    pub(super) statement: Arc<Prepared>,
+    pub(super) params: Vec<Value>,
+    pub(super) variables: Variables,
     pub(super) result: Result<Output, Failure>,
 }
 
@@ -100,7 +104,7 @@ impl Drop for Canceller {
 }
 
 impl Place {
-    fn txn(&mut self) -> &mut Txn {
+    pub fn txn(&mut self) -> &mut Txn {
         match self {
             Self::Open(block) => &mut block.txn,
             Self::Alone { txn, .. } => txn,
@@ -137,14 +141,22 @@ impl Job {
         options.settings.steps = options.settings.steps.min(most);
         let mut view = View::new(store, self.place.txn());
         match execute(&self.statement, &self.params, &mut view, &self.variables, options, None) {
-            Err(Failure::Sql(error)) if error.state == SqlState::QUERY_CANCELED && most < allowed => None,
+            Err(Failure::Sql(error)) if error.state == SqlState::QUERY_CANCELED && most < allowed => {
+                let mut claims = self.place.txn().claims()?;
+                // A job may pass rows on, and cannot run again then.
+                if claims.lacks_locks() && self.statement.statement().is_read_only() {
+                    return Some(Err(locks_first().into()));
+                }
+                claims.begin_again();
+                None
+            }
             result => Some(result),
         }
     }
 
     pub(super) fn done(self, result: Result<Output, Failure>) -> Done {
-        let Self { client, request, place, .. } = self;
-        Done { client, request, place, result }
+        let Self { client, request, place, statement, params, variables, .. } = self;
+        Done { client, request, place, statement, params, variables, result }
     }
 }
 
@@ -164,6 +176,7 @@ fn execute(
     catch_panic(|| {
         let plan = statement.plan(params, txn, environment)?;
         if let (Some(take), Some(columns)) = (take, plan.columns())
+            && plan.streams(txn)?
             && let Some(rows) = plan.open(&environment.context(&*txn, params))?
         {
             return in_parts(rows, columns, take);

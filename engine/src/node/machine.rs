@@ -29,6 +29,14 @@ struct Record {
     outcome: Outcome,
 }
 
+/// What only some kinds of commits have, see [`Command::CommitLocked`].
+#[derive(Default)]
+struct Terms {
+    time: Option<Time>,
+    existing: Vec<Vec<u8>>,
+    is_attempt: bool,
+}
+
 /// What applying an entry decided about a client's transaction.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Applied {
@@ -83,6 +91,8 @@ pub struct Machine<S: Storage> {
     flush_every: u64,
     /// Entries applied since the last flush. A restart applies them again.
     unflushed: u64,
+    /// The index of the last attempt that has failed without a record.
+    attempt: Index,
 }
 
 impl<S: Storage> Machine<S> {
@@ -90,7 +100,7 @@ impl<S: Storage> Machine<S> {
     pub fn new(store: Store<S>, flush_every: u64) -> Self {
         assert!(flush_every > 0, "flush_every must be at least 1");
         let applied = store.applied();
-        Self { store: Arc::new(Latch::new(store)), applied, flush_every, unflushed: 0 }
+        Self { store: Arc::new(Latch::new(store)), applied, flush_every, unflushed: 0, attempt: 0 }
     }
 
     pub fn store(&self) -> impl Deref<Target = Store<S>> {
@@ -106,6 +116,11 @@ impl<S: Storage> Machine<S> {
         self.applied
     }
 
+    /// Whether the last entry was an attempt that has failed. Its transaction is then not decided yet.
+    pub(super) fn was_attempt(&self) -> bool {
+        self.attempt == self.applied
+    }
+
     /// Applies the next entry. Returns what it decided, if it was about a transaction.
     pub fn apply(&mut self, entry: &Entry) -> Result<Option<Applied>, mvcc::Error> {
         assert_eq!(entry.index, self.applied() + 1, "entries are applied in order, each once");
@@ -117,10 +132,15 @@ impl<S: Storage> Machine<S> {
             }
             Payload::Command(command) => match Command::decode(command).map_err(storage::Error::from)? {
                 Command::Commit { client, transaction, output, commit } => {
-                    Some(self.commit(entry.index, None, client, transaction, output, commit)?)
+                    Some(self.commit(entry.index, &Terms::default(), client, transaction, output, commit)?)
                 }
                 Command::CommitAt { time, client, transaction, output, commit } => {
-                    Some(self.commit(entry.index, Some(time), client, transaction, output, commit)?)
+                    let terms = Terms { time: Some(time), ..Terms::default() };
+                    Some(self.commit(entry.index, &terms, client, transaction, output, commit)?)
+                }
+                Command::CommitLocked { time, client, transaction, output, commit, existing, is_attempt } => {
+                    let terms = Terms { time, existing, is_attempt };
+                    Some(self.commit(entry.index, &terms, client, transaction, output, commit)?)
                 }
                 Command::Advance { time } => {
                     self.store.write().commit_at(Some(time), entry.index, [], [])?;
@@ -173,7 +193,7 @@ impl<S: Storage> Machine<S> {
     fn commit(
         &mut self,
         index: Index,
-        time: Option<Time>,
+        &Terms { time, ref existing, is_attempt }: &Terms,
         client: ClientId,
         transaction: u64,
         output: Output,
@@ -185,6 +205,12 @@ impl<S: Storage> Machine<S> {
             return Ok(Applied { client, transaction, outcome });
         }
         let valid = self.store.read().validate(&commit)?;
+        let valid = valid.and(self.store.read().validate_existing(existing, commit.snapshot)?);
+        if is_attempt && let Err(conflict) = valid {
+            self.attempt = index;
+            self.store.write().commit(index, [], [])?;
+            return Ok(Applied { client, transaction, outcome: Outcome::Aborted(conflict.into()) });
+        }
         let (outcome, writes) = match valid {
             Ok(()) => {
                 let Commit { snapshot, writes, .. } = commit;

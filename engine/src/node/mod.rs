@@ -10,14 +10,17 @@
 //!
 //! A transaction runs on the node that its client is connected to (`session`), at a snapshot that the leader has
 //! confirmed with ReadIndex. It commits as one Raft command (`command`), which every replica validates alike when it
-//! applies it (`machine`). Statements that take long can run apart from the node (`job`).
+//! applies it (`machine`). Statements that take long can run apart from the node (`job`). The leader also keeps the locks
+//! for which statements wait (`locks`).
 
 mod answers;
 mod command;
 mod commits;
+mod execution;
 mod gateway;
 mod job;
 mod leader;
+mod locks;
 mod machine;
 mod options;
 mod past;
@@ -48,6 +51,7 @@ use crate::sql::ParsedStatements;
 use crate::storage::{self, Storage};
 use gateway::Gateway;
 use leader::Leader;
+use locks::{Keeper, LockMessage};
 use repair::Parts;
 
 /// How a node is set up. `id` and `peers` must stay the same for as long as its disk is in use.
@@ -156,6 +160,10 @@ pub struct Node<D: Disk, S: Storage> {
     machine: Machine<S>,
     gateway: Gateway,
     leader: Leader,
+    /// `None` unless the node leads, and was asked for locks.
+    keeper: Option<Keeper>,
+    /// How many replies of this turn have released the locks of their statements.
+    released: usize,
     repair: Repair,
     buggify: Buggify,
     /// Whether no input has come since the last `ready`.
@@ -186,11 +194,25 @@ impl<D: Disk, S: Storage> Node<D, S> {
             recovering = raft.is_recovering(),
             "opened"
         );
-        let gateway = Gateway::new(config.gateway.clone(), seed);
+        let gateway = Gateway::new(config.gateway.clone(), config.id, seed);
         // The sites are those of the run; when they fire depends on this life of the node.
         let buggify = if config.buggify == 0 { Buggify::OFF } else { Buggify::new(config.buggify, seed) };
         let (leader, is_new_turn, out) = (Leader::default(), true, Ready::default());
-        Ok(Self { config, disk, raft, log, machine, gateway, leader, repair, buggify, is_new_turn, out })
+        Ok(Self {
+            config,
+            disk,
+            raft,
+            log,
+            machine,
+            gateway,
+            leader,
+            keeper: None,
+            released: 0,
+            repair,
+            buggify,
+            is_new_turn,
+            out,
+        })
     }
 
     /// Uses and extends the parsed statements of other nodes in this process. That only saves time.
@@ -220,6 +242,10 @@ impl<D: Disk, S: Storage> Node<D, S> {
                 self.raft.tick();
                 let early = self.buggify.fires(Site::AskEarly);
                 self.gateway.tick(self.raft.leader(), early);
+                self.gateway.tick_locks(&mut self.out)?;
+                if let Some(keeper) = &mut self.keeper {
+                    keeper.tick(&self.config.gateway);
+                }
                 self.propose_collection();
             }
             Input::Peer(Message::Raft(envelope)) => {
@@ -238,6 +264,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
                 Ok(_) => self.leader.propose(command, &mut self.raft),
                 Err(error) => tracing::warn!(from, %error, "dropped a proposal that does not decode"),
             },
+            Input::Peer(Message::Locks(message)) => self.step_locks(*message),
             Input::Client(request) if self.buggify.seldom(Site::EndSession) => {
                 probe!("a session ended for no reason");
                 self.gateway.drop_session(request.client);
@@ -274,8 +301,9 @@ impl<D: Disk, S: Storage> Node<D, S> {
         // What became durable may have committed entries, whose replies go out in this turn.
         self.advance()?;
         self.send_proposals();
+        self.send_lock_messages();
         self.machine.maintain()?;
-        self.is_new_turn = true;
+        (self.is_new_turn, self.released) = (true, 0);
         // Swapped, so that the buffers of both are used again.
         std::mem::swap(ready, &mut self.out);
         self.out.clear();
@@ -294,7 +322,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
                 }
                 self.out.applied.push((entry.index, decided.as_ref().map(Decided::from)));
                 if let Some(decided) = decided {
-                    self.gateway.settle(decided, &mut self.out);
+                    self.gateway.settle(decided, &self.machine, &mut self.out)?;
                 }
             }
         }
@@ -304,7 +332,58 @@ impl<D: Disk, S: Storage> Node<D, S> {
             self.out.answered.push((self.raft.mark(token), index));
             self.gateway.read_confirmed(token, index);
         }
-        self.gateway.run_reads(&self.machine, &mut self.out)
+        loop {
+            self.gateway.run_reads(&self.machine, &mut self.out)?;
+            if !self.advance_locks()? && !self.gateway.reads.are_ready(self.machine.applied()) {
+                return Ok(());
+            }
+        }
+    }
+
+    /// Releases the locks of statements that have ended, and continues those that have got theirs. A leader exchanges the
+    /// messages of its own gateway at once. Returns whether there may be more to do.
+    fn advance_locks(&mut self) -> Result<bool, Error> {
+        for reply in &self.out.replies[std::mem::replace(&mut self.released, self.out.replies.len())..] {
+            self.gateway.release(reply.client);
+        }
+        if self.keeper.take_if(|keeper| !keeper.is_current(&self.raft)).is_some() {
+            self.gateway.has_closed_tables = false;
+        }
+        let mut has_moved = self.gateway.end_waits(&self.raft, &self.machine, &mut self.out)?;
+        if let Some(message) = self.gateway.link.as_mut().and_then(|link| link.send(self.config.id, true)) {
+            self.step_locks(message);
+        }
+        if let Some(keeper) = &mut self.keeper {
+            self.gateway.has_closed_tables = keeper.table.is_contested(&mvcc::space::ALL_TABLES);
+            for message in keeper.send(self.config.id, true) {
+                has_moved = true;
+                if let Some(link) = &mut self.gateway.link {
+                    link.step(message);
+                }
+            }
+        }
+        Ok(has_moved)
+    }
+
+    fn step_locks(&mut self, message: LockMessage) {
+        match &mut self.gateway.link {
+            Some(link) if !message.is_for_leader() => link.step(message),
+            _ if self.raft.role() == raft::Role::Leader => {
+                self.keeper.get_or_insert_with(|| Keeper::new(&self.raft)).step(
+                    message,
+                    &mut self.leader,
+                    &mut self.raft,
+                );
+            }
+            _ => {}
+        }
+    }
+
+    fn send_lock_messages(&mut self) {
+        let id = self.config.id;
+        let calls = self.gateway.link.as_mut().and_then(|link| link.send(id, false));
+        let answers = self.keeper.iter_mut().flat_map(|keeper| keeper.send(id, false));
+        self.out.messages.extend(calls.into_iter().chain(answers).map(|message| Message::Locks(Box::new(message))));
     }
 
     /// Hands the gateway's commands to the leader, which may be this node.
@@ -359,7 +438,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
         &self.raft
     }
 
-    /// Cancels the statement that a client waits for, if it runs as a [`Job`]. It then fails with 57014.
+    /// Cancels the statement that a client waits for, if it runs as a [`Job`] or waits for a lock. It then fails with 57014.
     pub fn cancel(&mut self, client: protocol::ClientId) {
         self.gateway.cancel(client);
     }
@@ -378,6 +457,21 @@ impl<D: Disk, S: Storage> Node<D, S> {
     /// [`raft::Message::ReadIndex`] with this token.
     pub fn waiting_for_read(&self, token: u64) -> &[(protocol::ClientId, u64)] {
         self.gateway.waiting_for_read(self.raft.mark(token))
+    }
+
+    /// For observers: the content of the lock table, which only a leader has.
+    pub fn locks(&self) -> Vec<crate::locks::Entry> {
+        self.keeper.as_ref().map(Keeper::list).unwrap_or_default()
+    }
+
+    /// For observers: a number that changes whenever [`Node::locks`] does.
+    pub fn lock_steps(&self) -> u64 {
+        self.keeper.as_ref().map_or(0, |keeper| keeper.table.steps())
+    }
+
+    /// For observers: the sessions that this node's gateway has, if it is at the end of this link.
+    pub fn sessions_of(&self, link: u64) -> Option<impl Iterator<Item = protocol::ClientId>> {
+        self.gateway.link.as_ref().filter(|own| own.number == link).map(|_| self.gateway.sessions.keys().copied())
     }
 
     pub fn connections(&self) -> usize {

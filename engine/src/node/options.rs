@@ -1,7 +1,8 @@
 //! Timeouts and limits of a gateway's sessions.
 
-use crate::sql::Options;
+use crate::mvcc::Isolation;
 use crate::sql::executor::Settings;
+use crate::sql::{Locking, Options, Variables};
 
 knob! {
     /// The default of [`GatewayOptions::steps_at_once`]. It is higher than all limits of statements, but a simulation can
@@ -11,10 +12,19 @@ knob! {
 
 #[derive(Clone, Debug)]
 pub struct GatewayOptions {
-    /// A proposal or read request is sent again after this many ticks without an answer.
+    /// A proposal or read request is sent again after this many ticks without an answer. The locks of a gateway
+    /// expire after three times as many ticks of silence.
     pub resend_ticks: u64,
     /// A session ends after this many ticks without a request. Its transaction is rolled back.
     pub idle_ticks: u64,
+    /// The same for a session that has locks, because others wait for it.
+    pub idle_lock_ticks: u64,
+    /// How long a tick is, for `lock_timeout` and `pg_locks`.
+    pub tick_ms: u64,
+    /// The isolation level that a session starts with.
+    pub isolation: Isolation,
+    /// The value of `implicit_locks` that a session starts with.
+    pub locking: Locking,
     /// The most bytes in one commit's command.
     pub max_commit_bytes: usize,
     /// The most parsed statements kept for reuse.
@@ -29,6 +39,13 @@ pub struct GatewayOptions {
     pub most: Settings,
 }
 
+impl GatewayOptions {
+    /// The settings of a new session.
+    pub(super) fn variables(&self) -> Variables {
+        Variables::starting(self.statements, self.most, self.isolation, self.locking)
+    }
+}
+
 impl Default for GatewayOptions {
     fn default() -> Self {
         let statements = Options::default();
@@ -38,6 +55,10 @@ impl Default for GatewayOptions {
         Self {
             resend_ticks: 10,
             idle_ticks: 3_000,
+            idle_lock_ticks: 3_000,
+            tick_ms: 10,
+            isolation: Isolation::default(),
+            locking: Locking::Off,
             max_commit_bytes: 16 << 20,
             cached_statements: 256,
             steps_at_once: STEPS_AT_ONCE.get() as u64,

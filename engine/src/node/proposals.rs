@@ -14,8 +14,8 @@ pub(super) type Key = (ClientId, u64);
 /// A command that was proposed and is not applied here yet.
 struct Proposal {
     command: Arc<[u8]>,
-    /// The tick at which it was last sent.
-    sent: u64,
+    /// The tick at which it was last sent. `None` if it goes over the link to the lock table, which repeats it itself.
+    sent: Option<u64>,
 }
 
 #[derive(Default)]
@@ -33,7 +33,12 @@ impl Proposals {
     /// Proposes the end of a transaction.
     pub fn add(&mut self, key: Key, command: Arc<[u8]>, now: u64) {
         self.send(Arc::clone(&command));
-        self.open.insert(key, Proposal { command, sent: now });
+        self.open.insert(key, Proposal { command, sent: Some(now) });
+    }
+
+    /// Waits for a command that takes another way to the leader.
+    pub fn expect(&mut self, key: Key, command: Arc<[u8]>) {
+        self.open.insert(key, Proposal { command, sent: None });
     }
 
     /// Sends a command once.
@@ -42,9 +47,9 @@ impl Proposals {
     }
 
     pub fn send_again(&mut self, now: u64, is_late: impl Fn(u64) -> bool) {
-        for proposal in self.open.values_mut().filter(|proposal| is_late(proposal.sent)) {
+        for proposal in self.open.values_mut().filter(|proposal| proposal.sent.is_some_and(&is_late)) {
             probe!("a late proposal was sent again");
-            proposal.sent = now;
+            proposal.sent = Some(now);
             self.to_send.push(Arc::clone(&proposal.command));
         }
     }

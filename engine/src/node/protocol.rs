@@ -11,6 +11,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+pub use super::locks::LockMessage;
 use crate::mvcc::Version;
 use crate::raft::{Envelope, NodeId};
 use crate::sql::{Error, Output, types::Value};
@@ -87,6 +88,7 @@ pub enum Message {
         /// An encoded [`super::command::Command`].
         command: Arc<[u8]>,
     },
+    Locks(Box<LockMessage>),
 }
 
 impl Message {
@@ -94,6 +96,7 @@ impl Message {
         match self {
             Self::Raft(envelope) => envelope.from,
             Self::Propose { from, .. } => *from,
+            Self::Locks(message) => message.from,
         }
     }
 
@@ -101,6 +104,7 @@ impl Message {
         match self {
             Self::Raft(envelope) => envelope.to,
             Self::Propose { to, .. } => *to,
+            Self::Locks(message) => message.to,
         }
     }
 }

@@ -85,6 +85,11 @@ impl Reads {
         !self.confirmed.is_empty()
     }
 
+    /// Whether [`Reads::take_ready`] has any.
+    pub fn are_ready(&self, applied: Index) -> bool {
+        self.confirmed.iter().any(|(index, _)| *index <= applied)
+    }
+
     /// Takes the requests whose read index the replica has applied.
     pub fn take_ready(&mut self, applied: Index) -> Vec<Waiter> {
         let is_ready = |(index, _): &mut (Index, Vec<Waiter>)| {

@@ -3,8 +3,10 @@
 use std::sync::Arc;
 
 use super::job::Canceller;
-use super::protocol::{Reply, ReplyBody};
+use super::locks::LockWait;
+use super::protocol::{ClientId, Reply, ReplyBody};
 use crate::mvcc::Time;
+use crate::sql::locking::Locker;
 use crate::sql::{self, Prepared, SessionState, SqlState, Variables, types::Value};
 
 pub(super) struct Session {
@@ -16,6 +18,7 @@ pub(super) struct Session {
     /// What its newest request waits for. A newer request replaces it.
     pub waiting: Waiting,
     pub state: SessionState,
+    pub locker: Locker,
     /// The client's number of the transaction that `state` has open, or had last.
     pub transaction: u64,
     /// The tick at which its newest request came.
@@ -28,6 +31,8 @@ pub(super) enum Waiting {
     Read(Execution),
     /// A statement, which may run as a job.
     Job(Canceller),
+    /// The answer of the lock table.
+    Locks(Box<LockWait>),
     /// A Commit or Resolve command to be applied here.
     Commit {
         /// The client's number of the transaction.
@@ -36,6 +41,8 @@ pub(super) enum Waiting {
         error: Option<sql::Error>,
         /// The session's settings from the commit on; `None` leaves them as they are.
         variables: Option<Variables>,
+        /// The statement to run again after a conflict, if it is a transaction of its own.
+        again: Option<Execution>,
     },
 }
 
@@ -51,9 +58,18 @@ pub(super) struct Execution {
 
 impl Session {
     /// Opens a session at tick `now`, for the client's Connect `request`.
-    pub fn new(connection: u64, request: u64, now: u64, variables: Variables) -> Self {
-        let state = SessionState::new(variables);
-        Self { connection, request, answer: None, waiting: Waiting::Nothing, state, transaction: 0, active: now }
+    pub fn new(client: ClientId, connection: u64, request: u64, now: u64, variables: Variables) -> Self {
+        let (state, locker) = (SessionState::new(variables), Locker::new(client));
+        Self {
+            connection,
+            request,
+            answer: None,
+            waiting: Waiting::Nothing,
+            state,
+            locker,
+            transaction: 0,
+            active: now,
+        }
     }
 
     /// Whether it has this transaction of the client open.

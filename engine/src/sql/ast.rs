@@ -1,10 +1,11 @@
 //! The syntax tree of statements. Names are not resolved yet, and types are not known.
 
-use super::algebra::{Binary, Is, JoinKind, Quantifier, SetOperator, Unary};
+use super::algebra::{Binary, Is, JoinKind, Quantifier, SetOperator, Unary, Wait};
 use super::as_of::AsOf;
 use super::schema::Action;
 use super::settings::Setting;
 use super::types::{DataType, Value};
+use crate::locks::Mode;
 use crate::mvcc::Isolation;
 
 /// A parsed statement. It depends on nothing but its text, so it can be cached and executed repeatedly.
@@ -61,10 +62,16 @@ impl Statement {
         self.as_of
     }
 
-    /// Whether the statement certainly writes nothing.
+    /// Whether a transaction keeps its snapshot from this statement on.
+    pub(super) fn takes_snapshot(&self) -> bool {
+        !matches!(self.node, Node::LockTables(_) | Node::Show(_) | Node::Types(_))
+    }
+
+    /// Whether the statement certainly writes nothing. A query that takes locks for its transaction counts as a write.
     pub fn is_read_only(&self) -> bool {
         match &self.node {
-            Node::Transaction(_) | Node::Query(_) | Node::Show(_) | Node::Types(_) => true,
+            Node::Query(query) => !query.takes_locks(),
+            Node::Transaction(_) | Node::Show(_) | Node::Types(_) => true,
             // EXPLAIN ANALYZE executes its statement.
             Node::Explain { analyze, statement } => !analyze || matches!(**statement, Node::Query(_)),
             _ => false,
@@ -102,6 +109,7 @@ pub(super) enum Node {
     Update(Box<Update>),
     Delete(Box<Delete>),
     Truncate(Truncate),
+    LockTables(LockTables),
     CreateTable(CreateTable),
     CreateIndex(CreateIndex),
     CreateView(CreateView),
@@ -128,6 +136,31 @@ pub(super) struct Query {
     pub order_by: Vec<Order>,
     pub limit: Option<Expr>,
     pub offset: Option<Expr>,
+    pub locks: Vec<LockRows>,
+}
+
+impl Query {
+    /// Whether the query itself, and not a subquery, asks for a lock that ends with the transaction.
+    fn takes_locks(&self) -> bool {
+        let is_lock = |item: &Item| matches!(item, Item::Expr { expr: Expr::Call(call), .. } if call.name.contains("_advisory_xact_"));
+        !self.locks.is_empty() || matches!(&self.body, Body::Select(select) if select.items.iter().any(is_lock))
+    }
+}
+
+/// FOR UPDATE and the like.
+#[derive(Clone, Debug, PartialEq)]
+pub(super) struct LockRows {
+    pub mode: Mode,
+    /// The items of FROM that it applies to; all if the list is empty.
+    pub of: Vec<String>,
+    pub wait: Wait,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub(super) struct LockTables {
+    pub tables: Vec<Name>,
+    pub mode: Mode,
+    pub waits: bool,
 }
 
 /// A common table of WITH.

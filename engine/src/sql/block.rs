@@ -9,14 +9,14 @@ use super::ast::{Kind, Statement};
 use super::error::{Error, Failure, SqlState};
 use super::output::Output;
 use super::settings::{Setting, Variables};
-use crate::mvcc::{Savepoint, Txn};
+use crate::mvcc::{Mark, Savepoint, Txn};
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct Block {
     pub txn: Txn,
     failed: bool,
     /// The oldest first, each with the settings at that point. A reused name hides the older savepoint.
-    savepoints: Vec<(String, Savepoint, Option<Box<Changed>>)>,
+    savepoints: Vec<(String, Savepoint, Option<Box<Changed>>, Mark)>,
     /// `None` until the transaction changes a setting.
     changed: Option<Box<Changed>>,
 }
@@ -36,15 +36,17 @@ impl Block {
     }
 
     /// Records that a statement has failed. From now on only ROLLBACK and ROLLBACK TO are possible; COMMIT rolls back.
+    /// The locks since the last savepoint are free at once, so that the victim of a deadlock blocks nobody.
     pub fn fail(&mut self) {
         self.failed = true;
+        self.txn.roll_back_claims(self.savepoints.last().map(|(.., mark)| *mark).unwrap_or_default());
     }
 
     /// Records that a statement has panicked, so its partial writes cannot be trusted. Drops the savepoints, which
     /// leaves only a rollback of the whole transaction.
     pub fn abandon(&mut self) {
-        self.failed = true;
         self.savepoints.clear();
+        self.fail();
         self.changed = None;
     }
 
@@ -99,7 +101,7 @@ impl Block {
         }
         Ok(match kind {
             Kind::Savepoint(name) => {
-                self.savepoints.push((name, self.txn.savepoint(), self.changed.clone()));
+                self.savepoints.push((name, self.txn.savepoint(), self.changed.clone(), self.txn.mark()));
                 Output::Savepoint
             }
             // Releasing a savepoint also releases the later ones.
@@ -112,8 +114,9 @@ impl Block {
                 let position = self.find(&name)?;
                 // The savepoint itself stays, so that the transaction can return to it again.
                 self.savepoints.truncate(position + 1);
-                let (_, savepoint, changed) = &self.savepoints[position];
+                let (_, savepoint, changed, mark) = &self.savepoints[position];
                 self.txn.rollback_to(*savepoint);
+                self.txn.roll_back_claims(*mark);
                 self.changed.clone_from(changed);
                 self.failed = false;
                 Output::Rollback

@@ -75,6 +75,8 @@ states! {
     SERIALIZATION_FAILURE = b"40001";
     /// It is unknown whether the statement took effect, for example because the connection failed.
     STATEMENT_COMPLETION_UNKNOWN = b"40003";
+    /// Transactions wait for each other in a cycle, and this one is the youngest.
+    DEADLOCK_DETECTED = b"40P01";
     /// The object belongs to the system, so users cannot change it.
     INSUFFICIENT_PRIVILEGE = b"42501";
     SYNTAX_ERROR = b"42601";
@@ -128,6 +130,10 @@ states! {
     STATEMENT_TOO_COMPLEX = b"54001";
     /// The object is in use.
     OBJECT_IN_USE = b"55006";
+    /// A lock is in use, and the statement does not wait for it any longer.
+    LOCK_NOT_AVAILABLE = b"55P03";
+    /// The statement needs the lock table before it can run. A session handles this, so its client never sees it.
+    LOCKS_FIRST = b"55L01";
     /// The statement was cancelled, or exceeded its time limit.
     QUERY_CANCELED = b"57014";
     /// Reading or writing a temporary file failed.

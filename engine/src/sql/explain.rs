@@ -106,6 +106,9 @@ fn describe(node: &Node) -> String {
             }
         }
         Node::Number { input, partition } => format!("Number: within {}", list(partition, &names(input))),
+        Node::Lock { locks, .. } => {
+            format!("Lock rows: {}", locks.iter().map(|lock| &*lock.table.name).collect::<Vec<_>>().join(", "))
+        }
         Node::Limit { offset, limit, .. } => {
             let part =
                 |name: &str, expr: &Option<Expr>| expr.as_ref().map(|expr| format!("{name}: {}", show(expr, &[])));
@@ -231,6 +234,7 @@ fn names(node: &Node) -> Vec<String> {
         Node::Filter { input, .. }
         | Node::Sort { input, .. }
         | Node::Limit { input, .. }
+        | Node::Lock { input, .. }
         | Node::Distinct { input } => names(input),
         Node::Number { input, .. } => {
             let mut names = names(input);

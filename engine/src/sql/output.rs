@@ -47,6 +47,7 @@ pub enum Output {
     Savepoint,
     Release,
     Set,
+    LockTable,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

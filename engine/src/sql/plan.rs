@@ -14,12 +14,13 @@ use super::error::{Error, Failure};
 use super::executor::{self, Clock, Profile, Rows, Settings, Spill};
 use super::explain::explain;
 use super::functions::Registry;
+use super::locking;
 use super::optimizer::{self, Facts};
 use super::output::{Output, Write};
 use super::settings::Variables;
 use super::types::{Column, DataType, Value};
 use crate::latch::Latch;
-use crate::mvcc::{Read, Snapshot, Transaction};
+use crate::mvcc::{Snapshot, Transaction};
 
 #[derive(Clone, Copy, Debug)]
 pub struct Options {
@@ -75,6 +76,8 @@ pub struct Plan {
     /// The plan contains data, such as rows of a system table, and must not be reused.
     momentary: bool,
     optimized: bool,
+    /// Whether it asks for locks by name.
+    has_locks: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -142,9 +145,9 @@ impl Plan {
         }
         let computed = matches!(node, ast::Node::Show(_) | ast::Node::Types(_));
         let momentary = binder.is_momentary() || computed || matches!(body, Body::Direct(_));
-        let optimized = environment.options.optimize;
+        let (optimized, has_locks) = (environment.options.optimize, binder.has_locks());
         let (seen, current) = (catalog.into_seen(), Latch::new(txn.snapshot()));
-        Ok(Self { body, seen, current, params: params.to_vec(), momentary, optimized })
+        Ok(Self { body, seen, current, params: params.to_vec(), momentary, optimized, has_locks })
     }
 
     /// Whether the plan can be reused: for these parameters, for the schema that the transaction sees, and with these
@@ -192,6 +195,18 @@ impl Plan {
         result
     }
 
+    /// Whether the rows of a query may leave for the client while it runs. The statement then cannot run again, so it
+    /// needs its locks first.
+    pub(crate) fn streams(&self, txn: &dyn Transaction) -> Result<bool> {
+        let streams = !self.has_locks && matches!(self.body, Body::Query { .. });
+        match txn.claims().filter(|_| streams) {
+            Some(claims) if claims.lacks_locks() => return Err(locking::locks_first().into()),
+            Some(mut claims) => claims.attempt.has_streamed = true,
+            None => {}
+        }
+        Ok(streams)
+    }
+
     /// Starts a query whose rows the caller pulls. `None` if the statement is not a query; use [`Plan::execute`] then.
     pub fn open<'a>(&'a self, context: &'a executor::Context<'a>) -> Result<Option<Rows<'a>>> {
         match &self.body {
@@ -229,6 +244,7 @@ impl Body {
             ast::Node::Show(what) => show(what, facts.catalog(), environment)?,
             ast::Node::Types(statement) => types::explain(statement, binder.params(), facts, environment)?,
             ast::Node::Truncate(_)
+            | ast::Node::LockTables(_)
             | ast::Node::CreateTable(_)
             | ast::Node::CreateIndex(_)
             | ast::Node::CreateView(_)
@@ -256,6 +272,7 @@ impl Body {
                 let rows = executor::collect(node, &context)?;
                 return Ok(Output::Select { columns: columns.clone(), rows });
             }
+            Self::Direct(ast::Node::LockTables(tables)) => return locking::lock_tables(tables, txn),
             Self::Direct(node) => return ddl::execute(node, txn, environment.functions),
             Self::Explain { analyze, body } => {
                 return Ok(Output::Explain { text: body.explain(*analyze, params, txn, environment)? });
@@ -334,7 +351,7 @@ fn show(what: &str, catalog: &Catalog<'_>, environment: Environment<'_>) -> Resu
     let variables = environment.variables();
     let (columns, rows) = match what {
         "tables" => {
-            let objects = catalog.objects(Read::Schema)?;
+            let objects = catalog.objects(catalog.to_show())?;
             let names = objects.into_iter().filter(|(_, object)| !matches!(object, Object::Index(_)));
             (vec![text("table_name")], names.map(|(name, _)| vec![name.into()]).collect())
         }

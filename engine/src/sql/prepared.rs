@@ -18,6 +18,13 @@ pub struct Prepared {
     plan: Latch<Option<Arc<Plan>>>,
 }
 
+/// The plan is only a cache.
+impl PartialEq for Prepared {
+    fn eq(&self, other: &Self) -> bool {
+        self.statement == other.statement
+    }
+}
+
 impl Prepared {
     pub fn new(statement: impl Into<Arc<Statement>>) -> Self {
         Self { statement: statement.into(), plan: Latch::default() }

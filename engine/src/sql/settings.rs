@@ -4,13 +4,17 @@
 //! a maximum. Time is measured in steps and not by a clock, so that a statement that takes too long fails at the same
 //! point everywhere: [`STEPS_PER_MILLISECOND`] steps count as one millisecond of `statement_timeout`.
 
+mod definitions;
+
 use std::sync::Arc;
 
+use self::definitions::DEFINITIONS;
 use super::VERSION;
 use super::ast::Kind;
 use super::binder::nearest;
 use super::error::{Error, SqlState};
 use super::executor::{STEPS_PER_MILLISECOND, Settings};
+use super::locking::Locking;
 use super::parse::{self, Limits};
 use super::plan::Options;
 use super::types::Value;
@@ -68,6 +72,8 @@ struct Values {
     text: Limits,
     isolation: Isolation,
     read_only: bool,
+    locking: Locking,
+    lock_timeout: u64,
     application_name: String,
 }
 
@@ -77,6 +83,7 @@ enum Form {
     Switch(fn(&mut Values) -> &mut bool),
     Number(Number),
     Isolation(fn(&mut Values) -> &mut Isolation),
+    Locking,
     Text(fn(&mut Values) -> &mut String),
     /// Cannot change: it has the first value, and accepts any of them, which mean the same.
     Fixed(&'static [&'static str]),
@@ -114,136 +121,6 @@ struct Definition {
     about: &'static str,
 }
 
-const fn unbounded(_: &Settings) -> u64 {
-    u64::MAX
-}
-
-// Sorted by name, as SHOW ALL lists them.
-const DEFINITIONS: [Definition; 18] = [
-    Definition {
-        name: "application_name",
-        form: Form::Text(|values| &mut values.application_name),
-        about: "What the client calls itself.",
-    },
-    Definition {
-        name: "client_encoding",
-        form: Form::Fixed(&["UTF8", "UTF-8", "UNICODE"]),
-        about: "The encoding of texts.",
-    },
-    Definition {
-        name: "client_min_messages",
-        form: Form::Fixed(&["notice", "warning", "error", "log"]),
-        about: "Has no effect: only errors are reported.",
-    },
-    Definition {
-        name: "datestyle",
-        form: Form::Fixed(&["ISO, MDY", "ISO"]),
-        about: "Has no effect: there are no date types.",
-    },
-    Definition {
-        name: "default_transaction_isolation",
-        form: Form::Isolation(|values| &mut values.isolation),
-        about: "The default isolation level.",
-    },
-    Definition {
-        name: "default_transaction_read_only",
-        form: Form::Switch(|values| &mut values.read_only),
-        about: "Whether transactions are read-only by default.",
-    },
-    Definition {
-        name: "extra_float_digits",
-        form: Form::Fixed(&["1", "2", "3"]),
-        about: "Has no effect: floats are shown with the fewest digits that identify them.",
-    },
-    Definition { name: "integer_datetimes", form: Form::Fixed(&["on"]), about: "Always on; for client compatibility." },
-    Definition {
-        name: "max_expression_depth",
-        form: Form::Number(Number {
-            unit: Unit::None,
-            range: (10, parse::MAX_DEPTH as u64),
-            unlimited: false,
-            get: |values| Slot::Size(&mut values.text.depth),
-            most: unbounded,
-        }),
-        about: "The maximum nesting depth of an expression.",
-    },
-    Definition {
-        name: "max_statement_length",
-        form: Form::Number(Number {
-            unit: Unit::Bytes,
-            range: (1 << 10, 64 << 20),
-            unlimited: false,
-            get: |values| Slot::Size(&mut values.text.length),
-            most: unbounded,
-        }),
-        about: "The maximum length of a statement's text.",
-    },
-    Definition {
-        name: "max_steps",
-        form: Form::Number(Number {
-            unit: Unit::None,
-            range: (1, u64::MAX),
-            unlimited: true,
-            get: |values| Slot::Long(&mut values.limits.steps),
-            most: |most| most.steps,
-        }),
-        about: "The maximum number of rows that a statement may process; 0 means no limit.",
-    },
-    Definition {
-        name: "optimizer",
-        form: Form::Switch(|values| &mut values.optimizer),
-        about: "Whether statements are optimized.",
-    },
-    Definition {
-        name: "search_path",
-        form: Form::Fixed(&["public", "\"$user\", public", "public, pg_catalog", "pg_catalog, public", ""]),
-        about: "The schemas searched for unqualified table names.",
-    },
-    Definition {
-        name: "standard_conforming_strings",
-        form: Form::Fixed(&["on"]),
-        about: "Always on: a backslash in a string is an ordinary character.",
-    },
-    Definition {
-        name: "statement_timeout",
-        form: Form::Number(Number {
-            unit: Unit::Milliseconds,
-            range: (1, u64::MAX),
-            unlimited: true,
-            get: |values| Slot::Long(&mut values.limits.timeout),
-            most: unbounded,
-        }),
-        about: "The time limit of a statement, where 1000 steps count as a millisecond; 0 means no limit.",
-    },
-    Definition {
-        name: "temp_file_limit",
-        form: Form::Number(Number {
-            unit: Unit::Bytes,
-            range: (0, u64::MAX),
-            unlimited: false,
-            get: |values| Slot::Long(&mut values.limits.temporary),
-            most: |most| most.temporary,
-        }),
-        about: "The maximum size of a statement's temporary files.",
-    },
-    Definition {
-        name: "timezone",
-        form: Form::Fixed(&["UTC", "GMT", "Etc/UTC"]),
-        about: "Has no effect: there are no time types.",
-    },
-    Definition {
-        name: "work_mem",
-        form: Form::Number(Number {
-            unit: Unit::Bytes,
-            range: (64 << 10, 1 << 40),
-            unlimited: false,
-            get: |values| Slot::Size(&mut values.limits.memory),
-            most: |most| most.memory as u64,
-        }),
-        about: "The memory limit of a statement, and the maximum size of its result.",
-    },
-];
-
 impl Default for Variables {
     fn default() -> Self {
         Self::new(Options::default(), Settings::UNLIMITED)
@@ -252,12 +129,24 @@ impl Default for Variables {
 
 impl Variables {
     /// The settings of a new session, from its initial options and the maxima of its limits.
-    pub fn new(Options { optimize, settings }: Options, most: Settings) -> Self {
+    pub fn new(options: Options, most: Settings) -> Self {
+        Self::starting(options, most, Isolation::default(), Locking::ReadCommitted)
+    }
+
+    /// Like [`Variables::new`], with the initial modes of transactions.
+    pub(crate) fn starting(
+        Options { optimize, settings }: Options,
+        most: Settings,
+        isolation: Isolation,
+        locking: Locking,
+    ) -> Self {
         let values = Values {
             optimizer: optimize,
             limits: settings,
             text: Limits::default(),
-            isolation: Isolation::default(),
+            isolation,
+            locking,
+            lock_timeout: u64::MAX,
             read_only: false,
             application_name: String::new(),
         };
@@ -277,6 +166,26 @@ impl Variables {
     /// The default isolation level, and whether transactions are read-only by default.
     pub fn modes(&self) -> (Isolation, bool) {
         (self.values.isolation, self.values.read_only)
+    }
+
+    pub(crate) fn locking(&self) -> Locking {
+        self.values.locking
+    }
+
+    /// For how many milliseconds a statement may wait for a lock.
+    pub(crate) fn longest_wait(&self) -> Option<u64> {
+        Some(self.values.lock_timeout.min(self.values.limits.timeout)).filter(|ms| *ms < u64::MAX)
+    }
+
+    /// The error after [`Variables::longest_wait`].
+    pub(crate) fn waited_too_long(&self) -> Error {
+        let (state, name, ms) = if self.values.lock_timeout < self.values.limits.timeout {
+            (SqlState::LOCK_NOT_AVAILABLE, "lock_timeout", self.values.lock_timeout)
+        } else {
+            (SqlState::QUERY_CANCELED, "statement_timeout", self.values.limits.timeout)
+        };
+        Error::new(state, format!("the statement has waited for a lock for {ms} ms"))
+            .with_hint(format!("pg_locks shows who has it; try again, or raise {name}"))
     }
 
     /// SET SESSION CHARACTERISTICS.
@@ -326,7 +235,13 @@ impl Variables {
             (Form::Number(number), None) => (number.get)(&mut self.values).put((number.get)(initial).get()),
             (Form::Isolation(get), None) => *get(&mut self.values) = *get(initial),
             (Form::Text(get), None) => *get(&mut self.values) = std::mem::take(get(initial)),
+            (Form::Locking, None) => self.values.locking = initial.locking,
             (Form::Fixed(_), None) => {}
+            (Form::Locking, Some(value)) => {
+                let locking = Locking::ALL.into_iter().find(|locking| locking.name().eq_ignore_ascii_case(value));
+                self.values.locking =
+                    locking.ok_or_else(|| invalid(name, value, "it must be on, read committed or off"))?;
+            }
             (Form::Switch(get), Some(value)) => {
                 *get(&mut self.values) = match value.to_ascii_lowercase().as_str() {
                     "on" | "true" | "yes" | "1" => true,
@@ -386,7 +301,7 @@ impl Variables {
             datatype: match definition.form {
                 Form::Switch(_) => "bool",
                 Form::Number(_) => "integer",
-                Form::Isolation(_) | Form::Text(_) | Form::Fixed(_) => "string",
+                Form::Isolation(_) | Form::Locking | Form::Text(_) | Form::Fixed(_) => "string",
             },
             can_change: true,
         });
@@ -412,6 +327,7 @@ impl Variables {
             Form::Switch(get) => if *get(values) { "on" } else { "off" }.to_string(),
             Form::Number(number) => number.show((number.get)(values).get()),
             Form::Isolation(get) => level_name(*get(values)).to_string(),
+            Form::Locking => values.locking.name().to_string(),
             Form::Text(get) => std::mem::take(get(values)),
             Form::Fixed(choices) => choices[0].to_string(),
         }

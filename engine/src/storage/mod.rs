@@ -92,6 +92,10 @@ pub trait Storage {
     }
     /// Makes all applied batches durable.
     fn flush(&mut self) -> Result<(), Error>;
+    /// Whether nothing outlives the process, so that a flush has no effect.
+    fn is_volatile(&self) -> bool {
+        false
+    }
     /// What [`Storage::flush`] has to do now. Others can use the store while it runs. `None` if only `flush` can do it.
     fn flushing(&self) -> Option<Flushing> {
         None

@@ -139,6 +139,7 @@ pub(super) fn engine(
         storage: storage.or_pages(record, disk.sector),
         flush_every,
         cached_statements,
+        locks: false,
     }
 }
 

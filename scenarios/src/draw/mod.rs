@@ -98,6 +98,7 @@ impl Scenario {
         environment::slow_readers(&mut options, &mut engine, &mut knobs);
 
         let plan = clients::Plan::draw(&mut region("workload").record(), &size, overrides.scenario);
+        engine.locks = plan.workload.locks().unwrap_or(options.percent(30));
         let clients = (1..=size.clients)
             .map(|id| plan.program(id, size.share(id), &mut Region::client(input, seed, id)))
             .collect();

@@ -16,6 +16,7 @@ mod ddl;
 mod foreign_key;
 mod index;
 mod job_queue;
+mod locks;
 mod long_fork;
 mod register;
 mod rows;
@@ -43,6 +44,7 @@ use session::{Ended, Session};
 pub use append::MicroOperation;
 pub use ddl::{SchemaChange, Way};
 pub use foreign_key::OnDelete;
+pub use locks::Guard;
 pub(crate) use register::first_value;
 pub use rows::RowOperation;
 pub use run::{FinalRead, Setup, SetupError, run_client, run_final, run_oldest, run_setup, run_write};
@@ -223,7 +225,7 @@ macro_rules! define {
 }
 
 // The order decides which bytes of a seed or of a fuzzing corpus select a workload, so new files go to the end.
-collect! { [register bank append write_skew long_fork time_travel unique foreign_key index ddl sql job_queue shared_tables] }
+collect! { [register bank append write_skew long_fork time_travel unique foreign_key index ddl sql job_queue shared_tables locks] }
 
 /// What differs between workloads. `self` has the data.
 ///
@@ -346,6 +348,11 @@ pub(crate) trait Definition {
         false
     }
 
+    /// Whether transactions must wait for locks, or must not. `None` if the checks hold either way.
+    fn locks(&self) -> Option<bool> {
+        None
+    }
+
     /// The isolation level that transactions must have. `None` if the workload does not record their reads and writes.
     fn level(&self) -> Option<Level> {
         Some(Level::StrongSnapshotIsolation)
@@ -384,6 +391,11 @@ impl Workload {
     /// Whether nodes must know the time, because transactions read the past by time.
     pub fn needs_time(&self) -> bool {
         self.definition().needs_time()
+    }
+
+    /// The value that [`EngineOptions::locks`](crate::EngineOptions::locks) must have, if the checks depend on it.
+    pub fn locks(&self) -> Option<bool> {
+        self.definition().locks()
     }
 }
 

@@ -375,7 +375,7 @@ impl<'a, C: Client> Session<'a, C> {
 
 /// Whether the transaction lost a conflict with another one.
 pub(super) fn is_conflict(error: &Error) -> bool {
-    error.state == SqlState::SERIALIZATION_FAILURE
+    matches!(error.state, SqlState::SERIALIZATION_FAILURE | SqlState::DEADLOCK_DETECTED)
 }
 
 /// The oldest position that the database can read, if it refuses an older one. Only the text of the error names it.
@@ -390,5 +390,5 @@ fn oldest_kept(error: &Error) -> Option<u64> {
 /// that is too old.
 pub(super) fn is_expected(error: &Error) -> bool {
     let code = error.state.code();
-    matches!(code, "25P01" | "40000" | "40001" | "72000") || matches!(&code[..2], "08" | "53" | "57")
+    matches!(code, "25P01" | "40000" | "40001" | "40P01" | "72000") || matches!(&code[..2], "08" | "53" | "57")
 }

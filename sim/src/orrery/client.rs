@@ -128,7 +128,10 @@ impl SimClient {
     }
 
     fn next_gateway(&mut self) {
-        self.state.connection = None;
+        // Like the end of a TCP connection, this frees the locks of the session if it arrives.
+        if let Some(connection) = self.state.connection.take().filter(|_| self.universe.scenario.engine.locks) {
+            self.send(connection, Body::Disconnect);
+        }
         self.state.gateway = self.state.gateway % self.universe.scenario.nodes + 1;
     }
 

@@ -31,6 +31,8 @@ pub fn read(
         // The gateway sends a lost proposal or read again until the log or the leader has answered it.
         gauge("unanswered-requests", backlog.unanswered as u64, 0),
         gauge("queued-commands", backlog.queued as u64, 0),
+        // A session that is idle with locks ends soon, and so does the link of a gateway that is gone.
+        gauge("locks", node.locks().len() as u64, 0),
         gauge("files", disk.files().len() as u64, FILES),
         gauge("uncollected-versions", store.uncollected()? as u64, 0),
     ];

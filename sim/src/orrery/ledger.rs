@@ -149,6 +149,7 @@ fn transaction(command: &[u8]) -> Option<Transaction> {
         Ok(
             Command::Commit { client, transaction, .. }
             | Command::CommitAt { client, transaction, .. }
+            | Command::CommitLocked { client, transaction, .. }
             | Command::Resolve { client, transaction },
         ) => Some((client, transaction)),
         Ok(Command::Collect { .. } | Command::Advance { .. }) | Err(_) => None,
@@ -167,7 +168,9 @@ pub fn label(entry: &Entry) -> String {
 fn words(command: &[u8]) -> String {
     match Command::decode(command) {
         Ok(
-            Command::Commit { client, transaction, commit, .. } | Command::CommitAt { client, transaction, commit, .. },
+            Command::Commit { client, transaction, commit, .. }
+            | Command::CommitAt { client, transaction, commit, .. }
+            | Command::CommitLocked { client, transaction, commit, .. },
         ) => {
             let writes = counted(commit.writes.len(), "write");
             format!("commit of c{client}.{transaction} ({writes}, read at {})", commit.snapshot)
@@ -207,6 +210,7 @@ fn output(output: &Output) -> String {
         Output::DropView => "view dropped".to_string(),
         Output::AlterTable => "table altered".to_string(),
         Output::Truncate => "table emptied".to_string(),
+        Output::LockTable => "table locked".to_string(),
         Output::Analyze => "statistics gathered".to_string(),
         Output::Savepoint => "savepoint set".to_string(),
         Output::Release => "savepoint released".to_string(),

@@ -5,6 +5,7 @@ mod client;
 mod contents;
 mod gauges;
 mod ledger;
+mod locks;
 mod node;
 mod packet;
 mod running;

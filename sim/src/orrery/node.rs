@@ -1,17 +1,20 @@
 //! A node of the engine, as a [`Node`] of a universe.
 
+use std::cell::Cell;
 use std::collections::BTreeSet;
 
+use checkers::Violation;
 use checkers::raft::HardState;
 use engine::disk::ErrorKind;
 use engine::node::{self, Config, Decided, Error, GatewayOptions, Job, Ready};
 use engine::raft::{self, Entry, Payload};
+use engine::sql::Locking;
 use engine::storage;
 use scenarios::{AnyStorage, EngineOptions, Scenario};
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::running::Running;
-use super::{Packet, contents, gauges};
+use super::{Packet, contents, gauges, locks};
 use crate::hardware::disk::SimDisk;
 use crate::hardware::draw::Dice;
 use crate::hardware::network::Address;
@@ -35,6 +38,8 @@ pub struct OrreryNode {
     /// Decides how long their accesses to the store take.
     paces: Dice,
     client_timeout_ms: u32,
+    /// The steps of the lock table when it was checked last.
+    lock_steps: Cell<u64>,
 }
 
 impl OrreryNode {
@@ -49,6 +54,7 @@ impl OrreryNode {
             ready: Ready::default(),
             jobs: Vec::new(),
             running: Vec::new(),
+            lock_steps: Cell::new(0),
             paces: Dice::of([seed, 0, 0, 0]),
             client_timeout_ms: scenario.client_timeout_ms,
         })
@@ -71,6 +77,10 @@ fn config(scenario: &Scenario, id: u8) -> Config {
         gateway: GatewayOptions {
             resend_ticks: u64::from(options.election_ticks),
             cached_statements: options.cached_statements as usize,
+            tick_ms: u64::from(options.tick_ms),
+            // A client that has been silent for twice its timeout has gone to another gateway.
+            idle_lock_ticks: u64::from(scenario.client_timeout_ms.div_ceil(options.tick_ms)) * 2,
+            locking: if options.locks { Locking::On } else { Locking::Off },
             ..GatewayOptions::default()
         },
         flush_every: u64::from(options.flush_every),
@@ -210,6 +220,12 @@ impl Node for OrreryNode {
 
     fn unpersisted(&self) -> Option<u64> {
         Some(self.node.raft().unpersisted()?.entries.first()?.index)
+    }
+
+    fn check(&self) -> Result<(), Violation> {
+        // Most turns do not change the table.
+        let steps = self.node.lock_steps();
+        if self.lock_steps.replace(steps) == steps { Ok(()) } else { locks::check(self) }
     }
 
     fn gauges(&self, clients: u64) -> Result<Vec<Gauge>, String> {

@@ -27,6 +27,7 @@ impl Packet {
         match self {
             Self::Peer(Message::Raft(envelope)) => MessageKind::from(&envelope.message),
             Self::Peer(Message::Propose { .. }) => MessageKind::Propose,
+            Self::Peer(Message::Locks(_)) => MessageKind::Locks,
             Self::Request(_) => MessageKind::Request,
             Self::Reply(_) => MessageKind::Reply,
         }
@@ -60,6 +61,7 @@ impl Packet {
                 envelope.term << 48 ^ detail
             }
             Self::Peer(Message::Propose { command, .. }) => xxhash_rust::xxh3::xxh3_64(command),
+            Self::Peer(Message::Locks(message)) => message.fingerprint(),
             Self::Request(request) => request.client << 32 ^ request.request,
             Self::Reply(reply) => reply.client << 32 ^ reply.request,
         }
@@ -93,6 +95,7 @@ impl Packet {
                 _ => String::new(),
             },
             Self::Peer(Message::Propose { command, .. }) => ledger.proposal(command),
+            Self::Peer(Message::Locks(message)) => message.to_string(),
             Self::Request(request) => ledger.request(request),
             Self::Reply(reply) => ledger.reply(reply),
         }

@@ -218,7 +218,7 @@ impl Witness<Orrery> for OrreryWitness {
     fn accuses(&mut self, node: u8, anomaly: &str, message: &str) -> Vec<What> {
         // If the node has made a promise that its disk could forget, that was probably the mistake, and not this step.
         let place = keeper(anomaly).filter(|_| !self.promised_too_much[usize::from(node)]);
-        let mistake = place.map(|place| Mistake { text: format!("breaks a rule of Raft: {message}"), place });
+        let mistake = place.map(|place| Mistake { text: format!("breaks a rule: {message}"), place });
         mistake.into_iter().map(film).collect()
     }
 }

@@ -96,6 +96,7 @@ impl<S: System> Universe<S> {
         }
         self.observe_status(id, &status);
         self.observe_packets(id, &status, output);
+        self.judge(node.check(), id);
         if let Some(&(last, _)) = output.applied.last() {
             let mut monitor = self.monitor.borrow_mut();
             let mut result = monitor.committed(usize::from(id), status.commit);

@@ -118,6 +118,11 @@ impl<P> Default for Output<P> {
 pub trait Node {
     type Packet: Packet;
 
+    /// Checks what must hold within the node after each turn.
+    fn check(&self) -> Result<(), Violation> {
+        Ok(())
+    }
+
     /// What recovery found on the disk.
     fn repair(&self) -> Repair;
 

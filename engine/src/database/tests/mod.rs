@@ -5,6 +5,7 @@ mod files;
 mod full;
 mod keys;
 mod large;
+mod locks;
 mod schedules;
 mod sessions;
 mod threads;

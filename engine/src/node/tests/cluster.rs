@@ -128,7 +128,11 @@ impl Cluster {
         let mut more = true;
         while more {
             more = node.ready(&mut ready).unwrap();
-            let lost = |message: &Message| self.lose_proposals && matches!(message, Message::Propose { .. });
+            let lost = |message: &Message| match message {
+                Message::Raft(_) => false,
+                Message::Propose { .. } => self.lose_proposals,
+                Message::Locks(message) => self.lose_proposals && message.to_string().contains("commits"),
+            };
             self.network.extend(ready.messages.drain(..).filter(|message| !lost(message)));
             self.replies.append(&mut ready.replies);
             self.jobs.extend(ready.jobs.drain(..).map(|job| (id, job)));

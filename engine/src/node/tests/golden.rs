@@ -1,6 +1,6 @@
 //! Golden scripts with SQL clients. The prefix of a command names its client.
 //!
-//! - `cluster SIZE [retention=N] [idle=TICKS] [limit=BYTES]`, which starts all nodes and makes node 1 the leader
+//! - `cluster SIZE [retention=N] [idle=TICKS] [limit=BYTES] [locks=on]`, which starts all nodes and makes node 1 the leader
 //! - `CLIENT: connect NODE`, `CLIENT: disconnect`
 //! - `CLIENT: abandon`: the client forgets the transaction that it has begun
 //! - `CLIENT: sql STATEMENT [parameters...]`: a request, and its answer
@@ -21,8 +21,8 @@ use crate::golden::Script;
 use crate::node::GatewayOptions;
 use crate::node::protocol::{Body, ReplyBody, Request};
 use crate::raft::{self, NodeId};
-use crate::sql::Output;
 use crate::sql::types::Value;
+use crate::sql::{Locking, Output};
 
 #[derive(Default)]
 struct Runner {
@@ -68,6 +68,7 @@ impl Runner {
             cluster.gateway = GatewayOptions {
                 idle_ticks: args.take_key("idle").map_or(Ok(default.idle_ticks), str::parse)?,
                 max_commit_bytes: args.take_key("limit").map_or(Ok(default.max_commit_bytes), str::parse)?,
+                locking: if args.take_key("locks").is_some() { Locking::On } else { Locking::Off },
                 ..default
             };
             cluster.ids().into_iter().for_each(|id| cluster.start(id));
@@ -241,8 +242,10 @@ golden_scripts! {
     duplicates,
     leader_change,
     limits,
+    locks,
     lost_answers,
     lost_gateway,
+    lost_locks,
     read_committed,
     recovery,
 }

@@ -13,6 +13,6 @@ mod walk;
 
 pub use expression::{Binary, Expr, Is, Quantifier, Subquery, SubqueryKind, Unary};
 pub use node::{
-    Access, Aggregate, AggregateCall, AggregateMethod, Join, JoinKind, JoinMethod, KeyRange, Node, Recursive, Scan,
-    SetOperator, SortKey,
+    Access, Aggregate, AggregateCall, AggregateMethod, Join, JoinKind, JoinMethod, KeyRange, Node, Recursive, RowLock,
+    Scan, SetOperator, SortKey, Wait,
 };

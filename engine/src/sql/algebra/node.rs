@@ -7,6 +7,7 @@ use super::super::functions::AggregateFunction;
 use super::super::schema::Table;
 use super::super::types::Value;
 use super::Expr;
+use crate::locks::Mode;
 
 /// An operator with its inputs. All rows of one operator have the same width.
 #[derive(Clone, Debug, PartialEq)]
@@ -49,6 +50,13 @@ pub enum Node {
         input: Box<Self>,
         partition: Vec<Expr>,
     },
+    /// Locks the table rows from which each row was made.
+    Lock {
+        input: Box<Self>,
+        /// The key of the row for each of `locks`. NULL, as from an outer join, locks nothing.
+        keys: Vec<Expr>,
+        locks: Vec<RowLock>,
+    },
     /// OFFSET and LIMIT. Both are expressions without columns.
     Limit {
         input: Box<Self>,
@@ -84,6 +92,24 @@ pub enum Node {
         id: usize,
         width: usize,
     },
+}
+
+/// How a query locks the rows of one table.
+#[derive(Clone, Debug, PartialEq)]
+pub struct RowLock {
+    pub table: Arc<Table>,
+    pub mode: Mode,
+    pub wait: Wait,
+}
+
+/// What a query does about a row that another transaction has locked. Of several clauses, the greatest counts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Wait {
+    Block,
+    /// SKIP LOCKED.
+    Skip,
+    /// NOWAIT.
+    Fail,
 }
 
 /// The recursive term of a common table expression. It runs until it adds no rows.
@@ -256,6 +282,7 @@ impl Node {
             Self::Scan(scan) => scan.columns.len(),
             Self::Filter { input, .. }
             | Self::Sort { input, .. }
+            | Self::Lock { input, .. }
             | Self::Limit { input, .. }
             | Self::Distinct { input } => input.width(),
             Self::Project { exprs, .. } => exprs.len(),

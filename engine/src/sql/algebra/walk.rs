@@ -226,7 +226,9 @@ impl Node {
                 }
             }
             Self::Filter { predicate, .. } => f(predicate),
-            Self::Project { exprs, .. } | Self::Number { partition: exprs, .. } => exprs.iter().for_each(f),
+            Self::Project { exprs, .. } | Self::Number { partition: exprs, .. } | Self::Lock { keys: exprs, .. } => {
+                exprs.iter().for_each(f);
+            }
             Self::Join(join) => {
                 join.on.iter().for_each(&mut *f);
                 if let JoinMethod::Hash { keys, residual } | JoinMethod::Merge { keys, residual } = &join.method {
@@ -269,7 +271,9 @@ impl Node {
                 }
             }
             Self::Filter { predicate, .. } => f(predicate),
-            Self::Project { exprs, .. } | Self::Number { partition: exprs, .. } => exprs.iter_mut().for_each(f),
+            Self::Project { exprs, .. } | Self::Number { partition: exprs, .. } | Self::Lock { keys: exprs, .. } => {
+                exprs.iter_mut().for_each(f);
+            }
             Self::Join(join) => {
                 join.on.iter_mut().for_each(&mut *f);
                 if let JoinMethod::Hash { keys, residual } | JoinMethod::Merge { keys, residual } = &mut join.method {
@@ -301,6 +305,7 @@ impl Node {
             Self::Filter { input, .. }
             | Self::Project { input, .. }
             | Self::Number { input, .. }
+            | Self::Lock { input, .. }
             | Self::Sort { input, .. }
             | Self::Limit { input, .. }
             | Self::Distinct { input } => f(input, 0),
@@ -329,6 +334,7 @@ impl Node {
             Self::Filter { input, .. }
             | Self::Project { input, .. }
             | Self::Number { input, .. }
+            | Self::Lock { input, .. }
             | Self::Sort { input, .. }
             | Self::Limit { input, .. }
             | Self::Distinct { input } => f(input, 0),

@@ -213,7 +213,7 @@ impl Binder<'_> {
         // `merged` hides the columns of `excluded` from bare names, which therefore mean the existing row.
         let excluded = Scope::of_table(table, "excluded").columns.into_iter();
         let excluded = excluded.map(|column| Named { merged: true, ..column }).collect();
-        scope.append(Scope { columns: excluded, keys: Vec::new() }, width);
+        scope.append(Scope { columns: excluded, ..Scope::default() }, width);
         let scoped = self.scoped(&scope, Context::default(), "DO UPDATE");
         let set = self.assignments(assignments, table, scoped)?;
         let filter = filter.as_ref().map(|filter| scoped.condition(filter, "WHERE")).transpose()?;

@@ -344,7 +344,9 @@ impl Scoped<'_, '_> {
         let generic = resolved.function == functions::Function::Coalesce || name == "nullif";
         let datatype = if all_null && generic { None } else { Some(resolved.result) };
         let mut function = resolved.function;
+        self.binder.has_locks.update(|has| has || function.uses_session());
         if function.reads_catalog() {
+            self.binder.prepare_listing(function.name())?;
             function = function.with(self.binder.listing()?);
         }
         Ok(Typed::new(Expr::Call(function, args), datatype))

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::super::algebra::{Binary, Expr, Is, Join, JoinKind, JoinMethod, Node, Scan};
+use super::super::algebra::{Binary, Expr, Is, Join, JoinKind, JoinMethod, Node, RowLock, Scan};
 use super::super::ast;
 use super::super::catalog::{Relation, system_table};
 use super::super::error::{Error, SqlState};
@@ -53,8 +53,9 @@ impl Binder<'_> {
             ast::From::Table { name, alias } => self.relation(name, alias.as_ref(), surroundings.plain),
             ast::From::Query { query, lateral, alias } => {
                 let context = if *lateral { surroundings.lateral } else { surroundings.plain };
-                let query = self.bind_query(query, context)?;
-                named(query, alias.as_ref().map_or("", |alias| &alias.name), alias.as_ref())
+                let called = alias.as_ref().map_or("", |alias| &alias.name);
+                let query = self.bind_query(query, Context { locks: context.locks.within(called), ..context })?;
+                named(query, called, alias.as_ref())
             }
             ast::From::Join { left: first, right, kind, condition } => self.deeper(|| {
                 let first = self.one_of_from(first, surroundings)?;
@@ -96,6 +97,7 @@ impl Binder<'_> {
             return named(Query { node, columns: common.columns.to_vec() }, called, alias);
         }
         if let Some(table) = system_table(name.schema.as_deref(), &name.name) {
+            self.prepare_listing(table.name)?;
             let rows = table.rows(&*self.listing()?);
             let output = |(name, datatype): (&str, _)| Output {
                 name: name.to_string(),
@@ -116,6 +118,12 @@ impl Binder<'_> {
                     scope.columns.retain(|column| column.position < *count);
                 }
                 rename(&mut scope.columns, called, alias)?;
+                if let Some((mode, wait)) = context.locks.of(called) {
+                    self.has_locks.set(true);
+                    let node = target(&table, called).node;
+                    scope.locks.push((table.columns.len(), RowLock { table, mode, wait }));
+                    return Ok(From { node, scope });
+                }
                 Ok(From { node: Node::Scan(Box::new(Scan::all(table, called.to_string()))), scope })
             }
             Some(Relation::View(view)) => {
@@ -126,7 +134,9 @@ impl Binder<'_> {
                 self.views.set(self.views.get() + 1);
                 // A view is stored as text, so it is parsed and bound again for each statement.
                 let parsed = super::super::parse::parse_query(&view.query)?;
-                let query = self.deeper(|| self.view(&parsed, &view.shapes));
+                let within =
+                    Context { shapes: Some(&view.shapes), locks: context.locks.within(called), ..Context::default() };
+                let query = self.deeper(|| self.bind_query(&parsed, within));
                 self.views.set(self.views.get() - 1);
                 let mut query = query?;
                 for (column, name) in query.columns.iter_mut().zip(&view.columns) {

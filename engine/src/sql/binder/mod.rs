@@ -9,6 +9,7 @@ mod aggregate;
 mod dml;
 mod expression;
 mod from;
+mod locks;
 mod query;
 mod scope;
 mod select;
@@ -31,6 +32,7 @@ use super::types::{Column, DataType};
 pub(super) use dml::{Check, Delete, Insert, OnConflict, Returning, Target, Update, column, primary_key_name};
 pub(super) use scope::nearest;
 
+use locks::Locks;
 use scope::Scope;
 use typed::Typed;
 
@@ -53,6 +55,8 @@ pub(super) struct Binder<'a> {
     /// Whether the plan contains the rows of a system table. Such a plan must not be cached, since the catalog keys
     /// that it was made from do not cover these rows.
     momentary: Cell<bool>,
+    /// Whether the plan asks for locks by name.
+    has_locks: Cell<bool>,
     /// The session's settings, which system tables show.
     variables: Option<&'a Variables>,
     listing: OnceCell<Arc<Listing>>,
@@ -87,6 +91,7 @@ struct Context<'c> {
     commons: Option<&'c Commons<'c>>,
     /// Inside a view: the numbers of columns that its tables had when it was created. `*` expands to these.
     shapes: Option<&'c [(String, usize)]>,
+    locks: Locks<'c>,
 }
 
 impl<'c> Context<'c> {
@@ -119,8 +124,8 @@ struct Commons<'c> {
 
 impl<'a> Binder<'a> {
     pub fn new(catalog: &'a Catalog<'a>, functions: &'a Registry, params: &'a [Option<DataType>]) -> Self {
-        let (next_common, depth, views, momentary, listing) = Default::default();
-        Self { catalog, functions, params, next_common, depth, views, momentary, variables: None, listing }
+        let (next_common, depth, views, momentary, has_locks, listing) = Default::default();
+        Self { catalog, functions, params, next_common, depth, views, momentary, has_locks, variables: None, listing }
     }
 
     pub fn with_variables(self, variables: &'a Variables) -> Self {
@@ -141,7 +146,7 @@ impl<'a> Binder<'a> {
             }
         }
         let settings = self.variables.map_or_else(Vec::new, |variables| variables.listed(self.catalog.modes()));
-        let listing = Listing::new(relations, types, self.functions.all().collect(), settings);
+        let listing = Listing::new(relations, types, self.functions.all().collect(), settings, self.catalog.locks());
         Ok(Arc::clone(self.listing.get_or_init(|| Arc::new(listing))))
     }
 
@@ -153,6 +158,19 @@ impl<'a> Binder<'a> {
     /// Whether the plan is valid for one execution only.
     pub fn is_momentary(&self) -> bool {
         self.momentary.get()
+    }
+
+    pub fn has_locks(&self) -> bool {
+        self.has_locks.get()
+    }
+
+    /// Makes sure that the listing will have the locks, if a system table or function shows them. Only a statement that runs has
+    /// the settings of its session: the definition of a view needs no rows.
+    fn prepare_listing(&self, name: &str) -> Result<()> {
+        if self.variables.is_some() && matches!(name, "pg_locks" | "pg_blocking_pids") {
+            self.catalog.need_locks()?;
+        }
+        Ok(())
     }
 
     pub fn query(&self, query: &ast::Query) -> Result<Query> {
@@ -244,6 +262,8 @@ impl<'a> Binder<'a> {
         context: Context<'s>,
         clause: &'static str,
     ) -> expression::Scoped<'s, 'a> {
+        // A subquery in an expression locks only what it asks for itself.
+        let context = Context { locks: Locks::default(), ..context };
         expression::Scoped { binder: self, scope, context, aliases: &[], aggregates: None, clause }
     }
 

@@ -8,12 +8,15 @@ use super::expression::cast_all;
 use super::scope::Scope;
 use super::select::project;
 use super::typed::{Typed, common_of, common_type};
-use super::{Binder, Commons, Context, Output, Query, Result};
+use super::{Binder, Commons, Context, Locks, Output, Query, Result};
 
 impl Binder<'_> {
     pub(super) fn bind_query(&self, query: &ast::Query, context: Context<'_>) -> Result<Query> {
+        // The clauses behind a query in parentheses are its own, and none applies to common tables.
+        let own = [context.locks.own, &query.locks].concat();
+        let (locks, context) = (Locks { own: &own, ..context.locks }, Context { locks: Locks::default(), ..context });
         let body = &|context: Context<'_>| {
-            let Query { node, columns } = self.ordered(query, context)?;
+            let Query { node, columns } = self.ordered(query, Context { locks, ..context })?;
             Ok((node, columns))
         };
         let (node, columns) = self.with(&query.with, query.recursive, context, body)?;
@@ -173,6 +176,7 @@ impl Binder<'_> {
                     SetOperator::Intersect => "INTERSECT",
                     SetOperator::Except => "EXCEPT",
                 };
+                context.locks.refuse(name)?;
                 let left = self.deeper(|| self.body(left, context))?;
                 let right = self.deeper(|| self.body(right, context))?;
                 set(name, *operator, *all, left, right)

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use super::super::algebra::Expr;
+use super::super::algebra::{Expr, RowLock};
 use super::super::error::{Error, SqlState};
 use super::super::schema::Table;
 use super::super::types::DataType;
@@ -14,6 +14,8 @@ pub(super) struct Scope {
     pub columns: Vec<Named>,
     /// The primary keys of the tables in the row.
     pub keys: Vec<TableKey>,
+    /// The tables whose rows the query locks, each with the position of the row's key.
+    pub locks: Vec<(usize, RowLock)>,
 }
 
 /// A primary key within a joined row.
@@ -51,7 +53,7 @@ impl Scope {
         });
         let key = TableKey { columns: table.primary_key.clone(), table: 0..table.columns.len() };
         let keys = if table.primary_key.is_empty() { Vec::new() } else { vec![key] };
-        Self { columns: columns.collect(), keys }
+        Self { columns: columns.collect(), keys, locks: Vec::new() }
     }
 
     /// The output columns of a query, under an alias.
@@ -64,7 +66,7 @@ impl Scope {
             position,
             merged: false,
         });
-        Self { columns: columns.collect(), keys: Vec::new() }
+        Self { columns: columns.collect(), ..Self::default() }
     }
 
     pub fn has_table(&self, table: &str) -> bool {
@@ -80,6 +82,7 @@ impl Scope {
             table: table.start + width..table.end + width,
         });
         self.keys.extend(shifted);
+        self.locks.extend(other.locks.into_iter().map(|(position, lock)| (position + width, lock)));
     }
 
     /// Whether the columns for which `same` holds determine `column`, because a whole primary key is among them. That

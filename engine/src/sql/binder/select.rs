@@ -62,6 +62,10 @@ impl Binder<'_> {
                 Error::unsupported("a function that returns rows, or row_number, in a query with groups").into()
             );
         }
+        context.locks.check_names(&scope)?;
+        if !scope.locks.is_empty() && (groups_rows || select.distinct || !numbers.is_empty()) {
+            context.locks.refuse("groups, DISTINCT or a window function")?;
+        }
         node = numbered(node, numbers);
         if groups_rows {
             let exprs = items.iter().map(|item| &item.expr).chain(keys.iter().map(|key| &key.expr)).chain(&having);
@@ -97,6 +101,8 @@ impl Binder<'_> {
             });
             key.expr = Expr::Column(position);
         }
+        let first_row_key = exprs.len();
+        exprs.extend(scope.locks.iter().map(|(position, _)| Expr::Column(*position)));
         let hidden = exprs.len() > width;
         node = project(node, exprs);
         if select.distinct {
@@ -109,6 +115,11 @@ impl Binder<'_> {
         }
         if !keys.is_empty() {
             node = Node::Sort { input: Box::new(node), keys, first: None };
+        }
+        if !scope.locks.is_empty() {
+            let (keys, locks) =
+                (first_row_key..).map(Expr::Column).zip(scope.locks.into_iter().map(|(_, lock)| lock)).unzip();
+            node = Node::Lock { input: Box::new(node), keys, locks };
         }
         if hidden {
             node = Node::Project { input: Box::new(node), exprs: (0..width).map(Expr::Column).collect() };

@@ -24,16 +24,18 @@ use serde::{Deserialize, Serialize};
 use super::ast;
 use super::binder::nearest;
 use super::error::{Error, Failure, SqlState};
+use super::locking;
 use super::schema::Table;
 use crate::encoding::{keycode, value};
+use crate::locks::Entry;
+use crate::mvcc::space::{OBJECT, SCHEMA};
 use crate::mvcc::{Isolation, Read, Transaction};
 
 pub use statistics::{ColumnStatistics, Statistics};
 pub(super) use system::find as system_table;
 pub use system::{FUNCTIONS, Listing};
 
-const NEXT_TABLE: &[u8] = &[0];
-const OBJECT: u8 = 1;
+const NEXT_TABLE: &[u8] = &[SCHEMA];
 
 /// The object that a name stands for.
 #[derive(Clone, Debug, PartialEq)]
@@ -93,6 +95,13 @@ pub(super) enum Relation {
 }
 
 impl Relation {
+    pub fn table(&self) -> Option<&Table> {
+        match self {
+            Self::Table(table) => Some(table),
+            Self::View(_) => None,
+        }
+    }
+
     fn id(&self) -> u32 {
         match self {
             Self::Table(table) => table.id,
@@ -127,6 +136,23 @@ impl<'a> Catalog<'a> {
     /// The figures of the storage, each with its name.
     pub(super) fn storage(&self) -> Result<Vec<(String, String)>> {
         Ok(self.txn.storage()?.map(|report| report.rows()).unwrap_or_default())
+    }
+
+    /// The content of the lock table, if the session has fetched it for this statement.
+    pub fn locks(&self) -> Option<Arc<[Entry]>> {
+        self.txn.claims()?.attempt.known.listing.clone()
+    }
+
+    /// Stops the statement until the session has fetched [`Catalog::locks`].
+    pub fn need_locks(&self) -> Result<()> {
+        let attempt = &mut locking::claims(self.txn)?.attempt;
+        attempt.wants_listing = attempt.known.listing.is_none();
+        if attempt.wants_listing { Err(locking::locks_first().into()) } else { Ok(()) }
+    }
+
+    /// How to read all objects only to show them. No lock protects that, so a transaction with locks does not validate it.
+    pub fn to_show(&self) -> Read {
+        if self.txn.claims().is_some() { Read::Data } else { Read::Schema }
     }
 
     /// The keys that have been read, to validate a cached plan later.
@@ -234,7 +260,7 @@ impl<'a> Catalog<'a> {
 
     /// All tables and views, by name.
     pub fn relations(&self) -> Result<BTreeMap<String, Relation>> {
-        let relations = self.objects(Read::Schema)?.into_iter().filter_map(|(name, object)| match object {
+        let relations = self.objects(self.to_show())?.into_iter().filter_map(|(name, object)| match object {
             Object::Table(table) => Some((name, Relation::Table(Arc::new(table)))),
             Object::View(view) => Some((name, Relation::View(Arc::new(view)))),
             Object::Index(_) => None,
@@ -297,7 +323,7 @@ pub(super) fn next_table(txn: &mut dyn Transaction) -> Result<u32> {
     Ok(id)
 }
 
-fn object_key(name: &str) -> Vec<u8> {
+pub(super) fn object_key(name: &str) -> Vec<u8> {
     let mut key = Vec::with_capacity(name.len() + 1);
     key.push(OBJECT);
     key.extend_from_slice(name.as_bytes());

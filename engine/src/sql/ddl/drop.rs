@@ -3,8 +3,10 @@
 use super::super::ast::{self, DropKind};
 use super::super::catalog::{Object, Statistics, View, put_table, remove};
 use super::super::error::{Error, SqlState};
+use super::super::locking::claim_table;
 use super::super::schema::Table;
 use super::{Change, Result};
+use crate::locks::Mode;
 
 impl Change<'_> {
     pub(super) fn drop(&mut self, drop: &ast::Drop) -> Result<()> {
@@ -115,6 +117,7 @@ impl Change<'_> {
             }
         }
         for table in tables {
+            claim_table(self.txn, &table, Mode::AccessExclusive);
             self.clear(table.whole_range())?;
         }
         Ok(())

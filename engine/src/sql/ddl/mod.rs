@@ -3,7 +3,7 @@
 //! A schema change consists of ordinary writes, so it commits or fails with its transaction. It writes the definition
 //! of the table, which every statement on the table reads with validation. Where it depends on the rows, it reads all
 //! of them with validation. It therefore conflicts with every concurrent transaction on the table, and one of the two
-//! fails.
+//! waits, or fails if it takes no locks.
 
 mod alter;
 mod create;

@@ -13,11 +13,13 @@ use super::super::binder::{Binder, Target};
 use super::super::catalog::Catalog;
 use super::super::error::{Error, Failure, SqlState};
 use super::super::executor;
+use super::super::locking::claim_table;
 use super::super::schema::keys::{RowKey, encode_into};
 use super::super::schema::{Action, ForeignKey, Row, Table};
 use super::super::types::Value;
 use super::Writing;
 use super::write::{Change, apply, check_row};
+use crate::locks::Mode;
 use crate::mvcc::{Read, Transaction};
 
 type Result<T> = std::result::Result<T, Failure>;
@@ -150,6 +152,7 @@ impl References {
                 }
                 changes.push(Change { key: row_key, old: Some(old), new });
             }
+            claim_table(writing.txn, &child, Mode::RowExclusive);
             apply(&child, changes, writing.txn, self)?;
         }
         Ok(())
@@ -292,13 +295,13 @@ pub(in super::super) fn has_key(
     let same = |others: &[usize]| others.len() == columns.len() && others.iter().all(|other| columns.contains(other));
     if !table.primary_key.is_empty() && same(&table.primary_key) {
         let key = table.row_key(&RowKey::of(table, &row));
-        return Ok(txn.get(&key, Read::Constraint)?.is_some());
+        return Ok(txn.exists(&key)?);
     }
     for index in table.indexes.iter().filter(|index| index.unique) {
         let by: Vec<usize> = index.columns.iter().map(|by| by.column).collect();
         if same(&by) {
             let (key, _) = table.index_entry(index, &row, &RowKey::number(&[]));
-            return Ok(txn.get(&key, Read::Constraint)?.is_some());
+            return Ok(txn.exists(&key)?);
         }
     }
     let message = format!("a foreign key refers to columns of table {:?} that are no key", table.name);

@@ -10,15 +10,18 @@ mod foreign;
 mod write;
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use super::algebra::{Expr, Node};
 use super::binder::{Delete, Insert, OnConflict, Returning, Update};
 use super::error::{Error, Failure, SqlState};
 use super::executor::{self, Spool};
+use super::locking::claim_table;
 use super::plan::Environment;
 use super::schema::keys::RowKey;
 use super::schema::{Row, Table};
 use super::types::Value;
+use crate::locks::Mode;
 use crate::mvcc::{Past, Read, Transaction};
 
 pub(super) use foreign::{has_key, violation};
@@ -66,26 +69,50 @@ impl Writing<'_> {
         self.start(returning.into_iter().flat_map(|returning| &returning.exprs))
     }
 
-    fn collect(&self, node: &Node) -> Result<Spool> {
+    /// Reads the rows for a write to a table.
+    fn collect(&self, table: &Table, node: &Node) -> Result<Spool> {
+        claim_table(self.txn, table, Mode::RowExclusive);
         Spool::of(node, &self.context())
     }
 }
 
 /// The rows that a statement has met. A join can return a row several times, and only the first counts. Without one, the
 /// keys need no memory.
-struct Seen(Option<BTreeSet<RowKey>>);
+enum Seen {
+    Distinct,
+    Keys(BTreeSet<RowKey>),
+    /// The statement runs again after a wait. As in PostgreSQL, only the rows count that it had chosen before.
+    Chosen(Arc<Table>, Arc<BTreeSet<Vec<u8>>>),
+}
 
 impl Seen {
-    fn of(source: &Node) -> Self {
-        match source {
-            Node::Scan(_) => Self(None),
-            Node::Project { input, .. } | Node::Filter { input, .. } => Self::of(input),
-            _ => Self(Some(BTreeSet::new())),
+    fn of(source: &Node, txn: &dyn Transaction) -> Self {
+        let (mut node, mut has_query) = (source, false);
+        loop {
+            if matches!(node, Node::Scan(_) | Node::Filter { .. }) {
+                node.for_each_expr(&mut |expr| {
+                    expr.walk(0, &mut |_, expr| has_query |= matches!(expr, Expr::Subquery(_)));
+                });
+            }
+            node = match node {
+                Node::Project { input, .. } | Node::Filter { input, .. } => input,
+                Node::Scan(scan) => {
+                    // A subquery reads the new snapshot, so its condition may now choose only other rows.
+                    let chosen =
+                        txn.claims().filter(|_| !has_query).and_then(|claims| claims.attempt.known.chosen.clone());
+                    return chosen.map_or(Self::Distinct, |rows| Self::Chosen(Arc::clone(&scan.table), rows));
+                }
+                _ => return Self::Keys(BTreeSet::new()),
+            };
         }
     }
 
     fn is_new(&mut self, key: &RowKey) -> bool {
-        self.0.as_mut().is_none_or(|keys| keys.insert(key.clone()))
+        match self {
+            Self::Distinct => true,
+            Self::Keys(keys) => keys.insert(key.clone()),
+            Self::Chosen(table, rows) => rows.contains(&table.row_key(key)),
+        }
     }
 }
 
@@ -116,7 +143,7 @@ impl Written {
 
 pub(super) fn insert(insert: &Insert, writing: &mut Writing<'_>) -> Result<Written> {
     let Insert { target, source, conflict, returning } = insert;
-    let rows = writing.collect(source)?.rows();
+    let rows = writing.collect(&target.table, source)?.rows();
     // The source has been read and nothing is written yet: this is the state that later expressions see.
     let start = writing.start_of(returning.as_ref());
     let update = conflict.as_ref().and_then(|conflict| conflict.update.as_ref());
@@ -190,7 +217,7 @@ fn conflicting(
     let mut found = None;
     if !table.primary_key.is_empty() && meant(None) {
         let key = RowKey::of(table, row);
-        if txn.get(&table.row_key(&key), Read::Constraint)?.is_some() {
+        if txn.exists(&table.row_key(&key))? {
             found = Some(key);
         }
     }
@@ -206,7 +233,9 @@ fn conflicting(
         }
     }
     let Some(key) = found else { return Ok(None) };
-    let bytes = txn.get(&table.row_key(&key), Read::Constraint)?.ok_or_else(|| {
+    // DO NOTHING does not depend on the values of the row, so it need not lock them.
+    let read = if conflict.update.is_none() && txn.claims().is_some() { Read::Data } else { Read::Constraint };
+    let bytes = txn.get(&table.row_key(&key), read)?.ok_or_else(|| {
         Error::new(SqlState::INTERNAL_ERROR, format!("an index entry of table {:?} has no row", table.name))
     })?;
     Ok(Some((key, table.decode_row(&bytes)?)))
@@ -216,17 +245,17 @@ fn conflicting(
 /// besides.
 pub(super) fn update(update: &Update, writing: &mut Writing<'_>) -> Result<Written> {
     let Update { target, source, returning, .. } = update;
-    let parts = writing.collect(source)?;
+    let parts = writing.collect(&target.table, source)?;
     let start = writing.start_of(returning.as_ref());
     // All old keys go before the first new one comes, so several parts need two passes.
     let first_pass = parts.again();
     let has_two_passes = first_pass.is_some();
-    let mut seen = Seen::of(source);
+    let mut seen = Seen::of(source, writing.txn);
     for rows in first_pass.into_iter().flatten() {
         let changes = updates(update, rows?, &mut seen, &mut Vec::new(), writing)?;
         remove_old(&target.table, &changes, writing.txn)?;
     }
-    seen = Seen::of(source);
+    seen = Seen::of(source, writing.txn);
     let (mut count, mut written, mut references) = (0, Vec::new(), References::default());
     for rows in parts {
         let changes = updates(update, rows?, &mut seen, &mut written, writing)?;
@@ -276,10 +305,10 @@ fn updates(
 pub(super) fn delete(delete: &Delete, writing: &mut Writing<'_>) -> Result<Written> {
     let Delete { target, source, returning } = delete;
     let width = target.table.columns.len();
-    let parts = writing.collect(source)?;
+    let parts = writing.collect(&target.table, source)?;
     let start = writing.start_of(returning.as_ref());
     let (mut count, mut written, mut references) = (0, Vec::new(), References::default());
-    let mut seen = Seen::of(source);
+    let mut seen = Seen::of(source, writing.txn);
     for rows in parts {
         let mut changes = Vec::new();
         for mut row in rows? {

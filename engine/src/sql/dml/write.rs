@@ -7,6 +7,7 @@ use super::super::schema::keys::{RowKey, encode_into};
 use super::super::schema::{Index, Row, Table, row};
 use super::super::types::Value;
 use super::References;
+use crate::locks::Mode;
 use crate::mvcc::{Read, Transaction};
 
 type Result<T> = std::result::Result<T, Failure>;
@@ -120,7 +121,7 @@ pub(in super::super) fn put_row(table: &Table, row: &Row, txn: &mut dyn Transact
     let key = new_key(table, row, txn);
     let row_key = table.row_key(&key);
     // A fresh row number cannot exist, so that case needs no read, which would also be validated at commit.
-    if !table.primary_key.is_empty() && txn.read(&row_key, Read::Constraint)?.is_some() {
+    if !table.primary_key.is_empty() && txn.exists(&row_key)? {
         return Err(duplicate(table, &table.primary_key, row, &primary_key_name(table)));
     }
     for index in &table.indexes {
@@ -139,7 +140,7 @@ pub(in super::super) fn put_entry(
     txn: &mut dyn Transaction,
 ) -> Result<()> {
     let (entry, value) = table.index_entry(index, row, key);
-    if is_alone(index, row) && txn.read(&entry, Read::Constraint)?.is_some() {
+    if is_alone(index, row) && txn.exists(&entry)? {
         let columns: Vec<usize> = index.columns.iter().map(|by| by.column).collect();
         return Err(duplicate(table, &columns, row, &index.name));
     }
@@ -183,6 +184,10 @@ pub(super) fn remove_old(table: &Table, changes: &[Change], txn: &mut dyn Transa
             let before = table.index_entry(index, old, key);
             if moved || new.as_ref().is_none_or(|new| table.index_entry(index, new, key) != before) {
                 txn.delete(before.0)?;
+                // A unique index can be the target of a foreign key, which FOR KEY SHARE protects.
+                if let Some(mut claims) = txn.claims().filter(|claims| claims.implicit && index.unique) {
+                    claims.claim(&table.row_key(key), Mode::FOR_UPDATE);
+                }
             }
         }
         if moved {

@@ -102,6 +102,10 @@ impl<'e> Env<'e> {
                 }
                 Value::Null
             }
+            Expr::Call(function, args) if function.uses_session() => {
+                let args = args.iter().map(|arg| self.evaluate(arg, row)).collect::<Result<Vec<_>, _>>()?;
+                function.call_in(self.ctx.txn()?, &args.iter().collect::<Vec<_>>())?
+            }
             Expr::Call(function, args) => match args.as_slice() {
                 [a] => function.call(&[&*self.value(a, row)?])?,
                 [a, b] => function.call(&[&*self.value(a, row)?, &*self.value(b, row)?])?,

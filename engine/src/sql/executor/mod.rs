@@ -30,6 +30,7 @@ mod join;
 mod key_table;
 mod leftovers;
 mod like;
+mod lock;
 mod lookup_join;
 mod merge_join;
 mod pile;
@@ -214,6 +215,7 @@ fn build<'a>(node: &'a Node, ctx: &'a Context<'a>, depth: usize) -> Result<Boxed
         Node::Filter { input, predicate } => Box::new(row::Filter::new(ctx, below(input)?, predicate)),
         Node::Project { input, exprs } => Box::new(row::Project::new(ctx, below(input)?, exprs)),
         Node::Number { input, partition } => Box::new(row::Number::new(ctx, below(input)?, partition, node.width())),
+        Node::Lock { input, keys, locks } => Box::new(lock::Lock::new(ctx, below(input)?, keys, locks)?),
         Node::Join(join) => match &join.method {
             JoinMethod::NestedLoop => {
                 Surplus::boxed(join::NestedLoop::new(ctx, join, below(&join.left)?, below(&join.right)?))

@@ -23,7 +23,9 @@ use std::sync::Arc;
 
 use super::catalog::{self, Listing};
 use super::error::{Error, SqlState};
+use super::locking;
 use super::types::{DataType, Value};
+use crate::mvcc::{Claims, Transaction};
 
 pub(in crate::sql) use aggregate::names as aggregate_names;
 pub use aggregate::{AggregateFunction, AggregateResolved, aggregate, is_aggregate};
@@ -40,6 +42,8 @@ enum Code {
     Plain(Call),
     /// Also reads the system catalog.
     Catalog(fn(&Listing, &[&Value]) -> Result<Value, Error>),
+    /// Uses the locks of the session.
+    Session(fn(&mut Claims, &[&Value]) -> Value),
 }
 
 /// A scalar function with one signature. Overloads are separate values with the same name.
@@ -104,6 +108,16 @@ impl Scalar {
         Self { name, arguments, rest: None, result: Output::Is(result), strict: true, code: Code::Catalog(call) }
     }
 
+    /// Like [`Scalar::new`], for a function that uses the locks of its session.
+    pub(in crate::sql) const fn of_session(
+        name: &'static str,
+        arguments: &'static [Argument],
+        result: DataType,
+        call: fn(&mut Claims, &[&Value]) -> Value,
+    ) -> Self {
+        Self { name, arguments, rest: None, result: Output::Is(result), strict: true, code: Code::Session(call) }
+    }
+
     /// Calls the function with NULLs too.
     #[must_use]
     pub const fn with_nulls(mut self) -> Self {
@@ -152,6 +166,7 @@ impl Scalar {
         match (self.code, listing) {
             (Code::Plain(call), _) => call(args),
             (Code::Catalog(call), Some(listing)) => call(listing, args),
+            (Code::Session(_), _) => Err(locking::locks_first()),
             // Outside of a statement there is nothing in the catalog.
             (Code::Catalog(call), None) => call(&Listing::default(), args),
         }
@@ -264,6 +279,20 @@ impl Function {
     /// Whether the function needs the system catalog, which [`Function::with`] gives it.
     pub(in crate::sql) fn reads_catalog(&self) -> bool {
         matches!(self, Self::Scalar(Scalar { code: Code::Catalog(_), .. }))
+    }
+
+    /// Whether the function needs [`Function::call_in`].
+    pub(in crate::sql) fn uses_session(&self) -> bool {
+        matches!(self, Self::Scalar(Scalar { code: Code::Session(_), .. }))
+    }
+
+    pub(in crate::sql) fn call_in(&self, txn: &dyn Transaction, args: &[&Value]) -> Result<Value, Error> {
+        match self {
+            Self::Scalar(Scalar { code: Code::Session(call), .. }) if !args.contains(&&Value::Null) => {
+                Ok(call(&mut *locking::claims(txn)?, args))
+            }
+            _ => self.call(args),
+        }
     }
 
     pub(in crate::sql) fn with(self, listing: Arc<Listing>) -> Self {
@@ -385,6 +414,7 @@ static BUILT_IN: &[&[Scalar]] = &[
     pattern::FUNCTIONS,
     json::FUNCTIONS,
     catalog::FUNCTIONS,
+    locking::advisory::FUNCTIONS,
     #[cfg(test)]
     tests::FUNCTIONS,
 ];

@@ -275,7 +275,7 @@ impl Facts<'_> {
                 }
                 estimate
             }
-            Node::Number { input, .. } => plain(input, 1.0, weight::COPY),
+            Node::Number { input, .. } | Node::Lock { input, .. } => plain(input, 1.0, weight::COPY),
             Node::Join(join) => self.estimate_join(join),
             Node::Aggregate(aggregate) => {
                 let input = self.estimate(&aggregate.input);

@@ -60,6 +60,7 @@ pub(super) fn plan_can_fail(node: &Node) -> bool {
             !offset.iter().chain(limit).all(is_count)
         }
         Node::Aggregate(aggregate) => aggregate.calls.iter().any(call_can_fail),
+        Node::Lock { .. } => true,
         // Recursion may never end.
         Node::With { recursive, .. } => recursive.is_some(),
         _ => false,

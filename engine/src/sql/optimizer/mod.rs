@@ -29,7 +29,7 @@ mod prune;
 mod push;
 mod unnest;
 
-use super::algebra::{Binary, Expr, Node, SortKey, Subquery, SubqueryKind};
+use super::algebra::{Binary, Expr, Node, SortKey, Subquery, SubqueryKind, Wait};
 use super::functions;
 use super::types::{DataType, Value};
 
@@ -135,6 +135,14 @@ impl Facts<'_> {
             Node::Project { input, exprs } => {
                 Node::Project { input: Box::new(self.limited(*input, offset, limit)), exprs }
             }
+            Node::Lock { input, keys, locks } => {
+                let mut input = self.limited(*input, offset, limit);
+                // Later rows take the place of those that are skipped.
+                if locks.iter().any(|lock| lock.wait == Wait::Skip) {
+                    sort_all(&mut input);
+                }
+                Node::Lock { input: Box::new(input), keys, locks }
+            }
             Node::Sort { input, keys, first: None } => {
                 let first = first(offset, limit);
                 let known = match &first {
@@ -150,6 +158,15 @@ impl Facts<'_> {
             }
             other => self.plan(other),
         }
+    }
+}
+
+/// Undoes what [`Facts::limited`] has told a sort.
+fn sort_all(node: &mut Node) {
+    match node {
+        Node::Sort { first, .. } => *first = None,
+        Node::Project { input, .. } | Node::Lock { input, .. } => sort_all(input),
+        _ => {}
     }
 }
 

@@ -191,6 +191,17 @@ fn keep(node: Node, needed: &[bool]) -> (Node, Places) {
             places.push(Some(input.width()));
             (Node::Number { input: Box::new(input), partition }, places)
         }
+        Node::Lock { input, mut keys, locks } => {
+            let mut needed = needed.to_vec();
+            for key in &keys {
+                mark(key, &mut needed);
+            }
+            let (input, places) = keep(*input, &needed);
+            for key in &mut keys {
+                moved(key, &places);
+            }
+            (Node::Lock { input: Box::new(input), keys, locks }, places)
+        }
         Node::Limit { input, offset, limit } => {
             let (input, places) = keep(*input, needed);
             (Node::Limit { input: Box::new(input), offset, limit }, places)

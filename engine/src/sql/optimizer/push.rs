@@ -56,6 +56,11 @@ pub(super) fn push(node: Node, conditions: Vec<Expr>) -> Node {
             Node::Nothing { .. } => Node::Nothing { width },
             input => Node::Sort { input: Box::new(input), keys, first: None },
         },
+        // Rows that the outer query rejects need no lock.
+        Node::Lock { input, keys, locks } => {
+            let (below, above) = divide(conditions, |condition| (!can_fail(condition)).then(|| condition.clone()));
+            filtered(Node::Lock { input: Box::new(push(*input, below)), keys, locks }, above)
+        }
         Node::Distinct { input } => {
             let (below, above) = divide(conditions, of_equals);
             match push(*input, below) {

@@ -91,8 +91,7 @@ pub(super) fn query(mut query: ast::Query) -> Result<Node> {
                         return Err(Error::unsupported("WITH before INSERT of values"));
                     }
                 };
-                let (order_by, limit, offset) = (Vec::new(), None, None);
-                insert.source = Source::Query(Query { recursive, with, body, order_by, limit, offset });
+                insert.source = Source::Query(Query { recursive, with, ..super::system::plain(body) });
             }
             Node::Insert(Box::new(insert))
         }
@@ -111,7 +110,7 @@ fn source(source: ast::Query) -> Result<Source> {
     match *source.body {
         // Only VALUES directly in INSERT may contain DEFAULT, so any other query is converted as usual.
         SetExpr::Values(ast::Values { explicit_row: false, value_keyword: false, rows })
-            if bare && source.fetch.is_none() =>
+            if bare && source.fetch.is_none() && source.locks.is_empty() =>
         {
             let rows =
                 rows.into_iter().map(|row| row.content.into_iter().map(expression::convert_or_default).collect());

@@ -13,6 +13,7 @@ mod dml;
 mod escape;
 mod expand;
 mod expression;
+mod locks;
 mod message;
 mod nested;
 mod query;

@@ -34,7 +34,7 @@ pub(super) fn convert(query: ast::Query) -> Result<Query> {
         pipe_operators,
     } = query;
     refuse!(
-        !locks.is_empty() => "FOR UPDATE", for_clause.is_some() => "FOR",
+        for_clause.is_some() => "FOR",
         settings.is_some() || format_clause.is_some() => "a SETTINGS or FORMAT clause",
         !pipe_operators.is_empty() => "|>",
     );
@@ -76,6 +76,7 @@ pub(super) fn convert(query: ast::Query) -> Result<Query> {
         order_by,
         limit: limit.map(expression::convert).transpose()?,
         offset: offset.map(expression::convert).transpose()?,
+        locks: locks.into_iter().map(super::locks::rows).collect::<Result<_>>()?,
     })
 }
 
@@ -348,8 +349,8 @@ fn named(join: From, alias: Alias) -> From {
     let (filter, having, group_by) = Default::default();
     let (items, from) = (vec![Item::All { table: None }], vec![join]);
     let select = Select { distinct: false, expands: false, items, from, filter, group_by, having };
-    let (recursive, with, order_by, limit, offset) = Default::default();
-    let query = Query { recursive, with, body: Body::Select(Box::new(select)), order_by, limit, offset };
+    let (recursive, with, order_by, limit, offset, locks) = Default::default();
+    let query = Query { recursive, with, body: Body::Select(Box::new(select)), order_by, limit, offset, locks };
     From::Query { query: Box::new(query), lateral, alias: Some(alias) }
 }
 

@@ -223,5 +223,5 @@ fn rows(query: Query, width: usize, expr: Expr) -> Query {
     let select =
         Select { distinct: false, expands: false, items, from, filter: None, group_by: Vec::new(), having: None };
     let body = Body::Select(Box::new(select));
-    Query { recursive: false, with: Vec::new(), body, order_by: Vec::new(), limit: None, offset: None }
+    super::system::plain(body)
 }

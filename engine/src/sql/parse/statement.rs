@@ -8,7 +8,9 @@ use sqlparser::tokenizer::Token;
 use super::super::ast::{Drop, DropKind, Kind, Name, Node, Position, Truncate};
 use super::super::error::{Error, SqlState};
 use super::tokens::keyword;
-use super::{Result, ddl, dml, expected, parser_error, place_of, position, position_of, refuse, syntax, transaction};
+use super::{
+    Result, ddl, dml, expected, locks, parser_error, place_of, position, position_of, refuse, syntax, transaction,
+};
 
 const QUERIES: [Keyword; 3] = [Keyword::SELECT, Keyword::WITH, Keyword::VALUES];
 
@@ -269,6 +271,7 @@ fn convert(statement: ast::Statement) -> Result<Node> {
             let names = names.into_iter().map(user_object).collect::<Result<_>>()?;
             Node::Drop(Drop { what, names, if_exists, cascade })
         }
+        ast::Statement::Lock(lock) => Node::LockTables(locks::tables(lock)?),
         ast::Statement::Insert(statement) => Node::Insert(Box::new(dml::insert(statement)?)),
         ast::Statement::Update(statement) => Node::Update(Box::new(dml::update(statement)?)),
         ast::Statement::Delete(statement) => Node::Delete(Box::new(dml::delete(statement)?)),

@@ -71,5 +71,13 @@ pub(super) fn select(items: Vec<Expr>, from: Vec<From>, filter: Option<Expr>) ->
 }
 
 pub(super) fn plain(body: Body) -> Query {
-    Query { recursive: false, with: Vec::new(), body, order_by: Vec::new(), limit: None, offset: None }
+    Query {
+        recursive: false,
+        with: Vec::new(),
+        body,
+        order_by: Vec::new(),
+        limit: None,
+        offset: None,
+        locks: Vec::new(),
+    }
 }

@@ -5,7 +5,7 @@ use sqlparser::tokenizer::{Location, Span, Token, TokenWithSpan, Tokenizer};
 
 use super::super::error::{Error, SqlState};
 use super::dialect::{Orrery, follows_table};
-use super::{Limits, MAX_DEPTH, Result, depth, escape, message, nested, position, position_of, syntax};
+use super::{Limits, MAX_DEPTH, Result, depth, escape, locks, message, nested, position, position_of, syntax};
 
 /// Tokenizes a text, and checks it against the limits. The last token is [`Token::EOF`], at the end of the text.
 pub(super) fn tokens(sql: &str, limits: Limits) -> Result<Vec<TokenWithSpan>> {
@@ -19,6 +19,7 @@ pub(super) fn tokens(sql: &str, limits: Limits) -> Result<Vec<TokenWithSpan>> {
     let last = tokens.iter().rfind(|token| !is_space(token));
     let end = last.map_or(Location::new(1, 1), |token| token.span.end);
     tokens.push(TokenWithSpan { token: Token::EOF, span: Span::new(end, end) });
+    locks::rewrite(&mut tokens);
     let mut tokens = nested::disambiguate(rewritten(tokens));
     depth::check(&tokens, limits.depth.min(MAX_DEPTH))?;
     number_parameters(&mut tokens)?;

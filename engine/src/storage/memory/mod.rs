@@ -170,6 +170,10 @@ impl Storage for Memory {
         Ok(())
     }
 
+    fn is_volatile(&self) -> bool {
+        true
+    }
+
     fn flushing(&self) -> Option<Flushing> {
         Some(Box::new(|| Ok(())))
     }

@@ -177,6 +177,11 @@ impl Definition for SharedTables {
         Some(read_all(Start::Past(u64::MAX)))
     }
 
+    /// The model runs each statement at one snapshot. One that has waited combines two.
+    fn locks(&self) -> Option<bool> {
+        Some(false)
+    }
+
     fn level(&self) -> Option<Level> {
         None
     }

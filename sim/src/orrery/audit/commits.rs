@@ -35,7 +35,10 @@ impl Commits {
         let Reply { client, request, body } = reply;
         let transaction = self.asked.remove(&(*client, *request))?;
         let ReplyBody::Failed(error) = body else { return None };
-        if !ABORTED.contains(&error.state) {
+        // A transaction that knows of lost locks proposes no commit.
+        if !ABORTED.contains(&error.state)
+            || error.message.contains("lost its locks") && replica.fate(*client, transaction).is_none()
+        {
             return None;
         }
         let but = match replica.fate(*client, transaction) {

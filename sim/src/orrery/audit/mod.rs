@@ -148,6 +148,14 @@ pub mod places {
     pub const EQUAL_INTO: Place = Place { file: "engine/src/sql/schema/keys.rs", function: "equal_into" };
     /// A cached plan is still correct.
     pub const KEPT_PLAN: Place = Place { file: "engine/src/sql/prepared.rs", function: "plan" };
+    /// No lock is granted that conflicts with another one.
+    pub const DECIDE_LOCK: Place = Place { file: "engine/src/locks/table.rs", function: "decide" };
+    /// A request is answered as soon as nothing blocks it.
+    pub const STEP_LOCKS: Place = Place { file: "engine/src/locks/table.rs", function: "step" };
+    /// Each cycle of waiters is found.
+    pub const CYCLE: Place = Place { file: "engine/src/locks/deadlock.rs", function: "cycle" };
+    /// The end of a session releases its locks.
+    pub const END_SESSION: Place = Place { file: "engine/src/node/gateway.rs", function: "end" };
     /// After a restart, a store holds the same data as before.
     pub const RECOVER_STORE: Place = Place { file: "engine/src/storage/bitcask/recovery.rs", function: "recover" };
     /// A compaction copies all live data to the new file.
@@ -195,12 +203,16 @@ pub mod places {
         RANGES,
         EQUAL_INTO,
         KEPT_PLAN,
+        DECIDE_LOCK,
+        STEP_LOCKS,
+        CYCLE,
+        END_SESSION,
         RECOVER_STORE,
         COMPACT_SOME,
     ];
 }
 
-/// The function that keeps a rule of Raft, for an anomaly that the monitor has found. `None` if the observed step is
+/// The function that keeps a rule of Raft or of locks, for an anomaly that a monitor has found. `None` if the observed step is
 /// probably not the mistake itself, but only a consequence.
 pub fn keeper(anomaly: &str) -> Option<Place> {
     match anomaly {
@@ -214,6 +226,10 @@ pub fn keeper(anomaly: &str) -> Option<Place> {
         "commit-of-earlier-term" | "commit-without-quorum" => Some(places::ADVANCE_COMMIT),
         "false-acknowledgement" | "committed-entry-replaced" => Some(places::APPEND),
         "stale-read-index" => Some(places::START_ROUND),
+        "two-holders" => Some(places::DECIDE_LOCK),
+        "forgotten-waiter" => Some(places::STEP_LOCKS),
+        "undetected-deadlock" => Some(places::CYCLE),
+        "lock-without-owner" => Some(places::END_SESSION),
         "vote-for-older-log" => Some(places::UP_TO_DATE),
         _ => None,
     }

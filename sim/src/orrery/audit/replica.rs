@@ -72,10 +72,16 @@ impl Replica {
         assert_eq!(index, self.outcomes.len() as Index + 1, "entries are applied in order");
         let (mut decided, mut settled, mut collects, mut broken) = (None, None, false, None);
         if let Payload::Command(command) = &entry.payload {
-            match Command::decode(command) {
+            let command = Command::decode(command);
+            let (existing, is_attempt) = match &command {
+                Ok(Command::CommitLocked { existing, is_attempt, .. }) => (existing.clone(), *is_attempt),
+                _ => (Vec::new(), false),
+            };
+            match command {
                 Ok(
                     Command::Commit { client, transaction, commit, .. }
-                    | Command::CommitAt { client, transaction, commit, .. },
+                    | Command::CommitAt { client, transaction, commit, .. }
+                    | Command::CommitLocked { client, transaction, commit, .. },
                 ) => {
                     let known = self.known(client, transaction);
                     // A client sends its transaction again if an answer is lost. So several entries can be about the
@@ -83,8 +89,12 @@ impl Replica {
                     settled = known.as_ref().map(|(_, by)| *by);
                     let fate = match known {
                         Some((fate, _)) => fate,
-                        None => self.commit(index, client, transaction, commit, &mut broken),
+                        None => self.commit(index, commit, &existing, &mut broken),
                     };
+                    // After a conflict, the gateway makes another attempt under the same number.
+                    if settled.is_none() && (fate.is_ok() || !is_attempt) {
+                        self.clients.insert(client, (transaction, fate.clone(), index));
+                    }
                     decided = Some(Decided { client, transaction, fate });
                 }
                 Ok(Command::Resolve { client, transaction }) => {
@@ -123,15 +133,11 @@ impl Replica {
         }
     }
 
-    fn commit(
-        &mut self,
-        index: Index,
-        client: u64,
-        transaction: u64,
-        commit: Commit,
-        broken: &mut Option<Mistake>,
-    ) -> Fate {
-        let fate = self.validate(&commit).map(|()| index);
+    fn commit(&mut self, index: Index, commit: Commit, existing: &[Vec<u8>], broken: &mut Option<Mistake>) -> Fate {
+        let removed =
+            existing.iter().find_map(|key| self.versions.get(key)?.last().filter(|(_, value)| value.is_none()));
+        let removed = removed.map(|&(version, _)| Abort::Conflict { version, written: false });
+        let fate = self.validate(&commit).and(removed.map_or(Ok(index), Err));
         if fate.is_ok() {
             let problem = self.tables.commit(&commit.writes);
             *broken = problem.map(|problem| explain(problem, &self.versions, &commit, index));
@@ -140,7 +146,6 @@ impl Replica {
                 self.versions.entry(key).or_default().push((index, value));
             }
         }
-        self.clients.insert(client, (transaction, fate.clone(), index));
         fate
     }
 

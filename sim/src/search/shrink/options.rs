@@ -22,7 +22,8 @@ pub(super) const RATES: [fn(&mut Scenario) -> &mut u32; 11] = [
 ];
 
 /// Each of these makes one option plain.
-const PLAIN: [fn(&mut Scenario); 16] = [
+const PLAIN: [fn(&mut Scenario); 17] = [
+    |s| s.engine.locks = s.workload.locks().unwrap_or(false),
     |s| s.buggify = 0,
     |s| s.knobs.clear(),
     |s| s.core = (1..=s.nodes).collect(),

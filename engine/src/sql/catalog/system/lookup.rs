@@ -4,7 +4,7 @@
 use super::super::super::error::{Error, SqlState};
 use super::super::super::functions::{Argument, Scalar};
 use super::super::super::quote;
-use super::super::super::types::{DataType, Value};
+use super::super::super::types::{DataType, Element, Value};
 use super::super::Relation;
 use super::keys::{constraints_of, keys};
 use super::routines::signature;
@@ -71,6 +71,9 @@ pub static FUNCTIONS: &[Scalar] = &[
     Scalar::of_catalog("pg_get_function_identity_arguments", &[INTEGER], Text, arguments),
     Scalar::of_catalog("pg_get_function_result", &[INTEGER], Text, |listing, args| {
         Ok(optional(oid_of(args).and_then(|oid| signature(listing, oid)).map(|(_, _, result)| result)))
+    }),
+    Scalar::of_catalog("pg_blocking_pids", &[INTEGER], DataType::Array(Element::Integer), |listing, args| {
+        Ok(args.first().map_or(Value::Null, |session| super::locks::blocking(listing, session)))
     }),
     Scalar::of_catalog("current_setting", &[TEXT], Text, |listing, args| match setting(listing, args) {
         Value::Null => Err(Error::new(SqlState::UNDEFINED_OBJECT, format!("there is no setting {}", shown(args)))),

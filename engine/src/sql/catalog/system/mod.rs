@@ -9,6 +9,7 @@
 mod globals;
 mod information;
 mod keys;
+mod locks;
 mod lookup;
 mod relations;
 mod routines;
@@ -16,12 +17,14 @@ mod tables;
 mod types;
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use super::super::functions::Scalar;
 use super::super::schema::{Index, Table};
 use super::super::settings::Shown;
 use super::super::types::{DataType, Value};
 use super::{Relation, View};
+use crate::locks::Entry;
 
 pub use lookup::FUNCTIONS;
 pub use tables::SystemTable;
@@ -64,6 +67,7 @@ pub struct Listing {
     types: BTreeMap<String, Vec<DataType>>,
     functions: Vec<&'static Scalar>,
     settings: Vec<Shown>,
+    locks: Arc<[Entry]>,
 }
 
 impl Listing {
@@ -73,16 +77,14 @@ impl Listing {
         types: BTreeMap<String, Vec<DataType>>,
         functions: Vec<&'static Scalar>,
         settings: Vec<Shown>,
+        locks: Option<Arc<[Entry]>>,
     ) -> Self {
         let names = relations.iter().map(|(name, relation)| (relation.id(), name.clone())).collect();
-        Self { relations, names, types, functions, settings }
+        Self { relations, names, types, functions, settings, locks: locks.unwrap_or_default() }
     }
 
     fn tables(&self) -> impl Iterator<Item = &Table> {
-        self.relations.values().filter_map(|relation| match relation {
-            Relation::Table(table) => Some(&**table),
-            Relation::View(_) => None,
-        })
+        self.relations.values().filter_map(Relation::table)
     }
 
     /// The views, with the types of their columns.
@@ -94,10 +96,7 @@ impl Listing {
     }
 
     fn table(&self, name: &str) -> Option<&Table> {
-        match self.relations.get(name)? {
-            Relation::Table(table) => Some(table),
-            Relation::View(_) => None,
-        }
+        self.relations.get(name)?.table()
     }
 
     /// The table or view that owns an OID.
@@ -131,6 +130,7 @@ impl SystemTable {
             (_, "pg_constraint") => keys::constraints,
             (_, "pg_index") => keys::indexes,
             (_, "pg_indexes") => keys::definitions,
+            (_, "pg_locks") => locks::rows,
             (_, "pg_proc") => routines::routines,
             (_, "pg_tables") => relations::tables,
             (_, "pg_type") => types::types,

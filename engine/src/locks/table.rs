@@ -1,0 +1,215 @@
+//! The lock table: who holds which locks, and who waits.
+//!
+//! A request waits for the holders of conflicting locks, and for earlier requests that conflict. So a stream of readers
+//! cannot starve a writer. A request gets all its locks at once, so two single statements cannot deadlock.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Bound;
+
+use super::{Answer, Entry, Index, Lock, Owner, Request, Wanted};
+
+knob! {
+    /// How many further locks an [`Answer::Busy`] names. SKIP LOCKED would otherwise ask for each of those rows in turn.
+    NEIGHBOURS = "locks.busy_neighbours", 256, at least 0
+}
+
+#[derive(Debug, Default)]
+pub struct Table {
+    holders: BTreeMap<Owner, Held>,
+    granted: Index<Owner>,
+    pub(super) waiters: BTreeMap<Owner, Waiter>,
+    /// The locks that waiters wait for, with their places in the queue.
+    queued: Index<(u64, Owner)>,
+    /// The number of requests so far.
+    steps: u64,
+    pub(super) answers: Vec<(Owner, Answer)>,
+}
+
+#[derive(Debug, Default)]
+struct Held {
+    transaction: Vec<Lock>,
+    session: Vec<Lock>,
+}
+
+#[derive(Debug)]
+pub(super) struct Waiter {
+    pub wanted: Wanted,
+    /// Its place in the queue.
+    arrival: u64,
+    since_ms: u64,
+    /// The first lock that it has waited for.
+    cause: Option<Lock>,
+    /// Whether it ignores earlier requests, because one of them waits for its owner.
+    pub overtakes: bool,
+}
+
+impl Wanted {
+    fn patient(&self) -> impl Iterator<Item = &Lock> {
+        self.locks.iter().filter(|lock| !self.at_once.contains(lock))
+    }
+}
+
+impl Table {
+    /// Takes a request. Its answer, and those to others that no longer wait, are then in [`Table::answers`].
+    pub fn step(&mut self, owner: Owner, request: Request, now_ms: u64) {
+        self.steps += 1;
+        let mut has_freed = self.dequeue(owner).is_some();
+        match request {
+            Request::Acquire(wanted) => has_freed |= self.acquire(owner, wanted, now_ms),
+            Request::Keep { keep, locks, session } => has_freed |= self.replace(owner, keep, locks, session),
+            Request::List => self.answers.push((owner, Answer::Listed(self.list(now_ms)))),
+        }
+        if has_freed {
+            self.wake();
+        }
+    }
+
+    /// Takes the answers since the last call.
+    pub fn answers(&mut self) -> impl Iterator<Item = (Owner, Answer)> + '_ {
+        self.answers.drain(..)
+    }
+
+    /// The number of requests so far. Nothing else changes the table.
+    pub fn steps(&self) -> u64 {
+        self.steps
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.holders.is_empty() && self.waiters.is_empty()
+    }
+
+    pub fn holders(&self) -> impl Iterator<Item = Owner> {
+        self.holders.keys().copied()
+    }
+
+    /// Whether an owner holds a lock.
+    pub fn has(&self, owner: Owner) -> bool {
+        self.holders.contains_key(&owner)
+    }
+
+    pub fn has_waiters(&self) -> bool {
+        !self.waiters.is_empty()
+    }
+
+    /// Whether somebody holds a lock that conflicts with this one, or waits for one.
+    pub fn is_contested(&self, lock: &Lock) -> bool {
+        self.granted.conflicts(lock).next().is_some() || self.queued.conflicts(lock).next().is_some()
+    }
+
+    /// Returns whether the queue has to be examined again.
+    fn acquire(&mut self, owner: Owner, wanted: Wanted, since_ms: u64) -> bool {
+        let mut waiter = Waiter { wanted, arrival: self.steps, since_ms, cause: None, overtakes: false };
+        if let Some(answer) = self.decide(owner, &waiter) {
+            return self.answer(owner, waiter.wanted, answer);
+        }
+        probe!("a request waits for a lock");
+        let blockers = self.holding(owner, &waiter.wanted).chain(self.ahead(&waiter));
+        // The least key is that of a table, if it waits for one.
+        waiter.cause = blockers.map(|(_, lock)| lock).min().cloned();
+        waiter.wanted.patient().for_each(|lock| self.queued.insert((waiter.arrival, owner), lock));
+        self.waiters.insert(owner, waiter);
+        self.is_waited_for(owner) && self.break_cycles(owner)
+    }
+
+    /// Whether a request conflicts with a lock of the owner. If none does, that saves the search for a cycle.
+    fn is_waited_for(&self, owner: Owner) -> bool {
+        let mut locks =
+            self.holders.get(&owner).into_iter().flat_map(|held| held.transaction.iter().chain(&held.session));
+        locks.any(|lock| self.queued.conflicts(lock).next().is_some())
+    }
+
+    /// The answer to a request. `None` if it has to wait.
+    fn decide(&self, owner: Owner, waiter: &Waiter) -> Option<Answer> {
+        let of_others = |(other, lock)| (other != owner).then_some(lock);
+        let at_once = &waiter.wanted.at_once;
+        let mut busy: Vec<Lock> =
+            at_once.iter().flat_map(|lock| self.granted.conflicts(lock)).filter_map(of_others).collect();
+        if let Some(first) = at_once.first().filter(|_| !busy.is_empty()) {
+            probe!("a lock that was wanted at once is in use");
+            busy.extend(self.granted.keys_up_to(first, Bound::Unbounded).filter_map(of_others).take(NEIGHBOURS.get()));
+            return Some(Answer::Busy(busy));
+        }
+        let is_free = self.holding(owner, &waiter.wanted).next().is_none() && self.ahead(waiter).next().is_none();
+        is_free.then(|| Answer::Granted(waiter.cause.clone()))
+    }
+
+    /// The holders that a request has to wait for, each with the lock that the request wants.
+    pub(crate) fn holding<'a>(&'a self, owner: Owner, wanted: &'a Wanted) -> impl Iterator<Item = (Owner, &'a Lock)> {
+        let holders = |lock| self.granted.conflicts(lock).map(move |(other, _)| (other, lock));
+        wanted.patient().flat_map(holders).filter(move |(other, _)| *other != owner)
+    }
+
+    /// Like [`Table::holding`], for the earlier requests in the queue.
+    pub(super) fn ahead<'a>(&'a self, waiter: &'a Waiter) -> impl Iterator<Item = (Owner, &'a Lock)> {
+        let locks = waiter.wanted.patient().filter(|_| !waiter.overtakes && self.has_waiters());
+        locks.flat_map(move |lock| {
+            let earlier = self.queued.conflicts(lock).filter(|((arrival, _), _)| *arrival < waiter.arrival);
+            earlier.map(move |((_, other), _)| (other, lock))
+        })
+    }
+
+    /// Returns whether a grant has replaced other locks.
+    fn answer(&mut self, owner: Owner, wanted: Wanted, answer: Answer) -> bool {
+        let has_freed = matches!(answer, Answer::Granted(_)) && self.replace(owner, wanted.keep, wanted.locks, None);
+        self.answers.push((owner, answer));
+        has_freed
+    }
+
+    /// Returns whether the owner had locks that are replaced now.
+    fn replace(&mut self, owner: Owner, keep: usize, mut locks: Vec<Lock>, session: Option<Vec<Lock>>) -> bool {
+        let held = self.holders.entry(owner).or_default();
+        locks.iter().chain(session.iter().flatten()).for_each(|lock| self.granted.insert(owner, lock));
+        let of_session = session.map(|session| std::mem::replace(&mut held.session, session)).unwrap_or_default();
+        let mut has_freed = false;
+        for lock in held.transaction.drain(keep.min(held.transaction.len())..).chain(of_session) {
+            self.granted.remove(owner, lock);
+            has_freed = true;
+        }
+        held.transaction.append(&mut locks);
+        if held.transaction.is_empty() && held.session.is_empty() {
+            self.holders.remove(&owner);
+        }
+        has_freed
+    }
+
+    pub(super) fn dequeue(&mut self, owner: Owner) -> Option<Wanted> {
+        let Waiter { wanted, arrival, .. } = self.waiters.remove(&owner)?;
+        wanted.patient().for_each(|lock| self.queued.remove((arrival, owner), lock.clone()));
+        Some(wanted)
+    }
+
+    /// Answers all requests that need not wait any longer, the earliest first.
+    fn wake(&mut self) {
+        let mut has_freed = true;
+        while std::mem::take(&mut has_freed) {
+            let mut queue: Vec<_> = self.waiters.iter().map(|(owner, waiter)| (waiter.arrival, *owner)).collect();
+            queue.sort_unstable();
+            for (_, owner) in queue {
+                let Some(answer) = self.decide(owner, &self.waiters[&owner]) else { continue };
+                let wanted = self.dequeue(owner).expect("the owner waits");
+                has_freed |= self.answer(owner, wanted, answer);
+            }
+        }
+    }
+
+    /// The granted locks, and then those that owners wait for.
+    pub fn list(&self, now_ms: u64) -> Vec<Entry> {
+        let mut entries = Vec::new();
+        for (&owner, Held { transaction, session }) in &self.holders {
+            let locks: BTreeSet<&Lock> = transaction.iter().chain(session).collect();
+            let entry = |lock: &Lock| Entry { owner, lock: lock.clone(), waited_ms: None, blockers: Vec::new() };
+            entries.extend(locks.into_iter().map(entry));
+        }
+        for (&owner, waiter) in &self.waiters {
+            let mut locks: BTreeMap<_, _> = waiter.wanted.patient().map(|lock| (lock, BTreeSet::new())).collect();
+            for (other, lock) in self.holding(owner, &waiter.wanted).chain(self.ahead(waiter)) {
+                locks.entry(lock).or_default().insert(other);
+            }
+            let waited_ms = Some(now_ms.saturating_sub(waiter.since_ms));
+            for (lock, blockers) in locks {
+                entries.push(Entry { owner, lock: lock.clone(), waited_ms, blockers: blockers.into_iter().collect() });
+            }
+        }
+        entries
+    }
+}

@@ -1,0 +1,142 @@
+//! How a gateway runs a statement that has its snapshot: at once or as a job, then its locks, then its answer or its commit.
+
+use std::sync::Arc;
+
+use super::answers::executed;
+use super::gateway::Gateway;
+use super::job::{Canceller, Done, Job, Place};
+use super::machine::Machine;
+use super::protocol::ClientId;
+use super::session::{Execution, Waiting};
+use super::{Error, Ready};
+use crate::sql::locking::Next;
+use crate::sql::types::Value;
+use crate::sql::{Failure, Prepared};
+use crate::storage::Storage;
+
+impl Gateway {
+    /// Runs a statement in the session's open transaction.
+    pub(super) fn run_in_open<S: Storage>(
+        &mut self,
+        client: ClientId,
+        statement: Arc<Prepared>,
+        params: Vec<Value>,
+        machine: &Machine<S>,
+        out: &mut Ready,
+    ) -> Result<(), Error> {
+        let session = self.session(client);
+        match session.state.lend(statement.statement()) {
+            Ok((mut block, variables)) => {
+                session.locker.prepare(&mut block.txn, statement.statement(), variables.locking(), machine.applied());
+                let (request, place, cancelled) = (session.request, Place::Open(block), Arc::default());
+                self.run(Job { client, request, place, statement, params, variables, cancelled }, machine, out)
+            }
+            Err(error) => {
+                session.fail(client, error, &mut out.replies);
+                Ok(())
+            }
+        }
+    }
+
+    /// Runs a statement at once. If it needs too many steps, hands it out as a job instead.
+    pub(super) fn run<S: Storage>(&mut self, mut job: Job, machine: &Machine<S>, out: &mut Ready) -> Result<(), Error> {
+        self.session(job.client).waiting = Waiting::Job(Canceller(Arc::clone(&job.cancelled)));
+        let result = job.run_at_once(&machine.store(), self.options.steps_at_once);
+        if let Some(result) = result {
+            return self.finish(job.done(result), out);
+        }
+        probe!("a statement became a job");
+        out.jobs.push(job);
+        Ok(())
+    }
+
+    /// Makes the statement fail that a client waits for, if it runs as a job or waits for a lock.
+    pub fn cancel(&mut self, client: ClientId) {
+        match self.sessions.get_mut(&client).map(|session| &mut session.waiting) {
+            Some(Waiting::Job(canceller)) => canceller.cancel(),
+            Some(Waiting::Locks(wait)) => wait.cancel(),
+            _ => {}
+        }
+    }
+
+    /// Takes back a statement that has run, at once or as a job. If its session no longer waits for it, nothing happens,
+    /// and its transaction is rolled back.
+    pub fn finish(&mut self, done: Done, out: &mut Ready) -> Result<(), Error> {
+        let session = self.sessions.get(&done.client);
+        let waits = session
+            .is_some_and(|session| session.request == done.request && matches!(session.waiting, Waiting::Job(_)));
+        if waits { self.lock(done, out) } else { Ok(()) }
+    }
+
+    /// Gets the locks that a statement has claimed.
+    pub(super) fn lock(&mut self, mut done: Done, out: &mut Ready) -> Result<(), Error> {
+        let next = self.session(done.client).locker.ran(done.place.txn(), done.result.as_ref().err());
+        self.go_on(done, next, out)
+    }
+
+    pub(super) fn go_on(&mut self, done: Done, next: Result<Next, Failure>, out: &mut Ready) -> Result<(), Error> {
+        match next {
+            Ok(Next::Done) => return self.answer(done, out),
+            Err(failure) => return self.answer(Done { result: Err(failure), ..done }, out),
+            Ok(Next::Ask(request)) => self.wait_for_locks(done, request),
+            Ok(Next::Again) => {
+                let Done { client, place, statement, params, .. } = done;
+                let session = self.session(client);
+                let (transaction, retry) = match place {
+                    Place::Open(block) => {
+                        session.state.take_back(block);
+                        (session.transaction, false)
+                    }
+                    Place::Alone { transaction, retry, .. } => (transaction, retry),
+                };
+                self.run_again(client, Execution { statement, params, transaction, retry, time: None });
+            }
+        }
+        Ok(())
+    }
+
+    /// Runs a statement again in this turn. The read index of its first run still holds.
+    pub(super) fn run_again(&mut self, client: ClientId, execution: Execution) {
+        self.proposals.remove((client, execution.transaction));
+        let session = self.session(client);
+        session.waiting = Waiting::Read(execution);
+        let request = session.request;
+        self.reads.release(0, vec![(client, request)]);
+    }
+
+    /// Answers a statement, or commits it if it is a transaction of its own.
+    pub(super) fn answer(&mut self, done: Done, out: &mut Ready) -> Result<(), Error> {
+        let Done { client, place, statement, params, result, .. } = done;
+        let session = self.session(client);
+        let result = match result {
+            Ok(output) => Ok(output),
+            Err(Failure::Sql(error)) => Err(error),
+            Err(Failure::Storage(error)) => return Err(error.into()),
+        };
+        match (place, result) {
+            (Place::Open(block), result) => {
+                let snapshot = block.txn.snapshot();
+                session.state.take_back(block);
+                match result {
+                    Ok(output) => session.reply(client, executed(output, Some(snapshot)), &mut out.replies),
+                    Err(error) => session.fail(client, error, &mut out.replies),
+                }
+            }
+            // On a retry an earlier attempt may still be on its way to the log. The log must decide between the two, even
+            // if this attempt has nothing to write.
+            (Place::Alone { txn, transaction, retry }, Ok(output)) if txn.has_writes() || retry => {
+                let again = txn.claims().map(|_| Execution { statement, params, transaction, retry: true, time: None });
+                if let Err(error) = self.propose_commit(client, transaction, output, txn, None, again) {
+                    self.fail_alone(client, transaction, retry, error, out)?;
+                }
+            }
+            (Place::Alone { txn, .. }, Ok(output)) => {
+                session.reply(client, executed(output, Some(txn.snapshot())), &mut out.replies);
+            }
+            (Place::Alone { transaction, retry, .. }, Err(error)) => {
+                self.fail_alone(client, transaction, retry, error, out)?;
+            }
+        }
+        Ok(())
+    }
+}

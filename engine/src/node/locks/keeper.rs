@@ -1,0 +1,137 @@
+//! The leader's side of locks: the lock table of one term, and the links of the gateways.
+
+use std::collections::BTreeMap;
+
+use super::super::GatewayOptions;
+use super::super::command::Command;
+use super::super::leader::Leader;
+use super::super::protocol::ClientId;
+use super::stream::Stream;
+use super::{Answered, Call, Content, LockMessage};
+use crate::locks::{Entry, Owner, Request, Table};
+use crate::raft::{Index, NodeId, Raft, Role, Term};
+
+pub(in crate::node) struct Keeper {
+    term: Term,
+    pub table: Table,
+    peers: BTreeMap<u64, Peer>,
+    /// How many links it has had.
+    instances: u64,
+    /// Everybody who has released locks has committed up to this index, or never will.
+    released: Index,
+    now_ms: u64,
+}
+
+/// A gateway, for as long as one of its links lasts.
+struct Peer {
+    node: NodeId,
+    instance: u64,
+    answers: Stream<Answered>,
+    silent_ticks: u64,
+    /// For each session in the table: the number of its last request, and the index of its last commit.
+    sessions: BTreeMap<ClientId, (u64, Index)>,
+}
+
+impl Keeper {
+    /// The log of a leader has every commit that the holders of earlier terms can still get.
+    pub fn new(raft: &Raft) -> Self {
+        let (table, peers) = Default::default();
+        Self { term: raft.term(), table, peers, instances: 0, released: raft.last_index(), now_ms: 0 }
+    }
+
+    /// Whether the node still leads the term of this table.
+    pub fn is_current(&self, raft: &Raft) -> bool {
+        raft.role() == Role::Leader && raft.term() == self.term
+    }
+
+    pub fn list(&self) -> Vec<Entry> {
+        self.table.list(self.now_ms)
+    }
+
+    /// Ends the links of gateways that have been silent for too long.
+    pub fn tick(&mut self, options: &GatewayOptions) {
+        self.now_ms += options.tick_ms;
+        let expired = self.peers.extract_if(.., |_, peer| {
+            peer.silent_ticks += 1;
+            peer.silent_ticks > options.resend_ticks.saturating_mul(3)
+        });
+        for (link, peer) in expired {
+            for (session, (_, proposed)) in peer.sessions {
+                probe!("the locks of a silent gateway have expired");
+                self.released = self.released.max(proposed);
+                self.table.step(Owner { link, session }, Request::END, self.now_ms);
+            }
+        }
+        self.pass_answers();
+    }
+
+    pub fn step(&mut self, message: LockMessage, leader: &mut Leader, raft: &mut Raft) {
+        let LockMessage { from, to, term, link, instance, content: Content::Calls(calls) } = message else { return };
+        if term != self.term {
+            return;
+        }
+        let peer = self.peers.entry(link).or_insert_with(|| {
+            self.instances += 1;
+            Peer {
+                node: from,
+                instance: self.instances,
+                answers: Stream::new(),
+                silent_ticks: 0,
+                sessions: BTreeMap::new(),
+            }
+        });
+        peer.answers.is_due = true;
+        // The link has expired, which the gateway learns from the answer.
+        if instance.is_some_and(|instance| instance != peer.instance) {
+            return;
+        }
+        peer.silent_ticks = 0;
+        for (number, (session, call)) in peer.answers.receive(calls) {
+            let sessions = &mut self.peers.get_mut(&link).expect("just found").sessions;
+            let (last, proposed) = sessions.entry(session).or_default();
+            let owner = Owner { link, session };
+            match call {
+                Call::Table(request) => {
+                    (*last, self.released) = (number, self.released.max(*proposed));
+                    let is_answered = !matches!(request, Request::Keep { .. });
+                    self.table.step(owner, request, self.now_ms);
+                    if !is_answered && !self.table.has(owner) {
+                        sessions.remove(&session);
+                    }
+                    self.pass_answers();
+                }
+                // Every replica must be able to decode the log.
+                Call::Propose(command)
+                    if from != to
+                        && let Err(error) = Command::decode(&command) =>
+                {
+                    tracing::warn!(from, %error, "dropped a proposal that does not decode");
+                }
+                Call::Propose(command) => {
+                    leader.propose(command, raft);
+                    *proposed = raft.last_index();
+                }
+            }
+        }
+    }
+
+    fn pass_answers(&mut self) {
+        for (Owner { link, session: client }, answer) in self.table.answers() {
+            if let Some(peer) = self.peers.get_mut(&link) {
+                let (call, _) = peer.sessions[&client];
+                peer.answers.push(Answered { client, call, answer, index: self.released });
+            }
+        }
+    }
+
+    /// The messages that are due: to the node itself, or to all others.
+    pub fn send(&mut self, from: NodeId, to_itself: bool) -> impl Iterator<Item = LockMessage> {
+        let term = self.term;
+        self.peers.iter_mut().filter(move |(_, peer)| (peer.node == from) == to_itself).filter_map(
+            move |(&link, peer)| {
+                let content = Content::Answers(peer.answers.send()?);
+                Some(LockMessage { from, to: peer.node, term, link, instance: Some(peer.instance), content })
+            },
+        )
+    }
+}

@@ -1,0 +1,306 @@
+//! The locks of a session: what it holds, what it has to ask for, and what an answer means for its statement.
+//!
+//! Sessions in a process and on a node share this. They differ in how requests reach the lock table, and in how they wait.
+//!
+//! ```text
+//! prepare ─▶ the statement runs ─▶ ran ─▶ Ask ─▶ answered ─▶ Done ─▶ (commit) ─▶ release
+//!    ▲                              │               │
+//!    └──────────── Again ◀──────────┴───────────────┘
+//! ```
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use super::super::ast::Statement;
+use super::super::error::{Error, Failure, SqlState};
+use super::{Locking, describe};
+use crate::locks::{Answer, Began, Lock, Mode, Request, Wanted};
+use crate::mvcc::{Conflict, Isolation, Known, Savepoint, Store, Txn, Version, space};
+use crate::storage::Storage;
+
+#[derive(Debug, Default)]
+pub(crate) struct Locker {
+    session: u64,
+    began: Began,
+    /// Whether the transaction gets its snapshot with its next query.
+    is_unread: bool,
+    /// How many of the transaction's claims from earlier statements are granted.
+    held: usize,
+    advisory: Vec<Lock>,
+    /// `None` unless a statement takes locks.
+    progress: Option<Box<Progress>>,
+}
+
+/// A statement over all its runs.
+#[derive(Debug, Default)]
+struct Progress {
+    known: Known,
+    /// The writes before the statement.
+    start: Option<Savepoint>,
+    /// The locks that the table has behind the first `held`.
+    granted: Vec<Lock>,
+    /// The locks of a request without an answer.
+    asked: Option<Vec<Lock>>,
+    /// Whether the last run has stopped to get its locks first.
+    has_stopped: bool,
+    /// How often the statement has run again because its snapshot was too old.
+    renewals: u8,
+    /// The advisory locks of the session if the statement succeeds.
+    advisory: Option<Vec<Lock>>,
+}
+
+/// What the session has to do for its statement.
+#[derive(Debug)]
+pub(crate) enum Next {
+    /// The result of the last run stands.
+    Done,
+    /// Send this to the lock table, and wait for the answer.
+    Ask(Request),
+    /// Run the statement again, at a new snapshot if its transaction allows that. The last run is undone.
+    Again,
+}
+
+/// The error for a transaction whose locks the table has lost.
+pub(crate) fn lost() -> Error {
+    let message = "the transaction has lost its locks, because the leader has changed or could not be reached";
+    Error::new(SqlState::SERIALIZATION_FAILURE, message).with_hint("begin again")
+}
+
+impl Locker {
+    pub fn new(session: u64) -> Self {
+        Self { session, ..Self::default() }
+    }
+
+    pub fn session(&self) -> u64 {
+        self.session
+    }
+
+    /// A transaction begins. If all transactions lock, its first query takes the snapshot, so that LOCK TABLE can come before.
+    pub fn begin(&mut self, began: Began, locking: Locking) {
+        (self.began, self.is_unread) = (began, locking == Locking::On);
+    }
+
+    /// Whether the lock table may have anything of this session.
+    pub fn is_involved(&self) -> bool {
+        let asks = |progress: &Progress| !progress.granted.is_empty() || progress.asked.is_some();
+        self.held > 0 || !self.advisory.is_empty() || self.progress.as_deref().is_some_and(asks)
+    }
+
+    /// Whether the present statement takes locks in its next run, whatever the settings are.
+    pub fn is_needed(&self) -> bool {
+        self.progress.is_some()
+    }
+
+    /// Whether the next query moves the snapshot of the open transaction.
+    pub fn is_unread(&self) -> bool {
+        self.is_unread
+    }
+
+    /// Prepares a run of a statement in the open transaction. `latest` is the position that a new transaction would read.
+    pub fn prepare(&mut self, txn: &mut Txn, statement: &Statement, locking: Locking, latest: Version) {
+        if self.is_unread {
+            txn.begin_at(latest);
+            self.is_unread = !statement.takes_snapshot();
+        }
+        let implicit = locking == Locking::On || locking == Locking::ReadCommitted && txn.moves();
+        self.equip(txn, implicit, false);
+    }
+
+    /// Prepares a run of a statement that is a transaction of its own.
+    pub fn prepare_alone(&mut self, txn: &mut Txn, implicit: bool) {
+        // It loses nothing as the victim of a deadlock, so it counts as the youngest.
+        self.began = (u64::MAX, txn.snapshot());
+        self.equip(txn, implicit, true);
+    }
+
+    fn equip(&mut self, txn: &mut Txn, implicit: bool, is_alone: bool) {
+        if implicit || self.is_needed() || txn.claims().is_some() {
+            let progress = self.progress.get_or_insert_default();
+            progress.start = Some(txn.savepoint());
+            let (session, advisory) = (self.session, self.advisory.clone());
+            txn.take_locks(implicit).begin(Known { session, is_alone, advisory, ..progress.known.clone() });
+        }
+    }
+
+    /// The statement has run, perhaps into an error. An error of this function replaces its result.
+    pub fn ran(&mut self, txn: &Txn, failure: Option<&Failure>) -> Result<Next, Failure> {
+        let state = match failure {
+            None => None,
+            Some(Failure::Sql(error)) => Some(error.state),
+            Some(Failure::Storage(_)) => return Ok(Next::Done),
+        };
+        let has_stopped = state == Some(SqlState::LOCKS_FIRST);
+        let Some(claims) = txn.claims() else {
+            self.progress = has_stopped.then(Box::default);
+            return Ok(if has_stopped { Next::Again } else { Next::Done });
+        };
+        // A key may be there, or missing, only until another transaction commits. No lock changes other errors.
+        if !has_stopped && !matches!(state, None | Some(SqlState::UNIQUE_VIOLATION | SqlState::FOREIGN_KEY_VIOLATION)) {
+            return Ok(Next::Done);
+        }
+        let attempt = &claims.attempt;
+        self.check_held(&claims.locks()[..attempt.start.locks])?;
+        let progress = self.progress.as_mut().expect("the run was prepared");
+        (progress.has_stopped, progress.advisory) = (has_stopped, attempt.session.clone());
+        if attempt.wants_listing {
+            progress.asked = Some(Vec::new());
+            return Ok(Next::Ask(Request::List));
+        }
+        let advisory = attempt.session.iter().flatten().filter(|lock| !self.advisory.contains(lock));
+        let locks: Vec<Lock> = claims.locks()[self.held..].iter().chain(advisory).cloned().collect();
+        if !has_stopped && is_within(&locks, &progress.granted) {
+            return Ok(Next::Done);
+        }
+        progress.asked = Some(locks.clone());
+        let (keep, at_once, began) = (self.held, attempt.at_once.clone(), self.began);
+        Ok(Next::Ask(Request::Acquire(Wanted { keep, locks, at_once, began })))
+    }
+
+    /// Fails if the table has lost locks of a transaction. Those of plain queries protect no data, and are taken again.
+    pub fn check_held(&self, locks: &[Lock]) -> Result<(), Error> {
+        if locks.iter().skip(self.held).all(space::is_of_query) { Ok(()) } else { Err(lost()) }
+    }
+
+    /// Takes the table's answer. The store must have all commits of those who had the locks before. An error replaces the
+    /// result of the statement.
+    pub fn answered<S: Storage>(&mut self, answer: Answer, txn: &mut Txn, store: &Store<S>) -> Result<Next, Failure> {
+        let progress = self.progress.as_mut().expect("a statement has asked");
+        let asked = progress.asked.take().expect("a statement has asked");
+        let is_alone = txn.claims().is_some_and(|claims| claims.attempt.known.is_alone);
+        match answer {
+            Answer::Granted(cause) => {
+                let cause = cause.filter(|cause| !progress.granted.contains(cause));
+                (progress.granted, progress.known.was_granted) = (asked, true);
+                if progress.stands(txn, is_alone, cause.as_ref(), store)? {
+                    return Ok(Next::Done);
+                }
+            }
+            Answer::Busy(locks) => {
+                let busy = Arc::make_mut(progress.known.busy.get_or_insert_default());
+                for lock in &locks {
+                    busy.insert((), lock);
+                }
+            }
+            Answer::Listed(entries) => progress.known.listing = Some(entries.into()),
+            // The statement gives up the locks of its earlier runs. Then it is in no cycle, and can run again.
+            Answer::Deadlock(_) if is_alone && self.advisory.is_empty() => {
+                (progress.asked, progress.has_stopped) = (Some(Vec::new()), true);
+                return Ok(Next::Ask(Request::Acquire(Wanted::default())));
+            }
+            Answer::Deadlock(cycle) => return Err(describe::deadlock(&cycle, store)?.into()),
+        }
+        probe!("a statement runs again after its request for locks");
+        txn.rollback_to(progress.start.expect("the run was prepared"));
+        txn.take_locks(false).begin_again();
+        Ok(Next::Again)
+    }
+
+    /// Whether a statement may run once more because its snapshot is too old. A slow one would otherwise never end.
+    pub fn may_renew(&mut self) -> bool {
+        self.progress.get_or_insert_default().may_renew()
+    }
+
+    /// Ends a statement. Returns the request that releases what the open transaction, if there is one, does not need.
+    #[inline]
+    pub fn release(&mut self, txn: Option<&Txn>, has_succeeded: bool) -> Option<Request> {
+        if self.held == 0 && self.progress.is_none() {
+            return None;
+        }
+        self.keep(txn, has_succeeded)
+    }
+
+    fn keep(&mut self, txn: Option<&Txn>, has_succeeded: bool) -> Option<Request> {
+        let claims = txn.and_then(Txn::claims);
+        let all = claims.as_ref().map_or(&[][..], |claims| claims.locks());
+        let (granted, asked, advisory) = self
+            .progress
+            .take()
+            .map(|progress| (progress.granted, progress.asked, progress.advisory))
+            .unwrap_or_default();
+        let keep = self.held.min(all.len());
+        let locks = if has_succeeded && !granted.is_empty() { &all[keep..] } else { &[] };
+        let session = advisory.filter(|advisory| has_succeeded && *advisory != self.advisory);
+        let differs = keep < self.held || locks != granted || asked.is_some() || session.is_some();
+        self.held = keep + locks.len();
+        if let Some(session) = &session {
+            self.advisory.clone_from(session);
+        }
+        differs.then(|| Request::Keep { keep, locks: locks.to_vec(), session })
+    }
+
+    /// The table has lost all locks. Returns whether advisory ones of the session were among them.
+    pub fn lose(&mut self) -> bool {
+        self.held = 0;
+        // A statement that is committing may have got some.
+        let taken = self.progress.as_mut().and_then(|progress| {
+            progress.granted.clear();
+            let is_granted = progress.asked.take().is_none();
+            progress.advisory.take().filter(|_| is_granted)
+        });
+        !std::mem::take(&mut self.advisory).is_empty() || taken.is_some_and(|taken| !taken.is_empty())
+    }
+}
+
+impl Progress {
+    /// Whether the result of the last run stands, now that it has its locks. `cause` is what it has waited for.
+    fn stands<S: Storage>(
+        &mut self,
+        txn: &Txn,
+        is_alone: bool,
+        cause: Option<&Lock>,
+        store: &Store<S>,
+    ) -> Result<bool, Failure> {
+        if self.has_stopped {
+            return Ok(false);
+        }
+        if txn.snapshot() == store.applied() || txn.claims().is_some_and(|claims| claims.attempt.has_streamed) {
+            return Ok(true);
+        }
+        if !is_alone && !txn.moves() {
+            return self.check_unchanged(txn.snapshot(), store).map(|()| true);
+        }
+        // The holder of a table may have changed any row.
+        if cause.is_some_and(|lock| lock.key.first() <= Some(&space::OBJECT)) {
+            return Ok(false);
+        }
+        match txn.validate(store)? {
+            Ok(()) => return Ok(true),
+            Err(Conflict::TooOld { .. }) => return Ok(!self.may_renew()),
+            Err(Conflict::Write { .. }) if txn.isolation() == Isolation::ReadCommitted => {
+                let start = self.start.expect("the run was prepared");
+                self.known.chosen = txn.rows_since(start, store)?.map(Arc::new);
+            }
+            Err(_) => {}
+        }
+        Ok(false)
+    }
+
+    fn may_renew(&mut self) -> bool {
+        self.renewals = self.renewals.saturating_add(1);
+        self.renewals <= 3
+    }
+
+    /// Fails if a row that was just locked is not the one that the snapshot sees.
+    fn check_unchanged<S: Storage>(&self, snapshot: Version, store: &Store<S>) -> Result<(), Failure> {
+        for Lock { key, mode, .. } in self.granted.iter().filter(|lock| lock.end.is_none() && space::is_data(&lock.key))
+        {
+            let changed = match *mode {
+                Mode::FOR_KEY_SHARE => store.removed_since(key, snapshot)?,
+                _ => store.latest_version(key)?.filter(|version| *version > snapshot),
+            };
+            if let Some(version) = changed {
+                let message =
+                    format!("a row that the statement needs was changed at position {version}, after its snapshot");
+                return Err(Error::new(SqlState::SERIALIZATION_FAILURE, message).with_hint("begin again").into());
+            }
+        }
+        Ok(())
+    }
+}
+
+fn is_within(locks: &[Lock], granted: &[Lock]) -> bool {
+    locks.is_empty() || locks == granted || {
+        let granted: BTreeSet<&Lock> = granted.iter().collect();
+        locks.iter().all(|lock| granted.contains(lock))
+    }
+}

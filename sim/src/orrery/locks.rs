@@ -1,0 +1,37 @@
+//! Checks the lock table of a leader after each turn.
+
+use checkers::Violation;
+use checkers::locks::{self, Lock};
+use engine::locks::Entry;
+
+use super::node::OrreryNode;
+
+pub fn check(OrreryNode { node, .. }: &OrreryNode) -> Result<(), Violation> {
+    let entries = node.locks();
+    // Only the leader's own gateway releases locks without delay. The others are checked when the cluster is at rest.
+    let is_gone = |Entry { owner, .. }: &&Entry| {
+        node.sessions_of(owner.link).is_some_and(|mut all| !all.any(|one| one == owner.session))
+    };
+    if let Some(Entry { owner, .. }) = entries.iter().find(is_gone) {
+        let message =
+            format!("client {} has a lock on node {}, though its session there has ended", owner.session, node.id());
+        return Err(Violation {
+            checker: "locks",
+            anomaly: "lock-without-owner".into(),
+            message,
+            evidence: Vec::new(),
+            at: None,
+        });
+    }
+    if entries.iter().all(|entry| entry.owner == entries[0].owner && entry.waited_ms.is_none()) {
+        return Ok(());
+    }
+    let locks = entries.iter().map(|Entry { owner, lock, waited_ms, .. }| Lock {
+        owner: (owner.link, owner.session),
+        key: &lock.key,
+        end: lock.end.as_deref(),
+        mode: lock.mode as u8,
+        is_granted: waited_ms.is_none(),
+    });
+    locks::check(&locks.collect::<Vec<_>>())
+}
