@@ -50,16 +50,18 @@ impl Locks {
     }
 
     /// Whether a single query may have to wait for a table.
-    pub fn has_closed_tables(&self) -> bool {
+    pub fn blocks_queries(&self) -> bool {
         self.is_used() && self.state.read().table.is_contested(&space::ALL_TABLES)
     }
 
-    /// Sends a request that has no answer.
-    pub fn tell(&self, session: u64, request: Request) {
-        self.step(&mut self.state.write(), session, request);
+    /// Sends a request that has no answer. `position` covers the commits of the session.
+    pub fn tell(&self, session: u64, request: Request, position: u64) {
+        let state = &mut self.state.write();
+        state.table.reach(position);
+        self.step(state, session, request);
     }
 
-    /// Releases all locks of a session for good.
+    /// Releases all locks of a session that ends.
     pub fn leave(&self, session: u64) {
         // After a panic of another thread, nobody can use the table any more.
         if !self.state.is_poisoned() {
@@ -85,7 +87,7 @@ impl Locks {
                     session,
                     Request::Keep { keep: wanted.keep, locks: wanted.locks.clone(), session: None },
                 );
-                return Some(Answer::Granted(None));
+                return Some(Answer::Granted(0));
             }
             self.step(state, session, request);
             if let Some(answer) = take(state) {

@@ -122,7 +122,7 @@ impl<S: Storage> Session<S> {
             self.state.fail(matches!(failure, Failure::Sql(error) if error.state == SqlState::INTERNAL_ERROR));
         }
         if let Some(request) = self.locker.release(self.state.txn(), result.is_ok()) {
-            self.shared.locks.tell(self.number, request);
+            self.shared.locks.tell(self.number, request, self.shared.snapshots.latest());
         }
         result
     }
@@ -134,7 +134,7 @@ impl<S: Storage> Session<S> {
         let takes_locks = self.state.variables().locking() != Locking::Off;
         loop {
             let locks = &self.shared.locks;
-            let waits = takes_locks && !is_open && if is_reading { locks.has_closed_tables() } else { locks.is_used() };
+            let waits = takes_locks && !is_open && if is_reading { locks.blocks_queries() } else { locks.is_used() };
             let result = match () {
                 () if is_open => self.in_open(prepared, &mut work),
                 () if waits || self.locker.is_needed() => self.alone_with_locks(prepared, &mut work),
@@ -151,7 +151,7 @@ impl<S: Storage> Session<S> {
     fn in_open<T>(&mut self, prepared: &Prepared, work: &mut impl Work<S, T>) -> Result<Option<T>> {
         let (txn, variables) = self.state.parts(prepared.statement())?;
         // Under READ COMMITTED each statement reads the latest commit.
-        let moves = txn.moves() || self.locker.is_unread() && !txn.is_in_the_past();
+        let moves = txn.moves() || self.locker.lacks_snapshot() && !txn.is_in_the_past();
         let hold =
             (moves && txn.snapshot() < self.shared.snapshots.latest()).then(|| self.shared.hold(None)).transpose()?;
         let latest = hold.as_ref().map_or(txn.snapshot(), |hold| hold.at);

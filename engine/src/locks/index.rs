@@ -1,6 +1,6 @@
 //! Locks by key, each with its owner, to find those that conflict with another lock.
 //!
-//! Ranges are a plain list, because they are few: constraints and escalation make them, and queries do not.
+//! Ranges are a plain list, so each search reads all of them. Only constraints and escalation make ranges.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;

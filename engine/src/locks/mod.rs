@@ -5,7 +5,7 @@
 //! database. A transaction that locks rows also locks their table in an intention mode (Gray et al., "Granularity of Locks
 //! and Degrees of Consistency in a Shared Data Base", 1976).
 //!
-//! Locks do not replace the validation of commits, and are not stored. This module does not know what keys stand for.
+//! Locks do not replace the validation of commits, and are not stored. Of a key, this module knows only whether it is a table.
 
 mod deadlock;
 mod index;
@@ -22,6 +22,9 @@ use serde::{Deserialize, Serialize};
 pub(crate) use index::Index;
 pub use mode::Mode;
 pub use table::Table;
+
+/// A key that begins with this byte stands for a table.
+pub(crate) const TABLE: u8 = 1;
 
 /// Locks, their owners and messages share the bytes of a key.
 pub type Key = Arc<[u8]>;
@@ -41,6 +44,10 @@ impl Lock {
 
     pub fn covers(&self, key: &[u8]) -> bool {
         self.end.as_ref().map_or(*self.key == *key, |end| *self.key <= *key && *key < **end)
+    }
+
+    fn excludes_writers(&self) -> bool {
+        self.key.first() == Some(&TABLE) && self.mode.conflicts_with(Mode::RowExclusive)
     }
 
     fn conflicts_with(&self, other: &Self) -> bool {
@@ -66,7 +73,7 @@ pub type Began = (u64, u64);
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Request {
     Acquire(Wanted),
-    /// Replaces the locks of the transaction behind the first `keep`, without a check and without an answer.
+    /// Keeps the first `keep` locks of the transaction and adds `locks`, without a check and without an answer.
     Keep {
         keep: usize,
         locks: Vec<Lock>,
@@ -82,20 +89,23 @@ impl Request {
     pub const END: Self = Self::Keep { keep: 0, locks: Vec::new(), session: Some(Vec::new()) };
 }
 
-/// The locks of one statement. They are granted all at once, and then replace the locks behind the first `keep`.
+/// The locks of one statement. They are granted all at once. The owner keeps only the first `keep` of its other locks, also
+/// while it waits.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Wanted {
     pub keep: usize,
     pub locks: Vec<Lock>,
     /// Those of `locks` for which the statement does not wait.
     pub at_once: BTreeSet<Lock>,
+    /// How many locks of others the statement knows from earlier answers.
+    pub known: usize,
     pub began: Began,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Answer {
-    /// With the first lock that the owner had to wait for, if it has waited.
-    Granted(Option<Lock>),
+    /// With a position that covers the commits of all who have had a table to themselves. An older snapshot is stale.
+    Granted(u64),
     /// A lock that was wanted at once is in use. These are locks of others: all that conflict, and some next to them.
     Busy(Vec<Lock>),
     /// The owner is the youngest in a cycle. Each session waits for a lock of the next one. The owner comes first.

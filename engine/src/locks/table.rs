@@ -22,6 +22,10 @@ pub struct Table {
     queued: Index<(u64, Owner)>,
     /// The number of requests so far.
     steps: u64,
+    /// Everybody who releases locks has committed up to this position, or never will.
+    position: u64,
+    /// See [`Answer::Granted`].
+    stale_before: u64,
     pub(super) answers: Vec<(Owner, Answer)>,
 }
 
@@ -37,8 +41,6 @@ pub(super) struct Waiter {
     /// Its place in the queue.
     arrival: u64,
     since_ms: u64,
-    /// The first lock that it has waited for.
-    cause: Option<Lock>,
     /// Whether it ignores earlier requests, because one of them waits for its owner.
     pub overtakes: bool,
 }
@@ -50,6 +52,20 @@ impl Wanted {
 }
 
 impl Table {
+    /// A table that takes the place of one whose holders have committed up to a position.
+    pub fn at(position: u64) -> Self {
+        Self { position, stale_before: position, ..Self::default() }
+    }
+
+    /// Notes the commit of an owner, before that owner releases its locks.
+    pub fn reach(&mut self, position: u64) {
+        self.position = self.position.max(position);
+    }
+
+    pub fn position(&self) -> u64 {
+        self.position
+    }
+
     /// Takes a request. Its answer, and those to others that no longer wait, are then in [`Table::answers`].
     pub fn step(&mut self, owner: Owner, request: Request, now_ms: u64) {
         self.steps += 1;
@@ -98,17 +114,19 @@ impl Table {
 
     /// Returns whether the queue has to be examined again.
     fn acquire(&mut self, owner: Owner, wanted: Wanted, since_ms: u64) -> bool {
-        let mut waiter = Waiter { wanted, arrival: self.steps, since_ms, cause: None, overtakes: false };
+        // A statement that has had its turn keeps it. But it waits without the locks of its earlier runs, because it may have
+        // taken those out of order.
+        let overtakes = self.has(owner) && self.replace(owner, wanted.keep, Vec::new(), None);
+        let mut waiter = Waiter { wanted, arrival: self.steps, since_ms, overtakes };
         if let Some(answer) = self.decide(owner, &waiter) {
-            return self.answer(owner, waiter.wanted, answer);
+            self.answer(owner, waiter.wanted, answer);
+            return overtakes;
         }
         probe!("a request waits for a lock");
-        let blockers = self.holding(owner, &waiter.wanted).chain(self.ahead(&waiter));
-        // The least key is that of a table, if it waits for one.
-        waiter.cause = blockers.map(|(_, lock)| lock).min().cloned();
+        waiter.overtakes = false;
         waiter.wanted.patient().for_each(|lock| self.queued.insert((waiter.arrival, owner), lock));
         self.waiters.insert(owner, waiter);
-        self.is_waited_for(owner) && self.break_cycles(owner)
+        self.is_waited_for(owner) && self.break_cycles(owner) || overtakes
     }
 
     /// Whether a request conflicts with a lock of the owner. If none does, that saves the search for a cycle.
@@ -126,11 +144,12 @@ impl Table {
             at_once.iter().flat_map(|lock| self.granted.conflicts(lock)).filter_map(of_others).collect();
         if let Some(first) = at_once.first().filter(|_| !busy.is_empty()) {
             probe!("a lock that was wanted at once is in use");
-            busy.extend(self.granted.keys_up_to(first, Bound::Unbounded).filter_map(of_others).take(NEIGHBOURS.get()));
+            let most = NEIGHBOURS.get().max(waiter.wanted.known);
+            busy.extend(self.granted.keys_up_to(first, Bound::Unbounded).filter_map(of_others).take(most));
             return Some(Answer::Busy(busy));
         }
         let is_free = self.holding(owner, &waiter.wanted).next().is_none() && self.ahead(waiter).next().is_none();
-        is_free.then(|| Answer::Granted(waiter.cause.clone()))
+        is_free.then_some(Answer::Granted(self.stale_before))
     }
 
     /// The holders that a request has to wait for, each with the lock that the request wants.
@@ -148,11 +167,11 @@ impl Table {
         })
     }
 
-    /// Returns whether a grant has replaced other locks.
-    fn answer(&mut self, owner: Owner, wanted: Wanted, answer: Answer) -> bool {
-        let has_freed = matches!(answer, Answer::Granted(_)) && self.replace(owner, wanted.keep, wanted.locks, None);
+    fn answer(&mut self, owner: Owner, wanted: Wanted, answer: Answer) {
+        if matches!(answer, Answer::Granted(_)) {
+            self.replace(owner, wanted.keep, wanted.locks, None);
+        }
         self.answers.push((owner, answer));
-        has_freed
     }
 
     /// Returns whether the owner had locks that are replaced now.
@@ -161,7 +180,10 @@ impl Table {
         locks.iter().chain(session.iter().flatten()).for_each(|lock| self.granted.insert(owner, lock));
         let of_session = session.map(|session| std::mem::replace(&mut held.session, session)).unwrap_or_default();
         let mut has_freed = false;
-        for lock in held.transaction.drain(keep.min(held.transaction.len())..).chain(of_session) {
+        for lock in held.transaction.drain(keep.min(held.transaction.len())..).chain(of_session).rev() {
+            if lock.excludes_writers() {
+                self.stale_before = self.position;
+            }
             self.granted.remove(owner, lock);
             has_freed = true;
         }
@@ -180,15 +202,12 @@ impl Table {
 
     /// Answers all requests that need not wait any longer, the earliest first.
     fn wake(&mut self) {
-        let mut has_freed = true;
-        while std::mem::take(&mut has_freed) {
-            let mut queue: Vec<_> = self.waiters.iter().map(|(owner, waiter)| (waiter.arrival, *owner)).collect();
-            queue.sort_unstable();
-            for (_, owner) in queue {
-                let Some(answer) = self.decide(owner, &self.waiters[&owner]) else { continue };
-                let wanted = self.dequeue(owner).expect("the owner waits");
-                has_freed |= self.answer(owner, wanted, answer);
-            }
+        let mut queue: Vec<_> = self.waiters.iter().map(|(owner, waiter)| (waiter.arrival, *owner)).collect();
+        queue.sort_unstable();
+        for (_, owner) in queue {
+            let Some(answer) = self.decide(owner, &self.waiters[&owner]) else { continue };
+            let wanted = self.dequeue(owner).expect("the owner waits");
+            self.answer(owner, wanted, answer);
         }
     }
 

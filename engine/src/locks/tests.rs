@@ -66,6 +66,33 @@ fn the_youngest_in_a_cycle_is_aborted_whoever_closes_it() {
     assert_eq!(step(table, 3, Request::END), [2]);
 }
 
+#[test]
+fn a_statement_that_runs_again_keeps_its_turn_but_waits_without_its_locks() {
+    let table = &mut Table::default();
+    let again = |keys: [u8; 2]| {
+        Request::Acquire(Wanted {
+            locks: keys.map(|key| Lock::new([key], Mode::Exclusive)).into(),
+            ..Wanted::default()
+        })
+    };
+    want(table, 2, 7, Mode::Exclusive);
+    want(table, 1, 8, Mode::Exclusive);
+    assert_eq!(want(table, 2, 8, Mode::Exclusive), NOBODY);
+    assert_eq!(step(table, 1, again([8, 9])), [1]);
+    assert_eq!(step(table, 1, again([7, 8])), [2]);
+}
+
+#[test]
+fn a_grant_names_the_last_commit_under_a_lock_that_excludes_writers() {
+    let table = &mut Table::at(3);
+    for (mode, position, stale_before) in [(Mode::RowExclusive, 5, 3), (Mode::Share, 7, 3), (Mode::AccessShare, 9, 7)] {
+        table.step(owner(1), acquire(1, vec![Lock::new([TABLE], mode)]), 0);
+        assert_eq!(table.answers().next(), Some((owner(1), Answer::Granted(stale_before))));
+        table.reach(position);
+        step(table, 1, Request::END);
+    }
+}
+
 /// If those who do not wait end one after the other, everybody gets an answer. So no waiter is forgotten, and no cycle stays.
 #[test]
 fn holders_never_conflict_and_all_waits_end() {
@@ -80,9 +107,13 @@ fn holders_never_conflict_and_all_waits_end() {
             let request = match kind % 8 {
                 0 => Request::END,
                 1 => Request::Keep { keep: 1, locks: Vec::new(), session: None },
-                2 => {
-                    Request::Acquire(Wanted { keep: 1, at_once: [locks[0].clone()].into(), locks, began: (0, session) })
-                }
+                2 => Request::Acquire(Wanted {
+                    keep: 1,
+                    at_once: [locks[0].clone()].into(),
+                    locks,
+                    known: 0,
+                    began: (0, session),
+                }),
                 3 => acquire(session, locks),
                 _ => acquire(session, locks[..1].to_vec()),
             };

@@ -17,7 +17,7 @@ use crate::locks::{Entry, Index, Key, Lock, Mode};
 use crate::storage::KeyRange;
 
 knob! {
-    /// A transaction whose locks take more bytes escalates: each further lock on a row covers all rows of its table.
+    /// A transaction whose locks take more bytes escalates: in a table where it has many, it locks all rows.
     MEMORY = "locks.memory", 16 << 20, at least 0
 }
 
@@ -62,9 +62,11 @@ pub(crate) struct Attempt {
     pub start: Mark,
     /// The locks for which the statement does not wait.
     pub at_once: BTreeSet<Lock>,
+    /// The locks that end with the statement.
+    pub momentary: Vec<Lock>,
     /// The advisory locks of the session, if the statement has changed them.
     pub session: Option<Vec<Lock>>,
-    /// Whether the statement asks for locks by name.
+    /// Whether the statement asks for explicit locks.
     pub is_explicit: bool,
     pub wants_listing: bool,
     /// Whether rows have left for the client, so that the statement cannot run again.
@@ -80,6 +82,8 @@ pub(crate) struct Known {
     /// The advisory locks of the session, each as often as it was taken.
     pub advisory: Vec<Lock>,
     pub was_granted: bool,
+    /// Whether each lock on a row covers all rows of its table.
+    pub escalates: bool,
     /// Locks of others.
     pub busy: Option<Arc<Index<()>>>,
     /// The rows that the statement had chosen before it waited. It does not choose others.
@@ -219,10 +223,21 @@ impl Claims {
     }
 
     fn escalates(&mut self, key: &[u8], mode: Mode) -> bool {
-        let escalates = space::is_data(key) && self.memory > MEMORY.get();
+        let is_forced = self.attempt.known.escalates;
+        if !space::is_data(key) || !is_forced && self.memory <= MEMORY.get() {
+            return false;
+        }
+        let all = space::all_data(key, mode);
+        let ranges = &self.ranges[List::Locks as usize];
+        let is_within = |key: &&Key| all.covers(key);
+        let keys = self.keys.range::<Key, _>(&all.key..).map(|(key, _)| key).take_while(is_within);
+        let escalates = is_forced || ranges.contains(&all) || {
+            let many = MEMORY.get() / LOCK / 64;
+            keys.chain(ranges.range(&all..).map(|range| &range.key).take_while(is_within)).take(many).count() == many
+        };
         if escalates {
             probe!("a lock was escalated to all rows of its table");
-            self.add_range(List::Locks, space::all_data(key, mode));
+            self.add_range(List::Locks, all);
         }
         escalates
     }

@@ -3,12 +3,12 @@
 use std::sync::LazyLock;
 
 use super::ROWS;
-use crate::locks::{Key, Lock, Mode};
+use crate::locks::{Key, Lock, Mode, TABLE};
 
 /// The key of the next table's number. Each schema change locks it, because these read each other's objects.
 pub(crate) const SCHEMA: u8 = 0;
 /// The name of a table, view or index follows. A lock on this key is the lock on the table.
-pub(crate) const OBJECT: u8 = 1;
+pub(crate) const OBJECT: u8 = TABLE;
 /// The numbers of an advisory lock follow. Nothing is stored here.
 pub(crate) const ADVISORY: u8 = 0x20;
 

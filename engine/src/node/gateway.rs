@@ -58,7 +58,7 @@ pub(super) struct Gateway {
     /// Counts BEGINs, to tell the younger of two transactions at one snapshot.
     begins: u64,
     /// Whether a single query may have to wait for a table. Only the leader knows that without a message.
-    pub(super) has_closed_tables: bool,
+    pub(super) blocks_queries: bool,
 }
 
 impl Gateway {
@@ -87,7 +87,7 @@ impl Gateway {
             link: None,
             links: splitmix64(seed) ^ u64::from(id) << 56,
             begins: 0,
-            has_closed_tables: false,
+            blocks_queries: false,
         }
     }
 
@@ -427,12 +427,11 @@ impl Gateway {
         let variables = session.state.variables().clone();
         let (isolation, read_only) = variables.modes();
         // A subquery may lock rows, which a read-only transaction refuses.
-        let read_only =
-            read_only || past.is_some() || !writes && !session.locker.is_needed() && !self.has_closed_tables;
+        let read_only = read_only || past.is_some() || !writes && !session.locker.is_needed() && !self.blocks_queries;
         let mut txn = Txn::new(past.unwrap_or(snapshot), isolation, read_only).identified(client, transaction);
         session.locker.prepare_alone(
             &mut txn,
-            variables.locking() != Locking::Off && past.is_none() && (writes || self.has_closed_tables),
+            variables.locking() != Locking::Off && past.is_none() && (writes || self.blocks_queries),
         );
         let (place, cancelled) = (Place::Alone { txn, transaction, retry: writes && retry }, Arc::default());
         self.run(Job { client, request, place, statement, params, variables, cancelled }, machine, out)

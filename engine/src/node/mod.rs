@@ -347,14 +347,14 @@ impl<D: Disk, S: Storage> Node<D, S> {
             self.gateway.release(reply.client);
         }
         if self.keeper.take_if(|keeper| !keeper.is_current(&self.raft)).is_some() {
-            self.gateway.has_closed_tables = false;
+            self.gateway.blocks_queries = false;
         }
         let mut has_moved = self.gateway.end_waits(&self.raft, &self.machine, &mut self.out)?;
         if let Some(message) = self.gateway.link.as_mut().and_then(|link| link.send(self.config.id, true)) {
             self.step_locks(message);
         }
         if let Some(keeper) = &mut self.keeper {
-            self.gateway.has_closed_tables = keeper.table.is_contested(&mvcc::space::ALL_TABLES);
+            self.gateway.blocks_queries = keeper.table.is_contested(&mvcc::space::ALL_TABLES);
             for message in keeper.send(self.config.id, true) {
                 has_moved = true;
                 if let Some(link) = &mut self.gateway.link {

@@ -14,6 +14,8 @@ pub struct Statement {
     pub(super) node: Node,
     /// AS OF SYSTEM TIME of a query; `None` reads the present.
     pub(super) as_of: Option<AsOf>,
+    /// Whether its text asks for a lock that ends with the transaction.
+    pub(super) has_effects: bool,
 }
 
 /// How a session handles a statement.
@@ -70,7 +72,7 @@ impl Statement {
     /// Whether the statement certainly writes nothing. A query that takes locks for its transaction counts as a write.
     pub fn is_read_only(&self) -> bool {
         match &self.node {
-            Node::Query(query) => !query.takes_locks(),
+            Node::Query(_) => !self.has_effects,
             Node::Transaction(_) | Node::Show(_) | Node::Types(_) => true,
             // EXPLAIN ANALYZE executes its statement.
             Node::Explain { analyze, statement } => !analyze || matches!(**statement, Node::Query(_)),
@@ -137,14 +139,6 @@ pub(super) struct Query {
     pub limit: Option<Expr>,
     pub offset: Option<Expr>,
     pub locks: Vec<LockRows>,
-}
-
-impl Query {
-    /// Whether the query itself, and not a subquery, asks for a lock that ends with the transaction.
-    fn takes_locks(&self) -> bool {
-        let is_lock = |item: &Item| matches!(item, Item::Expr { expr: Expr::Call(call), .. } if call.name.contains("_advisory_xact_"));
-        !self.locks.is_empty() || matches!(&self.body, Body::Select(select) if select.items.iter().any(is_lock))
-    }
 }
 
 /// FOR UPDATE and the like.

@@ -76,7 +76,7 @@ pub struct Plan {
     /// The plan contains data, such as rows of a system table, and must not be reused.
     momentary: bool,
     optimized: bool,
-    /// Whether it asks for locks by name.
+    /// Whether it asks for explicit locks.
     has_locks: bool,
 }
 

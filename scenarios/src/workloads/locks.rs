@@ -222,14 +222,17 @@ async fn lock_rows<C: Client>(
 ) -> Result<(), Stop> {
     let (mut reads, mut stale) = (Vec::new(), None);
     let body = async |session: &mut Session<'_, C>| {
-        if guard == Guard::Timeout {
-            session.execute("SET LOCAL lock_timeout = 20", &[]).await?;
-        }
         for &row in rows {
+            if guard == Guard::Timeout {
+                session.execute("SET LOCAL lock_timeout = 20", &[]).await?;
+            }
             let Some(locked) = lock(session, row, guard).await? else {
                 (reads, stale) = (Vec::new(), None);
                 return Ok(Finish::Rollback);
             };
+            if guard == Guard::Timeout {
+                session.execute("SET LOCAL lock_timeout = 0", &[]).await?;
+            }
             let value = session.query_one(SELECT, &[key(row)]).await?;
             if row.is_multiple_of(2)
                 && matches!(locked, Output::Select { rows, .. } if rows[0].first() != value.map(Value::Integer).as_ref())

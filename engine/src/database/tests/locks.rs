@@ -68,8 +68,8 @@ fn a_deadlock_names_its_cycle() {
         let younger = scope.spawn(|| error(&mut b, &format!("{BEGIN}; {}; {}", add(2), add(1))));
         await_waiter(&mut a);
         a.execute(&format!("{}; COMMIT", add(2))).unwrap();
-        let cycle = "deadlock detected: session 2 waits for session 1, which has row (1) of table \"t\"; \
-                     session 1 waits for session 2, which has row (2) of table \"t\"";
+        let cycle = "deadlock detected: session 2 waits for row (1) of table \"t\", blocked by session 1; \
+                     session 1 waits for row (2) of table \"t\", blocked by session 2";
         assert_eq!(younger.join().unwrap().message, cycle);
     });
 }

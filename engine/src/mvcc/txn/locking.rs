@@ -44,7 +44,7 @@ impl Txn {
         self.claims().filter(|claims| claims.implicit)
     }
 
-    /// Claims the lock for a read. Returns false if the read must be recorded for good.
+    /// Claims the lock for a read. Returns false if the read must outlast a rollback to a savepoint.
     pub(super) fn claims_key(&self, key: &[u8], read: Read) -> bool {
         let Some(mut claims) = self.implicit_claims().filter(|_| read != Read::Data) else { return false };
         claims.read(key, self.validates(read));

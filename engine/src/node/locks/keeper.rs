@@ -17,8 +17,6 @@ pub(in crate::node) struct Keeper {
     peers: BTreeMap<u64, Peer>,
     /// How many links it has had.
     instances: u64,
-    /// Everybody who has released locks has committed up to this index, or never will.
-    released: Index,
     now_ms: u64,
 }
 
@@ -35,8 +33,8 @@ struct Peer {
 impl Keeper {
     /// The log of a leader has every commit that the holders of earlier terms can still get.
     pub fn new(raft: &Raft) -> Self {
-        let (table, peers) = Default::default();
-        Self { term: raft.term(), table, peers, instances: 0, released: raft.last_index(), now_ms: 0 }
+        let (table, peers) = (Table::at(raft.last_index()), BTreeMap::new());
+        Self { term: raft.term(), table, peers, instances: 0, now_ms: 0 }
     }
 
     /// Whether the node still leads the term of this table.
@@ -58,7 +56,7 @@ impl Keeper {
         for (link, peer) in expired {
             for (session, (_, proposed)) in peer.sessions {
                 probe!("the locks of a silent gateway have expired");
-                self.released = self.released.max(proposed);
+                self.table.reach(proposed);
                 self.table.step(Owner { link, session }, Request::END, self.now_ms);
             }
         }
@@ -92,7 +90,8 @@ impl Keeper {
             let owner = Owner { link, session };
             match call {
                 Call::Table(request) => {
-                    (*last, self.released) = (number, self.released.max(*proposed));
+                    *last = number;
+                    self.table.reach(*proposed);
                     let is_answered = !matches!(request, Request::Keep { .. });
                     self.table.step(owner, request, self.now_ms);
                     if !is_answered && !self.table.has(owner) {
@@ -116,10 +115,11 @@ impl Keeper {
     }
 
     fn pass_answers(&mut self) {
+        let index = self.table.position();
         for (Owner { link, session: client }, answer) in self.table.answers() {
             if let Some(peer) = self.peers.get_mut(&link) {
                 let (call, _) = peer.sessions[&client];
-                peer.answers.push(Answered { client, call, answer, index: self.released });
+                peer.answers.push(Answered { client, call, answer, index });
             }
         }
     }

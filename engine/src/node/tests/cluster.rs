@@ -33,6 +33,8 @@ pub(super) struct Cluster {
     pub lose_proposals: bool,
     /// Answers to clients that no test has taken yet.
     pub replies: Vec<Arc<Reply>>,
+    /// How many messages the last request needed one after the other, until an answer came.
+    pub delays: usize,
     /// Statements that no test has run yet, each with its node.
     pub jobs: Vec<(NodeId, Job)>,
     pub retention: Option<u64>,
@@ -54,6 +56,7 @@ impl Cluster {
             isolated: BTreeSet::new(),
             lose_proposals: false,
             replies: Vec::new(),
+            delays: 0,
             jobs: Vec::new(),
             retention: None,
             gateway: GatewayOptions::default(),
@@ -145,6 +148,7 @@ impl Cluster {
             if self.network.is_empty() {
                 return;
             }
+            self.delays += usize::from(self.replies.is_empty());
             for message in std::mem::take(&mut self.network) {
                 if !self.isolated.contains(&message.from()) && !self.isolated.contains(&message.to()) {
                     self.input(message.to(), Input::Peer(message));
@@ -165,6 +169,7 @@ impl Cluster {
     }
 
     pub fn request(&mut self, id: NodeId, request: Request) {
+        self.delays = 0;
         self.input(id, Input::Client(request));
         self.settle();
     }

@@ -8,6 +8,7 @@
 //! - `CLIENT: retry [back=N]`: a new attempt at the last (or Nth last) statement, as by a client that got no answer
 //! - `elect` (advances time until there is a leader), `tick NODE [times=N]`, `isolate NODE`, `heal`, `proposals
 //!   lost|kept`, `kill NODE`, `start NODE`
+//! - `delays`: how many messages the last request needed one after the other
 //! - `log`: each node's last log index, and its applied index
 
 use std::collections::BTreeMap;
@@ -97,6 +98,7 @@ impl Runner {
                     other => return Err(format!("lost or kept, not {other:?}").into()),
                 };
             }
+            "delays" => return Ok(format!("{} message delays", self.cluster().delays)),
             "log" => return Ok(self.log()),
             other => return Err(format!("unknown command {other}").into()),
         }
@@ -248,4 +250,5 @@ golden_scripts! {
     lost_locks,
     read_committed,
     recovery,
+    round_trips,
 }

@@ -9,6 +9,13 @@ use std::ops::Bound;
 use super::{Expr, JoinMethod, KeyRange, Node, SortKey, Subquery, SubqueryKind};
 
 impl Expr {
+    /// Whether it matters how often the expression is evaluated.
+    pub fn has_effects(&self) -> bool {
+        let mut found = false;
+        self.walk(0, &mut |_, expr| found |= matches!(expr, Self::Call(function, _) if function.uses_session()));
+        found
+    }
+
     /// Calls `f` with each direct operand. The plan of a subquery is not an operand, but the left side of its `IN` is.
     pub fn for_each_operand(&self, f: &mut dyn FnMut(&Self)) {
         match self {

@@ -55,7 +55,7 @@ pub(super) struct Binder<'a> {
     /// Whether the plan contains the rows of a system table. Such a plan must not be cached, since the catalog keys
     /// that it was made from do not cover these rows.
     momentary: Cell<bool>,
-    /// Whether the plan asks for locks by name.
+    /// Whether the plan asks for explicit locks.
     has_locks: Cell<bool>,
     /// The session's settings, which system tables show.
     variables: Option<&'a Variables>,

@@ -101,6 +101,8 @@ impl Binder<'_> {
             });
             key.expr = Expr::Column(position);
         }
+        let results = postpone_effects(&mut exprs, width, if select.distinct { &[] } else { &keys });
+        let is_postponed = results.iter().any(Expr::has_effects);
         let first_row_key = exprs.len();
         exprs.extend(scope.locks.iter().map(|(position, _)| Expr::Column(*position)));
         let hidden = exprs.len() > width;
@@ -121,11 +123,27 @@ impl Binder<'_> {
                 (first_row_key..).map(Expr::Column).zip(scope.locks.into_iter().map(|(_, lock)| lock)).unzip();
             node = Node::Lock { input: Box::new(node), keys, locks };
         }
-        if hidden {
-            node = Node::Project { input: Box::new(node), exprs: (0..width).map(Expr::Column).collect() };
+        if hidden || is_postponed {
+            node = Node::Project { input: Box::new(node), exprs: results };
         }
         Ok(Query { node, columns: outputs })
     }
+}
+
+/// Returns the projection above a sort. Expressions with effects move there, so that only the rows within a LIMIT have them.
+fn postpone_effects(exprs: &mut Vec<Expr>, width: usize, keys: &[SortKey]) -> Vec<Expr> {
+    let result = |at: usize| {
+        if keys.is_empty() || !exprs[at].has_effects() || keys.iter().any(|key| key.expr == Expr::Column(at)) {
+            return Expr::Column(at);
+        }
+        let mut expr = std::mem::replace(&mut exprs[at], Expr::Constant(Value::Null));
+        expr.map_columns(&mut |column| {
+            exprs.push(Expr::Column(column));
+            exprs.len() - 1
+        });
+        expr
+    };
+    (0..width).map(result).collect()
 }
 
 impl Scoped<'_, '_> {

@@ -10,9 +10,11 @@ use super::super::catalog::{Object, Statistics, put, put_table, remove};
 use super::super::dml::{check_row, has_key, put_row, rows_of, violation};
 use super::super::error::{Error, SqlState};
 use super::super::executor;
+use super::super::locking::claim_table;
 use super::super::schema::{IndexColumn, Row, Table};
 use super::super::types::{DataType, Value};
 use super::{Change, Result};
+use crate::locks::Mode;
 
 impl Change<'_> {
     pub(super) fn alter_table(&mut self, alter: &ast::AlterTable) -> Result<()> {
@@ -20,6 +22,7 @@ impl Change<'_> {
             return Ok(());
         }
         let mut table = self.table(&alter.table)?;
+        claim_table(self.txn, &table, Mode::AccessExclusive);
         // Each operation sees the results of those before it.
         for operation in &alter.operations {
             // Read by its current name, since the previous operation may have been a RENAME.

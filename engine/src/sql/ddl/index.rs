@@ -5,8 +5,10 @@ use super::super::binder::column;
 use super::super::catalog::{Object, put, put_table, remove};
 use super::super::dml::put_entry;
 use super::super::error::{Error, SqlState};
+use super::super::locking::claim_table;
 use super::super::schema::{Index, IndexColumn, Table};
 use super::{Change, Result};
+use crate::locks::Mode;
 
 impl Change<'_> {
     pub(super) fn create_index(&mut self, create: &ast::CreateIndex) -> Result<()> {
@@ -20,6 +22,7 @@ impl Change<'_> {
             }
             columns.push(IndexColumn { column, descending: *descending });
         }
+        claim_table(self.txn, &table, Mode::Share);
         let name = if let Some(name) = &create.name {
             if create.if_not_exists && matches!(self.object(name)?, Some(Object::Index(_))) {
                 return Ok(());

@@ -152,7 +152,7 @@ impl Change<'_> {
 
     fn analyze(&mut self, names: &[ast::Name]) -> Result<()> {
         let tables: Vec<Table> = if names.is_empty() {
-            let objects = self.catalog().objects(Read::Schema)?;
+            let objects = self.catalog().objects(self.catalog().to_show())?;
             let tables = objects.into_iter().filter_map(|(_, object)| match object {
                 Object::Table(table) => Some(table),
                 _ => None,

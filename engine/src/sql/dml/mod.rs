@@ -16,7 +16,7 @@ use super::algebra::{Expr, Node};
 use super::binder::{Delete, Insert, OnConflict, Returning, Update};
 use super::error::{Error, Failure, SqlState};
 use super::executor::{self, Spool};
-use super::locking::claim_table;
+use super::locking::{await_removal, claim_table};
 use super::plan::Environment;
 use super::schema::keys::RowKey;
 use super::schema::{Row, Table};
@@ -214,10 +214,16 @@ fn conflicting(
     txn: &dyn Transaction,
 ) -> Result<Option<(RowKey, Row)>> {
     let meant = |key: Option<usize>| conflict.keys.is_empty() || conflict.keys.contains(&key);
+    // DO NOTHING keeps no lock on a row that exists, so that FOR UPDATE can follow without a deadlock.
+    let is_left_alone = |key: &[u8]| -> Result<bool> {
+        let may_be = conflict.update.is_none() && txn.claims().is_some();
+        Ok(may_be && txn.read(key, Read::Data)?.is_some() && await_removal(txn, key))
+    };
     let mut found = None;
     if !table.primary_key.is_empty() && meant(None) {
         let key = RowKey::of(table, row);
-        if txn.exists(&table.row_key(&key))? {
+        let row_key = table.row_key(&key);
+        if is_left_alone(&row_key)? || txn.exists(&row_key)? {
             found = Some(key);
         }
     }
@@ -228,7 +234,7 @@ fn conflicting(
         // With a NULL among its values, a unique index allows duplicates.
         if write::is_alone(index, row) {
             let (entry, _) = table.index_entry(index, row, &RowKey::number(&[]));
-            let value = txn.get(&entry, Read::Constraint)?;
+            let value = txn.get(&entry, if is_left_alone(&entry)? { Read::Data } else { Read::Constraint })?;
             found = value.map(|value| table.index_row_key(index, &entry, &value)).transpose()?;
         }
     }

@@ -54,7 +54,7 @@ pub(super) fn deadlock<S: Storage>(cycle: &[(u64, Lock)], store: &Store<S>) -> R
     let relations = Catalog::new(&View::new(store, &mut txn)).relations()?;
     let tables = || relations.values().filter_map(Relation::table);
     let waits = cycle.iter().zip(cycle.iter().cycle().skip(1)).map(|((session, lock), (holder, _))| {
-        format!("session {session} waits for session {holder}, which has {}", target(lock, table_of(lock, tables())))
+        format!("session {session} waits for {}, blocked by session {holder}", target(lock, table_of(lock, tables())))
     });
     let message = format!("deadlock detected: {}", waits.collect::<Vec<_>>().join("; "));
     Ok(Error::new(SqlState::DEADLOCK_DETECTED, message)

@@ -18,12 +18,17 @@ use crate::locks::{Answer, Began, Lock, Mode, Request, Wanted};
 use crate::mvcc::{Conflict, Isolation, Known, Savepoint, Store, Txn, Version, space};
 use crate::storage::Storage;
 
+knob! {
+    /// A statement with more locks escalates them if it meets other rows in each of several runs. It might never end otherwise.
+    LARGE = "locks.large_statement", 64, at least 0
+}
+
 #[derive(Debug, Default)]
 pub(crate) struct Locker {
     session: u64,
     began: Began,
     /// Whether the transaction gets its snapshot with its next query.
-    is_unread: bool,
+    lacks_snapshot: bool,
     /// How many of the transaction's claims from earlier statements are granted.
     held: usize,
     advisory: Vec<Lock>,
@@ -37,12 +42,17 @@ struct Progress {
     known: Known,
     /// The writes before the statement.
     start: Option<Savepoint>,
-    /// The locks that the table has behind the first `held`.
+    /// The locks that this statement has got.
     granted: Vec<Lock>,
     /// The locks of a request without an answer.
     asked: Option<Vec<Lock>>,
     /// Whether the last run has stopped to get its locks first.
     has_stopped: bool,
+    has_failed: bool,
+    /// How often it has got locks.
+    grants: usize,
+    /// How many locks of others it has learned.
+    busy: usize,
     /// How often the statement has run again because its snapshot was too old.
     renewals: u8,
     /// The advisory locks of the session if the statement succeeds.
@@ -77,7 +87,7 @@ impl Locker {
 
     /// A transaction begins. If all transactions lock, its first query takes the snapshot, so that LOCK TABLE can come before.
     pub fn begin(&mut self, began: Began, locking: Locking) {
-        (self.began, self.is_unread) = (began, locking == Locking::On);
+        (self.began, self.lacks_snapshot) = (began, locking == Locking::On);
     }
 
     /// Whether the lock table may have anything of this session.
@@ -92,15 +102,15 @@ impl Locker {
     }
 
     /// Whether the next query moves the snapshot of the open transaction.
-    pub fn is_unread(&self) -> bool {
-        self.is_unread
+    pub fn lacks_snapshot(&self) -> bool {
+        self.lacks_snapshot
     }
 
     /// Prepares a run of a statement in the open transaction. `latest` is the position that a new transaction would read.
     pub fn prepare(&mut self, txn: &mut Txn, statement: &Statement, locking: Locking, latest: Version) {
-        if self.is_unread {
+        if self.lacks_snapshot {
             txn.begin_at(latest);
-            self.is_unread = !statement.takes_snapshot();
+            self.lacks_snapshot = !statement.takes_snapshot();
         }
         let implicit = locking == Locking::On || locking == Locking::ReadCommitted && txn.moves();
         self.equip(txn, implicit, false);
@@ -108,7 +118,7 @@ impl Locker {
 
     /// Prepares a run of a statement that is a transaction of its own.
     pub fn prepare_alone(&mut self, txn: &mut Txn, implicit: bool) {
-        // It loses nothing as the victim of a deadlock, so it counts as the youngest.
+        // It has no earlier statements to lose in a deadlock, so it counts as the youngest.
         self.began = (u64::MAX, txn.snapshot());
         self.equip(txn, implicit, true);
     }
@@ -134,26 +144,28 @@ impl Locker {
             self.progress = has_stopped.then(Box::default);
             return Ok(if has_stopped { Next::Again } else { Next::Done });
         };
-        // A key may be there, or missing, only until another transaction commits. No lock changes other errors.
-        if !has_stopped && !matches!(state, None | Some(SqlState::UNIQUE_VIOLATION | SqlState::FOREIGN_KEY_VIOLATION)) {
+        if !has_stopped && !state.is_none_or(depends_on_commits) {
             return Ok(Next::Done);
         }
         let attempt = &claims.attempt;
         self.check_held(&claims.locks()[..attempt.start.locks])?;
         let progress = self.progress.as_mut().expect("the run was prepared");
         (progress.has_stopped, progress.advisory) = (has_stopped, attempt.session.clone());
+        progress.has_failed = state.is_some();
         if attempt.wants_listing {
             progress.asked = Some(Vec::new());
             return Ok(Next::Ask(Request::List));
         }
-        let advisory = attempt.session.iter().flatten().filter(|lock| !self.advisory.contains(lock));
-        let locks: Vec<Lock> = claims.locks()[self.held..].iter().chain(advisory).cloned().collect();
+        let before: BTreeSet<&Lock> = attempt.session.iter().flat_map(|_| &self.advisory).collect();
+        let advisory = attempt.session.iter().flatten().filter(|lock| !before.contains(lock));
+        let locks: Vec<Lock> =
+            claims.locks()[self.held..].iter().chain(advisory).chain(&attempt.momentary).cloned().collect();
         if !has_stopped && is_within(&locks, &progress.granted) {
             return Ok(Next::Done);
         }
         progress.asked = Some(locks.clone());
         let (keep, at_once, began) = (self.held, attempt.at_once.clone(), self.began);
-        Ok(Next::Ask(Request::Acquire(Wanted { keep, locks, at_once, began })))
+        Ok(Next::Ask(Request::Acquire(Wanted { keep, locks, at_once, known: progress.busy, began })))
     }
 
     /// Fails if the table has lost locks of a transaction. Those of plain queries protect no data, and are taken again.
@@ -168,25 +180,23 @@ impl Locker {
         let asked = progress.asked.take().expect("a statement has asked");
         let is_alone = txn.claims().is_some_and(|claims| claims.attempt.known.is_alone);
         match answer {
-            Answer::Granted(cause) => {
-                let cause = cause.filter(|cause| !progress.granted.contains(cause));
+            Answer::Granted(stale_before) => {
+                progress.grants += 1;
+                progress.known.escalates |= progress.grants > 3 && asked.len() > LARGE.get();
                 (progress.granted, progress.known.was_granted) = (asked, true);
-                if progress.stands(txn, is_alone, cause.as_ref(), store)? {
+                if progress.stands(txn, is_alone, stale_before, store)? {
                     return Ok(Next::Done);
                 }
             }
             Answer::Busy(locks) => {
+                (progress.granted, progress.known.was_granted) = (Vec::new(), false);
+                progress.busy += locks.len();
                 let busy = Arc::make_mut(progress.known.busy.get_or_insert_default());
                 for lock in &locks {
                     busy.insert((), lock);
                 }
             }
             Answer::Listed(entries) => progress.known.listing = Some(entries.into()),
-            // The statement gives up the locks of its earlier runs. Then it is in no cycle, and can run again.
-            Answer::Deadlock(_) if is_alone && self.advisory.is_empty() => {
-                (progress.asked, progress.has_stopped) = (Some(Vec::new()), true);
-                return Ok(Next::Ask(Request::Acquire(Wanted::default())));
-            }
             Answer::Deadlock(cycle) => return Err(describe::deadlock(&cycle, store)?.into()),
         }
         probe!("a statement runs again after its request for locks");
@@ -242,12 +252,12 @@ impl Locker {
 }
 
 impl Progress {
-    /// Whether the result of the last run stands, now that it has its locks. `cause` is what it has waited for.
+    /// Whether the result of the last run stands, now that it has its locks.
     fn stands<S: Storage>(
         &mut self,
         txn: &Txn,
         is_alone: bool,
-        cause: Option<&Lock>,
+        stale_before: Version,
         store: &Store<S>,
     ) -> Result<bool, Failure> {
         if self.has_stopped {
@@ -259,8 +269,8 @@ impl Progress {
         if !is_alone && !txn.moves() {
             return self.check_unchanged(txn.snapshot(), store).map(|()| true);
         }
-        // The holder of a table may have changed any row.
-        if cause.is_some_and(|lock| lock.key.first() <= Some(&space::OBJECT)) {
+        // The writes of a run that has failed are undone, so validation would miss them.
+        if txn.snapshot() < stale_before || self.has_failed || self.has_newer_rows(txn, store)? {
             return Ok(false);
         }
         match txn.validate(store)? {
@@ -271,6 +281,22 @@ impl Progress {
                 self.known.chosen = txn.rows_since(start, store)?.map(Arc::new);
             }
             Err(_) => {}
+        }
+        Ok(false)
+    }
+
+    /// Whether a row has changed that the statement has looked at, and that the commit does not validate.
+    fn has_newer_rows<S: Storage>(&self, txn: &Txn, store: &Store<S>) -> Result<bool, Failure> {
+        let has_looked =
+            txn.claims().is_some_and(|claims| claims.attempt.is_explicit || !claims.attempt.momentary.is_empty());
+        for lock in self
+            .granted
+            .iter()
+            .filter(|lock| has_looked && lock.mode == Mode::FOR_KEY_SHARE && space::is_data(&lock.key))
+        {
+            if store.latest_version(&lock.key)? > Some(txn.snapshot()) {
+                return Ok(true);
+            }
         }
         Ok(false)
     }
@@ -296,6 +322,11 @@ impl Progress {
         }
         Ok(())
     }
+}
+
+/// Whether the commit of another transaction can make an error go away.
+fn depends_on_commits(state: SqlState) -> bool {
+    state == SqlState::UNDEFINED_COLUMN || ["22", "23"].iter().any(|class| state.code().starts_with(class))
 }
 
 fn is_within(locks: &[Lock], granted: &[Lock]) -> bool {

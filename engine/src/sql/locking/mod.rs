@@ -23,8 +23,8 @@ use super::error::{Error, Failure, SqlState};
 use super::output::Output;
 use super::schema::Table;
 use super::schema::keys::RowKey;
-use crate::locks::Mode;
-use crate::mvcc::{Claims, Transaction};
+use crate::locks::{Lock, Mode};
+use crate::mvcc::{Claims, Isolation, Transaction};
 
 /// The setting `implicit_locks`: which transactions lock what they write. One that asks for a lock on a row or a table
 /// does so in any case from then on.
@@ -66,6 +66,13 @@ pub(super) fn claim_table(txn: &dyn Transaction, table: &Table, mode: Mode) {
     if let Some(mut claims) = txn.claims().filter(|claims| claims.implicit) {
         claims.claim(&object_key(&table.name), mode);
     }
+}
+
+/// Lets a statement under READ COMMITTED wait for a transaction that removes a key, without keeping a lock. Returns false
+/// if the key needs a validated read instead.
+pub(super) fn await_removal(txn: &dyn Transaction, key: &[u8]) -> bool {
+    let claims = txn.claims().filter(|claims| claims.implicit && txn.modes().0 == Isolation::ReadCommitted);
+    claims.map(|mut claims| claims.attempt.momentary.push(Lock::new(key, Mode::FOR_KEY_SHARE))).is_some()
 }
 
 /// Claims the intention to lock rows of a table.

@@ -74,6 +74,8 @@ fn keep(node: Node, needed: &[bool]) -> (Node, Places) {
             (Node::Filter { input: Box::new(input), predicate }, places)
         }
         Node::Project { input, exprs } => {
+            let needed: &Vec<bool> =
+                &exprs.iter().zip(needed).map(|(expr, needed)| *needed || expr.has_effects()).collect();
             let mut below = vec![false; input.width()];
             for (expr, _) in exprs.iter().zip(needed).filter(|(_, needed)| **needed) {
                 mark(expr, &mut below);

@@ -77,11 +77,11 @@ pub fn parse_within(sql: &str, limits: Limits) -> Result<Statement> {
     let mut tokens = tokens(sql, limits)?;
     let as_of = pasts(&mut tokens)?.first().copied().flatten();
     let mut parser = parser(tokens);
-    let node = statement::statement(&mut parser)?;
+    let statement = next_statement(&mut parser, as_of)?;
     let ended = parser.consume_token(&Token::SemiColon);
     while parser.consume_token(&Token::SemiColon) {}
     match parser.peek_token() {
-        TokenWithSpan { token: Token::EOF, .. } => Ok(Statement { node, as_of }),
+        TokenWithSpan { token: Token::EOF, .. } => Ok(statement),
         next if ended => {
             let error = syntax("a second statement begins".into(), position_of(&next));
             Err(error.with_hint("send one statement at a time"))
@@ -106,11 +106,18 @@ pub fn parse_all_within(sql: &str, limits: Limits) -> Result<Vec<Statement>> {
             return Ok(statements);
         }
         let as_of = pasts.next().flatten();
-        statements.push(Statement { node: statement::statement(&mut parser)?, as_of });
+        statements.push(next_statement(&mut parser, as_of)?);
         if !matches!(parser.peek_token_ref().token, Token::SemiColon | Token::EOF) {
             return Err(unexpected(&parser));
         }
     }
+}
+
+fn next_statement(parser: &mut Parser<'_>, as_of: Option<AsOf>) -> Result<Statement> {
+    let start = parser.index();
+    let node = statement::statement(parser)?;
+    let tokens = (start..parser.index()).map(|index| &parser.token_at(index).token);
+    Ok(Statement { node, as_of, has_effects: locks::are_asked_for(tokens) })
 }
 
 /// Limits for SQL text in the schema. It was checked when it was stored, perhaps by a session with higher limits.
