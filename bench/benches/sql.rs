@@ -258,6 +258,33 @@ fn point_insert(both: &mut Both, rows: u64) -> Result<()> {
     Ok(())
 }
 
+/// Transactions that read one row and update two. Nobody else uses these rows, so this shows what locks cost.
+fn transactions(both: &mut Both, rows: u64, name: &str, begin: &str) -> Result<()> {
+    const UPDATE: &str = "UPDATE facts SET amount = amount + 1 WHERE id = $1";
+    let mut statements = Vec::new();
+    for (ours, theirs) in [(begin, "BEGIN"), (SELECT, SELECT), (UPDATE, UPDATE), (UPDATE, UPDATE), ("COMMIT", "COMMIT")]
+    {
+        statements.push((both.session.prepare(ours)?, both.sqlite.prepare(theirs)?));
+    }
+    let mut times = [0.0; 2];
+    for turn in 0..200 {
+        let (start, mut numbers) = (seconds(), Numbers(turn / 2));
+        for _ in 0..COUNT / 100 {
+            for (ours, theirs) in &mut statements {
+                let id = (theirs.parameter_count() > 0).then(|| numbers.below(rows) as i64);
+                if turn % 2 == 0 {
+                    run(&mut both.session, ours, id.map(Value::Integer).as_slice())?;
+                } else {
+                    run_sqlite(theirs, rusqlite::params_from_iter(id))?;
+                }
+            }
+        }
+        times[turn as usize % 2] += (seconds() - start) / COUNT as f64;
+    }
+    report(name, rows, times.into(), (1e6, "us"));
+    Ok(())
+}
+
 /// Runs a query in one thread, then in two at the same time. Reports how much more work the two do in the same time: 2 is
 /// perfect. The best of several tries counts.
 fn threads(database: &Database<Memory>, name: &str, rows: u64, sql: &str) -> Result<()> {
@@ -320,6 +347,14 @@ fn main() -> Result<()> {
         if wanted(THREADS) && !naive {
             for (name, sql, _) in QUERIES.into_iter().chain([(POINT_SELECT, SELECT, 0)]) {
                 threads(&both.database, name, rows, sql)?;
+            }
+        }
+        // Last, because they leave old versions behind.
+        for (name, begin) in
+            [("transaction", "BEGIN"), ("transaction, read committed", "BEGIN ISOLATION LEVEL READ COMMITTED")]
+        {
+            if wanted(name) {
+                transactions(&mut both, rows, name, begin)?;
             }
         }
     }
