@@ -121,9 +121,9 @@ fn to_sqlite(value: &Value) -> rusqlite::types::Value {
     match value {
         Value::Integer(n) => (*n).into(),
         Value::Float(x) => (*x).into(),
-        Value::Text(text) => text.to_string().into(),
         Value::Boolean(b) => (*b).into(),
         Value::Null => rusqlite::types::Value::Null,
+        text => text.to_string().into(),
     }
 }
 

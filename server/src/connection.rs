@@ -9,6 +9,7 @@ use engine::sql::Kind;
 use engine::sql::types::Value;
 use pgwire::messages::PgWireFrontendMessage as Message;
 use pgwire::messages::response::{CommandComplete, EmptyQueryResponse, ReadyForQuery, TransactionStatus};
+use pgwire::messages::startup::ParameterStatus;
 
 use crate::client::{Statement, Status};
 use crate::command::Command;
@@ -16,9 +17,10 @@ use crate::extended::{Portal, Prepared};
 use crate::failure::Failure;
 use crate::report::{Report, tag};
 use crate::rows::Results;
+use crate::script;
 use crate::session::Session;
+use crate::value::Formats;
 use crate::wire::Wire;
-use crate::{script, value};
 
 pub struct Connection<'w> {
     pub wire: &'w mut Wire,
@@ -35,7 +37,7 @@ impl<'w> Connection<'w> {
 
     /// Serves the client until it leaves.
     pub async fn run(&mut self) -> Result<(), Failure> {
-        self.ready()?;
+        self.ready().await?;
         let (mut skipping, mut idle) = (false, true);
         while let Some(message) = self.wire.receive().await? {
             if std::mem::take(&mut idle) {
@@ -83,11 +85,20 @@ impl<'w> Connection<'w> {
     async fn finish(&mut self) -> Result<(), Failure> {
         let result = self.session.finish().await;
         self.report(result).await?;
-        self.ready()
+        self.ready().await
     }
 
-    fn ready(&mut self) -> Result<(), Failure> {
+    /// Tells the client a new time zone. Drivers need it to show timestamps that they get in binary.
+    async fn report_zone(&mut self) -> Result<(), Failure> {
+        if let Some(zone) = self.session.new_zone().await? {
+            self.wire.put(&ParameterStatus::new("TimeZone".into(), zone))?;
+        }
+        Ok(())
+    }
+
+    async fn ready(&mut self) -> Result<(), Failure> {
         self.session.activity.set_busy(false);
+        self.report_zone().await?;
         let status = match self.session.status() {
             Status::Idle => TransactionStatus::Idle,
             Status::Open => TransactionStatus::Transaction,
@@ -121,13 +132,13 @@ impl<'w> Connection<'w> {
         match command {
             Command::Empty => Ok(()),
             Command::Copy(copy) => self.copy(copy, last).await,
-            Command::Cursor(cursor) => self.cursor(cursor, &[], false).await,
+            Command::Cursor(cursor) => self.cursor(cursor, &Formats::default(), false).await,
             Command::Statement(statement) => {
                 let mut results = self.execute(statement, &[], last).await?;
                 if let Some(columns) = results.columns() {
-                    self.wire.put(&value::describe(&columns, &[]))?;
+                    self.wire.put(&Formats::default().describe(&columns))?;
                 }
-                let (rows, _) = results.send(&mut self.session, self.wire, &[], usize::MAX).await?;
+                let (rows, _) = results.send(&mut self.session, self.wire, &Formats::default(), usize::MAX).await?;
                 if last {
                     // The client learns that the statement is complete only if the transaction commits.
                     self.session.finish().await?;

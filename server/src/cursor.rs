@@ -15,7 +15,7 @@ use crate::extended::Portal;
 use crate::failure::Failure;
 use crate::report::Report;
 use crate::script;
-use crate::value::{self, Format};
+use crate::value::Formats;
 
 #[derive(Clone, Debug)]
 pub enum Cursor {
@@ -96,7 +96,7 @@ fn count(limit: &ValueWithSpan) -> Result<usize, sql::Error> {
 
 impl Connection<'_> {
     /// `described` says that the client has asked for the columns before.
-    pub async fn cursor(&mut self, cursor: &Cursor, formats: &[Format], described: bool) -> Result<(), Failure> {
+    pub async fn cursor(&mut self, cursor: &Cursor, formats: &Formats, described: bool) -> Result<(), Failure> {
         let tag = match cursor {
             Cursor::Declare { name, query } => {
                 self.declare(name, query).await?;
@@ -157,12 +157,12 @@ impl Connection<'_> {
         &mut self,
         portal: &mut Portal,
         most: usize,
-        formats: &[Format],
+        formats: &Formats,
         described: bool,
     ) -> Result<usize, Failure> {
         let Some(results) = &mut portal.results else { return Ok(0) };
         if let (false, Some(columns)) = (described, results.columns()) {
-            self.wire.put(&value::describe(&columns, formats))?;
+            self.wire.put(&formats.describe(&columns))?;
         }
         Ok(results.send(&mut self.session, self.wire, formats, most).await?.0)
     }

@@ -22,15 +22,15 @@ use crate::cursor::Cursor;
 use crate::failure::Failure;
 use crate::report::{Report, tag};
 use crate::rows::Results;
-use crate::value::{self, Format};
+use crate::value::{self, Formats, Parameter};
 
 /// A prepared statement.
 pub struct Prepared {
     text: Arc<str>,
     command: Command,
-    /// The OIDs of the parameters' types: those that the client has declared, and then those that it was told. 0 is
-    /// open.
-    params: Vec<u32>,
+    params: Vec<Parameter>,
+    /// The types of the columns, once the client has asked for them.
+    described: Vec<Option<DataType>>,
 }
 
 /// A statement with its parameters, which may have run.
@@ -38,7 +38,7 @@ pub struct Portal {
     text: Arc<str>,
     command: Command,
     params: Vec<Value>,
-    formats: Vec<Format>,
+    formats: Formats,
     /// The output, once the statement has run.
     pub results: Option<Results>,
     /// Whether the client has everything.
@@ -48,7 +48,14 @@ pub struct Portal {
 impl Portal {
     /// The portal of a cursor, whose query has run.
     pub fn of_cursor(command: Command, results: Results) -> Self {
-        Self { text: "".into(), command, params: Vec::new(), formats: Vec::new(), results: Some(results), done: false }
+        Self {
+            text: "".into(),
+            command,
+            params: Vec::new(),
+            formats: Formats::default(),
+            results: Some(results),
+            done: false,
+        }
     }
 }
 
@@ -94,31 +101,31 @@ impl Connection<'_> {
             return Err(Report::error("42P05", format!("the prepared statement {name:?} exists already")).into());
         }
         let command = Command::parse(&query).map_err(|error| Report::from(error).within(&query, &query))?;
-        self.statements.insert(name, Prepared { text: query.into(), command, params: type_oids });
+        let params = type_oids.into_iter().map(|oid| Parameter { oid, is_declared: oid != 0 }).collect();
+        self.statements.insert(name, Prepared { text: query.into(), command, params, described: Vec::new() });
         self.wire.put(&ParseComplete::new())
     }
 
     async fn bind(&mut self, bind: Bind) -> Result<(), Failure> {
         let name = bind.statement_name.unwrap_or_default();
         let portal = bind.portal_name.unwrap_or_default();
-        let formats = &bind.parameter_format_codes;
-        let open = |params: &[u32], position| params.get(position).copied().unwrap_or(0) == 0;
-        let is_binary = |position| value::format_of(formats, position) != 0;
+        let formats = Formats { codes: bind.parameter_format_codes, described: Vec::new() };
+        let param = |params: &[Parameter], position: usize| params.get(position).copied().unwrap_or_default();
         let params = &self.prepared(&name)?.params;
         // A binary value says nothing without its type.
-        if (0..bind.parameters.len()).any(|position| is_binary(position) && open(params, position)) {
+        if (0..bind.parameters.len()).any(|position| formats.is_binary(position) && param(params, position).oid == 0) {
             self.types_of_statement(&name).await?;
         }
-        let Prepared { text, command, params } = self.prepared(&name)?;
+        let Prepared { text, command, params, described } = self.prepared(&name)?;
         let mut values = Vec::with_capacity(bind.parameters.len());
         for (position, bytes) in bind.parameters.iter().enumerate() {
-            let oid = params.get(position).copied().unwrap_or(0);
             values.push(match bytes {
                 None => Value::Null,
-                Some(bytes) => value::decode(oid, value::format_of(formats, position), bytes)?,
+                Some(bytes) => param(params, position).decode(formats.is_binary(position), bytes)?,
             });
         }
-        let (text, command, formats) = (Arc::clone(text), command.clone(), bind.result_column_format_codes);
+        let formats = Formats { codes: bind.result_column_format_codes, described: described.clone() };
+        let (text, command) = (Arc::clone(text), command.clone());
         self.portals.insert(portal, Portal { text, command, params: values, formats, results: None, done: false });
         self.wire.put(&BindComplete::new())
     }
@@ -135,7 +142,7 @@ impl Connection<'_> {
     async fn describe_statement(&mut self, name: &str) -> Result<(), Failure> {
         let Types { params, columns } = self.types_of_statement(name).await?;
         self.wire.put(&ParameterDescription::new(params))?;
-        self.describe(columns.as_deref(), &[])
+        self.describe(columns.as_deref(), &Formats::default())
     }
 
     async fn describe_portal(&mut self, name: &str) -> Result<(), Failure> {
@@ -157,27 +164,30 @@ impl Connection<'_> {
         self.describe(columns.as_deref(), &formats)
     }
 
-    fn describe(&mut self, columns: Option<&[Column]>, formats: &[Format]) -> Result<(), Failure> {
+    fn describe(&mut self, columns: Option<&[Column]>, formats: &Formats) -> Result<(), Failure> {
         match columns {
-            Some(columns) => self.wire.put(&value::describe(columns, formats)),
+            Some(columns) => self.wire.put(&formats.describe(columns)),
             None => self.wire.put(&NoData::new()),
         }
     }
 
     /// Finds out the types of a prepared statement, and remembers those of its parameters.
     async fn types_of_statement(&mut self, name: &str) -> Result<Types, Failure> {
-        let Prepared { text, command, params } = self.prepared(name)?;
-        let (text, command, declared) = (Arc::clone(text), command.clone(), params.clone());
-        // Any value of a type stands for the type.
-        let sample = |&oid| value::datatype_of(oid).map_or(Ok(Value::Null), |datatype| Value::from("0").cast(datatype));
-        let samples = declared.iter().map(sample).collect::<Result<Vec<_>, _>>()?;
+        let Prepared { text, command, params, .. } = self.prepared(name)?;
+        let (text, command) = (Arc::clone(text), command.clone());
+        let samples: Vec<Value> = params.iter().map(|param| param.sample()).collect();
         let mut types = self.types(&text, &command, &samples).await?;
-        types.params.resize(types.params.len().max(declared.len()), value::oid_of(None));
-        for (param, declared) in types.params.iter_mut().zip(declared).filter(|(_, declared)| *declared != 0) {
-            *param = declared;
-        }
-        if let Some(prepared) = self.statements.get_mut(name) {
-            prepared.params.clone_from(&types.params);
+        types.params.resize(types.params.len().max(samples.len()), value::oid_of(None));
+        if let Some(Prepared { params, described, .. }) = self.statements.get_mut(name) {
+            params.resize(types.params.len(), Parameter::default());
+            for (oid, param) in types.params.iter_mut().zip(params) {
+                if param.oid == 0 {
+                    param.oid = *oid;
+                } else {
+                    *oid = param.oid;
+                }
+            }
+            *described = types.columns.iter().flatten().map(|column| column.datatype).collect();
         }
         Ok(types)
     }
@@ -197,8 +207,8 @@ impl Connection<'_> {
         let Output::Select { rows, .. } = &*answer else { return Ok(Types::default()) };
         let mut types = Types::default();
         for row in rows {
-            let [Value::Text(kind), Value::Text(name), datatype] = &row[..] else { continue };
-            let datatype = datatype_named(datatype);
+            let [Value::Text(kind), Value::Text(name), _, Value::Integer(oid)] = &row[..] else { continue };
+            let datatype = DataType::of_oid(*oid as u32);
             if kind == "parameter" {
                 types.params.push(value::oid_of(datatype));
             } else {
@@ -252,11 +262,4 @@ impl Connection<'_> {
 
 fn no_portal(name: &str) -> Report {
     Report::error("34000", format!("there is no portal {name:?}"))
-}
-
-fn datatype_named(name: &Value) -> Option<DataType> {
-    let Value::Text(name) = name else { return None };
-    [DataType::Boolean, DataType::Integer, DataType::Float, DataType::Text]
-        .into_iter()
-        .find(|datatype| datatype.to_string() == *name)
 }

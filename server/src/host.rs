@@ -15,6 +15,7 @@ use engine::mvcc::Isolation;
 use engine::node::protocol::{ClientId, Reply, Request};
 use engine::node::{self, Config, Done, Freshness, GatewayOptions, Input, Node, Ready, Replica};
 use engine::raft::{self, Role};
+use engine::sql::types::Dialect;
 use engine::sql::{self, Locking, Output, executor::Settings};
 use engine::storage::{AnyStorage, Engine};
 
@@ -105,8 +106,7 @@ impl Host {
 
     /// Takes a request. Its reply comes from a later turn.
     pub fn step(&mut self, request: Request) -> Result<(), Error> {
-        let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
-        self.time = self.time.max(now.as_millis() as u64);
+        self.time = self.time.max(now());
         self.node.tell_time(self.time);
         Ok(self.node.step(Input::Client(request))?)
     }
@@ -131,12 +131,18 @@ impl Host {
         }
         Ok(more)
     }
+
+    fn close(&mut self) -> Result<(), Error> {
+        self.node.release_sequences()?;
+        while self.turn(|_| {}, |_| {})? {}
+        Ok(self.node.close()?)
+    }
 }
 
 impl Drop for Host {
     fn drop(&mut self) {
         if !std::thread::panicking()
-            && let Err(error) = self.node.close()
+            && let Err(error) = self.close()
         {
             tracing::warn!(%error, "the store was not closed, so it takes longer to open it again");
         }
@@ -159,6 +165,7 @@ fn config(directory: &Directory) -> Config {
             // As in PostgreSQL.
             isolation: Isolation::ReadCommitted,
             locking: Locking::On,
+            dialect: Dialect::Postgres,
             // COPY inserts a whole table in one transaction.
             max_commit_bytes: 256 << 20,
             steps_at_once: STEPS_AT_ONCE,
@@ -176,4 +183,9 @@ impl From<node::Error> for Error {
     fn from(error: node::Error) -> Self {
         Self::Node(error)
     }
+}
+
+/// The time in milliseconds since 1970.
+pub fn now() -> u64 {
+    SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_millis() as u64
 }

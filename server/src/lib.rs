@@ -9,6 +9,7 @@
 //!
 //! There are no passwords and no encryption, so the server accepts connections from its own machine only.
 
+mod binary;
 mod client;
 mod command;
 mod connection;
@@ -17,7 +18,6 @@ mod cursor;
 pub mod directory;
 mod extended;
 mod failure;
-mod foreign;
 mod host;
 mod hub;
 mod local;
@@ -33,6 +33,7 @@ mod wire;
 
 pub use client::{Answer, Statement, Status};
 pub use failure::Error;
+pub use host::now;
 pub use hub::STACK;
 pub use local::Local;
 pub use report::tag;

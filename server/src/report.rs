@@ -98,6 +98,8 @@ pub fn tag(output: &Output, rows: usize) -> String {
         Output::Delete { count } | Output::Returning { write: Write::Delete, count, .. } => {
             return format!("DELETE {count}");
         }
+        Output::Merge { count } => return format!("MERGE {count}"),
+        Output::Define { tag } => tag,
         Output::Begin => "BEGIN",
         Output::Commit => "COMMIT",
         Output::Rollback => "ROLLBACK",

@@ -10,7 +10,7 @@ use tokio::sync::Mutex;
 use crate::failure::Failure;
 use crate::session::Session;
 use crate::stream::{Part, Stream};
-use crate::value::{Format, encode};
+use crate::value::Formats;
 use crate::wire::Wire;
 
 /// Columns and rows.
@@ -72,13 +72,13 @@ impl Results {
         &mut self,
         session: &mut Session,
         wire: &mut Wire,
-        formats: &[Format],
+        formats: &Formats,
         most: usize,
     ) -> Result<(usize, bool), Failure> {
         let mut sent = 0;
         while let Some((columns, rows)) = table(&self.part) {
             for row in rows[self.next..].iter().take(most - sent) {
-                wire.put(&encode(&columns, formats, row)?)?;
+                wire.put(&formats.encode(&columns, row)?)?;
                 wire.relieve().await?;
                 (self.next, sent) = (self.next + 1, sent + 1);
             }

@@ -10,8 +10,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 
 use engine::node::protocol::{ClientId, Reply};
-use engine::sql::Kind;
 use engine::sql::types::Value;
+use engine::sql::{Kind, Output};
 use tokio::sync::{Mutex, oneshot};
 
 use crate::client::{Answer, Client, Statement, Status};
@@ -52,13 +52,25 @@ pub struct Session {
     unanswered: Option<oneshot::Receiver<Arc<Reply>>>,
     /// These rows, as long as somebody wants them.
     stream: Weak<Mutex<Stream>>,
+    /// The time zone that the client knows.
+    zone: String,
+    /// Whether a statement of this transaction may have changed it.
+    has_set: bool,
 }
 
 impl Session {
     pub async fn connect(hub: Hub) -> Result<Self, Failure> {
         let client = hub.client();
-        let mut session =
-            Self { hub, client, implicit: false, activity: Arc::default(), unanswered: None, stream: Weak::new() };
+        let mut session = Self {
+            hub,
+            client,
+            implicit: false,
+            activity: Arc::default(),
+            unanswered: None,
+            stream: Weak::new(),
+            zone: String::new(),
+            has_set: true,
+        };
         let request = session.client.connect();
         let reply = session.hub.ask(request).await.ok_or_else(stopped)?;
         session.client.connected(&reply);
@@ -163,11 +175,24 @@ impl Session {
     async fn ask(&mut self, statement: &Statement, params: &[Value]) -> Result<Answer, Failure> {
         let request = self.client.execute(statement, params.to_vec());
         let reply = self.hub.ask(request).await.ok_or_else(stopped)?;
-        Ok(self.client.executed(&statement.kind, reply)?)
+        let answer = self.client.executed(&statement.kind, reply)?;
+        self.has_set |= matches!(*answer, Output::Set);
+        Ok(answer)
     }
 
     async fn control(&mut self, sql: &str) -> Result<Answer, Failure> {
         self.try_out(&Statement::parse(sql)?, &[]).await
+    }
+
+    /// The time zone, if it has changed. The end of a transaction may undo a SET, so the answer waits for it.
+    pub async fn new_zone(&mut self) -> Result<Option<String>, Failure> {
+        if self.status() != Status::Idle || !std::mem::take(&mut self.has_set) {
+            return Ok(None);
+        }
+        let answer = self.control("SHOW timezone").await?;
+        let Output::Select { rows, .. } = &*answer else { unreachable!("SHOW returns a row") };
+        let known = std::mem::replace(&mut self.zone, rows[0][0].to_string());
+        Ok((known != self.zone).then(|| self.zone.clone()))
     }
 
     /// Makes the open transaction fail after an error that the node does not know of.

@@ -75,8 +75,6 @@ pub async fn introduce(
         match name.to_ascii_lowercase().as_str() {
             // Without passwords, everybody is who they say they are, and there is one database.
             "user" | "database" => {}
-            // Clients send their own time zone. There are no time types, so it changes nothing.
-            "timezone" => {}
             "replication" if matches!(value.as_str(), "false" | "off" | "no" | "0") => {}
             "replication" => return Err(Failure::End(Report::error("0A000", "replication is not supported"))),
             "options" => {
@@ -105,7 +103,6 @@ pub async fn introduce(
         ("in_hot_standby", "off".into()),
         ("DateStyle", "ISO, MDY".into()),
         ("IntervalStyle", "postgres".into()),
-        ("TimeZone", "UTC".into()),
         ("integer_datetimes", "on".into()),
         ("standard_conforming_strings", "on".into()),
     ] {

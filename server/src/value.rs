@@ -1,184 +1,130 @@
-//! Converts values between the engine and the protocol.
+//! Converts parameters and rows between the engine and the protocol.
 //!
-//! The engine has four types. Clients may name others, whose values are converted if nothing gets lost, and otherwise
-//! passed on as texts, which take on the type that the statement needs.
+//! A parameter whose type the client has not declared reaches the engine as a text, which takes on the type that the
+//! statement needs. So a statement runs with the same types as it was described with.
 
-use bytes::{BufMut, Bytes, BytesMut};
-use engine::sql::functions::elements_of;
-use engine::sql::types::{Column, DataType, Element, Value};
+use bytes::BytesMut;
+use engine::sql::types::{Column, DataType, TimestampTz, Value, Zone};
 use pgwire::messages::data::{DataRow, FieldDescription, RowDescription};
 
+use crate::binary;
 use crate::failure::Failure;
-use crate::foreign::{self, Unreadable};
 use crate::report::Report;
 
-/// OIDs of PostgreSQL's types.
-mod oid {
-    pub const BOOL: u32 = 16;
-    pub const NAME: u32 = 19;
-    pub const INT8: u32 = 20;
-    pub const INT2: u32 = 21;
-    pub const INT4: u32 = 23;
-    pub const TEXT: u32 = 25;
-    pub const OID: u32 = 26;
-    pub const FLOAT4: u32 = 700;
-    pub const FLOAT8: u32 = 701;
-    pub const BPCHAR: u32 = 1042;
-    pub const VARCHAR: u32 = 1043;
-    pub const BOOL_ARRAY: u32 = 1000;
-    pub const TEXT_ARRAY: u32 = 1009;
-    pub const INT8_ARRAY: u32 = 1016;
-    pub const FLOAT8_ARRAY: u32 = 1022;
-    pub const NUMERIC: u32 = 1700;
+/// The type of a parameter.
+#[derive(Clone, Copy, Default)]
+pub struct Parameter {
+    /// 0 while it is not known.
+    pub oid: u32,
+    /// Whether the client has chosen the type, and not the statement.
+    pub is_declared: bool,
 }
 
-/// The format of a value: 0 is text, 1 is binary.
-pub type Format = i16;
+/// How the values of a row or of a list of parameters are sent.
+#[derive(Clone, Default)]
+pub struct Formats {
+    /// 0 is text, 1 is binary. The protocol allows one code for all values, and none for text.
+    pub codes: Vec<i16>,
+    /// The types that the client was told for the statement.
+    pub described: Vec<Option<DataType>>,
+}
 
-/// The OID of an engine's type. A column of nothing but NULLs counts as text.
+/// A column of nothing but NULLs counts as text.
 pub fn oid_of(datatype: Option<DataType>) -> u32 {
-    match datatype {
-        Some(DataType::Boolean) => oid::BOOL,
-        Some(DataType::Integer) => oid::INT8,
-        Some(DataType::Float) => oid::FLOAT8,
-        Some(DataType::Text) | None => oid::TEXT,
-        Some(DataType::Array(Element::Boolean)) => oid::BOOL_ARRAY,
-        Some(DataType::Array(Element::Integer)) => oid::INT8_ARRAY,
-        Some(DataType::Array(Element::Float)) => oid::FLOAT8_ARRAY,
-        Some(DataType::Array(Element::Text)) => oid::TEXT_ARRAY,
-    }
+    datatype.unwrap_or(DataType::Text).oid()
 }
 
-/// The engine's type for values that a client has declared with this OID; `None` if the statement decides.
-pub fn datatype_of(oid: u32) -> Option<DataType> {
-    match oid {
-        oid::BOOL => Some(DataType::Boolean),
-        oid::INT2 | oid::INT4 | oid::INT8 | oid::OID => Some(DataType::Integer),
-        oid::FLOAT4 | oid::FLOAT8 | oid::NUMERIC => Some(DataType::Float),
-        _ => None,
-    }
+pub fn text(bytes: &[u8]) -> Result<Value, Report> {
+    let text = std::str::from_utf8(bytes).ok().filter(|text| !text.contains('\0'));
+    text.map(Value::from)
+        .ok_or_else(|| Report::error("22021", "a parameter is not valid UTF-8, or contains a zero byte"))
 }
 
-/// Reads a parameter of a type.
-pub fn decode(oid: u32, format: Format, bytes: &Bytes) -> Result<Value, Failure> {
-    let unreadable =
-        || Report::error("22P03", format!("a binary value has {} bytes, which its type does not allow", bytes.len()));
-    let text = || match std::str::from_utf8(bytes) {
-        Ok(text) if !text.contains('\0') => Ok(Value::from(text)),
-        _ => Err(Report::error("22021", "a parameter is not valid UTF-8, or contains a zero byte")),
-    };
-    if format == 0 {
-        let text = text()?;
-        return Ok(match datatype_of(oid) {
-            Some(datatype) => text.cast(datatype)?,
-            None => text,
-        });
-    }
-    let bytes = &bytes[..];
-    let value = match oid {
-        oid::BOOL => <[u8; 1]>::try_from(bytes).map(|[byte]| Value::Boolean(byte != 0)),
-        oid::INT2 => bytes.try_into().map(|bytes| Value::Integer(i16::from_be_bytes(bytes).into())),
-        oid::INT4 => bytes.try_into().map(|bytes| Value::Integer(i32::from_be_bytes(bytes).into())),
-        oid::INT8 => bytes.try_into().map(|bytes| Value::Integer(i64::from_be_bytes(bytes))),
-        oid::OID => bytes.try_into().map(|bytes| Value::Integer(u32::from_be_bytes(bytes).into())),
-        oid::FLOAT4 => bytes.try_into().map(|bytes| Value::float(f32::from_be_bytes(bytes).into())),
-        oid::FLOAT8 => bytes.try_into().map(|bytes| Value::float(f64::from_be_bytes(bytes))),
-        oid::TEXT | oid::VARCHAR | oid::BPCHAR | oid::NAME => return Ok(text()?),
-        other => {
-            let text = foreign::text(other, bytes).map_err(|error| match error {
-                Unreadable::Value => unreadable(),
-                Unreadable::Type => {
-                    let message = format!("binary values of the type with OID {other} are not supported");
-                    Report::error("0A000", message).with_hint("send the value as text")
-                }
-            })?;
-            return decode(other, 0, &text.into());
-        }
-    };
-    Ok(value.map_err(|_| unreadable())?)
-}
-
-/// The format of the nth value. The protocol allows one format for all values, and none for text.
-pub fn format_of(formats: &[Format], position: usize) -> Format {
-    match formats {
-        [] => 0,
-        [all] => *all,
-        formats => formats.get(position).copied().unwrap_or(0),
-    }
-}
-
-pub fn describe(columns: &[Column], formats: &[Format]) -> RowDescription {
-    let fields = columns.iter().enumerate().map(|(position, column)| {
-        let size = match column.datatype {
-            Some(DataType::Boolean) => 1,
-            Some(DataType::Integer | DataType::Float) => 8,
-            Some(DataType::Text | DataType::Array(_)) | None => -1,
+impl Parameter {
+    /// The type that the engine gets; `None` is a text that adapts.
+    fn datatype(self) -> Option<DataType> {
+        let adapts = |of: DataType| {
+            of == DataType::Text || matches!(of.element(), DataType::Char(_) | DataType::Enum(_) | DataType::Record)
         };
-        let (oid, format) = (oid_of(column.datatype), format_of(formats, position));
-        FieldDescription::new(column.name.replace('\0', ""), 0, 0, oid, size, -1, format)
-    });
-    RowDescription::new(fields.collect())
+        DataType::of_oid(self.oid).filter(|&datatype| self.is_declared && !adapts(datatype))
+    }
+
+    /// A value that stands for the type.
+    pub fn sample(self) -> Value {
+        let Some(datatype) = self.datatype() else { return Value::Null };
+        let text = match datatype.element() {
+            DataType::Date | DataType::Timestamp | DataType::TimestampTz => "2000-01-01",
+            DataType::Time | DataType::Interval => "00:00",
+            DataType::Uuid => &"0".repeat(32),
+            _ => "0",
+        };
+        let value = Value::from(text).cast(datatype.element()).expect("the text fits the type");
+        if datatype.is_array() { vec![value].into() } else { value }
+    }
+
+    pub fn decode(self, is_binary: bool, bytes: &[u8]) -> Result<Value, Failure> {
+        let value = match self.datatype() {
+            _ if is_binary => binary::read(self.oid, bytes)?,
+            None => text(bytes)?,
+            Some(datatype) => {
+                let text = text(bytes)?;
+                if needs_session(&text, datatype)? { text } else { text.cast(datatype)? }
+            }
+        };
+        let keeps_type = match &value {
+            Value::Text(_) | Value::Bytes(_) => true,
+            // Only its elements tell the type of an array.
+            Value::Array(values) if values.iter().all(|value| *value == Value::Null) => false,
+            _ => self.datatype().is_some(),
+        };
+        Ok(if keeps_type { value } else { value.to_string().into() })
+    }
 }
 
-/// Writes a row of a result.
-pub fn encode(columns: &[Column], formats: &[Format], row: &[Value]) -> Result<DataRow, Failure> {
-    let mut data = BytesMut::new();
-    for (position, value) in row.iter().enumerate() {
-        let start = data.len();
-        data.put_i32(-1);
-        if let Value::Null = value {
-            continue;
+/// Whether the meaning of a text depends on the time zone or the clock, which only the node knows.
+fn needs_session(text: &Value, datatype: DataType) -> Result<bool, Failure> {
+    Ok(match (text, datatype) {
+        (Value::Text(text), DataType::TimestampTz) => {
+            let [utc, other] =
+                [Zone::parse("UTC")?, Zone::parse("UTC+1")?].map(|zone| TimestampTz::parse(text, &zone).ok());
+            utc.is_none() || utc != other
         }
-        let datatype = columns.get(position).and_then(|column| column.datatype);
-        if format_of(formats, position) == 0 {
-            put_text(value, &mut data);
-        } else {
-            match (datatype, value) {
-                (Some(DataType::Array(element)), Value::Text(array)) => put_array(array, element, &mut data)?,
-                _ => put_binary(&value.clone().cast(datatype.unwrap_or(DataType::Text))?, &mut data),
+        (_, DataType::Date | DataType::Time | DataType::Timestamp) => text.clone().cast(datatype).is_err(),
+        _ => datatype.element() == DataType::TimestampTz,
+    })
+}
+
+impl Formats {
+    pub fn is_binary(&self, position: usize) -> bool {
+        self.codes.get(if self.codes.len() == 1 { 0 } else { position }).is_some_and(|&code| code != 0)
+    }
+
+    /// A NULL has no type, so with such a parameter a result can be a narrower number than the client was told.
+    fn datatype(&self, position: usize, column: &Column) -> DataType {
+        let own = column.datatype.unwrap_or(DataType::Text);
+        let told = self.described.get(position).copied().flatten();
+        told.filter(|told| told.element().is_number() && self.is_binary(position)).unwrap_or(own)
+    }
+
+    pub fn describe(&self, columns: &[Column]) -> RowDescription {
+        let fields = columns.iter().enumerate().map(|(position, column)| {
+            let (datatype, format) = (self.datatype(position, column), self.is_binary(position).into());
+            FieldDescription::new(column.name.replace('\0', ""), 0, 0, datatype.oid(), datatype.length(), -1, format)
+        });
+        RowDescription::new(fields.collect())
+    }
+
+    /// Writes a row of a result.
+    pub fn encode(&self, columns: &[Column], row: &[Value]) -> Result<DataRow, Failure> {
+        let mut data = BytesMut::new();
+        for (position, (value, column)) in row.iter().zip(columns).enumerate() {
+            match self.is_binary(position).then(|| self.datatype(position, column)) {
+                None => binary::framed(value, &mut data, |data| binary::write_text(value, data)),
+                Some(to) if to.element().is_number() => binary::write(&value.clone().cast(to)?, to, &mut data),
+                Some(datatype) => binary::write(value, datatype, &mut data),
             }
         }
-        let length = (data.len() - start - 4) as i32;
-        data[start..start + 4].copy_from_slice(&length.to_be_bytes());
-    }
-    Ok(DataRow::new(data, row.len() as i16))
-}
-
-fn put_binary(value: &Value, data: &mut BytesMut) {
-    match value {
-        Value::Boolean(b) => data.put_u8((*b).into()),
-        Value::Integer(n) => data.put_i64(*n),
-        Value::Float(x) => data.put_f64(*x),
-        value => put_text(value, data),
-    }
-}
-
-/// Writes an array of one dimension, whose first element is number 1.
-fn put_array(array: &str, element: Element, data: &mut BytesMut) -> Result<(), Failure> {
-    let elements = elements_of(array, element)?;
-    data.put_i32((!elements.is_empty()).into());
-    data.put_i32(elements.contains(&Value::Null).into());
-    data.put_u32(oid_of(Some(element.into())));
-    if !elements.is_empty() {
-        data.put_i32(elements.len() as i32);
-        data.put_i32(1);
-    }
-    for value in &elements {
-        let start = data.len();
-        data.put_i32(-1);
-        if *value != Value::Null {
-            put_binary(value, data);
-            let length = (data.len() - start - 4) as i32;
-            data[start..start + 4].copy_from_slice(&length.to_be_bytes());
-        }
-    }
-    Ok(())
-}
-
-fn put_text(value: &Value, data: &mut BytesMut) {
-    match value {
-        Value::Text(text) => data.put_slice(text.as_bytes()),
-        value => data.put_slice(value.to_string().as_bytes()),
+        Ok(DataRow::new(data, row.len() as i16))
     }
 }
 
@@ -186,65 +132,51 @@ fn put_text(value: &Value, data: &mut BytesMut) {
 mod tests {
     use super::*;
 
-    fn decoded(oid: u32, format: Format, bytes: &'static [u8]) -> Result<Value, String> {
-        decode(oid, format, &Bytes::from_static(bytes)).map_err(|failure| format!("{failure:?}"))
+    #[test]
+    fn only_a_declared_parameter_keeps_its_type() {
+        let time = TimestampTz::new(0).into();
+        for (datatype, is_declared, is_binary, bytes, wanted) in [
+            (DataType::Integer, true, false, &b" 7"[..], Value::Integer(7)),
+            (DataType::Int2, true, true, &[255, 254], Value::Integer(-2)),
+            (DataType::Int2, false, true, &[255, 254], "-2".into()),
+            (DataType::TimestampTz, true, false, b"2000-01-01 01:00+01", time),
+            (DataType::TimestampTz, true, false, b"2000-01-01", "2000-01-01".into()),
+            (DataType::Date.array().unwrap(), true, false, b"{}", "{}".into()),
+        ] {
+            assert_eq!(Parameter { oid: datatype.oid(), is_declared }.decode(is_binary, bytes).unwrap(), wanted);
+        }
     }
 
     #[test]
-    fn parameters_are_read_in_both_formats() {
-        for (oid, format, bytes, wanted) in [
-            (oid::BOOL, 0, &b"t"[..], Value::Boolean(true)),
-            (oid::BOOL, 1, &[0], Value::Boolean(false)),
-            (oid::INT2, 1, &[255, 254], Value::Integer(-2)),
-            (oid::INT4, 1, &[0, 0, 1, 0], Value::Integer(256)),
-            (oid::INT8, 0, b" 7", Value::Integer(7)),
-            (oid::INT8, 1, &[128, 0, 0, 0, 0, 0, 0, 0], Value::Integer(i64::MIN)),
-            (oid::OID, 1, &[255, 255, 255, 255], Value::Integer(4_294_967_295)),
-            (oid::FLOAT4, 1, &[63, 0, 0, 0], Value::Float(0.5)),
-            (oid::FLOAT8, 1, &[63, 224, 0, 0, 0, 0, 0, 0], Value::Float(0.5)),
-            (oid::NUMERIC, 0, b"1.5", Value::Float(1.5)),
-            (oid::VARCHAR, 1, "ä".as_bytes(), Value::from("ä")),
-            (0, 0, b"7", Value::from("7")),
-        ] {
-            assert_eq!(decoded(oid, format, bytes).unwrap(), wanted);
+    fn every_type_has_a_sample() {
+        for parameter in (0..40_000).map(|oid| Parameter { oid, is_declared: true }) {
+            assert_eq!(parameter.sample() == Value::Null, parameter.datatype().is_none());
         }
     }
 
     #[test]
     fn wrong_parameters_are_refused() {
-        for (oid, format, bytes, code) in [
-            (oid::INT8, 0, &b"x"[..], "22P02"),
-            (oid::INT8, 1, &[0, 0, 0, 1], "22P03"),
-            (oid::BOOL, 1, &[], "22P03"),
-            (oid::TEXT, 0, &[255], "22021"),
-            (oid::TEXT, 1, &[0], "22021"),
-            (oid::NUMERIC, 1, &[0; 3], "22P03"),
-            // An array.
-            (1016, 1, &[0; 8], "0A000"),
+        for (datatype, is_binary, bytes, code) in [
+            (DataType::Integer, false, &b"x"[..], "22P02"),
+            (DataType::Integer, true, &[0, 0, 0, 1], "22P03"),
+            (DataType::Text, false, &[255], "22021"),
+            (DataType::Text, true, &[0], "22021"),
+            (DataType::Record, true, &[0; 4], "0A000"),
         ] {
-            let error = decoded(oid, format, bytes).unwrap_err();
-            assert!(error.contains(code), "{error}");
+            let error = Parameter { oid: datatype.oid(), is_declared: true }.decode(is_binary, bytes).unwrap_err();
+            assert!(format!("{error:?}").contains(code), "{error:?}");
         }
     }
 
     #[test]
-    fn arrays_are_written_in_binary() {
-        let datatype = Some(DataType::Array(Element::Integer));
-        let columns = [Column { name: "a".into(), datatype }];
-        let row = |array: &str| encode(&columns, &[1], &[array.into()]).unwrap().data.to_vec();
-        let numbers = |all: &[i32]| all.iter().flat_map(|n| n.to_be_bytes()).collect::<Vec<_>>();
-        assert_eq!(row("{}"), numbers(&[12, 0, 0, 20]));
-        assert_eq!(row("{7,NULL}"), numbers(&[36, 1, 1, 20, 2, 1, 8, 0, 7, -1]));
-    }
-
-    #[test]
-    fn rows_are_written_in_both_formats() {
+    fn rows_are_written_in_both_formats_with_the_described_types() {
         let column = |datatype| Column { name: "c".into(), datatype: Some(datatype) };
-        let columns = [DataType::Boolean, DataType::Integer, DataType::Float, DataType::Text].map(column);
+        let columns = [DataType::Boolean, DataType::Int4, DataType::Float, DataType::Text].map(column);
         let row = [Value::Boolean(true), Value::Integer(1), Value::Null, Value::from("ä")];
-        let text = encode(&columns, &[], &row).unwrap();
+        let text = Formats::default().encode(&columns, &row).unwrap();
         assert_eq!(text.data[..], *b"\0\0\0\x01t\0\0\0\x011\xff\xff\xff\xff\0\0\0\x02\xc3\xa4");
-        let binary = encode(&columns, &[1], &row).unwrap();
+        let binary =
+            Formats { codes: vec![1], described: vec![None, Some(DataType::Integer)] }.encode(&columns, &row).unwrap();
         assert_eq!(binary.data[..], *b"\0\0\0\x01\x01\0\0\0\x08\0\0\0\0\0\0\0\x01\xff\xff\xff\xff\0\0\0\x02\xc3\xa4");
     }
 }

@@ -1,4 +1,4 @@
-//! Scripts with several sessions, whose results are those of PostgreSQL 15.
+//! Scripts whose results are those of PostgreSQL 15: `isolation` for several sessions, `semantics` for types and queries.
 //!
 //! In a script, `a: SQL` sends a statement of session `a`, and the indented lines have what follows from it: its answer or
 //! `waits`, and the answers of sessions that have waited. `a: ...` waits for the answer. An error shows as its SQLSTATE.
@@ -133,8 +133,8 @@ impl Runner {
 #[test]
 fn scripts_have_the_results_of_postgres() {
     let (postgres, mut differences) = (std::env::var("POSTGRES").ok(), Vec::new());
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/isolation");
-    let paths: Vec<_> = std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()).collect();
+    let files = |folder| std::fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests").join(folder)).unwrap();
+    let paths: Vec<_> = files("isolation").chain(files("semantics")).map(|entry| entry.unwrap().path()).collect();
     assert!(!paths.is_empty());
     for path in paths {
         let (script, running) = (std::fs::read_to_string(&path).unwrap(), Running::start());

@@ -23,9 +23,12 @@ impl Database {
     /// later.
     pub fn open(path: &Path) -> anyhow::Result<Self> {
         Ok(match directory::content(path)? {
-            Content::Embedded => Self::Embedded(Box::new(
-                engine::Database::open_any(path, Engine::BitCask, DatabaseOptions::default())?.session(),
-            )),
+            Content::Embedded => {
+                let options = DatabaseOptions { time: Some(server::now), ..DatabaseOptions::default() };
+                let mut session = engine::Database::open_any(path, Engine::BitCask, options)?.session();
+                session.execute("SET dialect = postgresql")?;
+                Self::Embedded(Box::new(session))
+            }
             Content::Nothing | Content::Node => Self::Node(Box::new(Local::open(path)?)),
         })
     }

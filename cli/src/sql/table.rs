@@ -68,7 +68,7 @@ fn print_row(row: &[String], columns: &[Column], widths: &[usize], output: &mut 
     loop {
         for (position, cell) in cells.iter_mut().enumerate() {
             let (line, continues, last) = (cell.next(), cell.peek().is_some(), position == last);
-            let is_number = matches!(columns[position].datatype, Some(DataType::Integer | DataType::Float));
+            let is_number = columns[position].datatype.is_some_and(DataType::is_number);
             let space = " ".repeat(widths[position] - line.map_or(0, width));
             match line {
                 // Nothing follows, so there is nothing to align.

@@ -75,7 +75,7 @@ impl Generator<'_, '_> {
             DataType::Boolean => self.condition(depth),
             DataType::Integer => self.integer(depth),
             DataType::Float => self.float(depth),
-            DataType::Text | DataType::Array(_) => self.text(depth),
+            _ => self.text(depth),
         }
     }
 
@@ -433,7 +433,7 @@ impl Generator<'_, '_> {
                 Expr::Binary("%", boxed(typed), Box::new(Expr::Literal(Value::Integer(shape.max as i64))))
             }
             DataType::Float => Expr::Literal(self.value(shape)),
-            DataType::Text | DataType::Array(_) => {
+            _ => {
                 let limits = [1, shape.max as i64].map(|n| Expr::Literal(Value::Integer(n)));
                 Expr::Call("SUBSTR", std::iter::once(typed.expr).chain(limits).collect())
             }

@@ -149,9 +149,7 @@ impl Generator<'_, '_> {
                 (Expr::binary("+", operand, Expr::Literal(step.into())), column.shape.max + 10.0)
             }
             DataType::Float => (Expr::Unary("-", Box::new(operand)), column.shape.max),
-            DataType::Text | DataType::Array(_) => {
-                (Expr::binary("||", operand, Expr::Literal("a".into())), column.shape.max + 1.0)
-            }
+            _ => (Expr::binary("||", operand, Expr::Literal("a".into())), column.shape.max + 1.0),
         };
         Typed { expr, shape: Shape { max, ..column.shape } }
     }

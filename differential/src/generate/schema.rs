@@ -56,7 +56,7 @@ pub(super) fn usual(datatype: DataType) -> Shape {
         DataType::Boolean => BOOLEAN,
         DataType::Integer => integer(100.0),
         DataType::Float => float(16.0, 2),
-        DataType::Text | DataType::Array(_) => text(8.0),
+        _ => text(8.0),
     }
 }
 
@@ -66,7 +66,7 @@ pub(super) fn shape_of(value: &Value) -> Shape {
         Value::Integer(n) => integer((*n as f64).abs()),
         Value::Float(x) if x.abs() <= 100.0 && (x * 4.0).fract() == 0.0 => float(x.abs(), 2),
         Value::Float(x) => float(if x.is_nan() { f64::INFINITY } else { x.abs() }, INEXACT),
-        Value::Text(t) => text(t.chars().count() as f64),
+        other => text(other.to_string().chars().count() as f64),
     }
 }
 
@@ -205,7 +205,7 @@ impl Generator<'_, '_> {
                 Value::from(format!("{a}{b}"))
             }
             DataType::Text if self.draw.chance(1, 2) => Value::from(self.draw.choose(&["a", "b", "ab"])),
-            DataType::Text | DataType::Array(_) => Value::from(self.draw.choose(&TEXTS)),
+            _ => Value::from(self.draw.choose(&TEXTS)),
         }
     }
 

@@ -83,15 +83,15 @@ impl Generator<'_, '_> {
                     }
                 }
             }
-            DataType::Text | DataType::Array(_) => {
-                if let Some(operand) = self.operand(DataType::Text) {
-                    return build(extreme, Some(operand.expr), operand.shape);
-                }
-            }
             DataType::Boolean => {
                 if let Some(operand) = self.operand(DataType::Boolean) {
                     let name = self.draw.choose(&["BOOL_AND", "BOOL_OR", extreme]);
                     return build(name, Some(operand.expr), BOOLEAN);
+                }
+            }
+            _ => {
+                if let Some(operand) = self.operand(DataType::Text) {
+                    return build(extreme, Some(operand.expr), operand.shape);
                 }
             }
         }

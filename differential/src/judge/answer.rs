@@ -127,7 +127,7 @@ fn compare(a: &Value, b: &Value) -> Ordering {
         Value::Boolean(_) => 1,
         Value::Integer(_) => 2,
         Value::Float(_) => 3,
-        Value::Text(_) => 4,
+        _ => 4,
     };
     match (a, b) {
         (Value::Boolean(a), Value::Boolean(b)) => a.cmp(b),

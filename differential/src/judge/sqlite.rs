@@ -97,7 +97,7 @@ impl Sqlite {
                 Value::Boolean(b) => rusqlite::types::Value::Integer((*b).into()),
                 Value::Integer(n) => rusqlite::types::Value::Integer(*n),
                 Value::Float(x) => rusqlite::types::Value::Real(*x),
-                Value::Text(text) => rusqlite::types::Value::Text(text.to_string()),
+                text => rusqlite::types::Value::Text(text.to_string()),
             });
             self.connection
                 .execute(&format!("INSERT INTO {table} VALUES ({marks})"), rusqlite::params_from_iter(values))?;

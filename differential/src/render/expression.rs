@@ -167,6 +167,7 @@ impl Renderer<'_> {
             Value::Float(x) if x.is_sign_negative() => self.put(&format!("({x:?})")),
             Value::Float(x) => self.put(&format!("{x:?}")),
             Value::Text(text) => self.text(text),
+            other => unreachable!("SQLite has no type for {other:?}"),
         }
     }
 

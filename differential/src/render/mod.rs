@@ -306,6 +306,6 @@ fn type_name(datatype: DataType, sqlite: bool) -> &'static str {
         DataType::Integer => "INTEGER",
         DataType::Float => "FLOAT",
         // No column is an array.
-        DataType::Text | DataType::Array(_) => "TEXT",
+        _ => "TEXT",
     }
 }

@@ -250,7 +250,7 @@ fn smaller_exprs(expr: &Expr) -> Vec<Expr> {
         DataType::Boolean => vec![Value::Boolean(true), Value::Boolean(false)],
         DataType::Integer => vec![Value::Integer(0), Value::Integer(1)],
         DataType::Float => vec![Value::Float(0.0), Value::Float(1.0)],
-        DataType::Text | DataType::Array(_) => vec![Value::Text("a".into())],
+        _ => vec![Value::Text("a".into())],
     };
     let is_simple = match expr {
         Expr::Literal(value) => simple.contains(value),

@@ -10,6 +10,7 @@ use crate::locks::Request;
 use crate::mvcc::{Isolation, Txn, space};
 use crate::node::Abort;
 use crate::sql::executor::Settings;
+use crate::sql::inputs::Inputs;
 use crate::sql::locking::{Locker, Next};
 use crate::sql::types::Value;
 use crate::sql::{
@@ -32,6 +33,7 @@ pub struct Session<S: Storage> {
     transactions: u64,
     state: SessionState,
     locker: Locker,
+    inputs: Arc<Inputs>,
     /// Keeps what the open transaction reads.
     hold: Option<Hold<S>>,
     spill: Option<SpillGuard<S>>,
@@ -40,11 +42,14 @@ pub struct Session<S: Storage> {
 impl<S: Storage> Session<S> {
     pub(super) fn new(shared: Arc<Shared<S>>, number: u64) -> Self {
         let variables = Variables::new(shared.options.statements, Settings::UNLIMITED);
+        let seed = [shared.snapshots.latest(), shared.now().unwrap_or(0), number];
+        let inputs = Arc::new(Inputs::new(seed, Arc::clone(&shared.blocks)));
         Self {
             shared,
             number,
             transactions: 0,
-            state: SessionState::new(variables),
+            state: SessionState::new(variables.with_inputs(Arc::clone(&inputs))),
+            inputs,
             locker: Locker::new(number),
             hold: None,
             spill: None,
@@ -132,6 +137,7 @@ impl<S: Storage> Session<S> {
         let is_reading = self.state.variables().modes().1 || prepared.statement().is_read_only();
         let (is_reading, is_open) = (is_reading || prepared.statement().as_of().is_some(), self.in_transaction());
         let takes_locks = self.state.variables().locking() != Locking::Off;
+        self.inputs.begin(self.shared.now(), is_open);
         loop {
             let locks = &self.shared.locks;
             let waits = takes_locks && !is_open && if is_reading { locks.blocks_queries() } else { locks.is_used() };
@@ -141,10 +147,25 @@ impl<S: Storage> Session<S> {
                 () if is_reading => self.read_alone(prepared, &mut work),
                 () => self.write_alone(&mut work),
             };
-            if let Some(output) = result? {
-                return Ok(output);
+            match result {
+                Ok(Some(output)) => return Ok(output),
+                Ok(None) => {}
+                Err(failure) if failure.is(SqlState::SEQUENCE_FIRST) => self.reserve()?,
+                Err(failure) => return Err(failure),
             }
+            self.inputs.rewind();
         }
+    }
+
+    /// Prepares the next run of a statement that has stopped for a sequence.
+    fn reserve(&mut self) -> Result<()> {
+        let wanted = self.inputs.wanted().expect("the statement has stopped for it");
+        self.shared.reserve(&wanted)?;
+        self.inputs.grant(&wanted);
+        if let Some(mut claims) = self.state.txn().and_then(Txn::claims) {
+            claims.begin_again();
+        }
+        Ok(())
     }
 
     /// Like the next three functions, returns `None` if the statement has to run again.
@@ -197,6 +218,7 @@ impl<S: Storage> Session<S> {
                     return Ok(None);
                 }
                 if shared.store.read().applied() != hold.at {
+                    self.inputs.rewind();
                     continue;
                 }
                 shared.commit(committing, txn)?
@@ -241,6 +263,7 @@ impl<S: Storage> Session<S> {
                 let (txn, hold) = self.begin(as_of, isolation, read_only)?;
                 let began = (txn.snapshot(), self.shared.begins.fetch_add(1, Ordering::Relaxed));
                 self.locker.begin(began, self.state.variables().locking());
+                self.inputs.begin(self.shared.now(), false);
                 self.state.began(txn);
                 self.hold = Some(hold);
                 Output::Begin

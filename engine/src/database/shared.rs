@@ -20,6 +20,7 @@ use crate::mvcc::{self, Commit, SpillId, Store, Time, Txn, Version, View};
 use crate::node::Abort;
 use crate::sql::executor::{Spill, SpillFile};
 use crate::sql::functions::Registry;
+use crate::sql::sequence::{Blocks, State, Wanted};
 use crate::sql::types::Value;
 use crate::sql::{Environment, Error, Failure, Output, Prepared, Variables, catch_panic};
 use crate::storage::Storage;
@@ -39,6 +40,7 @@ pub(super) struct Shared<S: Storage> {
     pub store: Latch<Store<S>>,
     pub snapshots: Snapshots,
     pub locks: Locks,
+    pub blocks: Arc<Blocks>,
     /// Counts BEGINs, to tell the younger of two transactions at one snapshot.
     pub begins: AtomicU64,
     /// Held by the thread that commits.
@@ -65,6 +67,14 @@ pub(super) struct Shared<S: Storage> {
 impl<S: Storage> Drop for Shared<S> {
     fn drop(&mut self) {
         let Some(store) = self.store.get_mut() else { return };
+        // A large commit that has failed still has writes at the next position.
+        for state in self.blocks.release() {
+            if !store.has_leftovers()
+                && let Err(error) = state.apply(store.applied() + 1, store)
+            {
+                tracing::warn!(%error, "a sequence has a gap, because its reserved values were not freed");
+            }
+        }
         if let Err(error) = store.storage_mut().close() {
             tracing::warn!(%error, "the store was not closed, so it takes longer to open it again");
         }
@@ -120,6 +130,7 @@ impl<S: Storage> Shared<S> {
             store,
             snapshots,
             locks: Locks::default(),
+            blocks: Arc::default(),
             begins: AtomicU64::new(0),
             committing,
             syncing,
@@ -186,6 +197,29 @@ impl<S: Storage> Shared<S> {
         Ok(position)
     }
 
+    /// Frees the next position of what a failed large commit has written there. Nobody else may commit meanwhile.
+    fn remove_leftovers(&self) -> Result<()> {
+        if self.spills && self.store.read().has_leftovers() {
+            self.in_steps(Store::undo_step)?;
+            self.store.write().discard_step(None)?;
+        }
+        Ok(())
+    }
+
+    /// Makes the change of a sequence durable that a statement has stopped for.
+    pub fn reserve(&self, wanted: &Wanted) -> Result<()> {
+        let _committing = self.committing.write();
+        let stored = State::read(wanted.sequence.instance, &self.store.read())?;
+        if let Some(block) = self.blocks.plan(wanted, stored, 0)? {
+            self.remove_leftovers()?;
+            let position = self.store.read().applied() + 1;
+            block.state.apply(position, &mut self.store.write())?;
+            self.publish(position)?;
+            self.blocks.insert(block);
+        }
+        Ok(())
+    }
+
     /// Runs `work` with what statements run in.
     pub fn with_environment<T>(&self, variables: &Variables, work: impl FnOnce(Environment<'_>) -> T) -> T {
         let functions = self.functions.read().clone();
@@ -209,10 +243,7 @@ impl<S: Storage> Shared<S> {
     /// Commits a transaction that has writes, unless it is in conflict with an earlier one. Returns its position, which
     /// the caller must [publish](Shared::publish).
     pub fn commit(&self, committing: &mut Committing, txn: Txn) -> Result<Version> {
-        if self.spills && self.store.read().has_leftovers() {
-            self.in_steps(Store::undo_step)?;
-            self.store.write().discard_step(None)?;
-        }
+        self.remove_leftovers()?;
         let position = if txn.spill_id().is_some() {
             self.commit_large(committing, txn)?
         } else {

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::protocol::ClientId;
 use crate::encoding::{self, value::Format};
 use crate::mvcc::{Commit, Time, Version};
-use crate::sql::Output;
+use crate::sql::{Output, sequence};
 
 /// A replicated command. Applying it depends only on its content and on replicated state, so every replica decides
 /// alike.
@@ -62,6 +62,8 @@ pub enum Command {
         /// it would answer the next attempt.
         is_attempt: bool,
     },
+    /// Replaces the state of a sequence, if it has the next revision.
+    Sequence(sequence::State),
 }
 
 const FORMAT: Format = Format { what: "a command in the log", number: 1 };

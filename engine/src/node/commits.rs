@@ -109,7 +109,7 @@ impl Gateway {
 
     /// Makes sure that a command of this size fits on the disk, together with those that were proposed in this turn. A node
     /// cannot go on once its log is full, so this leaves some space.
-    fn take_space(&mut self, size: usize) -> Result<(), sql::Error> {
+    pub(super) fn take_space(&mut self, size: usize) -> Result<(), sql::Error> {
         if !self.has_space(size) {
             probe!("a write was refused because the disk is full");
             let hint = "the transaction has no effect; free some space, and try again";

@@ -11,7 +11,7 @@ use super::session::{Execution, Waiting};
 use super::{Error, Ready};
 use crate::sql::locking::Next;
 use crate::sql::types::Value;
-use crate::sql::{Failure, Prepared};
+use crate::sql::{Failure, Prepared, SqlState};
 use crate::storage::Storage;
 
 impl Gateway {
@@ -41,11 +41,13 @@ impl Gateway {
     /// Runs a statement at once. If it needs too many steps, hands it out as a job instead.
     pub(super) fn run<S: Storage>(&mut self, mut job: Job, machine: &Machine<S>, out: &mut Ready) -> Result<(), Error> {
         self.session(job.client).waiting = Waiting::Job(Canceller(Arc::clone(&job.cancelled)));
+        job.variables.inputs().inspect(|inputs| inputs.rewind());
         let result = job.run_at_once(&machine.store(), self.options.steps_at_once);
         if let Some(result) = result {
             return self.finish(job.done(result), out);
         }
         probe!("a statement became a job");
+        job.variables.inputs().inspect(|inputs| inputs.rewind());
         out.jobs.push(job);
         Ok(())
     }
@@ -65,6 +67,10 @@ impl Gateway {
         let session = self.sessions.get(&done.client);
         let waits = session
             .is_some_and(|session| session.request == done.request && matches!(session.waiting, Waiting::Job(_)));
+        if waits && done.result.as_ref().is_err_and(|failure| failure.is(SqlState::SEQUENCE_FIRST)) {
+            self.wait_for_sequence(done);
+            return Ok(());
+        }
         if waits { self.lock(done, out) } else { Ok(()) }
     }
 

@@ -21,6 +21,7 @@ use super::past::{Past, Times, past};
 use super::proposals::Proposals;
 use super::protocol::{Body, ClientId, Reply, ReplyBody, Request};
 use super::reads::{Reads, Waiter};
+use super::sequences::Sequences;
 use super::session::{Execution, Session, Waiting};
 use super::statements::Statements;
 use super::{Error, GatewayOptions, Ready};
@@ -28,6 +29,7 @@ use crate::locks;
 use crate::mix::splitmix64;
 use crate::mvcc::{Time, Txn, Version};
 use crate::raft::{Index, NodeId, Raft};
+use crate::sql::inputs::Inputs;
 use crate::sql::types::Value;
 use crate::sql::{self, Failure, Kind, Locking, Output, ParsedStatements, SqlState, Step};
 use crate::storage::Storage;
@@ -43,6 +45,7 @@ pub(super) struct Gateway {
     statements: Statements,
     pub(super) reads: Reads,
     pub(super) proposals: Proposals,
+    pub(super) sequences: Sequences,
     /// The host's latest report of its clock; `None` if it never reported.
     pub(super) time: Option<Time>,
     /// How much space the disk has left for commits; `None` if it cannot tell.
@@ -85,6 +88,7 @@ impl Gateway {
             times,
             leader,
             link: None,
+            sequences: Sequences::new(splitmix64(seed) ^ u64::from(id) << 56),
             links: splitmix64(seed) ^ u64::from(id) << 56,
             begins: 0,
             blocks_queries: false,
@@ -106,7 +110,7 @@ impl Gateway {
 
     /// How many commands and reads are under way to the leader, or wait to be applied here.
     pub fn under_way(&self) -> usize {
-        self.reads.under_way() + self.proposals.under_way() + self.times.under_way()
+        self.reads.under_way() + self.proposals.under_way() + self.times.under_way() + self.sequences.under_way()
     }
 
     /// Advances time by one tick: sends late proposals and read requests again (all of them if `early`), and ends idle
@@ -120,6 +124,7 @@ impl Gateway {
 
         self.reads.ask_again(late);
         self.proposals.send_again(now, late);
+        self.sequences.send_again(now, late, &mut self.proposals);
         self.times.send_again(now, late, &mut self.proposals);
         if now >= self.idle_check {
             self.end_idle_sessions();
@@ -220,7 +225,9 @@ impl Gateway {
         self.end(client);
         let connection = self.next_connection;
         self.next_connection = self.next_connection.wrapping_add(2);
-        let mut session = Session::new(client, connection, request, self.now, self.options.variables());
+        let inputs = Inputs::new([connection, client, request], Arc::clone(&self.sequences.blocks));
+        let variables = self.options.variables().with_inputs(Arc::new(inputs));
+        let mut session = Session::new(client, connection, request, self.now, variables);
         session.reply(client, ReplyBody::Connected(connection), &mut out.replies);
         self.sessions.insert(client, session);
     }
@@ -258,12 +265,13 @@ impl Gateway {
                 return Ok(());
             }
         };
-        let session = self.session(client);
+        let (time, session) = (self.time, self.session(client));
         if !begun {
             // The client is outside a transaction, so it has abandoned any that is still open here.
             session.state.roll_back();
         }
         let open_here = session.has_open(transaction);
+        session.state.variables().inputs().inspect(|inputs| inputs.begin(time, open_here));
         let kind = statement.statement().kind();
         if begun && !open_here {
             match kind {

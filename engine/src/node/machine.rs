@@ -142,6 +142,10 @@ impl<S: Storage> Machine<S> {
                     let terms = Terms { time, existing, is_attempt };
                     Some(self.commit(entry.index, &terms, client, transaction, output, commit)?)
                 }
+                Command::Sequence(state) => {
+                    state.apply(entry.index, &mut self.store.write())?;
+                    None
+                }
                 Command::Advance { time } => {
                     self.store.write().commit_at(Some(time), entry.index, [], [])?;
                     None

@@ -28,6 +28,7 @@ mod proposals;
 pub mod protocol;
 mod reads;
 mod repair;
+mod sequences;
 mod session;
 mod statements;
 #[cfg(test)]
@@ -350,6 +351,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
             self.gateway.blocks_queries = false;
         }
         let mut has_moved = self.gateway.end_waits(&self.raft, &self.machine, &mut self.out)?;
+        has_moved |= self.gateway.reserve_sequences(&self.machine, &mut self.out)?;
         if let Some(message) = self.gateway.link.as_mut().and_then(|link| link.send(self.config.id, true)) {
             self.step_locks(message);
         }
@@ -384,6 +386,11 @@ impl<D: Disk, S: Storage> Node<D, S> {
         let calls = self.gateway.link.as_mut().and_then(|link| link.send(id, false));
         let answers = self.keeper.iter_mut().flat_map(|keeper| keeper.send(id, false));
         self.out.messages.extend(calls.into_iter().chain(answers).map(|message| Message::Locks(Box::new(message))));
+    }
+
+    /// Proposes to free the values of sequences that this node has reserved, so that a clean shutdown leaves no gaps.
+    pub fn release_sequences(&mut self) -> Result<(), Error> {
+        self.gateway.release_sequences()
     }
 
     /// Hands the gateway's commands to the leader, which may be this node.

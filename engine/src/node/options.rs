@@ -2,6 +2,7 @@
 
 use crate::mvcc::Isolation;
 use crate::sql::executor::Settings;
+use crate::sql::types::Dialect;
 use crate::sql::{Locking, Options, Variables};
 
 knob! {
@@ -25,6 +26,8 @@ pub struct GatewayOptions {
     pub isolation: Isolation,
     /// The value of `implicit_locks` that a session starts with.
     pub locking: Locking,
+    /// The dialect that a session starts with.
+    pub dialect: Dialect,
     /// The most bytes in one commit's command.
     pub max_commit_bytes: usize,
     /// The most parsed statements kept for reuse.
@@ -42,7 +45,7 @@ pub struct GatewayOptions {
 impl GatewayOptions {
     /// The settings of a new session.
     pub(super) fn variables(&self) -> Variables {
-        Variables::starting(self.statements, self.most, self.isolation, self.locking)
+        Variables::starting(self.statements, self.most, self.isolation, self.locking, self.dialect)
     }
 }
 
@@ -59,6 +62,7 @@ impl Default for GatewayOptions {
             tick_ms: 10,
             isolation: Isolation::default(),
             locking: Locking::Off,
+            dialect: Dialect::Orrery,
             max_commit_bytes: 16 << 20,
             cached_statements: 256,
             steps_at_once: STEPS_AT_ONCE.get() as u64,

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::job::Canceller;
+use super::job::{Canceller, Done};
 use super::locks::LockWait;
 use super::protocol::{ClientId, Reply, ReplyBody};
 use crate::mvcc::Time;
@@ -25,6 +25,7 @@ pub(super) struct Session {
     pub active: u64,
 }
 
+#[expect(clippy::large_enum_variant, reason = "a box would cost each commit an allocation")]
 pub(super) enum Waiting {
     Nothing,
     /// A read index, and the local replica to apply it.
@@ -33,6 +34,8 @@ pub(super) enum Waiting {
     Job(Canceller),
     /// The answer of the lock table.
     Locks(Box<LockWait>),
+    /// The reservation of a sequence.
+    Sequence(Box<Done>),
     /// A Commit or Resolve command to be applied here.
     Commit {
         /// The client's number of the transaction.

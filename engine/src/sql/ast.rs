@@ -1,10 +1,14 @@
 //! The syntax tree of statements. Names are not resolved yet, and types are not known.
 
+mod ddl;
+
+pub(super) use ddl::*;
+
 use super::algebra::{Binary, Is, JoinKind, Quantifier, SetOperator, Unary, Wait};
 use super::as_of::AsOf;
-use super::schema::Action;
+use super::functions::window::Frame;
 use super::settings::Setting;
-use super::types::{DataType, Value};
+use super::types::Value;
 use crate::locks::Mode;
 use crate::mvcc::Isolation;
 
@@ -14,7 +18,7 @@ pub struct Statement {
     pub(super) node: Node,
     /// AS OF SYSTEM TIME of a query; `None` reads the present.
     pub(super) as_of: Option<AsOf>,
-    /// Whether its text asks for a lock that ends with the transaction.
+    /// Whether its text asks for a lock that ends with the transaction, or changes a sequence.
     pub(super) has_effects: bool,
 }
 
@@ -110,6 +114,8 @@ pub(super) enum Node {
     Insert(Box<Insert>),
     Update(Box<Update>),
     Delete(Box<Delete>),
+    Merge(Box<Merge>),
+    Define(Box<Definition>),
     Truncate(Truncate),
     LockTables(LockTables),
     CreateTable(CreateTable),
@@ -138,6 +144,8 @@ pub(super) struct Query {
     pub order_by: Vec<Order>,
     pub limit: Option<Expr>,
     pub offset: Option<Expr>,
+    /// Whether the peers of the last row within `limit` come too.
+    pub with_ties: bool,
     pub locks: Vec<LockRows>,
 }
 
@@ -173,17 +181,19 @@ pub(super) enum Body {
     Set { operator: SetOperator, all: bool, left: Box<Self>, right: Box<Self> },
 }
 
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct Select {
     pub distinct: bool,
-    /// Whether the last item of `from` has the rows of functions in the SELECT list, such as `unnest`.
-    pub expands: bool,
+    pub distinct_on: Vec<Expr>,
     pub items: Vec<Item>,
     /// The items between commas; they are cross joined.
     pub from: Vec<From>,
     pub filter: Option<Expr>,
     pub group_by: Vec<Expr>,
+    /// The grouping sets, as positions in `group_by`. `None` is one set of all.
+    pub sets: Option<Vec<Vec<usize>>>,
     pub having: Option<Expr>,
+    pub windows: Vec<(String, Window)>,
 }
 
 /// An item of FROM.
@@ -210,7 +220,7 @@ impl From {
 pub(super) struct Alias {
     pub name: String,
     pub columns: Vec<String>,
-    /// Whether `columns` must name all columns of the table.
+    /// Whether `columns` must name all columns of the table. If there is only one, the alias also stands for it.
     pub whole: bool,
 }
 
@@ -246,6 +256,8 @@ pub(super) struct Insert {
     pub table: Name,
     pub alias: Option<String>,
     pub columns: Vec<String>,
+    /// OVERRIDING SYSTEM VALUE.
+    pub overrides: bool,
     pub source: Source,
     pub conflict: Option<Conflict>,
     pub returning: Option<Vec<Item>>,
@@ -304,144 +316,36 @@ pub(super) struct Delete {
 }
 
 #[derive(Clone, Debug, PartialEq)]
-pub(super) struct Truncate {
-    pub tables: Vec<Name>,
-    pub cascade: bool,
-}
-
-#[derive(Clone, Debug, PartialEq)]
-pub(super) struct CreateTable {
-    pub name: Name,
-    pub if_not_exists: bool,
-    pub columns: Vec<ColumnDef>,
-    pub constraints: Vec<ConstraintDef>,
-    /// The columns declared with INDEX.
-    pub indexes: Vec<String>,
-}
-
-#[derive(Clone, Debug, PartialEq)]
-pub(super) struct ColumnDef {
-    pub name: String,
-    pub datatype: DataType,
-    /// The n of VARCHAR(n), in characters.
-    pub max_length: Option<u64>,
-    /// `None` if the definition has neither NULL nor NOT NULL.
-    pub nullable: Option<bool>,
-    /// The expression, and its SQL text for the schema.
-    pub default: Option<(Expr, String)>,
-}
-
-/// A constraint of a table. Constraints of columns are converted to these.
-#[derive(Clone, Debug, PartialEq)]
-pub(super) struct ConstraintDef {
-    pub name: Option<String>,
-    pub constraint: Constraint,
-}
-
-#[derive(Clone, Debug, PartialEq)]
-pub(super) enum Constraint {
-    PrimaryKey(Vec<String>),
-    Unique(Vec<String>),
-    /// The condition, its SQL text for the schema, and the column that it was declared with.
-    Check(Expr, String, Option<String>),
-    ForeignKey {
-        columns: Vec<String>,
-        table: Name,
-        /// If empty, the primary key of the referenced table.
-        referenced: Vec<String>,
-        on_delete: Action,
-        on_update: Action,
-    },
-}
-
-#[derive(Clone, Debug, PartialEq)]
-pub(super) struct CreateIndex {
-    pub name: Option<String>,
+pub(super) struct Merge {
+    pub recursive: bool,
+    pub with: Vec<Common>,
     pub table: Name,
-    pub unique: bool,
-    pub if_not_exists: bool,
-    /// Column names, and whether they descend.
-    pub columns: Vec<(String, bool)>,
+    pub alias: Option<String>,
+    pub source: From,
+    pub on: Expr,
+    pub clauses: Vec<When>,
+}
+
+/// WHEN \[NOT\] MATCHED.
+#[derive(Clone, Debug, PartialEq)]
+pub(super) struct When {
+    pub is_matched: bool,
+    pub condition: Option<Expr>,
+    pub action: MergeAction,
 }
 
 #[derive(Clone, Debug, PartialEq)]
-pub(super) struct CreateView {
-    pub name: Name,
-    pub columns: Vec<String>,
-    pub query: Query,
-    /// The SQL text of the query, for the schema.
-    pub text: String,
-    pub or_replace: bool,
-    pub if_not_exists: bool,
-}
-
-#[derive(Clone, Debug, PartialEq)]
-pub(super) struct Drop {
-    pub what: DropKind,
-    pub names: Vec<Name>,
-    pub if_exists: bool,
-    pub cascade: bool,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum DropKind {
-    Table,
-    Index,
-    View,
-}
-
-#[derive(Clone, Debug, PartialEq)]
-pub(super) struct AlterTable {
-    pub table: Name,
-    pub if_exists: bool,
-    pub operations: Vec<Alteration>,
-}
-
-#[derive(Clone, Debug, PartialEq)]
-pub(super) enum Alteration {
-    AddColumn {
-        column: Box<ColumnDef>,
-        constraints: Vec<ConstraintDef>,
-        index: bool,
-        if_not_exists: bool,
-    },
-    DropColumn {
-        name: String,
-        if_exists: bool,
-        cascade: bool,
-    },
-    RenameColumn {
-        from: String,
-        to: String,
-    },
-    RenameTable(String),
-    SetDefault {
-        column: String,
-        default: Option<(Expr, String)>,
-    },
-    SetNullable {
-        column: String,
-        nullable: bool,
-    },
-    /// ALTER COLUMN TYPE. `max_length` is the n of VARCHAR(n).
-    SetType {
-        column: String,
-        datatype: DataType,
-        max_length: Option<u64>,
-        using: Option<Expr>,
-    },
-    AddConstraint(ConstraintDef),
-    DropConstraint {
-        name: String,
-        if_exists: bool,
-        cascade: bool,
-    },
+pub(super) enum MergeAction {
+    Insert { columns: Vec<String>, values: Vec<Option<Expr>> },
+    Update(Vec<Assignment>),
+    Delete,
+    Nothing,
 }
 
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Expr {
     Literal(Value),
-    /// A column, perhaps qualified with its table.
+    /// A column, perhaps qualified with its table. The name `*` stands for the whole row.
     Column {
         table: Option<String>,
         name: String,
@@ -480,7 +384,7 @@ pub(super) enum Expr {
         branches: Vec<(Self, Self)>,
         otherwise: Option<Box<Self>>,
     },
-    Cast(Box<Self>, DataType),
+    Cast(Box<Self>, Box<TypeName>),
     Call(Box<Call>),
     Scalar(Box<Query>),
     Exists(Box<Query>),
@@ -498,7 +402,7 @@ pub(super) enum Expr {
 }
 
 /// A call of a function or an aggregate.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct Call {
     pub name: String,
     pub args: Vec<Expr>,
@@ -507,16 +411,22 @@ pub(super) struct Call {
     pub distinct: bool,
     /// ORDER BY behind the arguments of an aggregate.
     pub order_by: Vec<Order>,
+    /// Whether `order_by` is that of WITHIN GROUP.
+    pub within_group: bool,
     pub filter: Option<Expr>,
     pub over: Option<Window>,
     pub position: Position,
 }
 
 /// OVER: the rows among which a window function counts.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct Window {
+    /// The window of the clause WINDOW that this one extends.
+    pub base: Option<String>,
     pub partition: Vec<Expr>,
     pub order_by: Vec<Order>,
+    /// With the offsets of its edges.
+    pub frame: Option<(Frame, [Option<Expr>; 2])>,
 }
 
 impl Expr {

@@ -30,6 +30,18 @@ states! {
     NUMERIC_OUT_OF_RANGE = b"22003";
     /// A text is not a valid time.
     INVALID_DATETIME_FORMAT = b"22007";
+    /// An argument is NULL where it must not be.
+    NULL_NOT_ALLOWED = b"22004";
+    /// A date, a time or one of their fields is out of range.
+    DATETIME_OVERFLOW = b"22008";
+    /// A sequence has no more values.
+    SEQUENCE_LIMIT = b"2200H";
+    /// The offset of a window frame is negative.
+    INVALID_FRAME_OFFSET = b"22013";
+    INVALID_LOGARITHM = b"2201E";
+    INVALID_POWER = b"2201F";
+    /// A JSON path does not fit its document.
+    JSON_PATH_MISMATCH = b"2203A";
     /// SUBSTRING with a negative length.
     SUBSTRING_ERROR = b"22011";
     DIVISION_BY_ZERO = b"22012";
@@ -79,6 +91,8 @@ states! {
     DEADLOCK_DETECTED = b"40P01";
     /// The object belongs to the system, so users cannot change it.
     INSUFFICIENT_PRIVILEGE = b"42501";
+    /// A value is given for a column that is GENERATED ALWAYS.
+    GENERATED_ALWAYS = b"428C9";
     SYNTAX_ERROR = b"42601";
     /// An identifier is too long.
     NAME_TOO_LONG = b"42622";
@@ -134,6 +148,8 @@ states! {
     LOCK_NOT_AVAILABLE = b"55P03";
     /// The statement needs the lock table before it can run. A session handles this, so its client never sees it.
     LOCKS_FIRST = b"55L01";
+    /// Like [`SqlState::LOCKS_FIRST`], for values of a sequence.
+    SEQUENCE_FIRST = b"55L02";
     /// The statement was cancelled, or exceeded its time limit.
     QUERY_CANCELED = b"57014";
     /// Reading or writing a temporary file failed.
@@ -206,6 +222,11 @@ pub enum Failure {
 }
 
 impl Failure {
+    /// Whether it is an error of SQL with this state.
+    pub(crate) fn is(&self, state: SqlState) -> bool {
+        matches!(self, Self::Sql(error) if error.state == state)
+    }
+
     /// As [`Error::at`].
     #[must_use]
     pub fn at(self, position: Option<(u64, u64)>) -> Self {

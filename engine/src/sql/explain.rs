@@ -8,6 +8,7 @@ use super::algebra::{
     SortKey, SubqueryKind, Unary,
 };
 use super::executor::{Profile, Tally};
+use super::functions::Function;
 use super::optimizer::Facts;
 use super::types::Value;
 
@@ -106,6 +107,8 @@ fn describe(node: &Node) -> String {
             }
         }
         Node::Number { input, partition } => format!("Number: within {}", list(partition, &names(input))),
+        Node::Window { input, calls } => format!("Window: {}", list(calls, &names(input))),
+        Node::Expand { input, calls } => format!("Expand: {}", list(calls, &names(input))),
         Node::Lock { locks, .. } => {
             format!("Lock rows: {}", locks.iter().map(|lock| &*lock.table.name).collect::<Vec<_>>().join(", "))
         }
@@ -236,6 +239,11 @@ fn names(node: &Node) -> Vec<String> {
         | Node::Limit { input, .. }
         | Node::Lock { input, .. }
         | Node::Distinct { input } => names(input),
+        Node::Window { input, calls } | Node::Expand { input, calls } => {
+            let name =
+                |call: &Expr| if let Expr::Call(function, _) = call { function.name() } else { "NULL" }.to_string();
+            names(input).into_iter().chain(calls.iter().map(name)).collect()
+        }
         Node::Number { input, .. } => {
             let mut names = names(input);
             names.push("row_number".to_string());
@@ -284,6 +292,9 @@ fn show(expr: &Expr, names: &[String]) -> String {
     let not = |negated: bool| if negated { "NOT " } else { "" };
     match expr {
         Expr::Constant(Value::Text(text)) => format!("'{}'", text.replace('\'', "''")),
+        Expr::Constant(value) if let Some(of) = value.datatype().filter(|of| !of.is_basic() && !of.is_number()) => {
+            format!("{of} '{}'", value.to_string().replace('\'', "''"))
+        }
         Expr::Constant(value) => value.to_string(),
         Expr::Parameter(position) => format!("${}", position + 1),
         Expr::Column(column) => names.get(*column).cloned().unwrap_or_else(|| format!("#{}", column + 1)),
@@ -328,7 +339,14 @@ fn show(expr: &Expr, names: &[String]) -> String {
             text + " END"
         }
         Expr::Cast(expr, to) => format!("CAST({} AS {to})", show(expr)),
+        Expr::Call(function, args)
+            if let [a, b] = &args[..]
+                && !function.name().starts_with(char::is_alphabetic) =>
+        {
+            format!("({} {} {})", show(a), function.name(), show(b))
+        }
         Expr::Call(function, args) => {
+            let args = if let Function::Window(window) = function { window.operands(args).args } else { args };
             format!("{}({})", function.name(), args.iter().map(show).collect::<Vec<_>>().join(", "))
         }
         Expr::Subquery(subquery) => match &subquery.kind {

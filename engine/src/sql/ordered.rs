@@ -1,6 +1,8 @@
 //! Order-preserving encodings: bytes compare as the values do. Storage keys and sort keys build on them. Each adds its
 //! own tags for types, NULL and NaN, and its own encoding of integers.
 
+use super::types::{Time, Timestamp, TimestampTz, Value};
+
 /// A float's bits as an order-preserving integer: a negative number has all bits flipped, any other only the sign bit.
 /// -0 becomes 0. NaN is not supported.
 #[inline]
@@ -19,7 +21,12 @@ pub fn parse_float(ordered: u64) -> f64 {
 /// 0x01 becomes 0x01 0x02.
 #[inline]
 pub fn text_into(bytes: &mut Vec<u8>, text: &str) {
-    let mut rest = text.as_bytes();
+    bytes_into(bytes, text.as_bytes());
+}
+
+/// Like [`text_into`].
+#[inline]
+pub fn bytes_into(bytes: &mut Vec<u8>, mut rest: &[u8]) {
     while let Some(position) = rest.iter().position(|&byte| byte <= 1) {
         bytes.extend_from_slice(&rest[..position]);
         bytes.extend_from_slice(&[1, rest[position] + 1]);
@@ -34,5 +41,38 @@ pub fn text_into(bytes: &mut Vec<u8>, text: &str) {
 pub fn descend(bytes: &mut [u8]) {
     for byte in bytes {
         *byte = !*byte;
+    }
+}
+
+/// Appends a value, without its type. Equal values get the same bytes, and no encoding is a prefix of another one of its type.
+pub fn value_into(bytes: &mut Vec<u8>, value: &Value) {
+    let number = |x: f64| if x.is_nan() { u64::MAX } else { float(x) }.to_be_bytes();
+    match value {
+        Value::Null => {}
+        Value::Boolean(b) => bytes.push((*b).into()),
+        Value::Integer(n)
+        | Value::Time(Time(n))
+        | Value::Timestamp(Timestamp(n))
+        | Value::TimestampTz(TimestampTz { micros: n, .. }) => {
+            bytes.extend((n ^ i64::MIN).to_be_bytes());
+        }
+        Value::Date(date) => bytes.extend((date.0 ^ i32::MIN).to_be_bytes()),
+        Value::Interval(interval) => bytes.extend((interval.span() ^ i128::MIN).to_be_bytes()),
+        Value::Float(x) => bytes.extend(number(*x)),
+        Value::Real(x) => bytes.extend(number((*x).into())),
+        Value::Enum(label) => bytes.extend(number(label.order)),
+        Value::Text(text) => text_into(bytes, text),
+        Value::Json(text) => text_into(bytes, text),
+        Value::Bytes(content) => bytes_into(bytes, content),
+        Value::Uuid(id) => bytes.extend(id),
+        Value::Numeric(number) => number.key_into(bytes),
+        Value::Jsonb(json) => json.key_into(bytes),
+        Value::Array(_) | Value::Record(_) => {
+            for part in value.parts() {
+                bytes.push(if matches!(part, Value::Null) { 4 } else { 3 });
+                value_into(bytes, part);
+            }
+            bytes.push(2);
+        }
     }
 }

@@ -48,6 +48,13 @@ pub enum Output {
     Release,
     Set,
     LockTable,
+    Merge {
+        count: u64,
+    },
+    /// Another schema change, with the first two words of its statement.
+    Define {
+        tag: String,
+    },
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

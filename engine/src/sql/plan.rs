@@ -6,7 +6,7 @@ use std::borrow::Cow;
 
 use super::algebra::Node;
 use super::ast::{self, Statement};
-use super::binder::{Binder, Delete, Insert, Output as Named, Query, Returning, Update};
+use super::binder::{Binder, Delete, Insert, Merge, Output as Named, Query, Returning, Update};
 use super::catalog::{Catalog, Object, Seen, is_unchanged};
 use super::ddl;
 use super::dml::{self, Writing, Written};
@@ -18,7 +18,7 @@ use super::locking;
 use super::optimizer::{self, Facts};
 use super::output::{Output, Write};
 use super::settings::Variables;
-use super::types::{Column, DataType, Value};
+use super::types::{Column, DataType, Dialect, Value};
 use crate::latch::Latch;
 use crate::mvcc::{Snapshot, Transaction};
 
@@ -54,8 +54,13 @@ impl<'a> Environment<'a> {
         self.variables.map_or_else(|| Cow::Owned(fresh()), Cow::Borrowed)
     }
 
+    pub(super) fn dialect(&self) -> Dialect {
+        self.variables.map_or(Dialect::Orrery, Variables::dialect)
+    }
+
     pub fn context(&self, txn: &'a dyn Transaction, params: &'a [Value]) -> executor::Context<'a> {
-        let context = executor::Context::new(txn, params).with_settings(self.options.settings);
+        let context =
+            executor::Context::new(txn, params).with_settings(self.options.settings).with_variables(self.variables);
         match self.spill {
             Some(spill) => context.with_spill(spill),
             None => context,
@@ -76,7 +81,8 @@ pub struct Plan {
     /// The plan contains data, such as rows of a system table, and must not be reused.
     momentary: bool,
     optimized: bool,
-    /// Whether it asks for explicit locks.
+    pub(super) dialect: Dialect,
+    /// Whether it asks for explicit locks, or uses a sequence.
     has_locks: bool,
 }
 
@@ -89,6 +95,7 @@ enum Body {
     Insert(Insert),
     Update(Update),
     Delete(Delete),
+    Merge(Merge),
     Explain {
         analyze: bool,
         body: Box<Self>,
@@ -147,7 +154,16 @@ impl Plan {
         let momentary = binder.is_momentary() || computed || matches!(body, Body::Direct(_));
         let (optimized, has_locks) = (environment.options.optimize, binder.has_locks());
         let (seen, current) = (catalog.into_seen(), Latch::new(txn.snapshot()));
-        Ok(Self { body, seen, current, params: params.to_vec(), momentary, optimized, has_locks })
+        Ok(Self {
+            body,
+            seen,
+            current,
+            params: params.to_vec(),
+            momentary,
+            optimized,
+            dialect: variables.dialect(),
+            has_locks,
+        })
     }
 
     /// Whether the plan can be reused: for these parameters, for the schema that the transaction sees, and with these
@@ -222,7 +238,7 @@ impl Body {
         Ok(match node {
             ast::Node::Transaction(kind) => unreachable!("{kind:?} is for the session"),
             ast::Node::Query(query) => {
-                let Query { node, columns } = binder.query(query)?;
+                let Query { node, columns } = binder.result(query)?;
                 Self::Query { node: optimized(node), columns: columns.iter().map(Named::column).collect() }
             }
             ast::Node::Insert(insert) => {
@@ -237,6 +253,10 @@ impl Body {
                 let delete = binder.delete(delete)?;
                 Self::Delete(Delete { source: optimized(delete.source), ..delete })
             }
+            ast::Node::Merge(merge) => {
+                let merge = binder.merge(merge)?;
+                Self::Merge(Merge { source: optimized(merge.source), ..merge })
+            }
             ast::Node::Explain { analyze, statement } => {
                 let body = Box::new(Self::new(statement, binder, facts, environment)?);
                 Self::Explain { analyze: *analyze, body }
@@ -245,6 +265,7 @@ impl Body {
             ast::Node::Types(statement) => types::explain(statement, binder.params(), facts, environment)?,
             ast::Node::Truncate(_)
             | ast::Node::LockTables(_)
+            | ast::Node::Define(_)
             | ast::Node::CreateTable(_)
             | ast::Node::CreateIndex(_)
             | ast::Node::CreateView(_)
@@ -261,7 +282,7 @@ impl Body {
             Self::Insert(Insert { returning, .. })
             | Self::Update(Update { returning, .. })
             | Self::Delete(Delete { returning, .. }) => returning.as_ref().map(|returning| &returning.columns[..]),
-            Self::Explain { .. } | Self::Direct(_) => None,
+            Self::Merge(_) | Self::Explain { .. } | Self::Direct(_) => None,
         }
     }
 
@@ -273,7 +294,10 @@ impl Body {
                 return Ok(Output::Select { columns: columns.clone(), rows });
             }
             Self::Direct(ast::Node::LockTables(tables)) => return locking::lock_tables(tables, txn),
-            Self::Direct(node) => return ddl::execute(node, txn, environment.functions),
+            Self::Direct(node) => return ddl::execute(node, txn, environment),
+            Self::Merge(merge) => {
+                return Ok(Output::Merge { count: dml::merge(merge, &mut Writing { txn, params, environment })? });
+            }
             Self::Explain { analyze, body } => {
                 return Ok(Output::Explain { text: body.explain(*analyze, params, txn, environment)? });
             }
@@ -317,6 +341,7 @@ impl Body {
                 (Some(format!("Update: {} ({})", table.name, names.join(", "))), &update.source)
             }
             Self::Delete(delete) => (Some(format!("Delete: {}", delete.target.table.name)), &delete.source),
+            Self::Merge(merge) => (Some(format!("Merge: {}", merge.target.table.name)), &merge.source),
             Self::Explain { .. } | Self::Direct(_) => {
                 return Err(Error::unsupported("EXPLAIN of this statement").into());
             }
@@ -339,6 +364,7 @@ impl Body {
         };
         // EXPLAIN ANALYZE really writes.
         if analyze && !matches!(self, Self::Query { .. }) {
+            environment.variables.and_then(Variables::inputs).inspect(|inputs| inputs.rewind());
             self.run(params, txn, environment)?;
         }
         Ok(text)
@@ -352,7 +378,7 @@ fn show(what: &str, catalog: &Catalog<'_>, environment: Environment<'_>) -> Resu
     let (columns, rows) = match what {
         "tables" => {
             let objects = catalog.objects(catalog.to_show())?;
-            let names = objects.into_iter().filter(|(_, object)| !matches!(object, Object::Index(_)));
+            let names = objects.into_iter().filter(|(_, object)| matches!(object, Object::Table(_) | Object::View(_)));
             (vec![text("table_name")], names.map(|(name, _)| vec![name.into()]).collect())
         }
         "storage" => {

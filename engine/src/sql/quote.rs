@@ -28,3 +28,8 @@ pub fn name(name: &str) -> String {
 pub fn text(text: &str) -> String {
     format!("'{}'", text.replace('\'', "''"))
 }
+
+/// Like [`text`], but it means the same whether or not a backslash is an escape.
+pub fn portable_text(content: &str) -> String {
+    if content.contains('\\') { format!("E{}", text(&content.replace('\\', "\\\\"))) } else { text(content) }
+}

@@ -21,6 +21,7 @@ pub struct SessionState {
 
 /// What the session's owner still has to do for a statement.
 #[derive(Debug)]
+#[expect(clippy::large_enum_variant, reason = "a box would cost each commit an allocation")]
 pub enum Step {
     /// Nothing. This is the answer.
     Done(Output),

@@ -14,10 +14,11 @@ use super::ast::Kind;
 use super::binder::nearest;
 use super::error::{Error, SqlState};
 use super::executor::{STEPS_PER_MILLISECOND, Settings};
+use super::inputs::Inputs;
 use super::locking::Locking;
 use super::parse::{self, Limits};
 use super::plan::Options;
-use super::types::Value;
+use super::types::{Dialect, Value, Zone};
 use crate::mvcc::Isolation;
 
 /// What SHOW and `current_setting` know besides the settings that can be set.
@@ -62,6 +63,7 @@ pub struct Variables {
     values: Values,
     /// The initial values, and the maxima of the limits.
     given: Arc<(Values, Settings)>,
+    inputs: Option<Arc<Inputs>>,
 }
 
 /// The values of all settings that can change. For a limit, `u64::MAX` means none.
@@ -75,6 +77,8 @@ struct Values {
     locking: Locking,
     lock_timeout: u64,
     application_name: String,
+    dialect: Dialect,
+    zone: Zone,
 }
 
 /// The type of a setting, and where its value is.
@@ -84,6 +88,8 @@ enum Form {
     Number(Number),
     Isolation(fn(&mut Values) -> &mut Isolation),
     Locking,
+    Dialect,
+    Zone,
     Text(fn(&mut Values) -> &mut String),
     /// Cannot change: it has the first value, and accepts any of them, which mean the same.
     Fixed(&'static [&'static str]),
@@ -130,7 +136,7 @@ impl Default for Variables {
 impl Variables {
     /// The settings of a new session, from its initial options and the maxima of its limits.
     pub fn new(options: Options, most: Settings) -> Self {
-        Self::starting(options, most, Isolation::default(), Locking::ReadCommitted)
+        Self::starting(options, most, Isolation::default(), Locking::ReadCommitted, Dialect::Orrery)
     }
 
     /// Like [`Variables::new`], with the initial modes of transactions.
@@ -139,6 +145,7 @@ impl Variables {
         most: Settings,
         isolation: Isolation,
         locking: Locking,
+        dialect: Dialect,
     ) -> Self {
         let values = Values {
             optimizer: optimize,
@@ -149,8 +156,27 @@ impl Variables {
             lock_timeout: u64::MAX,
             read_only: false,
             application_name: String::new(),
+            dialect,
+            zone: Zone::default(),
         };
-        Self { given: Arc::new((values.clone(), most)), values }
+        Self { given: Arc::new((values.clone(), most)), values, inputs: None }
+    }
+
+    #[must_use]
+    pub(crate) fn with_inputs(self, inputs: Arc<Inputs>) -> Self {
+        Self { inputs: Some(inputs), ..self }
+    }
+
+    pub(crate) fn inputs(&self) -> Option<&Inputs> {
+        self.inputs.as_deref()
+    }
+
+    pub(crate) fn dialect(&self) -> Dialect {
+        self.values.dialect
+    }
+
+    pub(crate) fn zone(&self) -> &Zone {
+        &self.values.zone
     }
 
     /// The options for executing statements.
@@ -237,6 +263,13 @@ impl Variables {
             (Form::Text(get), None) => *get(&mut self.values) = std::mem::take(get(initial)),
             (Form::Locking, None) => self.values.locking = initial.locking,
             (Form::Fixed(_), None) => {}
+            (Form::Dialect, None) => self.values.dialect = initial.dialect,
+            (Form::Dialect, Some(value)) => {
+                let dialect = Dialect::ALL.into_iter().find(|dialect| dialect.name().eq_ignore_ascii_case(value));
+                self.values.dialect = dialect.ok_or_else(|| invalid(name, value, "it must be orrery or postgresql"))?;
+            }
+            (Form::Zone, Some(value)) if !value.eq_ignore_ascii_case("local") => self.values.zone = Zone::parse(value)?,
+            (Form::Zone, _) => self.values.zone = Zone::default(),
             (Form::Locking, Some(value)) => {
                 let locking = Locking::ALL.into_iter().find(|locking| locking.name().eq_ignore_ascii_case(value));
                 self.values.locking =
@@ -301,7 +334,9 @@ impl Variables {
             datatype: match definition.form {
                 Form::Switch(_) => "bool",
                 Form::Number(_) => "integer",
-                Form::Isolation(_) | Form::Locking | Form::Text(_) | Form::Fixed(_) => "string",
+                Form::Isolation(_) | Form::Locking | Form::Dialect | Form::Zone | Form::Text(_) | Form::Fixed(_) => {
+                    "string"
+                }
             },
             can_change: true,
         });
@@ -328,6 +363,8 @@ impl Variables {
             Form::Number(number) => number.show((number.get)(values).get()),
             Form::Isolation(get) => level_name(*get(values)).to_string(),
             Form::Locking => values.locking.name().to_string(),
+            Form::Dialect => values.dialect.name().to_string(),
+            Form::Zone => values.zone.name().to_string(),
             Form::Text(get) => std::mem::take(get(values)),
             Form::Fixed(choices) => choices[0].to_string(),
         }

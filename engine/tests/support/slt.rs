@@ -271,7 +271,7 @@ fn compare(got: &[String], wanted: &[String], width: usize) -> Result<(), Wrong>
             digest.update(value);
             digest.update("\n");
         }
-        let found = format!("{:x}", digest.finalize());
+        let found = hex::encode(digest.finalize());
         if count.trim().parse() == Ok(got.len()) && hash.trim() == found {
             return Ok(());
         }

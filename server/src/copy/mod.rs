@@ -49,7 +49,7 @@ impl Connection<'_> {
         let width = if let Output::Select { columns, .. } = &*answer { columns.len() } else { 0 };
         self.wire.put(&CopyInResponse::new(0, width as i16, vec![0; width]))?;
         let columns = if columns.is_empty() { String::new() } else { format!(" ({})", columns.join(", ")) };
-        let into = format!("INSERT INTO {table}{columns} VALUES ");
+        let into = format!("INSERT INTO {table}{columns} OVERRIDING SYSTEM VALUE VALUES ");
         let mut insertion = Insertion { into, width, values: Vec::new(), count: 0, statement: None };
         let mut reader = Reader::new(copy.format.clone());
         loop {

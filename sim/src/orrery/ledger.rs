@@ -152,7 +152,7 @@ fn transaction(command: &[u8]) -> Option<Transaction> {
             | Command::CommitLocked { client, transaction, .. }
             | Command::Resolve { client, transaction },
         ) => Some((client, transaction)),
-        Ok(Command::Collect { .. } | Command::Advance { .. }) | Err(_) => None,
+        Ok(Command::Collect { .. } | Command::Advance { .. } | Command::Sequence(_)) | Err(_) => None,
     }
 }
 
@@ -178,6 +178,7 @@ fn words(command: &[u8]) -> String {
         Ok(Command::Resolve { client, transaction }) => {
             format!("check whether c{client}.{transaction} has committed, which aborts it if not")
         }
+        Ok(Command::Sequence(_)) => "reservation of values of a sequence".to_string(),
         Ok(Command::Advance { time }) => format!("the time {time}"),
         Ok(Command::Collect { watermark }) => format!("removal of versions older than {watermark}"),
         Err(_) => format!("a command of {} bytes that does not decode", command.len()),
@@ -193,6 +194,8 @@ fn output(output: &Output) -> String {
         Output::DropTable => "table dropped".to_string(),
         Output::Insert { count } => format!("{} inserted", counted(*count as usize, "row")),
         Output::Update { count } => format!("{} updated", counted(*count as usize, "row")),
+        Output::Merge { count } => format!("{} merged", counted(*count as usize, "row")),
+        Output::Define { tag } => format!("{tag} done"),
         Output::Delete { count } => format!("{} deleted", counted(*count as usize, "row")),
         Output::Select { rows, .. } => all(rows),
         Output::Returning { write, rows, .. } => {

@@ -167,7 +167,7 @@ impl Gateway {
                 error.get_or_insert_with(locking::lost);
                 self.resolve(client, transaction)?;
             }
-            Waiting::Nothing | Waiting::Read(_) | Waiting::Job(_) => {}
+            Waiting::Nothing | Waiting::Read(_) | Waiting::Job(_) | Waiting::Sequence(_) => {}
         }
         Ok(())
     }

@@ -50,6 +50,16 @@ pub enum Node {
         input: Box<Self>,
         partition: Vec<Expr>,
     },
+    /// Adds a column for each call of a window function. All have the same partitions and order, by which the input is sorted.
+    Window {
+        input: Box<Self>,
+        calls: Vec<Expr>,
+    },
+    /// Adds a column for each call of a function that returns rows, and repeats the input row. Shorter results end in NULLs.
+    Expand {
+        input: Box<Self>,
+        calls: Vec<Expr>,
+    },
     /// Locks the table rows from which each row was made.
     Lock {
         input: Box<Self>,
@@ -150,7 +160,8 @@ pub struct Access {
 }
 
 /// A range of keys: the first columns equal `prefix`, the next column lies between `low` and `high`. A range with any
-/// bound excludes NULL in the bounded column. Without bounds and prefix it covers every key.
+/// bound excludes NULL in the bounded column. Without bounds and prefix it covers every key. In a scan with several
+/// ranges, an array at the start of `prefix` stands for each of its elements, unless the column holds arrays.
 #[derive(Clone, Debug, PartialEq)]
 pub struct KeyRange {
     pub prefix: Vec<Expr>,
@@ -287,6 +298,7 @@ impl Node {
             | Self::Distinct { input } => input.width(),
             Self::Project { exprs, .. } => exprs.len(),
             Self::Number { input, .. } => input.width() + 1,
+            Self::Window { input, calls } | Self::Expand { input, calls } => input.width() + calls.len(),
             Self::Join(join) => Self::width_of_join(join.kind, join.left.width(), join.right.width()),
             Self::Aggregate(aggregate) => aggregate.groups.len() + aggregate.calls.len(),
             Self::Set { left, .. } => left.width(),

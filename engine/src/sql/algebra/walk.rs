@@ -12,7 +12,7 @@ impl Expr {
     /// Whether it matters how often the expression is evaluated.
     pub fn has_effects(&self) -> bool {
         let mut found = false;
-        self.walk(0, &mut |_, expr| found |= matches!(expr, Self::Call(function, _) if function.uses_session()));
+        self.walk(0, &mut |_, expr| found |= matches!(expr, Self::Call(function, _) if function.has_effects()));
         found
     }
 
@@ -233,7 +233,11 @@ impl Node {
                 }
             }
             Self::Filter { predicate, .. } => f(predicate),
-            Self::Project { exprs, .. } | Self::Number { partition: exprs, .. } | Self::Lock { keys: exprs, .. } => {
+            Self::Project { exprs, .. }
+            | Self::Number { partition: exprs, .. }
+            | Self::Lock { keys: exprs, .. }
+            | Self::Window { calls: exprs, .. }
+            | Self::Expand { calls: exprs, .. } => {
                 exprs.iter().for_each(f);
             }
             Self::Join(join) => {
@@ -278,7 +282,11 @@ impl Node {
                 }
             }
             Self::Filter { predicate, .. } => f(predicate),
-            Self::Project { exprs, .. } | Self::Number { partition: exprs, .. } | Self::Lock { keys: exprs, .. } => {
+            Self::Project { exprs, .. }
+            | Self::Number { partition: exprs, .. }
+            | Self::Lock { keys: exprs, .. }
+            | Self::Window { calls: exprs, .. }
+            | Self::Expand { calls: exprs, .. } => {
                 exprs.iter_mut().for_each(f);
             }
             Self::Join(join) => {
@@ -312,6 +320,8 @@ impl Node {
             Self::Filter { input, .. }
             | Self::Project { input, .. }
             | Self::Number { input, .. }
+            | Self::Window { input, .. }
+            | Self::Expand { input, .. }
             | Self::Lock { input, .. }
             | Self::Sort { input, .. }
             | Self::Limit { input, .. }
@@ -341,6 +351,8 @@ impl Node {
             Self::Filter { input, .. }
             | Self::Project { input, .. }
             | Self::Number { input, .. }
+            | Self::Window { input, .. }
+            | Self::Expand { input, .. }
             | Self::Lock { input, .. }
             | Self::Sort { input, .. }
             | Self::Limit { input, .. }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::super::algebra::{Expr, JoinKind, Node};
 use super::super::ast;
 use super::super::error::{Error, SqlState};
-use super::super::schema::Table;
+use super::super::schema::{Identity, Table};
 use super::super::types::Column;
 use super::from::{From, target};
 use super::query::check_width;
@@ -84,13 +84,24 @@ impl Binder<'_> {
             let condition = super::super::parse::parse_expression(&check.condition)?;
             checks.push(Check { name: check.name.clone(), condition: self.check(&table, &condition)? });
         }
+        for (position, column) in table.columns.iter().enumerate() {
+            for mut check in self.domain_checks(column)? {
+                check.condition.map_columns(&mut |_| position);
+                checks.push(check);
+            }
+        }
         Ok(Target { table, checks })
     }
 
     /// The bound DEFAULT of a column; NULL if it has none.
     pub fn default_of(&self, table: &Table, column: usize) -> Result<Expr> {
         match &table.columns[column].default {
-            None => Ok(Expr::Constant(super::super::types::Value::Null)),
+            None => {
+                match self.domains(&table.columns[column])?.iter().find(|domain| domain.columns[0].default.is_some()) {
+                    Some(domain) => self.default_of(domain, 0),
+                    None => Ok(Expr::Constant(super::super::types::Value::Null)),
+                }
+            }
             Some(text) => self.default(table, column, &super::super::parse::parse_expression(text)?),
         }
     }
@@ -140,6 +151,7 @@ impl Binder<'_> {
                     let mut row = defaults.clone();
                     for (&position, value) in positions.iter().zip(values) {
                         if let Some(value) = value {
+                            check_generated(&table, position, insert.overrides)?;
                             row[position] = assign(scoped.bind(value)?, &table, position)
                                 .map_err(|error| error.at(value.position()))?;
                         }
@@ -154,6 +166,7 @@ impl Binder<'_> {
                 let mut exprs = defaults;
                 for (index, (&position, from)) in positions.iter().zip(&query.columns).enumerate() {
                     let value = Typed { expr: Expr::Column(index), datatype: from.datatype, adapts: from.adapts };
+                    check_generated(&table, position, insert.overrides)?;
                     exprs[position] = assign(value, &table, position)?;
                 }
                 super::select::project(query.node, exprs)
@@ -220,7 +233,7 @@ impl Binder<'_> {
         Ok(OnConflict { keys, update: Some((set, filter)) })
     }
 
-    fn assignments(
+    pub(super) fn assignments(
         &self,
         assignments: &[ast::Assignment],
         table: &Table,
@@ -235,6 +248,7 @@ impl Binder<'_> {
             }
             let expr = match value {
                 Some(value) => {
+                    check_generated(table, position, false)?;
                     let typed = scoped.bind(value)?;
                     assign(typed, table, position).map_err(|error| error.at(value.position()))?
                 }
@@ -297,6 +311,16 @@ impl Binder<'_> {
         let (outputs, exprs) = self.scoped(scope, Context::default(), "RETURNING").returning(items)?;
         Ok(Some(Returning { columns: outputs.iter().map(super::Output::column).collect(), exprs }))
     }
+}
+
+/// Fails if a column takes no value from the user.
+fn check_generated(table: &Table, position: usize, overrides: bool) -> Result<()> {
+    let column = &table.columns[position];
+    if column.details.identity == Some(Identity::Always) && !overrides {
+        let error = Error::new(SqlState::GENERATED_ALWAYS, format!("column {:?} is GENERATED ALWAYS", column.name));
+        return Err(error.with_hint("write DEFAULT, or INSERT with OVERRIDING SYSTEM VALUE").into());
+    }
+    Ok(())
 }
 
 /// Adapts the scope to rows without the key, which follows the `width` columns of the written table.

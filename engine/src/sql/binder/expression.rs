@@ -1,15 +1,15 @@
 //! Binds expressions: resolves names to column positions, and checks types.
 
-use super::super::algebra::{Binary, Expr, Is, Quantifier, Subquery, SubqueryKind, Unary};
+use super::super::algebra::{Binary, Expr, Is, Quantifier, Subquery, SubqueryKind};
 use super::super::ast;
 use super::super::error::{Error, SqlState};
 use super::super::explain::symbol;
-use super::super::functions;
 use super::super::types::{DataType, Value};
 use super::aggregate::Aggregates;
-use super::scope::{Scope, resolve_outer, undefined};
+use super::call::built_in;
+use super::scope::{Scope, resolve_outer, table_columns, undefined};
 use super::typed::{adapt, adapt_all, common_type, comparable, no_operator};
-use super::{Binder, Context, Outer, Result, Typed};
+use super::{Binder, Context, Outer, Result, Typed, operator};
 
 /// Binds expressions in one clause of a query: what they can name, and what they may contain.
 #[derive(Clone, Copy)]
@@ -44,12 +44,15 @@ impl Scoped<'_, '_> {
     // so that this stack frame stays small.
     fn build(&self, expr: &ast::Expr) -> Result<Typed> {
         match expr {
-            ast::Expr::Literal(value) => Ok(Typed::constant(value.clone())),
+            ast::Expr::Literal(value) => Ok(self.binder.literal(value)),
             ast::Expr::Parameter(number) => self.parameter(*number),
-            ast::Expr::Column { table, name, position } => {
-                self.column(table.as_deref(), name).map_err(|error| error.at(position.0).into())
-            }
-            ast::Expr::Unary(op, operand) => self.unary(*op, operand).map_err(|error| error.at(operand.position())),
+            ast::Expr::Column { table, name, position } => self
+                .column(table.as_deref(), name)
+                .or_else(|error| self.whole_row(table.as_deref(), name)?.ok_or(error.at(position.0).into())),
+            ast::Expr::Unary(op, operand) => self
+                .bind(operand)
+                .and_then(|typed| operator::unary(*op, typed))
+                .map_err(|error| error.at(operand.position())),
             ast::Expr::Binary(op, a, b) => self.binary(*op, a, b),
             ast::Expr::Is { expr, what, negated } => self.is(expr, *what, *negated),
             ast::Expr::In { expr, list, negated } => self.in_list(expr, list, *negated),
@@ -59,7 +62,7 @@ impl Scoped<'_, '_> {
                 let case = self.case(operand.as_deref(), branches, otherwise.as_deref());
                 case.map_err(|error| error.at(expr.position()))
             }
-            ast::Expr::Cast(operand, to) => self.cast(operand, *to),
+            ast::Expr::Cast(operand, to) => self.cast(operand, to),
             ast::Expr::Call(call) => self.call(call).map_err(|error| error.at(call.position.0)),
             ast::Expr::Scalar(query) => self.scalar(query),
             ast::Expr::Exists(query) => self.exists(query),
@@ -82,7 +85,7 @@ impl Scoped<'_, '_> {
     fn binary(&self, op: Binary, a: &ast::Expr, b: &ast::Expr) -> Result<Typed> {
         let place = a;
         let (a, b) = (self.bind(a)?, self.bind(b)?);
-        binary(op, a, b).map_err(|error| error.at(place.position()).into())
+        self.binder.binary(op, a, b).map_err(|error| error.at(place.position()))
     }
 
     #[inline(never)]
@@ -130,19 +133,13 @@ impl Scoped<'_, '_> {
         };
         let (operand, pattern) = (self.bind(expr)?, self.bind(pattern)?);
         for side in [&operand, &pattern] {
-            if side.datatype.is_some_and(|datatype| datatype != DataType::Text) {
+            if side.datatype.is_some_and(|datatype| datatype.widest() != DataType::Text) {
                 return Err(no_operator("LIKE", &[&operand, &pattern]).at(expr.position()).into());
             }
         }
         let (expr, pattern) = (Box::new(operand.expr), Box::new(pattern.expr));
         let (escape, insensitive, negated) = (*escape, *insensitive, *negated);
         Ok(Typed::boolean(Expr::Like { expr, pattern, escape, insensitive, negated }))
-    }
-
-    #[inline(never)]
-    fn cast(&self, operand: &ast::Expr, to: DataType) -> Result<Typed> {
-        let typed = self.bind(operand)?;
-        typed.cast(to).map_err(|error| error.at(operand.position()).into())
     }
 
     #[inline(never)]
@@ -237,35 +234,28 @@ impl Scoped<'_, '_> {
         }
     }
 
+    /// The row value that `t` or `t.*` stands for, if there is such a table.
     #[inline(never)]
-    fn unary(&self, op: Unary, operand: &ast::Expr) -> Result<Typed> {
-        let typed = self.bind(operand)?;
-        if op == Unary::Not {
-            let condition = typed.condition("NOT")?;
-            return Ok(Typed::boolean(Expr::Unary(op, Box::new(condition))));
+    fn whole_row(&self, table: Option<&str>, name: &str) -> Result<Option<Typed>> {
+        let Some(table) = (if name == "*" { table } else { table.is_none().then_some(name) }) else { return Ok(None) };
+        let Ok((level, columns)) = table_columns(self.scope, self.context, table) else { return Ok(None) };
+        let scope = if level == 0 { self.scope } else { self.context.outer_at(level).expect("it has the table").scope };
+        let mut fields = columns.iter().map(|named| {
+            let column = named.position;
+            Typed::new(if level == 0 { Expr::Column(column) } else { Expr::Outer { level, column } }, named.datatype)
+        });
+        if scope.scalars.iter().any(|scalar| scalar == table) {
+            return Ok(fields.next());
         }
-        let allowed = match typed.datatype {
-            None | Some(DataType::Integer) => true,
-            Some(DataType::Float) => op != Unary::Factorial,
-            // As in SQLite, a plus sign takes any type and does nothing.
-            Some(DataType::Text | DataType::Boolean | DataType::Array(_)) => op == Unary::Plus,
-        };
-        if !allowed {
-            let name = match op {
-                Unary::Plus => "+",
-                Unary::Minus => "-",
-                Unary::Not => "NOT",
-                Unary::Factorial => "!",
-            };
-            return Err(no_operator(name, &[&typed]).into());
+        let names = Typed::constant(Value::Array(columns.iter().map(|column| column.name.as_str().into()).collect()));
+        let row = self.binder.function("named row", [names].into_iter().chain(fields.clone()).collect())?;
+        if columns.len() == scope.columns.len() {
+            return Ok(Some(row));
         }
-        // Literals are negated here. The least integer is not: evaluation reports its overflow.
-        Ok(match (op, typed.expr) {
-            (Unary::Minus, Expr::Constant(Value::Float(x))) => Typed::constant(Value::float(-x)),
-            (Unary::Minus, Expr::Constant(Value::Integer(n))) if n != i64::MIN => Typed::constant(Value::Integer(-n)),
-            (Unary::Plus, expr) => Typed::new(expr, typed.datatype),
-            (op, expr) => Typed::new(Expr::Unary(op, Box::new(expr)), typed.datatype),
-        })
+        // An outer join has no row where all columns are NULL.
+        let (operand, otherwise) = (Some(Box::new(built_in("num_nonnulls", fields)?.expr)), Some(Box::new(row.expr)));
+        let branches = vec![(Expr::Constant(0.into()), Expr::Constant(Value::Null))];
+        Ok(Some(Typed::new(Expr::Case { operand, branches, otherwise }, row.datatype)))
     }
 
     #[inline(never)]
@@ -295,70 +285,6 @@ impl Scoped<'_, '_> {
         let branches = conditions.into_iter().zip(results).collect();
         Ok(Typed::new(Expr::Case { operand, branches, otherwise }, datatype))
     }
-
-    #[inline(never)]
-    fn call(&self, call: &ast::Call) -> Result<Typed> {
-        let name = call.name.as_str();
-        if let Some(window) = &call.over {
-            return self.row_number(call, window);
-        }
-        if functions::is_aggregate(name) && !self.is_scalar_extreme(call) {
-            return if name == "array_agg" { self.array_agg(call) } else { self.aggregate(call) };
-        }
-        let what = match () {
-            () if call.star => Some("*"),
-            () if call.distinct => Some("DISTINCT"),
-            () if !call.order_by.is_empty() => Some("ORDER BY"),
-            () if call.filter.is_some() => Some("FILTER"),
-            () => None,
-        };
-        if let Some(what) = what {
-            let message = format!("{what} is specified, but {name} is not an aggregate function");
-            return Err(Error::new(SqlState::WRONG_OBJECT_TYPE, message).into());
-        }
-        let args = self.bind_all(&call.args)?;
-        let types: Vec<Option<DataType>> = args.iter().map(Typed::argument).collect();
-        let resolved = self.binder.functions.scalar(name, &types).map_err(|error| {
-            // An error with a hint found the function, but not for these types. Otherwise the name may be misspelled.
-            if error.hint.is_some() || error.state != SqlState::UNDEFINED_FUNCTION {
-                return error;
-            }
-            match super::nearest(name, self.binder.functions.names()) {
-                Some(nearest) => error.with_hint(format!("did you mean {nearest:?}?")),
-                None => error,
-            }
-        })?;
-        // coalesce and nullif of nothing but NULLs return an untyped NULL.
-        let all_null = !args.is_empty() && args.iter().all(|arg| arg.datatype.is_none())
-            || name == "nullif" && args[0].datatype.is_none();
-        if name == "nullif"
-            && types.iter().all(|datatype| matches!(datatype, Some(DataType::Integer | DataType::Float)))
-        {
-            // Numbers of different types compare without a cast, so nullif returns its first argument with its own
-            // type.
-            let args = args.into_iter().map(|arg| arg.expr).collect();
-            return Ok(Typed::new(Expr::Call(resolved.function, args), types[0]));
-        }
-        let args = args.into_iter().zip(&resolved.arguments);
-        let args = args.map(|(arg, to)| Ok(arg.cast(*to)?.expr)).collect::<Result<_>>()?;
-        let generic = resolved.function == functions::Function::Coalesce || name == "nullif";
-        let datatype = if all_null && generic { None } else { Some(resolved.result) };
-        let mut function = resolved.function;
-        self.binder.has_locks.update(|has| has || function.uses_session());
-        if function.reads_catalog() {
-            self.binder.prepare_listing(function.name())?;
-            function = function.with(self.binder.listing()?);
-        }
-        Ok(Typed::new(Expr::Call(function, args), datatype))
-    }
-
-    /// Whether a call of MIN or MAX means a scalar function of several arguments, as SQLite has them. There is none at
-    /// present: GREATEST and LEAST do the same.
-    fn is_scalar_extreme(&self, call: &ast::Call) -> bool {
-        matches!(call.name.as_str(), "min" | "max")
-            && call.args.len() > 1
-            && self.binder.functions.is_scalar(&call.name)
-    }
 }
 
 fn columns_of_subquery(count: usize) -> Error {
@@ -372,56 +298,4 @@ pub(super) fn cast_all(results: Vec<Typed>, common: Option<DataType>) -> Result<
         _ => Ok(result.expr),
     };
     results.into_iter().map(cast).collect()
-}
-
-fn binary(op: Binary, a: Typed, b: Typed) -> std::result::Result<Typed, Error> {
-    let combine = |a: Typed, b: Typed| Expr::Binary(op, Box::new(a.expr), Box::new(b.expr));
-    match op {
-        Binary::And | Binary::Or => {
-            let (a, b) = (a.condition(symbol(op))?, b.condition(symbol(op))?);
-            Ok(Typed::boolean(Expr::Binary(op, Box::new(a), Box::new(b))))
-        }
-        Binary::Equal
-        | Binary::NotEqual
-        | Binary::Less
-        | Binary::LessOrEqual
-        | Binary::Greater
-        | Binary::GreaterOrEqual
-        | Binary::Same
-        | Binary::NotSame => {
-            let (a, b) = adapt(a, b)?;
-            comparable(op, &a, &b)?;
-            Ok(Typed::boolean(combine(a, b)))
-        }
-        Binary::Concat if [&a, &b].iter().any(|side| matches!(side.datatype, Some(DataType::Array(_)))) => {
-            let (a, b) = adapt(a, b)?;
-            if a.datatype.is_some() && b.datatype.is_some() && a.datatype != b.datatype {
-                return Err(no_operator("||", &[&a, &b]).with_hint("both sides must be arrays of one type"));
-            }
-            let resolved = functions::scalar("array_cat", &[a.datatype, b.datatype])?;
-            Ok(Typed::new(Expr::Call(resolved.function, vec![a.expr, b.expr]), a.datatype.or(b.datatype)))
-        }
-        Binary::Concat => {
-            // One TEXT side is enough: the operator converts the other one.
-            let text = |side: &Typed| side.datatype.is_none_or(|datatype| datatype == DataType::Text);
-            if !text(&a) && !text(&b) {
-                return Err(no_operator("||", &[&a, &b]));
-            }
-            Ok(Typed::new(combine(a, b), Some(DataType::Text)))
-        }
-        Binary::Add | Binary::Subtract | Binary::Multiply | Binary::Divide | Binary::Remainder | Binary::Power => {
-            let (a, b) = adapt(a, b)?;
-            let numeric = |side: &Typed| {
-                side.datatype.is_none_or(|datatype| matches!(datatype, DataType::Integer | DataType::Float))
-            };
-            if !numeric(&a) || !numeric(&b) {
-                return Err(no_operator(symbol(op), &[&a, &b]));
-            }
-            let datatype = match (a.datatype, b.datatype) {
-                (Some(DataType::Float), _) | (_, Some(DataType::Float)) => Some(DataType::Float),
-                (a, b) => a.or(b),
-            };
-            Ok(Typed::new(combine(a, b), datatype))
-        }
-    }
 }

@@ -7,6 +7,7 @@ use super::super::ast;
 use super::super::catalog::{Relation, system_table};
 use super::super::error::{Error, SqlState};
 use super::super::schema::Table;
+use super::super::types::DataType;
 use super::scope::{Named, Scope};
 use super::typed::{Typed, adapt, comparable};
 use super::{Binder, Commons, Context, MAX_VIEWS, Outer, Output, Query, Result};
@@ -99,9 +100,9 @@ impl Binder<'_> {
         if let Some(table) = system_table(name.schema.as_deref(), &name.name) {
             self.prepare_listing(table.name)?;
             let rows = table.rows(&*self.listing()?);
-            let output = |(name, datatype): (&str, _)| Output {
+            let output = |(name, datatype): (&str, DataType)| Output {
                 name: name.to_string(),
-                datatype: Some(datatype),
+                datatype: Some(if self.is_postgres() { datatype } else { datatype.widest() }),
                 adapts: false,
             };
             let columns: Vec<Output> = table.shape().map(output).collect();
@@ -132,11 +133,7 @@ impl Binder<'_> {
                     return Err(Error::new(SqlState::STATEMENT_TOO_COMPLEX, message).into());
                 }
                 self.views.set(self.views.get() + 1);
-                // A view is stored as text, so it is parsed and bound again for each statement.
-                let parsed = super::super::parse::parse_query(&view.query)?;
-                let within =
-                    Context { shapes: Some(&view.shapes), locks: context.locks.within(called), ..Context::default() };
-                let query = self.deeper(|| self.bind_query(&parsed, within));
+                let query = self.deeper(|| self.locked_view(&view, context.locks.within(called)));
                 self.views.set(self.views.get() - 1);
                 let mut query = query?;
                 for (column, name) in query.columns.iter_mut().zip(&view.columns) {
@@ -298,6 +295,9 @@ fn named(query: Query, called: &str, alias: Option<&ast::Alias>) -> Result<From>
     for (named, column) in scope.columns.iter_mut().zip(&query.columns) {
         named.adapts = column.adapts;
     }
+    scope
+        .scalars
+        .extend((alias.is_some_and(|alias| alias.whole) && query.columns.len() == 1).then(|| called.to_string()));
     rename(&mut scope.columns, called, alias)?;
     Ok(From { node: query.node, scope })
 }

@@ -6,14 +6,20 @@
 //! context asks for.
 
 mod aggregate;
+mod call;
+mod cast;
 mod dml;
 mod expression;
 mod from;
+mod grouping;
 mod locks;
+mod merge;
+mod operator;
 mod query;
 mod scope;
 mod select;
 mod typed;
+mod window;
 
 use std::cell::{Cell, OnceCell};
 use std::collections::BTreeMap;
@@ -27,9 +33,10 @@ use super::functions::Registry;
 use super::parse::parse_query;
 use super::schema::Table;
 use super::settings::Variables;
-use super::types::{Column, DataType};
+use super::types::{Column, DataType, Dialect};
 
 pub(super) use dml::{Check, Delete, Insert, OnConflict, Returning, Target, Update, column, primary_key_name};
+pub(super) use merge::{Merge, Merging};
 pub(super) use scope::nearest;
 
 use locks::Locks;
@@ -55,10 +62,12 @@ pub(super) struct Binder<'a> {
     /// Whether the plan contains the rows of a system table. Such a plan must not be cached, since the catalog keys
     /// that it was made from do not cover these rows.
     momentary: Cell<bool>,
-    /// Whether the plan asks for explicit locks.
+    /// Whether the plan asks for explicit locks, or uses a sequence.
     has_locks: Cell<bool>,
     /// The session's settings, which system tables show.
     variables: Option<&'a Variables>,
+    /// That of the session, or of the table or view whose text is being bound.
+    dialect: Cell<Dialect>,
     listing: OnceCell<Arc<Listing>>,
 }
 
@@ -125,11 +134,38 @@ struct Commons<'c> {
 impl<'a> Binder<'a> {
     pub fn new(catalog: &'a Catalog<'a>, functions: &'a Registry, params: &'a [Option<DataType>]) -> Self {
         let (next_common, depth, views, momentary, has_locks, listing) = Default::default();
-        Self { catalog, functions, params, next_common, depth, views, momentary, has_locks, variables: None, listing }
+        Self {
+            catalog,
+            functions,
+            params,
+            next_common,
+            depth,
+            views,
+            momentary,
+            has_locks,
+            variables: None,
+            dialect: Cell::default(),
+            listing,
+        }
     }
 
     pub fn with_variables(self, variables: &'a Variables) -> Self {
-        Self { variables: Some(variables), ..self }
+        Self { variables: Some(variables), ..self.with_dialect(variables.dialect()) }
+    }
+
+    pub fn with_dialect(self, dialect: Dialect) -> Self {
+        Self { dialect: Cell::new(dialect), ..self }
+    }
+
+    fn in_dialect<T>(&self, dialect: Dialect, bind: impl FnOnce() -> T) -> T {
+        let outer = self.dialect.replace(dialect);
+        let bound = bind();
+        self.dialect.set(outer);
+        bound
+    }
+
+    fn is_postgres(&self) -> bool {
+        self.dialect.get() == Dialect::Postgres
     }
 
     /// What the system tables and their functions show. It is read once for each statement.
@@ -146,7 +182,14 @@ impl<'a> Binder<'a> {
             }
         }
         let settings = self.variables.map_or_else(Vec::new, |variables| variables.listed(self.catalog.modes()));
-        let listing = Listing::new(relations, types, self.functions.all().collect(), settings, self.catalog.locks());
+        let listing = Listing::new(
+            relations,
+            types,
+            self.catalog.definitions()?,
+            self.functions.all().collect(),
+            settings,
+            self.catalog.locks(),
+        );
         Ok(Arc::clone(self.listing.get_or_init(|| Arc::new(listing))))
     }
 
@@ -177,16 +220,29 @@ impl<'a> Binder<'a> {
         self.bind_query(query, Context::default())
     }
 
-    /// Binds the query of a view. `shapes` are the tables it reads, with their numbers of columns at its creation.
-    pub fn view(&self, query: &ast::Query, shapes: &[(String, usize)]) -> Result<Query> {
-        self.bind_query(query, Context { shapes: Some(shapes), ..Context::default() })
+    /// Binds a query whose rows go to the client.
+    pub fn result(&self, query: &ast::Query) -> Result<Query> {
+        let Query { node, columns } = self.query(query)?;
+        let shown =
+            columns.iter().enumerate().map(|(at, column)| cast::shown(Typed::new(Expr::Column(at), column.datatype)));
+        Ok(Query { node: select::project(node, shown.collect::<Result<_>>()?), columns })
+    }
+
+    pub fn view(&self, view: &View) -> Result<Query> {
+        self.locked_view(view, Locks::default())
+    }
+
+    /// A view is stored as text, so it is parsed and bound again for each statement.
+    fn locked_view(&self, view: &View, locks: Locks<'_>) -> Result<Query> {
+        let context = Context { shapes: Some(&view.shapes), locks, ..Context::default() };
+        self.in_dialect(view.dialect, || self.bind_query(&parse_query(&view.query)?, context))
     }
 
     /// Binds a CHECK condition over the columns of its table.
     pub fn check(&self, table: &Table, condition: &ast::Expr) -> Result<Expr> {
         let scope = Scope::of_table(table, &table.name);
         let scoped = self.scoped(&scope, Context::default(), "CHECK");
-        let bound = scoped.condition(condition, "CHECK")?;
+        let bound = self.in_dialect(table.dialect, || scoped.condition(condition, "CHECK"))?;
         Self::without_query(&bound, "CHECK")?;
         Ok(bound)
     }
@@ -204,7 +260,7 @@ impl<'a> Binder<'a> {
     pub fn default(&self, table: &Table, column: usize, default: &ast::Expr) -> Result<Expr> {
         let scope = Scope::default();
         let scoped = self.scoped(&scope, Context::default(), "DEFAULT");
-        let bound = scoped.bind(default)?;
+        let bound = self.in_dialect(table.dialect, || scoped.bind(default))?;
         let bound = typed::assign(bound, table, column)?;
         Self::without_query(&bound, "DEFAULT")?;
         Ok(bound)
@@ -236,7 +292,7 @@ impl<'a> Binder<'a> {
         // A view of system tables has the same types if these are empty. The depth goes on, to bound the recursion.
         let (depth, listing) = (self.depth.clone(), OnceCell::from(Arc::default()));
         let binder = Binder { depth, listing, ..Binder::new(self.catalog, self.functions, &[]) };
-        match parse_query(&view.query).map_err(Failure::from).and_then(|query| binder.view(&query, &view.shapes)) {
+        match binder.view(view) {
             Ok(query) => Ok(query.columns.iter().map(|column| column.datatype.unwrap_or(DataType::Text)).collect()),
             // A view that cannot be used now, because the program lacks a function, must not hide all other objects.
             Err(Failure::Sql(_)) => Ok(vec![DataType::Text; view.columns.len()]),

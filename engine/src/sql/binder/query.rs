@@ -1,6 +1,6 @@
 //! Binds queries: common tables, VALUES, set operations, and LIMIT.
 
-use super::super::algebra::{Expr, Node, Recursive, SetOperator, SortKey};
+use super::super::algebra::{Binary, Expr, Node, Recursive, SetOperator, SortKey};
 use super::super::ast::{self, Body};
 use super::super::error::{Error, SqlState};
 use super::super::types::{DataType, Value};
@@ -93,9 +93,7 @@ impl Binder<'_> {
             match (wanted.datatype, column.datatype) {
                 // The first part has only NULLs here, so the recursive part determines the type.
                 (None, datatype) => wanted.datatype = datatype,
-                (Some(to), Some(from))
-                    if from != to && !column.adapts && !(from == DataType::Integer && to == DataType::Float) =>
-                {
+                (Some(to), Some(from)) if from != to && !column.adapts && from.cost_to(to).is_none() => {
                     let position = position + 1;
                     let message = format!(
                         "column {position} is of type {to} in the non-recursive term, but {from} in the recursive term"
@@ -123,8 +121,26 @@ impl Binder<'_> {
 
     /// Binds a query without its common tables. A SELECT binds its own ORDER BY, since that can name input columns.
     fn ordered(&self, query: &ast::Query, context: Context<'_>) -> Result<Query> {
+        let count = |expr: &Option<ast::Expr>, clause: &'static str| -> Result<Option<Expr>> {
+            // An empty scope: LIMIT and OFFSET cannot name columns.
+            let Some(expr) = expr else { return Ok(None) };
+            let scope = Scope::default();
+            let typed = self.scoped(&scope, context, clause).bind(expr)?;
+            if let Some(datatype) = typed.datatype.filter(|datatype| !datatype.is_number())
+                && !typed.adapts
+            {
+                let message = format!("the argument of {clause} is of type {datatype}, not INTEGER");
+                return Err(Error::new(SqlState::DATATYPE_MISMATCH, message).into());
+            }
+            Ok(Some(typed.cast(DataType::Integer)?.expr))
+        };
+        let (mut limit, offset) = (count(&query.limit, "LIMIT")?, count(&query.offset, "OFFSET")?);
+        let ties = limit.take_if(|_| query.with_ties).map(|limit| {
+            Expr::Binary(Binary::Add, Box::new(limit), Box::new(offset.clone().unwrap_or(Expr::Constant(0.into()))))
+        });
         let bound = match &query.body {
-            Body::Select(select) => self.select(select, &query.order_by, context)?,
+            Body::Select(select) => self.select(select, &query.order_by, ties, context)?,
+            _ if query.with_ties => return Err(Error::unsupported("WITH TIES after anything but SELECT").into()),
             body if query.order_by.is_empty() => self.body(body, context)?,
             body => {
                 let bound = self.body(body, context)?;
@@ -134,20 +150,6 @@ impl Binder<'_> {
         if query.limit.is_none() && query.offset.is_none() {
             return Ok(bound);
         }
-        let count = |expr: &Option<ast::Expr>, clause: &'static str| -> Result<Option<Expr>> {
-            // An empty scope: LIMIT and OFFSET cannot name columns.
-            let Some(expr) = expr else { return Ok(None) };
-            let scope = Scope::default();
-            let typed = self.scoped(&scope, context, clause).bind(expr)?;
-            if let Some(datatype @ (DataType::Boolean | DataType::Text)) = typed.datatype
-                && !typed.adapts
-            {
-                let message = format!("the argument of {clause} is of type {datatype}, not INTEGER");
-                return Err(Error::new(SqlState::DATATYPE_MISMATCH, message).into());
-            }
-            Ok(Some(typed.cast(DataType::Integer)?.expr))
-        };
-        let (limit, offset) = (count(&query.limit, "LIMIT")?, count(&query.offset, "OFFSET")?);
         Ok(Query { node: Node::Limit { input: Box::new(bound.node), offset, limit }, columns: bound.columns })
     }
 
@@ -167,7 +169,7 @@ impl Binder<'_> {
 
     fn body(&self, body: &Body, context: Context<'_>) -> Result<Query> {
         match body {
-            Body::Select(select) => self.select(select, &[], context),
+            Body::Select(select) => self.select(select, &[], None, context),
             Body::Query(query) => self.bind_query(query, context),
             Body::Values(rows) => self.values(rows, context),
             Body::Set { operator, all, left, right } => {

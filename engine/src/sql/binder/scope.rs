@@ -16,6 +16,8 @@ pub(super) struct Scope {
     pub keys: Vec<TableKey>,
     /// The tables whose rows the query locks, each with the position of the row's key.
     pub locks: Vec<(usize, RowLock)>,
+    /// The functions in FROM whose name stands for their only column, and not for a row value.
+    pub scalars: Vec<String>,
 }
 
 /// A primary key within a joined row.
@@ -53,7 +55,7 @@ impl Scope {
         });
         let key = TableKey { columns: table.primary_key.clone(), table: 0..table.columns.len() };
         let keys = if table.primary_key.is_empty() { Vec::new() } else { vec![key] };
-        Self { columns: columns.collect(), keys, locks: Vec::new() }
+        Self { columns: columns.collect(), keys, ..Self::default() }
     }
 
     /// The output columns of a query, under an alias.
@@ -82,6 +84,7 @@ impl Scope {
             table: table.start + width..table.end + width,
         });
         self.keys.extend(shifted);
+        self.scalars.extend(other.scalars);
         self.locks.extend(other.locks.into_iter().map(|(position, lock)| (position + width, lock)));
     }
 

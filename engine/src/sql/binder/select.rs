@@ -1,19 +1,23 @@
 //! Binds SELECT: the rows of FROM, filtered, grouped, projected and ordered.
 //!
-//! Expressions are first bound over the rows of FROM, with aggregates as columns that follow these. If the query
-//! groups, each expression that equals a GROUP BY key, and each aggregate, is then replaced by its column in the
-//! grouped rows. A column that remains has no single value in a group, which is an error.
+//! Expressions are first bound over the rows of FROM, with aggregates as columns that follow these. Then they are
+//! rewritten for each further step: groups, windows, and functions that return rows.
 
-use std::collections::BTreeSet;
+use std::cell::RefCell;
 
-use super::super::algebra::{Aggregate, AggregateMethod, Expr, Node, SortKey};
+use super::super::algebra::{Binary, Expr, Node, SortKey};
 use super::super::ast::{self, Item};
+use super::super::catalog::type_in_catalog;
 use super::super::error::{Error, SqlState};
-use super::super::types::Value;
-use super::aggregate::{Aggregates, numbered};
+use super::super::functions::window::WindowFunction;
+use super::super::types::{DataType, Value};
+use super::aggregate::Aggregates;
+use super::cast::shown;
 use super::expression::Scoped;
+use super::grouping::Grouping;
 use super::query::ordinal;
-use super::scope::{Named, Scope, table_columns};
+use super::scope::{Named, table_columns};
+use super::window::{add_rows, add_windows, ranking};
 use super::{Binder, Context, Output, Query, Result, Typed};
 
 struct Selected {
@@ -24,14 +28,21 @@ struct Selected {
 }
 
 impl Binder<'_> {
-    pub(super) fn select(&self, select: &ast::Select, order_by: &[ast::Order], context: Context<'_>) -> Result<Query> {
+    /// `ties` is the last rank that FETCH … WITH TIES returns.
+    pub(super) fn select(
+        &self,
+        select: &ast::Select,
+        order_by: &[ast::Order],
+        ties: Option<Expr>,
+        context: Context<'_>,
+    ) -> Result<Query> {
         let from = self.from(&select.from, context)?;
         let (mut node, scope) = (from.node, from.scope);
         if let Some(filter) = &select.filter {
             let predicate = self.scoped(&scope, context, "WHERE").condition(filter, "WHERE")?;
             node = Node::Filter { input: Box::new(node), predicate };
         }
-        let aggregates = Aggregates::new(node.width());
+        let aggregates = Aggregates { width: node.width(), calls: RefCell::default(), windows: select.windows.clone() };
         let scoped = Scoped { aggregates: Some(&aggregates), ..self.scoped(&scope, context, "SELECT") };
         let mut items = scoped.items(&select.items)?;
         // GROUP BY and HAVING may name aliases of results. PostgreSQL allows that in GROUP BY only.
@@ -48,47 +59,41 @@ impl Binder<'_> {
         for group in &select.group_by {
             groups.push(group_key(group, scoped, &items)?);
         }
-        let mut having = select.having.as_ref().map(|having| scoped.condition(having, "HAVING")).transpose()?;
+        let mut having = select
+            .having
+            .as_ref()
+            .map(|having| Scoped { clause: "HAVING", ..scoped }.condition(having, "HAVING"))
+            .transpose()?;
         let mut keys = Vec::with_capacity(order_by.len());
         for order in order_by {
             keys.push(order_key(order, scoped, &items)?);
         }
-        let Aggregates { width, calls, order, numbers } = aggregates;
-        let (calls, order, numbers) = (calls.into_inner(), order.into_inner(), numbers.into_inner());
+        let mut firsts = first_rows(select, &keys, ties, scoped, &items)?;
+        let grouping = Grouping { keys: groups, sets: select.sets.clone(), calls: aggregates.calls.into_inner() };
         // An aggregate or HAVING without GROUP BY makes one group of all rows.
-        let groups_rows = !calls.is_empty() || !groups.is_empty() || having.is_some();
-        if groups_rows && (select.expands || !numbers.is_empty()) {
-            return Err(
-                Error::unsupported("a function that returns rows, or row_number, in a query with groups").into()
-            );
+        let groups_rows =
+            !grouping.calls.is_empty() || !grouping.keys.is_empty() || grouping.sets.is_some() || having.is_some();
+        let is_distinct = select.distinct || !firsts.is_empty();
+        let exprs = items.iter_mut().map(|item| &mut item.expr).chain(keys.iter_mut().map(|key| &mut key.expr));
+        let mut exprs: Vec<&mut Expr> =
+            exprs.chain(firsts.iter_mut().flat_map(|(_, partition, _)| partition)).collect();
+        if groups_rows {
+            let mut all: Vec<&mut Expr> = exprs.iter_mut().map(|expr| &mut **expr).chain(&mut having).collect();
+            node = self.group(node, grouping, &scope, &mut all)?;
         }
+        if let Some(predicate) = having {
+            node = Node::Filter { input: Box::new(node), predicate };
+        }
+        node = add_windows(node, &mut exprs)?;
         context.locks.check_names(&scope)?;
-        if !scope.locks.is_empty() && (groups_rows || select.distinct || !numbers.is_empty()) {
+        if !scope.locks.is_empty() && (groups_rows || is_distinct || node.width() > aggregates.width) {
             context.locks.refuse("groups, DISTINCT or a window function")?;
         }
-        node = numbered(node, numbers);
-        if groups_rows {
-            let exprs = items.iter().map(|item| &item.expr).chain(keys.iter().map(|key| &key.expr)).chain(&having);
-            let determined = determined(exprs, &groups, &scope);
-            groups.extend(determined.into_iter().map(Expr::Column));
-            let grouped = Grouped { groups: &groups, width, scope: &scope };
-            for item in &mut items {
-                grouped.replace(&mut item.expr)?;
-            }
-            for key in &mut keys {
-                grouped.replace(&mut key.expr)?;
-            }
-            if let Some(having) = &mut having {
-                grouped.replace(having)?;
-            }
-            if !order.is_empty() {
-                node = Node::Sort { input: Box::new(node), keys: order, first: None };
-            }
-            let method = AggregateMethod::Hash;
-            node = Node::Aggregate(Box::new(Aggregate { input: node, groups, calls, method }));
-            if let Some(predicate) = having {
-                node = Node::Filter { input: Box::new(node), predicate };
-            }
+        node = add_rows(node, &mut exprs);
+        for (function, partition, last) in firsts {
+            let mut predicate =
+                Expr::Binary(Binary::LessOrEqual, Box::new(ranking(function, partition, &keys)), Box::new(last));
+            node = Node::Filter { input: Box::new(add_windows(node, &mut [&mut predicate])?), predicate };
         }
         let (outputs, mut exprs): (Vec<Output>, Vec<Expr>) =
             items.into_iter().map(|Selected { output, expr, .. }| (output, expr)).unzip();
@@ -128,6 +133,33 @@ impl Binder<'_> {
         }
         Ok(Query { node, columns: outputs })
     }
+}
+
+/// DISTINCT ON and WITH TIES keep the first rows by a window function. Returns that, its partitions, and its last result to keep.
+fn first_rows(
+    select: &ast::Select,
+    keys: &[SortKey],
+    ties: Option<Expr>,
+    scoped: Scoped<'_, '_>,
+    items: &[Selected],
+) -> Result<Vec<(WindowFunction, Vec<Expr>, Expr)>> {
+    let key = |expr: &ast::Expr| {
+        Ok(order_key(&ast::Order { expr: expr.clone(), descending: false, nulls_first: false }, scoped, items)?.expr)
+    };
+    let on = select.distinct_on.iter().map(key).collect::<Result<Vec<_>>>()?;
+    let leading = keys.iter().take_while(|key| on.contains(&key.expr)).count();
+    if leading < keys.len() && !on.iter().all(|expr| keys[..leading].iter().any(|key| key.expr == *expr)) {
+        return Err(Error::new(
+            SqlState::INVALID_COLUMN_REFERENCE,
+            "ORDER BY must begin with the expressions of DISTINCT ON",
+        )
+        .into());
+    }
+    if ties.is_some() && (keys.is_empty() || select.distinct) {
+        return Err(Error::unsupported("WITH TIES without ORDER BY, or with DISTINCT,").into());
+    }
+    let distinct = (!on.is_empty()).then_some((WindowFunction::RowNumber, on, Expr::Constant(1.into())));
+    Ok(distinct.into_iter().chain(ties.map(|last| (WindowFunction::Rank, Vec::new(), last))).collect())
 }
 
 /// Returns the projection above a sort. Expressions with effects move there, so that only the rows within a LIMIT have them.
@@ -173,7 +205,8 @@ impl Scoped<'_, '_> {
                     let Typed { expr: bound, datatype, adapts } = self.bind(expr)?;
                     // A text parameter adapts only where it stands; outside of this query, only literals do.
                     let adapts = adapts && !matches!(bound, Expr::Parameter(_));
-                    let name = alias.clone().unwrap_or_else(|| name_of(expr));
+                    let name =
+                        alias.clone().unwrap_or_else(|| name_of(expr, datatype.filter(|_| self.binder.is_postgres())));
                     let output = Output { name, datatype, adapts };
                     selected.push(Selected { output, expr: bound, aliased: alias.is_some() });
                 }
@@ -184,7 +217,10 @@ impl Scoped<'_, '_> {
 
     pub(super) fn returning(&self, items: &[Item]) -> Result<(Vec<Output>, Vec<Expr>)> {
         let items = self.items(items)?;
-        Ok(items.into_iter().map(|Selected { output, expr, .. }| (output, expr)).unzip())
+        items
+            .into_iter()
+            .map(|Selected { output, expr, .. }| shown(Typed::new(expr, output.datatype)).map(|expr| (output, expr)))
+            .collect()
     }
 }
 
@@ -194,14 +230,29 @@ fn whole_column(column: &Named, expr: Expr) -> Selected {
     Selected { output, expr, aliased: false }
 }
 
-/// The name of an output column without an alias. It is PostgreSQL's, except for CAST and CASE: their names never
-/// come from a column inside, because ORDER BY might mean that column.
-fn name_of(expr: &ast::Expr) -> String {
+/// The name of an output column without an alias. It is PostgreSQL's. Only that dialect passes the type, and names a CAST:
+/// ORDER BY would otherwise mean another column than it did.
+fn name_of(expr: &ast::Expr, datatype: Option<DataType>) -> String {
     let mut expr = expr;
     loop {
         return match expr {
             ast::Expr::Column { name, .. } => name.clone(),
-            ast::Expr::Call(call) => call.name.clone(),
+            ast::Expr::Call(call)
+                if matches!(&*call.name, "array_element" | "array_slice") && !call.args.is_empty() =>
+            {
+                name_of(&call.args[0], datatype)
+            }
+            ast::Expr::Call(call) if call.name.starts_with(|c: char| c.is_alphabetic() || c == '_') => {
+                call.name.clone()
+            }
+            ast::Expr::Cast(inner, to) if let Some(datatype) = datatype => {
+                match (name_of(inner, Some(datatype)), &to.base) {
+                    (name, _) if name != "?column?" && name != "case" => name,
+                    (_, ast::BaseType::Named(name)) => name.name.clone(),
+                    _ => type_in_catalog(datatype.element()).to_string(),
+                }
+            }
+            ast::Expr::Cast(_, to) if to.max_length.is_some() => "left".to_string(),
             ast::Expr::Case { .. } => "case".to_string(),
             ast::Expr::Exists(_) => "exists".to_string(),
             ast::Expr::Scalar(query) => {
@@ -263,76 +314,6 @@ fn order_key(order: &ast::Order, scoped: Scoped<'_, '_>, items: &[Selected]) -> 
         expr => Scoped { clause: "ORDER BY", ..scoped }.bind(expr)?.expr,
     };
     Ok(SortKey { expr: key, descending: *descending, nulls_first: *nulls_first })
-}
-
-/// Finds columns in `exprs` that are functionally dependent on the GROUP BY keys, because these include a primary
-/// key. They can be added to the keys without changing the groups.
-fn determined<'e>(exprs: impl Iterator<Item = &'e Expr>, groups: &[Expr], scope: &Scope) -> BTreeSet<usize> {
-    let is_group = |column: usize| groups.contains(&Expr::Column(column));
-    let mut found = BTreeSet::new();
-    for expr in exprs {
-        expr.walk(0, &mut |depth, expr| {
-            if let Some(column) = column_of(expr, depth)
-                && !is_group(column)
-                && scope.determines(is_group, column)
-            {
-                found.insert(column);
-            }
-        });
-    }
-    found
-}
-
-/// The input column that an expression reads. In a subquery at `depth`, the query's input row is the one `depth`
-/// levels out.
-fn column_of(expr: &Expr, depth: usize) -> Option<usize> {
-    match expr {
-        Expr::Column(column) if depth == 0 => Some(*column),
-        Expr::Outer { level, column } if depth > 0 && *level == depth => Some(*column),
-        _ => None,
-    }
-}
-
-/// Rewrites expressions from the input rows of a grouping to its output rows: first the keys, then the aggregates.
-struct Grouped<'g> {
-    groups: &'g [Expr],
-    /// The number of columns of the input rows; aggregates have higher positions.
-    width: usize,
-    scope: &'g Scope,
-}
-
-impl Grouped<'_> {
-    /// Rewrites an expression, or fails if it reads a column that is not grouped.
-    fn replace(&self, expr: &mut Expr) -> Result<()> {
-        let mut left_over = None;
-        expr.walk_mut(0, &mut |depth, expr| {
-            let column = column_of(expr, depth);
-            let made =
-                |column: usize| if depth == 0 { Expr::Column(column) } else { Expr::Outer { level: depth, column } };
-            if let Some(column) = column {
-                let group = self.groups.iter().position(|group| *group == Expr::Column(column));
-                match (column.checked_sub(self.width), group) {
-                    (Some(aggregate), _) => *expr = made(self.groups.len() + aggregate),
-                    (None, Some(group)) => *expr = made(group),
-                    (None, None) => left_over = left_over.or(Some(column)),
-                }
-                // Inside subqueries only columns are replaced: an equal expression there may read other rows.
-            } else if depth == 0
-                && !matches!(expr, Expr::Constant(_) | Expr::Parameter(_))
-                && let Some(group) = self.groups.iter().position(|group| group == expr)
-            {
-                *expr = Expr::Column(group);
-            }
-        });
-        let Some(column) = left_over else { return Ok(()) };
-        let name = self.scope.columns.iter().find(|named| named.position == column);
-        let name = name.map_or_else(String::new, |named| match named.table.as_str() {
-            "" => named.name.clone(),
-            table => format!("{table}.{}", named.name),
-        });
-        let message = format!("column {name:?} is neither in GROUP BY nor in an aggregate");
-        Err(Error::new(SqlState::GROUPING_ERROR, message).into())
-    }
 }
 
 /// Adds a projection, unless it would return exactly the columns of `input`.

@@ -1,8 +1,9 @@
 //! Typed expressions, and the rules for implicit conversions.
 
 use super::super::algebra::{Binary, Expr};
-use super::super::error::{Error, SqlState};
+use super::super::error::{Error, Failure, SqlState};
 use super::super::explain::symbol;
+use super::super::functions::Caller;
 use super::super::schema::Table;
 use super::super::types::{DataType, Value};
 
@@ -51,39 +52,66 @@ impl Typed {
     /// Casts to a type, unless the expression has it. A literal is cast right away, so an invalid one is an error
     /// even where it would never be evaluated.
     pub fn cast(self, to: DataType) -> Result<Self> {
-        let expr = match self.expr {
-            expr if self.datatype == Some(to) => expr,
-            Expr::Constant(value) => Expr::Constant(value.cast(to)?),
-            expr if self.datatype.is_none() => expr,
-            expr => {
-                if let (Some(DataType::Boolean), DataType::Float) | (Some(DataType::Float), DataType::Boolean) =
-                    (self.datatype, to)
-                {
-                    let from = self.datatype.map_or_else(String::new, |from| from.to_string());
-                    return Err(Error::new(SqlState::DATATYPE_MISMATCH, format!("cannot cast {from} to {to}")));
+        let expr = match (self.expr, self.datatype) {
+            (expr, Some(from)) if from.cost_to(to) == Some(0) => expr,
+            (Expr::Constant(value), from) if from.is_none_or(|from| from.is_basic() || from.casts_to(to)) => {
+                match value.clone().cast_for(to, Caller::PLANNER) {
+                    Ok(value) => Expr::Constant(value),
+                    Err(Failure::Sql(error)) if error.state != SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE => {
+                        return Err(error);
+                    }
+                    // It depends on the session.
+                    Err(_) => Expr::Cast(Box::new(Expr::Constant(value)), to),
                 }
-                Expr::Cast(Box::new(expr), to)
+            }
+            (expr, None) => expr,
+            (expr, Some(from)) if from.casts_to(to) => Expr::Cast(Box::new(expr), to),
+            (_, Some(from)) => {
+                return Err(Error::new(SqlState::DATATYPE_MISMATCH, format!("cannot cast {from} to {to}")));
             }
         };
         Ok(Self::new(expr, Some(to)))
     }
+
+    /// Like [`Typed::cast`], for an operand. The executor mixes integers and floats by itself, and without rounding.
+    fn widen(self, to: DataType) -> Result<Self> {
+        if to == DataType::Float && self.datatype.is_some_and(DataType::is_integer) { Ok(self) } else { self.cast(to) }
+    }
+
+    /// A result that is computed with 64 bits, and must fit into its type.
+    pub fn checked(expr: Expr, datatype: Option<DataType>) -> Self {
+        match datatype {
+            Some(to @ (DataType::Int2 | DataType::Int4)) => Self::new(Expr::Cast(Box::new(expr), to), datatype),
+            _ => Self::new(expr, datatype),
+        }
+    }
 }
 
-/// Gives a text literal the type of the other side, as PostgreSQL does with literals of unknown type.
+/// The type in which an operator works. As in PostgreSQL, REAL beside another number gives FLOAT.
+pub(super) fn operand_type(a: DataType, b: DataType) -> Option<DataType> {
+    a.common(b).map(|common| if common == DataType::Real && a != b { DataType::Float } else { common })
+}
+
+/// Gives a text literal the type of the other side, as PostgreSQL does with literals of unknown type. Converts other operands
+/// to their common type, if they have one.
 pub(super) fn adapt(a: Typed, b: Typed) -> Result<(Typed, Typed)> {
     match (a.datatype, b.datatype) {
         (_, Some(to)) if a.adapts && to != DataType::Text => Ok((a.cast(to)?, b)),
         (Some(to), _) if b.adapts && to != DataType::Text => Ok((a, b.cast(to)?)),
+        (Some(x), Some(y)) if let Some(to) = operand_type(x, y) => Ok((a.widen(to)?, b.widen(to)?)),
         _ => Ok((a, b)),
     }
 }
 
-/// Makes an expression comparable with several others. Text literals among them take on the type of the first
-/// expression that is not one.
+/// Makes an expression comparable with several others. Text literals among them take on the type of the rest.
 pub(super) fn adapt_all(op: Binary, expr: Typed, others: Vec<Typed>) -> Result<(Typed, Vec<Typed>)> {
-    let wanted = std::iter::once(&expr).chain(&others).filter(|typed| !typed.adapts).find_map(|typed| typed.datatype);
-    let adapted = |typed: Typed| match wanted {
-        Some(wanted) if typed.adapts => typed.cast(wanted),
+    let types = std::iter::once(&expr).chain(&others).filter_map(Typed::argument);
+    let (first, is_list) = (types.clone().next(), op == Binary::Equal && others.len() > 1);
+    let wanted = types.reduce(|a, b| if is_list { a.common(b) } else { operand_type(a, b) }.unwrap_or(a));
+    let adapted = |typed: Typed| match (wanted, typed.datatype) {
+        // As a float, a large integer would be rounded.
+        (Some(DataType::Float), _) if typed.adapts && first == Some(DataType::Integer) => typed.cast(DataType::Integer),
+        (Some(wanted), Some(own)) if typed.adapts || own.cost_to(wanted).is_some() => typed.widen(wanted),
         _ => Ok(typed),
     };
     let expr = adapted(expr)?;
@@ -96,19 +124,15 @@ pub(super) fn adapt_all(op: Binary, expr: Typed, others: Vec<Typed>) -> Result<(
 
 pub(super) fn comparable(op: Binary, a: &Typed, b: &Typed) -> Result<()> {
     // Integers and floats are comparable.
-    let class = |datatype: DataType| if datatype == DataType::Float { DataType::Integer } else { datatype };
-    let equates = matches!(op, Binary::Equal | Binary::NotEqual | Binary::Same | Binary::NotSame);
+    let class = |datatype: DataType| if datatype == DataType::Float { DataType::Integer } else { datatype.widest() };
     match (a.datatype, b.datatype) {
         (Some(x), Some(y)) if class(x) != class(y) => Err(no_operator(symbol(op), &[a, b])),
-        // Arrays are texts, whose order is another one.
-        (Some(DataType::Array(_)), _) | (_, Some(DataType::Array(_))) if !equates => {
-            Err(no_operator(symbol(op), &[a, b]))
-        }
+        (Some(DataType::Json), _) => Err(no_operator(symbol(op), &[a, b]).with_hint("cast to JSONB")),
         _ => Ok(()),
     }
 }
 
-/// The common type of several results. Integers become floats next to floats, and text literals take on any type.
+/// The common type of several results. Numbers and times widen, and text literals take on any type.
 pub(super) fn common_type<'t>(what: &str, types: impl Iterator<Item = &'t Typed> + Clone) -> Result<Option<DataType>> {
     let of = |typed: &Typed| (typed.datatype, typed.adapts);
     common_of(what, types.map(of))
@@ -122,9 +146,7 @@ pub(super) fn common_of(
     let mut common: Option<DataType> = None;
     for (datatype, _) in types.clone().filter(|(_, adapts)| !adapts) {
         common = match (common, datatype) {
-            (Some(DataType::Integer), Some(DataType::Float)) | (Some(DataType::Float), Some(DataType::Integer)) => {
-                Some(DataType::Float)
-            }
+            (Some(a), Some(b)) if let Some(both) = a.common(b) => Some(both),
             (Some(a), Some(b)) if a != b => {
                 let message = format!("{what} types {a} and {b} cannot be matched");
                 return Err(Error::new(SqlState::DATATYPE_MISMATCH, message));
@@ -140,14 +162,7 @@ pub(super) fn common_of(
 /// to text, and a text literal converts to everything.
 pub(super) fn assign(value: Typed, table: &Table, column: usize) -> Result<Expr> {
     let column = &table.columns[column];
-    let allowed = match (value.datatype, column.datatype) {
-        (None, _) | (_, DataType::Text) => true,
-        (Some(from), to) if from == to => true,
-        (Some(DataType::Integer | DataType::Float), DataType::Integer | DataType::Float) => true,
-        (Some(DataType::Text), _) => value.adapts,
-        _ => false,
-    };
-    if !allowed {
+    if !value.argument().is_none_or(|from| from.assigns_to(column.datatype)) {
         let from = value.datatype.map_or_else(String::new, |from| from.to_string());
         let message =
             format!("column {:?} is of type {}, but the value is of type {from}", column.name, column.datatype);

@@ -1,17 +1,19 @@
-//! The catalog: tables, views and indexes, stored as keys of the versioned store. DDL is therefore as transactional
+//! The catalog: tables, views, indexes, sequences and types, stored as keys of the versioned store. DDL is therefore as transactional
 //! as DML, and time travel shows the schema of its time.
 //!
 //! | key | value |
 //! |---|---|
 //! | `0` | the number of the next table |
-//! | `1`, name | a table, a view, or the table of an index |
+//! | `1`, name | a table, a view, a sequence, a domain, the number of an enum, or the table of an index |
 //! | `2`, … | rows and index entries: see [`super::schema::keys`] |
 //! | `3`, table number | the statistics that ANALYZE collected |
+//! | `4`, enum number | its labels |
 //!
-//! Tables, views and indexes share one namespace, as in PostgreSQL. Catalog reads are [`Read::Schema`], which every
+//! All objects share one namespace. Catalog reads are [`Read::Schema`], which every
 //! commit validates, so no statement outruns a schema change. A [`Catalog`] also records what it reads: a cached plan
 //! is valid as long as these keys keep their values.
 
+mod definitions;
 mod statistics;
 mod system;
 
@@ -25,15 +27,18 @@ use super::ast;
 use super::binder::nearest;
 use super::error::{Error, Failure, SqlState};
 use super::locking;
-use super::schema::Table;
+use super::schema::{Column, Details, Table};
+use super::sequence::Sequence;
+use super::types::Dialect;
 use crate::encoding::{keycode, value};
 use crate::locks::Entry;
 use crate::mvcc::space::{OBJECT, SCHEMA};
 use crate::mvcc::{Isolation, Read, Transaction};
 
+pub(super) use definitions::{Definitions, Enumeration};
 pub use statistics::{ColumnStatistics, Statistics};
-pub(super) use system::find as system_table;
 pub use system::{FUNCTIONS, Listing};
+pub(super) use system::{find as system_table, name_parts, type_in_catalog, type_in_sql};
 
 const NEXT_TABLE: &[u8] = &[SCHEMA];
 
@@ -44,6 +49,11 @@ pub(super) enum Object {
     View(View),
     /// An index, as the name of its table; the index itself is stored there.
     Index(String),
+    Sequence(Sequence),
+    /// The number under which its labels are stored.
+    Enum(u32),
+    /// As a table with the one column `value`.
+    Domain(Table),
 }
 
 /// The stored form of an [`Object`].
@@ -54,15 +64,59 @@ enum Stored {
     Index(String),
     /// A table with a named primary key. The name is stored beside the table, whose `key_name` is not serialized.
     Named(Table, String),
+    /// Format 2 of a table. One that format 1 can hold is still stored in that.
+    Table2(Whole),
+    View2(View, Dialect),
+    Sequence(Sequence),
+    Enum(u32),
+    Domain(Whole),
+}
+
+/// A table with the fields that it does not serialize itself.
+#[derive(Serialize, Deserialize)]
+struct Whole(Option<String>, Dialect, Vec<Details>, Table);
+
+impl From<Table> for Whole {
+    fn from(mut table: Table) -> Self {
+        Self(
+            table.key_name.take(),
+            table.dialect,
+            table.columns.iter().map(|column| column.details.clone()).collect(),
+            table,
+        )
+    }
+}
+
+impl From<Whole> for Table {
+    fn from(Whole(key_name, dialect, details, mut table): Whole) -> Self {
+        table.columns.iter_mut().zip(details).for_each(|(column, details)| column.details = details);
+        Self { key_name, dialect, ..table }
+    }
 }
 
 impl Object {
+    pub fn kind(&self) -> &'static str {
+        match self {
+            Self::Table(_) => "table",
+            Self::View(_) => "view",
+            Self::Index(_) => "index",
+            Self::Sequence(_) => "sequence",
+            Self::Enum(_) => "type",
+            Self::Domain(_) => "domain",
+        }
+    }
+
     fn decode(bytes: &[u8]) -> Result<Self> {
         Ok(match value::deserialize(bytes)? {
             Stored::Table(table) => Self::Table(table),
             Stored::View(view) => Self::View(view),
             Stored::Index(table) => Self::Index(table),
             Stored::Named(table, name) => Self::Table(Table { key_name: Some(name), ..table }),
+            Stored::Table2(table) => Self::Table(table.into()),
+            Stored::View2(view, dialect) => Self::View(View { dialect, ..view }),
+            Stored::Sequence(sequence) => Self::Sequence(sequence),
+            Stored::Enum(id) => Self::Enum(id),
+            Stored::Domain(table) => Self::Domain(table.into()),
         })
     }
 }
@@ -85,6 +139,8 @@ pub(super) struct View {
     /// The tables and views that the query reads, each with its number of columns when the view was created. `*` in
     /// the query still stands for these columns only.
     pub shapes: Vec<(String, usize)>,
+    #[serde(skip)]
+    pub dialect: Dialect,
 }
 
 /// An object that FROM can read.
@@ -195,7 +251,7 @@ impl<'a> Catalog<'a> {
         let relation = match self.object(&name.name)? {
             Some(Object::Table(table)) => Relation::Table(Arc::new(table)),
             Some(Object::View(view)) => Relation::View(Arc::new(view)),
-            Some(Object::Index(_)) | None => return Ok(None),
+            _ => return Ok(None),
         };
         self.relations.borrow_mut().insert(name.name.clone(), relation.clone());
         Ok(Some(relation))
@@ -228,7 +284,7 @@ impl<'a> Catalog<'a> {
         let error = Error::new(SqlState::UNDEFINED_TABLE, message).at(name.position.0);
         // The names only serve the hint, so later schema changes must not conflict with this read.
         let objects = self.objects(Read::Data)?;
-        let names = objects.iter().filter(|(_, object)| !matches!(object, Object::Index(_)));
+        let names = objects.iter().filter(|(_, object)| matches!(object, Object::Table(_) | Object::View(_)));
         let names = names.map(|(name, _)| name.as_str()).chain(others);
         Ok(match nearest(&name.name, names) {
             Some(nearest) => error.with_hint(format!("did you mean {nearest:?}?")),
@@ -263,7 +319,7 @@ impl<'a> Catalog<'a> {
         let relations = self.objects(self.to_show())?.into_iter().filter_map(|(name, object)| match object {
             Object::Table(table) => Some((name, Relation::Table(Arc::new(table)))),
             Object::View(view) => Some((name, Relation::View(Arc::new(view)))),
-            Object::Index(_) => None,
+            _ => None,
         });
         Ok(relations.collect())
     }
@@ -290,7 +346,15 @@ pub(super) fn is_unchanged(seen: &Seen, txn: &dyn Transaction) -> Result<bool> {
 }
 
 pub(super) fn put(txn: &mut dyn Transaction, name: &str, object: Object) -> Result<()> {
+    let is_new = |column: &Column| !column.datatype.is_basic() || column.details != Details::default();
     let bytes = value::serialize(&match object {
+        Object::Table(table) if table.dialect != Dialect::Orrery || table.columns.iter().any(is_new) => {
+            Stored::Table2(table.into())
+        }
+        Object::View(view @ View { dialect: Dialect::Postgres, .. }) => Stored::View2(view, Dialect::Postgres),
+        Object::Sequence(sequence) => Stored::Sequence(sequence),
+        Object::Enum(id) => Stored::Enum(id),
+        Object::Domain(table) => Stored::Domain(table.into()),
         Object::Table(mut table) => match table.key_name.take() {
             Some(name) => Stored::Named(table, name),
             None => Stored::Table(table),

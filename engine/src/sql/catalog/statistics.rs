@@ -134,6 +134,8 @@ fn column(mut values: Vec<Value>, rows: u64) -> ColumnStatistics {
         .iter()
         .filter(|(first, _)| !is_common(*first))
         .flat_map(|&(first, count)| first..first + count as usize)
+        // Only a text can be cut.
+        .filter(|&position| matches!(values[position], Value::Text(_)) || is_small(&values[position]))
         .collect();
     let kept = |position: usize| match &values[position] {
         Value::Text(text) => Value::Text(text.chars().take(MAX_BOUND).collect()),
@@ -147,10 +149,14 @@ fn column(mut values: Vec<Value>, rows: u64) -> ColumnStatistics {
     // A common value is compared for equality, which a cut text would break. A bound is only compared for order.
     let common = common.into_iter().filter(|(first, _)| match &values[*first] {
         Value::Text(text) => text.chars().count() <= MAX_BOUND,
-        _ => true,
+        other => is_small(other),
     });
     let common = common.map(|(first, count)| (values[first].clone(), scaled(count))).collect();
     ColumnStatistics { nulls: scaled(nulls), distinct, common, bounds }
+}
+
+fn is_small(value: &Value) -> bool {
+    value.heap_size() <= 4 * MAX_BOUND
 }
 
 pub(super) fn key(table: u32) -> Vec<u8> {

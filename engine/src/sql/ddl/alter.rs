@@ -11,8 +11,9 @@ use super::super::dml::{check_row, has_key, put_row, rows_of, violation};
 use super::super::error::{Error, SqlState};
 use super::super::executor;
 use super::super::locking::claim_table;
-use super::super::schema::{IndexColumn, Row, Table};
+use super::super::schema::{Details, IndexColumn, Row, Table};
 use super::super::types::{DataType, Value};
+use super::sequence::identity_column;
 use super::{Change, Result};
 use crate::locks::Mode;
 
@@ -41,10 +42,7 @@ impl Change<'_> {
                     return Ok(());
                 }
                 let position = self.add_column(table, column)?;
-                // Existing rows are not rewritten: they read the default as it is now.
-                if let Some((default, _)) = &column.default {
-                    table.columns[position].missing = self.default_value(table, position, default)?;
-                }
+                self.fill(table, position)?;
                 for constraint in constraints {
                     self.add(table, constraint)?;
                 }
@@ -67,7 +65,7 @@ impl Change<'_> {
                 let position = column(table, name)?;
                 // Evaluated only so that an invalid default fails now, and not at the first INSERT.
                 if let Some((default, _)) = default {
-                    self.default_value(table, position, default)?;
+                    self.check_default(table, position, default)?;
                 }
                 table.columns[position].default = default.as_ref().map(|(_, text)| text.clone());
                 Ok(())
@@ -81,8 +79,26 @@ impl Change<'_> {
                 table.columns[position].nullable = *nullable;
                 if *nullable { Ok(()) } else { self.check_rows(table) }
             }
-            Alteration::SetType { column: name, datatype, max_length, using } => {
-                self.set_type(table, name, *datatype, *max_length, using.as_ref())
+            Alteration::SetType { column: name, datatype, using } => {
+                self.set_type(table, name, datatype, using.as_ref())
+            }
+            Alteration::AddIdentity { column: name, identity, options } => {
+                let position = column(table, name)?;
+                self.add_sequence(table, position, Some(*identity), options)?;
+                self.check_rows(table)
+            }
+            Alteration::AlterIdentity { column: name, options } => {
+                self.alter_owned(table, Some(identity_column(table, name)?), options)
+            }
+            Alteration::DropIdentity { column: name, if_exists: true }
+                if table.columns[column(table, name)?].details.identity.is_none() =>
+            {
+                Ok(())
+            }
+            Alteration::DropIdentity { column: name, .. } => {
+                let position = identity_column(table, name)?;
+                (table.columns[position].default, table.columns[position].details.identity) = (None, None);
+                self.drop_owned(table, Some(position))
             }
             Alteration::AddConstraint(definition) => {
                 self.add(table, definition)?;
@@ -92,6 +108,19 @@ impl Change<'_> {
                 self.drop_constraint(table, name, *if_exists, *cascade)
             }
         }
+    }
+
+    /// Gives the existing rows the default of a new column. They are rewritten only if each gets another value.
+    fn fill(&mut self, table: &mut Table, position: usize) -> Result<()> {
+        let default = self.bind(|binder| binder.default_of(table, position))?;
+        if default.has_effects() {
+            return self.rewrite(table, table, |row, context| {
+                executor::evaluate(&default, &[], context).map(|value| row[position] = value)
+            });
+        }
+        let (value, column) = (executor::evaluate(&default, &[], &self.context())?, &mut table.columns[position]);
+        column.missing = column.details.digits.map_or(Ok(value.clone()), |digits| value.fit(digits))?;
+        Ok(())
     }
 
     /// Adds a constraint, and checks existing rows. For a CHECK, that is left to the caller.
@@ -105,7 +134,7 @@ impl Change<'_> {
                 let before = table.clone();
                 // The storage key of every row changes, and with it the entries of all indexes.
                 Self::set_primary_key(table, definition.name.as_deref(), columns, &[])?;
-                self.rewrite(&before, table)
+                self.rewrite(&before, table, |_, _| Ok(()))
             }
             Constraint::Unique(_) | Constraint::Check(..) => self.add_constraint(table, definition),
             Constraint::ForeignKey { .. } => {
@@ -132,7 +161,7 @@ impl Change<'_> {
     fn check_rows(&self, table: &Table) -> Result<()> {
         let target = self.target(table)?;
         for row in rows_of(table, &*self.txn)? {
-            check_row(&target, row?.1, &[])?;
+            check_row(&target, row?.1, || self.context())?;
         }
         Ok(())
     }
@@ -143,57 +172,58 @@ impl Change<'_> {
         &mut self,
         table: &mut Table,
         name: &str,
-        datatype: DataType,
-        max_length: Option<u64>,
+        datatype: &ast::TypeName,
         using: Option<&ast::Expr>,
     ) -> Result<()> {
         let position = column(table, name)?;
+        let new = self.bind(|binder| binder.column_of(datatype))?;
         let foreign = table.foreign_keys.iter().any(|key| key.columns.contains(&position))
             || self.references_to(table)?.iter().any(|(_, key)| key.referenced.contains(&position));
-        if foreign && datatype != table.columns[position].datatype {
+        if foreign && new.datatype.widest() != table.columns[position].datatype.widest() {
             let message = format!("column {name:?} of table {:?} is in a foreign key", table.name);
             return Err(Error::new(SqlState::DEPENDENT_OBJECTS, message).with_hint("drop that first").into());
         }
         let before = table.clone();
         let changed = &mut table.columns[position];
         // All rows are rewritten, so none will be older than the column.
-        (changed.datatype, changed.max_length, changed.missing) = (datatype, max_length, Value::Null);
+        (changed.datatype, changed.max_length, changed.missing) = (new.datatype, new.max_length, Value::Null);
+        changed.details = Details { identity: changed.details.identity, ..new.details };
+        if changed.details.identity.is_some() {
+            self.alter_owned(table, Some(position), &[ast::SequenceOption::Type(new.datatype)])?;
+        }
         let own = ast::Expr::Column { table: None, name: name.to_string(), position: ast::Position::default() };
         let using = self.bind(|binder| binder.conversion(&before, table, position, using.unwrap_or(&own)))?;
         // The stored text of the default must also be valid for the new type.
         if let Some(default) = &before.columns[position].default {
             let default = super::super::parse::parse_expression(default)?;
-            self.default_value(table, position, &default)?;
+            self.check_default(table, position, &default)?;
         }
-        let target = self.target(table)?;
-        let context = executor::Context::without_data(&[]);
-        // The new rows are computed before anything is deleted, since the scan reads the same keys.
-        let mut rows: Vec<Row> = Vec::new();
-        for row in rows_of(&before, &*self.txn)? {
-            let mut row = row?.1;
-            row[position] = executor::evaluate(&using, &row, &context)?;
-            rows.push(row);
-        }
-        self.clear(before.whole_range())?;
-        for row in rows {
-            put_row(table, &check_row(&target, row, &[])?, self.txn)?;
-        }
+        self.rewrite(&before, table, |row, context| {
+            executor::evaluate(&using, row, context).map(|value| row[position] = value)
+        })?;
         // The statistics hold values of the old type.
         Statistics::remove(self.txn, table.id)
     }
 
-    /// Stores all rows again under new keys, after the primary key changed from that in `before`.
-    fn rewrite(&mut self, before: &Table, table: &Table) -> Result<()> {
+    /// Changes all rows of `before`, and stores them as rows of `table`, perhaps under new keys.
+    pub(super) fn rewrite(
+        &mut self,
+        before: &Table,
+        table: &Table,
+        change: impl Fn(&mut Row, &executor::Context<'_>) -> Result<()>,
+    ) -> Result<()> {
         let target = self.target(table)?;
-        let rows: Vec<Row> = rows_of(before, &*self.txn)?.map(|row| Ok(row?.1)).collect::<Result<_>>()?;
+        // The new rows are computed before anything is deleted, since the scan reads the same keys.
+        let mut rows: Vec<Row> = rows_of(before, &*self.txn)?.map(|row| Ok(row?.1)).collect::<Result<_>>()?;
+        rows.iter_mut().try_for_each(|row| change(row, &self.context()))?;
         self.clear(before.whole_range())?;
         for row in rows {
-            put_row(table, &check_row(&target, row, &[])?, self.txn)?;
+            put_row(table, &check_row(&target, row, || self.context())?, self.txn)?;
         }
         Ok(())
     }
 
-    fn drop_column(&mut self, table: &mut Table, name: &str, cascade: bool) -> Result<()> {
+    pub(super) fn drop_column(&mut self, table: &mut Table, name: &str, cascade: bool) -> Result<()> {
         let position = column(table, name)?;
         let dependent = |message: String| Error::new(SqlState::DEPENDENT_OBJECTS, message);
         if table.primary_key.contains(&position) {
@@ -234,10 +264,15 @@ impl Change<'_> {
         {
             self.remove_index(table, index)?;
         }
+        self.drop_owned(table, Some(position))?;
         // The column stays in stored rows, so it keeps its place; new rows have NULL there.
         let column = &mut table.columns[position];
         (column.dropped, column.nullable, column.default) = (true, true, None);
-        column.max_length = None;
+        // Its type may be dropped later.
+        if !column.datatype.is_basic() {
+            column.datatype = DataType::Text;
+        }
+        (column.max_length, column.details) = Default::default();
         column.name = String::new();
         Ok(())
     }
@@ -295,7 +330,7 @@ impl Change<'_> {
             let before = table.clone();
             table.primary_key.clear();
             table.key_name = None;
-            self.rewrite(&before, table)?;
+            self.rewrite(&before, table, |_, _| Ok(()))?;
         } else if !if_exists {
             let message = format!("table {:?} has no constraint {name:?}", table.name);
             return Err(Error::new(SqlState::UNDEFINED_OBJECT, message).into());
@@ -381,8 +416,7 @@ impl Change<'_> {
         while let Some(name) = names.get(next) {
             next += 1;
             for view in self.catalog().dependents(name)? {
-                let query = super::super::parse::parse_query(&view.query)?;
-                let bound = self.bind(|binder| binder.view(&query, &view.shapes));
+                let bound = self.bind(|binder| binder.view(&view));
                 let broken = match bound {
                     Ok(query) => query.columns.len() < view.columns.len(),
                     Err(super::Failure::Sql(_)) => true,
@@ -408,7 +442,7 @@ fn same(a: &[usize], b: &[usize]) -> bool {
 
 /// Renames a column in the text of a condition: every identifier of that name, unless a parenthesis follows, which
 /// makes it a function.
-fn rename_in(condition: &str, from: &str, to: &str) -> String {
+pub(super) fn rename_in(condition: &str, from: &str, to: &str) -> String {
     // Without unescaping, tokens are written back exactly as they were.
     let tokens = Tokenizer::new(&GenericDialect {}, condition).with_unescape(false).tokenize();
     let Ok(tokens) = tokens else { return condition.to_string() };

@@ -6,7 +6,6 @@ use super::super::catalog::{Object, View, next_table, put, put_table};
 use super::super::error::{Error, SqlState};
 use super::super::executor;
 use super::super::schema::{Check, Column, ForeignKey, IndexColumn, Table};
-use super::super::types::Value;
 use super::{Change, Result, constraint_exists};
 
 /// The maximum number of columns of a table, as in PostgreSQL.
@@ -18,21 +17,12 @@ impl Change<'_> {
             return Ok(());
         }
         self.must_be_free(&create.name)?;
-        let mut table = Table {
-            id: 0,
-            name: create.name.name.clone(),
-            columns: Vec::with_capacity(create.columns.len()),
-            primary_key: Vec::new(),
-            key_name: None,
-            indexes: Vec::new(),
-            checks: Vec::new(),
-            foreign_keys: Vec::new(),
-            referenced_by: Vec::new(),
-        };
+        let mut table =
+            Table { id: next_table(self.txn)?, ..Table::new(&create.name.name, self.environment.dialect()) };
         for definition in &create.columns {
             self.add_column(&mut table, definition)?;
         }
-        table.id = next_table(self.txn)?;
+
         // Keys come first, since a foreign key may refer to a key of this table.
         let is_key = |def: &&ConstraintDef| matches!(def.constraint, Constraint::PrimaryKey(_) | Constraint::Unique(_));
         let (keys, others): (Vec<_>, Vec<_>) = create.constraints.iter().partition(is_key);
@@ -67,7 +57,7 @@ impl Change<'_> {
 
     /// Adds a column and returns its position. Its constraints are separate.
     pub(super) fn add_column(&mut self, table: &mut Table, definition: &ast::ColumnDef) -> Result<usize> {
-        let ast::ColumnDef { name, datatype, max_length, nullable, default } = definition;
+        let ast::ColumnDef { name, datatype, sequence, identity, nullable, default } = definition;
         if table.columns.iter().any(|column| !column.dropped && column.name == *name) {
             let message = format!("column {name:?} of table {:?} already exists", table.name);
             return Err(Error::new(SqlState::DUPLICATE_COLUMN, message).into());
@@ -79,21 +69,23 @@ impl Change<'_> {
         let position = table.columns.len();
         table.columns.push(Column {
             name: name.clone(),
-            datatype: *datatype,
-            max_length: *max_length,
+
             nullable: nullable.unwrap_or(true),
             default: default.as_ref().map(|(_, text)| text.clone()),
-            missing: Value::Null,
-            dropped: false,
+            ..self.bind(|binder| binder.column_of(datatype))?
         });
+        if let Some(options) = sequence {
+            self.add_sequence(table, position, *identity, options)?;
+        }
         if let Some((default, _)) = default {
-            self.default_value(table, position, default)?;
+            self.check_default(table, position, default)?;
         }
         Ok(position)
     }
 
-    /// Evaluates a default. This also rejects an invalid one when it is defined, instead of at the first INSERT.
-    pub(super) fn default_value(&self, table: &Table, position: usize, default: &ast::Expr) -> Result<Value> {
+    /// Rejects an invalid default when it is defined, instead of at the first INSERT. It runs without the session, so it
+    /// draws no value of a sequence.
+    pub(super) fn check_default(&self, table: &Table, position: usize, default: &ast::Expr) -> Result<()> {
         let name = &table.columns[position].name;
         let explain = |failure| match failure {
             super::Failure::Sql(mut error) => {
@@ -103,7 +95,10 @@ impl Change<'_> {
             failure @ super::Failure::Storage(_) => failure,
         };
         let expr = self.bind(|binder| binder.default(table, position, default)).map_err(explain)?;
-        executor::evaluate(&expr, &[], &executor::Context::without_data(&[])).map_err(explain)
+        match executor::evaluate(&expr, &[], &executor::Context::new(&*self.txn, &[])) {
+            Err(failure) if failure.is(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE) => Ok(()),
+            result => result.map(drop).map_err(explain),
+        }
     }
 
     pub(super) fn set_primary_key(
@@ -212,7 +207,7 @@ impl Change<'_> {
         // Binding validates the query, and records the tables and views that it reads.
         let (columns, shapes) = {
             let catalog = self.catalog();
-            let binder = super::Binder::new(&catalog, self.functions, &[]);
+            let binder = self.binder(&catalog);
             let columns: Vec<String> =
                 binder.query(&create.query)?.columns.into_iter().map(|column| column.name).collect();
             (columns, catalog.shapes())
@@ -247,7 +242,14 @@ impl Change<'_> {
             Some(before) => before.id,
             None => next_table(self.txn)?,
         };
-        let view = View { id, name: name.clone(), columns, query: create.text.clone(), shapes };
+        let view = View {
+            id,
+            name: name.clone(),
+            columns,
+            query: create.text.clone(),
+            shapes,
+            dialect: self.environment.dialect(),
+        };
         put(self.txn, name, Object::View(view))?;
         // Views that read this one must stay valid, and must not form a cycle through it.
         self.check_views(name)
@@ -302,7 +304,7 @@ fn check_reference(table: &Table, columns: &[usize], other: &Table, referenced: 
     }
     for (&column, &referenced) in columns.iter().zip(referenced) {
         let (column, referenced) = (&table.columns[column], &other.columns[referenced]);
-        if column.datatype != referenced.datatype {
+        if column.datatype.widest() != referenced.datatype.widest() {
             let message = format!(
                 "column {:?} is of type {}, and cannot refer to {:?}, which is of type {}",
                 column.name, column.datatype, referenced.name, referenced.datatype

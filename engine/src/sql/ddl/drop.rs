@@ -12,6 +12,9 @@ impl Change<'_> {
     pub(super) fn drop(&mut self, drop: &ast::Drop) -> Result<()> {
         match drop.what {
             DropKind::Table => self.drop_tables(drop),
+            DropKind::Sequence | DropKind::Type | DropKind::Domain => {
+                drop.names.iter().try_for_each(|name| self.drop_definition(name, drop))
+            }
             DropKind::Index => drop.names.iter().try_for_each(|name| self.drop_index(name, drop.if_exists)),
             DropKind::View => drop.names.iter().try_for_each(|name| self.drop_view(name, drop.if_exists, drop.cascade)),
         }
@@ -60,6 +63,7 @@ impl Change<'_> {
         for index in &table.indexes {
             remove(self.txn, &index.name)?;
         }
+        self.drop_owned(table, None)?;
         Statistics::remove(self.txn, table.id)?;
         remove(self.txn, &table.name)
     }
@@ -80,7 +84,7 @@ impl Change<'_> {
         Ok(())
     }
 
-    fn drop_view(&mut self, name: &ast::Name, if_exists: bool, cascade: bool) -> Result<()> {
+    pub(super) fn drop_view(&mut self, name: &ast::Name, if_exists: bool, cascade: bool) -> Result<()> {
         match self.object(&name.name)? {
             Some(Object::View(_)) => {
                 self.drop_dependents(&name.name, cascade)?;
@@ -118,12 +122,15 @@ impl Change<'_> {
         }
         for table in tables {
             claim_table(self.txn, &table, Mode::AccessExclusive);
+            if truncate.restarts {
+                self.alter_owned(&table, None, &[ast::SequenceOption::Restart(None)])?;
+            }
             self.clear(table.whole_range())?;
         }
         Ok(())
     }
 }
 
-fn dependent(message: String) -> Error {
+pub(super) fn dependent(message: String) -> Error {
     Error::new(SqlState::DEPENDENT_OBJECTS, message).with_hint("use CASCADE")
 }

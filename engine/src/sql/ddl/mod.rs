@@ -9,6 +9,8 @@ mod alter;
 mod create;
 mod drop;
 mod index;
+mod sequence;
+mod types;
 
 use std::ops::Bound;
 
@@ -16,8 +18,9 @@ use super::ast::{self, Node};
 use super::binder::{Binder, Target};
 use super::catalog::{Catalog, Object, Statistics};
 use super::error::{Error, Failure, SqlState};
-use super::functions::Registry;
+use super::executor::Context;
 use super::output::Output;
+use super::plan::Environment;
 use super::schema::Table;
 use crate::mvcc::{Read, Transaction};
 use crate::storage::{KeyRange, Pair};
@@ -29,14 +32,15 @@ knob! {
 
 type Result<T> = std::result::Result<T, Failure>;
 
-pub(super) fn execute(node: &Node, txn: &mut dyn Transaction, functions: &Registry) -> Result<Output> {
-    let mut change = Change { txn, functions };
+pub(super) fn execute(node: &Node, txn: &mut dyn Transaction, environment: Environment<'_>) -> Result<Output> {
+    let mut change = Change { txn, environment };
     match node {
         Node::CreateTable(create) => change.create_table(create)?,
         Node::CreateIndex(create) => change.create_index(create)?,
         Node::CreateView(create) => change.create_view(create)?,
         Node::Drop(drop) => change.drop(drop)?,
         Node::AlterTable(alter) => change.alter_table(alter)?,
+        Node::Define(definition) => change.define(definition)?,
         Node::Truncate(truncate) => change.truncate(truncate)?,
         Node::Analyze(tables) => change.analyze(tables)?,
         other => unreachable!("{other:?} changes no schema"),
@@ -49,7 +53,9 @@ pub(super) fn execute(node: &Node, txn: &mut dyn Transaction, functions: &Regist
             ast::DropKind::Table => Output::DropTable,
             ast::DropKind::Index => Output::DropIndex,
             ast::DropKind::View => Output::DropView,
+            other => Output::Define { tag: format!("DROP {other:?}").to_uppercase() },
         },
+        Node::Define(definition) => Output::Define { tag: definition.tag.into() },
         Node::AlterTable(_) => Output::AlterTable,
         Node::Truncate(_) => Output::Truncate,
         _ => Output::Analyze,
@@ -59,7 +65,7 @@ pub(super) fn execute(node: &Node, txn: &mut dyn Transaction, functions: &Regist
 /// A schema change within its transaction.
 struct Change<'a> {
     txn: &'a mut dyn Transaction,
-    functions: &'a Registry,
+    environment: Environment<'a>,
 }
 
 impl Change<'_> {
@@ -69,7 +75,15 @@ impl Change<'_> {
 
     fn bind<T>(&self, f: impl FnOnce(&Binder<'_>) -> Result<T>) -> Result<T> {
         let catalog = self.catalog();
-        f(&Binder::new(&catalog, self.functions, &[]))
+        f(&self.binder(&catalog))
+    }
+
+    fn binder<'b>(&'b self, catalog: &'b Catalog<'b>) -> Binder<'b> {
+        Binder::new(catalog, self.environment.functions, &[]).with_dialect(self.environment.dialect())
+    }
+
+    fn context(&self) -> Context<'_> {
+        self.environment.context(&*self.txn, &[])
     }
 
     /// A copy of the table's definition, to be changed and stored again.
@@ -86,14 +100,9 @@ impl Change<'_> {
         self.catalog().object(name)
     }
 
-    /// Fails if a table, view or index has the name.
+    /// Fails if an object has the name.
     fn must_be_free(&self, name: &ast::Name) -> Result<()> {
-        let what = match self.object(&name.name)? {
-            None => return Ok(()),
-            Some(Object::Table(_)) => "table",
-            Some(Object::View(_)) => "view",
-            Some(Object::Index(_)) => "index",
-        };
+        let Some(what) = self.object(&name.name)?.as_ref().map(Object::kind) else { return Ok(()) };
         let error = Error::new(SqlState::DUPLICATE_TABLE, format!("{what} {:?} already exists", name.name));
         Err(error.at(name.position.0).into())
     }

@@ -143,7 +143,7 @@ impl References {
             let Consequences { target: Some((target, _)), rows } = consequences else { continue };
             let mut changes: Vec<Change> = Vec::with_capacity(rows.len());
             for (row_key, Consequence { old, new, defaults }) in rows {
-                let new = new.map(|new| check_row(&target, new, writing.params)).transpose()?;
+                let new = new.map(|new| check_row(&target, new, || writing.context())).transpose()?;
                 if let Some(new) = &new {
                     // The default reference must exist too, and may be the very row that was deleted.
                     for position in defaults {

@@ -1,4 +1,4 @@
-//! INSERT, UPDATE and DELETE.
+//! INSERT, UPDATE, DELETE and MERGE.
 //!
 //! A statement first reads all rows it affects, so it never sees its own writes. Expressions that run later (RETURNING,
 //! and ON CONFLICT DO UPDATE) read the state at the statement's start ([`Past`]). UPDATE removes all old keys and index
@@ -7,6 +7,7 @@
 //! isolation level.
 
 mod foreign;
+mod merge;
 mod write;
 
 use std::collections::BTreeSet;
@@ -25,6 +26,7 @@ use crate::locks::Mode;
 use crate::mvcc::{Past, Read, Transaction};
 
 pub(super) use foreign::{has_key, violation};
+pub(super) use merge::merge;
 pub(super) use write::{check_row, put_entry, put_row, rows_of};
 
 use foreign::References;
@@ -157,7 +159,7 @@ pub(super) fn insert(insert: &Insert, writing: &mut Writing<'_>) -> Result<Writt
     // because the result would depend on the order of the input.
     let mut touched: BTreeSet<RowKey> = BTreeSet::new();
     for row in rows {
-        let row = check_row(target, row?, writing.params)?;
+        let row = check_row(target, row?, || writing.context())?;
         if let Some(conflict) = conflict
             && let Some((key, old)) = conflicting(&target.table, conflict, &row, writing.txn)?
         {
@@ -181,7 +183,7 @@ pub(super) fn insert(insert: &Insert, writing: &mut Writing<'_>) -> Result<Writt
                 Ok(Some(new))
             })?;
             let Some(new) = new else { continue };
-            let new = check_row(target, new, writing.params)?;
+            let new = check_row(target, new, || writing.context())?;
             let change = Change { key, old: Some(old), new: Some(new.clone()) };
             // One row at a time, because the next one may conflict with this one.
             let keys = apply(&target.table, vec![change], writing.txn, &mut references)?;
@@ -298,7 +300,7 @@ fn updates(
         for (&column, value) in columns.iter().zip(&mut rest) {
             new[column] = value;
         }
-        let new = check_row(target, new, writing.params)?;
+        let new = check_row(target, new, || writing.context())?;
         if returning.is_some() {
             written.push(new.iter().cloned().chain(rest).collect());
         }

@@ -4,7 +4,7 @@ use super::super::binder::{Check, Target, primary_key_name};
 use super::super::error::{Error, Failure, SqlState};
 use super::super::executor;
 use super::super::schema::keys::{RowKey, encode_into};
-use super::super::schema::{Index, Row, Table, row};
+use super::super::schema::{Column, Index, Row, Table, row};
 use super::super::types::Value;
 use super::References;
 use crate::locks::Mode;
@@ -36,7 +36,11 @@ pub(in super::super) fn rows_of<'a>(
 }
 
 /// Checks NOT NULL, lengths and CHECK constraints. Returns the row in its stored form.
-pub(in super::super) fn check_row(target: &Target, mut row: Row, params: &[Value]) -> Result<Row> {
+pub(in super::super) fn check_row<'c>(
+    target: &Target,
+    mut row: Row,
+    context: impl FnOnce() -> executor::Context<'c>,
+) -> Result<Row> {
     let table = &target.table;
     for (column, value) in table.columns.iter().zip(&mut row) {
         match value {
@@ -47,19 +51,16 @@ pub(in super::super) fn check_row(target: &Target, mut row: Row, params: &[Value
                 );
                 return Err(Error::new(SqlState::NOT_NULL_VIOLATION, message).into());
             }
-            Value::Text(text) => {
-                // The byte length bounds the number of characters, so short texts need no count.
-                if let Some(max) = column.max_length
-                    && text.len() as u64 > max
-                    && text.chars().count() as u64 > max
-                {
-                    let name = &column.name;
-                    let message = format!("the value is too long for column {name:?} of type VARCHAR({max})");
-                    return Err(Error::new(SqlState::STRING_TOO_LONG, message).into());
-                }
-            }
+            Value::Null | Value::Integer(_) => {}
+            Value::Text(text) => check_length(text, column)?,
             // -0 becomes 0, and all NaNs become one, so that values with equal keys are equal.
             Value::Float(x) => *value = Value::float(*x + 0.0),
+            Value::Real(x) => *x += 0.0,
+            _ if let Some(digits) = column.details.digits => *value = value.fit(digits)?,
+            _ if column.max_length.is_some() => value
+                .parts()
+                .iter()
+                .try_for_each(|part| if let Value::Text(text) = part { check_length(text, column) } else { Ok(()) })?,
             _ => {}
         }
     }
@@ -72,24 +73,37 @@ pub(in super::super) fn check_row(target: &Target, mut row: Row, params: &[Value
         }
     }
     if !target.checks.is_empty() {
-        let context = executor::Context::without_data(params);
+        let context = context();
         for Check { name, condition } in &target.checks {
             // As SQL has it, an unknown condition does not violate the constraint.
             if executor::truth(condition, &row, &context)? == Some(false) {
                 let message = format!("a row of table {:?} violates the constraint {name:?}", table.name);
-                return Err(Error::new(SqlState::CHECK_VIOLATION, message).into());
+                let is_of_domain = name.ends_with("_not_null") && !table.checks.iter().any(|own| own.name == *name);
+                let state = if is_of_domain { SqlState::NOT_NULL_VIOLATION } else { SqlState::CHECK_VIOLATION };
+                return Err(Error::new(state, message).into());
             }
         }
     }
     Ok(row)
 }
 
+#[inline]
+fn check_length(text: &str, column: &Column) -> Result<()> {
+    // The byte length bounds the number of characters, so short texts need no count.
+    if let Some(max) = column.max_length
+        && text.len() as u64 > max
+        && text.chars().count() as u64 > max
+    {
+        let message = format!("the value is too long for column {:?} of type VARCHAR({max})", column.name);
+        return Err(Error::new(SqlState::STRING_TOO_LONG, message).into());
+    }
+    Ok(())
+}
+
 /// Checks the length of a value in a key.
 fn check_key(table: &Table, column: usize, row: &Row) -> Result<()> {
-    if let Value::Text(text) = &row[column]
-        && text.len() > MAX_KEY
-    {
-        let (name, length) = (&table.columns[column].name, text.len());
+    if row[column].heap_size() > MAX_KEY {
+        let (name, length) = (&table.columns[column].name, row[column].heap_size());
         let message =
             format!("the value of column {name:?} has {length} bytes, but key columns allow at most {MAX_KEY}");
         return Err(Error::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message).into());

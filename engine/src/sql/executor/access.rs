@@ -79,10 +79,22 @@ impl<'a> Way<'a> {
                 Err(failure) => return Err(failure),
             };
             let unique = self.index.is_none_or(|index| index.unique);
-            if unique && !columns.is_empty() && equal.len() == columns.len() {
-                places.extend(keys::point(prefix, &columns, &equal).map(Place::Key));
-            } else if let Some(range) = keys::bounded(prefix.clone(), &columns, &equal, &low, &high) {
-                places.push(Place::Range(range));
+            let mut add = |equal: &[Value]| {
+                if unique && !columns.is_empty() && equal.len() == columns.len() {
+                    places.extend(keys::point(prefix, &columns, equal).map(Place::Key));
+                } else if let Some(range) = keys::bounded(prefix.clone(), &columns, equal, &low, &high) {
+                    places.push(Place::Range(range));
+                }
+            };
+            if let [array @ Value::Array(_), ..] = &mut equal[..]
+                && !columns[0].datatype.is_array()
+            {
+                for element in array.take().parts() {
+                    equal[0] = element.clone();
+                    add(&equal);
+                }
+            } else {
+                add(&equal);
             }
         }
         if places.len() > 1 {

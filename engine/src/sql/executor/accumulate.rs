@@ -2,9 +2,11 @@
 
 use std::cmp::Ordering;
 
+use super::super::algebra::Binary;
 use super::super::error::{Error, Failure, SqlState};
 use super::super::functions::{AggregateFunction, check_length};
 use super::super::types::Value;
+use super::arithmetic::binary;
 use super::context::Memory;
 
 /// The states of one aggregate, by group number. The common aggregates have compact states: with many groups, an update
@@ -110,6 +112,18 @@ impl States {
         values.try_for_each(|(group, value)| self.add(group, function, (value, None), memory))
     }
 
+    /// Takes a value out of a group again. Returns false, and changes nothing, if the state cannot do that.
+    pub fn remove(&mut self, group: usize, value: &Value) -> bool {
+        match (self, value) {
+            (Self::Counts(counts), _) => counts[group] -= 1,
+            (Self::Sums(sums), Value::Integer(n)) if let Some(sum) = sums[group].sum.checked_sub(*n) => {
+                sums[group] = IntegerSum { count: sums[group].count - 1, sum };
+            }
+            _ => return false,
+        }
+        true
+    }
+
     /// Replaces compact sums by accumulators, which take any value.
     fn widen(&mut self) {
         if let Self::Sums(sums) = self {
@@ -154,6 +168,9 @@ pub(super) enum Accumulator {
     },
     /// MIN or MAX so far; NULL before the first value.
     Best(Value),
+    /// A sum of another type than integers and floats.
+    OtherSum(Value),
+    Values(Vec<Value>),
     Truth(Option<bool>),
     /// Concatenated texts; `None` before the first value.
     Texts(Option<String>),
@@ -182,6 +199,7 @@ impl Accumulator {
             Min | Max => Self::Best(Value::Null),
             And | Or => Self::Truth(None),
             Concat => Self::Texts(None),
+            AggregateFunction::Collect => Self::Values(Vec::new()),
             Variance | VariancePopulation | Deviation | DeviationPopulation => {
                 Self::Moments { count: 0, mean: 0.0, squares: 0.0 }
             }
@@ -224,11 +242,18 @@ impl Accumulator {
                 *count += 1;
                 *sum += number(value);
             }
+            (state @ Self::Sum { count: 0, .. }, value) => *state = Self::OtherSum(value.clone()),
+            (Self::OtherSum(Value::Numeric(sum)), Value::Numeric(number)) => *sum = sum.plus(number)?,
+            (Self::OtherSum(sum), value) => *sum = binary(Binary::Add, sum, value)?,
+            (Self::Values(values), value) => {
+                memory.must_take(size_of::<Value>() + value.heap_size())?;
+                values.push(value.clone());
+            }
             (Self::Best(best), value) => {
                 let wanted = if function == AggregateFunction::Min { Ordering::Less } else { Ordering::Greater };
                 if matches!(best, Value::Null) || value.sort_order(best) == wanted {
-                    if let Value::Text(text) = value {
-                        memory.must_take(text.len())?;
+                    if let size @ 1.. = value.heap_size() {
+                        memory.must_take(size)?;
                     }
                     *best = value.clone();
                 }
@@ -292,7 +317,9 @@ impl Accumulator {
                 AggregateFunction::Avg => Value::float(sum / *count as f64),
                 _ => Value::float(*sum),
             },
-            Self::Best(best) => best.clone(),
+            Self::Best(value) | Self::OtherSum(value) => value.clone(),
+            Self::Values(values) if values.is_empty() => Value::Null,
+            Self::Values(values) => Value::Array(values[..].into()),
             Self::Truth(truth) => truth.map_or(Value::Null, Value::Boolean),
             Self::Texts(texts) => texts.as_deref().map_or(Value::Null, Value::from),
             Self::Moments { count, squares, .. } => {

@@ -6,7 +6,7 @@ use std::fmt;
 use super::super::algebra::{Binary, Unary};
 use super::super::error::{Error, SqlState};
 use super::super::functions::check_length;
-use super::super::types::{DataType, SmolStr, Value};
+use super::super::types::{DataType, Numeric, SmolStr, Value};
 
 type Result<T> = std::result::Result<T, Error>;
 
@@ -86,6 +86,8 @@ pub fn unary(op: Unary, value: &Value) -> Result<Value> {
         (Unary::Plus, Value::Integer(_) | Value::Float(_)) => value.clone(),
         (Unary::Minus, Value::Integer(n)) => Value::Integer(n.checked_neg().ok_or_else(overflow)?),
         (Unary::Minus, Value::Float(x)) => Value::float(-x),
+        (Unary::Minus, Value::Real(x)) => Value::real(-x),
+        (Unary::Minus, Value::Numeric(x)) => x.negated().into(),
         (Unary::Not, Value::Boolean(b)) => Value::Boolean(!b),
         (Unary::Factorial, Value::Integer(n)) => {
             if *n < 0 {
@@ -118,6 +120,9 @@ pub fn binary(op: Binary, a: &Value, b: &Value) -> Result<Value> {
         (op, Float(a), Float(b)) => Value::float(floats(op, *a, *b)),
         (op, Integer(a), Float(b)) => Value::float(floats(op, *a as f64, *b)),
         (op, Float(a), Integer(b)) => Value::float(floats(op, *a, *b as f64)),
+        (op, Value::Real(a), Value::Real(b)) => Value::real(floats(op, (*a).into(), (*b).into()) as f32),
+        (op, Value::Numeric(a), Value::Numeric(b)) => numerics(op, a, b)?.into(),
+        (Binary::Add, Value::Interval(a), Value::Interval(b)) => a.plus(*b)?.into(),
         (op, a, b) => return Err(mismatch(op, &[a, b])),
     })
 }
@@ -165,6 +170,18 @@ pub(super) fn integers(op: Binary, a: i64, b: i64) -> Result<i64> {
         _ => unreachable!("{op:?} is no arithmetic"),
     }
     .ok_or_else(overflow)
+}
+
+fn numerics(op: Binary, a: &Numeric, b: &Numeric) -> Result<Numeric> {
+    match op {
+        Binary::Add => a.plus(b),
+        Binary::Subtract => a.minus(b),
+        Binary::Multiply => a.times(b),
+        Binary::Divide => a.divided_by(b),
+        Binary::Remainder => a.remainder(b),
+        Binary::Power => a.power(b),
+        _ => unreachable!("{op:?} is no arithmetic"),
+    }
 }
 
 fn floats(op: Binary, a: f64, b: f64) -> f64 {

@@ -234,7 +234,7 @@ impl Batch {
 
     /// Approximate size of a row in bytes.
     pub fn size_of(row: &[Value]) -> usize {
-        let texts = row.iter().map(|value| if let Value::Text(text) = value { text.len() } else { 0 });
+        let texts = row.iter().map(Value::heap_size);
         size_of_val(row) + texts.sum::<usize>()
     }
 

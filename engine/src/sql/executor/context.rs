@@ -9,8 +9,11 @@ use std::time::Duration;
 
 use super::super::algebra::Node;
 use super::super::error::{Error, Failure, SqlState};
+use super::super::functions::Caller;
+use super::super::settings::Variables;
 use super::super::types::Value;
 use super::batch::Batch;
+use super::hash::AddressMap;
 use super::spill::Spill;
 use super::store::Store;
 use super::subquery::Memos;
@@ -63,6 +66,9 @@ pub struct Context<'a> {
     /// How many times any common table expression was computed.
     made: Cell<u64>,
     pub(super) memos: RefCell<Memos>,
+    variables: Option<&'a Variables>,
+    /// The results of casts of constants and parameters, by the address of the operand.
+    pub(super) casts: RefCell<AddressMap<Value>>,
 }
 
 impl<'a> Context<'a> {
@@ -87,6 +93,8 @@ impl<'a> Context<'a> {
             commons: RefCell::default(),
             made: Cell::new(0),
             memos: RefCell::default(),
+            variables: None,
+            casts: RefCell::default(),
         }
     }
 
@@ -95,6 +103,17 @@ impl<'a> Context<'a> {
         self.settings = settings;
         self.most_steps = settings.steps.min(settings.timeout.saturating_mul(STEPS_PER_MILLISECOND));
         self
+    }
+
+    /// The session, for its time zone, its clock and its sequences.
+    #[must_use]
+    pub(crate) fn with_variables(mut self, variables: Option<&'a Variables>) -> Self {
+        self.variables = variables;
+        self
+    }
+
+    pub(super) fn caller(&self) -> Caller<'a> {
+        self.txn.map_or(Caller::PLANNER, |txn| Caller::new(txn, self.variables))
     }
 
     /// Without a spill, operators that exceed the memory limit fail.

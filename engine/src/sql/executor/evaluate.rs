@@ -2,10 +2,12 @@
 
 use std::borrow::Cow;
 
+use hashbrown::hash_map::Entry;
+
 use super::super::algebra::{Binary, Expr, Is, Unary};
 use super::super::error::{Error, Failure, SqlState};
 use super::super::functions::Function;
-use super::super::types::Value;
+use super::super::types::{DataType, Value};
 use super::arithmetic::{and, binary, comparison, integers, is_comparison, or, unary};
 use super::like::like;
 use super::{Context, Outer};
@@ -91,7 +93,7 @@ impl<'e> Env<'e> {
                     None => Value::Null,
                 }
             }
-            Expr::Cast(expr, to) => self.evaluate(expr, row)?.cast(*to)?,
+            Expr::Cast(expr, to) => self.cast(expr, *to, row)?,
             Expr::Call(Function::Coalesce, args) => {
                 for arg in args {
                     // COALESCE evaluates its arguments only up to the first that is not NULL.
@@ -102,21 +104,33 @@ impl<'e> Env<'e> {
                 }
                 Value::Null
             }
-            Expr::Call(function, args) if function.uses_session() => {
-                let args = args.iter().map(|arg| self.evaluate(arg, row)).collect::<Result<Vec<_>, _>>()?;
-                function.call_in(self.ctx.txn()?, &args.iter().collect::<Vec<_>>())?
-            }
-            Expr::Call(function, args) => match args.as_slice() {
-                [a] => function.call(&[&*self.value(a, row)?])?,
-                [a, b] => function.call(&[&*self.value(a, row)?, &*self.value(b, row)?])?,
-                args => {
-                    let args = args.iter().map(|arg| self.value(arg, row)).collect::<Result<Vec<_>, _>>()?;
-                    function.call(&args.iter().map(|arg| &**arg).collect::<Vec<_>>())?
+            Expr::Call(function, args) => {
+                let call = |args: &[&Value]| function.call_for(self.ctx.caller(), args);
+                match args.as_slice() {
+                    [a] => call(&[&*self.value(a, row)?])?,
+                    [a, b] => call(&[&*self.value(a, row)?, &*self.value(b, row)?])?,
+                    args => {
+                        let args = args.iter().map(|arg| self.value(arg, row)).collect::<Result<Vec<_>, _>>()?;
+                        call(&args.iter().map(|arg| &**arg).collect::<Vec<_>>())?
+                    }
                 }
-            },
+            }
             Expr::Subquery(subquery) => self.subquery(subquery, row)?,
             // The remaining kinds are conditions; `truth` handles each of them.
             condition => self.truth(condition, row)?.map_or(Value::Null, Value::Boolean),
+        })
+    }
+
+    #[inline(never)]
+    fn cast(self, operand: &Expr, to: DataType, row: Tuple<'_>) -> Result<Value, Failure> {
+        let cast = || self.evaluate(operand, row)?.cast_for(to, self.ctx.caller());
+        // A plan serves sessions in all time zones, so it cannot hold the result.
+        if to.widest().is_basic() || !matches!(operand, Expr::Constant(_) | Expr::Parameter(_)) {
+            return cast();
+        }
+        Ok(match self.ctx.casts.borrow_mut().entry(std::ptr::from_ref(operand).addr()) {
+            Entry::Occupied(known) => known.get().clone(),
+            Entry::Vacant(place) => place.insert(cast()?).clone(),
         })
     }
 
@@ -172,6 +186,9 @@ impl<'e> Env<'e> {
             Expr::Binary(op, a, b) if nested > 0 && is_scalar(*op) && *op != Binary::Concat => {
                 let (a, b) = (self.integer(a, row, nested - 1)?, self.integer(b, row, nested - 1)?);
                 integers(*op, a, b).ok()
+            }
+            Expr::Cast(operand, to) if nested > 0 => {
+                self.integer(operand, row, nested - 1).filter(|n| to.has_integer(*n))
             }
             _ => match self.standing(expr, row) {
                 Some(Value::Integer(n)) => Some(*n),

@@ -2,6 +2,7 @@
 
 use std::hash::{BuildHasherDefault, Hasher};
 
+use super::super::ordered;
 use super::super::types::Value;
 use super::batch::Batch;
 use super::evaluate::{Env, Tuple};
@@ -32,14 +33,33 @@ fn hash_value(hash: u64, value: &Value) -> u64 {
             Some(n) => mix(hash, n as u64),
             None => mix(hash, if x.is_nan() { 0x006e_616e } else { x.to_bits().rotate_left(17) }),
         },
-        Value::Text(text) => {
-            // The length is mixed in first, so the zero padding of the last word is not ambiguous.
-            let (words, rest) = text.as_bytes().as_chunks::<8>();
-            let hash =
-                words.iter().fold(mix(hash, text.len() as u64), |hash, word| mix(hash, u64::from_le_bytes(*word)));
-            let mut last = [0; 8];
-            last[..rest.len()].copy_from_slice(rest);
-            mix(hash, u64::from_le_bytes(last))
+        Value::Text(text) => hash_bytes(hash, text.as_bytes()),
+        other => hash_other(hash, other),
+    }
+}
+
+#[inline]
+fn hash_bytes(hash: u64, bytes: &[u8]) -> u64 {
+    // The length is mixed in first, so the zero padding of the last word is not ambiguous.
+    let (words, rest) = bytes.as_chunks::<8>();
+    let hash = words.iter().fold(mix(hash, bytes.len() as u64), |hash, word| mix(hash, u64::from_le_bytes(*word)));
+    let mut last = [0; 8];
+    last[..rest.len()].copy_from_slice(rest);
+    mix(hash, u64::from_le_bytes(last))
+}
+
+#[inline(never)]
+fn hash_other(hash: u64, value: &Value) -> u64 {
+    match value {
+        Value::Date(date) => mix(hash, date.0 as u64),
+        Value::Timestamp(time) => mix(hash, time.0 as u64),
+        Value::TimestampTz(time) => mix(hash, time.micros as u64),
+        Value::Uuid(id) => hash_bytes(hash, id),
+        Value::Array(_) | Value::Record(_) => value.parts().iter().fold(hash, hash_value),
+        other => {
+            let mut bytes = Vec::with_capacity(32);
+            ordered::value_into(&mut bytes, other);
+            hash_bytes(hash, &bytes)
         }
     }
 }

@@ -64,7 +64,7 @@ impl KeyTable {
 
     /// Approximate size of a key in bytes, its share of the tables included.
     pub fn size_of(key: Key<'_>) -> usize {
-        let texts = key.iter().map(|value| if let Value::Text(text) = value { text.len() } else { 0 });
+        let texts = key.iter().map(Value::heap_size);
         40 + size_of::<Value>() * key.columns.len() + texts.sum::<usize>()
     }
 

@@ -23,6 +23,8 @@ mod common;
 mod context;
 mod dense;
 mod evaluate;
+mod expand;
+mod frame;
 mod grace;
 mod hash;
 mod hash_join;
@@ -44,6 +46,7 @@ mod spill;
 mod spool;
 mod store;
 mod subquery;
+mod window;
 
 use std::ops::RangeInclusive;
 
@@ -215,6 +218,8 @@ fn build<'a>(node: &'a Node, ctx: &'a Context<'a>, depth: usize) -> Result<Boxed
         Node::Filter { input, predicate } => Box::new(row::Filter::new(ctx, below(input)?, predicate)),
         Node::Project { input, exprs } => Box::new(row::Project::new(ctx, below(input)?, exprs)),
         Node::Number { input, partition } => Box::new(row::Number::new(ctx, below(input)?, partition, node.width())),
+        Node::Window { input, calls } => Surplus::boxed(window::Windows::new(ctx, below(input)?, calls, node.width())),
+        Node::Expand { input, calls } => Box::new(expand::Expand::new(ctx, below(input)?, calls, node.width())),
         Node::Lock { input, keys, locks } => Box::new(lock::Lock::new(ctx, below(input)?, keys, locks)?),
         Node::Join(join) => match &join.method {
             JoinMethod::NestedLoop => {

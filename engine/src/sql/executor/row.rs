@@ -169,9 +169,7 @@ impl Operator for Project<'_> {
                         Some(column) => input.row_mut(position)[*column].take(),
                         None => env.evaluate(expr, Tuple::of(input.row(position)))?,
                     };
-                    if let Value::Text(text) = &value {
-                        texts += text.len();
-                    }
+                    texts += value.heap_size();
                     values.push(value);
                 }
                 Ok::<_, Failure>(())

@@ -28,6 +28,10 @@ pub(super) fn key_into(bytes: &mut Vec<u8>, value: &Value, descending: bool, nul
             bytes.push(0x40);
             ordered::text_into(bytes, text);
         }
+        other => {
+            bytes.push(0x50);
+            ordered::value_into(bytes, other);
+        }
     }
     if descending {
         ordered::descend(&mut bytes[start..]);

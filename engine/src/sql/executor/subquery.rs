@@ -185,8 +185,7 @@ impl Answer {
     /// Approximate size in bytes, without the enum itself.
     fn size(&self) -> usize {
         match self {
-            Self::Value(Value::Text(text)) => text.len(),
-            Self::Value(_) => 0,
+            Self::Value(value) => value.heap_size(),
             Self::Set(set) => set.size(),
         }
     }

@@ -11,7 +11,7 @@ pub enum AggregateFunction {
     CountRows,
     /// `COUNT(x)`
     Count,
-    /// SUM, of integers or floats; the result has the same type.
+    /// SUM, of numbers or intervals; the result has the same type.
     Sum,
     /// TOTAL, from SQLite: SUM as a float, and 0 without any rows.
     Total,
@@ -33,6 +33,15 @@ pub enum AggregateFunction {
     Deviation,
     /// `STDDEV_POP`
     DeviationPopulation,
+    /// The array of all values. The binder builds further aggregates on it.
+    Collect,
+}
+
+impl AggregateFunction {
+    pub(in crate::sql) fn name(self) -> &'static str {
+        let named = if self == Self::CountRows { Self::Count } else { self };
+        NAMES.iter().find(|(_, function)| *function == named).expect("each has a name").0
+    }
 }
 
 /// The signature that a call resolved to.
@@ -58,8 +67,7 @@ const NAMES: [(&str, AggregateFunction); 18] = [
     ("bool_or", AggregateFunction::Or),
     ("string_agg", AggregateFunction::Concat),
     ("group_concat", AggregateFunction::Concat),
-    // The binder puts the result into braces.
-    ("array_agg", AggregateFunction::Concat),
+    ("array_agg", AggregateFunction::Collect),
     ("var_samp", AggregateFunction::Variance),
     ("variance", AggregateFunction::Variance),
     ("var_pop", AggregateFunction::VariancePopulation),
@@ -81,24 +89,26 @@ pub(in crate::sql) fn names() -> impl Iterator<Item = &'static str> {
 /// text literal, which fits any type.
 pub fn aggregate(name: &str, types: &[Option<DataType>]) -> Result<AggregateResolved, Error> {
     use AggregateFunction::{And, Avg, Concat, Count, CountRows, Max, Min, Or, Sum, Total};
-    use DataType::{Boolean, Float, Integer, Text};
+    use DataType::{Boolean, Float, Int2, Int4, Integer, Interval, Numeric, Real, Text};
     let function = NAMES.iter().find(|(known, _)| *known == name).map(|(_, function)| *function);
     let resolved = match (function, types) {
         (Some(Count), []) => Some((CountRows, vec![], Integer)),
         (Some(Count), [any]) => Some((Count, vec![any.unwrap_or(Text)], Integer)),
-        (Some(Sum), [None | Some(Integer)]) => Some((Sum, vec![Integer], Integer)),
-        (Some(Sum), [Some(Float)]) => Some((Sum, vec![Float], Float)),
+        (Some(Sum), [None | Some(Int2 | Int4 | Integer)]) => Some((Sum, vec![Integer], Integer)),
+        (Some(Sum), [Some(own @ (Float | Real | Numeric | Interval))]) => Some((Sum, vec![*own], *own)),
+        (Some(function @ (Total | Avg)), [Some(Int2 | Int4 | Real | Numeric)]) => Some((function, vec![Float], Float)),
+        (Some(AggregateFunction::Collect), _) => None,
         (Some(function @ (Total | Avg)), [number @ (None | Some(Integer | Float))]) => {
             Some((function, vec![number.unwrap_or(Integer)], Float))
         }
-        (Some(Min | Max), [Some(DataType::Array(_))]) => None,
+        (Some(Min | Max), [Some(DataType::Json)]) => None,
         (Some(function @ (Min | Max)), [any]) => Some((function, vec![any.unwrap_or(Text)], any.unwrap_or(Text))),
         (Some(function @ (And | Or)), [None | Some(Boolean)]) => Some((function, vec![Boolean], Boolean)),
         (Some(Concat), [_]) => Some((Concat, vec![Text], Text)),
         (Some(Concat), [_, None | Some(Text)]) => Some((Concat, vec![Text, Text], Text)),
         (Some(Count | Sum | Total | Avg | Min | Max | And | Or | Concat | CountRows) | None, _) => None,
         // The remaining ones are variances and deviations.
-        (Some(statistic), [None | Some(Integer | Float)]) => Some((statistic, vec![Float], Float)),
+        (Some(statistic), [None | Some(Integer | Float | Real)]) => Some((statistic, vec![Float], Float)),
         (Some(_), _) => None,
     };
     let resolved = resolved.map(|(function, arguments, result)| AggregateResolved { function, arguments, result });

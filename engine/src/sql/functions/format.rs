@@ -23,12 +23,12 @@ pub(super) static FUNCTIONS: &[Scalar] = &[
     }),
     Scalar::general("quote_literal", &[ANY], None, Output::Is(DataType::Text), |args| match args {
         [Value::Null] => Ok(Value::Null),
-        [value] => Ok(quote::text(&shown(value)?).into()),
+        [value] => Ok(quote::portable_text(&shown(value)?).into()),
         _ => Err(mismatch("quote_literal", args)),
     }),
     Scalar::general("quote_nullable", &[ANY], None, Output::Is(DataType::Text), |args| match args {
         [Value::Null] => Ok("NULL".into()),
-        [value] => Ok(quote::text(&shown(value)?).into()),
+        [value] => Ok(quote::portable_text(&shown(value)?).into()),
         _ => Err(mismatch("quote_nullable", args)),
     }),
 ];
@@ -67,7 +67,7 @@ fn format(template: &str, values: &[&Value]) -> Result<Value, Error> {
             (Some('I'), Value::Null) => return Err(invalid("a name in format is NULL".to_string())),
             (Some('I'), value) => quote::name(&value.to_string()),
             (Some('L'), Value::Null) => "NULL".to_string(),
-            (Some('L'), value) => quote::text(&value.to_string()),
+            (Some('L'), value) => quote::portable_text(&value.to_string()),
             _ => {
                 let error = invalid(format!("format does not know the specifier in {template:?}"));
                 return Err(error.with_hint("write %s, %I, %L or %%"));

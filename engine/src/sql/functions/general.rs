@@ -20,10 +20,10 @@ pub(super) static FUNCTIONS: &[Scalar] = &[
     Scalar::general("least", &[COMMON], Some(COMMON), Output::Common, |args| Ok(extreme(args, Ordering::Less))),
     Scalar::general("typeof", &[Argument::Any], None, Output::Is(DataType::Text), type_name),
     Scalar::general("pg_typeof", &[Argument::Any], None, Output::Is(DataType::Text), type_name),
-    Scalar::general("num_nulls", &[Argument::Any], Some(Argument::Any), Output::Is(DataType::Integer), |args| {
+    Scalar::general("num_nulls", &[Argument::Any], Some(Argument::Any), Output::Is(DataType::Int4), |args| {
         Ok(Value::Integer(args.iter().filter(|value| matches!(value, Value::Null)).count() as i64))
     }),
-    Scalar::general("num_nonnulls", &[Argument::Any], Some(Argument::Any), Output::Is(DataType::Integer), |args| {
+    Scalar::general("num_nonnulls", &[Argument::Any], Some(Argument::Any), Output::Is(DataType::Int4), |args| {
         Ok(Value::Integer(args.iter().filter(|value| !matches!(value, Value::Null)).count() as i64))
     }),
 ];

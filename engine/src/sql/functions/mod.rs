@@ -10,32 +10,47 @@
 
 mod aggregate;
 mod array;
+mod bytes;
+mod caller;
+mod collected;
+mod decimal;
 mod format;
 mod general;
 mod json;
 mod numeric;
 mod pattern;
+mod regexp;
+mod registry;
+mod session;
 mod system;
+mod table;
 mod text;
+mod time;
+pub mod window;
 
 use std::fmt;
 use std::sync::Arc;
 
-use super::catalog::{self, Listing};
-use super::error::{Error, SqlState};
+use super::catalog::Listing;
+use super::error::{Error, Failure, SqlState};
 use super::locking;
 use super::types::{DataType, Value};
-use crate::mvcc::{Claims, Transaction};
+use crate::mvcc::Claims;
 
 pub(in crate::sql) use aggregate::names as aggregate_names;
 pub use aggregate::{AggregateFunction, AggregateResolved, aggregate, is_aggregate};
-pub(in crate::sql) use array::array;
-pub use array::elements_of;
+pub(in crate::sql) use bytes::parse as parse_bytes;
+pub(in crate::sql) use caller::Caller;
+pub use registry::{Registry, scalar};
+use table::functions;
 pub use text::MAX_TEXT;
 pub(in crate::sql) use text::check_length;
 
 /// The implementation of a function.
 pub type Call = fn(&[&Value]) -> Result<Value, Error>;
+
+/// The rows that a function returns, with one value each.
+pub(in crate::sql) type Values = Box<dyn Iterator<Item = Result<Value, Error>>>;
 
 #[derive(Clone, Copy)]
 enum Code {
@@ -44,6 +59,9 @@ enum Code {
     Catalog(fn(&Listing, &[&Value]) -> Result<Value, Error>),
     /// Uses the locks of the session.
     Session(fn(&mut Claims, &[&Value]) -> Value),
+    /// Depends on the session or its transaction.
+    Caller(fn(Caller<'_>, &[&Value]) -> Result<Value, Failure>),
+    Rows(fn(Caller<'_>, &[&Value]) -> Result<Values, Failure>),
 }
 
 /// A scalar function with one signature. Overloads are separate values with the same name.
@@ -55,6 +73,8 @@ pub struct Scalar {
     result: Output,
     /// Whether the result is NULL if any argument is. The function is not called then.
     strict: bool,
+    /// Whether it matters how often the function is called.
+    has_effects: bool,
     code: Code,
 }
 
@@ -67,7 +87,7 @@ pub enum Argument {
     Any,
     /// Any value. All arguments for such parameters are converted to their common type.
     Common,
-    /// An array of any type, or a vector of the system catalog.
+    /// An array of any type, or a vector of the system catalog. Its elements count as [`Argument::Common`].
     Array,
 }
 
@@ -92,10 +112,25 @@ enum Output {
 }
 
 impl Scalar {
+    const fn of(
+        name: &'static str,
+        arguments: &'static [Argument],
+        rest: Option<Argument>,
+        result: Output,
+        code: Code,
+    ) -> Self {
+        Self { name, arguments, rest, result, strict: true, has_effects: false, code }
+    }
+
+    const fn with_effects(mut self) -> Self {
+        self.has_effects = true;
+        self
+    }
+
     /// A function that is NULL if an argument is, and otherwise called with values of the declared types. The name
     /// must be in lower case.
     pub const fn new(name: &'static str, arguments: &'static [Argument], result: DataType, call: Call) -> Self {
-        Self { name, arguments, rest: None, result: Output::Is(result), strict: true, code: Code::Plain(call) }
+        Self::of(name, arguments, None, Output::Is(result), Code::Plain(call))
     }
 
     /// Like [`Scalar::new`], for a function that reads the system catalog.
@@ -105,7 +140,7 @@ impl Scalar {
         result: DataType,
         call: fn(&Listing, &[&Value]) -> Result<Value, Error>,
     ) -> Self {
-        Self { name, arguments, rest: None, result: Output::Is(result), strict: true, code: Code::Catalog(call) }
+        Self::of(name, arguments, None, Output::Is(result), Code::Catalog(call))
     }
 
     /// Like [`Scalar::new`], for a function that uses the locks of its session.
@@ -115,7 +150,7 @@ impl Scalar {
         result: DataType,
         call: fn(&mut Claims, &[&Value]) -> Value,
     ) -> Self {
-        Self { name, arguments, rest: None, result: Output::Is(result), strict: true, code: Code::Session(call) }
+        Self::of(name, arguments, None, Output::Is(result), Code::Session(call)).with_effects()
     }
 
     /// Calls the function with NULLs too.
@@ -133,7 +168,7 @@ impl Scalar {
         result: Output,
         call: Call,
     ) -> Self {
-        Self { name, arguments, rest, result, strict: false, code: Code::Plain(call) }
+        Self::of(name, arguments, rest, result, Code::Plain(call)).with_nulls()
     }
 
     pub fn name(&self) -> &'static str {
@@ -142,7 +177,7 @@ impl Scalar {
 
     /// Whether it is not an added function, which may share its name with a built-in one.
     pub(in crate::sql) fn is_built_in(&self) -> bool {
-        BUILT_IN.iter().any(|functions| functions.iter().any(|own| std::ptr::eq(own, self)))
+        Registry::default().all().any(|own| std::ptr::eq(own, self))
     }
 
     /// The parameters, the one for further arguments last.
@@ -166,7 +201,9 @@ impl Scalar {
         match (self.code, listing) {
             (Code::Plain(call), _) => call(args),
             (Code::Catalog(call), Some(listing)) => call(listing, args),
-            (Code::Session(_), _) => Err(locking::locks_first()),
+            (Code::Session(_) | Code::Caller(_) | Code::Rows(_), _) => {
+                Err(Error::unsupported(format!("{} in this place", self.name)))
+            }
             // Outside of a statement there is nothing in the catalog.
             (Code::Catalog(call), None) => call(&Listing::default(), args),
         }
@@ -181,7 +218,7 @@ impl Scalar {
         count >= self.arguments.len() && (count == self.arguments.len() || self.rest.is_some())
     }
 
-    /// How many arguments need a conversion; `None` if the signature does not accept these types.
+    /// The cost of the conversions; `None` if the signature does not accept these types.
     fn fit(&self, types: &[Option<DataType>]) -> Option<usize> {
         if !self.takes(types.len()) {
             return None;
@@ -190,9 +227,9 @@ impl Scalar {
         for (position, &given) in types.iter().enumerate() {
             match (self.argument(position)?, given) {
                 (Argument::Any | Argument::Common, _) | (_, None) => {}
-                (Argument::Array, Some(DataType::Array(_) | DataType::Text)) => {}
-                (Argument::Is(wanted), Some(given)) if wanted == given => {}
-                (Argument::Is(DataType::Float), Some(DataType::Integer)) => converted += 1,
+                (Argument::Array, Some(DataType::Array(_))) => {}
+                (Argument::Array, Some(DataType::Text)) => converted += 1,
+                (Argument::Is(wanted), Some(given)) => converted += given.cost_to(wanted)?,
                 _ => return None,
             }
         }
@@ -202,9 +239,12 @@ impl Scalar {
 
     /// The common type of the arguments for [`Argument::Common`].
     fn common(&self, types: &[Option<DataType>]) -> Result<DataType, Error> {
-        let common =
-            types.iter().enumerate().filter(|(position, _)| self.argument(*position) == Some(Argument::Common));
-        common_type(common.map(|(_, datatype)| *datatype))
+        common_type(types.iter().enumerate().map(|(position, given)| match (self.argument(position)?, (*given)?) {
+            (Argument::Common, given) => Some(given),
+            (Argument::Array, DataType::Text) => Some(DataType::Integer),
+            (Argument::Array, array) => Some(array.element()),
+            _ => None,
+        }))
     }
 
     fn resolve(&'static self, types: &[Option<DataType>]) -> Result<Resolved, Error> {
@@ -212,6 +252,7 @@ impl Scalar {
         let arguments = types.iter().enumerate().map(|(position, given)| match self.argument(position) {
             Some(Argument::Is(datatype)) => datatype,
             Some(Argument::Common) => common,
+            Some(Argument::Array) => common.array().unwrap_or(common),
             _ => given.unwrap_or(DataType::Text),
         });
         let result = match self.result {
@@ -232,8 +273,7 @@ pub fn common_type(types: impl Iterator<Item = Option<DataType>>) -> Result<Data
     for datatype in types.flatten() {
         common = Some(match (common, datatype) {
             (None, datatype) => datatype,
-            (Some(common), datatype) if common == datatype => datatype,
-            (Some(DataType::Integer | DataType::Float), DataType::Integer | DataType::Float) => DataType::Float,
+            (Some(common), datatype) if let Some(both) = datatype.common(common) => both,
             (Some(common), datatype) => {
                 let message = format!("{common} and {datatype} have no type in common");
                 return Err(Error::new(SqlState::DATATYPE_MISMATCH, message));
@@ -251,6 +291,7 @@ pub enum Function {
     Scalar(&'static Scalar),
     /// A function that reads the system catalog, and the catalog as it was when the statement was planned.
     Catalog(&'static Scalar, Arc<Listing>),
+    Window(Arc<window::Window>),
 }
 
 /// The signature that a call resolved to.
@@ -267,6 +308,7 @@ impl Function {
     pub fn name(&self) -> &'static str {
         match self {
             Self::Coalesce => "coalesce",
+            Self::Window(window) => window.function.name(),
             Self::Scalar(scalar) | Self::Catalog(scalar, _) => scalar.name,
         }
     }
@@ -281,18 +323,46 @@ impl Function {
         matches!(self, Self::Scalar(Scalar { code: Code::Catalog(_), .. }))
     }
 
-    /// Whether the function needs [`Function::call_in`].
-    pub(in crate::sql) fn uses_session(&self) -> bool {
-        matches!(self, Self::Scalar(Scalar { code: Code::Session(_), .. }))
+    /// Whether it matters how often the function is called.
+    pub(in crate::sql) fn has_effects(&self) -> bool {
+        matches!(self, Self::Scalar(Scalar { has_effects: true, .. }))
     }
 
-    pub(in crate::sql) fn call_in(&self, txn: &dyn Transaction, args: &[&Value]) -> Result<Value, Error> {
+    /// Whether a statement that calls the function may have to run again, for locks or for values of a sequence.
+    pub(in crate::sql) fn may_wait(&self) -> bool {
+        matches!(self, Self::Scalar(Scalar { code: Code::Session(_), .. } | Scalar { name: "nextval" | "setval", .. }))
+    }
+
+    /// Whether the function needs [`Function::rows`].
+    pub(in crate::sql) fn returns_rows(&self) -> bool {
+        matches!(self, Self::Scalar(Scalar { code: Code::Rows(_), .. }))
+    }
+
+    /// Whether an argument can have any type, so that the function can only use its text.
+    pub(in crate::sql) fn takes_any(&self, position: usize) -> bool {
+        matches!(self, Self::Scalar(scalar) if scalar.argument(position) == Some(Argument::Any))
+    }
+
+    fn is_null_for(&self, args: &[&Value]) -> bool {
+        self.is_strict() && args.iter().any(|value| matches!(value, Value::Null))
+    }
+
+    /// Like [`Function::call`], also for functions that depend on their caller.
+    pub(in crate::sql) fn call_for(&self, caller: Caller<'_>, args: &[&Value]) -> Result<Value, Failure> {
         match self {
-            Self::Scalar(Scalar { code: Code::Session(call), .. }) if !args.contains(&&Value::Null) => {
-                Ok(call(&mut *locking::claims(txn)?, args))
+            Self::Scalar(Scalar { code: Code::Caller(call), .. }) if !self.is_null_for(args) => call(caller, args),
+            Self::Scalar(Scalar { code: Code::Session(call), .. }) if !self.is_null_for(args) => {
+                Ok(call(&mut *locking::claims(caller.txn()?)?, args))
             }
-            _ => self.call(args),
+            _ => Ok(self.call(args)?),
         }
+    }
+
+    pub(in crate::sql) fn rows(&self, caller: Caller<'_>, args: &[&Value]) -> Result<Values, Failure> {
+        let Self::Scalar(Scalar { code: Code::Rows(call), .. }) = self else {
+            unreachable!("{self:?} returns no rows")
+        };
+        if self.is_null_for(args) { Ok(Box::new(std::iter::empty())) } else { call(caller, args) }
     }
 
     pub(in crate::sql) fn with(self, listing: Arc<Listing>) -> Self {
@@ -304,7 +374,11 @@ impl Function {
 
     /// Whether the function never fails, whatever the values of its arguments are.
     pub fn is_total(&self) -> bool {
-        const TOTAL: [&str; 29] = [
+        const TOTAL: [&str; 33] = [
+            "= ANY",
+            "now",
+            "current_date",
+            "current_timestamp",
             "col_description",
             "format_type",
             "has_schema_privilege",
@@ -337,6 +411,7 @@ impl Function {
         ];
         match self {
             Self::Coalesce => true,
+            Self::Window(_) => false,
             Self::Scalar(scalar) | Self::Catalog(scalar, _) => TOTAL.contains(&scalar.name) && scalar.is_built_in(),
         }
     }
@@ -355,12 +430,11 @@ impl Function {
                 let value = args.iter().find(|value| !matches!(value, Value::Null));
                 Ok(value.map_or(Value::Null, |value| (*value).clone()))
             }
-            Self::Scalar(scalar) | Self::Catalog(scalar, _)
-                if scalar.strict && args.iter().any(|value| matches!(value, Value::Null)) =>
-            {
-                Ok(Value::Null)
-            }
+            _ if self.is_null_for(args) => Ok(Value::Null),
             Self::Scalar(scalar) => scalar.call(None, args),
+            Self::Window(_) => {
+                Err(Error::new(SqlState::WINDOWING_ERROR, "a window function is not allowed in this place"))
+            }
             Self::Catalog(scalar, listing) => scalar.call(Some(&**listing), args),
         }
     }
@@ -370,6 +444,7 @@ impl PartialEq for Function {
     fn eq(&self, other: &Self) -> bool {
         match (self, other) {
             (Self::Coalesce, Self::Coalesce) => true,
+            (Self::Window(a), Self::Window(b)) => a == b,
             // A statement has only one listing of the catalog.
             (Self::Scalar(a), Self::Scalar(b)) | (Self::Catalog(a, _), Self::Catalog(b, _)) => std::ptr::eq(*a, *b),
             _ => false,
@@ -396,84 +471,6 @@ impl fmt::Display for Scalar {
         }
         f.write_str(if self.rest.is_some() { ", ...)" } else { ")" })
     }
-}
-
-/// The built-in functions, and those that an embedding program has added.
-#[derive(Clone, Default)]
-pub struct Registry {
-    added: Vec<&'static Scalar>,
-}
-
-static BUILT_IN: &[&[Scalar]] = &[
-    numeric::FUNCTIONS,
-    text::FUNCTIONS,
-    general::FUNCTIONS,
-    system::FUNCTIONS,
-    array::FUNCTIONS,
-    format::FUNCTIONS,
-    pattern::FUNCTIONS,
-    json::FUNCTIONS,
-    catalog::FUNCTIONS,
-    locking::advisory::FUNCTIONS,
-    #[cfg(test)]
-    tests::FUNCTIONS,
-];
-
-impl Registry {
-    /// Adds a function. Fails (42723) if one with the same name and parameters exists, or an aggregate with the name.
-    pub fn add(&mut self, function: &'static Scalar) -> Result<(), Error> {
-        let same = |other: &'static Scalar| other.arguments == function.arguments && other.rest == function.rest;
-        if self.named(function.name).any(same) || is_aggregate(function.name) {
-            let message = format!("function {function} already exists");
-            return Err(Error::new(SqlState::DUPLICATE_FUNCTION, message));
-        }
-        self.added.push(function);
-        Ok(())
-    }
-
-    /// Resolves a call. The name is in lower case; a type is `None` for a NULL, or for a text literal, which fits any
-    /// type.
-    pub fn scalar(&self, name: &str, types: &[Option<DataType>]) -> Result<Resolved, Error> {
-        let fits = self.named(name).filter_map(|function| Some((function.fit(types)?, function)));
-        // Among several signatures, the one with the fewest conversions wins.
-        if let Some((_, function)) = fits.min_by_key(|(converted, _)| *converted) {
-            return function.resolve(types);
-        }
-        // Each argument is acceptable, but they have no common type: that error says more than "no function".
-        if let Some(function) = self.named(name).find(|function| function.takes(types.len()))
-            && function.rest == Some(Argument::Common)
-        {
-            function.common(types)?;
-        }
-        let known: Vec<String> = self.named(name).map(ToString::to_string).collect();
-        let given = types.iter().map(|datatype| datatype.map_or_else(|| "NULL".to_string(), |given| given.to_string()));
-        let given = given.collect::<Vec<_>>().join(", ");
-        let error = Error::new(SqlState::UNDEFINED_FUNCTION, format!("there is no function {name}({given})"));
-        Err(if known.is_empty() { error } else { error.with_hint(format!("there is {}", known.join(", "))) })
-    }
-
-    /// Whether a scalar function has the name, which must be in lower case.
-    pub fn is_scalar(&self, name: &str) -> bool {
-        self.named(name).next().is_some()
-    }
-
-    /// The names of all scalar functions, in no particular order. A name occurs once for each of its signatures.
-    pub fn names(&self) -> impl Iterator<Item = &'static str> {
-        self.all().map(|function| function.name)
-    }
-
-    fn named(&self, name: &str) -> impl Iterator<Item = &'static Scalar> {
-        self.all().filter(move |function| function.name == name)
-    }
-
-    pub(in crate::sql) fn all(&self) -> impl Iterator<Item = &'static Scalar> {
-        BUILT_IN.iter().flat_map(|functions| functions.iter()).chain(self.added.iter().copied())
-    }
-}
-
-/// Resolves a call of a built-in function: see [`Registry::scalar`].
-pub fn scalar(name: &str, types: &[Option<DataType>]) -> Result<Resolved, Error> {
-    Registry::default().scalar(name, types)
 }
 
 /// The error for arguments of the wrong types. The casts of a resolved call rule it out.

@@ -8,42 +8,67 @@ use std::cell::RefCell;
 use std::fmt::Write;
 use std::iter::Peekable;
 use std::str::Chars;
-use std::sync::LazyLock;
+use std::sync::{Arc, LazyLock};
 
 use regex::{Regex, RegexBuilder};
 
 use super::super::error::{Error, SqlState};
-use super::super::types::{DataType, Value};
-use super::{Argument, Scalar, mismatch};
-
-const TEXT: Argument = Argument::TEXT;
+use super::super::types::Value;
+use super::{Scalar, functions};
 
 /// The maximum size of a compiled regular expression, in bytes.
 const MAX_REGEX: usize = 1 << 20;
 /// How many compiled patterns to keep. A query has few.
 const KEPT: usize = 16;
 
-pub(super) static FUNCTIONS: &[Scalar] = &[
-    Scalar::new("regexp_like", &[TEXT, TEXT], DataType::Boolean, |args| match args {
-        [Value::Text(text), Value::Text(pattern)] => Ok(matches(text, pattern, false)?.into()),
-        _ => Err(mismatch("regexp_like", args)),
-    }),
-    Scalar::new("regexp_like", &[TEXT, TEXT, TEXT], DataType::Boolean, |args| match args {
-        [Value::Text(text), Value::Text(pattern), Value::Text(flags)] => {
-            Ok(matches(text, pattern, is_insensitive(flags)?)?.into())
-        }
-        _ => Err(mismatch("regexp_like", args)),
-    }),
-];
+pub(super) static FUNCTIONS: &[Scalar] = functions! {
+    "regexp_like"(text: Text, pattern: Text) -> Boolean = matches(text, pattern, false)?;
+    "regexp_like"(text: Text, pattern: Text, flags: Text) -> Boolean =
+        compiled(pattern, Flags::parse(flags)?)?.is_match(text);
+};
 
-fn is_insensitive(flags: &str) -> Result<bool, Error> {
-    match flags {
-        "" | "c" => Ok(false),
-        "i" => Ok(true),
-        flags => {
-            let message = format!("invalid flags for regexp_like: {flags:?}");
-            Err(Error::new(SqlState::INVALID_PARAMETER_VALUE, message).with_hint("the valid flags are c and i"))
+/// The options of a pattern. They come from an argument, or from a prefix such as `(?i)`.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub(super) struct Flags {
+    is_insensitive: bool,
+    is_literal: bool,
+    /// Whether spaces and `#` comments are ignored.
+    is_expanded: bool,
+    /// Whether `.` and `[^x]` exclude the newline.
+    stays_in_line: bool,
+    /// Whether `^` and `$` match at each line.
+    anchors_lines: bool,
+}
+
+impl Flags {
+    pub(super) fn parse(letters: &str) -> Result<Self, Error> {
+        letters.chars().try_fold(Self::default(), Self::with)
+    }
+
+    /// Also accepts `g`, and tells whether it is there.
+    pub(super) fn parse_with_global(letters: &str) -> Result<(Self, bool), Error> {
+        let flags = letters.chars().filter(|letter| *letter != 'g').try_fold(Self::default(), Self::with)?;
+        Ok((flags, letters.contains('g')))
+    }
+
+    fn with(mut self, letter: char) -> Result<Self, Error> {
+        match letter {
+            'i' | 'c' => self.is_insensitive = letter == 'i',
+            'x' | 't' => self.is_expanded = letter == 'x',
+            'q' => self.is_literal = true,
+            'm' | 'n' | 'p' | 's' | 'w' => {
+                self.stays_in_line = matches!(letter, 'm' | 'n' | 'p');
+                self.anchors_lines = matches!(letter, 'm' | 'n' | 'w');
+            }
+            // Advanced expressions include the extended ones.
+            'e' => {}
+            _ => {
+                let message = format!("the flag {letter:?} is not supported here");
+                let hint = "use c, i, m, n, p, q, s, t, w or x; regexp_replace and regexp_matches also take g";
+                return Err(Error::new(SqlState::INVALID_PARAMETER_VALUE, message).with_hint(hint));
+            }
         }
+        Ok(self)
     }
 }
 
@@ -53,7 +78,7 @@ pub(super) fn is_valid(args: &[Option<&Value>]) -> bool {
     match args {
         [_, Some(Value::Text(pattern))] => matches("", pattern, false).is_ok(),
         [_, Some(Value::Text(pattern)), Some(Value::Text(flags))] => {
-            is_insensitive(flags).and_then(|insensitive| matches("", pattern, insensitive)).is_ok()
+            Flags::parse(flags).and_then(|flags| compiled(pattern, flags)).is_ok()
         }
         _ => false,
     }
@@ -61,8 +86,8 @@ pub(super) fn is_valid(args: &[Option<&Value>]) -> bool {
 
 struct Compiled {
     pattern: String,
-    insensitive: bool,
-    regex: Regex,
+    flags: Flags,
+    regex: Arc<Regex>,
 }
 
 thread_local! {
@@ -70,25 +95,29 @@ thread_local! {
     static LATEST: RefCell<Vec<Compiled>> = const { RefCell::new(Vec::new()) };
 }
 
-fn matches(text: &str, pattern: &str, insensitive: bool) -> Result<bool, Error> {
+pub(super) fn matches(text: &str, pattern: &str, insensitive: bool) -> Result<bool, Error> {
+    Ok(compiled(pattern, Flags { is_insensitive: insensitive, ..Flags::default() })?.is_match(text))
+}
+
+pub(super) fn compiled(pattern: &str, flags: Flags) -> Result<Arc<Regex>, Error> {
     LATEST.with_borrow_mut(|latest| {
-        let same = |kept: &Compiled| kept.pattern == pattern && kept.insensitive == insensitive;
+        let same = |kept: &Compiled| kept.pattern == pattern && kept.flags == flags;
         if let Some(place) = latest.iter().position(same) {
             latest[..=place].rotate_right(1);
         } else {
-            let regex = compile(pattern, insensitive)?;
+            let regex = Arc::new(compile(pattern, flags)?);
             latest.truncate(KEPT - 1);
-            latest.insert(0, Compiled { pattern: pattern.to_string(), insensitive, regex });
+            latest.insert(0, Compiled { pattern: pattern.to_string(), flags, regex });
         }
-        Ok(latest[0].regex.is_match(text))
+        Ok(Arc::clone(&latest[0].regex))
     })
 }
 
-fn compile(pattern: &str, insensitive: bool) -> Result<Regex, Error> {
-    let built = translate(pattern).and_then(|translated| {
+fn compile(pattern: &str, mut flags: Flags) -> Result<Regex, Error> {
+    let built = translate(pattern, &mut flags).and_then(|translated| {
         let mut builder = RegexBuilder::new(&translated);
-        // As in PostgreSQL, `.` matches a newline too.
-        builder.case_insensitive(insensitive).dot_matches_new_line(true);
+        builder.case_insensitive(flags.is_insensitive);
+        builder.dot_matches_new_line(!flags.stays_in_line).multi_line(flags.anchors_lines);
         // The limits keep a pattern from a client from exhausting memory or the stack.
         builder.size_limit(MAX_REGEX).dfa_size_limit(MAX_REGEX).nest_limit(50);
         builder.build().map_err(|error| error.to_string().replace('\n', " "))
@@ -100,12 +129,12 @@ fn compile(pattern: &str, insensitive: bool) -> Result<Regex, Error> {
 }
 
 /// Translates a pattern to the syntax of the crate; an error says what is wrong with it.
-fn translate(pattern: &str) -> Result<String, String> {
-    if let Some(literal) = pattern.strip_prefix("***=") {
-        return Ok(regex::escape(literal));
+fn translate(pattern: &str, flags: &mut Flags) -> Result<String, String> {
+    let pattern = if flags.is_literal { pattern } else { options(pattern, flags)? };
+    if flags.is_literal {
+        return Ok(regex::escape(pattern));
     }
     let mut translated = String::new();
-    let pattern = options(pattern.strip_prefix("***:").unwrap_or(pattern), &mut translated)?;
     let mut chars = pattern.chars().peekable();
     while let Some(c) = chars.next() {
         match c {
@@ -113,10 +142,12 @@ fn translate(pattern: &str) -> Result<String, String> {
             '[' => match chars.clone().take(6).collect::<String>().as_str() {
                 "[:<:]]" => skip(&mut chars, 6, &mut translated, r"\b{start}"),
                 "[:>:]]" => skip(&mut chars, 6, &mut translated, r"\b{end}"),
-                _ => class(&mut chars, &mut translated)?,
+                _ => class(&mut chars, *flags, &mut translated)?,
             },
             // A brace begins a repetition only in front of a number.
             '{' if !chars.peek().is_some_and(char::is_ascii_digit) => translated.push_str(r"\{"),
+            '#' if flags.is_expanded => _ = chars.find(|c| *c == '\n'),
+            c if flags.is_expanded && c.is_whitespace() => {}
             c => translated.push(c),
         }
     }
@@ -128,21 +159,18 @@ fn skip(chars: &mut Peekable<Chars<'_>>, count: usize, translated: &mut String, 
     translated.push_str(meaning);
 }
 
-/// Translates options such as `(?i)` at the start of a pattern, and returns the rest.
-fn options<'p>(pattern: &'p str, translated: &mut String) -> Result<&'p str, String> {
+/// Reads options such as `(?i)` at the start of a pattern, and returns the rest.
+fn options<'p>(pattern: &'p str, flags: &mut Flags) -> Result<&'p str, String> {
+    if let Some(literal) = pattern.strip_prefix("***=") {
+        flags.is_literal = true;
+        return Ok(literal);
+    }
+    let pattern = pattern.strip_prefix("***:").unwrap_or(pattern);
     let letters = pattern.strip_prefix("(?").and_then(|rest| rest.split_once(')'));
     let Some((letters, rest)) = letters.filter(|(letters, _)| letters.chars().all(|c| c.is_ascii_lowercase())) else {
         return Ok(pattern);
     };
-    for option in letters.chars() {
-        match option {
-            'i' => translated.push_str("(?i)"),
-            'c' => translated.push_str("(?-i)"),
-            // These say what is so anyway.
-            'e' | 's' | 't' => {}
-            other => return Err(format!("the option {other} is not supported")),
-        }
-    }
+    *flags = letters.chars().try_fold(*flags, Flags::with).map_err(|error| error.message)?;
     Ok(rest)
 }
 
@@ -219,10 +247,10 @@ fn number(chars: &mut Peekable<Chars<'_>>, most: usize, radix: u32) -> Result<ch
 }
 
 /// Translates a bracket expression, whose opening bracket has been read.
-fn class(chars: &mut Peekable<Chars<'_>>, translated: &mut String) -> Result<(), String> {
+fn class(chars: &mut Peekable<Chars<'_>>, flags: Flags, translated: &mut String) -> Result<(), String> {
     translated.push('[');
     if chars.next_if_eq(&'^').is_some() {
-        translated.push('^');
+        translated.push_str(if flags.stays_in_line { r"^\n" } else { "^" });
     }
     let mut first = true;
     loop {
@@ -395,7 +423,7 @@ mod tests {
             assert_eq!(matches(text, pattern, false), Ok(expected), "{text:?} ~ {pattern:?}");
         }
         assert_eq!(matches("ABC", "b", true), Ok(true));
-        for pattern in ["(", "[a", "a\\", r"(a)\1", r"\q", "[[:nothing:]]", "(?=a)", "*", "[b-a]", "(?x)a", "[[.ab.]]"]
+        for pattern in ["(", "[a", "a\\", r"(a)\1", r"\q", "[[:nothing:]]", "(?=a)", "*", "[b-a]", "(?b)a", "[[.ab.]]"]
         {
             let error = matches("a", pattern, false).unwrap_err();
             assert_eq!(error.state, SqlState::INVALID_REGULAR_EXPRESSION, "{pattern}");

@@ -58,7 +58,6 @@ pub(super) static FUNCTIONS: &[Scalar] = &[
     Scalar::new("pg_get_partition_constraintdef", &[INTEGER], DataType::Text, none),
     Scalar::new("pg_get_partkeydef", &[INTEGER], DataType::Text, none),
     Scalar::new("pg_get_ruledef", &[INTEGER, BOOLEAN], DataType::Text, none),
-    Scalar::new("pg_get_serial_sequence", &[TEXT, TEXT], DataType::Text, none),
     Scalar::new("pg_get_statisticsobjdef_columns", &[INTEGER], DataType::Text, none),
     Scalar::new("pg_get_triggerdef", &[INTEGER, BOOLEAN], DataType::Text, none),
     Scalar::new("pg_partition_ancestors", &[ANY], DataType::Integer, none),
@@ -67,8 +66,8 @@ pub(super) static FUNCTIONS: &[Scalar] = &[
     Scalar::new("current_schema", &[], DataType::Text, |_| Ok("public".into())),
     // The argument asks for the schemas that are searched without being named.
     Scalar::new("current_schemas", &[BOOLEAN], TEXTS, |args| match args {
-        [Value::Boolean(true)] => Ok("{pg_catalog,public}".into()),
-        _ => Ok("{public}".into()),
+        [Value::Boolean(true)] => Value::from("{pg_catalog,public}").cast(TEXTS),
+        _ => Value::from("{public}").cast(TEXTS),
     }),
     Scalar::new("current_database", &[], DataType::Text, |_| Ok("orrery".into())),
     Scalar::new("current_catalog", &[], DataType::Text, |_| Ok("orrery".into())),

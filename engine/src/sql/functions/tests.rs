@@ -1,5 +1,3 @@
-use std::collections::BTreeSet;
-
 use super::super::types::{DataType, Value};
 use super::*;
 
@@ -153,16 +151,39 @@ fn no_argument_makes_a_function_panic() {
         t("\u{130}ß"),
         true.into(),
     ];
-    let names: BTreeSet<&str> = Registry::default().names().collect();
-    for name in names {
-        let _ = call(name, &[]);
-        for a in &values {
-            let _ = call(name, std::slice::from_ref(a));
-            for b in &values {
-                let _ = call(name, &[a.clone(), b.clone()]);
-                for c in &values {
-                    let _ = call(name, &[a.clone(), b.clone(), c.clone()]);
-                }
+    let texts = [
+        "0001-01-01",
+        "9999-12-31 23:59:59.999999",
+        "-infinity",
+        "24:00",
+        "-178000000 years",
+        "[{}]",
+        "{1,NULL}",
+        "day",
+    ];
+    let values = [&values[..], &texts.map(t)].concat();
+    let choices = |argument| -> Vec<Value> {
+        let cast = |value: &Value| match argument {
+            Argument::Is(to) => value.clone().cast(to).ok(),
+            Argument::Array => Some(vec![value.clone()].into()),
+            Argument::Any | Argument::Common => Some(value.clone()),
+        };
+        values.iter().filter_map(cast).collect()
+    };
+    for scalar in Registry::default().all() {
+        let (function, choices): (_, Vec<_>) = (Function::Scalar(scalar), scalar.parameters().map(choices).collect());
+        let count: usize = choices.iter().map(Vec::len).product();
+        // The digits of the number choose the arguments.
+        for mut number in (0..count).step_by((count / 5_000) | 1) {
+            let mut args = Vec::new();
+            for choice in &choices {
+                args.push(&choice[number % choice.len()]);
+                number /= choice.len();
+            }
+            if function.returns_rows() {
+                drop(function.rows(Caller::ANYBODY, &args).map(|mut rows| rows.nth(2)));
+            } else {
+                drop(function.call_for(Caller::ANYBODY, &args));
             }
         }
     }

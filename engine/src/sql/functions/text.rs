@@ -11,15 +11,15 @@ const TEXT: Argument = Argument::TEXT;
 const INTEGER: Argument = Argument::INTEGER;
 
 pub(super) static FUNCTIONS: &[Scalar] = &[
-    Scalar::new("length", &[TEXT], DataType::Integer, |args| counted("length", args, |text| text.chars().count())),
-    Scalar::new("char_length", &[TEXT], DataType::Integer, |args| {
+    Scalar::new("length", &[TEXT], DataType::Int4, |args| counted("length", args, |text| text.chars().count())),
+    Scalar::new("char_length", &[TEXT], DataType::Int4, |args| {
         counted("char_length", args, |text| text.chars().count())
     }),
-    Scalar::new("character_length", &[TEXT], DataType::Integer, |args| {
+    Scalar::new("character_length", &[TEXT], DataType::Int4, |args| {
         counted("character_length", args, |text| text.chars().count())
     }),
-    Scalar::new("octet_length", &[TEXT], DataType::Integer, |args| counted("octet_length", args, str::len)),
-    Scalar::new("bit_length", &[TEXT], DataType::Integer, |args| counted("bit_length", args, |text| text.len() * 8)),
+    Scalar::new("octet_length", &[TEXT], DataType::Int4, |args| counted("octet_length", args, str::len)),
+    Scalar::new("bit_length", &[TEXT], DataType::Int4, |args| counted("bit_length", args, |text| text.len() * 8)),
     Scalar::new("lower", &[TEXT], DataType::Text, |args| mapped("lower", args, str::to_lowercase)),
     Scalar::new("upper", &[TEXT], DataType::Text, |args| mapped("upper", args, str::to_uppercase)),
     Scalar::new("initcap", &[TEXT], DataType::Text, |args| mapped("initcap", args, initcap)),
@@ -50,16 +50,16 @@ pub(super) static FUNCTIONS: &[Scalar] = &[
     }),
     Scalar::new("replace", &[TEXT, TEXT, TEXT], DataType::Text, replace),
     Scalar::new("translate", &[TEXT, TEXT, TEXT], DataType::Text, translate),
-    Scalar::new("strpos", &[TEXT, TEXT], DataType::Integer, |args| match args {
+    Scalar::new("strpos", &[TEXT, TEXT], DataType::Int4, |args| match args {
         [Value::Text(text), Value::Text(part)] => Ok(position(text, part)),
         _ => Err(mismatch("strpos", args)),
     }),
-    Scalar::new("instr", &[TEXT, TEXT], DataType::Integer, |args| match args {
+    Scalar::new("instr", &[TEXT, TEXT], DataType::Int4, |args| match args {
         [Value::Text(text), Value::Text(part)] => Ok(position(text, part)),
         _ => Err(mismatch("instr", args)),
     }),
     // The arguments are in the order of POSITION(part IN text), unlike those of strpos.
-    Scalar::new("position", &[TEXT, TEXT], DataType::Integer, |args| match args {
+    Scalar::new("position", &[TEXT, TEXT], DataType::Int4, |args| match args {
         [Value::Text(part), Value::Text(text)] => Ok(position(text, part)),
         _ => Err(mismatch("position", args)),
     }),
@@ -86,7 +86,7 @@ pub(super) static FUNCTIONS: &[Scalar] = &[
         [Value::Text(text), Value::Text(part)] => Ok(Value::Boolean(text.starts_with(part.as_str()))),
         _ => Err(mismatch("starts_with", args)),
     }),
-    Scalar::new("ascii", &[TEXT], DataType::Integer, |args| match args {
+    Scalar::new("ascii", &[TEXT], DataType::Int4, |args| match args {
         [Value::Text(text)] => Ok(Value::Integer(text.chars().next().map_or(0, |c| i64::from(u32::from(c))))),
         _ => Err(mismatch("ascii", args)),
     }),

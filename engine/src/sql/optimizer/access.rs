@@ -8,7 +8,7 @@ use std::ops::Bound;
 
 use super::super::algebra::{Access, Binary, Expr, KeyRange, Scan};
 use super::super::schema::Table;
-use super::super::types::DataType;
+use super::super::types::{DataType, Value};
 use super::conjuncts::{all, is_known, parts};
 use super::estimate::way_cost;
 use super::facts::Facts;
@@ -87,14 +87,15 @@ impl Facts<'_> {
     }
 }
 
-/// Whether an index has all columns that a scan reads. FLOAT columns do not count: index keys do not distinguish 0 and
-/// -0.
+/// Whether an index has all columns that a scan reads. Only the basic types can be decoded from keys, and FLOAT does not
+/// count: index keys do not distinguish 0 and -0.
 pub(super) fn is_covered(scan: &Scan, index: usize) -> bool {
     let table = &scan.table;
     scan.columns.iter().all(|&column| match table.columns.get(column) {
         None => true,
         Some(of) => {
             of.datatype != DataType::Float
+                && of.datatype.widest().is_basic()
                 && (table.primary_key.contains(&column)
                     || table.indexes[index].columns.iter().any(|by| by.column == column))
         }
@@ -124,7 +125,14 @@ fn ways(scan: &Scan, conditions: &[Expr]) -> Vec<Way> {
         let mut ranges: Option<Vec<Bounds>> = None;
         let mut fixed = 0;
         for &column in &columns {
-            let known = known(column, scan, conditions);
+            let mut known = known(column, scan, conditions);
+            if fixed == 0
+                && known.values.is_none()
+                && let Some(array) = array_for(column, scan, conditions)
+            {
+                // The NULL finds nothing. It makes this a list, so that nobody takes the column for constant.
+                known.values = Some((vec![array.clone(), Expr::Constant(Value::Null)], None));
+            }
             if let Some((values, condition)) = known.values
                 && prefixes.len() * values.len().max(1) <= MAX_RANGES.get()
             {
@@ -160,6 +168,24 @@ fn ways(scan: &Scan, conditions: &[Expr]) -> Vec<Way> {
         ways.push(Way { access: Access { index, ranges, only }, implied, single });
     }
     ways
+}
+
+/// The array in a condition `column = ANY (array)`.
+fn array_for<'e>(column: usize, scan: &Scan, conditions: &'e [Expr]) -> Option<&'e Expr> {
+    conditions.iter().find_map(|condition| match condition {
+        Expr::Call(function, args) if function.name() == "= ANY" => match &args[..] {
+            [Expr::Column(position), array] if scan.columns[*position] == column && is_fixed(array) => Some(array),
+            _ => None,
+        },
+        _ => None,
+    })
+}
+
+/// Whether an expression has one value during a scan.
+fn is_fixed(expr: &Expr) -> bool {
+    let mut is_fixed = !expr.has_effects();
+    expr.walk(0, &mut |_, expr| is_fixed &= !matches!(expr, Expr::Column(_) | Expr::Subquery(_)));
+    is_fixed
 }
 
 /// Collects what the conditions say about a column of the table.
@@ -281,6 +307,8 @@ fn bounds(op: Binary, value: &Expr) -> Option<Bounds> {
 fn is_value(expr: &Expr, datatype: DataType) -> bool {
     match expr {
         Expr::Constant(_) | Expr::Parameter(_) | Expr::Outer { .. } => true,
+        // As in `created > now() - interval '1 day'`.
+        _ if !datatype.is_basic() => is_fixed(expr),
         Expr::Cast(inner, to) => *to == datatype && is_value(inner, datatype),
         Expr::Unary(_, inner) => is_value(inner, datatype),
         Expr::Binary(Binary::Add | Binary::Subtract | Binary::Multiply, a, b) => {

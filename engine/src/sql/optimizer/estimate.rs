@@ -275,7 +275,11 @@ impl Facts<'_> {
                 }
                 estimate
             }
-            Node::Number { input, .. } | Node::Lock { input, .. } => plain(input, 1.0, weight::COPY),
+            // Nothing tells how many rows a function returns.
+            Node::Expand { input, .. } => plain(input, 100.0, weight::COPY),
+            Node::Number { input, .. } | Node::Window { input, .. } | Node::Lock { input, .. } => {
+                plain(input, 1.0, weight::COPY)
+            }
             Node::Join(join) => self.estimate_join(join),
             Node::Aggregate(aggregate) => {
                 let input = self.estimate(&aggregate.input);

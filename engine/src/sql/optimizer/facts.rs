@@ -173,6 +173,11 @@ fn number(value: &Value) -> Option<f64> {
     match value {
         Value::Integer(n) => Some(*n as f64),
         Value::Float(x) => Some(*x),
+        Value::Real(x) => Some((*x).into()),
+        Value::Numeric(x) => Some(x.to_f64()),
+        Value::Date(date) => Some(date.0.into()),
+        Value::Timestamp(time) => Some(time.0 as f64),
+        Value::TimestampTz(time) => Some(time.micros as f64),
         _ => None,
     }
 }

@@ -33,6 +33,12 @@ pub(super) fn can_fail(expr: &Expr) -> bool {
             _ => true,
         },
         Expr::Cast(_, DataType::Text) => false,
+        // PostgreSQL rejects an invalid literal before it reads a row.
+        Expr::Cast(operand, to)
+            if !to.is_basic() && matches!(**operand, Expr::Constant(Value::Text(_)) | Expr::Parameter(_)) =>
+        {
+            false
+        }
         Expr::Cast(operand, DataType::Float) => !is_number(operand),
         Expr::Cast(..) => true,
         Expr::Call(function, args) => !function.is_total_with(&args.iter().map(constant).collect::<Vec<_>>()),

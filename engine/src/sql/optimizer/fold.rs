@@ -48,7 +48,7 @@ fn value(expr: &Expr) -> Option<Value> {
         return None;
     }
     match executor::evaluate(expr, &[], &Context::without_data(&[])) {
-        Ok(Value::Text(text)) if text.len() > MAX_TEXT => None,
+        Ok(value) if value.heap_size() > MAX_TEXT => None,
         Ok(value) => Some(value),
         // It must fail only if a row evaluates it.
         Err(_) => None,

@@ -193,6 +193,12 @@ fn keep(node: Node, needed: &[bool]) -> (Node, Places) {
             places.push(Some(input.width()));
             (Node::Number { input: Box::new(input), partition }, places)
         }
+        Node::Window { input, calls } => {
+            keep_with_calls(*input, calls, needed, |input, calls| Node::Window { input, calls })
+        }
+        Node::Expand { input, calls } => {
+            keep_with_calls(*input, calls, needed, |input, calls| Node::Expand { input, calls })
+        }
         Node::Lock { input, mut keys, locks } => {
             let mut needed = needed.to_vec();
             for key in &keys {
@@ -242,4 +248,23 @@ fn keep(node: Node, needed: &[bool]) -> (Node, Places) {
         }
         node @ (Node::Nothing { .. } | Node::Rows { .. } | Node::Common { .. }) => (node, identity(width)),
     }
+}
+
+/// Prunes the input of an operator that adds a column for each call.
+fn keep_with_calls(
+    input: Node,
+    mut calls: Vec<Expr>,
+    needed: &[bool],
+    node: fn(Box<Node>, Vec<Expr>) -> Node,
+) -> (Node, Places) {
+    let mut needed = needed[..input.width()].to_vec();
+    for call in &calls {
+        mark(call, &mut needed);
+    }
+    let (input, mut places) = keep(input, &needed);
+    for call in &mut calls {
+        moved(call, &places);
+    }
+    places.extend((input.width()..).take(calls.len()).map(Some));
+    (node(Box::new(input), calls), places)
 }

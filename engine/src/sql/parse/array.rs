@@ -2,10 +2,11 @@
 
 use sqlparser::ast;
 
-use super::super::algebra::{Binary, Unary};
+use super::super::algebra::{Binary, Quantifier};
 use super::super::ast::{Alias, Expr, From};
 use super::super::error::Error;
-use super::expression::{convert, function};
+use super::expression::{all, convert, function};
+use super::operator::not;
 use super::system::{column, plain, select};
 use super::{Result, query};
 
@@ -35,18 +36,34 @@ pub(super) fn unnested(expr: ast::Expr) -> ast::Expr {
     }
 }
 
-/// `= ANY` and `<> ALL` of an array that is no query.
+/// A comparison with ANY or ALL of an array that is no query. It holds for all elements if its opposite holds for none.
 pub(super) fn quantified(left: ast::Expr, op: Binary, array: ast::Expr, any: bool) -> Result<Expr> {
-    let negated = match (op, any) {
-        (Binary::Equal, true) => false,
-        (Binary::NotEqual, false) => true,
-        _ => return Err(Error::unsupported("ANY or ALL of an array, except for = ANY and <> ALL,")),
+    let (own, opposite) = match op {
+        Binary::Equal => ("=", "<>"),
+        Binary::NotEqual => ("<>", "="),
+        Binary::Less => ("<", ">="),
+        Binary::LessOrEqual => ("<=", ">"),
+        Binary::Greater => (">", "<="),
+        Binary::GreaterOrEqual => (">=", "<"),
+        _ => return Err(Error::unsupported("ANY or ALL with this operator")),
     };
-    let left = convert(left)?;
-    if let ast::Expr::Array(ast::Array { elem, named: true }) = array {
-        let list = elem.into_iter().map(convert).collect::<Result<_>>()?;
-        return Ok(Expr::In { expr: Box::new(left), list, negated });
-    }
-    let contains = function("array_contains", vec![convert(array)?, left]);
-    Ok(if negated { Expr::Unary(Unary::Not, Box::new(contains)) } else { contains })
+    Ok(match (if any { own } else { opposite }, convert(left)?, array) {
+        ("=", left, ast::Expr::Array(ast::Array { elem, named: true })) => {
+            Expr::In { expr: Box::new(left), list: all(elem)?, negated: !any }
+        }
+        (op, left, array) => not(!any, function(&format!("{op} ANY"), vec![left, convert(array)?])),
+    })
+}
+
+/// `text LIKE ANY (array)`, as `TRUE = ANY (SELECT text LIKE unnest(array))`.
+pub(super) fn like_any(text: ast::Expr, array: ast::Expr, insensitive: bool, negated: bool) -> Result<Expr> {
+    let pattern = Box::new(function("unnest", vec![convert(array)?]));
+    let like = Expr::Like { expr: Box::new(convert(text)?), pattern, escape: Some('\\'), insensitive, negated };
+    let query = Box::new(plain(select(vec![like], Vec::new(), None)));
+    Ok(Expr::Quantified {
+        expr: Box::new(Expr::Literal(true.into())),
+        op: Binary::Equal,
+        quantifier: Quantifier::Any,
+        query,
+    })
 }

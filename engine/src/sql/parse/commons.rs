@@ -72,7 +72,11 @@ impl<'q> Names<'q> {
                     Item::All { .. } => None,
                     Item::Expr { expr, .. } => Some(expr),
                 });
-                let rest = select.filter.iter().chain(&select.group_by).chain(&select.having);
+                let rest =
+                    select.filter.iter().chain(&select.group_by).chain(&select.having).chain(&select.distinct_on);
+                let rest = rest.chain(
+                    select.windows.iter().flat_map(|(_, window)| window.partition.iter().chain(keys(&window.order_by))),
+                );
                 items.chain(rest).for_each(|expr| self.of_expr(expr));
             }
             Body::Values(rows) => rows.iter().flatten().for_each(|expr| self.of_expr(expr)),

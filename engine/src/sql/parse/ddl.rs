@@ -6,15 +6,15 @@
 use sqlparser::ast;
 use sqlparser::ast::helpers::stmt_create_table::CreateTableBuilder;
 use sqlparser::keywords::Keyword;
-use sqlparser::tokenizer::{Token, Word};
+use sqlparser::tokenizer::{Token, TokenWithSpan, Word};
 
 use super::super::ast::{
     AlterTable, Alteration, ColumnDef, Constraint, ConstraintDef, CreateIndex, CreateTable, CreateView, Expr,
 };
 use super::super::error::{Error, SqlState};
 use super::super::schema::Action;
-use super::super::types::DataType;
 use super::statement::{name, names, object, plain, user_object};
+use super::types::{serial, type_name};
 use super::{Result, expression, query, refuse};
 
 pub(super) fn create_table(table: ast::CreateTable) -> Result<CreateTable> {
@@ -43,10 +43,12 @@ pub(super) fn create_table(table: ast::CreateTable) -> Result<CreateTable> {
 }
 
 /// Converts a column, and whether it has INDEX. Its constraints are added to those of the table.
-fn column(column: ast::ColumnDef, constraints: &mut Vec<ConstraintDef>) -> Result<(ColumnDef, bool)> {
-    let (datatype, max_length) = data_type(column.data_type)?;
+pub(super) fn column(column: ast::ColumnDef, constraints: &mut Vec<ConstraintDef>) -> Result<(ColumnDef, bool)> {
+    let datatype = type_name(column.data_type)?;
+    let (datatype, sequence) = serial(&datatype).map_or((datatype, None), |serial| (serial.into(), Some(Vec::new())));
     let mut index = false;
-    let mut converted = ColumnDef { name: name(column.name)?, datatype, max_length, nullable: None, default: None };
+    let mut converted =
+        ColumnDef { name: name(column.name)?, datatype, sequence, identity: None, nullable: None, default: None };
     for ast::ColumnOptionDef { name: constraint_name, option } in column.options {
         let set_nullable = |converted: &mut ColumnDef, nullable: bool| match converted.nullable.replace(nullable) {
             Some(before) if before != nullable => Err(Error::new(
@@ -78,6 +80,12 @@ fn column(column: ast::ColumnDef, constraints: &mut Vec<ConstraintDef>) -> Resul
                 if matches!(&tokens[..], [Token::Word(Word { keyword: Keyword::INDEX, .. })]) =>
             {
                 index = true;
+                continue;
+            }
+            ast::ColumnOption::DialectSpecific(tokens) if tokens.len() > 1 => {
+                let (identity, options) =
+                    super::define::identity(&mut super::parser(tokens.into_iter().map(TokenWithSpan::wrap).collect()))?;
+                (converted.identity, converted.sequence) = (Some(identity), Some(options));
                 continue;
             }
             ast::ColumnOption::PrimaryKey(key) => {
@@ -303,9 +311,9 @@ fn alterations(operation: ast::AlterTableOperation) -> Result<Vec<Alteration>> {
                 }
                 ast::AlterColumnOperation::DropDefault => Alteration::SetDefault { column, default: None },
                 ast::AlterColumnOperation::SetDataType { data_type: to, using, had_set: _ } => {
-                    let (datatype, max_length) = data_type(to)?;
+                    let datatype = type_name(to)?;
                     let using = using.map(expression::convert).transpose()?;
-                    Alteration::SetType { column, datatype, max_length, using }
+                    Alteration::SetType { column, datatype, using }
                 }
                 ast::AlterColumnOperation::AddGenerated { .. } => {
                     return Err(Error::unsupported("ADD GENERATED"));
@@ -322,44 +330,4 @@ fn alterations(operation: ast::AlterTableOperation) -> Result<Vec<Alteration>> {
         }
         other => return Err(Error::unsupported(format!("ALTER TABLE {other}"))),
     }])
-}
-
-/// Converts a type; for VARCHAR(n) also the n.
-pub(super) fn data_type(datatype: ast::DataType) -> Result<(DataType, Option<u64>)> {
-    use ast::DataType as T;
-    let float = |info: &ast::ExactNumberInfo| {
-        // FLOAT(1) to FLOAT(53) are bits of precision.
-        matches!(info, ast::ExactNumberInfo::None | ast::ExactNumberInfo::Precision(1..=53))
-    };
-    Ok(match datatype {
-        T::Bool | T::Boolean => (DataType::Boolean, None),
-        // All integers have 64 bits, and all floats too.
-        T::SmallInt(None)
-        | T::Int(None)
-        | T::Integer(None)
-        | T::BigInt(None)
-        | T::Int2(None)
-        | T::Int4(None)
-        | T::Int8(None)
-        | T::Int64 => (DataType::Integer, None),
-        T::Float4 | T::Float8 | T::Float64 | T::Real | T::DoublePrecision => (DataType::Float, None),
-        T::Float(info) | T::Double(info) if float(&info) => (DataType::Float, None),
-        T::Text | T::String(None) | T::Varchar(None) | T::CharacterVarying(None) | T::CharVarying(None) => {
-            (DataType::Text, None)
-        }
-        // CHAR is not padded: comparisons in PostgreSQL ignore the padding anyway.
-        T::Char(None) | T::Character(None) => (DataType::Text, Some(1)),
-        T::Varchar(Some(length))
-        | T::CharacterVarying(Some(length))
-        | T::CharVarying(Some(length))
-        | T::Char(Some(length))
-        | T::Character(Some(length)) => match length {
-            ast::CharacterLength::IntegerLength { length: 0, .. } => {
-                return Err(Error::new(SqlState::INVALID_PARAMETER_VALUE, "the length of VARCHAR must be at least 1"));
-            }
-            ast::CharacterLength::IntegerLength { length, unit: None } => (DataType::Text, Some(length)),
-            other => return Err(Error::unsupported(format!("VARCHAR({other})"))),
-        },
-        other => return Err(Error::unsupported(format!("the type {other}"))),
-    })
 }

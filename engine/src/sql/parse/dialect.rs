@@ -106,6 +106,26 @@ impl Dialect for Orrery {
         c == '"'
     }
 
+    fn supports_group_by_expr(&self) -> bool {
+        true
+    }
+
+    fn allow_extract_custom(&self) -> bool {
+        true
+    }
+
+    fn allow_extract_single_quotes(&self) -> bool {
+        true
+    }
+
+    fn supports_bitwise_shift_operators(&self) -> bool {
+        true
+    }
+
+    fn supports_interval_options(&self) -> bool {
+        true
+    }
+
     fn supports_comma_separated_trim(&self) -> bool {
         true
     }
@@ -186,6 +206,17 @@ impl Dialect for Orrery {
         parser: &mut Parser,
     ) -> Result<Option<Result<Option<ast::ColumnOption>, ParserError>>, ParserError> {
         let Token::Word(word) = &parser.peek_token_ref().token else { return Ok(None) };
+        // The parser takes the options of a sequence in one order only, so the conversion gets the tokens.
+        if word.keyword == Keyword::GENERATED {
+            let start = parser.index();
+            if let Ok(Some(_)) = parser.maybe_parse(|parser| {
+                super::define::identity(parser).map_err(|error| ParserError::ParserError(error.message))
+            }) {
+                let tokens = (start..parser.index()).map(|index| parser.token_at(index).token.clone());
+                return Ok(Some(Ok(Some(ast::ColumnOption::DialectSpecific(tokens.collect())))));
+            }
+            return Ok(None);
+        }
         // Options of other databases: parsed here, so that the conversion refuses them by name. INDEX is supported.
         let of_others = [
             Keyword::AS,

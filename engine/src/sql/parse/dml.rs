@@ -3,7 +3,8 @@
 use sqlparser::ast::{self, SetExpr, TableFactor};
 
 use super::super::ast::{
-    Assignment, Body, Conflict, ConflictTarget, Delete, Expr, From, Insert, Item, Name, Node, Query, Source, Update,
+    Assignment, Body, Conflict, ConflictTarget, Delete, Expr, From, Insert, Item, Merge, Name, Node, Query, Source,
+    Update,
 };
 use super::super::error::{Error, SqlState};
 use super::{Result, expression, query, refuse, row, statement};
@@ -62,10 +63,13 @@ pub(super) fn insert(statement: ast::Insert) -> Result<Insert> {
         Some(ast::OnInsert::OnConflict(conflict)) => Some(self::conflict(conflict)?),
         Some(_) => return Err(Error::unsupported("ON DUPLICATE KEY UPDATE").with_hint("write ON CONFLICT")),
     };
+    let mut columns: Vec<String> = columns.into_iter().map(statement::plain).collect::<Result<_>>()?;
+    let overrides = columns.pop_if(|last| last == super::tokens::OVERRIDING).is_some();
     Ok(Insert {
         table: statement::user_object(table)?,
         alias,
-        columns: columns.into_iter().map(statement::plain).collect::<Result<_>>()?,
+        columns,
+        overrides,
         source,
         conflict,
         returning: self::returning(returning)?,
@@ -75,7 +79,7 @@ pub(super) fn insert(statement: ast::Insert) -> Result<Insert> {
 /// Converts a query, or an INSERT, UPDATE or DELETE after WITH. The common tables of an INSERT move to the query that
 /// provides its rows.
 pub(super) fn query(mut query: ast::Query) -> Result<Node> {
-    if !matches!(&*query.body, SetExpr::Insert(_) | SetExpr::Update(_) | SetExpr::Delete(_)) {
+    if !matches!(&*query.body, SetExpr::Insert(_) | SetExpr::Update(_) | SetExpr::Delete(_) | SetExpr::Merge(_)) {
         return Ok(Node::Query(Box::new(query::convert(query)?)));
     }
     let bare = query.order_by.is_none() && query.limit_clause.is_none() && query.fetch.is_none();
@@ -100,6 +104,9 @@ pub(super) fn query(mut query: ast::Query) -> Result<Node> {
         }
         SetExpr::Delete(ast::Statement::Delete(statement)) => {
             Node::Delete(Box::new(Delete { recursive, with, ..delete(statement)? }))
+        }
+        SetExpr::Merge(ast::Statement::Merge(statement)) => {
+            Node::Merge(Box::new(Merge { recursive, with, ..super::merge::convert(statement)? }))
         }
         _ => return Err(Error::unsupported("WITH before this statement")),
     })
@@ -135,7 +142,7 @@ fn conflict(conflict: ast::OnConflict) -> Result<Conflict> {
     Ok(Conflict { target, update })
 }
 
-fn assignments(assignments: Vec<ast::Assignment>) -> Result<Vec<Assignment>> {
+pub(super) fn assignments(assignments: Vec<ast::Assignment>) -> Result<Vec<Assignment>> {
     let mut converted = Vec::with_capacity(assignments.len());
     for ast::Assignment { target, value } in assignments {
         match target {
@@ -166,10 +173,10 @@ fn returning(returning: Option<Vec<ast::SelectItem>>) -> Result<Option<Vec<Item>
 }
 
 /// The written table, and its alias.
-fn target(table: ast::TableWithJoins) -> Result<(Name, Option<String>)> {
+pub(super) fn target(table: ast::TableWithJoins) -> Result<(Name, Option<String>)> {
     refuse!(
         !table.joins.is_empty() => "a write to a join",
-        !matches!(table.relation, TableFactor::Table { .. }) => "a write to something other than a table",
+        !matches!(table.relation, TableFactor::Table { args: None, .. }) => "a write to something other than a table",
     );
     let [From::Table { name, alias }] = &query::from(vec![table])?[..] else {
         unreachable!("a table without joins is one table")

@@ -4,13 +4,13 @@
 use sqlparser::ast;
 
 use super::super::algebra::{Binary, Is, Quantifier, Unary};
-use super::super::ast::{Call, Expr, Window};
+use super::super::ast::{Call, Expr};
 use super::super::error::{Error, SqlState};
-use super::super::types::Value;
-use super::ddl::data_type;
+use super::super::types::{Numeric, Value};
 use super::depth::balanced;
+use super::operator::{self, binary, like};
 use super::statement::{self, name};
-use super::{Result, array, expand, place_of, position, query, refuse, row, system};
+use super::{Result, array, expand, place_of, position, query, refuse, row, system, types, window};
 
 /// Converts an expression in a place that also allows DEFAULT, for which it returns `None`.
 pub(super) fn convert_or_default(expr: ast::Expr) -> Result<Option<Expr>> {
@@ -22,7 +22,7 @@ pub(super) fn convert_or_default(expr: ast::Expr) -> Result<Option<Expr>> {
     }
 }
 
-fn boxed(expr: ast::Expr) -> Result<Box<Expr>> {
+pub(super) fn boxed(expr: ast::Expr) -> Result<Box<Expr>> {
     convert(expr).map(Box::new)
 }
 
@@ -76,14 +76,7 @@ pub(super) fn convert(expr: ast::Expr) -> Result<Expr> {
         ast::Expr::BinaryOp { left, op: op @ (ast::BinaryOperator::And | ast::BinaryOperator::Or), right } => {
             chain(&op, *left, *right)?
         }
-        ast::Expr::BinaryOp { left, op, right } if regular(&op).is_some() => matches(*left, &op, *right)?,
-        ast::Expr::BinaryOp { left, op, right } if row::is_row(&left) || row::is_row(&right) => {
-            row::compare(binary(&op)?, *left, *right)?
-        }
-        ast::Expr::BinaryOp { left, op, right } if bitwise(&op).is_some() => {
-            function(bitwise(&op).expect("it was just found"), vec![convert(*left)?, convert(*right)?])
-        }
-        ast::Expr::BinaryOp { left, op, right } => Expr::Binary(binary(&op)?, boxed(*left)?, boxed(*right)?),
+        ast::Expr::BinaryOp { left, op, right } => operator::infix(*left, &op, *right)?,
         ast::Expr::UnaryOp { op, expr } => unary(op, *expr)?,
         ast::Expr::IsDistinctFrom(left, right) if row::is_row(&left) || row::is_row(&right) => {
             row::compare(Binary::NotSame, *left, *right)?
@@ -93,6 +86,12 @@ pub(super) fn convert(expr: ast::Expr) -> Result<Expr> {
         }
         ast::Expr::IsDistinctFrom(left, right) => Expr::Binary(Binary::NotSame, boxed(*left)?, boxed(*right)?),
         ast::Expr::IsNotDistinctFrom(left, right) => Expr::Binary(Binary::Same, boxed(*left)?, boxed(*right)?),
+        ast::Expr::Like { negated, any: true, expr, pattern, escape_char: None } => {
+            array::like_any(*expr, *pattern, false, negated)?
+        }
+        ast::Expr::ILike { negated, any: true, expr, pattern, escape_char: None } => {
+            array::like_any(*expr, *pattern, true, negated)?
+        }
         ast::Expr::Like { negated, any: false, expr, pattern, escape_char } => {
             like(*expr, *pattern, escape_char, false, negated)?
         }
@@ -176,16 +175,9 @@ pub(super) fn convert(expr: ast::Expr) -> Result<Expr> {
             expr,
             data_type: to,
             format: None,
-        } => match system::cast(&expr, &to)? {
-            Some(cast) => cast,
-            None => match data_type(to)? {
-                (to, None) => Expr::Cast(boxed(*expr)?, to),
-                // A CAST to VARCHAR(n) cuts a text that is too long, whereas an assignment fails.
-                (to, Some(length)) => {
-                    let length = i64::try_from(length).unwrap_or(i64::MAX);
-                    function("left", vec![Expr::Cast(boxed(*expr)?, to), Expr::Literal(Value::Integer(length))])
-                }
-            },
+        } => match system::reference(&to) {
+            Some(name) => function(name, vec![convert(*expr)?]),
+            None => types::cast(convert(*expr)?, types::type_name(to)?),
         },
         // There is only one collation, by code point. The names that mean it are accepted.
         ast::Expr::Collate { expr, collation } => {
@@ -200,11 +192,41 @@ pub(super) fn convert(expr: ast::Expr) -> Result<Expr> {
         }
         ast::Expr::CompoundFieldAccess { root, access_chain } => access(*root, access_chain)?,
         ast::Expr::Array(ast::Array { elem, named: true }) => {
-            function("array_of", elem.into_iter().map(convert).collect::<Result<_>>()?)
+            function("array", elem.into_iter().map(convert).collect::<Result<_>>()?)
         }
-        // All places that support row values were handled above.
-        expr if row::is_row(&expr) => return Err(Error::unsupported("a row value in this place")),
+        expr if row::is_row(&expr) => function("row", all(row_columns(expr))?),
         ast::Expr::Function(function) => call(function)?,
+        other => rare(other)?,
+    })
+}
+
+pub(super) fn all(exprs: impl IntoIterator<Item = ast::Expr>) -> Result<Vec<Expr>> {
+    exprs.into_iter().map(convert).collect()
+}
+
+/// Apart from [`convert`], so that its stack frame stays small.
+#[inline(never)]
+fn rare(expr: ast::Expr) -> Result<Expr> {
+    Ok(match expr {
+        ast::Expr::TypedString(ast::TypedString { data_type, value, uses_odbc_syntax: false }) => {
+            types::cast(literal(value.value)?, types::type_name(data_type)?)
+        }
+        ast::Expr::Interval(interval) => types::interval(interval)?,
+        ast::Expr::Extract { field, syntax: _, expr } => function(
+            "extract",
+            vec![Expr::Literal(field.to_string().trim_matches('\'').to_ascii_lowercase().into()), convert(*expr)?],
+        ),
+        ast::Expr::AtTimeZone { timestamp, time_zone } => function("timezone", all([*time_zone, *timestamp])?),
+        ast::Expr::Overlay { expr, overlay_what, overlay_from, overlay_for } => function(
+            "overlay",
+            all([expr, overlay_what, overlay_from].into_iter().chain(overlay_for).map(|expr| *expr))?,
+        ),
+        ast::Expr::SimilarTo { negated, expr, pattern, escape_char } => {
+            let pattern =
+                function("similar_to_escape", all([pattern].into_iter().chain(escape_char).map(|expr| *expr))?);
+            operator::not(negated, function("regexp_like", vec![convert(*expr)?, pattern]))
+        }
+        ast::Expr::Array(_) => return Err(Error::unsupported("an array of arrays")),
         other => return Err(Error::unsupported(format!("the expression {other}"))),
     })
 }
@@ -249,7 +271,7 @@ fn literal(value: ast::Value) -> Result<Expr> {
     })
 }
 
-/// An integer if it fits, else a float. PostgreSQL would make it a NUMERIC, which is exact.
+/// An integer if it fits, else a NUMERIC, and beyond that a float. The dialect may turn a NUMERIC into a float too.
 fn number(digits: &str) -> Result<Value> {
     if digits.bytes().all(|byte| byte.is_ascii_digit())
         && let Ok(n) = digits.parse()
@@ -257,7 +279,7 @@ fn number(digits: &str) -> Result<Value> {
         return Ok(Value::Integer(n));
     }
     let error = |_| Error::new(SqlState::SYNTAX_ERROR, format!("{digits:?} is not a number"));
-    Ok(Value::Float(digits.parse().map_err(error)?))
+    Numeric::parse(digits).map(Value::Numeric).or_else(|_| digits.parse().map(Value::Float).map_err(error))
 }
 
 fn unary(op: ast::UnaryOperator, expr: ast::Expr) -> Result<Expr> {
@@ -273,56 +295,12 @@ fn unary(op: ast::UnaryOperator, expr: ast::Expr) -> Result<Expr> {
             Unary::Minus
         }
         ast::UnaryOperator::Not => Unary::Not,
+        ast::UnaryOperator::BitwiseNot => return Ok(function("~", vec![convert(expr)?])),
+        ast::UnaryOperator::PGAbs => return Ok(function("abs", vec![convert(expr)?])),
         ast::UnaryOperator::PGPostfixFactorial => Unary::Factorial,
         other => return Err(Error::unsupported(format!("the operator {other}"))),
     };
     Ok(Expr::Unary(unary, boxed(expr)?))
-}
-
-pub(super) fn binary(op: &ast::BinaryOperator) -> Result<Binary> {
-    use ast::BinaryOperator as Op;
-    Ok(match op {
-        Op::Plus => Binary::Add,
-        Op::Minus => Binary::Subtract,
-        Op::Multiply => Binary::Multiply,
-        Op::Divide => Binary::Divide,
-        Op::Modulo => Binary::Remainder,
-        Op::PGExp => Binary::Power,
-        Op::StringConcat => Binary::Concat,
-        Op::Eq => Binary::Equal,
-        Op::NotEq => Binary::NotEqual,
-        Op::Lt => Binary::Less,
-        Op::LtEq => Binary::LessOrEqual,
-        Op::Gt => Binary::Greater,
-        Op::GtEq => Binary::GreaterOrEqual,
-        Op::And => Binary::And,
-        Op::Or => Binary::Or,
-        other => return Err(Error::unsupported(format!("the operator {other}"))),
-    })
-}
-
-fn like(
-    expr: ast::Expr,
-    pattern: ast::Expr,
-    escape: Option<Box<ast::Expr>>,
-    insensitive: bool,
-    negated: bool,
-) -> Result<Expr> {
-    let escape = match escape.map(|escape| convert(*escape)).transpose()? {
-        // The default is a backslash, and ESCAPE '' turns escaping off.
-        None => Some('\\'),
-        Some(Expr::Literal(Value::Text(text))) => {
-            let mut chars = text.chars();
-            let escape = chars.next();
-            if chars.next().is_some() {
-                let message = format!("ESCAPE {text:?} is longer than one character");
-                return Err(Error::new(SqlState::INVALID_ESCAPE_SEQUENCE, message));
-            }
-            escape
-        }
-        Some(_) => return Err(Error::unsupported("ESCAPE with an expression")),
-    };
-    Ok(Expr::Like { expr: boxed(expr)?, pattern: boxed(pattern)?, escape, insensitive, negated })
 }
 
 fn quantified(expr: ast::Expr, op: Binary, quantifier: Quantifier, query: ast::Query) -> Result<Expr> {
@@ -349,54 +327,47 @@ fn access(root: ast::Expr, chain: Vec<ast::AccessExpr>) -> Result<Expr> {
             ast::AccessExpr::Subscript(ast::Subscript::Index { index }) => {
                 function("array_element", vec![expr, convert(index)?])
             }
-            ast::AccessExpr::Dot(ast::Expr::Identifier(field)) => expand::field(expr, &field.value)?,
+            ast::AccessExpr::Subscript(ast::Subscript::Slice { lower_bound, upper_bound, stride: None }) => {
+                let bound = |given: Option<ast::Expr>, end: i64| given.map_or(Ok(Expr::Literal(end.into())), convert);
+                function("array_slice", vec![expr, bound(lower_bound, 1)?, bound(upper_bound, i64::MAX)?])
+            }
+            ast::AccessExpr::Dot(ast::Expr::Identifier(field)) => expand::field(expr, name(field)?)?,
             _ => return Err(Error::unsupported("this subscript or field")),
         };
     }
     Ok(expr)
 }
 
-/// The function for an operator on bits.
-fn bitwise(op: &ast::BinaryOperator) -> Option<&'static str> {
-    Some(match op {
-        ast::BinaryOperator::BitwiseAnd => "int8and",
-        ast::BinaryOperator::BitwiseOr => "int8or",
-        ast::BinaryOperator::PGBitwiseXor => "int8xor",
-        _ => return None,
-    })
-}
-
-/// For an operator with a regular expression: whether it ignores case, and whether it is negated.
-fn regular(op: &ast::BinaryOperator) -> Option<(bool, bool)> {
-    Some(match op {
-        ast::BinaryOperator::PGRegexMatch => (false, false),
-        ast::BinaryOperator::PGRegexIMatch => (true, false),
-        ast::BinaryOperator::PGRegexNotMatch => (false, true),
-        ast::BinaryOperator::PGRegexNotIMatch => (true, true),
-        _ => return None,
-    })
-}
-
-fn matches(left: ast::Expr, op: &ast::BinaryOperator, right: ast::Expr) -> Result<Expr> {
-    let (insensitive, negated) = regular(op).expect("the caller has seen to it");
-    let mut args = vec![convert(left)?, convert(right)?];
-    if insensitive {
-        args.push(Expr::Literal(Value::Text("i".into())));
-    }
-    let call = function("regexp_like", args);
-    Ok(if negated { Expr::Unary(Unary::Not, Box::new(call)) } else { call })
-}
-
 pub(super) fn function(name: &str, args: Vec<Expr>) -> Expr {
-    let (star, distinct, order_by, filter, over, position) = Default::default();
-    Expr::Call(Box::new(Call { name: name.to_string(), args, star, distinct, order_by, filter, over, position }))
+    Expr::Call(Box::new(Call { name: name.to_string(), args, ..Call::default() }))
 }
 
 pub(super) fn argument(arg: ast::FunctionArg) -> Result<Expr> {
     match arg {
         ast::FunctionArg::Unnamed(ast::FunctionArgExpr::Expr(expr)) => convert(expr),
+        ast::FunctionArg::Unnamed(ast::FunctionArgExpr::QualifiedWildcard(table)) => {
+            let table = statement::object(table)?;
+            Ok(Expr::Column { table: Some(table.name), name: "*".into(), position: table.position })
+        }
         other => Err(Error::unsupported(format!("the argument {other}"))),
     }
+}
+
+/// The arguments of `make_interval`, which are optional and can be given by name.
+fn interval_parts(args: Vec<ast::FunctionArg>) -> Result<Vec<Expr>> {
+    const PARTS: [&str; 7] = ["years", "months", "weeks", "days", "hours", "mins", "secs"];
+    let mut parts = vec![Expr::Literal(0.into()); PARTS.len().max(args.len())];
+    for (position, arg) in args.into_iter().enumerate() {
+        match arg {
+            ast::FunctionArg::Named { name, arg, .. }
+                if let Some(at) = PARTS.iter().position(|part| name.value.eq_ignore_ascii_case(part)) =>
+            {
+                parts[at] = argument(ast::FunctionArg::Unnamed(arg))?;
+            }
+            arg => parts[position] = argument(arg)?,
+        }
+    }
+    Ok(parts)
 }
 
 fn call(function: ast::Function) -> Result<Expr> {
@@ -414,23 +385,27 @@ fn call(function: ast::Function) -> Result<Expr> {
         ast::FunctionArguments::Subquery(query) if name == "array" => return array::of_query(*query),
         ast::FunctionArguments::Subquery(_) => return Err(Error::unsupported("a query as the argument of a function")),
     };
-    let order_by = match <[ast::FunctionArgumentClause; 1]>::try_from(clauses) {
-        Ok([ast::FunctionArgumentClause::OrderBy(keys)]) => {
+    let is_within = !within_group.is_empty();
+    let order_by: Vec<_> = match <[ast::FunctionArgumentClause; 1]>::try_from(clauses) {
+        Ok([ast::FunctionArgumentClause::OrderBy(keys)]) if !is_within => {
             keys.into_iter().map(query::order).collect::<Result<_>>()?
         }
         Ok(_) => return Err(Error::unsupported(format!("a clause of the call of {name}"))),
-        Err(clauses) if clauses.is_empty() => Vec::new(),
+        Err(clauses) if clauses.is_empty() => within_group.into_iter().map(query::order).collect::<Result<_>>()?,
         Err(_) => return Err(Error::unsupported(format!("several clauses of the call of {name}"))),
     };
-    let over = over.map(window).transpose()?;
+    let over = over.map(window::convert).transpose()?;
     refuse!(
-        !within_group.is_empty() => "WITHIN GROUP",
         null_treatment.is_some() => "IGNORE or RESPECT NULLS",
         uses_odbc_syntax || parameters != ast::FunctionArguments::None => format!("a clause of the call of {name}"),
     );
     let star = matches!(&args[..], [ast::FunctionArg::Unnamed(ast::FunctionArgExpr::Wildcard)]);
     let args = if star { Vec::new() } else { args };
-    let args = args.into_iter().map(argument).collect::<Result<Vec<Expr>>>()?;
+    let args = if name == "make_interval" {
+        interval_parts(args)?
+    } else {
+        args.into_iter().map(argument).collect::<Result<_>>()?
+    };
     let distinct = matches!(duplicate_treatment, Some(ast::DuplicateTreatment::Distinct));
     let filter = filter.map(|filter| convert(*filter)).transpose()?;
     let plain = !distinct && order_by.is_empty() && filter.is_none() && over.is_none();
@@ -450,17 +425,15 @@ fn call(function: ast::Function) -> Result<Expr> {
         })?;
         return Ok(Expr::Is { expr: Box::new(arg), what: Is::Nan, negated: false });
     }
-    Ok(Expr::Call(Box::new(Call { name, args, star, distinct, order_by, filter, over, position })))
-}
-
-fn window(over: ast::WindowType) -> Result<Window> {
-    let ast::WindowType::WindowSpec(ast::WindowSpec { window_name: None, partition_by, order_by, window_frame: None }) =
-        over
-    else {
-        return Err(Error::unsupported("OVER with a named window or a frame"));
-    };
-    Ok(Window {
-        partition: partition_by.into_iter().map(convert).collect::<Result<_>>()?,
-        order_by: order_by.into_iter().map(query::order).collect::<Result<_>>()?,
-    })
+    Ok(Expr::Call(Box::new(Call {
+        name,
+        args,
+        star,
+        distinct,
+        order_by,
+        within_group: is_within,
+        filter,
+        over,
+        position,
+    })))
 }

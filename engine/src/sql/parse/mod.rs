@@ -7,21 +7,27 @@
 mod array;
 mod commons;
 mod ddl;
+mod define;
 mod depth;
 mod dialect;
 mod dml;
 mod escape;
 mod expand;
 mod expression;
+mod grouping;
 mod locks;
+mod merge;
 mod message;
 mod nested;
+mod operator;
 mod query;
 mod row;
 mod statement;
 mod system;
 mod tokens;
 mod transaction;
+mod types;
+mod window;
 
 pub(super) use transaction::isolation;
 

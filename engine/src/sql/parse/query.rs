@@ -61,8 +61,9 @@ pub(super) fn convert(query: ast::Query) -> Result<Query> {
         }
         Some(ast::LimitClause::OffsetCommaLimit { offset, limit }) => (Some(limit), Some(offset)),
     };
-    if let Some(ast::Fetch { with_ties, percent, quantity }) = fetch {
-        refuse!(with_ties => "FETCH ... WITH TIES", percent => "FETCH ... PERCENT");
+    let with_ties = fetch.as_ref().is_some_and(|fetch| fetch.with_ties);
+    if let Some(ast::Fetch { with_ties: _, percent, quantity }) = fetch {
+        refuse!(percent => "FETCH ... PERCENT");
         // FETCH FIRST ROW without a number means one row.
         let one = || ast::Expr::value(ast::Value::Number("1".into(), false));
         if limit.replace(quantity.unwrap_or_else(one)).is_some() {
@@ -76,6 +77,7 @@ pub(super) fn convert(query: ast::Query) -> Result<Query> {
         order_by,
         limit: limit.map(expression::convert).transpose()?,
         offset: offset.map(expression::convert).transpose()?,
+        with_ties,
         locks: locks.into_iter().map(super::locks::rows).collect::<Result<_>>()?,
     })
 }
@@ -178,7 +180,6 @@ fn select(select: ast::Select) -> Result<Select> {
         flavor,
     } = select;
     refuse!(
-        matches!(distinct, Some(ast::Distinct::On(_))) => "DISTINCT ON", !named_window.is_empty() => "WINDOW",
         top.is_some() => "TOP", into.is_some() => "SELECT INTO", qualify.is_some() => "QUALIFY",
         !lateral_views.is_empty() => "LATERAL VIEW", prewhere.is_some() => "PREWHERE",
         !connect_by.is_empty() => "CONNECT BY", !cluster_by.is_empty() => "CLUSTER BY",
@@ -187,20 +188,20 @@ fn select(select: ast::Select) -> Result<Select> {
         select_modifiers.is_some() => "a SELECT modifier", !optimizer_hints.is_empty() => "an optimizer hint",
         flavor != ast::SelectFlavor::Standard => "FROM before SELECT",
     );
-    let group_by = match group_by {
+    let (group_by, sets) = match group_by {
         ast::GroupByExpr::All(_) => return Err(Error::unsupported("GROUP BY ALL")),
         ast::GroupByExpr::Expressions(expressions, modifiers) => {
             refuse!(!modifiers.is_empty() => "a GROUP BY modifier");
-            expressions.into_iter().map(expression::convert).collect::<Result<_>>()?
+            super::grouping::convert(expressions)?
         }
     };
-    let mut from = self::from(from)?;
-    let (items, expands) = expand::items(projection, &mut from)?;
     Ok(Select {
         distinct: matches!(distinct, Some(ast::Distinct::Distinct)),
-        expands,
-        items,
-        from,
+        distinct_on: if let Some(ast::Distinct::On(keys)) = distinct { expression::all(keys)? } else { Vec::new() },
+        from: self::from(from)?,
+        items: projection.into_iter().map(item).collect::<Result<_>>()?,
+        sets,
+        windows: named_window.into_iter().map(super::window::named).collect::<Result<_>>()?,
         filter: selection.map(expression::convert).transpose()?,
         group_by,
         having: having.map(expression::convert).transpose()?,
@@ -215,7 +216,16 @@ pub(super) fn item(item: ast::SelectItem) -> Result<Item> {
         if *options == bare { Ok(()) } else { Err(Error::unsupported(format!("*{options}"))) }
     };
     Ok(match item {
-        ast::SelectItem::UnnamedExpr(expr) => Item::Expr { expr: expression::convert(expr)?, alias: None },
+        ast::SelectItem::UnnamedExpr(expr) => {
+            let alias = if let ast::Expr::CompoundFieldAccess { access_chain, .. } = &expr
+                && let Some(ast::AccessExpr::Dot(ast::Expr::Identifier(field))) = access_chain.last()
+            {
+                Some(statement::name(field.clone())?)
+            } else {
+                None
+            };
+            Item::Expr { alias, expr: expression::convert(expr)? }
+        }
         ast::SelectItem::ExprWithAlias { expr, alias } => {
             Item::Expr { expr: expression::convert(expr)?, alias: Some(statement::name(alias)?) }
         }
@@ -289,7 +299,7 @@ fn joins(table: ast::TableWithJoins) -> Result<From> {
     Ok(left)
 }
 
-fn factor(table: TableFactor) -> Result<From> {
+pub(super) fn factor(table: TableFactor) -> Result<From> {
     match table {
         TableFactor::Table {
             name,
@@ -316,7 +326,7 @@ fn factor(table: TableFactor) -> Result<From> {
                 return Ok(From::Table { name: statement::object(name)?, alias });
             };
             let args = args.into_iter().map(expression::argument).collect::<Result<_>>()?;
-            expand::from(&statement::called(name)?.name, args, with_ordinality, alias)
+            Ok(expand::from(&statement::called(name)?.name, args, with_ordinality, alias))
         }
         TableFactor::Derived { lateral, subquery, alias, sample } => {
             refuse!(sample.is_some() => "TABLESAMPLE");
@@ -333,11 +343,11 @@ fn factor(table: TableFactor) -> Result<From> {
         }
         TableFactor::Function { lateral: _, name, args, with_ordinality, alias } => {
             let args = args.into_iter().map(expression::argument).collect::<Result<_>>()?;
-            expand::from(&statement::called(name)?.name, args, with_ordinality, alias.map(self::alias).transpose()?)
+            Ok(expand::from(&statement::called(name)?.name, args, with_ordinality, alias.map(self::alias).transpose()?))
         }
         TableFactor::UNNEST { alias, array_exprs, with_offset: false, with_offset_alias: None, with_ordinality } => {
             let args = array_exprs.into_iter().map(expression::convert).collect::<Result<_>>()?;
-            expand::from("unnest", args, with_ordinality, alias.map(self::alias).transpose()?)
+            Ok(expand::from("unnest", args, with_ordinality, alias.map(self::alias).transpose()?))
         }
         other => Err(Error::unsupported(format!("{other} in FROM"))),
     }
@@ -346,11 +356,8 @@ fn factor(table: TableFactor) -> Result<From> {
 /// Gives a join an alias by wrapping it into `SELECT *`. The alias hides the names of its tables.
 fn named(join: From, alias: Alias) -> From {
     let lateral = join.is_lateral();
-    let (filter, having, group_by) = Default::default();
-    let (items, from) = (vec![Item::All { table: None }], vec![join]);
-    let select = Select { distinct: false, expands: false, items, from, filter, group_by, having };
-    let (recursive, with, order_by, limit, offset, locks) = Default::default();
-    let query = Query { recursive, with, body: Body::Select(Box::new(select)), order_by, limit, offset, locks };
+    let select = Select { items: vec![Item::All { table: None }], from: vec![join], ..Select::default() };
+    let query = super::system::plain(Body::Select(Box::new(select)));
     From::Query { query: Box::new(query), lateral, alias: Some(alias) }
 }
 

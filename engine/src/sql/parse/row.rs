@@ -1,5 +1,5 @@
-//! Row values, such as `(a, b) = ROW(1, 2)` and `(a, b) IN (SELECT ...)`. All but IN with a query are expanded into
-//! comparisons of their columns, so later stages do not know row values.
+//! Row values, such as `(a, b) = ROW(1, 2)` and `(a, b) IN (SELECT ...)`. Comparisons are expanded into
+//! those of their columns, except for IN with a query. Elsewhere a row value is a value of its own.
 //!
 //! `(a, b) < (c, d)` becomes `a < c OR a = c AND b < d`. With NULLs, it is unknown in the same cases as in
 //! PostgreSQL.
@@ -8,11 +8,12 @@ use std::fmt::{self, Write};
 
 use sqlparser::ast;
 
-use super::super::algebra::{Binary, Is, Unary};
+use super::super::algebra::{Binary, Is};
 use super::super::ast::{Alias, Body, Expr, From, Item, Query, Select};
 use super::super::error::{Error, SqlState};
 use super::super::types::Value;
 use super::expression::convert;
+use super::operator::not;
 use super::{Position, Result, query};
 
 /// The maximum number of columns of a row value. Each adds a level to a comparison.
@@ -114,6 +115,9 @@ fn mismatch() -> Error {
 
 /// Expands a comparison in which at least one side is a row value.
 pub(super) fn compare(op: Binary, left: ast::Expr, right: ast::Expr) -> Result<Expr> {
+    if [&left, &right].iter().any(|side| matches!(side, ast::Expr::Identifier(_) | ast::Expr::CompoundIdentifier(_))) {
+        return Ok(binary(op, convert(left)?, convert(right)?));
+    }
     let (left, right) = match (columns(left), columns(right)) {
         (Ok(left), Ok(right)) => {
             let left = converted(left)?;
@@ -196,10 +200,6 @@ pub(super) fn is_null(row: Vec<ast::Expr>, negated: bool) -> Result<Expr> {
     Ok(each.reduce(|a, b| binary(Binary::And, a, b)).unwrap_or(Expr::Literal(Value::Boolean(true))))
 }
 
-fn not(negated: bool, expr: Expr) -> Expr {
-    if negated { Expr::Unary(Unary::Not, Box::new(expr)) } else { expr }
-}
-
 fn binary(op: Binary, a: Expr, b: Expr) -> Expr {
     Expr::Binary(op, Box::new(a), Box::new(b))
 }
@@ -220,8 +220,7 @@ fn rows(query: Query, width: usize, expr: Expr) -> Query {
     let alias = Some(Alias { name: "$row".to_string(), columns, whole: true });
     let from = vec![From::Query { query: Box::new(query), lateral: false, alias }];
     let items = vec![Item::Expr { expr, alias: None }];
-    let select =
-        Select { distinct: false, expands: false, items, from, filter: None, group_by: Vec::new(), having: None };
+    let select = Select { items, from, ..Select::default() };
     let body = Body::Select(Box::new(select));
     super::system::plain(body)
 }

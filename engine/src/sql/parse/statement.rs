@@ -101,6 +101,7 @@ pub(super) fn called(object_name: ast::ObjectName) -> Result<Called> {
     let Name { schema, name, position } = object(object_name)?;
     match schema.as_deref() {
         None | Some("pg_catalog") => Ok(Called { name, position }),
+        Some(_) if name == "_pg_expandarray" => Ok(Called { name, position }),
         Some(schema) => Err(Error::unsupported(format!("the function {schema}.{name}")).at(position.0)),
     }
 }
@@ -112,6 +113,11 @@ pub(super) fn statement(parser: &mut Parser<'_>) -> Result<Node> {
         return transaction::begin(parser);
     }
     if let Some(node) = transaction::savepoint(parser)? {
+        return Ok(node);
+    }
+    if matches!(keyword(&parser.peek_token_ref().token), Keyword::CREATE | Keyword::ALTER | Keyword::DROP)
+        && let Some(node) = super::define::statement(parser)?
+    {
         return Ok(node);
     }
     // The longer forms of SET are tried first, since plain SET would match them too.
@@ -153,14 +159,14 @@ pub(super) fn statement(parser: &mut Parser<'_>) -> Result<Node> {
 fn truncate(parser: &mut Parser<'_>) -> Result<Node> {
     let _ = parser.parse_keyword(Keyword::TABLE);
     let tables = table_list(parser)?;
-    refuse!(parser.parse_keywords(&[Keyword::RESTART, Keyword::IDENTITY]) => "RESTART IDENTITY");
+    let restarts = parser.parse_keywords(&[Keyword::RESTART, Keyword::IDENTITY]);
     let _ = parser.parse_keywords(&[Keyword::CONTINUE, Keyword::IDENTITY]);
     let cascade = parser.parse_keyword(Keyword::CASCADE);
     let _ = !cascade && parser.parse_keyword(Keyword::RESTRICT);
-    Ok(Node::Truncate(Truncate { tables, cascade }))
+    Ok(Node::Truncate(Truncate { tables, restarts, cascade }))
 }
 
-fn table_list(parser: &mut Parser<'_>) -> Result<Vec<Name>> {
+pub(super) fn table_list(parser: &mut Parser<'_>) -> Result<Vec<Name>> {
     let names = parser.parse_comma_separated(|parser| parser.parse_object_name(false));
     let names = names.map_err(|error| parser_error(parser, error))?;
     names.into_iter().map(user_object).collect()
@@ -210,7 +216,7 @@ fn explain(parser: &mut Parser<'_>) -> Result<Node> {
         parser.peek_keyword(Keyword::EXPLAIN) => "EXPLAIN of EXPLAIN",
     );
     match statement(parser)? {
-        node @ (Node::Query(_) | Node::Insert(_) | Node::Update(_) | Node::Delete(_)) => {
+        node @ (Node::Query(_) | Node::Insert(_) | Node::Update(_) | Node::Delete(_) | Node::Merge(_)) => {
             Ok(Node::Explain { analyze, statement: Box::new(node) })
         }
         _ => Err(Error::unsupported("EXPLAIN of this statement")),
@@ -275,6 +281,7 @@ fn convert(statement: ast::Statement) -> Result<Node> {
         ast::Statement::Insert(statement) => Node::Insert(Box::new(dml::insert(statement)?)),
         ast::Statement::Update(statement) => Node::Update(Box::new(dml::update(statement)?)),
         ast::Statement::Delete(statement) => Node::Delete(Box::new(dml::delete(statement)?)),
+        ast::Statement::Merge(statement) => Node::Merge(Box::new(super::merge::convert(statement)?)),
         ast::Statement::Query(query) => dml::query(*query)?,
         other => {
             // The statement is named in the error by its first word, or the first two for DDL.

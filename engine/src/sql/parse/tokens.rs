@@ -16,10 +16,12 @@ pub(super) fn tokens(sql: &str, limits: Limits) -> Result<Vec<TokenWithSpan>> {
     }
     let mut tokens = tokenize(sql)?;
     check_numbers(&tokens)?;
+    check_assignments(&tokens)?;
     let last = tokens.iter().rfind(|token| !is_space(token));
     let end = last.map_or(Location::new(1, 1), |token| token.span.end);
     tokens.push(TokenWithSpan { token: Token::EOF, span: Span::new(end, end) });
     locks::rewrite(&mut tokens);
+    super::operator::find_question_marks(&mut tokens);
     let mut tokens = nested::disambiguate(rewritten(tokens));
     depth::check(&tokens, limits.depth.min(MAX_DEPTH))?;
     number_parameters(&mut tokens)?;
@@ -105,22 +107,32 @@ fn offset(text: &str, place: Location) -> usize {
 }
 
 /// A change at a token: what is inserted before it, and whether it stays.
-struct Change {
-    at: usize,
-    added: Vec<Token>,
-    keep: bool,
+pub(super) struct Change {
+    pub at: usize,
+    pub added: Vec<Token>,
+    pub keep: bool,
+}
+
+impl Change {
+    pub fn removal(at: usize) -> Self {
+        Self { at, added: Vec::new(), keep: false }
+    }
 }
 
 /// Rewrites clauses that the parser does not support:
 /// - ONLY before a table is removed, because there is no inheritance.
 /// - `TABLE t` as a query becomes `SELECT * FROM t`.
 /// - `trim(LEADING FROM x)` becomes `trim(LEADING ' ' FROM x)`.
+/// - OVERRIDING SYSTEM VALUE becomes a column with the name [`OVERRIDING`].
+/// - EXCLUDE moves, see [`super::window`].
 fn rewritten(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
-    let rewrites = [Keyword::ONLY, Keyword::TABLE, Keyword::TRIM];
+    let rewrites = [Keyword::ONLY, Keyword::TABLE, Keyword::TRIM, Keyword::EXCLUDE, Keyword::SYSTEM];
     if !tokens.iter().any(|token| rewrites.contains(&keyword(&token.token))) {
         return tokens;
     }
-    let changes = changes(&tokens);
+    let mut changes = changes(&tokens);
+    changes.sort_by_key(|change| change.at);
+    changes.dedup_by_key(|change| change.at);
     let mut rewritten = Vec::with_capacity(tokens.len() + 3 * changes.len());
     let mut changes = changes.into_iter().peekable();
     for (at, token) in tokens.into_iter().enumerate() {
@@ -136,16 +148,17 @@ fn rewritten(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
 }
 
 fn changes(tokens: &[TokenWithSpan]) -> Vec<Change> {
-    let significant: Vec<usize> = (0..tokens.len()).filter(|&at| !is_space(&tokens[at])).collect();
-    let token = |place: Option<usize>| place.and_then(|place| significant.get(place)).map(|&at| &tokens[at].token);
+    let significant: Vec<(usize, &Token)> =
+        (0..tokens.len()).filter(|&at| !is_space(&tokens[at])).map(|at| (at, &tokens[at].token)).collect();
+    let token = |place: Option<usize>| place.and_then(|place| significant.get(place)).map(|(_, token)| *token);
     let word = |place: Option<usize>| token(place).map_or(Keyword::NoKeyword, keyword);
     // ONLY and TABLE can also be names, so they are rewritten only where a table or a query can stand.
     let mut changes = Vec::new();
-    // For each open parenthesis: whether another table follows a comma.
-    let mut lists = vec![false];
-    for (place, &at) in significant.iter().enumerate() {
+    // For each open parenthesis: its place, and whether another table follows a comma.
+    let mut lists = vec![(0, false)];
+    for (place, &(at, _)) in significant.iter().enumerate() {
         let (before, next) = (|count: usize| place.checked_sub(count), Some(place + 1));
-        let list = lists.last_mut().expect("the statement itself is never closed");
+        let (_, list) = lists.last_mut().expect("the statement itself is never closed");
         // Whether the next token can be the name of a table.
         let before_name = match word(next) {
             Keyword::AS | Keyword::SET => false,
@@ -161,12 +174,13 @@ fn changes(tokens: &[TokenWithSpan]) -> Vec<Change> {
                     _ => *list && token(before(1)) == Some(&Token::Comma),
                 };
                 if table && (before_name || token(next) == Some(&Token::LParen)) {
-                    changes.push(Change { at, added: Vec::new(), keep: false });
+                    changes.push(Change::removal(at));
                 }
             }
             Keyword::TABLE if before_name => {
                 let query = match token(before(1)) {
                     None | Some(Token::SemiColon | Token::LParen) => true,
+                    Some(_) if word(Some(0)) == Keyword::EXPLAIN && token(before(1)) == Some(&Token::RParen) => true,
                     Some(token) => BEFORE_QUERY.contains(&keyword(token)),
                 };
                 if query {
@@ -186,6 +200,22 @@ fn changes(tokens: &[TokenWithSpan]) -> Vec<Change> {
                     *list = true;
                 }
             }
+            Keyword::SYSTEM
+                if place > 1
+                    && word(next) == Keyword::VALUE
+                    && significant[place - 1].1.to_string().eq_ignore_ascii_case("overriding") =>
+            {
+                let has_list = token(before(2)) == Some(&Token::RParen);
+                changes.extend(
+                    significant[place - 1 - usize::from(has_list)..=place].iter().map(|(at, _)| Change::removal(*at)),
+                );
+                let added = vec![
+                    if has_list { Token::Comma } else { Token::LParen },
+                    Token::make_word(OVERRIDING, Some('"')),
+                    Token::RParen,
+                ];
+                changes.push(Change { at: significant[place + 1].0, added, keep: false });
+            }
             Keyword::USING | Keyword::TRUNCATE => *list = true,
             Keyword::SELECT | Keyword::WHERE | Keyword::GROUP | Keyword::ORDER | Keyword::SET | Keyword::ON => {
                 *list = false;
@@ -193,13 +223,20 @@ fn changes(tokens: &[TokenWithSpan]) -> Vec<Change> {
             _ => {}
         }
         match tokens[at].token {
-            Token::LParen => lists.push(false),
-            Token::RParen if lists.len() > 1 => drop(lists.pop()),
+            Token::LParen => lists.push((place, false)),
+            Token::RParen
+                if lists.len() > 1
+                    && let Some((open, _)) = lists.pop() =>
+            {
+                changes.extend(super::window::move_exclusion(&significant[open + 1..place]).unwrap_or_default());
+            }
             _ => {}
         }
     }
     changes
 }
+
+pub(super) const OVERRIDING: &str = "$overriding";
 
 /// Keywords that can precede a query without parentheses.
 const BEFORE_QUERY: [Keyword; 7] = [
@@ -243,4 +280,18 @@ fn check_numbers(tokens: &[TokenWithSpan]) -> Result<()> {
         }
     }
     Ok(())
+}
+
+/// Refuses `SET a[1] = …` by name. The parser would report a misleading error.
+fn check_assignments(tokens: &[TokenWithSpan]) -> Result<()> {
+    match tokens.windows(4).find(|four| {
+        keyword(&four[0].token) == Keyword::SET
+            && matches!((&four[2].token, &four[3].token), (Token::Word(_), Token::LBracket))
+            && is_space(&four[1])
+    }) {
+        Some(four) => Err(Error::unsupported("an assignment to an element")
+            .with_hint("assign the whole value")
+            .at(position_of(&four[2]))),
+        None => Ok(()),
+    }
 }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use super::super::algebra::{Expr, Node};
 use super::super::ast;
-use super::super::binder::{Binder, Delete, Insert, Update};
+use super::super::binder::{Binder, Delete, Insert, Merge, Update};
 use super::super::optimizer::Facts;
 use super::super::types::{Column, DataType, Value};
 use super::{Body, Environment, Options, Result};
@@ -30,7 +30,7 @@ pub(super) fn explain(
         for (param, given) in params.iter_mut().zip(given) {
             *param = given.or(*param);
         }
-        let binder = Binder::new(facts.catalog(), environment.functions, &params);
+        let binder = Binder::new(facts.catalog(), environment.functions, &params).with_dialect(environment.dialect());
         let options = Options { optimize: false, ..environment.options };
         let body = Body::new(statement, &binder, facts, Environment { options, ..environment })?;
         let params = body.params().into_iter().enumerate().map(|(position, wanted)| {
@@ -45,12 +45,15 @@ pub(super) fn explain(
             }
         }
     }
-    let columns = ["kind", "name", "type"].map(|name| Column { name: name.into(), datatype: Some(DataType::Text) });
+    let column = |name: &str, datatype| Column { name: name.into(), datatype: Some(datatype) };
+    let [kind, name, datatype] = ["kind", "name", "type"].map(|name| column(name, DataType::Text));
+    let columns = [kind, name, datatype, column("oid", DataType::Integer)];
     Ok(Body::Query { node: Node::Rows { rows: Arc::new(rows), width: columns.len() }, columns: columns.to_vec() })
 }
 
 fn row(kind: &str, name: &str, datatype: Option<DataType>) -> Vec<Value> {
-    vec![kind.into(), name.into(), datatype.map_or(Value::Null, |datatype| datatype.to_string().into())]
+    let oid = Value::Integer(datatype.unwrap_or(DataType::Text).oid().into());
+    vec![kind.into(), name.into(), datatype.map(|datatype| datatype.to_string()).into(), oid]
 }
 
 impl Body {
@@ -77,7 +80,7 @@ impl Body {
     /// Walks the expressions of the statement, but not the DEFAULTs and CHECKs of its table, which have no parameters.
     fn walk(&self, f: &mut dyn FnMut(usize, &Expr)) {
         let returning = match self {
-            Self::Query { node, .. } => return node.walk(0, f),
+            Self::Query { node, .. } | Self::Merge(Merge { source: node, .. }) => return node.walk(0, f),
             Self::Explain { body, .. } => return body.walk(f),
             Self::Direct(_) => return,
             Self::Insert(Insert { source, conflict, returning, .. }) => {

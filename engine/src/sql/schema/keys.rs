@@ -11,6 +11,7 @@
 //! | FLOAT | 0x30, then big-endian bits: all flipped when negative, else the sign bit; -0 is 0 |
 //! | NaN | 0x31 |
 //! | TEXT | 0x40, then the bytes, with 0x00 as 0x01 0x01 and 0x01 as 0x01 0x02; ended by 0x00 |
+//! | other types | 0x50, then the bytes of `ordered::value_into`, written like a text; these are not decoded |
 //! | NULL | 0xfe |
 //!
 //! In a descending column every byte is flipped, so NULLs come first there. No encoding is a prefix of another one,
@@ -33,6 +34,7 @@ const ZERO: u8 = 0x18;
 const FLOAT: u8 = 0x30;
 const NAN: u8 = 0x31;
 const TEXT: u8 = 0x40;
+const OTHER: u8 = 0x50;
 const NULL: u8 = 0xfe;
 
 /// The encoded primary key of a row, or its row number. It identifies the row within its table.
@@ -192,7 +194,7 @@ pub fn point(start: &[u8], columns: &[KeyColumn], equal: &[Value]) -> Option<Vec
 /// Appends the value of the column's type that equals `value`. Returns false if there is none.
 #[inline]
 pub fn equal_into(bytes: &mut Vec<u8>, value: &Value, column: &KeyColumn) -> bool {
-    if value.datatype() == Some(column.datatype) {
+    if is_of(value, column.datatype) {
         encode_into(bytes, value, column.descending);
         return true;
     }
@@ -265,15 +267,25 @@ fn as_start(end: Bound<Vec<u8>>) -> Bound<Vec<u8>> {
     }
 }
 
+/// Whether a value has the encoding of a type. The binder has checked the elements of an array.
+#[inline]
+fn is_of(value: &Value, datatype: DataType) -> bool {
+    match value {
+        Value::Integer(_) => datatype.is_integer(),
+        Value::Array(_) => datatype.is_array(),
+        other => other.datatype() == Some(datatype.widest()),
+    }
+}
+
 /// Converts a value to a column's type, unless that would change it.
 fn exactly(value: &Value, datatype: DataType) -> Option<Value> {
-    let converted = match (value, datatype) {
+    let converted = match (value, datatype.widest()) {
         (Value::Integer(n), DataType::Float) => Value::Float(*n as f64),
         // The cast saturates and truncates; the comparison below detects both.
         (Value::Float(x), DataType::Integer) => Value::Integer(*x as i64),
         (value, _) => value.clone(),
     };
-    let equal = converted.datatype() == Some(datatype) && value.compare(&converted).is_some_and(Ordering::is_eq);
+    let equal = is_of(&converted, datatype) && value.compare(&converted).is_some_and(Ordering::is_eq);
     equal.then_some(converted)
 }
 
@@ -281,12 +293,12 @@ fn exactly(value: &Value, datatype: DataType) -> Option<Value> {
 /// compare.
 fn fit(bound: &Bound<Value>, datatype: DataType, low: bool) -> Option<Bound<Value>> {
     let (Bound::Included(value) | Bound::Excluded(value)) = bound else { return Some(Bound::Unbounded) };
-    let near = match (value, datatype) {
+    let near = match (value, datatype.widest()) {
         (Value::Integer(n), DataType::Float) => Value::Float(*n as f64),
         // NaN is greater than all integers.
         (Value::Float(x), DataType::Integer) if x.is_nan() => Value::Integer(i64::MAX),
         (Value::Float(x), DataType::Integer) => Value::Integer(*x as i64),
-        (value, datatype) if value.datatype() == Some(datatype) => value.clone(),
+        (value, datatype) if is_of(value, datatype) => value.clone(),
         _ => return None,
     };
     // There is no value of the type between the bound and `near`, so only the side of `near` matters.
@@ -317,10 +329,18 @@ pub fn encode_into(bytes: &mut Vec<u8>, value: &Value, descending: bool) {
             bytes.push(TEXT);
             ordered::text_into(bytes, text);
         }
+        other => other_into(bytes, other),
     }
     if descending {
         ordered::descend(&mut bytes[start..]);
     }
+}
+
+fn other_into(bytes: &mut Vec<u8>, value: &Value) {
+    let mut content = Vec::with_capacity(32);
+    ordered::value_into(&mut content, value);
+    bytes.push(OTHER);
+    ordered::bytes_into(bytes, &content);
 }
 
 #[inline]
@@ -390,7 +410,7 @@ pub fn skip(bytes: &mut &[u8], descending: bool) -> Result<(), Error> {
         tag @ 0x10..=0x20 => 1 + usize::from(tag.abs_diff(ZERO)),
         FLOAT => 9,
         // A zero byte ends a text; those within are escaped.
-        TEXT => 1 + bytes.iter().position(|byte| byte ^ flip == 0).ok_or_else(early)?,
+        TEXT | OTHER => 1 + bytes.iter().position(|byte| byte ^ flip == 0).ok_or_else(early)?,
         _ => 1,
     };
     *bytes = bytes.get(length..).ok_or_else(early)?;

@@ -9,7 +9,7 @@ pub mod row;
 
 use serde::{Deserialize, Serialize};
 
-use super::types::{DataType, Value};
+use super::types::{DataType, Dialect, Value};
 
 pub use keys::RowKey;
 
@@ -36,6 +36,9 @@ pub struct Table {
     pub foreign_keys: Vec<ForeignKey>,
     /// The names of the tables with foreign keys to this one; perhaps its own.
     pub referenced_by: Vec<String>,
+    /// The dialect of its defaults and conditions. The catalog stores it beside the table.
+    #[serde(skip)]
+    pub dialect: Dialect,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -51,6 +54,26 @@ pub struct Column {
     pub missing: Value,
     /// No statement can name a dropped column.
     pub dropped: bool,
+    /// The catalog stores these beside the table.
+    #[serde(skip)]
+    pub details: Details,
+}
+
+/// What most columns do not have.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Details {
+    /// The precision and scale of NUMERIC, or the precision of a time type.
+    pub digits: Option<(u16, i16)>,
+    /// The name of the domain whose constraints hold.
+    pub domain: Option<String>,
+    pub identity: Option<Identity>,
+}
+
+/// GENERATED … AS IDENTITY. The default of the column names the sequence.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Identity {
+    Always,
+    ByDefault,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -107,4 +130,40 @@ pub enum Action {
     SetNull,
     /// Their columns are set to their DEFAULTs.
     SetDefault,
+}
+
+impl Table {
+    /// A table without columns.
+    pub fn new(name: &str, dialect: Dialect) -> Self {
+        let (columns, primary_key, key_name, indexes, checks, foreign_keys, referenced_by) = Default::default();
+        Self {
+            id: 0,
+            name: name.into(),
+            columns,
+            primary_key,
+            key_name,
+            indexes,
+            checks,
+            foreign_keys,
+            referenced_by,
+            dialect,
+        }
+    }
+}
+
+impl Column {
+    /// A column without constraints.
+    pub fn new(name: &str, datatype: DataType) -> Self {
+        let (max_length, default, dropped, details) = Default::default();
+        Self {
+            name: name.into(),
+            datatype,
+            max_length,
+            nullable: true,
+            default,
+            missing: Value::Null,
+            dropped,
+            details,
+        }
+    }
 }

@@ -11,6 +11,8 @@
 //! | 12 | FLOAT in 8 bytes, little-endian |
 //! | 13 to 254 | TEXT of 0 to 241 bytes |
 //! | 255 | TEXT after its length, which is encoded like the number of columns: 7 bits a byte, the low ones first |
+//!
+//! A value of another type is written like a text. Its bytes are 0xff, which begins no UTF-8, and the [`Value`] as postcard.
 
 use super::super::types::{SmolStr, Value, one_nan};
 use super::{Row, Table};
@@ -23,6 +25,7 @@ const INTEGER: u8 = 3;
 const FLOAT: u8 = 12;
 const TEXT: u8 = 13;
 const LONG: u8 = 255;
+const OTHER: u8 = 0xff;
 
 /// Encodes a row. Negative zero is stored as zero.
 pub fn encode(row: &[Value]) -> Vec<u8> {
@@ -58,15 +61,26 @@ pub fn encode_into(bytes: &mut Vec<u8>, value: &Value) {
             // All NaNs are stored with the same bits.
             bytes.extend_from_slice(&one_nan(*x).to_le_bytes());
         }
-        Value::Text(text) => {
-            if text.len() < usize::from(LONG - TEXT) {
-                bytes.push(TEXT + text.len() as u8);
-            } else {
-                bytes.push(LONG);
-                length_into(bytes, text.len());
-            }
-            bytes.extend_from_slice(text.as_bytes());
-        }
+        Value::Text(text) => content_into(bytes, text.as_bytes()),
+        other => other_into(bytes, other),
+    }
+}
+
+#[inline]
+fn content_into(bytes: &mut Vec<u8>, content: &[u8]) {
+    if content.len() < usize::from(LONG - TEXT) {
+        bytes.push(TEXT + content.len() as u8);
+    } else {
+        bytes.push(LONG);
+        length_into(bytes, content.len());
+    }
+    bytes.extend_from_slice(content);
+}
+
+fn other_into(bytes: &mut Vec<u8>, value: &Value) {
+    match postcard::to_slice(&(OTHER, value), &mut [0; 64]) {
+        Ok(short) => content_into(bytes, short),
+        Err(_) => content_into(bytes, &postcard::to_stdvec(&(OTHER, value)).expect("a vector takes any value")),
     }
 }
 
@@ -221,6 +235,8 @@ fn decode_any(bytes: &[u8], at: usize, value: &mut Value) -> Result<usize, Error
         TRUE => Value::Boolean(true),
         INTEGER..FLOAT => Value::Integer(integer(content, content.len(), content.len()).ok_or_else(early)?),
         FLOAT => Value::float(f64::from_le_bytes(content.try_into().expect("a float has eight bytes"))),
+        _ if let [OTHER, other @ ..] = content => postcard::from_bytes(other)
+            .map_err(|error| Error::Value(format!("a value in a row is damaged: {error}")))?,
         _ => match std::str::from_utf8(content) {
             Ok(text) => Value::Text(SmolStr::new(text)),
             Err(_) => return Err(Error::Value("a text in a row is not UTF-8".into())),
@@ -352,24 +368,15 @@ mod tests {
     /// A table whose columns have been added one by one, so that each has a value for older rows.
     fn table(columns: usize) -> Table {
         let column = |n: usize| Column {
-            name: format!("c{n}"),
-            datatype: DataType::Integer,
-            max_length: None,
-            nullable: true,
-            default: None,
             missing: Value::Integer(1000 + n as i64),
-            dropped: false,
+            ..Column::new(&format!("c{n}"), DataType::Integer)
         };
         Table {
             id: 1,
-            name: "t".to_string(),
             columns: (0..columns).map(column).collect(),
             primary_key: vec![0],
-            key_name: None,
             indexes: Vec::new(),
-            checks: Vec::new(),
-            foreign_keys: Vec::new(),
-            referenced_by: Vec::new(),
+            ..Table::new("t", crate::sql::types::Dialect::Orrery)
         }
     }
 

@@ -9,7 +9,7 @@ const fn unbounded(_: &Settings) -> u64 {
 }
 
 // Sorted by name, as SHOW ALL lists them.
-pub(super) const DEFINITIONS: [Definition; 20] = [
+pub(super) const DEFINITIONS: [Definition; 22] = [
     Definition {
         name: "application_name",
         form: Form::Text(|values| &mut values.application_name),
@@ -28,7 +28,7 @@ pub(super) const DEFINITIONS: [Definition; 20] = [
     Definition {
         name: "datestyle",
         form: Form::Fixed(&["ISO, MDY", "ISO"]),
-        about: "Has no effect: there are no date types.",
+        about: "Dates are shown as in ISO 8601, and 1/2/2003 is in January.",
     },
     Definition {
         name: "default_transaction_isolation",
@@ -41,6 +41,11 @@ pub(super) const DEFINITIONS: [Definition; 20] = [
         about: "Whether transactions are read-only by default.",
     },
     Definition {
+        name: "dialect",
+        form: Form::Dialect,
+        about: "postgresql, or orrery: all integers and floats have 64 bits, and 0.1 is a float.",
+    },
+    Definition {
         name: "extra_float_digits",
         form: Form::Fixed(&["1", "2", "3"]),
         about: "Has no effect: floats are shown with the fewest digits that identify them.",
@@ -51,6 +56,7 @@ pub(super) const DEFINITIONS: [Definition; 20] = [
         about: "Which transactions wait for the rows that they write: on (all), read committed, or off.",
     },
     Definition { name: "integer_datetimes", form: Form::Fixed(&["on"]), about: "Always on; for client compatibility." },
+    Definition { name: "intervalstyle", form: Form::Fixed(&["postgres"]), about: "How intervals are shown." },
     Definition {
         name: "lock_timeout",
         form: Form::Number(Number {
@@ -134,8 +140,8 @@ pub(super) const DEFINITIONS: [Definition; 20] = [
     },
     Definition {
         name: "timezone",
-        form: Form::Fixed(&["UTC", "GMT", "Etc/UTC"]),
-        about: "Has no effect: there are no time types.",
+        form: Form::Zone,
+        about: "The time zone in which timestamps with a time zone are read and shown.",
     },
     Definition {
         name: "work_mem",

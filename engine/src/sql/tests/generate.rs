@@ -75,7 +75,7 @@ pub(super) fn value(u: &mut Unstructured<'_>, datatype: DataType) -> Result<Valu
         Boolean => Value::Boolean(u.arbitrary()?),
         Integer => Value::Integer(if u.ratio(2, 3)? { u.int_in_range(-2..=4)? } else { *u.choose(&INTEGERS)? }),
         Float => Value::float(if u.ratio(1, 2)? { u.int_in_range(-2..=4)? as f64 / 2.0 } else { *u.choose(&FLOATS)? }),
-        Text | DataType::Array(_) => Value::from(*u.choose(&TEXTS)?),
+        _ => Value::from(*u.choose(&TEXTS)?),
     })
 }
 
@@ -163,11 +163,11 @@ impl Generator<'_, '_> {
                 self.binary(op, a, b, depth)?
             }
             (5, Text) => Expr::Call(self.u.choose(&["UPPER", "LOWER"])?, vec![self.expr(Text, depth)?]),
-            (_, Text | DataType::Array(_)) => {
+            (_, Boolean) => self.condition(depth)?,
+            _ => {
                 let other = *self.u.choose(&TYPES)?;
                 self.binary("||", Text, other, depth)?
             }
-            (_, Boolean) => self.condition(depth)?,
         })
     }
 
@@ -437,7 +437,7 @@ impl Expr {
             Self::Literal(Value::Integer(n)) => format!("({n})"),
             Self::Literal(value @ Value::Float(x)) if x.is_nan() || x.is_infinite() => parameter(value, params),
             Self::Literal(Value::Float(x)) => format!("({x:?})"),
-            Self::Literal(Value::Text(text)) => format!("'{text}'"),
+            Self::Literal(text) => format!("'{text}'"),
             Self::Column(_, name, _) => (*name).to_string(),
             Self::Unary(op, expr) => format!("({op} {})", expr.sql(params)),
             Self::Binary(op, a, b) => format!("({} {op} {})", a.sql(params), b.sql(params)),

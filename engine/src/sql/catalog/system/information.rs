@@ -1,6 +1,6 @@
 //! `information_schema`: what standard SQL says about tables. It lists user objects only.
 
-use super::super::super::schema::{Action, Column, ForeignKey};
+use super::super::super::schema::{Action, Column, Details, ForeignKey, Identity};
 use super::super::super::types::{DataType, Value};
 use super::super::{Relation, View};
 use super::keys::{Constraint, What, constraints_of};
@@ -20,6 +20,7 @@ pub fn rows(table: &str) -> fn(&Listing) -> Vec<Known> {
             };
             [SCHEMA, "information_schema", "pg_catalog"].map(row).to_vec()
         },
+        "sequences" => super::definitions::standard_sequences,
         "table_constraints" => constraints,
         "tables" => tables,
         "views" => views,
@@ -66,47 +67,65 @@ fn columns(listing: &Listing) -> Vec<Known> {
     let mut rows = Vec::new();
     for table in listing.tables() {
         let columns = table.columns.iter().filter(|column| !column.dropped);
-        rows.extend(columns.zip(1..).map(|(column, position)| self::column(&table.name, position, column)));
+        rows.extend(columns.zip(1..).map(|(column, position)| self::column(listing, &table.name, position, column)));
     }
     for (view, types) in listing.views() {
-        rows.extend(view.columns.iter().zip(types).zip(1..).map(|((name, datatype), position)| {
-            let (name, datatype) = (name.clone(), *datatype);
-            let (max_length, nullable, default, missing, dropped) = (None, true, None, Value::Null, false);
-            let column = Column { name, datatype, max_length, nullable, default, missing, dropped };
-            self::column(&view.name, position, &column)
-        }));
+        rows.extend(
+            view.columns.iter().zip(types).zip(1..).map(|((name, datatype), position)| {
+                column(listing, &view.name, position, &Column::new(name, *datatype))
+            }),
+        );
     }
     rows
 }
 
-fn column(table: &str, position: i64, column: &Column) -> Known {
-    let (of, _) = types::of(column.datatype, column.max_length);
+fn column(listing: &Listing, table: &str, position: i64, column: &Column) -> Known {
+    let (of, Details { digits, domain, identity }) = (types::base(&listing.own_types, column), &column.details);
+    let datatype = match column.datatype {
+        DataType::Array(_) => "ARRAY",
+        DataType::Enum(_) => "USER-DEFINED",
+        _ => &of.sql,
+    };
     let mut row = table_name(table);
     row.extend([
         ("column_name", column.name.as_str().into()),
         ("ordinal_position", position.into()),
-        ("column_default", column.default.as_deref().map_or(Value::Null, Value::from)),
+        ("column_default", column.default.as_deref().filter(|_| identity.is_none()).into()),
         ("is_nullable", yes(column.nullable)),
-        ("data_type", if matches!(column.datatype, DataType::Array(_)) { "ARRAY" } else { &of.sql }.into()),
+        ("data_type", datatype.into()),
     ]);
     if let Some(length) = column.max_length {
         row.push(("character_maximum_length", (length as i64).into()));
     }
-    match column.datatype {
-        DataType::Integer => {
-            row.extend([("numeric_precision", 64.into()), ("numeric_precision_radix", 2.into())]);
-            row.push(("numeric_scale", 0.into()));
+    let (precision, scale) = digits.map(|(precision, scale)| (i64::from(precision), i64::from(scale))).unzip();
+    let figures = match column.datatype {
+        integer if integer.is_integer() => [Some(8 * of.length), Some(2), Some(0), None],
+        DataType::Real => [Some(24), Some(2), None, None],
+        DataType::Float => [Some(53), Some(2), None, None],
+        DataType::Numeric => [precision, Some(10), scale, None],
+        DataType::Date => [None, None, None, Some(0)],
+        DataType::Time | DataType::Timestamp | DataType::TimestampTz | DataType::Interval => {
+            [None, None, None, precision.or(Some(6))]
         }
-        DataType::Float => row.extend([("numeric_precision", 53.into()), ("numeric_precision_radix", 2.into())]),
-        _ => {}
-    }
+        _ => [None; 4],
+    };
+    row.extend(
+        ["numeric_precision", "numeric_precision_radix", "numeric_scale", "datetime_precision"]
+            .into_iter()
+            .zip(figures.map(Value::from)),
+    );
     row.extend([
+        ("domain_name", domain.as_deref().into()),
         ("udt_catalog", DATABASE.into()),
-        ("udt_schema", "pg_catalog".into()),
+        ("udt_schema", if of.oid < super::FIRST { "pg_catalog" } else { SCHEMA }.into()),
         ("udt_name", of.name.as_str().into()),
         ("dtd_identifier", position.to_string().into()),
         ("is_self_referencing", yes(false)),
-        ("is_identity", yes(false)),
+        ("is_identity", yes(identity.is_some())),
+        (
+            "identity_generation",
+            identity.map(|identity| if identity == Identity::Always { "ALWAYS" } else { "BY DEFAULT" }).into(),
+        ),
         ("is_generated", "NEVER".into()),
     ]);
     row

@@ -90,6 +90,14 @@ fn operators(datatype: DataType) -> i64 {
         DataType::Float => 3_123,
         DataType::Text => 3_126,
         DataType::Array(_) => 397,
+        DataType::Int2 => 1_979,
+        DataType::Int4 => 1_978,
+        DataType::Date => 3_122,
+        DataType::Numeric => 3_125,
+        DataType::TimestampTz => 3_127,
+        DataType::Timestamp => 3_128,
+        // PostgreSQL has no fixed OIDs for the others.
+        _ => 0,
     }
 }
 

@@ -53,5 +53,5 @@ pub fn blocking(listing: &Listing, session: &Value) -> Value {
 
 fn sessions<'o>(owners: impl Iterator<Item = &'o Owner>) -> Value {
     let sessions: BTreeSet<u64> = owners.map(|owner| owner.session).collect();
-    format!("{{{}}}", sessions.iter().map(ToString::to_string).collect::<Vec<_>>().join(",")).into()
+    Value::Array(sessions.into_iter().map(|session| Value::Integer(session as i64)).collect())
 }

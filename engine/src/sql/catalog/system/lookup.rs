@@ -28,12 +28,14 @@ pub static FUNCTIONS: &[Scalar] = &[
     }),
     Scalar::of_catalog("regclass", &[INTEGER], Text, |listing, args| Ok(by_oid(args, |oid| name(listing, oid)))),
     Scalar::of_catalog("to_regclass", &[TEXT], Integer, |listing, args| Ok(relation(listing, args))),
-    Scalar::new("regtype", &[TEXT], Integer, |args| match datatype(args) {
+    Scalar::of_catalog("regtype", &[TEXT], Integer, |listing, args| match datatype(listing, args) {
         Value::Null => Err(Error::new(SqlState::UNDEFINED_OBJECT, format!("there is no type {}", shown(args)))),
         found => Ok(found),
     }),
-    Scalar::new("regtype", &[INTEGER], Text, |args| Ok(by_oid(args, |oid| Some(types::format(oid, None))))),
-    Scalar::new("to_regtype", &[TEXT], Integer, |args| Ok(datatype(args))),
+    Scalar::of_catalog("regtype", &[INTEGER], Text, |listing, args| {
+        Ok(by_oid(args, |oid| Some(types::format(listing, oid, None))))
+    }),
+    Scalar::of_catalog("to_regtype", &[TEXT], Integer, |listing, args| Ok(datatype(listing, args))),
     Scalar::new("regnamespace", &[TEXT], Integer, |args| named("schema", args, &SCHEMAS)),
     Scalar::new("regnamespace", &[INTEGER], Text, |args| {
         Ok(by_oid(args, |oid| SCHEMAS.iter().find(|(other, _)| *other == oid).map(|(_, name)| (*name).to_string())))
@@ -48,10 +50,10 @@ pub static FUNCTIONS: &[Scalar] = &[
     Scalar::of_catalog("regproc", &[INTEGER], Text, |listing, args| {
         Ok(by_oid(args, |oid| signature(listing, oid).map(|(name, ..)| name.to_string())))
     }),
-    Scalar::new("format_type", &[INTEGER, INTEGER], Text, |args| match args {
+    Scalar::of_catalog("format_type", &[INTEGER, INTEGER], Text, |listing, args| match args {
         [Value::Integer(oid), modifier] => {
             let modifier = if let Value::Integer(modifier) = modifier { Some(*modifier) } else { None };
-            Ok(types::format(*oid, modifier).into())
+            Ok(types::format(listing, *oid, modifier).into())
         }
         _ => Ok(Value::Null),
     })
@@ -121,7 +123,7 @@ fn named(kind: &str, args: &[&Value], list: &[(i64, &str)]) -> Result<Value, Err
 }
 
 /// Splits a name that may have a schema and quotes.
-fn parts(name: &str) -> (Option<String>, String) {
+pub fn parts(name: &str) -> (Option<String>, String) {
     let (mut parts, mut within) = (vec![String::new()], false);
     let mut chars = name.trim().chars().peekable();
     while let Some(c) = chars.next() {
@@ -155,8 +157,9 @@ fn relation(listing: &Listing, args: &[&Value]) -> Value {
 }
 
 fn user_relation(listing: &Listing, name: &str) -> Option<i64> {
+    let sequence = || listing.definitions.sequences.iter().find(|of| of.name == name).map(|of| oid(of.id));
     let index = || listing.tables().flat_map(keys).find(|key| key.name == name).map(|key| key.oid);
-    listing.relations.get(name).map(|relation| oid(relation.id())).or_else(index)
+    listing.relations.get(name).map(|relation| oid(relation.id())).or_else(index).or_else(sequence)
 }
 
 /// The name of a table, view or index, with its schema if that is not in the search path.
@@ -165,6 +168,9 @@ fn name(listing: &Listing, wanted: i64) -> Option<String> {
         let schema = if wanted < INFORMATION { String::new() } else { format!("{}.", table.schema) };
         return Some(format!("{schema}{}", table.name));
     }
+    if let Some(sequence) = listing.definitions.sequences.iter().find(|sequence| oid(sequence.id) == wanted) {
+        return Some(quote::name(&sequence.name));
+    }
     match listing.owner(wanted)? {
         Relation::View(view) => (wanted == oid(view.id)).then(|| quote::name(&view.name)),
         Relation::Table(table) if wanted == oid(table.id) => Some(quote::name(&table.name)),
@@ -172,11 +178,11 @@ fn name(listing: &Listing, wanted: i64) -> Option<String> {
     }
 }
 
-fn datatype(args: &[&Value]) -> Value {
+fn datatype(listing: &Listing, args: &[&Value]) -> Value {
     match args {
         [Value::Text(name)] => match name.trim().parse() {
             Ok(oid) => Value::Integer(oid),
-            Err(_) => types::of_sql(name).map_or(Value::Null, |of| Value::Integer(of.oid)),
+            Err(_) => types::of_sql(listing, name).map_or(Value::Null, |of| Value::Integer(of.oid)),
         },
         _ => Value::Null,
     }

@@ -6,6 +6,7 @@
 //! Object identifiers (OIDs) are computed, not stored. Each table owns a block of them, in which its indexes, DEFAULTs,
 //! CHECKs and foreign keys have fixed offsets. A view uses only the first OID of its block.
 
+mod definitions;
 mod globals;
 mod information;
 mod keys;
@@ -23,11 +24,12 @@ use super::super::functions::Scalar;
 use super::super::schema::{Index, Table};
 use super::super::settings::Shown;
 use super::super::types::{DataType, Value};
-use super::{Relation, View};
+use super::{Definitions, Relation, View};
 use crate::locks::Entry;
 
-pub use lookup::FUNCTIONS;
+pub use lookup::{FUNCTIONS, parts as name_parts};
 pub use tables::SystemTable;
+pub(in super::super) use types::{type_in_catalog, type_in_sql};
 
 /// The name of the only database.
 const DATABASE: &str = "orrery";
@@ -65,6 +67,9 @@ pub struct Listing {
     names: BTreeMap<u32, String>,
     /// The types of the columns of each view, by its name.
     types: BTreeMap<String, Vec<DataType>>,
+    definitions: Definitions,
+    /// The types of its enums and domains.
+    own_types: Vec<types::Type>,
     functions: Vec<&'static Scalar>,
     settings: Vec<Shown>,
     locks: Arc<[Entry]>,
@@ -75,12 +80,22 @@ impl Listing {
     pub(in super::super) fn new(
         relations: BTreeMap<String, Relation>,
         types: BTreeMap<String, Vec<DataType>>,
+        definitions: Definitions,
         functions: Vec<&'static Scalar>,
         settings: Vec<Shown>,
         locks: Option<Arc<[Entry]>>,
     ) -> Self {
         let names = relations.iter().map(|(name, relation)| (relation.id(), name.clone())).collect();
-        Self { relations, names, types, functions, settings, locks: locks.unwrap_or_default() }
+        Self {
+            relations,
+            names,
+            types,
+            own_types: types::own(&definitions),
+            definitions,
+            functions,
+            settings,
+            locks: locks.unwrap_or_default(),
+        }
     }
 
     fn tables(&self) -> impl Iterator<Item = &Table> {
@@ -128,6 +143,9 @@ impl SystemTable {
             (_, "pg_attribute") => relations::attributes,
             (_, "pg_class") => relations::classes,
             (_, "pg_constraint") => keys::constraints,
+            (_, "pg_enum") => definitions::labels,
+            (_, "pg_sequence") => definitions::sequences,
+            (_, "pg_sequences") => definitions::named_sequences,
             (_, "pg_index") => keys::indexes,
             (_, "pg_indexes") => keys::definitions,
             (_, "pg_locks") => locks::rows,

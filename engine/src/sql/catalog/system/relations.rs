@@ -1,5 +1,6 @@
 //! Tables, views, their columns and defaults. System tables are listed like others.
 
+use super::super::super::schema::{Column, Identity};
 use super::super::super::types::{DataType, Value};
 use super::super::View;
 use super::keys::{Key, keys};
@@ -66,6 +67,9 @@ pub fn classes(listing: &Listing) -> Vec<Known> {
     }
     let views = listing.views().map(|(view, _)| Class::new(oid(view.id), &view.name, "v", view.columns.len()).row());
     rows.extend(views);
+    rows.extend(
+        listing.definitions.sequences.iter().map(|sequence| Class::new(oid(sequence.id), &sequence.name, "S", 3).row()),
+    );
     let system = TABLES.iter().map(|table| {
         let (schema, kind) = place(table);
         Class { schema, ..Class::new(table.oid, table.name, kind, table.columns.len()) }.row()
@@ -96,11 +100,12 @@ struct Attribute<'n> {
     relation: i64,
     name: &'n str,
     /// The type, and its modifier.
-    of: (&'static Type, i64),
+    of: (&'n Type, i64),
     /// Counted from 0.
     position: usize,
     nullable: bool,
     default: bool,
+    identity: Option<Identity>,
     dropped: bool,
 }
 
@@ -118,6 +123,10 @@ impl Attribute<'_> {
             ("attstorage", if of.length == -1 { "x" } else { "p" }.into()),
             ("attnotnull", (!self.nullable).into()),
             ("atthasdef", self.default.into()),
+            (
+                "attidentity",
+                self.identity.map_or("", |identity| if identity == Identity::Always { "a" } else { "d" }).into(),
+            ),
             ("attisdropped", self.dropped.into()),
             ("attislocal", true.into()),
             ("attcollation", of.collation.into()),
@@ -135,10 +144,11 @@ pub fn attributes(listing: &Listing) -> Vec<Known> {
             let attribute = Attribute {
                 relation: oid(table.id),
                 name: if column.dropped { &dropped } else { &column.name },
-                of: types::of(column.datatype, column.max_length),
+                of: types::of(listing, column),
                 position,
                 nullable: column.nullable,
-                default: column.default.is_some(),
+                default: column.default.is_some() && column.details.identity.is_none(),
+                identity: column.details.identity,
                 dropped: column.dropped,
             };
             rows.push(attribute.row());
@@ -146,17 +156,15 @@ pub fn attributes(listing: &Listing) -> Vec<Known> {
         for Key { oid, columns, .. } in keys(table) {
             rows.extend(columns.into_iter().enumerate().map(|(position, (column, _))| {
                 let column = &table.columns[column];
-                plain(oid, &column.name, types::of(column.datatype, column.max_length), position).row()
+                plain(oid, &column.name, types::of(listing, column), position).row()
             }));
         }
     }
     for (view, types) in listing.views() {
         let columns = view.columns.iter().zip(types).enumerate();
-        rows.extend(
-            columns.map(|(position, (name, datatype))| {
-                plain(oid(view.id), name, types::of(*datatype, None), position).row()
-            }),
-        );
+        rows.extend(columns.map(|(position, (name, datatype))| {
+            plain(oid(view.id), name, types::of(listing, &Column::new("", *datatype)), position).row()
+        }));
     }
     for table in TABLES.iter() {
         rows.extend(table.columns.iter().enumerate().map(|(position, column)| {
@@ -167,14 +175,15 @@ pub fn attributes(listing: &Listing) -> Vec<Known> {
     rows
 }
 
-fn plain<'n>(relation: i64, name: &'n str, of: (&'static Type, i64), position: usize) -> Attribute<'n> {
-    Attribute { relation, name, of, position, nullable: true, default: false, dropped: false }
+fn plain<'n>(relation: i64, name: &'n str, of: (&'n Type, i64), position: usize) -> Attribute<'n> {
+    Attribute { relation, name, of, position, nullable: true, default: false, identity: None, dropped: false }
 }
 
 /// `pg_attrdef`.
 pub fn defaults(listing: &Listing) -> Vec<Known> {
     let of_table = |table: &Table| {
-        let columns = table.columns.iter().enumerate().filter(|(_, column)| !column.dropped);
+        let columns =
+            table.columns.iter().enumerate().filter(|(_, column)| !column.dropped && column.details.identity.is_none());
         let with_default = columns.filter_map(|(position, column)| {
             let (default, number) = (column.default.as_deref()?, position as i64 + 1);
             Some(vec![

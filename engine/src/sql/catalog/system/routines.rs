@@ -57,7 +57,7 @@ fn row(routine: &Routine<'_>) -> Known {
 
 fn type_of(argument: Argument) -> &'static Type {
     let name = match argument {
-        Argument::Is(datatype) => return types::of(datatype, None).0,
+        Argument::Is(datatype) => return types::built_in(datatype),
         Argument::Any | Argument::Common => "anyelement",
         Argument::Array => "anyarray",
     };
@@ -65,7 +65,7 @@ fn type_of(argument: Argument) -> &'static Type {
 }
 
 fn result(function: &Scalar) -> &'static Type {
-    function.returns().map_or_else(|| type_of(Argument::Common), |datatype| types::of(datatype, None).0)
+    function.returns().map_or_else(|| type_of(Argument::Common), types::built_in)
 }
 
 /// The name, the arguments and the result of a function as SQL; `None` if there is no such function.

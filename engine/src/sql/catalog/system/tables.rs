@@ -38,7 +38,9 @@ impl SystemTable {
     pub fn row(&self, known: Known) -> Vec<Value> {
         let mut known = known.into_iter().peekable();
         let value = |column: &SystemColumn| {
-            known.next_if(|(name, _)| *name == column.name).map_or_else(|| column.absent(), |(_, value)| value)
+            known
+                .next_if(|(name, _)| *name == column.name)
+                .map_or_else(|| column.absent(), |(_, value)| column.typed(value))
         };
         let row = self.columns.iter().map(value).collect();
         debug_assert!(known.peek().is_none(), "{} does not have {:?} in this place", self.name, known.peek());
@@ -55,13 +57,20 @@ impl SystemColumn {
 
     /// The value of a column about which nothing is known.
     fn absent(&self) -> Value {
-        match self.of.datatype {
+        match self.of.datatype.widest() {
             _ if self.nullable => Value::Null,
             DataType::Boolean => Value::Boolean(false),
             DataType::Integer => Value::Integer(0),
             DataType::Float => Value::Float(0.0),
+            DataType::Real => Value::Real(0.0),
+            DataType::Array(_) => Value::Array([].into()),
             DataType::Text => "".into(),
-            DataType::Array(_) => "{}".into(),
+            _ => Value::Null,
         }
+    }
+
+    /// Rows can give any value as its text.
+    fn typed(&self, value: Value) -> Value {
+        value.cast(self.of.datatype.widest()).expect("it fits its column")
     }
 }

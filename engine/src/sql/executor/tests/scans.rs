@@ -17,15 +17,7 @@ use crate::storage::Memory;
 /// A table of integers, floats and texts, with an index on the latter two, and a unique one on the float.
 pub(super) fn table(numbered: bool) -> Table {
     let types = [("a", DataType::Integer), ("b", DataType::Float), ("c", DataType::Text)];
-    let column = |(name, datatype): (&str, DataType)| Column {
-        name: name.to_string(),
-        datatype,
-        max_length: None,
-        nullable: true,
-        default: None,
-        missing: Value::Null,
-        dropped: false,
-    };
+    let column = |(name, datatype): (&str, DataType)| Column::new(name, datatype);
     let index = |id: u32, columns: &[(usize, bool)], unique| Index {
         id,
         name: format!("index {id}"),
@@ -35,14 +27,10 @@ pub(super) fn table(numbered: bool) -> Table {
     };
     Table {
         id: 7,
-        name: "t".to_string(),
         columns: types.into_iter().map(column).collect(),
         primary_key: if numbered { vec![] } else { vec![0] },
-        key_name: None,
         indexes: vec![index(0, &[(2, false), (1, true)], false), index(1, &[(1, true)], true)],
-        checks: Vec::new(),
-        foreign_keys: Vec::new(),
-        referenced_by: Vec::new(),
+        ..Table::new("t", crate::sql::types::Dialect::Orrery)
     }
 }
 

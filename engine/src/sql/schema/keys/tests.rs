@@ -181,15 +181,7 @@ fn ranges_hold_what_compares_so() {
 }
 
 fn table() -> Table {
-    let column = |name: &str, datatype| Column {
-        name: name.to_string(),
-        datatype,
-        max_length: None,
-        nullable: true,
-        default: None,
-        missing: Value::Null,
-        dropped: false,
-    };
+    let column = |name: &str, datatype| Column::new(name, datatype);
     let index = |id, unique| Index {
         id,
         name: format!("index {id}"),
@@ -199,14 +191,10 @@ fn table() -> Table {
     };
     Table {
         id: 300,
-        name: "t".to_string(),
         columns: vec![column("a", DataType::Integer), column("b", DataType::Float)],
         primary_key: vec![0],
-        key_name: None,
         indexes: vec![index(0, true), index(1, false)],
-        checks: Vec::new(),
-        foreign_keys: Vec::new(),
-        referenced_by: Vec::new(),
+        ..Table::new("t", crate::sql::types::Dialect::Orrery)
     }
 }
 

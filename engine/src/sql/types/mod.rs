@@ -1,14 +1,27 @@
 //! SQL values and their types.
 
+mod cast;
+mod composite;
+mod datatype;
+mod float;
+pub mod json;
+mod numeric;
+pub mod time;
+
 use std::cmp::Ordering;
 use std::fmt;
+use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 pub use smol_str::SmolStr;
 
-use super::error::{Error, SqlState};
-use super::functions;
+pub use composite::{Label, Record};
+pub use datatype::{DataType, Dialect, Element};
+pub use json::Jsonb;
+pub use numeric::Numeric;
+pub use time::{Date, Interval, Time, Timestamp, TimestampTz, Zone};
 
+/// Rows and the log store a variant as its position in this list, so new variants go to the end.
 #[derive(Debug, Serialize, Deserialize)]
 pub enum Value {
     /// Unknown or absent. It fits every type.
@@ -18,29 +31,25 @@ pub enum Value {
     Float(f64),
     /// UTF-8. Short texts are stored inline, and copies of a long one share its allocation.
     Text(SmolStr),
+    Real(f32),
+    Date(Date),
+    Time(Time),
+    Timestamp(Timestamp),
+    TimestampTz(TimestampTz),
+    Interval(Interval),
+    Uuid([u8; 16]),
+    Numeric(Numeric),
+    Bytes(Arc<[u8]>),
+    /// Valid JSON, as it was written.
+    Json(Arc<str>),
+    Jsonb(Arc<Jsonb>),
+    Enum(Arc<Label>),
+    /// One dimension, counted from 1.
+    Array(Arc<[Self]>),
+    Record(Arc<Record>),
 }
 
-/// The type of a column or an expression.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub enum DataType {
-    Boolean,
-    /// 64 bits, signed.
-    Integer,
-    /// IEEE 754, 64 bits.
-    Float,
-    Text,
-    /// An array, as a text in PostgreSQL's notation: `{1,2}`. No column of a table has this type.
-    Array(Element),
-}
-
-/// The type of the elements of an array.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub enum Element {
-    Boolean,
-    Integer,
-    Float,
-    Text,
-}
+const _: () = assert!(size_of::<Value>() == 24, "larger values would slow down every query");
 
 /// An output column.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -72,7 +81,9 @@ impl PartialEq for Value {
             (Self::Integer(a), Self::Integer(b)) => a == b,
             (Self::Float(a), Self::Float(b)) => a.total_cmp(b).is_eq(),
             (Self::Text(a), Self::Text(b)) => a == b,
-            _ => false,
+            (Self::Null | Self::Boolean(_) | Self::Integer(_) | Self::Float(_) | Self::Text(_), _) => false,
+            // 1.0 and 1.00 are equal, but not identical.
+            (a, b) => a.compare(b) == Some(Ordering::Equal) && a.to_string() == b.to_string(),
         }
     }
 }
@@ -93,6 +104,20 @@ impl Value {
             Self::Integer(n) => Self::Integer(*n),
             Self::Float(x) => Self::Float(*x),
             Self::Text(text) => Self::Text(text.clone()),
+            Self::Real(value) => Self::Real(*value),
+            Self::Date(value) => Self::Date(*value),
+            Self::Time(value) => Self::Time(*value),
+            Self::Timestamp(value) => Self::Timestamp(*value),
+            Self::TimestampTz(value) => Self::TimestampTz(*value),
+            Self::Interval(value) => Self::Interval(*value),
+            Self::Uuid(value) => Self::Uuid(*value),
+            Self::Numeric(value) => Self::Numeric(value.clone()),
+            Self::Bytes(value) => Self::Bytes(value.clone()),
+            Self::Json(value) => Self::Json(value.clone()),
+            Self::Jsonb(value) => Self::Jsonb(value.clone()),
+            Self::Enum(value) => Self::Enum(value.clone()),
+            Self::Array(value) => Self::Array(value.clone()),
+            Self::Record(value) => Self::Record(value.clone()),
         }
     }
 
@@ -105,7 +130,7 @@ impl Value {
     /// it as a whole, and the processor stalls on that copy until the pieces are written.
     #[inline]
     pub(crate) fn set_integer(&mut self, n: i64) {
-        if let Self::Text(_) = self {
+        if !matches!(self, Self::Null | Self::Integer(_)) {
             *self = Self::Null;
         }
         std::mem::forget(std::mem::replace(self, Self::Integer(n)));
@@ -116,7 +141,17 @@ impl Value {
         std::mem::replace(self, Self::Null)
     }
 
-    /// Returns `None` for NULL.
+    /// How many bytes the value has outside of itself, roughly.
+    #[inline]
+    pub(crate) fn heap_size(&self) -> usize {
+        match self {
+            Self::Null | Self::Boolean(_) | Self::Integer(_) | Self::Float(_) => 0,
+            Self::Text(text) => text.len(),
+            other => composite::heap_size(other),
+        }
+    }
+
+    /// The widest type that has this value. Returns `None` for NULL.
     pub fn datatype(&self) -> Option<DataType> {
         match self {
             Self::Null => None,
@@ -124,6 +159,20 @@ impl Value {
             Self::Integer(_) => Some(DataType::Integer),
             Self::Float(_) => Some(DataType::Float),
             Self::Text(_) => Some(DataType::Text),
+            Self::Real(_) => Some(DataType::Real),
+            Self::Date(_) => Some(DataType::Date),
+            Self::Time(_) => Some(DataType::Time),
+            Self::Timestamp(_) => Some(DataType::Timestamp),
+            Self::TimestampTz(_) => Some(DataType::TimestampTz),
+            Self::Interval(_) => Some(DataType::Interval),
+            Self::Uuid(_) => Some(DataType::Uuid),
+            Self::Numeric(_) => Some(DataType::Numeric),
+            Self::Bytes(_) => Some(DataType::Bytes),
+            Self::Json(_) => Some(DataType::Json),
+            Self::Jsonb(_) => Some(DataType::Jsonb),
+            Self::Record(_) => Some(DataType::Record),
+            Self::Enum(label) => Some(DataType::Enum(label.of)),
+            Self::Array(values) => values.iter().find_map(Self::datatype).unwrap_or(DataType::Text).array(),
         }
     }
 
@@ -137,63 +186,35 @@ impl Value {
             (Self::Integer(a), Self::Float(b)) => Some(compare_integer_float(*a, *b)),
             (Self::Float(a), Self::Integer(b)) => Some(compare_integer_float(*b, *a).reverse()),
             (Self::Text(a), Self::Text(b)) => Some(a.cmp(b)),
-            _ => None,
+            _ => self.compare_other(other),
         }
+    }
+
+    /// Apart from [`Value::compare`], so that the common cases stay small enough to inline.
+    #[inline(never)]
+    fn compare_other(&self, other: &Self) -> Option<Ordering> {
+        Some(match (self, other) {
+            (Self::Real(a), Self::Real(b)) => a.partial_cmp(b).unwrap_or_else(|| a.is_nan().cmp(&b.is_nan())),
+            (Self::Date(a), Self::Date(b)) => a.cmp(b),
+            (Self::Time(a), Self::Time(b)) => a.cmp(b),
+            (Self::Timestamp(a), Self::Timestamp(b)) => a.cmp(b),
+            (Self::TimestampTz(a), Self::TimestampTz(b)) => a.cmp(b),
+            (Self::Interval(a), Self::Interval(b)) => a.cmp(b),
+            (Self::Uuid(a), Self::Uuid(b)) => a.cmp(b),
+            (Self::Numeric(a), Self::Numeric(b)) => a.cmp(b),
+            (Self::Bytes(a), Self::Bytes(b)) => a.cmp(b),
+            (Self::Json(a), Self::Json(b)) => a.cmp(b),
+            (Self::Jsonb(a), Self::Jsonb(b)) => a.cmp(b),
+            (Self::Enum(a), Self::Enum(b)) => a.order.total_cmp(&b.order),
+            (Self::Array(a), Self::Array(b)) => composite::compare(a, b)?,
+            (Self::Record(a), Self::Record(b)) => composite::compare(&a.values, &b.values)?,
+            _ => return None,
+        })
     }
 
     /// The order of ORDER BY for two values of one type that are not NULL. It agrees with [`Value::compare`].
     pub fn sort_order(&self, other: &Self) -> Ordering {
         self.compare(other).unwrap_or(Ordering::Equal)
-    }
-
-    /// Converts to another type, as CAST does.
-    pub fn cast(self, to: DataType) -> Result<Self, Error> {
-        let out_of_range = |x: &dyn fmt::Display| {
-            Error::new(SqlState::NUMERIC_OUT_OF_RANGE, format!("{x} is out of the range of INTEGER"))
-        };
-        Ok(match (self, to) {
-            (Self::Null, _) => Self::Null,
-            (value, to) if value.datatype() == Some(to) => value,
-            (Self::Integer(n), DataType::Float) => Self::Float(n as f64),
-            (Self::Integer(n), DataType::Boolean) => Self::Boolean(n != 0),
-            (Self::Boolean(b), DataType::Integer) => Self::Integer(b.into()),
-            (Self::Float(x), DataType::Integer) => {
-                // As in PostgreSQL, halves are rounded to the even neighbor.
-                let rounded = x.round_ties_even();
-                // 2^63 is the first float above the range. -2^63 is within it.
-                if (-9_223_372_036_854_775_808.0..9_223_372_036_854_775_808.0).contains(&rounded) {
-                    Self::Integer(rounded as i64)
-                } else {
-                    return Err(out_of_range(&Self::Float(x)));
-                }
-            }
-            (Self::Text(text), DataType::Integer) => {
-                use std::num::IntErrorKind::{NegOverflow, PosOverflow};
-                // A number that is too large gets another error than a text that is no number.
-                if text.trim().parse::<i64>().is_err_and(|error| matches!(error.kind(), NegOverflow | PosOverflow)) {
-                    return Err(out_of_range(&text));
-                }
-                Self::Integer(parse(&text, to, |text| text.parse().ok())?)
-            }
-            (Self::Text(text), DataType::Float) => Self::float(parse(&text, to, |text| text.parse().ok())?),
-            (Self::Text(text), DataType::Boolean) => {
-                // As in PostgreSQL, unique prefixes are accepted.
-                Self::Boolean(parse(&text, to, |text| match text.to_ascii_lowercase().as_str() {
-                    "t" | "tr" | "tru" | "true" | "y" | "ye" | "yes" | "on" | "1" => Some(true),
-                    "f" | "fa" | "fal" | "fals" | "false" | "n" | "no" | "of" | "off" | "0" => Some(false),
-                    _ => None,
-                })?)
-            }
-            (value, DataType::Text) => match value {
-                Self::Boolean(b) => if b { "true" } else { "false" }.into(),
-                value => value.to_string().into(),
-            },
-            (value @ (Self::Float(_) | Self::Boolean(_)), to) | (value @ Self::Integer(_), to @ DataType::Array(_)) => {
-                return Err(Error::new(SqlState::DATATYPE_MISMATCH, format!("cannot cast {value} to {to}")));
-            }
-            (Self::Text(text), DataType::Array(element)) => functions::array(&text, element.into())?,
-            (value, to) => unreachable!("{value} is of type {to}"),
-        })
     }
 }
 
@@ -205,12 +226,6 @@ pub(in crate::sql) fn one_nan(x: f64) -> f64 {
     let bits = x.to_bits();
     // Without the sign bit, only NaNs are above infinity.
     f64::from_bits(if bits & !(1 << 63) > INFINITY { NAN } else { bits })
-}
-
-fn parse<T>(text: &str, to: DataType, parse: impl Fn(&str) -> Option<T>) -> Result<T, Error> {
-    parse(text.trim()).ok_or_else(|| {
-        Error::new(SqlState::INVALID_TEXT_REPRESENTATION, format!("{text:?} is not a value of type {to}"))
-    })
 }
 
 /// Compares by value. Converting the integer to a float would round it.
@@ -236,52 +251,45 @@ impl fmt::Display for Value {
             Self::Integer(n) => write!(f, "{n}"),
             Self::Float(x) if x.is_nan() => f.write_str("NaN"),
             Self::Float(x) if x.is_infinite() => f.write_str(if *x > 0.0 { "Infinity" } else { "-Infinity" }),
-            // Very small and very large numbers have an exponent of at least two digits.
-            Self::Float(x) if *x != 0.0 && !(1e-4..1e15).contains(&x.abs()) => {
-                let text = format!("{x:e}");
-                let (mantissa, exponent) = text.split_once('e').unwrap_or((&text, "0"));
-                let (sign, digits) = exponent.strip_prefix('-').map_or(("+", exponent), |digits| ("-", digits));
-                write!(f, "{mantissa}e{sign}{digits:0>2}")
-            }
-            Self::Float(x) => write!(f, "{x}"),
+            Self::Float(x) => float::write(*x, f),
             Self::Text(text) => f.write_str(text),
+            Self::Real(x) if !x.is_finite() => Self::Float((*x).into()).fmt(f),
+            Self::Real(x) => float::write(*x, f),
+            Self::Date(value) => write!(f, "{value}"),
+            Self::Time(value) => write!(f, "{value}"),
+            Self::Timestamp(value) => write!(f, "{value}"),
+            Self::TimestampTz(value) => write!(f, "{value}"),
+            Self::Interval(value) => write!(f, "{value}"),
+            Self::Numeric(value) => write!(f, "{value}"),
+            Self::Json(value) => write!(f, "{value}"),
+            Self::Jsonb(value) => write!(f, "{value}"),
+            Self::Uuid(id) => {
+                f.write_str(&[&id[..4], &id[4..6], &id[6..8], &id[8..10], &id[10..]].map(hex::encode).join("-"))
+            }
+            Self::Bytes(bytes) => write!(f, "\\x{}", hex::encode(bytes)),
+            Self::Enum(label) => f.write_str(&label.name),
+            Self::Array(values) => composite::write_array(values, f),
+            Self::Record(record) => record.fmt(f),
         }
     }
 }
 
-impl fmt::Display for DataType {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Boolean => "BOOLEAN",
-            Self::Integer => "INTEGER",
-            Self::Float => "FLOAT",
-            Self::Text => "TEXT",
-            Self::Array(element) => return write!(f, "{}[]", Self::from(*element)),
-        })
-    }
+macro_rules! from {
+    ($($content:ty => $variant:ident),*) => {
+        $(impl From<$content> for Value {
+            fn from(content: $content) -> Self {
+                Self::$variant(content.into())
+            }
+        })*
+    };
 }
 
-impl DataType {
-    /// The type of arrays of this type; `None` if it is one already.
-    pub fn array(self) -> Option<Self> {
-        Some(Self::Array(match self {
-            Self::Boolean => Element::Boolean,
-            Self::Integer => Element::Integer,
-            Self::Float => Element::Float,
-            Self::Text => Element::Text,
-            Self::Array(_) => return None,
-        }))
-    }
-}
+from!(Numeric => Numeric, Date => Date, Time => Time, Timestamp => Timestamp, TimestampTz => TimestampTz);
+from!(Interval => Interval, Vec<u8> => Bytes, Vec<Value> => Array);
 
-impl From<Element> for DataType {
-    fn from(element: Element) -> Self {
-        match element {
-            Element::Boolean => Self::Boolean,
-            Element::Integer => Self::Integer,
-            Element::Float => Self::Float,
-            Element::Text => Self::Text,
-        }
+impl<T: Into<Self>> From<Option<T>> for Value {
+    fn from(value: Option<T>) -> Self {
+        value.map_or(Self::Null, Into::into)
     }
 }
 

@@ -1,0 +1,198 @@
+//! Generates SQL from templates. The top of `values.txt` explains their format.
+//!
+//! This module knows little SQL. The templates themselves must make sure that a statement has one right answer.
+
+use std::collections::BTreeMap;
+
+use rand_chacha::ChaCha8Rng;
+use rand_chacha::rand_core::{Rng, SeedableRng};
+
+const TEMPLATES: &str =
+    concat!(include_str!("values.txt"), include_str!("expressions.txt"), include_str!("statements.txt"));
+
+/// Rules that are no types, but give expressions that a query can select on their own.
+const SELECTABLE: [&str; 3] = ["outermost", "aggregate", "window"];
+
+struct Type {
+    sql: &'static str,
+    values: Vec<&'static str>,
+}
+
+#[derive(Default)]
+pub struct Grammar {
+    types: BTreeMap<&'static str, Type>,
+    sets: BTreeMap<&'static str, Vec<&'static str>>,
+    rules: BTreeMap<&'static str, Vec<String>>,
+}
+
+/// Generated SQL with its origin.
+pub struct Fragment<'a> {
+    pub sql: String,
+    pub template: &'a str,
+}
+
+pub struct Statement<'a> {
+    pub whole: Fragment<'a>,
+    /// Its expressions. Each comes before those that contain it.
+    pub parts: Vec<Fragment<'a>>,
+}
+
+impl Grammar {
+    pub fn load() -> Self {
+        let mut grammar = Self::default();
+        for line in TEMPLATES.replace("\n    ", " ").leak().lines() {
+            if !line.is_empty() && !line.starts_with('#') {
+                grammar.add(line);
+            }
+        }
+        grammar
+    }
+
+    fn add(&mut self, line: &'static str) {
+        let (head, body) = line.split_once(": ").unwrap_or_else(|| panic!("a template has no name: {line}"));
+        let choices = body.split(" ; ");
+        match head.split(' ').collect::<Vec<_>>()[..] {
+            ["type", name, sql] => drop(self.types.insert(name, Type { sql, values: choices.collect() })),
+            ["set", name] => drop(self.sets.insert(name, body.split(' ').collect())),
+            _ if let Some(members) = self.sets.get(head) => {
+                for member in members {
+                    let bound = choices.clone().map(|choice| bind(choice, head, member));
+                    self.rules.entry(halves(member).0).or_default().extend(bound);
+                }
+            }
+            _ => self.rules.entry(head).or_default().extend(choices.map(str::to_owned)),
+        }
+    }
+}
+
+fn halves(member: &str) -> (&str, &str) {
+    member.split_once('/').unwrap_or((member, ""))
+}
+
+fn bind(template: &str, set: &str, member: &str) -> String {
+    let (first, second) = halves(member);
+    template.replace(&format!("%{set}"), second).replace(set, first)
+}
+
+pub struct Generator<'a> {
+    grammar: &'a Grammar,
+    random: ChaCha8Rng,
+    parts: Vec<Fragment<'a>>,
+    /// Where the neighbouring values begin that this round prefers.
+    focus: usize,
+}
+
+impl<'a> Generator<'a> {
+    pub fn new(grammar: &'a Grammar, seed: u64, round: u64) -> Self {
+        let mut random = ChaCha8Rng::seed_from_u64(seed);
+        random.set_stream(round);
+        Self { grammar, focus: random.next_u32() as usize / 2, random, parts: Vec::new() }
+    }
+
+    pub fn below(&mut self, count: usize) -> usize {
+        self.random.next_u32() as usize % count
+    }
+
+    pub fn statement(&mut self, rule: &str) -> Statement<'a> {
+        let depth = self.below(4);
+        Statement { whole: self.rule(rule, depth), parts: std::mem::take(&mut self.parts) }
+    }
+
+    fn rule(&mut self, name: &str, depth: usize) -> Fragment<'a> {
+        let choices = self.grammar.rules.get(name).unwrap_or_else(|| panic!("there is no rule {name}"));
+        let template = &choices[self.below(choices.len())];
+        let mut bound = template.clone();
+        if template.contains('%') {
+            for (set, members) in self.grammar.sets.iter().filter(|(set, _)| template.contains(**set)) {
+                bound = bind(&bound, set, members[self.below(members.len())]);
+            }
+        }
+        let mut pieces = bound.split('$');
+        let mut sql = pieces.next().unwrap_or_default().to_owned();
+        for piece in pieces {
+            let end = piece.find(|c: char| !c.is_ascii_alphanumeric() && !"_#?".contains(c));
+            let (hole, rest) = piece.split_at(end.unwrap_or(piece.len()));
+            sql += &self.fill(hole, depth);
+            sql += rest;
+        }
+        Fragment { sql, template }
+    }
+
+    fn fill(&mut self, hole: &str, depth: usize) -> String {
+        let types = &self.grammar.types;
+        match hole {
+            "" => "$".to_owned(),
+            "columns" => list(types.iter().map(|(name, of)| format!("c_{name} {}", of.sql))),
+            "values" => list(types.values().map(|of| self.value(of, 4))),
+            _ if let Some(name) = hole.strip_prefix('?') => self.value(&types[name], 30),
+            _ if let Some(name) = hole.strip_prefix('#') => self.constant(&types[name]),
+            _ if types.contains_key(hole) => self.expression(hole, depth),
+            _ if SELECTABLE.contains(&hole) => {
+                let part = self.rule(hole, depth);
+                self.note(part)
+            }
+            _ => self.rule(hole, depth).sql,
+        }
+    }
+
+    fn expression(&mut self, name: &str, depth: usize) -> String {
+        let (name, of) = self.grammar.types.get_key_value(name).expect("the caller has found the type");
+        let part = if depth > 0 && self.below(4) > 0 {
+            let Fragment { sql, template } = self.rule(name, depth - 1);
+            Fragment { sql: format!("({sql})"), template }
+        } else if self.below(3) > 0 {
+            Fragment { sql: format!("a.c_{name}"), template: name }
+        } else {
+            Fragment { sql: self.constant(of), template: name }
+        };
+        self.note(part)
+    }
+
+    fn note(&mut self, part: Fragment<'a>) -> String {
+        let sql = part.sql.clone();
+        self.parts.push(part);
+        sql
+    }
+
+    fn constant(&mut self, of: &Type) -> String {
+        format!("({}::{})", self.value(of, 30), of.sql)
+    }
+
+    fn value(&mut self, of: &Type, null_once_in: usize) -> String {
+        if self.below(null_once_in) == 0 {
+            return "NULL".to_owned();
+        }
+        let spread = [3, of.values.len()][self.below(2)];
+        format!("'{}'", of.values[(self.focus + self.below(spread)) % of.values.len()].trim_matches('\''))
+    }
+}
+
+fn list(items: impl Iterator<Item = String>) -> String {
+    items.collect::<Vec<_>>().join(", ")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn all_holes_are_filled() {
+        let grammar = Grammar::load();
+        let mut generator = Generator::new(&grammar, 0, 0);
+        for (rule, choices) in &grammar.rules {
+            for _ in 0..20 * choices.len() {
+                let sql = generator.statement(rule).whole.sql;
+                assert!(grammar.sets.keys().all(|set| !sql.contains(set)), "{sql}");
+            }
+        }
+    }
+
+    #[test]
+    fn seed_and_round_decide_the_statements() {
+        let grammar = Grammar::load();
+        let sql = |seed, round| Generator::new(&grammar, seed, round).statement("setup").whole.sql;
+        assert_eq!(sql(1, 2), sql(1, 2));
+        assert_ne!(sql(1, 2), sql(1, 3));
+        assert_ne!(sql(1, 2), sql(2, 2));
+    }
+}

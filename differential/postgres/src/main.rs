@@ -1,0 +1,84 @@
+//! The command `differential-postgres`: sends the same random SQL to Orrery and PostgreSQL, and compares the answers.
+//!
+//! It is a client of both, and starts neither. See `docs/differential.md`.
+
+mod answer;
+mod grammar;
+mod report;
+mod run;
+
+use std::io::Write;
+use std::process::ExitCode;
+
+use anyhow::{Context, Result};
+use clap::Parser;
+use commands::Progress;
+
+use grammar::{Generator, Grammar};
+use report::Report;
+use run::{QUERIES_PER_ROUND, Runner, connect};
+
+/// Sends the same random SQL to Orrery and PostgreSQL 15, and compares the answers.
+#[derive(Parser)]
+#[command(after_help = "It drops and creates dp_a, dp_b, dp_mood and dp_count in both databases.\n\n\
+    Exit codes: 0 no mismatch, 1 a mismatch, 2 bad usage or no answer, 5 too few queries succeeded.")]
+struct Arguments {
+    /// The connection to Orrery, as a URL or like "host=HOST port=PORT user=USER".
+    #[arg(long, value_name = "CONNECTION")]
+    orrery: String,
+    /// The connection to PostgreSQL. The database must have the locale C and the encoding UTF8.
+    #[arg(long, value_name = "CONNECTION")]
+    postgres: String,
+    /// The number of queries. It is rounded up to whole rounds.
+    #[arg(long, default_value_t = 10_000)]
+    queries: u64,
+    /// A seed always gives the same statements.
+    #[arg(long, default_value_t = 1)]
+    seed: u64,
+    /// Runs only this round, and prints its tables and writes to standard error.
+    #[arg(long)]
+    round: Option<u64>,
+    /// Prints the report as JSON.
+    #[arg(long)]
+    json: bool,
+}
+
+#[tokio::main(flavor = "current_thread")]
+async fn main() -> ExitCode {
+    ExitCode::from(execute(&Arguments::parse()).await.unwrap_or_else(|error| {
+        eprintln!("error: {error:#}");
+        2
+    }))
+}
+
+async fn execute(arguments: &Arguments) -> Result<u8> {
+    let clients = [
+        connect(&arguments.orrery).await.context("cannot connect to Orrery: check --orrery")?,
+        connect(&arguments.postgres).await.context("cannot connect to PostgreSQL: check --postgres")?,
+    ];
+    let mut runner = Runner { clients, echo: arguments.round.is_some(), report: Report::default() };
+    // The mismatches so far matter even if a server has crashed.
+    let ended = rounds(&mut runner, arguments).await;
+    let report = runner.report;
+    let text = if arguments.json { report.json().to_string() } else { report.to_string() };
+    writeln!(std::io::stdout(), "{text}")?;
+    ended?;
+    Ok(match report.mismatches() {
+        0 if report.percent_succeeded() > 90.0 => 0,
+        0 => 5,
+        _ => 1,
+    })
+}
+
+async fn rounds(runner: &mut Runner, arguments: &Arguments) -> Result<()> {
+    let grammar = Grammar::load();
+    let count = arguments.round.map_or(arguments.queries.div_ceil(QUERIES_PER_ROUND), |_| 1);
+    let progress = Progress::new(count, "rounds", None);
+    for round in (0..count).map(|round| arguments.round.unwrap_or(round)) {
+        runner.report.round = round;
+        let generator = Generator::new(&grammar, arguments.seed, round);
+        runner.round(generator).await.with_context(|| format!("round {round}"))?;
+        progress.advance(1);
+    }
+    Ok(())
+}

@@ -1,0 +1,78 @@
+//! Counts queries, and keeps the shortest example of each kind of mismatch.
+//!
+//! Two mismatches are of one kind if they come from the same template and differ in the same way.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use serde_json::{Value, json};
+
+use crate::answer::Difference;
+
+#[derive(Default)]
+pub struct Report {
+    /// The current round.
+    pub round: u64,
+    pub queries: u64,
+    /// The queries that succeeded on PostgreSQL.
+    pub succeeded: u64,
+    pub binary: u64,
+    pub other_statements: u64,
+    kinds: BTreeMap<(&'static str, String), Example>,
+}
+
+#[derive(Default)]
+struct Example {
+    count: u64,
+    round: u64,
+    sql: String,
+    sides: [String; 2],
+}
+
+impl Report {
+    pub fn mismatch(&mut self, template: &str, sql: &str, Difference { what, sides }: Difference) {
+        let example = self.kinds.entry((what, template.to_owned())).or_default();
+        example.count += 1;
+        if example.count == 1 || sql.len() < example.sql.len() {
+            *example = Example { count: example.count, round: self.round, sql: sql.to_owned(), sides };
+        }
+    }
+
+    pub fn mismatches(&self) -> u64 {
+        self.kinds.values().map(|example| example.count).sum()
+    }
+
+    pub fn percent_succeeded(&self) -> f64 {
+        100.0 * self.succeeded as f64 / self.queries.max(1) as f64
+    }
+
+    pub fn json(&self) -> Value {
+        let kinds = self.kinds.iter().map(|((what, template), Example { count, round, sql, sides })| {
+            json!({
+                "what": what, "template": template, "count": count, "round": round,
+                "sql": sql, "orrery": sides[0], "postgres": sides[1],
+            })
+        });
+        json!({
+            "queries": self.queries,
+            "succeeded_on_postgres": self.succeeded,
+            "binary": self.binary,
+            "other_statements": self.other_statements,
+            "mismatches": self.mismatches(),
+            "kinds": kinds.collect::<Vec<_>>(),
+        })
+    }
+}
+
+impl fmt::Display for Report {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        for ((what, _), Example { count, round, sql, sides: [orrery, postgres] }) in &self.kinds {
+            writeln!(f, "-- {what}, {count} times (--round {round})\n{sql};")?;
+            writeln!(f, "--   Orrery:     {orrery}\n--   PostgreSQL: {postgres}")?;
+        }
+        let Self { queries, binary, other_statements, .. } = self;
+        writeln!(f, "{queries} queries ({binary} with types and binary values), {other_statements} other statements")?;
+        writeln!(f, "{:.1} % of the queries succeeded on PostgreSQL", self.percent_succeeded())?;
+        write!(f, "{} mismatches of {} kinds", self.mismatches(), self.kinds.len())
+    }
+}

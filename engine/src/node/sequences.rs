@@ -1,0 +1,172 @@
+//! How a gateway reserves values of [sequences](crate::sql::sequence) for the statements that have stopped for them.
+//!
+//! It proposes one state at a time for each sequence, and watches its replica. If another gateway's state comes first, it
+//! proposes the next one. A repeated proposal has an old revision, and so has no effect.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use super::command::Command;
+use super::gateway::Gateway;
+use super::job::Done;
+use super::machine::Machine;
+use super::proposals::Proposals;
+use super::reads::Waiter;
+use super::session::Waiting;
+use super::{Error, Ready};
+use crate::raft::Index;
+use crate::sql::locking::Next;
+use crate::sql::sequence::{Block, Blocks, State, Wanted};
+use crate::sql::{self, Failure};
+use crate::storage::{self, Storage};
+
+pub(super) struct Sequences {
+    pub blocks: Arc<Blocks>,
+    /// A number that no other gateway has, not even this one after a restart.
+    author: u64,
+    /// By instance.
+    proposed: BTreeMap<u64, Reservation>,
+    /// The statements that have no proposal of their own.
+    waiting: Vec<(Waiter, Wanted)>,
+    /// The applied index at which `proposed` was last compared with the replica.
+    checked: Index,
+}
+
+struct Reservation {
+    statement: (Waiter, Wanted),
+    block: Block,
+    command: Arc<[u8]>,
+    sent: u64,
+}
+
+impl Sequences {
+    pub fn new(author: u64) -> Self {
+        Self { blocks: Arc::default(), author, proposed: BTreeMap::new(), waiting: Vec::new(), checked: 0 }
+    }
+
+    pub fn under_way(&self) -> usize {
+        self.proposed.len() + self.waiting.len()
+    }
+
+    pub fn send_again(&mut self, now: u64, is_late: impl Fn(u64) -> bool, proposals: &mut Proposals) {
+        for reservation in self.proposed.values_mut().filter(|reservation| is_late(reservation.sent)) {
+            reservation.sent = now;
+            proposals.send(Arc::clone(&reservation.command));
+        }
+    }
+}
+
+fn encode(state: State) -> Result<Arc<[u8]>, Error> {
+    Ok(Command::Sequence(state).encode().map_err(storage::Error::from)?)
+}
+
+impl Gateway {
+    pub(super) fn wait_for_sequence(&mut self, done: Done) {
+        let wanted =
+            done.variables.inputs().and_then(sql::inputs::Inputs::wanted).expect("the statement has stopped for it");
+        let client = done.client;
+        self.sequences.waiting.push(((client, done.request), wanted));
+        self.session(client).waiting = Waiting::Sequence(Box::new(done));
+    }
+
+    /// Continues all reservations. Returns whether a statement has stopped waiting.
+    pub(super) fn reserve_sequences<S: Storage>(
+        &mut self,
+        machine: &Machine<S>,
+        out: &mut Ready,
+    ) -> Result<bool, Error> {
+        let before = self.sequences.under_way();
+        if before == 0 {
+            return Ok(false);
+        }
+        if std::mem::replace(&mut self.sequences.checked, machine.applied()) != machine.applied() {
+            self.settle_reservations(machine, out)?;
+        }
+        for (waiter, wanted) in std::mem::take(&mut self.sequences.waiting) {
+            if self.sequences.proposed.contains_key(&wanted.sequence.instance) {
+                self.sequences.waiting.push((waiter, wanted));
+            } else if self.sessions.get(&waiter.0).is_some_and(|session| session.request == waiter.1) {
+                self.propose_reservation(waiter, wanted, machine, out)?;
+            }
+        }
+        Ok(self.sequences.under_way() < before)
+    }
+
+    fn settle_reservations<S: Storage>(&mut self, machine: &Machine<S>, out: &mut Ready) -> Result<(), Error> {
+        for (instance, reservation) in std::mem::take(&mut self.sequences.proposed) {
+            match State::read(instance, &machine.store())? {
+                Some(stored) if stored == reservation.block.state => {
+                    probe!("values of a sequence were reserved");
+                    self.sequences.blocks.insert(reservation.block);
+                    self.resume(reservation.statement.0, Ok(&reservation.statement.1), out)?;
+                }
+                Some(stored) if stored.revision >= reservation.block.state.revision => {
+                    probe!("another gateway has reserved values of a sequence first");
+                    self.sequences.waiting.insert(0, reservation.statement);
+                }
+                _ => _ = self.sequences.proposed.insert(instance, reservation),
+            }
+        }
+        Ok(())
+    }
+
+    fn propose_reservation<S: Storage>(
+        &mut self,
+        waiter: Waiter,
+        wanted: Wanted,
+        machine: &Machine<S>,
+        out: &mut Ready,
+    ) -> Result<(), Error> {
+        let instance = wanted.sequence.instance;
+        let stored = State::read(instance, &machine.store())?;
+        match self
+            .take_space(size_of::<State>())
+            .and_then(|()| self.sequences.blocks.plan(&wanted, stored, self.sequences.author))
+        {
+            Ok(Some(block)) => {
+                let command = encode(block.state)?;
+                self.proposals.send(Arc::clone(&command));
+                self.sequences
+                    .proposed
+                    .insert(instance, Reservation { statement: (waiter, wanted), block, command, sent: self.now });
+                Ok(())
+            }
+            result => self.resume(waiter, result.map(|_| &wanted), out),
+        }
+    }
+
+    /// Lets a statement run again or fail, unless its client has sent a newer request.
+    fn resume(
+        &mut self,
+        (client, request): Waiter,
+        result: Result<&Wanted, sql::Error>,
+        out: &mut Ready,
+    ) -> Result<(), Error> {
+        let Some(session) = self.sessions.get_mut(&client).filter(|session| session.request == request) else {
+            return Ok(());
+        };
+        let mut done = match std::mem::replace(&mut session.waiting, Waiting::Nothing) {
+            Waiting::Sequence(done) => *done,
+            other => {
+                session.waiting = other;
+                return Ok(());
+            }
+        };
+        if let (Ok(wanted), Some(inputs)) = (&result, done.variables.inputs()) {
+            inputs.grant(wanted);
+        }
+        if let Some(mut claims) = done.place.txn().claims() {
+            claims.begin_again();
+        }
+        self.go_on(done, result.map(|_| Next::Again).map_err(Failure::from), out)
+    }
+
+    pub(super) fn release_sequences(&mut self) -> Result<(), Error> {
+        for state in self.sequences.blocks.release() {
+            if self.take_space(size_of::<State>()).is_ok() {
+                self.proposals.send(encode(state)?);
+            }
+        }
+        Ok(())
+    }
+}

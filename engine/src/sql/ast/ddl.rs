@@ -1,0 +1,226 @@
+//! The syntax trees of schema changes.
+
+use super::super::schema::{Action, Identity};
+use super::super::types::DataType;
+use super::{Expr, Name, Query};
+
+#[derive(Clone, Debug, PartialEq)]
+pub(in crate::sql) struct Truncate {
+    pub tables: Vec<Name>,
+    pub restarts: bool,
+    pub cascade: bool,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub(in crate::sql) struct CreateTable {
+    pub name: Name,
+    pub if_not_exists: bool,
+    pub columns: Vec<ColumnDef>,
+    pub constraints: Vec<ConstraintDef>,
+    /// The columns declared with INDEX.
+    pub indexes: Vec<String>,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub(in crate::sql) struct ColumnDef {
+    pub name: String,
+    pub datatype: TypeName,
+    /// The options of its sequence, if it is SERIAL or an identity column.
+    pub sequence: Option<SequenceOptions>,
+    pub identity: Option<Identity>,
+    /// `None` if the definition has neither NULL nor NOT NULL.
+    pub nullable: Option<bool>,
+    /// The expression, and its SQL text for the schema.
+    pub default: Option<(Expr, String)>,
+}
+
+/// A constraint of a table. Constraints of columns are converted to these.
+#[derive(Clone, Debug, PartialEq)]
+pub(in crate::sql) struct ConstraintDef {
+    pub name: Option<String>,
+    pub constraint: Constraint,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub(in crate::sql) enum Constraint {
+    PrimaryKey(Vec<String>),
+    Unique(Vec<String>),
+    /// The condition, its SQL text for the schema, and the column that it was declared with.
+    Check(Expr, String, Option<String>),
+    ForeignKey {
+        columns: Vec<String>,
+        table: Name,
+        /// If empty, the primary key of the referenced table.
+        referenced: Vec<String>,
+        on_delete: Action,
+        on_update: Action,
+    },
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub(in crate::sql) struct CreateIndex {
+    pub name: Option<String>,
+    pub table: Name,
+    pub unique: bool,
+    pub if_not_exists: bool,
+    /// Column names, and whether they descend.
+    pub columns: Vec<(String, bool)>,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub(in crate::sql) struct CreateView {
+    pub name: Name,
+    pub columns: Vec<String>,
+    pub query: Query,
+    /// The SQL text of the query, for the schema.
+    pub text: String,
+    pub or_replace: bool,
+    pub if_not_exists: bool,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub(in crate::sql) struct Drop {
+    pub what: DropKind,
+    pub names: Vec<Name>,
+    pub if_exists: bool,
+    pub cascade: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::sql) enum DropKind {
+    Table,
+    Index,
+    View,
+    Sequence,
+    Type,
+    Domain,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub(in crate::sql) struct AlterTable {
+    pub table: Name,
+    pub if_exists: bool,
+    pub operations: Vec<Alteration>,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub(in crate::sql) enum Alteration {
+    AddColumn {
+        column: Box<ColumnDef>,
+        constraints: Vec<ConstraintDef>,
+        index: bool,
+        if_not_exists: bool,
+    },
+    DropColumn {
+        name: String,
+        if_exists: bool,
+        cascade: bool,
+    },
+    RenameColumn {
+        from: String,
+        to: String,
+    },
+    RenameTable(String),
+    SetDefault {
+        column: String,
+        default: Option<(Expr, String)>,
+    },
+    SetNullable {
+        column: String,
+        nullable: bool,
+    },
+    AddIdentity {
+        column: String,
+        identity: Identity,
+        options: SequenceOptions,
+    },
+    DropIdentity {
+        column: String,
+        if_exists: bool,
+    },
+    /// RESTART, or other options for the sequence of a column.
+    AlterIdentity {
+        column: String,
+        options: SequenceOptions,
+    },
+    SetType {
+        column: String,
+        datatype: TypeName,
+        using: Option<Expr>,
+    },
+    AddConstraint(ConstraintDef),
+    DropConstraint {
+        name: String,
+        if_exists: bool,
+        cascade: bool,
+    },
+}
+
+/// A type as it was written, with the meaning that it has in PostgreSQL.
+#[derive(Clone, Debug, PartialEq)]
+pub(in crate::sql) struct TypeName {
+    pub base: BaseType,
+    pub is_array: bool,
+    /// The n of VARCHAR(n), in characters.
+    pub max_length: Option<u64>,
+    /// The precision and the scale.
+    pub digits: Option<(u16, i16)>,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub(in crate::sql) enum BaseType {
+    BuiltIn(DataType),
+    /// An enum or a domain.
+    Named(Name),
+}
+
+impl From<DataType> for TypeName {
+    fn from(datatype: DataType) -> Self {
+        Self { base: BaseType::BuiltIn(datatype), is_array: false, max_length: None, digits: None }
+    }
+}
+
+/// CREATE or ALTER of a sequence or a type.
+#[derive(Clone, Debug, PartialEq)]
+pub(in crate::sql) struct Definition {
+    /// The first two words of the statement.
+    pub tag: &'static str,
+    pub name: Name,
+    /// IF EXISTS, or IF NOT EXISTS.
+    pub is_optional: bool,
+    pub what: Defined,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub(in crate::sql) enum Defined {
+    Sequence(SequenceOptions),
+    SequenceOptions(SequenceOptions),
+    Enum(Vec<String>),
+    /// With the label next to it, and whether it comes before that one.
+    Label(String, Option<(String, bool)>),
+    LabelName {
+        from: String,
+        to: String,
+    },
+    /// As a column with the name `value`.
+    Domain(Box<ColumnDef>, Vec<ConstraintDef>),
+    Name(String),
+}
+
+pub(in crate::sql) type SequenceOptions = Vec<SequenceOption>;
+
+/// `None` is the default, as for NO MINVALUE.
+#[derive(Clone, Debug, PartialEq)]
+pub(in crate::sql) enum SequenceOption {
+    Name(String),
+    Type(DataType),
+    Increment(i64),
+    Min(Option<i64>),
+    Max(Option<i64>),
+    Start(i64),
+    Restart(Option<i64>),
+    Cache(i64),
+    Cycle(bool),
+    /// A table and its column.
+    Owner(Option<(String, String)>),
+}

@@ -1,0 +1,170 @@
+//! Binds calls of scalar functions.
+
+use super::super::algebra::Expr;
+use super::super::ast;
+use super::super::catalog::type_in_sql;
+use super::super::error::{Error, SqlState};
+use super::super::functions::window::WindowFunction;
+use super::super::functions::{self, Function, Resolved};
+use super::super::types::{DataType, Value};
+use super::aggregate::is_aggregate;
+use super::cast::shown;
+use super::expression::Scoped;
+use super::{Binder, Result, Typed};
+
+/// The functions of integers whose result is as wide as their arguments.
+const OF_ANY_WIDTH: [&str; 9] = ["abs", "gcd", "generate_series", "int8and", "int8or", "int8xor", "lcm", "mod", "~"];
+
+/// A call that the binder makes up.
+pub(super) fn built_in(name: &str, args: impl IntoIterator<Item = Typed>) -> Result<Typed> {
+    let args: Vec<Typed> = args.into_iter().collect();
+    let resolved = functions::scalar(name, &args.iter().map(Typed::argument).collect::<Vec<_>>())?;
+    let args = args.into_iter().zip(resolved.arguments).map(|(arg, to)| Ok(arg.cast(to)?.expr));
+    Ok(Typed::new(Expr::Call(resolved.function, args.collect::<Result<_>>()?), Some(resolved.result)))
+}
+
+impl Scoped<'_, '_> {
+    #[inline(never)]
+    pub(super) fn call(&self, call: &ast::Call) -> Result<Typed> {
+        let name = call.name.as_str();
+        if (is_aggregate(name) || WindowFunction::named(name).is_some()) && !self.binder.functions.is_scalar(name) {
+            return self.aggregate(call);
+        }
+        let clauses = [
+            (call.star, "*"),
+            (call.distinct, "DISTINCT"),
+            (!call.order_by.is_empty(), "ORDER BY"),
+            (call.filter.is_some(), "FILTER"),
+            (call.over.is_some(), "OVER"),
+        ];
+        if let Some((_, what)) = clauses.iter().find(|(is_there, _)| *is_there) {
+            let message = format!("{what} is specified, but {name} is not an aggregate function");
+            return Err(Error::new(SqlState::WRONG_OBJECT_TYPE, message).into());
+        }
+        // A sequence is found by its name, so `::regclass` need not list the catalog.
+        let args = call.args.iter().map(|arg| match arg {
+            ast::Expr::Call(cast)
+                if cast.name == "regclass"
+                    && cast.args.len() == 1
+                    && matches!(name, "nextval" | "setval" | "currval") =>
+            {
+                self.bind(&cast.args[0])
+            }
+            arg => self.bind(arg),
+        });
+        let typed = self.binder.call(name, args.collect::<Result<_>>()?)?;
+        if matches!(&typed.expr, Expr::Call(function, _) if function.returns_rows())
+            && !matches!(self.clause, "SELECT" | "GROUP BY" | "ORDER BY")
+        {
+            return Err(Error::unsupported(format!("{name} in {}", self.clause))
+                .with_hint("it returns rows, so put it into FROM")
+                .into());
+        }
+        Ok(typed)
+    }
+}
+
+impl Binder<'_> {
+    /// Handles the calls that depend on more than the values of their arguments, or on the dialect.
+    #[inline(never)]
+    fn call(&self, name: &str, mut args: Vec<Typed>) -> Result<Typed> {
+        let types: Vec<Option<DataType>> = args.iter().map(Typed::argument).collect();
+        let are_integers = types.iter().all(|of| of.is_some_and(DataType::is_integer));
+        let cast_first = |args: &mut [Typed], to| args[0].clone().cast(to).map(|cast| args[0] = cast);
+        match (name, &types[..]) {
+            ("<<" | ">>", [Some(of @ (DataType::Int2 | DataType::Int4)), _]) => {
+                args.extend([name == "<<", *of == DataType::Int2].map(|flag| Typed::constant(flag.into())));
+                return Ok(Typed::new(built_in("narrow shift", args)?.expr, Some(*of)));
+            }
+            ("array_element", [Some(DataType::Jsonb), _]) => return self.call("->", args),
+            (_, [_, _]) if !name.starts_with(|c: char| c.is_alphabetic() || c == '_') && !name.ends_with("ANY") => {
+                return self.operator(name, args.remove(0), args.remove(0));
+            }
+            ("enum_range" | "enum_first" | "enum_last", [Some(of @ DataType::Enum(id))]) => {
+                let mut values = self.catalog.enumeration(*id)?.labels.into_iter().map(Value::Enum);
+                return Ok(match name {
+                    "enum_range" => Typed::new(Expr::Constant(Value::Array(values.collect())), of.array()),
+                    _ => Typed::new(
+                        Expr::Constant(if name == "enum_first" { values.next() } else { values.next_back() }.into()),
+                        Some(*of),
+                    ),
+                });
+            }
+            ("substr", [_, of])
+                if *of == Some(DataType::Text)
+                    || matches!(&args[1].expr, Expr::Constant(Value::Text(text)) if text.trim().parse::<i64>().is_err()) =>
+            {
+                args[1].adapts = false;
+                return self.function("substring", args);
+            }
+            ("octet_length", [Some(DataType::Char(_))]) => args[0].expr = shown(args[0].clone())?,
+            ("date", [_]) if !self.functions.is_scalar(name) => return Ok(args.remove(0).cast(DataType::Date)?),
+            ("generate_series", _) if !self.is_postgres() && types.contains(&Some(DataType::Float)) => {
+                args = args.into_iter().map(|arg| Ok(arg.cast(DataType::Integer)?)).collect::<Result<_>>()?;
+            }
+            _ if !self.is_postgres() => {}
+            ("pg_typeof", [of]) => {
+                return built_in(
+                    "second value",
+                    [args.remove(0), Typed::constant(type_in_sql(*of, self.catalog)?.into())],
+                );
+            }
+            ("round" | "trunc" | "log" | "div", [_, _]) if are_integers => cast_first(&mut args, DataType::Numeric)?,
+            ("ceil" | "ceiling" | "floor" | "trunc" | "sign", [_]) if are_integers => {
+                cast_first(&mut args, DataType::Float)?;
+            }
+            ("round", [of]) if *of != Some(DataType::Numeric) => return built_in("round float", args),
+            ("abs", [Some(DataType::Real)]) => return Ok(self.function(name, args)?.cast(DataType::Real)?),
+            _ => {}
+        }
+        self.function(name, args)
+    }
+
+    pub(super) fn function(&self, name: &str, args: Vec<Typed>) -> Result<Typed> {
+        let types: Vec<Option<DataType>> = args.iter().map(Typed::argument).collect();
+        let Resolved { mut function, arguments, result } = self.resolve(name, &types)?;
+        if name == "nullif" && types.iter().all(|of| of.is_some_and(|of| of.is_integer() || of == DataType::Float)) {
+            // Numbers of different types compare without a cast, so nullif returns its first argument with its own type.
+            return Ok(Typed::new(Expr::Call(function, args.into_iter().map(|arg| arg.expr).collect()), types[0]));
+        }
+        // coalesce and nullif of nothing but NULLs return an untyped NULL.
+        let is_null = function == Function::Coalesce && args.iter().all(|arg| arg.datatype.is_none())
+            || name == "nullif" && args[0].datatype.is_none();
+        let args = args.into_iter().zip(arguments).enumerate().map(|(position, (arg, to))| match arg.argument() {
+            _ if function.takes_any(position) && name != "grouping" => shown(arg),
+            Some(DataType::Text) if to.is_array() => Ok(built_in("vector elements", [arg])?.cast(to)?.expr),
+            _ => Ok(arg.cast(to)?.expr),
+        });
+        let args = args.collect::<Result<_>>()?;
+        self.has_locks.update(|has| has || function.may_wait());
+        if function.reads_catalog() {
+            self.prepare_listing(function.name())?;
+            function = function.with(self.listing()?);
+        }
+        if result == DataType::Integer
+            && OF_ANY_WIDTH.contains(&name)
+            && let Some(width) = types.into_iter().flatten().reduce(|a, b| a.common(b).unwrap_or(a))
+        {
+            return Ok(if function.returns_rows() { Typed::new } else { Typed::checked }(
+                Expr::Call(function, args),
+                Some(width),
+            ));
+        }
+        // REAL has values of its own, so a column of that type keeps it in each dialect.
+        let result = if self.is_postgres() { result } else { result.widest() };
+        Ok(Typed::new(Expr::Call(function, args), (!is_null).then_some(result)))
+    }
+
+    fn resolve(&self, name: &str, types: &[Option<DataType>]) -> std::result::Result<Resolved, Error> {
+        self.functions.scalar(name, types).map_err(|error| {
+            // An error with a hint found the function, but not for these types. Otherwise the name may be misspelled.
+            if error.hint.is_some() || error.state != SqlState::UNDEFINED_FUNCTION {
+                return error;
+            }
+            match super::nearest(name, self.functions.names()) {
+                Some(nearest) => error.with_hint(format!("did you mean {nearest:?}?")),
+                None => error,
+            }
+        })
+    }
+}

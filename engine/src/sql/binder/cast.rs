@@ -1,0 +1,133 @@
+//! Binds literals, the names of types, and CAST.
+
+use super::super::algebra::{Binary, Expr, Is};
+use super::super::ast::{self, BaseType, TypeName};
+use super::super::catalog::Object;
+use super::super::error::{Error, SqlState};
+use super::super::parse::parse_expression;
+use super::super::schema::{Column, Table};
+use super::super::types::{DataType, Value};
+use super::call::built_in;
+use super::expression::Scoped;
+use super::{Binder, Check, MAX_DEPTH, Result, Typed};
+
+fn integer(n: impl Into<i64>) -> Typed {
+    Typed::constant(Value::Integer(n.into()))
+}
+
+/// Prepares a value for its output as text: a CHAR gets its padding, and a timestamp the time zone of the session.
+pub(super) fn shown(typed: Typed) -> Result<Expr> {
+    Ok(match typed.datatype {
+        Some(DataType::Char(length @ 1..)) => built_in("padded", [typed, integer(length)])?,
+        Some(datatype) if datatype.has_zone() => built_in("in local time", [typed])?,
+        _ => typed,
+    }
+    .expr)
+}
+
+impl Binder<'_> {
+    pub(super) fn literal(&self, value: &Value) -> Typed {
+        match value {
+            Value::Integer(n) if self.is_postgres() && DataType::Int4.has_integer(*n) => {
+                Typed::new(Expr::Constant(value.clone()), Some(DataType::Int4))
+            }
+            Value::Numeric(number) if !self.is_postgres() => Typed::constant(number.to_f64().into()),
+            _ => Typed::constant(value.clone()),
+        }
+    }
+
+    /// A column of a type, without a name and without constraints of its own.
+    pub fn column_of(&self, TypeName { base, is_array, max_length, digits }: &TypeName) -> Result<Column> {
+        let mut column = match base {
+            BaseType::BuiltIn(datatype) => Column::new("", self.dialect.get().type_for(*datatype)),
+            BaseType::Named(name) => match self.catalog.object(&name.name)? {
+                Some(Object::Enum(id)) => Column::new("", DataType::Enum(id)),
+                Some(Object::Domain(_)) if *is_array => return Err(Error::unsupported("an array of a domain").into()),
+                Some(Object::Domain(mut domain)) => {
+                    let mut column = Column { nullable: true, default: None, ..domain.columns.remove(0) };
+                    column.details.domain = Some(domain.name);
+                    return Ok(column);
+                }
+                _ => {
+                    return Err(Error::new(SqlState::UNDEFINED_OBJECT, format!("there is no type {:?}", name.name))
+                        .at(name.position.0)
+                        .into());
+                }
+            },
+        };
+        (column.max_length, column.details.digits) = (*max_length, *digits);
+        column.datatype = column.datatype.array().filter(|_| *is_array).unwrap_or(column.datatype);
+        Ok(column)
+    }
+
+    /// The domain of a column, and those that it rests on.
+    pub(super) fn domains(&self, column: &Column) -> Result<Vec<Table>> {
+        let mut all: Vec<Table> = Vec::new();
+        while let Some(name) = &all.last().map_or(column, |domain| &domain.columns[0]).details.domain {
+            let Some(Object::Domain(domain)) = self.catalog.object(name)? else {
+                unreachable!("a domain in use cannot be dropped")
+            };
+            all.push(domain);
+        }
+        Ok(all)
+    }
+
+    /// The constraints of a column's domain, as conditions on the first column of a row.
+    pub(super) fn domain_checks(&self, column: &Column) -> Result<Vec<Check>> {
+        let mut checks = Vec::new();
+        for domain in self.domains(column)? {
+            if !domain.columns[0].nullable {
+                let condition = Expr::Is { expr: Box::new(Expr::Column(0)), what: Is::Null, negated: true };
+                checks.push(Check { name: format!("{}_not_null", domain.name), condition });
+            }
+            for check in &domain.checks {
+                checks.push(Check {
+                    name: check.name.clone(),
+                    condition: self.check(&domain, &parse_expression(&check.condition)?)?,
+                });
+            }
+        }
+        Ok(checks)
+    }
+
+    #[inline(never)]
+    fn cast(&self, typed: Typed, to: &TypeName) -> Result<Typed> {
+        let to = self.column_of(to)?;
+        let mut typed = typed.cast(to.datatype)?;
+        if let Some((precision, scale)) = to.details.digits {
+            typed = built_in("with digits", [typed, integer(precision), integer(scale)])?;
+        }
+        // A CAST to VARCHAR(n) cuts a text that is too long, whereas an assignment fails.
+        if let Some(length) = to.max_length.filter(|_| !to.datatype.is_array()) {
+            typed = built_in("left", [typed, integer(length.try_into().unwrap_or(i64::MAX))])?.cast(to.datatype)?;
+        }
+        let conditions = self.domain_checks(&to)?.into_iter().map(|check| check.condition);
+        let Some(mut holds) = conditions.reduce(|a, b| Expr::Binary(Binary::And, Box::new(a), Box::new(b))) else {
+            return Ok(typed);
+        };
+        // The conditions repeat the value. That must neither change it, nor grow with each further cast.
+        let mut size = 0;
+        typed.expr.walk(0, &mut |_, _| size += 1);
+        if typed.expr.has_effects() || size > MAX_DEPTH {
+            return Err(Error::unsupported("a cast of a very large or random expression to a domain")
+                .with_hint("use a subquery")
+                .into());
+        }
+        put_value(&mut holds, &typed.expr);
+        built_in("check domain", [typed, Typed::boolean(holds), Typed::constant(to.details.domain.into())])
+    }
+}
+
+impl Scoped<'_, '_> {
+    pub(super) fn cast(&self, operand: &ast::Expr, to: &TypeName) -> Result<Typed> {
+        self.binder.cast(self.bind(operand)?, to).map_err(|error| error.at(operand.position()))
+    }
+}
+
+/// Puts a value in place of the column that the conditions of a domain read.
+fn put_value(expr: &mut Expr, value: &Expr) {
+    match expr {
+        Expr::Column(_) => expr.clone_from(value),
+        other => other.for_each_operand_mut(&mut |operand| put_value(operand, value)),
+    }
+}

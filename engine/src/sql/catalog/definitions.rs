@@ -1,0 +1,109 @@
+//! Finds sequences, enums and domains in the catalog.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use super::super::ast::{Name, Position};
+use super::super::binder::column;
+use super::super::error::{Error, SqlState};
+use super::super::quote;
+use super::super::schema::Table;
+use super::super::sequence::Sequence;
+use super::super::types::{Label, Value};
+use super::{Catalog, Object, Result, name_parts, put};
+use crate::encoding::value;
+use crate::mvcc::{Read, Transaction};
+
+const LABELS: u8 = 4;
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(in super::super) struct Enumeration {
+    pub id: u32,
+    pub name: String,
+    /// In their order.
+    pub labels: Vec<Arc<Label>>,
+}
+
+/// The objects of a database besides its tables, views and indexes.
+#[derive(Debug, Default)]
+pub(in super::super) struct Definitions {
+    pub sequences: Vec<Sequence>,
+    pub enums: Vec<Enumeration>,
+    pub domains: Vec<Table>,
+}
+
+impl Enumeration {
+    pub fn key(id: u32) -> Vec<u8> {
+        [&[LABELS][..], &id.to_be_bytes()].concat()
+    }
+
+    pub fn position(&self, name: &str) -> std::result::Result<usize, Error> {
+        self.labels.iter().position(|label| label.name == name).ok_or_else(|| {
+            Error::new(
+                SqlState::INVALID_TEXT_REPRESENTATION,
+                format!("{name:?} is not a value of the enum {:?}", self.name),
+            )
+            .with_hint(format!("enum_range(NULL::{}) lists its values", quote::name(&self.name)))
+        })
+    }
+
+    pub fn value(&self, name: &str) -> std::result::Result<Value, Error> {
+        Ok(Value::Enum(Arc::clone(&self.labels[self.position(name)?])))
+    }
+
+    pub fn put(&self, txn: &mut dyn Transaction) -> Result<()> {
+        txn.set(Self::key(self.id), value::serialize(self)?)?;
+        put(txn, &self.name, Object::Enum(self.id))
+    }
+}
+
+impl Catalog<'_> {
+    pub fn enumeration(&self, id: u32) -> Result<Enumeration> {
+        let missing = || Error::new(SqlState::UNDEFINED_OBJECT, format!("there is no enum with the number {id}"));
+        let bytes = self.txn.get(&Enumeration::key(id), Read::Schema)?.ok_or_else(missing)?;
+        let found = value::deserialize(&bytes)?;
+        self.remember(Enumeration::key(id), Some(bytes));
+        Ok(found)
+    }
+
+    /// Finds a sequence by a name as SQL writes it, perhaps with a schema and quotes.
+    pub fn sequence(&self, name: &str) -> Result<Sequence> {
+        let (schema, bare) = name_parts(name);
+        match self.object(&bare)? {
+            Some(Object::Sequence(sequence)) if schema.is_none_or(|schema| schema == "public") => Ok(sequence),
+            _ => Err(Error::new(SqlState::UNDEFINED_TABLE, format!("there is no sequence {name}")).into()),
+        }
+    }
+
+    /// `pg_get_serial_sequence`.
+    pub fn sequence_of(&self, table: &str, name: &str) -> Result<Option<String>> {
+        let table =
+            self.must_table(&Name { schema: None, name: name_parts(table).1, position: Position::default() })?;
+        let owned = self.owned(&table, Some(column(&table, name)?))?;
+        Ok(owned.first().map(|sequence| format!("public.{}", quote::name(&sequence.name))))
+    }
+
+    /// The sequences of a table, or of one of its columns. A change of owner writes the table, so this needs no validation.
+    pub fn owned(&self, table: &Table, column: Option<usize>) -> Result<Vec<Sequence>> {
+        let is_meant = |(id, position)| id == table.id && column.is_none_or(|column| column == position);
+        let owned = self.objects(Read::Data)?.into_iter().filter_map(|(_, object)| match object {
+            Object::Sequence(sequence) if sequence.owner.is_some_and(is_meant) => Some(sequence),
+            _ => None,
+        });
+        Ok(owned.collect())
+    }
+
+    pub fn definitions(&self) -> Result<Definitions> {
+        let mut all = Definitions::default();
+        for (_, object) in self.objects(self.to_show())? {
+            match object {
+                Object::Sequence(sequence) => all.sequences.push(sequence),
+                Object::Enum(id) => all.enums.push(self.enumeration(id)?),
+                Object::Domain(domain) => all.domains.push(domain),
+                Object::Table(_) | Object::View(_) | Object::Index(_) => {}
+            }
+        }
+        Ok(all)
+    }
+}

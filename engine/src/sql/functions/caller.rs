@@ -1,0 +1,54 @@
+//! What a function knows of the session that calls it.
+
+use std::sync::LazyLock;
+
+use super::super::catalog::Catalog;
+use super::super::error::{Error, SqlState};
+use super::super::inputs::Inputs;
+use super::super::settings::Variables;
+use super::super::types::{TimestampTz, Zone};
+use crate::mvcc::Transaction;
+
+#[derive(Clone, Copy)]
+pub(in crate::sql) struct Caller<'a> {
+    txn: Option<&'a dyn Transaction>,
+    variables: Option<&'a Variables>,
+    has_zone: bool,
+}
+
+fn no_session() -> Error {
+    Error::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, "the expression can only be evaluated in a session")
+}
+
+impl<'a> Caller<'a> {
+    /// Knows nothing, because a plan serves all sessions.
+    pub const PLANNER: Self = Self { txn: None, variables: None, has_zone: false };
+    /// Has no session, and the time zone UTC.
+    pub const ANYBODY: Self = Self { has_zone: true, ..Self::PLANNER };
+
+    pub fn new(txn: &'a dyn Transaction, variables: Option<&'a Variables>) -> Self {
+        Self { txn: Some(txn), variables, has_zone: true }
+    }
+
+    pub fn txn(self) -> Result<&'a dyn Transaction, Error> {
+        self.txn.ok_or_else(no_session)
+    }
+
+    pub fn catalog(self) -> Result<Catalog<'a>, Error> {
+        self.txn().map(Catalog::new)
+    }
+
+    pub fn inputs(self) -> Result<&'a Inputs, Error> {
+        self.variables.and_then(Variables::inputs).ok_or_else(no_session)
+    }
+
+    pub fn zone(self) -> Result<&'a Zone, Error> {
+        static UTC: LazyLock<Zone> = LazyLock::new(Zone::default);
+        self.has_zone.then(|| self.variables.map_or_else(|| &*UTC, Variables::zone)).ok_or_else(no_session)
+    }
+
+    /// When the transaction began.
+    pub fn now(self) -> Result<TimestampTz, Error> {
+        self.inputs()?.transaction_time()
+    }
+}

@@ -1,0 +1,64 @@
+//! Functions whose results come from the session or the catalog: random values, sequences and enums.
+
+use super::super::error::{Error, Failure, SqlState};
+use super::super::sequence::{Position, Sequence};
+use super::super::types::{Interval, Value};
+use super::{Caller, Scalar, functions};
+
+pub(super) static FUNCTIONS: &[Scalar] = functions! {
+    "random"[caller]() -> Float, with_effects = (caller.inputs()?.random() >> 75) as f64 / (1_u64 << 53) as f64;
+    "gen_random_uuid"[caller]() -> Uuid, with_effects = uuid(caller)?;
+    "uuid_generate_v4"[caller]() -> Uuid, with_effects = uuid(caller)?;
+    "statement_timestamp"[caller]() -> TimestampTz = caller.inputs()?.statement_time()?;
+    // The time does not advance while a statement runs.
+    "clock_timestamp"[caller]() -> TimestampTz = caller.inputs()?.statement_time()?;
+    "nextval"[caller](name: Text) -> Integer, with_effects = caller.inputs()?.next_value(to_change(name, caller)?)?;
+    "setval"[caller](name: Text, last: Integer) -> Integer, with_effects =
+        caller.inputs()?.set_value(to_change(name, caller)?, Position { last, is_used: true })?;
+    "setval"[caller](name: Text, last: Integer, is_used: Boolean) -> Integer, with_effects =
+        caller.inputs()?.set_value(to_change(name, caller)?, Position { last, is_used })?;
+    "currval"[caller](name: Text) -> Integer, with_effects =
+        caller.inputs()?.current_value(Some(&caller.catalog()?.sequence(name)?))?;
+    "lastval"[caller]() -> Integer, with_effects = caller.inputs()?.current_value(None)?;
+    "pg_get_serial_sequence"[caller](table: Text, column: Text) -> Text = caller.catalog()?.sequence_of(table, column)?;
+    // The binder calls the rest. A name with a space cannot be that of a program's function.
+    "in local time"[caller](value: Common) -> Common = value.shown_in(caller.zone()?);
+    "with digits"(value: Common, precision: Integer, scale: Integer) -> Common =
+        value.fit((precision as u16, scale as i16))?;
+    "padded"(text: Text, length: Integer) -> Text = super::check_length(length as usize)
+        .map(|()| text.to_string() + &" ".repeat((length as usize).saturating_sub(text.chars().count())))?;
+    "grouping"(.._keys: Any) -> Int4, with_nulls =
+        Err::<Value, _>(Error::new(SqlState::GROUPING_ERROR, "GROUPING needs a query with GROUP BY"))?;
+    "second value"(_first: Any, second: Common) -> Common, with_nulls = second.clone();
+    "narrow shift"(n: Integer, bits: Integer, is_left: Boolean, is_short: Boolean) -> Integer = {
+        let n = if is_left { i32::wrapping_shl } else { i32::wrapping_shr }(n as i32, bits as u32);
+        if is_short { i64::from(n as i16) } else { i64::from(n) }
+    };
+    "time part"(of: Interval) -> Interval = Interval { micros: of.micros, ..Interval::default() };
+    "round float"(x: Float) -> Float = x.round_ties_even();
+    "check domain"(value: Common, holds: Any, name: Any) -> Common, with_nulls = check_domain(value, holds, name)?;
+};
+
+/// A random UUID: version 4, variant 1.
+fn uuid(caller: Caller<'_>) -> Result<Value, Error> {
+    let mut bytes = caller.inputs()?.random().to_be_bytes();
+    (bytes[6], bytes[8]) = (bytes[6] & 0x0f | 0x40, bytes[8] & 0x3f | 0x80);
+    Ok(Value::Uuid(bytes))
+}
+
+fn to_change(name: &str, caller: Caller<'_>) -> Result<Sequence, Failure> {
+    if caller.txn()?.modes().1 {
+        return Err(
+            Error::new(SqlState::READ_ONLY_TRANSACTION, "cannot change a sequence in a read-only transaction").into()
+        );
+    }
+    caller.catalog()?.sequence(name)
+}
+
+fn check_domain(value: &Value, holds: &Value, name: &Value) -> Result<Value, Error> {
+    let state = if *value == Value::Null { SqlState::NOT_NULL_VIOLATION } else { SqlState::CHECK_VIOLATION };
+    match holds {
+        Value::Boolean(false) => Err(Error::new(state, format!("{value} is not a value of the domain \"{name}\""))),
+        _ => Ok(value.clone()),
+    }
+}

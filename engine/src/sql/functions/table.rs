@@ -1,0 +1,69 @@
+//! The macro for tables of functions.
+//!
+//! ```text
+//! "repeat"(text: Text, count: Integer) -> Text = text.repeat(count as usize);
+//! "now"[caller]() -> TimestampTz = caller.now()?;
+//! "array_append"(array: Any, value: Any) -> First, with_nulls = …;
+//! ```
+//!
+//! A parameter names a variant of `Value`, and gets its content. `Any` and `Common` get the value itself, and the kinds of arrays
+//! get their elements. `..rest` takes any further arguments. The result is anything that converts to a `Value`. An operator is a
+//! function whose name is its symbol. A function that returns rows has `Rows` before its parameters, and gives an iterator of
+//! results.
+
+macro_rules! functions {
+    ($($name:literal $($rows:ident)? $([$caller:pat])? ($($arg:ident: $kind:ident),* $(,)? $(..$rest:ident: $more:ident)?)
+        -> $result:ident $(, $flag:ident)* = $body:expr;)*) => {
+        &[$($crate::sql::functions::Scalar::of(
+            $name,
+            &[$(functions!(@argument $kind)),*],
+            functions!(@rest $($more)?),
+            functions!(@result $result),
+            functions!(@code $($rows)? [$($caller)?] args {
+                #[allow(irrefutable_let_patterns, clippy::redundant_at_rest_pattern, reason = "some take any arguments")]
+                let [$($arg,)* $($rest @ ..)?] = args else { Err($crate::sql::functions::mismatch($name, args))? };
+                $(let $arg = functions!(@take $kind $arg).ok_or_else(|| $crate::sql::functions::mismatch($name, args))?;)*
+                $body
+            }),
+        )$(.$flag())*),*]
+    };
+    (@code [] $args:ident $body:block) => { $crate::sql::functions::Code::Plain(|$args| Ok(Into::into($body))) };
+    (@code [$caller:pat] $args:ident $body:block) => {
+        $crate::sql::functions::Code::Caller(|$caller, $args| Ok(Into::into($body)))
+    };
+    (@code Rows [$caller:pat] $args:ident $body:block) => {
+        $crate::sql::functions::Code::Rows(|$caller, $args| Ok(Box::new($body)))
+    };
+    (@code Rows [] $args:ident $body:block) => { functions!(@code Rows [_] $args $body) };
+    (@rest) => { None };
+    (@rest $kind:ident) => { Some(functions!(@argument $kind)) };
+    (@argument Any) => { $crate::sql::functions::Argument::Any };
+    (@argument Common) => { $crate::sql::functions::Argument::Common };
+    (@argument Array) => { $crate::sql::functions::Argument::Array };
+    (@argument ArrayOrNull) => { $crate::sql::functions::Argument::Array };
+    (@argument $kind:ident) => { $crate::sql::functions::Argument::Is(functions!(@type $kind)) };
+    (@result Common) => { $crate::sql::functions::Output::Common };
+    (@result Array) => { $crate::sql::functions::Output::Array };
+    (@result First) => { $crate::sql::functions::Output::First };
+    (@result $kind:ident) => { $crate::sql::functions::Output::Is(functions!(@type $kind)) };
+    (@type Texts) => { $crate::sql::types::DataType::Array($crate::sql::types::Element::Text) };
+    (@type Int4s) => { $crate::sql::types::DataType::Array($crate::sql::types::Element::Int4) };
+    (@type Integers) => { $crate::sql::types::DataType::Array($crate::sql::types::Element::Integer) };
+    (@type $kind:ident) => { $crate::sql::types::DataType::$kind };
+    (@take Any $arg:ident) => { Some(*$arg) };
+    (@take Common $arg:ident) => { Some(*$arg) };
+    (@take ArrayOrNull $arg:ident) => { Some(functions!(@take Array $arg)) };
+    (@take Texts $arg:ident) => { functions!(@take Array $arg) };
+    (@take Array $arg:ident) => { functions!(@borrow Array $arg).map(|content| &**content) };
+    (@take Text $arg:ident) => { functions!(@borrow Text $arg).map(|content| &**content) };
+    (@take Bytes $arg:ident) => { functions!(@borrow Bytes $arg).map(|content| &**content) };
+    (@take Json $arg:ident) => { functions!(@borrow Json $arg).map(|content| &**content) };
+    (@take Jsonb $arg:ident) => { functions!(@borrow Jsonb $arg).map(|content| &**content) };
+    (@take Numeric $arg:ident) => { functions!(@borrow Numeric $arg) };
+    (@take $kind:ident $arg:ident) => { functions!(@borrow $kind $arg).copied() };
+    (@borrow $kind:ident $arg:ident) => {
+        if let $crate::sql::types::Value::$kind(content) = $arg { Some(content) } else { None }
+    };
+}
+
+pub(in crate::sql) use functions;

@@ -1,0 +1,195 @@
+//! What the statements of a session take from outside: the time, random numbers, and values of sequences.
+//!
+//! Only the gateway computes these, and the log gets the finished rows. So replicas agree. A statement that runs again gets the
+//! same inputs again, so it leaves no gap in a sequence.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
+
+use sha2::{Digest, Sha256};
+
+use super::error::{Error, SqlState};
+use super::sequence::{Blocks, Position, Sequence, Wanted};
+use super::types::TimestampTz;
+use crate::latch::Latch;
+use crate::mvcc::Time;
+
+#[derive(Debug)]
+pub(crate) struct Inputs {
+    seed: [u64; 3],
+    blocks: Arc<Blocks>,
+    /// When the transaction and the statement began; `u64::MAX` without a clock.
+    times: [AtomicU64; 2],
+    /// Whether the statement has changed `draws`. Most do not, and need not take the latch.
+    has_drawn: AtomicBool,
+    draws: Latch<Draws>,
+}
+
+#[derive(Debug, Default)]
+struct Draws {
+    /// The number of earlier statements that have drawn.
+    statements: u64,
+    /// How many random numbers the present run has taken.
+    randoms: u64,
+    /// By instance.
+    sequences: BTreeMap<u64, Calls>,
+    /// The instance of the last `nextval`.
+    last: Option<u64>,
+    wanted: Option<Wanted>,
+}
+
+/// The calls of one sequence.
+#[derive(Debug, Default)]
+struct Calls {
+    /// The result of `currval` before the statement.
+    before: Option<i64>,
+    /// Those of the statement, each with whether it was `setval`.
+    made: Vec<(Position, bool)>,
+    /// How many of them the present run has made.
+    next: usize,
+}
+
+/// Inputs are no settings, so they do not count in a comparison of these.
+impl PartialEq for Inputs {
+    fn eq(&self, _: &Self) -> bool {
+        true
+    }
+}
+
+impl Eq for Inputs {}
+
+impl Inputs {
+    /// No other session may ever have the same seed.
+    pub fn new(seed: [u64; 3], blocks: Arc<Blocks>) -> Self {
+        Self {
+            seed,
+            blocks,
+            times: [u64::MAX; 2].map(AtomicU64::new),
+            has_drawn: AtomicBool::new(false),
+            draws: Latch::default(),
+        }
+    }
+
+    /// A new statement begins.
+    #[inline]
+    pub fn begin(&self, time: Option<Time>, is_in_transaction: bool) {
+        for place in &self.times[usize::from(is_in_transaction)..] {
+            place.store(time.unwrap_or(u64::MAX), Relaxed);
+        }
+        if self.has_drawn.load(Relaxed) {
+            let draws = &mut *self.draws.write();
+            self.has_drawn.store(false, Relaxed);
+            (draws.statements, draws.randoms, draws.wanted) = (draws.statements + 1, 0, None);
+            draws
+                .sequences
+                .values_mut()
+                .for_each(|calls| *calls = Calls { before: calls.current(), ..Calls::default() });
+        }
+    }
+
+    /// The statement runs again.
+    pub fn rewind(&self) {
+        if self.has_drawn.load(Relaxed) {
+            let draws = &mut *self.draws.write();
+            (draws.randoms, draws.wanted) = (0, None);
+            draws.sequences.values_mut().for_each(|calls| calls.next = 0);
+        }
+    }
+
+    pub fn transaction_time(&self) -> Result<TimestampTz, Error> {
+        time(&self.times[0])
+    }
+
+    pub fn statement_time(&self) -> Result<TimestampTz, Error> {
+        time(&self.times[1])
+    }
+
+    fn draw<T>(&self, f: impl FnOnce(&mut Draws) -> T) -> T {
+        let draws = &mut self.draws.write();
+        self.has_drawn.store(true, Relaxed);
+        f(draws)
+    }
+
+    /// A hash of the seed and a count, so that one result does not reveal the next one.
+    pub fn random(&self) -> u128 {
+        let [a, b, c] = self.seed;
+        let words = self.draw(|draws| {
+            draws.randoms += 1;
+            [a, b, c, draws.statements, draws.randoms]
+        });
+        let hash = Sha256::digest(words.map(u64::to_le_bytes).as_flattened());
+        u128::from_le_bytes(*hash.first_chunk().expect("a hash has 32 bytes"))
+    }
+
+    /// `nextval`.
+    pub fn next_value(&self, sequence: Sequence) -> Result<i64, Error> {
+        self.call(sequence, None)
+    }
+
+    /// `setval`.
+    pub fn set_value(&self, sequence: Sequence, position: Position) -> Result<i64, Error> {
+        let (last, min, max) = (position.last, sequence.steps.min, sequence.steps.max);
+        if !(min..=max).contains(&last) {
+            let message =
+                format!("{last} is outside of the sequence {:?}, which goes from {min} to {max}", sequence.name);
+            return Err(Error::new(SqlState::NUMERIC_OUT_OF_RANGE, message));
+        }
+        self.call(sequence, Some(position))
+    }
+
+    fn call(&self, sequence: Sequence, position: Option<Position>) -> Result<i64, Error> {
+        self.draw(|draws| {
+            let (instance, sets) = (sequence.instance, position.is_some());
+            let calls = draws.sequences.entry(instance).or_default();
+            if calls.made.get(calls.next).is_none_or(|(_, has_set)| *has_set != sets) {
+                calls.made.truncate(calls.next);
+                let Some(last) = (!sets).then(|| self.blocks.take(&sequence)).flatten() else {
+                    draws.wanted = Some(Wanted { sequence, position, used: calls.next });
+                    return Err(Error::new(SqlState::SEQUENCE_FIRST, "the statement needs a sequence"));
+                };
+                calls.made.push((Position { last, is_used: true }, false));
+            }
+            draws.last = if sets { draws.last } else { Some(instance) };
+            calls.next += 1;
+            Ok(calls.made[calls.next - 1].0.last)
+        })
+    }
+
+    /// `currval` of a sequence, or `lastval`.
+    pub fn current_value(&self, sequence: Option<&Sequence>) -> Result<i64, Error> {
+        let draws = self.draws.read();
+        let instance = sequence.map(|sequence| sequence.instance).or(draws.last);
+        instance.and_then(|instance| draws.sequences.get(&instance)?.current()).ok_or_else(|| {
+            Error::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, "this session has not used the sequence yet")
+                .with_hint("call nextval first")
+        })
+    }
+
+    /// What the statement has stopped for.
+    pub fn wanted(&self) -> Option<Wanted> {
+        self.draws.read().wanted.clone()
+    }
+
+    /// Notes that what the statement has wanted is durable.
+    pub fn grant(&self, wanted: &Wanted) {
+        self.draw(|draws| {
+            draws.sequences.entry(wanted.sequence.instance).or_default().made.extend(wanted.position.zip(Some(true)));
+        });
+    }
+}
+
+impl Calls {
+    fn current(&self) -> Option<i64> {
+        let last = self.made[..self.next].iter().rfind(|(position, _)| position.is_used);
+        last.map(|(position, _)| position.last).or(self.before)
+    }
+}
+
+fn time(place: &AtomicU64) -> Result<TimestampTz, Error> {
+    match place.load(Relaxed) {
+        u64::MAX => Err(Error::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, "the database has no clock")
+            .with_hint("give it one in DatabaseOptions::time")),
+        time => Ok(TimestampTz::from_unix_millis(time)),
+    }
+}
