@@ -21,6 +21,8 @@ pub struct Recorder {
     pub(crate) findings: Vec<Finding>,
     /// How often such rules were checked.
     pub(crate) compared: u64,
+    /// The first fact about each subject.
+    facts: BTreeMap<String, Fact>,
     /// The scripts of each client are in their order.
     pub(crate) scripts: Vec<Script>,
     /// What the times of the past stood for.
@@ -87,6 +89,17 @@ pub(crate) struct Finding {
     pub(crate) what: String,
 }
 
+/// A value that a client saw, and that all clients must agree on.
+#[derive(Clone, Debug)]
+pub(crate) struct Fact {
+    /// The name of the anomaly if they disagree.
+    pub(crate) anomaly: &'static str,
+    pub(crate) client: u64,
+    /// In nanoseconds.
+    pub(crate) at: u64,
+    pub(crate) value: String,
+}
+
 /// The statements of a client's script, with their answers.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Script {
@@ -127,6 +140,23 @@ impl Recorder {
         self.scripts.extend(other.scripts);
         self.times.extend(other.times);
         self.stamps.extend(other.stamps);
+        for (subject, fact) in other.facts {
+            self.add_fact(subject, fact);
+        }
+    }
+
+    /// Keeps the first fact about a subject, and records a finding if a later one contradicts it.
+    pub(crate) fn add_fact(&mut self, subject: String, fact: Fact) {
+        let Some(first) = self.facts.get(&subject) else {
+            self.facts.insert(subject, fact);
+            return;
+        };
+        self.compared += 1;
+        let Fact { anomaly, client, at, value } = fact;
+        if value != first.value {
+            let what = format!("{subject} is {value}, but client {} saw {}", first.client, first.value);
+            self.findings.push(Finding { anomaly, client, at, what });
+        }
     }
 
     /// Returns the transactions for the checkers, in the order of invocation.
@@ -304,5 +334,23 @@ impl fmt::Display for Surprise {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { client, at, sql, what } = self;
         write!(f, "client {client} at {}.{:03} ms: {sql}: {what}", at / 1_000_000, at / 1_000 % 1_000)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn clients_must_agree_on_facts() {
+        let mut all = Recorder::new();
+        for (client, subject, value, findings) in
+            [(1, "a", "x", 0), (2, "a", "x", 0), (3, "b", "y", 0), (4, "a", "y", 1)]
+        {
+            let mut one = Recorder::new();
+            one.add_fact(subject.to_owned(), Fact { anomaly: "anomaly", client, at: 0, value: value.to_owned() });
+            all.merge(one);
+            assert_eq!(all.findings.len(), findings);
+        }
     }
 }

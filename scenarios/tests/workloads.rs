@@ -29,9 +29,10 @@ fn failures(scenario: &Scenario, run: Result<Run, SetupError>) -> Vec<String> {
 /// The workloads whose few statements the model understands.
 const MODELLED: [WorkloadKind; 3] = [WorkloadKind::Register, WorkloadKind::Bank, WorkloadKind::Append];
 
-/// The models here answer at once. A workload that needs locks is tested by the planted bugs of the engine instead.
+/// The models here have no locks and no sequences. Workloads that need these are tested by the planted bugs of the engine.
 fn without_waits() -> Vec<WorkloadKind> {
-    WorkloadKind::ALL.into_iter().filter(|kind| scenario(0, *kind).workload.locks() != Some(true)).collect()
+    let waits = |kind| kind == WorkloadKind::Types || scenario(0, kind).workload.locks() == Some(true);
+    WorkloadKind::ALL.into_iter().filter(|kind| !waits(*kind)).collect()
 }
 
 /// Runs workloads and asserts that all checks pass and had enough to compare.

@@ -25,6 +25,7 @@ mod session;
 mod shared_tables;
 mod sql;
 mod time_travel;
+mod types;
 mod unique;
 mod write_skew;
 
@@ -225,7 +226,10 @@ macro_rules! define {
 }
 
 // The order decides which bytes of a seed or of a fuzzing corpus select a workload, so new files go to the end.
-collect! { [register bank append write_skew long_fork time_travel unique foreign_key index ddl sql job_queue shared_tables locks] }
+collect! { [
+    register bank append write_skew long_fork time_travel unique foreign_key index ddl sql job_queue shared_tables locks
+    types
+] }
 
 /// What differs between workloads. `self` has the data.
 ///
@@ -343,7 +347,7 @@ pub(crate) trait Definition {
         None
     }
 
-    /// Whether nodes must know the time, because transactions read the past by time.
+    /// Whether nodes must know the time, because transactions read the past by time or call `now()`.
     fn needs_time(&self) -> bool {
         false
     }
@@ -388,7 +392,7 @@ impl Workload {
         self.clone().numbers_mut().into_iter().map(|(number, count)| (number, *count)).collect()
     }
 
-    /// Whether nodes must know the time, because transactions read the past by time.
+    /// Whether nodes must know the time, because transactions read the past by time or call `now()`.
     pub fn needs_time(&self) -> bool {
         self.definition().needs_time()
     }

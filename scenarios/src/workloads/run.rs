@@ -64,7 +64,9 @@ pub async fn run_setup<C: Client>(
 ) -> Result<Setup, SetupError> {
     let Tables { create, insert, rows, select_all } = workload.definition().tables();
     for create in &create {
-        persist(client, create, &[], SqlState::DUPLICATE_TABLE).await?;
+        let is_type = create.starts_with("CREATE TYPE") || create.starts_with("CREATE DOMAIN");
+        let exists = if is_type { SqlState::DUPLICATE_OBJECT } else { SqlState::DUPLICATE_TABLE };
+        persist(client, create, &[], exists).await?;
     }
     persist(client, CREATE_PROGRESS, &[], SqlState::DUPLICATE_TABLE).await?;
     persist(client, INSERT_PROGRESS, &[], SqlState::UNIQUE_VIOLATION).await?;

@@ -1,7 +1,7 @@
 //! A client's session: runs statements and transactions, and records what they saw.
 
 use crate::client::{Client, Executed, Failure};
-use crate::recorder::{Attempt, Finding, Recorder, Script, Surprise};
+use crate::recorder::{Attempt, Fact, Finding, Recorder, Script, Surprise};
 use checkers::history::{Micro, Outcome, Transaction};
 use checkers::linearizability::register::{Op, Ret};
 use checkers::tables::Body;
@@ -232,6 +232,12 @@ impl<'a, C: Client> Session<'a, C> {
             let (client, at) = (self.client.id(), self.client.now());
             self.recorder.findings.push(Finding { anomaly, client, at, what: what() });
         }
+    }
+
+    /// Records a fact that all clients must agree on for the whole run. Another value for `subject` is the anomaly.
+    pub(super) fn note_fact(&mut self, anomaly: &'static str, subject: String, value: String) {
+        let (client, at) = (self.client.id(), self.client.now());
+        self.recorder.add_fact(subject, Fact { anomaly, client, at, value });
     }
 
     /// Whether a correct database could have given all answers so far.
