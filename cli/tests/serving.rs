@@ -3,6 +3,7 @@
 mod support;
 
 use std::fs;
+use std::io::{BufRead, BufReader, Write};
 use std::net::TcpListener;
 use std::path::Path;
 use std::process::{Command, Output, Stdio};
@@ -97,6 +98,10 @@ fn results_look_like_those_of_psql() {
         UPDATE t SET b = true RETURNING i, b;
         EXPLAIN SELECT i FROM t;
         BEGIN; DELETE FROM t; ROLLBACK;
+        COPY t (i) FROM stdin;\n7\n\\.
+        COPY t TO STDOUT;
+        PREPARE p (int) AS SELECT i FROM t WHERE i = $1; EXECUTE p (7);
+        DECLARE c CURSOR WITH HOLD FOR SELECT i FROM t; MOVE c; FETCH 2 c;
         DROP TABLE t;
     ";
     let file = place.path().join("script.sql");
@@ -107,6 +112,7 @@ fn results_look_like_those_of_psql() {
         let server = Served::start(&data);
         let Some(wanted) = psql(&server, &[&["-f", file][..], style].concat()) else { return };
         drop(server);
+        let style = if style.is_empty() { &["--table"] } else { style };
         let found = run(orrery().arg("sql").arg(&data).args(["-f", file]).args(style), "");
         assert_eq!(text(&found), text(&wanted), "{style:?}");
     }
@@ -140,4 +146,16 @@ fn stored_directories_open() {
         // It can still be written.
         assert_eq!(sql("INSERT INTO planets VALUES (4, 'Mars', 1.52)"), "INSERT 0 1\n");
     }
+}
+
+#[test]
+fn temporary_tables_do_not_survive_a_kill() {
+    let place = tempfile::tempdir().unwrap();
+    let mut shell = orrery().arg("sql").arg(place.path()).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
+    writeln!(shell.stdin.as_mut().unwrap(), "CREATE TEMP TABLE own (i INTEGER); SELECT 1;").unwrap();
+    assert_eq!(BufReader::new(shell.stdout.as_mut().unwrap()).lines().next().unwrap().unwrap(), "CREATE TABLE");
+    shell.kill().unwrap();
+    shell.wait().unwrap();
+    let count = "SELECT count(*) FROM pg_class WHERE relname = 'own'";
+    assert_eq!(text(&run(orrery().arg("sql").arg(place.path()), count)), "0\n");
 }

@@ -34,7 +34,7 @@ macro_rules! scripts {
 
 scripts! {
     aggregates, alter, arrays, conflicts, ctes, dialect, drivers, errors, everyday, executor, expressions, foreign_keys,
-    functions, indexes, insert, joins, many_joins, nan, nested_queries, optimizer, pg_catalog, psql, row_functions, rows,
+    functions, indexes, insert, joins, many_joins, nan, objects, nested_queries, optimizer, pg_catalog, psql, row_functions, rows,
     schema, select, sets, settings, spelling, subqueries, time_travel, transactions, types, unique, views,
 }
 
@@ -54,12 +54,21 @@ fn embedded() {
 /// A database that was stored in format 1 opens with all its data, and can be changed.
 #[test]
 fn stored_in_format_1() {
+    run_on_stored(include_bytes!("stored/format-1/data"), include_str!("stored/format-1.slt"));
+}
+
+#[test]
+fn stored_with_catalog_3() {
+    run_on_stored(include_bytes!("stored/catalog-3/data"), include_str!("stored/catalog-3.slt"));
+}
+
+fn run_on_stored(data: &[u8], script: &str) {
     let disk = MemDisk::new();
     disk.create_dir("data").unwrap();
     let file = disk.open("data/data").unwrap();
-    file.write_at(include_bytes!("stored/format-1/data"), 0).unwrap();
+    file.write_at(data, 0).unwrap();
     file.sync().unwrap();
     disk.sync_dir("data").unwrap();
     let database = Database::on_disk(disk, DatabaseOptions::default()).expect("an older format opens");
-    run(include_str!("stored/format-1.slt"), &database);
+    run(script, &database);
 }

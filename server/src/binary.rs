@@ -1,8 +1,11 @@
 //! The binary format of values in PostgreSQL's protocol. All numbers are big-endian, and times count from 2000-01-01.
 
+mod special;
+
 use std::fmt::Write as _;
 
 use bytes::{Buf, BufMut, BytesMut};
+use engine::sql::types::special::{TsQuery, TsVector};
 use engine::sql::types::{DataType, Date, Interval, Numeric, Time, Timestamp, TimestampTz, Value};
 
 use crate::failure::Failure;
@@ -50,7 +53,15 @@ pub fn read(oid: u32, bytes: &[u8]) -> Result<Value, Failure> {
         }
         DataType::Uuid => Value::Uuid(all(bytes)?),
         DataType::Bytes => Value::Bytes(bytes.into()),
-        DataType::Json => text(bytes)?.cast(datatype)?,
+        DataType::TsVector => TsVector::new(special::read_vector(bytes).ok_or_else(malformed)?)?.into(),
+        DataType::TsQuery => TsQuery::new(special::read_query(bytes).ok_or_else(malformed)?)?.into(),
+        DataType::Inet => special::read_inet(bytes).ok_or_else(malformed)?.into(),
+        DataType::Cidr => special::read_cidr(bytes).ok_or_else(malformed)?,
+        DataType::TimeTz => special::read_timetz(bytes).ok_or_else(malformed)?,
+        DataType::Ltree => {
+            text(bytes.strip_prefix(&[special::LTREE_VERSION]).ok_or_else(malformed)?)?.cast(datatype)?
+        }
+        DataType::Json | DataType::CiText | DataType::Xml => text(bytes)?.cast(datatype)?,
         DataType::Jsonb => text(bytes.strip_prefix(&[JSONB_VERSION]).ok_or_else(malformed)?)?.cast(datatype)?,
         DataType::Text | DataType::Letter | DataType::Char(_) | DataType::Enum(_) | DataType::Record => text(bytes)?,
         DataType::Array(_) => read_array(datatype, bytes)?,
@@ -136,6 +147,7 @@ pub fn write(value: &Value, datatype: DataType, data: &mut BytesMut) {
             data.put_u8(JSONB_VERSION);
             write_text(value, data);
         }
+        Value::Special(value) => special::write(value, data),
         Value::Array(values) => write_array(values, datatype.element(), data),
         Value::Record(record) => {
             data.put_i32(record.values.len() as i32);

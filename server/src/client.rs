@@ -25,6 +25,11 @@ impl Statement {
         let statement = sql::parse_within(sql, LIMITS)?;
         Ok(Self { sql: sql.into(), kind: statement.kind(), writes: !statement.is_read_only() })
     }
+
+    /// Parses a part of what the client has sent, where the place of an error would mislead.
+    pub fn parse_part(sql: &str) -> Result<Self, sql::Error> {
+        Self::parse(sql).map_err(|error| sql::Error { position: None, ..error })
+    }
 }
 
 /// The state of a client's transaction.

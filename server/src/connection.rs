@@ -13,7 +13,7 @@ use pgwire::messages::startup::ParameterStatus;
 
 use crate::client::{Statement, Status};
 use crate::command::Command;
-use crate::extended::{Portal, Prepared};
+use crate::extended::{Life, Portal, Prepared};
 use crate::failure::Failure;
 use crate::report::{Report, tag};
 use crate::rows::Results;
@@ -37,6 +37,20 @@ impl<'w> Connection<'w> {
 
     /// Serves the client until it leaves.
     pub async fn run(&mut self) -> Result<(), Failure> {
+        let watch = self.session.cancel_when(self.wire.socket.closed());
+        let result = tokio::select! {
+            biased;
+            result = self.converse() => result,
+            never = watch => match never {},
+        };
+        self.portals.clear();
+        if let Err(Failure::Report(report)) = self.session.close().await {
+            tracing::warn!(?report, "the temporary tables of a session stay until the next start");
+        }
+        result
+    }
+
+    async fn converse(&mut self) -> Result<(), Failure> {
         self.ready().await?;
         let (mut skipping, mut idle) = (false, true);
         while let Some(message) = self.wire.receive().await? {
@@ -70,6 +84,7 @@ impl<'w> Connection<'w> {
 
     /// Reports an error to the client, and makes its transaction fail. Returns whether there was one.
     async fn report(&mut self, result: Result<(), Failure>) -> Result<bool, Failure> {
+        self.notify()?;
         match result {
             Ok(()) => Ok(false),
             Err(Failure::Report(report)) => {
@@ -79,6 +94,26 @@ impl<'w> Connection<'w> {
             }
             Err(failure) => Err(failure),
         }
+    }
+
+    /// Sends the notices of the statements so far.
+    fn notify(&mut self) -> Result<(), Failure> {
+        self.session.notices.drain(..).try_for_each(|text| self.wire.put(&Report::error("00000", text).into_notice()))
+    }
+
+    /// Tells the client that a statement has succeeded.
+    pub fn complete(&mut self, tag: String) -> Result<(), Failure> {
+        self.notify()?;
+        self.report_encoding()?;
+        self.wire.put(&CommandComplete::new(tag))
+    }
+
+    fn report_encoding(&mut self) -> Result<(), Failure> {
+        if self.wire.encoding != self.session.encoding {
+            self.wire.encoding = self.session.encoding;
+            self.wire.put(&ParameterStatus::new("client_encoding".into(), self.wire.encoding.name().into()))?;
+        }
+        Ok(())
     }
 
     /// Ends the statements that the client has sent at once.
@@ -99,13 +134,15 @@ impl<'w> Connection<'w> {
     async fn ready(&mut self) -> Result<(), Failure> {
         self.session.activity.set_busy(false);
         self.report_zone().await?;
+        self.report_encoding()?;
+        self.end_portals();
         let status = match self.session.status() {
             Status::Idle => TransactionStatus::Idle,
             Status::Open => TransactionStatus::Transaction,
             Status::Failed => TransactionStatus::Error,
         };
         if status == TransactionStatus::Idle {
-            self.portals.clear();
+            self.portals.retain(|_, portal| portal.life == Life::Session);
         }
         self.wire.put(&ReadyForQuery::new(status))
     }
@@ -123,35 +160,37 @@ impl<'w> Connection<'w> {
         }
         for (position, (command, statement)) in commands.iter().zip(&statements).enumerate() {
             let last = position + 1 == statements.len();
-            self.simple(command, last).await.map_err(|failure| failure.within(text, statement))?;
+            self.simple(statement, command, last).await.map_err(|failure| failure.within(text, statement))?;
         }
         Ok(())
     }
 
-    async fn simple(&mut self, command: &Command, last: bool) -> Result<(), Failure> {
-        match command {
-            Command::Empty => Ok(()),
-            Command::Copy(copy) => self.copy(copy, last).await,
-            Command::Cursor(cursor) => self.cursor(cursor, &Formats::default(), false).await,
-            Command::Statement(statement) => {
-                let mut results = self.execute(statement, &[], last).await?;
-                if let Some(columns) = results.columns() {
-                    self.wire.put(&Formats::default().describe(&columns))?;
-                }
-                let (rows, _) = results.send(&mut self.session, self.wire, &Formats::default(), usize::MAX).await?;
-                if last {
-                    // The client learns that the statement is complete only if the transaction commits.
-                    self.session.finish().await?;
-                }
-                self.wire.put(&CommandComplete::new(tag(results.output(), rows)))
-            }
+    async fn simple(&mut self, text: &str, command: &Command, last: bool) -> Result<(), Failure> {
+        let mut results = match command {
+            Command::Empty => return Ok(()),
+            Command::Copy(copy) => return self.copy(copy, last).await,
+            Command::Cursor(cursor) => return self.cursor(cursor, &[], None).await,
+            Command::Preparation(preparation) => return self.preparation(preparation).await,
+            Command::Execute(call) => self.call(call, last).await?,
+            Command::Statement(statement) => self.execute(statement, &[], last).await?,
+        };
+        if let Some(columns) = results.columns() {
+            self.wire.put(&Formats::default().describe(&columns))?;
         }
+        let (rows, _) = results.send(&mut self.session, self.wire, Some(&Formats::default()), usize::MAX).await?;
+        if last {
+            // The client learns that the statement is complete only if the transaction commits.
+            self.session.finish().await?;
+        }
+        self.complete(tag(text, results.output(), rows))
     }
 
     /// Runs a statement, and warns if it begins or ends a transaction to no effect.
     pub async fn execute(&mut self, statement: &Statement, params: &[Value], last: bool) -> Result<Results, Failure> {
         let begun = self.session.has_begun();
         let results = self.session.start(statement, params, last).await?;
+        self.end_portals();
+        self.notify()?;
         let warning = match statement.kind {
             Kind::Begin { .. } if begun => Some(("25001", "there is already a transaction in progress")),
             Kind::Commit | Kind::Rollback if !begun => Some(("25P01", "there is no transaction in progress")),
@@ -163,8 +202,12 @@ impl<'w> Connection<'w> {
         Ok(results)
     }
 
-    /// Refuses an SQL text that is not UTF-8.
+    /// Refuses an SQL text that is not valid in the client's encoding.
     pub fn check_text(&self) -> Result<(), Report> {
-        if self.wire.garbled { Err(Report::error("22021", "the statement is not valid UTF-8")) } else { Ok(()) }
+        if self.wire.garbled {
+            Err(Report::error("22021", format!("the statement is not valid {}", self.wire.encoding.name())))
+        } else {
+            Ok(())
+        }
     }
 }

@@ -1,112 +1,118 @@
-//! Statements about the session's own cursors and prepared statements, which the node does not know.
+//! DECLARE, FETCH, MOVE and CLOSE.
 //!
-//! A cursor is a portal that has run. As the rows are complete, it costs nothing to fetch them in portions.
+//! A cursor is a portal whose query has started, so the node knows no cursors. A plain one takes its rows as they come,
+//! and moves forward only. One with SCROLL or WITH HOLD takes all of them into memory when it is declared.
 
-use engine::sql::{self, Output, SqlState};
-use pgwire::messages::response::CommandComplete;
-use sqlparser::ast::{CloseCursor, DiscardObject, FetchDirection, Ident, Statement as Parsed, ValueWithSpan};
-use sqlparser::dialect::PostgreSqlDialect;
-use sqlparser::parser::Parser;
+use engine::sql::types::Value;
+use engine::sql::{self, Output};
 
 use crate::client::{Statement, Status};
-use crate::command::{Command, syntax};
+use crate::command::Command;
 use crate::connection::Connection;
-use crate::extended::Portal;
+use crate::extended::{Life, Portal};
 use crate::failure::Failure;
 use crate::report::Report;
-use crate::script;
+use crate::rows::Results;
 use crate::value::Formats;
+use crate::words::Words;
 
 #[derive(Clone, Debug)]
 pub enum Cursor {
-    Declare {
-        name: String,
-        query: Statement,
-    },
+    Declare(Declaration),
     Fetch {
         name: String,
-        most: usize,
+        motion: Motion,
+        /// False for MOVE.
+        sends: bool,
     },
     /// `None` closes all.
     Close(Option<String>),
-    /// `None` removes all prepared statements.
-    Deallocate(Option<String>),
-    /// DISCARD ALL
-    Discard,
+}
+
+#[derive(Clone, Debug)]
+pub struct Declaration {
+    name: String,
+    pub query: Statement,
+    is_binary: bool,
+    /// `None` without SCROLL and NO SCROLL.
+    scrolls: Option<bool>,
+    holds: bool,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub enum Motion {
+    /// So many rows, backward if it is negative.
+    Rows(i64),
+    /// The row with this number, from the end if it is negative.
+    Absolute(i64),
+    /// The row at this distance.
+    Relative(i64),
 }
 
 impl Cursor {
-    /// Parses a statement that begins with one of these words; `None` if it is another one.
-    pub fn parse(text: &str) -> Option<Result<Self, sql::Error>> {
-        let word = script::first_word(text).to_ascii_lowercase();
-        matches!(&word[..], "declare" | "fetch" | "close" | "deallocate" | "discard").then(|| parse(text))
+    /// Parses what follows DECLARE.
+    pub fn parse_declare(words: &mut Words<'_>) -> Result<Self, sql::Error> {
+        let (name, mut is_binary, mut scrolls) = (words.name()?, false, None);
+        while !words.eat("CURSOR") {
+            match () {
+                () if words.eat("BINARY") => is_binary = true,
+                () if scrolls.is_none() && words.eat("SCROLL") => scrolls = Some(true),
+                () if scrolls.is_none() && words.eat("NO SCROLL") => scrolls = Some(false),
+                // No cursor sees later changes.
+                () if words.eat("INSENSITIVE") || words.eat("ASENSITIVE") => {}
+                () => return Err(words.expected("CURSOR")),
+            }
+        }
+        let holds = !words.eat("WITHOUT HOLD") && words.eat("WITH HOLD");
+        words.expect("FOR")?;
+        if !["select", "values", "with", "table", "("].iter().any(|start| words.peek().eq_ignore_ascii_case(start)) {
+            return Err(words.expected("a query"));
+        }
+        let query = Statement::parse_part(std::mem::take(&mut words.0))?;
+        Ok(Self::Declare(Declaration { name, query, is_binary, scrolls, holds }))
+    }
+
+    /// Parses what follows FETCH or MOVE.
+    pub fn parse_fetch(words: &mut Words<'_>, sends: bool) -> Result<Self, sql::Error> {
+        let count = |words: &mut Words<'_>| if words.eat("ALL") { i64::MAX } else { words.integer().unwrap_or(1) };
+        let number = |words: &mut Words<'_>| words.integer().ok_or_else(|| words.expected("an integer"));
+        let motion = match () {
+            () if words.eat("NEXT") => Motion::Rows(1),
+            () if words.eat("PRIOR") => Motion::Rows(-1),
+            () if words.eat("FIRST") => Motion::Absolute(1),
+            () if words.eat("LAST") => Motion::Absolute(-1),
+            () if words.eat("ABSOLUTE") => Motion::Absolute(number(words)?),
+            () if words.eat("RELATIVE") => Motion::Relative(number(words)?),
+            () if words.eat("BACKWARD") => Motion::Rows(-count(words)),
+            () => {
+                words.eat("FORWARD");
+                Motion::Rows(count(words))
+            }
+        };
+        _ = words.eat("FROM") || words.eat("IN");
+        Ok(Self::Fetch { name: words.name()?, motion, sends })
     }
 }
 
-fn parse(text: &str) -> Result<Cursor, sql::Error> {
-    // The node parses the query itself.
-    let (head, query) = match script::split_behind(text, "for") {
-        Some((head, query)) => (format!("{head} SELECT 1"), query),
-        None => (text.trim_end().trim_end_matches(';').to_owned(), ""),
-    };
-    let parser = Parser::new(&PostgreSqlDialect {}).try_with_sql(&head);
-    let parsed = parser.and_then(|mut parser| parser.parse_statement());
-    let parsed = parsed.map_err(syntax)?;
-    Ok(match parsed {
-        Parsed::Declare { stmts } => {
-            let [declare] = &stmts[..] else { return Err(sql::Error::unsupported("DECLARE of several cursors")) };
-            for (is_set, what) in [(declare.binary, "BINARY"), (declare.scroll, "SCROLL"), (declare.hold, "WITH HOLD")]
-            {
-                if is_set == Some(true) {
-                    return Err(sql::Error::unsupported(format!("a cursor with {what}")));
-                }
-            }
-            let name = declare.names.first().map(name).unwrap_or_default();
-            Cursor::Declare { name, query: Statement::parse(query)? }
-        }
-        Parsed::Fetch { name: cursor, direction, into: None, .. } => {
-            let most = match direction {
-                FetchDirection::Next | FetchDirection::Forward { limit: None } => 1,
-                FetchDirection::Count { limit } | FetchDirection::Forward { limit: Some(limit) } => count(&limit)?,
-                FetchDirection::All | FetchDirection::ForwardAll => usize::MAX,
-                other => return Err(sql::Error::unsupported(format!("FETCH {other}"))),
-            };
-            Cursor::Fetch { name: name(&cursor), most }
-        }
-        Parsed::Close { cursor: CloseCursor::All } => Cursor::Close(None),
-        Parsed::Close { cursor: CloseCursor::Specific { name: cursor } } => Cursor::Close(Some(name(&cursor))),
-        Parsed::Deallocate { name: statement, .. } => {
-            let all = statement.quote_style.is_none() && statement.value.eq_ignore_ascii_case("all");
-            Cursor::Deallocate((!all).then(|| name(&statement)))
-        }
-        Parsed::Discard { object_type: DiscardObject::ALL } => Cursor::Discard,
-        other => return Err(sql::Error::unsupported(other)),
-    })
-}
-
-/// The value of a name. Without quotes, it is in lower case.
-fn name(name: &Ident) -> String {
-    if name.quote_style.is_some() { name.value.clone() } else { name.value.to_lowercase() }
-}
-
-fn count(limit: &ValueWithSpan) -> Result<usize, sql::Error> {
-    let wrong = || sql::Error::new(SqlState::INVALID_PARAMETER_VALUE, format!("FETCH cannot count to {limit}"));
-    limit.to_string().parse().map_err(|_| wrong())
-}
-
 impl Connection<'_> {
-    /// `described` says that the client has asked for the columns before.
-    pub async fn cursor(&mut self, cursor: &Cursor, formats: &Formats, described: bool) -> Result<(), Failure> {
+    /// `formats` are those of a client that has asked for the columns before.
+    pub async fn cursor(
+        &mut self,
+        cursor: &Cursor,
+        params: &[Value],
+        formats: Option<&Formats>,
+    ) -> Result<(), Failure> {
+        self.session.check_failed()?;
         let tag = match cursor {
-            Cursor::Declare { name, query } => {
-                self.declare(name, query).await?;
+            Cursor::Declare(declaration) => {
+                self.declare(declaration, params).await.map_err(Failure::without_position)?;
                 "DECLARE CURSOR".into()
             }
-            Cursor::Fetch { name, most } => {
+            Cursor::Fetch { name, motion, sends } => {
                 let mut portal = self.take_portal(name)?;
-                let sent = self.fetch(&mut portal, *most, formats, described).await;
+                let count = self.fetch(&mut portal, *motion, *sends, formats).await;
                 self.portals.insert(name.clone(), portal);
-                format!("FETCH {}", sent?)
+                format!("{} {}", if *sends { "FETCH" } else { "MOVE" }, count?)
             }
             Cursor::Close(Some(name)) => {
                 self.take_portal(name)?;
@@ -116,54 +122,107 @@ impl Connection<'_> {
                 self.portals.clear();
                 "CLOSE CURSOR ALL".into()
             }
-            Cursor::Deallocate(Some(name)) => {
-                self.prepared(name)?;
-                self.statements.remove(name);
-                "DEALLOCATE".into()
-            }
-            Cursor::Deallocate(None) => {
-                self.statements.clear();
-                "DEALLOCATE ALL".into()
-            }
-            Cursor::Discard => {
-                self.session.run(&Statement::parse("RESET ALL")?, &[], true).await?;
-                self.portals.clear();
-                self.statements.clear();
-                "DISCARD ALL".into()
-            }
         };
-        self.wire.put(&CommandComplete::new(tag))
+        self.complete(tag)
     }
 
-    async fn declare(&mut self, name: &str, query: &Statement) -> Result<(), Failure> {
-        if self.session.status() == Status::Idle {
+    async fn declare(&mut self, declaration: &Declaration, params: &[Value]) -> Result<(), Failure> {
+        let Declaration { name, query, is_binary, scrolls, holds } = declaration;
+        if self.session.status() == Status::Idle && !holds {
             let error = Report::error("25P01", "a cursor ends with its transaction, and none is open");
-            return Err(error.with_hint("begin a transaction first").into());
+            return Err(error.with_hint("begin a transaction first, or declare it WITH HOLD").into());
         }
         if self.portals.contains_key(name) {
             return Err(Report::error("42P03", format!("the cursor {name:?} exists already")).into());
         }
-        let results = self.session.start(query, &[], true).await.map_err(Failure::without_position)?;
+        // Not as the last statement, so that an error below undoes what it writes.
+        let mut results = self.session.start(query, params, false).await?;
         if !matches!(results.output(), Output::Select { .. }) {
             return Err(Report::error("42601", "a cursor needs a query").into());
         }
-        let portal = Portal::of_cursor(Command::Statement(query.clone()), results);
-        self.portals.insert(name.to_owned(), portal);
+        let is_gathered = *holds || *scrolls == Some(true);
+        let length = if is_gathered { Some(results.gather(&mut self.session).await?) } else { None };
+        let formats = Formats { codes: vec![(*is_binary).into()], described: Vec::new() };
+        let mut portal = Portal::new("".into(), Command::Statement(query.clone()), Vec::new(), formats);
+        (portal.results, portal.length) = (Some(results), length.filter(|_| *scrolls != Some(false)));
+        if *holds {
+            portal.life = if self.session.status() == Status::Idle { Life::Session } else { Life::SessionIfCommitted };
+        }
+        self.portals.insert(name.clone(), portal);
         Ok(())
     }
 
-    /// Sends the next rows of a cursor, and returns how many there were.
+    /// Moves a cursor, and returns the number of rows that the motion selects.
     async fn fetch(
         &mut self,
         portal: &mut Portal,
-        most: usize,
-        formats: &Formats,
-        described: bool,
+        motion: Motion,
+        sends: bool,
+        described: Option<&Formats>,
     ) -> Result<usize, Failure> {
         let Some(results) = &mut portal.results else { return Ok(0) };
-        if let (false, Some(columns)) = (described, results.columns()) {
-            self.wire.put(&formats.describe(&columns))?;
+        if let (true, None, Some(columns)) = (sends, described, results.columns()) {
+            self.wire.put(&portal.formats.describe(&columns))?;
         }
-        Ok(results.send(&mut self.session, self.wire, formats, most).await?.0)
+        let formats = sends.then_some(described.unwrap_or(&portal.formats));
+        if let Some(length) = portal.length {
+            return self.scroll(results, length as i64, motion, formats).await;
+        }
+        let (skipped, most) = match (motion, results.position() as i64) {
+            (Motion::Rows(count @ 1..), _) => (0, count),
+            (Motion::Relative(distance @ 1..), _) => (distance - 1, 1),
+            (Motion::Absolute(row), at) if row > at => (row - at - 1, 1),
+            (Motion::Rows(0) | Motion::Relative(0) | Motion::Absolute(0), 0) => (0, 0),
+            (Motion::Rows(0) | Motion::Relative(0), _) if results.is_behind() => (0, 0),
+            (Motion::Rows(0) | Motion::Relative(0), _) if !sends => return Ok(1),
+            _ => {
+                let error = Report::error("55000", "the cursor moves forward only");
+                return Err(error.with_hint("declare it with SCROLL").into());
+            }
+        };
+        results.send(&mut self.session, self.wire, None, skipped as usize).await?;
+        Ok(results.send(&mut self.session, self.wire, formats, most as usize).await?.0)
+    }
+
+    /// Moves a cursor that has all its rows.
+    async fn scroll(
+        &mut self,
+        results: &mut Results,
+        length: i64,
+        motion: Motion,
+        formats: Option<&Formats>,
+    ) -> Result<usize, Failure> {
+        let at = results.position() as i64;
+        let target = match motion {
+            Motion::Rows(distance) | Motion::Relative(distance) => at.saturating_add(distance),
+            Motion::Absolute(row @ 0..) => row,
+            Motion::Absolute(row) => length + 1 + row,
+        };
+        let (mut row, step) = match motion {
+            Motion::Rows(count) => (at + count.signum(), count.signum()),
+            _ => (target, 0),
+        };
+        let mut count = 0;
+        while (1..=length).contains(&row) {
+            results.seek(row as usize - 1);
+            count += results.send(&mut self.session, self.wire, formats, 1).await?.0;
+            if row == target {
+                break;
+            }
+            row += step;
+        }
+        results.seek(target.max(0) as usize);
+        Ok(count)
+    }
+
+    /// Closes the portals of a transaction that has just ended.
+    pub fn end_portals(&mut self) {
+        let Some(committed) = self.session.take_outcome() else { return };
+        self.portals.retain(|_, portal| {
+            if committed && portal.life == Life::SessionIfCommitted {
+                portal.life = Life::Session;
+            }
+            portal.life == Life::Session
+        });
     }
 }

@@ -13,7 +13,7 @@ use pgwire::messages::data::{NoData, ParameterDescription};
 use pgwire::messages::extendedquery::{
     Bind, BindComplete, CloseComplete, Execute, Parse, ParseComplete, PortalSuspended, TARGET_TYPE_BYTE_STATEMENT,
 };
-use pgwire::messages::response::{CommandComplete, EmptyQueryResponse};
+use pgwire::messages::response::EmptyQueryResponse;
 
 use crate::client::Statement;
 use crate::command::Command;
@@ -27,8 +27,8 @@ use crate::value::{self, Formats, Parameter};
 /// A prepared statement.
 pub struct Prepared {
     text: Arc<str>,
-    command: Command,
-    params: Vec<Parameter>,
+    pub command: Command,
+    pub params: Vec<Parameter>,
     /// The types of the columns, once the client has asked for them.
     described: Vec<Option<DataType>>,
 }
@@ -38,30 +38,34 @@ pub struct Portal {
     text: Arc<str>,
     command: Command,
     params: Vec<Value>,
-    formats: Formats,
+    pub formats: Formats,
     /// The output, once the statement has run.
     pub results: Option<Results>,
     /// Whether the client has everything.
     done: bool,
+    pub life: Life,
+    /// The number of rows, if it is a cursor that can move backward.
+    pub length: Option<usize>,
+}
+
+/// What a portal ends with.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Life {
+    Transaction,
+    /// A cursor WITH HOLD whose transaction is still open.
+    SessionIfCommitted,
+    Session,
 }
 
 impl Portal {
-    /// The portal of a cursor, whose query has run.
-    pub fn of_cursor(command: Command, results: Results) -> Self {
-        Self {
-            text: "".into(),
-            command,
-            params: Vec::new(),
-            formats: Formats::default(),
-            results: Some(results),
-            done: false,
-        }
+    pub fn new(text: Arc<str>, command: Command, params: Vec<Value>, formats: Formats) -> Self {
+        Self { text, command, params, formats, results: None, done: false, life: Life::Transaction, length: None }
     }
 }
 
 /// The types of a statement.
 #[derive(Default)]
-struct Types {
+pub struct Types {
     params: Vec<u32>,
     /// `None` if the statement returns no rows.
     columns: Option<Vec<Column>>,
@@ -96,14 +100,25 @@ impl Connection<'_> {
 
     fn parse(&mut self, Parse { name, query, type_oids, .. }: Parse) -> Result<(), Failure> {
         self.check_text()?;
-        let name = name.unwrap_or_default();
+        let command = Command::parse(&query).map_err(|error| Report::from(error).within(&query, &query))?;
+        self.add_prepared(name.unwrap_or_default(), query.into(), command, &type_oids)?;
+        self.wire.put(&ParseComplete::new())
+    }
+
+    /// `oids` are the types of the first parameters, with 0 where the statement decides.
+    pub fn add_prepared(
+        &mut self,
+        name: String,
+        text: Arc<str>,
+        command: Command,
+        oids: &[u32],
+    ) -> Result<(), Failure> {
         if !name.is_empty() && self.statements.contains_key(&name) {
             return Err(Report::error("42P05", format!("the prepared statement {name:?} exists already")).into());
         }
-        let command = Command::parse(&query).map_err(|error| Report::from(error).within(&query, &query))?;
-        let params = type_oids.into_iter().map(|oid| Parameter { oid, is_declared: oid != 0 }).collect();
-        self.statements.insert(name, Prepared { text: query.into(), command, params, described: Vec::new() });
-        self.wire.put(&ParseComplete::new())
+        let params = oids.iter().map(|&oid| Parameter { oid, is_declared: oid != 0 }).collect();
+        self.statements.insert(name, Prepared { text, command, params, described: Vec::new() });
+        Ok(())
     }
 
     async fn bind(&mut self, bind: Bind) -> Result<(), Failure> {
@@ -121,12 +136,14 @@ impl Connection<'_> {
         for (position, bytes) in bind.parameters.iter().enumerate() {
             values.push(match bytes {
                 None => Value::Null,
-                Some(bytes) => param(params, position).decode(formats.is_binary(position), bytes)?,
+                Some(bytes) => {
+                    self.wire.encoding.decode_value(param(params, position), formats.is_binary(position), bytes)?
+                }
             });
         }
         let formats = Formats { codes: bind.result_column_format_codes, described: described.clone() };
         let (text, command) = (Arc::clone(text), command.clone());
-        self.portals.insert(portal, Portal { text, command, params: values, formats, results: None, done: false });
+        self.portals.insert(portal, Portal::new(text, command, values, formats));
         self.wire.put(&BindComplete::new())
     }
 
@@ -160,7 +177,7 @@ impl Connection<'_> {
             self.portal(name)?.results = Some(results);
             return self.describe(columns.as_deref(), &formats);
         }
-        let Types { columns, .. } = self.types(&text, &command, &params).await?;
+        let Types { columns, .. } = self.types(&command, &params).await?;
         self.describe(columns.as_deref(), &formats)
     }
 
@@ -172,11 +189,11 @@ impl Connection<'_> {
     }
 
     /// Finds out the types of a prepared statement, and remembers those of its parameters.
-    async fn types_of_statement(&mut self, name: &str) -> Result<Types, Failure> {
-        let Prepared { text, command, params, .. } = self.prepared(name)?;
-        let (text, command) = (Arc::clone(text), command.clone());
+    pub async fn types_of_statement(&mut self, name: &str) -> Result<Types, Failure> {
+        let Prepared { command, params, .. } = self.prepared(name)?;
+        let command = command.clone();
         let samples: Vec<Value> = params.iter().map(|param| param.sample()).collect();
-        let mut types = self.types(&text, &command, &samples).await?;
+        let mut types = self.types(&command, &samples).await?;
         types.params.resize(types.params.len().max(samples.len()), value::oid_of(None));
         if let Some(Prepared { params, described, .. }) = self.statements.get_mut(name) {
             params.resize(types.params.len(), Parameter::default());
@@ -192,13 +209,30 @@ impl Connection<'_> {
         Ok(types)
     }
 
+    async fn types(&mut self, command: &Command, params: &[Value]) -> Result<Types, Failure> {
+        let columns = match command {
+            Command::Statement(statement) => return self.explain(statement, params).await,
+            Command::Cursor(Cursor::Declare(declaration)) => {
+                let types = self.explain(&declaration.query, params).await.map_err(Failure::without_position)?;
+                return Ok(Types { columns: None, ..types });
+            }
+            Command::Cursor(Cursor::Fetch { name, sends: true, .. }) => {
+                self.portal(name)?.results.as_ref().and_then(Results::columns).map(Cow::into_owned)
+            }
+            Command::Execute(call) => {
+                let Prepared { command, params, .. } = self.prepared(&call.name)?;
+                let Command::Statement(statement) = command.clone() else { return Ok(Types::default()) };
+                let samples: Vec<Value> = params.iter().map(|param| param.sample()).collect();
+                self.explain(&statement, &samples).await.map_err(Failure::without_position)?.columns
+            }
+            _ => None,
+        };
+        Ok(Types { params: Vec::new(), columns })
+    }
+
     /// Asks the node for the types of a statement.
-    async fn types(&mut self, text: &str, command: &Command, params: &[Value]) -> Result<Types, Failure> {
-        if let Command::Cursor(Cursor::Fetch { name, .. }) = command {
-            let columns = self.portal(name)?.results.as_ref().and_then(Results::columns).map(Cow::into_owned);
-            return Ok(Types { params: Vec::new(), columns });
-        }
-        let Command::Statement(Statement { kind: Kind::Query, .. }) = command else { return Ok(Types::default()) };
+    async fn explain(&mut self, statement: &Statement, params: &[Value]) -> Result<Types, Failure> {
+        let Statement { sql: text, kind: Kind::Query, .. } = statement else { return Ok(Types::default()) };
         // On a line of its own, so that the columns in errors stay right.
         let sql = format!("EXPLAIN (TYPES)\n{text}").into();
         let explain = Statement { sql, kind: Kind::Query, writes: false };
@@ -233,30 +267,26 @@ impl Connection<'_> {
 
     /// Runs a portal, or continues to send its rows.
     async fn run_portal(&mut self, portal: &mut Portal, most: usize) -> Result<(), Failure> {
-        let Portal { text, command, params, formats, results, done } = portal;
+        let Portal { text, command, params, formats, results, done, .. } = portal;
         if std::mem::replace(done, true) {
             return Err(Report::error("55000", "the portal has run already").into());
         }
-        let statement = match command {
-            Command::Empty => return self.wire.put(&EmptyQueryResponse::new()),
-            Command::Copy(copy) => return self.copy(copy, false).await,
-            Command::Cursor(cursor) => return self.cursor(cursor, formats, true).await,
-            Command::Statement(statement) => statement,
+        let last = self.wire.sync_follows();
+        let results = match (command, results) {
+            (_, Some(results)) => results,
+            (Command::Empty, _) => return self.wire.put(&EmptyQueryResponse::new()),
+            (Command::Copy(copy), _) => return self.copy(copy, false).await,
+            (Command::Cursor(cursor), _) => return self.cursor(cursor, params, Some(formats)).await,
+            (Command::Preparation(preparation), _) => return self.preparation(preparation).await,
+            (Command::Execute(call), results) => results.insert(self.call(call, last).await?),
+            (Command::Statement(statement), results) => {
+                let started = self.execute(statement, params, last).await;
+                results.insert(started.map_err(|failure| failure.within(text, text))?)
+            }
         };
-        let results = if let Some(results) = results {
-            results
-        } else {
-            let last = self.wire.sync_follows();
-            let started = self.execute(statement, params, last).await;
-            results.insert(started.map_err(|failure| failure.within(text, text))?)
-        };
-        let (rows, more) = results.send(&mut self.session, self.wire, formats, most).await?;
+        let (rows, more) = results.send(&mut self.session, self.wire, Some(formats), most).await?;
         *done = !more;
-        if more {
-            self.wire.put(&PortalSuspended::new())
-        } else {
-            self.wire.put(&CommandComplete::new(tag(results.output(), rows)))
-        }
+        if more { self.wire.put(&PortalSuspended::new()) } else { self.complete(tag(text, results.output(), rows)) }
     }
 }
 

@@ -31,6 +31,11 @@ pub enum Error {
     /// A panic, whose message was printed.
     #[error("the node has stopped because of a bug")]
     Panicked,
+    #[error(transparent)]
+    Embedded(sql::Failure),
+    /// The connection of [`crate::Local`] cannot go on.
+    #[error("{0}")]
+    Connection(String),
 }
 
 /// What the operator can do about an error of the node.

@@ -19,6 +19,7 @@ use engine::sql::types::Dialect;
 use engine::sql::{self, Locking, Output, executor::Settings};
 use engine::storage::{AnyStorage, Engine};
 
+use crate::client::{Client, Statement};
 use crate::directory::{Directory, STORE};
 use crate::failure::Error;
 
@@ -52,6 +53,13 @@ impl Job {
     pub fn client(&self) -> ClientId {
         self.job.client()
     }
+}
+
+/// A reply, and what the node knows about the session besides.
+pub struct Response {
+    pub reply: Arc<Reply>,
+    pub notices: Vec<String>,
+    pub may_have_temporary_tables: bool,
 }
 
 pub struct Host {
@@ -123,13 +131,45 @@ impl Host {
 
     /// Ends a turn: makes everything durable in one sync, and then passes the replies and the jobs on. Returns whether the
     /// next turn has work already.
-    pub fn turn(&mut self, reply: impl FnMut(Arc<Reply>), mut start: impl FnMut(Job)) -> Result<bool, Error> {
+    pub fn turn(&mut self, mut respond: impl FnMut(Response), mut start: impl FnMut(Job)) -> Result<bool, Error> {
         let more = self.node.ready(&mut self.ready)?;
-        self.ready.replies.drain(..).for_each(reply);
+        for reply in self.ready.replies.drain(..) {
+            let notices = self.node.take_notices(reply.client);
+            let may_have_temporary_tables = self.node.has_temporary_tables(reply.client);
+            respond(Response { reply, notices, may_have_temporary_tables });
+        }
         for job in self.ready.jobs.drain(..) {
             start(Job { job, replica: self.node.replica() });
         }
         Ok(more)
+    }
+
+    /// Drops the temporary tables that the sessions of earlier processes have left. No other client may exist yet.
+    pub fn drop_orphans(&mut self, mut client: Client) -> Result<(), Error> {
+        client.connected(&*self.ask(client.connect())?);
+        let statement = Statement { sql: "DISCARD ORPHANED TEMP".into(), kind: sql::Kind::Query, writes: true };
+        let reply = self.ask(client.execute(&statement, Vec::new()))?;
+        // With a full disk, for example, the node must still open.
+        if let Err(error) = client.executed(&statement.kind, reply) {
+            tracing::warn!(%error, "cannot drop the temporary tables of earlier sessions");
+        }
+        self.step(client.disconnect())
+    }
+
+    /// Runs a request and its jobs on this thread.
+    fn ask(&mut self, request: Request) -> Result<Arc<Reply>, Error> {
+        self.step(request)?;
+        loop {
+            let (mut answer, mut jobs) = (None, Vec::new());
+            self.tick()?;
+            self.turn(|response| answer = Some(response.reply), |job| jobs.push(job))?;
+            if let Some(answer) = answer {
+                return Ok(answer);
+            }
+            for job in jobs {
+                self.finish(job.run())?;
+            }
+        }
     }
 
     fn close(&mut self) -> Result<(), Error> {

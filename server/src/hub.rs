@@ -8,30 +8,34 @@ use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::ops::ControlFlow;
 use std::path::PathBuf;
-use std::sync::atomic::AtomicU64;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, Weak, mpsc};
 use std::thread;
 use std::time::Instant;
 
 use engine::node::Done;
-use engine::node::protocol::{ClientId, Reply, Request};
+use engine::node::protocol::{ClientId, Request};
 use engine::sql::Output;
 use tokio::runtime::Handle;
 use tokio::sync::mpsc::{Receiver, Sender, channel};
 use tokio::sync::oneshot;
 
 use crate::client::Client;
+use crate::embedded::Embedded;
 use crate::failure::Error;
-use crate::host::{Host, Job};
+use crate::host::{Host, Job, Response};
 
 /// The stack of threads that parse or run statements. The deepest statements need up to 128 MiB without optimization, and
 /// half of the smaller size with it. Only the used part takes memory.
 pub const STACK: usize = if cfg!(debug_assertions) { 256 << 20 } else { 32 << 20 };
 
+/// Tells when and why a node has stopped.
+pub type Stopped = oneshot::Receiver<Result<(), Error>>;
+
 /// Where the answer to a request goes.
 struct Waiter {
     request: u64,
-    reply: oneshot::Sender<Arc<Reply>>,
+    reply: oneshot::Sender<Response>,
     /// Takes the first parts of a large result, if the client can use them.
     parts: Option<Sender<Output>>,
 }
@@ -56,30 +60,53 @@ pub struct Hub {
 }
 
 impl Hub {
-    /// Opens the node in a directory. Long statements run on the threads of `workers`. The receiver tells when and why the
-    /// node has stopped.
-    pub fn start(directory: PathBuf, workers: Handle) -> Result<(Self, oneshot::Receiver<Result<(), Error>>), Error> {
+    /// Opens the node in a directory. Long statements run on the threads of `workers`.
+    pub fn start(directory: PathBuf, workers: Handle) -> Result<(Self, Stopped), Error> {
+        let open = move |numbers: Arc<AtomicU64>| {
+            let mut host = Host::open(&directory)?;
+            numbers.store(host.first_transaction(), Ordering::Relaxed);
+            host.drop_orphans(Client::new(1, numbers))?;
+            Ok(host)
+        };
+        Self::spawn(open, |mut host, messages, inbox| run(&mut host, &messages, &Jobs { inbox, workers }))
+    }
+
+    /// Opens a database that a program embeds in place of a node. It serves one client.
+    pub fn embed(directory: PathBuf) -> Result<(Self, Stopped), Error> {
+        let open = move |_| Embedded::open(&directory).map_err(Error::Embedded);
+        Self::spawn(open, |mut database, messages, _| {
+            for message in messages {
+                if let Message::Request { request, reply: Some(waiter) } = message {
+                    // A client that is gone needs no reply.
+                    let _ = waiter.reply.send(database.answer(request)?);
+                }
+            }
+            Ok(())
+        })
+    }
+
+    fn spawn<T>(
+        open: impl FnOnce(Arc<AtomicU64>) -> Result<T, Error> + Send + 'static,
+        serve: impl FnOnce(T, mpsc::Receiver<Message>, Weak<mpsc::Sender<Message>>) -> Result<(), Error> + Send + 'static,
+    ) -> Result<(Self, Stopped), Error> {
         let (sender, messages) = mpsc::channel();
-        let inbox = Arc::new(sender);
+        let hub = Self { inbox: Arc::new(sender), transactions: Arc::default(), clients: Arc::default() };
         // Only a weak reference, because the node runs for as long as others can reach it.
-        let jobs = Jobs { inbox: Arc::downgrade(&inbox), workers };
+        let (inbox, numbers) = (Arc::downgrade(&hub.inbox), Arc::clone(&hub.transactions));
         let (opened, opening) = mpsc::channel();
         let (stopped, stopping) = oneshot::channel();
         let run = move || {
             // The node cannot move to another thread, so this one opens it.
-            let result = Host::open(&directory).and_then(|mut host| {
+            let result = open(numbers).and_then(|node| {
                 // If the receivers are gone, then so are the requests.
-                let _ = opened.send(host.first_transaction());
-                run(&mut host, &messages, &jobs)
+                let _ = opened.send(());
+                serve(node, messages, inbox)
             });
             let _ = stopped.send(result);
         };
         thread::Builder::new().name("node".into()).stack_size(STACK).spawn(run).map_err(Error::Thread)?;
         match opening.recv() {
-            Ok(first) => {
-                let transactions = Arc::new(AtomicU64::new(first));
-                Ok((Self { inbox, transactions, clients: Arc::default() }, stopping))
-            }
+            Ok(()) => Ok((hub, stopping)),
             Err(mpsc::RecvError) => match stopping.blocking_recv() {
                 Ok(Err(error)) => Err(error),
                 Ok(Ok(())) | Err(_) => Err(Error::Panicked),
@@ -106,7 +133,7 @@ impl Hub {
     }
 
     /// Returns `None` if the node has stopped.
-    pub async fn ask(&self, request: Request) -> Option<Arc<Reply>> {
+    pub async fn ask(&self, request: Request) -> Option<Response> {
         let (reply, answer) = oneshot::channel();
         let waiter = Waiter { request: request.request, reply, parts: None };
         self.send(request, Some(waiter));
@@ -114,7 +141,7 @@ impl Hub {
     }
 
     /// Sends a query. The first parts of its result come before its reply, and its job waits while nobody takes them.
-    pub fn ask_in_parts(&self, request: Request) -> (Receiver<Output>, oneshot::Receiver<Arc<Reply>>) {
+    pub fn ask_in_parts(&self, request: Request) -> (Receiver<Output>, oneshot::Receiver<Response>) {
         let ((sender, parts), (reply, answer)) = (channel(1), oneshot::channel());
         let waiter = Waiter { request: request.request, reply, parts: Some(sender) };
         self.send(request, Some(waiter));
@@ -175,12 +202,12 @@ fn run(host: &mut Host, inbox: &mpsc::Receiver<Message>, jobs: &Jobs) -> Result<
             take(host, message, &mut waiting)?;
         }
         host.tick()?;
-        let answer = |reply: Arc<Reply>| {
-            if let Entry::Occupied(waiter) = waiting.entry(reply.client)
-                && waiter.get().request == reply.request
+        let answer = |response: Response| {
+            if let Entry::Occupied(waiter) = waiting.entry(response.reply.client)
+                && waiter.get().request == response.reply.request
             {
                 // A client that is gone needs no reply.
-                let _ = waiter.remove().reply.send(reply);
+                let _ = waiter.remove().reply.send(response);
             }
         };
         let mut started = Vec::new();

@@ -1,59 +1,210 @@
-//! Runs statements on the directory of a node, in this process and without a server.
+//! Runs statements on the files of a database, in this process and without a port.
+//!
+//! [`Local`] is the client of a connection in memory, so statements behave as they do on a server. The connection makes
+//! progress only while a method here runs. Input has the session's `client_encoding`, and output is UTF-8.
 
+use std::io;
 use std::path::Path;
-use std::sync::Arc;
-use std::sync::atomic::AtomicU64;
 
-use engine::node::protocol::{Reply, Request};
-use engine::sql;
-use engine::sql::types::Value;
+use bytes::{Buf, BufMut, Bytes, BytesMut};
+use engine::sql::types::{Column, DataType};
+use pgwire::messages::data::{DataRow, FieldDescription};
+use pgwire::messages::response::TransactionStatus;
+use pgwire::messages::{DecodeContext, PgWireBackendMessage as Message};
+use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream};
+use tokio::runtime::{Builder, Runtime};
+use tokio::task::JoinHandle;
 
-use crate::client::{Answer, Client, Statement, Status};
-use crate::failure::Error;
-use crate::host::Host;
+use crate::connection::Connection;
+use crate::directory::{self, Content};
+use crate::failure::{Error, Failure};
+use crate::hub::{Hub, STACK, Stopped};
+use crate::session::Session;
+use crate::socket::Socket;
+use crate::wire::Wire;
 
-/// A node with one client.
+/// The most bytes that are under way in each direction.
+const BUFFER: usize = 64 << 10;
+
+/// A database with one client. Dropping it ends the session and closes the files.
 pub struct Local {
-    host: Host,
-    client: Client,
+    runtime: Runtime,
+    /// The client's end, and the task at the other one. `None` once the connection has ended.
+    link: Option<(DuplexStream, JoinHandle<Result<(), Failure>>)>,
+    stopped: Stopped,
+    input: BytesMut,
+    in_transaction: bool,
+}
+
+/// A part of the answer to [`Local::query`].
+#[derive(Debug)]
+pub enum Event {
+    Columns(Vec<Column>),
+    /// `None` is NULL.
+    Row(Vec<Option<String>>),
+    /// The tag of a statement that has succeeded.
+    Complete(String),
+    Notice(Diagnostic),
+    Error(Diagnostic),
+    /// COPY FROM STDIN waits for [`Local::copy`] and [`Local::end_copy`].
+    CopyIn {
+        is_binary: bool,
+    },
+    /// COPY TO STDOUT begins.
+    CopyOut,
+    Data(Bytes),
+}
+
+#[derive(Debug)]
+pub struct Diagnostic {
+    /// Such as ERROR or NOTICE.
+    pub severity: String,
+    pub message: String,
+    pub hint: Option<String>,
+    /// The character of the query that has caused it, from 1.
+    pub character: Option<usize>,
 }
 
 impl Local {
+    /// Opens the directory of a node, or of a database that a program embeds. Creates that of a node if there is nothing
+    /// yet, since a server can use it later.
     pub fn open(path: &Path) -> Result<Self, Error> {
-        let host = Host::open(path)?;
-        let client = Client::new(1, Arc::new(AtomicU64::new(host.first_transaction())));
-        let mut local = Self { host, client };
-        let request = local.client.connect();
-        let reply = local.ask(request)?;
-        local.client.connected(&reply);
+        let runtime = Builder::new_current_thread().enable_time().thread_stack_size(STACK).build();
+        let runtime = runtime.map_err(Error::Thread)?;
+        let (hub, stopped) = match directory::content(path)? {
+            Content::Embedded => Hub::embed(path.into())?,
+            Content::Nothing | Content::Node => Hub::start(path.into(), runtime.handle().clone())?,
+        };
+        let (near, far) = tokio::io::duplex(BUFFER);
+        let task = runtime.spawn(async {
+            let mut wire = Wire::new(Socket::Memory(far));
+            wire.expect_startup();
+            wire.expect_messages();
+            Connection::new(&mut wire, Session::connect(hub).await?).run().await
+        });
+        let mut local =
+            Self { runtime, link: Some((near, task)), stopped, input: BytesMut::new(), in_transaction: false };
+        while local.event()?.is_some() {}
         Ok(local)
     }
 
-    pub fn status(&self) -> Status {
-        self.client.status()
+    pub fn in_transaction(&self) -> bool {
+        self.in_transaction
     }
 
-    /// # Errors
-    /// The outer one if the node has stopped, and the inner one if the statement has failed.
-    pub fn execute(&mut self, statement: &Statement, params: Vec<Value>) -> Result<Result<Answer, sql::Error>, Error> {
-        let request = self.client.execute(statement, params);
-        let reply = self.ask(request)?;
-        Ok(self.client.executed(&statement.kind, reply))
+    /// Sends statements. [`Local::event`] returns their results.
+    pub fn query(&mut self, sql: &[u8]) -> Result<(), Error> {
+        if sql.contains(&0) {
+            return Err(Error::Connection("a statement contains a zero byte".into()));
+        }
+        self.send(b'Q', &[sql, b"\0"].concat())
     }
 
-    fn ask(&mut self, request: Request) -> Result<Arc<Reply>, Error> {
-        self.host.step(request)?;
+    pub fn copy(&mut self, data: &[u8]) -> Result<(), Error> {
+        data.chunks(BUFFER).try_for_each(|piece| self.send(b'd', piece))
+    }
+
+    pub fn end_copy(&mut self) -> Result<(), Error> {
+        self.send(b'c', &[])
+    }
+
+    /// The next part of the answer; `None` at its end.
+    pub fn event(&mut self) -> Result<Option<Event>, Error> {
         loop {
-            let (mut answer, mut jobs) = (None, Vec::new());
-            self.host.tick()?;
-            self.host.turn(|reply| answer = Some(reply), |job| jobs.push(job))?;
-            if let Some(answer) = answer {
-                return Ok(answer);
+            return Ok(Some(match self.receive()? {
+                Message::RowDescription(row) => Event::Columns(row.fields.into_iter().map(column).collect()),
+                Message::DataRow(row) => Event::Row(values(row)),
+                Message::CommandComplete(complete) => Event::Complete(complete.tag),
+                Message::NoticeResponse(notice) => Event::Notice(diagnostic(&notice.fields)),
+                Message::ErrorResponse(error) => Event::Error(diagnostic(&error.fields)),
+                Message::CopyInResponse(copy) => Event::CopyIn { is_binary: copy.format != 0 },
+                Message::CopyOutResponse(_) => Event::CopyOut,
+                Message::CopyData(copy) => Event::Data(copy.data),
+                Message::ReadyForQuery(ready) => {
+                    self.in_transaction = ready.status != TransactionStatus::Idle;
+                    return Ok(None);
+                }
+                _ => continue,
+            }));
+        }
+    }
+
+    fn send(&mut self, kind: u8, body: &[u8]) -> Result<(), Error> {
+        let mut message = vec![kind];
+        message.put_u32(u32::try_from(body.len() + 4).unwrap_or(u32::MAX));
+        message.put_slice(body);
+        let Some((stream, _)) = &mut self.link else { return Err(self.lost()) };
+        let (mut reader, mut writer) = tokio::io::split(stream);
+        // Without reading, both sides could wait for room.
+        let read = async { while let Ok(1..) = reader.read_buf(&mut self.input).await {} };
+        let sent = self.runtime.block_on(async {
+            tokio::select! {
+                sent = writer.write_all(&message) => sent,
+                () = read => Err(io::ErrorKind::BrokenPipe.into()),
             }
-            // Nobody else waits, so they run here.
-            for job in jobs {
-                self.host.finish(job.run())?;
+        });
+        sent.map_err(|_| self.lost())
+    }
+
+    fn receive(&mut self) -> Result<Message, Error> {
+        loop {
+            let message = Message::decode(&mut self.input, &DecodeContext::default());
+            if let Some(message) = message.map_err(|error| Error::Connection(error.to_string()))? {
+                return Ok(message);
+            }
+            self.input.reserve(BUFFER);
+            let read = self.link.as_mut().map(|(stream, _)| self.runtime.block_on(stream.read_buf(&mut self.input)));
+            if !matches!(read, Some(Ok(1..))) {
+                return Err(self.lost());
             }
         }
+    }
+
+    /// Finds out why the connection has ended.
+    fn lost(&mut self) -> Error {
+        self.close().err().unwrap_or_else(|| Error::Connection("the database is closed".into()))
+    }
+
+    fn close(&mut self) -> Result<(), Error> {
+        let Some((stream, task)) = self.link.take() else { return Ok(()) };
+        drop(stream);
+        let ended = self.runtime.block_on(task);
+        self.runtime.block_on(&mut self.stopped).unwrap_or(Err(Error::Panicked))?;
+        match ended.map_err(|_| Error::Panicked)? {
+            Ok(()) | Err(Failure::Closed) => Ok(()),
+            Err(Failure::Report(report) | Failure::End(report)) => {
+                Err(Error::Connection(diagnostic(&report.into_fatal().fields).message))
+            }
+        }
+    }
+}
+
+impl Drop for Local {
+    fn drop(&mut self) {
+        if let Err(error) = self.close() {
+            tracing::warn!(%error, "the session has not ended cleanly");
+        }
+    }
+}
+
+fn column(field: FieldDescription) -> Column {
+    Column { name: field.name, datatype: DataType::of_oid(field.type_id) }
+}
+
+fn values(DataRow { mut data, .. }: DataRow) -> Vec<Option<String>> {
+    let next = || {
+        let length = usize::try_from(data.try_get_i32().ok()?).ok();
+        Some(length.map(|length| String::from_utf8_lossy(&data.split_to(length)).into_owned()))
+    };
+    std::iter::from_fn(next).collect()
+}
+
+fn diagnostic(fields: &[(u8, String)]) -> Diagnostic {
+    let field = |wanted| fields.iter().find(|(name, _)| *name == wanted).map(|(_, text)| text.clone());
+    Diagnostic {
+        severity: field(b'S').unwrap_or_default(),
+        message: field(b'M').unwrap_or_default(),
+        hint: field(b'H'),
+        character: field(b'P').and_then(|number| number.parse().ok()),
     }
 }

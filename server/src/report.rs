@@ -3,6 +3,8 @@
 use engine::sql::{self, Output, Write};
 use pgwire::messages::response::{ErrorResponse, NoticeResponse};
 
+use crate::words::Words;
+
 /// An error or a notice, as the protocol has it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Report {
@@ -46,7 +48,7 @@ impl Report {
     /// For an error in a statement that the client has not sent.
     #[must_use]
     pub fn without_position(mut self) -> Self {
-        self.position = None;
+        (self.position, self.character) = (None, None);
         self
     }
 
@@ -68,6 +70,10 @@ impl Report {
         ErrorResponse::new(self.fields("FATAL"))
     }
 
+    pub fn into_notice(self) -> NoticeResponse {
+        NoticeResponse::new(self.fields("NOTICE"))
+    }
+
     pub fn into_warning(self) -> NoticeResponse {
         NoticeResponse::new(self.fields("WARNING"))
     }
@@ -86,7 +92,7 @@ fn character(text: &str, (line, column): (u64, u64)) -> usize {
 }
 
 /// How the protocol names a completed statement. `rows` is the number of rows that were sent.
-pub fn tag(output: &Output, rows: usize) -> String {
+pub fn tag(sql: &str, output: &Output, rows: usize) -> String {
     let name = match output {
         Output::Select { .. } => return format!("SELECT {rows}"),
         Output::Insert { count } | Output::Returning { write: Write::Insert, count, .. } => {
@@ -100,6 +106,9 @@ pub fn tag(output: &Output, rows: usize) -> String {
         }
         Output::Merge { count } => return format!("MERGE {count}"),
         Output::Define { tag } => tag,
+        Output::Begin if Words(sql).eat("START") => "START TRANSACTION",
+        Output::Set if Words(sql).eat("RESET") => "RESET",
+        Output::Set if Words(sql).eat("SET CONSTRAINTS") => "SET CONSTRAINTS",
         Output::Begin => "BEGIN",
         Output::Commit => "COMMIT",
         Output::Rollback => "ROLLBACK",

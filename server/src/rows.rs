@@ -8,8 +8,9 @@ use engine::sql::types::{Column, DataType, Value};
 use tokio::sync::Mutex;
 
 use crate::failure::Failure;
+use crate::report::Report;
 use crate::session::Session;
-use crate::stream::{Part, Stream};
+use crate::stream::{KEPT, Part, Stream, size_of_rows};
 use crate::value::Formats;
 use crate::wire::Wire;
 
@@ -35,13 +36,17 @@ pub struct Results {
     part: Part,
     /// The next row of the part to send.
     next: usize,
+    /// The number of rows in earlier parts.
+    earlier: usize,
+    /// Whether a row behind the last one was asked for.
+    is_behind: bool,
     /// The later parts; `None` after the last one.
     stream: Option<Arc<Mutex<Stream>>>,
 }
 
 impl Results {
     pub fn new(part: Part, stream: Option<Arc<Mutex<Stream>>>) -> Self {
-        Self { part, next: 0, stream }
+        Self { part, next: 0, earlier: 0, is_behind: false, stream }
     }
 
     /// The output, with the rows of the current part.
@@ -62,24 +67,61 @@ impl Results {
             Some(part) => part,
             None => Part::Last(session.answer().await.map_err(Failure::without_position)?),
         };
-        self.next = 0;
+        self.earlier += std::mem::take(&mut self.next);
         self.stream.take_if(|_| matches!(self.part, Part::Last(_)));
         Ok(true)
     }
 
+    /// Joins all parts of a query's result, so that it needs the node no more. Returns the number of rows.
+    pub async fn gather(&mut self, session: &mut Session) -> Result<usize, Failure> {
+        let (mut all, mut size) = (Vec::new(), 0);
+        while let Output::Select { rows, .. } = self.output() {
+            size += size_of_rows(rows);
+            if size > KEPT {
+                let error = Report::error("54000", format!("the cursor has more than {} MiB of rows", KEPT >> 20));
+                return Err(error.with_hint("declare it without SCROLL and WITH HOLD").into());
+            }
+            all.extend_from_slice(rows);
+            if !self.advance(session).await? {
+                break;
+            }
+        }
+        let (length, columns) = (all.len(), self.columns().unwrap_or_default().into_owned());
+        self.part = Part::Early(Output::Select { columns, rows: all });
+        Ok(length)
+    }
+
+    /// The number of the current row. It is 0 before the first row, and one more than their count behind the last.
+    pub fn position(&self) -> usize {
+        self.earlier + self.next + usize::from(self.is_behind)
+    }
+
+    pub fn is_behind(&self) -> bool {
+        self.is_behind
+    }
+
+    /// Sets the position, after [`Results::gather`].
+    pub fn seek(&mut self, position: usize) {
+        let length = table(&self.part).map_or(0, |(_, rows)| rows.len());
+        (self.next, self.is_behind) = (position.min(length), position > length);
+    }
+
     /// Sends the next rows, at most `most` of them. Returns how many there were, and whether there are more.
+    /// Without `formats`, it skips them.
     pub async fn send(
         &mut self,
         session: &mut Session,
         wire: &mut Wire,
-        formats: &Formats,
+        formats: Option<&Formats>,
         most: usize,
     ) -> Result<(usize, bool), Failure> {
         let mut sent = 0;
         while let Some((columns, rows)) = table(&self.part) {
             for row in rows[self.next..].iter().take(most - sent) {
-                wire.put(&formats.encode(&columns, row)?)?;
-                wire.relieve().await?;
+                if let Some(formats) = formats {
+                    wire.put(&wire.output_encoding().encode_row(formats.encode(&columns, row)?, row, formats)?)?;
+                    wire.relieve().await?;
+                }
                 (self.next, sent) = (self.next + 1, sent + 1);
             }
             if self.next < rows.len() {
@@ -89,6 +131,7 @@ impl Results {
                 break;
             }
         }
+        self.is_behind |= sent < most;
         Ok((sent, false))
     }
 }

@@ -1,7 +1,10 @@
 //! Splits SQL text into its statements.
 //!
 //! A node takes one statement at a time, but clients send several in one text. A semicolon ends a statement, unless it
-//! stands in a string, a quoted name or a comment. The node decides whether a statement is valid.
+//! stands in a string, a quoted name, a comment, parentheses or a body after BEGIN ATOMIC. The node
+//! decides whether a statement is valid.
+
+pub use crate::copy::takes_data;
 
 /// The statements of a text, without empty ones. Each but the last ends with its semicolon.
 pub fn statements(text: &str) -> Vec<&str> {
@@ -19,22 +22,46 @@ pub fn statements(text: &str) -> Vec<&str> {
 }
 
 /// Where the first statement of a text ends, behind its semicolon; `None` if the text has no such semicolon.
-pub fn end(text: &str) -> Option<usize> {
-    let mut at = 0;
-    loop {
-        let (next, token) = token(text.as_bytes(), at)?;
-        if token == Token::End {
-            return Some(next);
+fn end(text: &str) -> Option<usize> {
+    Scanner::default().end(text.as_bytes())
+}
+
+/// Looks for the end of one statement in a text that grows by whole lines.
+#[derive(Default)]
+pub struct Scanner {
+    at: usize,
+    parentheses: usize,
+    /// How many ENDs close the body of a function.
+    blocks: usize,
+    follows_begin: bool,
+}
+
+impl Scanner {
+    /// Where the statement ends, behind its semicolon; `None` if it goes on.
+    pub fn end(&mut self, text: &[u8]) -> Option<usize> {
+        loop {
+            let (next, token) = token(text, self.at)?;
+            let word = &text[std::mem::replace(&mut self.at, next)..next];
+            let is = |keyword: &str| word.eq_ignore_ascii_case(keyword.as_bytes());
+            match token {
+                Token::Space => continue,
+                Token::End if self.parentheses + self.blocks == 0 => return Some(next),
+                _ if is("(") => self.parentheses += 1,
+                _ if is(")") => self.parentheses = self.parentheses.saturating_sub(1),
+                _ if self.follows_begin && is("atomic") || self.blocks > 0 && is("case") => self.blocks += 1,
+                _ if self.blocks > 0 && is("end") => self.blocks -= 1,
+                _ => {}
+            }
+            self.follows_begin = is("begin");
         }
-        at = next;
     }
 }
 
 /// Whether a text has nothing but spaces, comments and semicolons.
-pub fn is_empty(text: &str) -> bool {
-    let mut at = 0;
+pub fn is_empty(text: impl AsRef<[u8]>) -> bool {
+    let (text, mut at) = (text.as_ref(), 0);
     while at < text.len() {
-        match token(text.as_bytes(), at) {
+        match token(text, at) {
             Some((next, Token::Space | Token::End)) => at = next,
             // The node reports a comment without an end.
             Some((_, Token::Other)) | None => return false,
@@ -43,48 +70,13 @@ pub fn is_empty(text: &str) -> bool {
     true
 }
 
-/// The first word of a text, such as SELECT. Empty if the text begins with anything else.
-pub fn first_word(text: &str) -> &str {
-    let mut at = 0;
-    while let Some((next, Token::Space)) = token(text.as_bytes(), at) {
-        at = next;
-    }
-    let length = length(&text.as_bytes()[at..], is_word);
-    &text[at..at + length]
-}
-
-/// Splits a text behind the first occurrence of a word that stands in no string, quoted name or comment.
-pub fn split_behind<'t>(text: &'t str, word: &str) -> Option<(&'t str, &'t str)> {
-    let mut at = 0;
-    while let Some((next, _)) = token(text.as_bytes(), at) {
-        if text.get(at..next).is_some_and(|token| token.eq_ignore_ascii_case(word)) {
-            return Some(text.split_at(next));
+/// The first token of a text that is no space or comment, and the text behind it. A token without an end takes the rest.
+pub(crate) fn first_token(mut text: &str) -> Option<(&str, &str)> {
+    while !text.is_empty() {
+        match token(text.as_bytes(), 0) {
+            Some((next, Token::Space)) => text = &text[next..],
+            token => return Some(text.split_at(token.map_or(text.len(), |(next, _)| next))),
         }
-        at = next;
-    }
-    None
-}
-
-/// What stands in the first parentheses of a text.
-pub fn in_parentheses(text: &str) -> Option<&str> {
-    let (mut at, mut start, mut depth) = (0, 0, 0);
-    while let Some((next, _)) = token(text.as_bytes(), at) {
-        match &text.as_bytes()[at..next] {
-            b"(" => {
-                depth += 1;
-                if depth == 1 {
-                    start = next;
-                }
-            }
-            b")" if depth > 0 => {
-                depth -= 1;
-                if depth == 0 {
-                    return Some(&text[start..at]);
-                }
-            }
-            _ => {}
-        }
-        at = next;
     }
     None
 }
@@ -125,13 +117,13 @@ fn length(text: &[u8], belongs: impl Fn(u8) -> bool) -> usize {
     text.iter().position(|&byte| !belongs(byte)).unwrap_or(text.len())
 }
 
-/// The end of a string or name that begins with its quote. A doubled quote ends one part and begins the next, which
-/// comes to the same. `escapes` says whether a backslash escapes a quote.
+/// The end of a string or name that begins with its quote. `escapes` says whether a backslash escapes a quote.
 fn quoted(text: &[u8], at: usize, escapes: bool) -> Option<usize> {
     let mut end = at + 1;
     loop {
         match text.get(end)? {
             b'\\' if escapes => end += 2,
+            byte if *byte == text[at] && text.get(end + 1) == Some(byte) => end += 2,
             byte if *byte == text[at] => return Some(end + 1),
             _ => end += 1,
         }
@@ -182,20 +174,12 @@ mod tests {
             ("$$;$$; $a$;$$;$a$; $1; a$b$; c$b$", &["$$;$$;", " $a$;$$;$a$;", " $1;", " a$b$;", " c$b$"]),
             ("a -- b;\n;c", &["a -- b;\n;", "c"]),
             ("ä;'ü;", &["ä;", "'ü;"]),
+            (r"E'''\';'; (a; b)", &[r"E'''\';';", " (a; b)"]),
+            ("BEGIN ATOMIC CASE END; END; BEGIN; END", &["BEGIN ATOMIC CASE END; END;", " BEGIN;", " END"]),
             ("a /* ;", &["a /* ;"]),
         ] {
             assert_eq!(statements(text), wanted, "{text}");
         }
-    }
-
-    #[test]
-    fn words_and_parentheses_are_found() {
-        assert_eq!(first_word(" /* a */ -- b\n Copy(1)"), "Copy");
-        assert_eq!(first_word("(SELECT 1)"), "");
-        assert_eq!(first_word("--"), "");
-        assert_eq!(in_parentheses("COPY /*(*/ (SELECT ')', (1)) TO STDOUT (FORMAT csv)"), Some("SELECT ')', (1)"));
-        assert_eq!(in_parentheses(")("), None);
-        assert_eq!(split_behind("a \"for\" /* for */ For b for", "for"), Some(("a \"for\" /* for */ For", " b for")));
     }
 
     #[test]

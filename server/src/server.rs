@@ -13,14 +13,15 @@ use pgwire::messages::startup::SecretKey;
 use tokio::net::TcpStream;
 use tokio::runtime::Runtime;
 use tokio::signal::unix::{SignalKind, signal};
-use tokio::sync::{oneshot, watch};
+use tokio::sync::watch;
 use tokio::task::JoinSet;
 
 use crate::connection::Connection;
 use crate::failure::{Error, Failure};
-use crate::hub::{Hub, STACK};
+use crate::hub::{Hub, STACK, Stopped};
 use crate::report::Report;
 use crate::session::{Activity, Session};
+use crate::socket::Socket;
 use crate::startup::{self, Opening};
 use crate::wire::Wire;
 
@@ -44,8 +45,7 @@ pub struct Server {
     listener: TcpListener,
     address: SocketAddr,
     hub: Hub,
-    /// Tells when the node has stopped.
-    stopped: oneshot::Receiver<Result<(), Error>>,
+    stopped: Stopped,
 }
 
 /// The sessions that can be cancelled, by the process number that their clients know.
@@ -143,9 +143,7 @@ impl Server {
 
 /// Serves one connection, until the client leaves or the server ends.
 async fn serve(stream: TcpStream, hub: Hub, sessions: Sessions, mut ended: watch::Receiver<()>) {
-    // Replies are sent whole, so waiting for more would only delay them.
-    let _ = stream.set_nodelay(true);
-    let mut wire = Wire::new(stream);
+    let mut wire = Wire::new(Socket::tcp(stream));
     let result = tokio::select! {
         result = converse(&mut wire, hub, &sessions) => result,
         // An error says that the sender is gone.

@@ -6,26 +6,35 @@
 //! A request to cancel takes effect between statements, and on a statement that runs apart from the node or waits for a
 //! lock. One that the node runs itself is over at once.
 
+use std::convert::Infallible;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
+use std::time::Duration;
 
-use engine::node::protocol::{ClientId, Reply};
+use engine::node::protocol::ClientId;
 use engine::sql::types::Value;
-use engine::sql::{Kind, Output};
+use engine::sql::{Kind, Output, Setting};
 use tokio::sync::{Mutex, oneshot};
 
 use crate::client::{Answer, Client, Statement, Status};
+use crate::encoding::Encoding;
 use crate::failure::Failure;
+use crate::host::Response;
 use crate::hub::Hub;
 use crate::report::Report;
 use crate::rows::Results;
 use crate::stream::{Part, Stream};
+
+/// For so long, the work of a client that has left goes on. It may have sent its last statements without waiting.
+const GRACE: Duration = Duration::from_millis(250);
 
 /// What another connection needs to cancel the work of a session.
 #[derive(Default)]
 pub struct Activity {
     busy: AtomicBool,
     cancelled: AtomicBool,
+    /// Whether the client has left.
+    abandoned: AtomicBool,
 }
 
 impl Activity {
@@ -49,13 +58,19 @@ pub struct Session {
     implicit: bool,
     pub activity: Arc<Activity>,
     /// The reply to a query whose rows are still on their way.
-    unanswered: Option<oneshot::Receiver<Arc<Reply>>>,
+    unanswered: Option<oneshot::Receiver<Response>>,
     /// These rows, as long as somebody wants them.
     stream: Weak<Mutex<Stream>>,
     /// The time zone that the client knows.
     zone: String,
-    /// Whether a statement of this transaction may have changed it.
+    pub encoding: Encoding,
+    /// Whether a statement of this transaction may have changed these two.
     has_set: bool,
+    /// The notices that the client has yet to get.
+    pub notices: Vec<String>,
+    may_have_temporary_tables: bool,
+    /// Whether the transaction that has just ended has committed.
+    outcome: Option<bool>,
 }
 
 impl Session {
@@ -69,10 +84,14 @@ impl Session {
             unanswered: None,
             stream: Weak::new(),
             zone: String::new(),
+            encoding: Encoding::Utf8,
             has_set: true,
+            notices: Vec::new(),
+            may_have_temporary_tables: false,
+            outcome: None,
         };
         let request = session.client.connect();
-        let reply = session.hub.ask(request).await.ok_or_else(stopped)?;
+        let Response { reply, .. } = session.hub.ask(request).await.ok_or_else(stopped)?;
         session.client.connected(&reply);
         Ok(session)
     }
@@ -109,13 +128,44 @@ impl Session {
         self.try_out(statement, params).await
     }
 
-    fn check_cancelled(&self) -> Result<(), Report> {
+    fn check_cancelled(&self) -> Result<(), Failure> {
+        if self.activity.abandoned.load(Ordering::Relaxed) {
+            return Err(Failure::Closed);
+        }
         let is_cancelled = self.activity.cancelled.swap(false, Ordering::Relaxed);
-        if is_cancelled { Err(Report::error("57014", "the statement was cancelled")) } else { Ok(()) }
+        if is_cancelled { Err(Report::error("57014", "the statement was cancelled").into()) } else { Ok(()) }
+    }
+
+    /// Refuses a statement that does not reach the node, if the transaction has failed.
+    pub fn check_failed(&self) -> Result<(), Report> {
+        if self.status() == Status::Failed {
+            return Err(Report::error("25P02", "the transaction has failed").with_hint("end it with ROLLBACK"));
+        }
+        Ok(())
+    }
+
+    /// Cancels the work of the session once `closed` is done, so that a client that has left keeps no locks.
+    pub fn cancel_when<F: Future<Output = ()>>(&self, closed: F) -> impl Future<Output = Infallible> + use<F> {
+        let (hub, client, activity) = (self.hub.clone(), self.client(), Arc::clone(&self.activity));
+        async move {
+            closed.await;
+            // Again and again, because the statement may only be about to wait.
+            loop {
+                tokio::time::sleep(GRACE).await;
+                activity.abandoned.store(true, Ordering::Relaxed);
+                hub.cancel(client);
+            }
+        }
+    }
+
+    /// If a transaction has ended since the last call: whether it has committed.
+    pub fn take_outcome(&mut self) -> Option<bool> {
+        self.outcome.take()
     }
 
     /// Like [`Session::run`], but returns as soon as a query has its first rows.
     pub async fn start(&mut self, statement: &Statement, params: &[Value], last: bool) -> Result<Results, Failure> {
+        self.has_set |= may_set(&statement.sql);
         if statement.writes || statement.kind != Kind::Query {
             return Ok(Results::new(Part::Last(self.run(statement, params, last).await?), None));
         }
@@ -132,7 +182,18 @@ impl Session {
     /// Takes the reply to a query whose early parts have ended.
     pub async fn answer(&mut self) -> Result<Answer, Failure> {
         let reply = self.unanswered.take().expect("a stream ends once").await.map_err(|_| stopped())?;
-        Ok(self.client.executed(&Kind::Query, reply)?)
+        self.take(&Kind::Query, reply)
+    }
+
+    fn take(&mut self, kind: &Kind, response: Response) -> Result<Answer, Failure> {
+        self.notices.extend(response.notices);
+        // A rollback can bring dropped tables back.
+        self.may_have_temporary_tables |= response.may_have_temporary_tables;
+        let answer = self.client.executed(kind, response.reply);
+        if matches!(kind, Kind::Commit | Kind::Rollback) {
+            self.outcome = Some(matches!(answer.as_deref(), Ok(Output::Commit)));
+        }
+        Ok(answer?)
     }
 
     /// Ends a query that still runs, so that the node can take another statement. With `keeps`, its rows can still be
@@ -173,9 +234,12 @@ impl Session {
     }
 
     async fn ask(&mut self, statement: &Statement, params: &[Value]) -> Result<Answer, Failure> {
+        let encoding = new_encoding(&statement.kind)?;
         let request = self.client.execute(statement, params.to_vec());
         let reply = self.hub.ask(request).await.ok_or_else(stopped)?;
-        let answer = self.client.executed(&statement.kind, reply)?;
+        let answer = self.take(&statement.kind, reply)?;
+        // At once, because dumps set it inside their transaction.
+        self.encoding = encoding.unwrap_or(self.encoding);
         self.has_set |= matches!(*answer, Output::Set);
         Ok(answer)
     }
@@ -185,14 +249,40 @@ impl Session {
     }
 
     /// The time zone, if it has changed. The end of a transaction may undo a SET, so the answer waits for it.
+    /// Brings the encoding up to date too.
     pub async fn new_zone(&mut self) -> Result<Option<String>, Failure> {
         if self.status() != Status::Idle || !std::mem::take(&mut self.has_set) {
             return Ok(None);
         }
-        let answer = self.control("SHOW timezone").await?;
-        let Output::Select { rows, .. } = &*answer else { unreachable!("SHOW returns a row") };
-        let known = std::mem::replace(&mut self.zone, rows[0][0].to_string());
+        self.encoding = Encoding::parse(&self.show("client_encoding").await?).unwrap_or(self.encoding);
+        let zone = self.show("timezone").await?;
+        let known = std::mem::replace(&mut self.zone, zone);
         Ok((known != self.zone).then(|| self.zone.clone()))
+    }
+
+    async fn show(&mut self, setting: &str) -> Result<String, Failure> {
+        let answer = self.control(&format!("SHOW {setting}")).await?;
+        let Output::Select { rows, .. } = &*answer else { unreachable!("SHOW returns a row") };
+        Ok(rows[0][0].to_string())
+    }
+
+    /// Gives up the session's settings, advisory locks and temporary tables.
+    pub async fn reset(&mut self) -> Result<(), Failure> {
+        self.control("RESET ALL").await?;
+        if self.may_have_temporary_tables {
+            self.control("DISCARD TEMP").await?;
+        }
+        self.control("SELECT pg_catalog.pg_advisory_unlock_all()").await?;
+        Ok(())
+    }
+
+    /// Removes what would outlive the session.
+    pub async fn close(&mut self) -> Result<(), Failure> {
+        if self.may_have_temporary_tables {
+            self.control("ROLLBACK").await?;
+            self.reset().await?;
+        }
+        Ok(())
     }
 
     /// Makes the open transaction fail after an error that the node does not know of.
@@ -222,6 +312,21 @@ impl Session {
 impl Drop for Session {
     fn drop(&mut self) {
         self.hub.leave(&self.client);
+    }
+}
+
+/// Whether a statement that is no SET may change settings.
+fn may_set(sql: &str) -> bool {
+    sql.contains("set_config") || sql.contains("SET_CONFIG")
+}
+
+/// The encoding that a statement sets.
+fn new_encoding(kind: &Kind) -> Result<Option<Encoding>, Report> {
+    match kind {
+        Kind::Set(Setting { name, value, .. }) if matches!(name.as_deref(), None | Some("client_encoding")) => {
+            Ok(Some(value.as_deref().map_or(Ok(Encoding::Utf8), Encoding::parse)?))
+        }
+        _ => Ok(None),
     }
 }
 

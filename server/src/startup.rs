@@ -15,6 +15,7 @@ use crate::failure::Failure;
 use crate::report::Report;
 use crate::session::Session;
 use crate::wire::Wire;
+use crate::words::quoted;
 
 /// A client that says nothing for so long is disconnected.
 const PATIENCE: Duration = Duration::from_mins(1);
@@ -74,7 +75,8 @@ pub async fn introduce(
     for (name, value) in settings {
         match name.to_ascii_lowercase().as_str() {
             // Without passwords, everybody is who they say they are, and there is one database.
-            "user" | "database" => {}
+            "user" => set(session, "login", value).await?,
+            "database" => {}
             "replication" if matches!(value.as_str(), "false" | "off" | "no" | "0") => {}
             "replication" => return Err(Failure::End(Report::error("0A000", "replication is not supported"))),
             "options" => {
@@ -82,20 +84,17 @@ pub async fn introduce(
                     set(session, &name, &value).await?;
                 }
             }
-            // As in PostgreSQL, 'utf-8' is UTF8.
-            "client_encoding" => {
-                let letters: String = value.chars().filter(char::is_ascii_alphanumeric).collect();
-                set(session, "client_encoding", &letters).await?;
-            }
             name => set(session, name, value).await?,
         }
     }
     wire.put(&Authentication::Ok)?;
+    wire.encoding = session.encoding;
     let given = |name: &str| settings.get(name).cloned().unwrap_or_default();
     for (name, value) in [
         ("server_version", engine::sql::VERSION.into()),
         ("server_encoding", "UTF8".into()),
-        ("client_encoding", "UTF8".into()),
+        ("client_encoding", wire.encoding.name().into()),
+        ("TimeZone", session.new_zone().await?.unwrap_or_default()),
         ("application_name", given("application_name")),
         ("session_authorization", given("user")),
         ("is_superuser", "on".into()),
@@ -112,7 +111,6 @@ pub async fn introduce(
 }
 
 async fn set(session: &mut Session, name: &str, value: &str) -> Result<(), Failure> {
-    let quoted = |text: &str, quote: &str| format!("{quote}{}{quote}", text.replace(quote, &quote.repeat(2)));
     let sql = format!("SET {} TO {}", quoted(name, "\""), quoted(value, "'"));
     let set = async { session.run(&Statement::parse(&sql)?, &[], true).await };
     match set.await {

@@ -9,13 +9,18 @@ use std::ops::Deref;
 
 use engine::sql::Output;
 use engine::sql::executor::Batch;
+use engine::sql::types::Value;
 use tokio::sync::mpsc::Receiver;
 
 use crate::client::Answer;
 use crate::report::Report;
 
 /// The most bytes of a result that are kept.
-const KEPT: usize = 256 << 20;
+pub const KEPT: usize = 256 << 20;
+
+pub fn size_of_rows(rows: &[Vec<Value>]) -> usize {
+    rows.iter().map(|row| Batch::size_of(row).max(size_of_val(row))).sum()
+}
 
 pub enum Part {
     Early(Output),
@@ -64,7 +69,7 @@ impl Stream {
         let (Some(mut job), mut size) = (self.job.take(), 0) else { return false };
         while let Some(part) = job.recv().await {
             if let Output::Select { rows, .. } = &part {
-                size += rows.iter().map(|row| Batch::size_of(row).max(size_of_val(row))).sum::<usize>();
+                size += size_of_rows(rows);
             }
             if size > KEPT {
                 return false;

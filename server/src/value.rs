@@ -54,7 +54,8 @@ impl Parameter {
         let Some(datatype) = self.datatype() else { return Value::Null };
         let text = match datatype.element() {
             DataType::Date | DataType::Timestamp | DataType::TimestampTz => "2000-01-01",
-            DataType::Time | DataType::Interval => "00:00",
+            DataType::Time | DataType::TimeTz | DataType::Interval => "00:00",
+            DataType::Inet => "::",
             DataType::Uuid => &"0".repeat(32),
             _ => "0",
         };
@@ -90,7 +91,7 @@ fn needs_session(text: &Value, datatype: DataType) -> Result<bool, Failure> {
             utc.is_none() || utc != other
         }
         (_, DataType::Date | DataType::Time | DataType::Timestamp) => text.clone().cast(datatype).is_err(),
-        _ => datatype.element() == DataType::TimestampTz,
+        _ => matches!(datatype.element(), DataType::TimestampTz | DataType::TimeTz),
     })
 }
 

@@ -5,29 +5,38 @@
 
 use bytes::BytesMut;
 use pgwire::messages::{DecodeContext, Message, PgWireFrontendMessage, ProtocolVersion};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpStream;
 
+use crate::encoding::Encoding;
 use crate::failure::Failure;
 use crate::report::Report;
+use crate::socket::Socket;
 
 /// Send the output when it has reached this size.
 const MUCH: usize = 64 << 10;
 
 pub struct Wire {
-    stream: TcpStream,
+    pub socket: Socket,
+    /// The encoding that the client was told.
+    pub encoding: Encoding,
     input: BytesMut,
     output: BytesMut,
     context: DecodeContext,
-    /// Whether the last message has an SQL text that is not UTF-8. `pgwire` has replaced its unreadable characters.
+    /// Whether the last message has an SQL text that is not valid in that encoding.
     pub garbled: bool,
 }
 
 impl Wire {
-    pub fn new(stream: TcpStream) -> Self {
+    pub fn new(socket: Socket) -> Self {
         let mut context = DecodeContext::default();
         context.protocol_version = ProtocolVersion::PROTOCOL3_0;
-        Self { stream, input: BytesMut::new(), output: BytesMut::new(), context, garbled: false }
+        Self {
+            socket,
+            encoding: Encoding::Utf8,
+            input: BytesMut::new(),
+            output: BytesMut::new(),
+            context,
+            garbled: false,
+        }
     }
 
     /// The next message must be a startup message, and no request for encryption.
@@ -43,13 +52,21 @@ impl Wire {
     /// The next message; `None` if the client has closed the connection.
     pub async fn receive(&mut self) -> Result<Option<PgWireFrontendMessage>, Failure> {
         loop {
-            let garbled = has_garbled_sql(&self.input);
-            if let Some(message) = PgWireFrontendMessage::decode(&mut self.input, &self.context)? {
-                self.garbled = garbled;
+            let decoded = sql_of(&self.input)
+                .filter(|sql| !sql.is_ascii())
+                .map(|sql| String::from_utf8(self.encoding.decode(sql).ok()?.into_owned()).ok());
+            if let Some(mut message) = PgWireFrontendMessage::decode(&mut self.input, &self.context)? {
+                self.garbled = decoded == Some(None);
+                // `pgwire` takes every text for UTF-8.
+                match (&mut message, decoded.flatten()) {
+                    (PgWireFrontendMessage::Query(query), Some(sql)) => query.query = sql,
+                    (PgWireFrontendMessage::Parse(parse), Some(sql)) => parse.query = sql,
+                    _ => {}
+                }
                 return Ok(Some(message));
             }
             self.flush().await?;
-            if self.stream.read_buf(&mut self.input).await? == 0 {
+            if self.socket.read(&mut self.input).await? == 0 {
                 return Ok(None);
             }
         }
@@ -66,7 +83,19 @@ impl Wire {
             // A message that is too long was begun.
             self.output.truncate(length);
             Failure::Report(Report::error("54000", error.to_string()))
-        })
+        })?;
+        if self.output_encoding().converts() {
+            let mut message = BytesMut::from(&self.output[length..]);
+            self.encoding.encode_message(&mut message);
+            self.output.truncate(length);
+            self.output.extend_from_slice(&message);
+        }
+        Ok(())
+    }
+
+    /// A client in this process always gets UTF-8.
+    pub fn output_encoding(&self) -> Encoding {
+        if let Socket::Memory(_) = self.socket { Encoding::Utf8 } else { self.encoding }
     }
 
     /// Sends the output if it has become much.
@@ -75,24 +104,20 @@ impl Wire {
     }
 
     pub async fn flush(&mut self) -> Result<(), Failure> {
-        while !self.output.is_empty() {
-            self.stream.write_buf(&mut self.output).await?;
-        }
-        Ok(())
+        Ok(self.socket.write(&mut self.output).await?)
     }
 }
 
-/// Whether a complete message is there whose SQL text is not UTF-8.
-fn has_garbled_sql(input: &[u8]) -> bool {
-    let Some((kind, [a, b, c, d, rest @ ..])) = input.split_first() else { return false };
+/// The SQL text of the first message, if that is complete and has one.
+fn sql_of(input: &[u8]) -> Option<&[u8]> {
+    let [kind, a, b, c, d, rest @ ..] = input else { return None };
     // A Parse message has the name of the statement in front of the text.
-    let texts = match kind {
-        b'Q' => 1,
-        b'P' => 2,
-        _ => return false,
+    let position = match kind {
+        b'Q' => 0,
+        b'P' => 1,
+        _ => return None,
     };
     // The length counts itself.
     let length = (u32::from_be_bytes([*a, *b, *c, *d]) as usize).saturating_sub(4);
-    let Some(body) = rest.get(..length) else { return false };
-    body.split(|&byte| byte == 0).take(texts).any(|text| std::str::from_utf8(text).is_err())
+    rest.get(..length)?.split(|&byte| byte == 0).nth(position)
 }

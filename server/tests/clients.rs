@@ -4,10 +4,11 @@ mod support;
 
 use std::time::Duration;
 
+use bytes::BytesMut;
 use support::Running;
 use tokio::runtime::Runtime;
 use tokio_postgres::error::SqlState;
-use tokio_postgres::types::Type;
+use tokio_postgres::types::{IsNull, Kind, ToSql, Type, to_sql_checked};
 use tokio_postgres::{Client, NoTls, SimpleQueryMessage};
 
 /// Runs a test with a server, and a function that connects to it.
@@ -45,18 +46,51 @@ fn values_of_all_types_come_back() {
         let client = server.client().await;
         client.batch_execute("CREATE TABLE t (i INTEGER PRIMARY KEY, f FLOAT, b BOOLEAN, s TEXT)").await.unwrap();
         let insert = client.prepare("INSERT INTO t VALUES ($1, $2, $3, $4)").await.unwrap();
-        assert_eq!(insert.params(), [Type::INT8, Type::FLOAT8, Type::BOOL, Type::TEXT]);
-        let rows = [(1i64, Some(0.5f64), Some(true), Some("ä")), (-2, None, None, None)];
+        assert_eq!(insert.params(), [Type::INT4, Type::FLOAT8, Type::BOOL, Type::TEXT]);
+        let rows = [(1i32, Some(0.5f64), Some(true), Some("ä")), (-2, None, None, None)];
         for (i, f, b, s) in &rows {
             assert_eq!(client.execute(&insert, &[i, f, b, s]).await.unwrap(), 1);
         }
-        let found = client.query("SELECT i, f, b, s FROM t WHERE i < $1 ORDER BY i DESC", &[&7i64]).await.unwrap();
+        let found = client.query("SELECT i, f, b, s FROM t WHERE i < $1 ORDER BY i DESC", &[&7i32]).await.unwrap();
         let found: Vec<_> = found.iter().map(|row| (row.get(0), row.get(1), row.get(2), row.get(3))).collect();
         assert_eq!(found, rows);
-        // The client declares other types than the engine has.
+        // A declared integer counts as BIGINT, and VARCHAR as TEXT.
         let select = client.prepare_typed("SELECT $1 + 1, $2", &[Type::INT4, Type::VARCHAR]).await.unwrap();
         let row = client.query_one(&select, &[&1i32, &"x"]).await.unwrap();
         assert_eq!((row.get(0), row.get(1)), (2i64, "x"));
+    });
+}
+
+#[derive(Debug)]
+struct Label(&'static str);
+
+impl ToSql for Label {
+    fn to_sql(&self, _: &Type, data: &mut BytesMut) -> Result<IsNull, Box<dyn std::error::Error + Sync + Send>> {
+        self.0.to_sql(&Type::TEXT, data)
+    }
+
+    fn accepts(datatype: &Type) -> bool {
+        *datatype.kind() == Kind::Enum(vec!["sad".into(), "glad".into()])
+    }
+
+    to_sql_checked!();
+}
+
+#[test]
+fn parameters_can_be_arrays_and_enums() {
+    with_server(async |server| {
+        let client = server.client().await;
+        let sql = "CREATE TYPE mood AS ENUM ('sad', 'glad'); CREATE TABLE t (i INTEGER, m mood)";
+        client.batch_execute(sql).await.unwrap();
+        let insert = "INSERT INTO t VALUES (1, $1), (2, $2), (3, $2)";
+        client.execute(insert, &[&Label("sad"), &Label("glad")]).await.unwrap();
+        let select = "SELECT array_agg(i) FROM t WHERE i = ANY($1) AND m > $2";
+        let row = client.query_one(select, &[&vec![1, 2], &Label("sad")]).await.unwrap();
+        assert_eq!(row.get::<_, Vec<i32>>(0), [2]);
+        client.execute("PREPARE p (mood) AS SELECT i FROM t WHERE m = $1", &[]).await.unwrap();
+        assert_eq!(client.query_one("EXECUTE p ('sad')", &[]).await.unwrap().get::<_, i32>(0), 1);
+        client.execute("DECLARE c CURSOR WITH HOLD FOR SELECT i FROM t WHERE i > $1", &[&2]).await.unwrap();
+        assert_eq!(client.query_one("FETCH c", &[]).await.unwrap().get::<_, i32>(0), 3);
     });
 }
 
@@ -79,7 +113,7 @@ fn errors_have_a_code_a_place_and_a_hint() {
                 assert_eq!(position, Some(tokio_postgres::error::ErrorPosition::Original(place)));
             }
         }
-        let error = client.query("SELECT 1 / $1", &[&0i64]).await.unwrap_err();
+        let error = client.query("SELECT 1 / $1", &[&0i32]).await.unwrap_err();
         assert_eq!(error.code(), Some(&SqlState::DIVISION_BY_ZERO));
         assert_eq!(texts(&client, "SELECT 1").await, ["1"]);
     });
@@ -196,7 +230,7 @@ async fn with_numbers(server: &Server) -> Client {
     client
 }
 
-fn assert_all_pairs(mut numbers: Vec<i64>) {
+fn assert_all_pairs(mut numbers: Vec<i32>) {
     numbers.sort_unstable();
     assert!(numbers.into_iter().eq(0..90_000));
 }
@@ -246,7 +280,7 @@ fn a_portal_keeps_its_rows_while_other_statements_run() {
         for most in [10, 20_000, 0] {
             for (portal, found) in portals.iter().zip(&mut found) {
                 found.extend(
-                    transaction.query_portal(portal, most).await.unwrap().iter().map(|row| row.get::<_, i64>(0)),
+                    transaction.query_portal(portal, most).await.unwrap().iter().map(|row| row.get::<_, i32>(0)),
                 );
             }
             transaction.batch_execute("DELETE FROM t").await.unwrap();

@@ -8,7 +8,9 @@ use bytes::Bytes;
 use futures_util::{SinkExt, TryStreamExt};
 use support::Running;
 use tokio::runtime::Runtime;
+use tokio_postgres::binary_copy::BinaryCopyOutStream;
 use tokio_postgres::error::SqlState;
+use tokio_postgres::types::Type;
 use tokio_postgres::{Client, Error, NoTls};
 
 fn with_client<F: Future<Output = ()>>(test: impl FnOnce(Client, u16) -> F) {
@@ -76,6 +78,8 @@ fn wrong_data_is_refused() {
         for (sql, data, code) in [
             ("COPY t FROM STDIN", "1\n", "22P04"),
             ("COPY t FROM STDIN", "x\ta\t1\n", "22P02"),
+            ("COPY t FROM STDIN (HEADER MATCH)", "i\tf\ts\n", "22P04"),
+            ("COPY t FROM STDIN BINARY", "PGCOPY", "22P04"),
             ("COPY t FROM STDIN CSV", "1,\"a,1\n", "22P04"),
         ] {
             let error = copy_in(&client, sql, data).await.unwrap_err();
@@ -84,12 +88,47 @@ fn wrong_data_is_refused() {
         for (sql, code) in [
             ("COPY nothing FROM STDIN", "42P01"),
             ("COPY t (nothing) FROM STDIN", "42703"),
-            ("COPY t FROM STDIN (FORMAT binary)", "0A000"),
+            ("COPY t FROM STDIN (FORMAT xml)", "22023"),
         ] {
             // The driver loses its connection when a COPY fails before its data.
             let error = copy_in(&connect(port).await, sql, "").await.unwrap_err();
             assert_eq!(error.code().map(SqlState::code), Some(code), "{sql}");
         }
         assert_eq!(copy_in(&client, "COPY t FROM STDIN", "1\ta\t1\n").await.unwrap(), 1);
+    });
+}
+
+#[test]
+fn options_apply_to_their_columns_and_generated_columns_are_left_out() {
+    with_client(async |client, _| {
+        let create = "CREATE TABLE \"G\" (a TEXT, n INTEGER GENERATED ALWAYS AS (length(a)) STORED, b TEXT)";
+        client.batch_execute(create).await.unwrap();
+        let sql =
+            "COPY \"G\" FROM STDIN (FORMAT csv, HEADER MATCH, FORCE_NULL (a), FORCE_NOT_NULL (b), ENCODING latin1)";
+        assert_eq!(copy_in(&client, sql, "a,b\n\"\",\nä,x\n").await.unwrap(), 2);
+        assert_eq!(copy_out(&client, "COPY \"G\" TO STDOUT CSV HEADER FORCE QUOTE a").await, "a,b\n,\"\"\n\"Ã¤\",x\n");
+        assert_eq!(copy_out(&client, "COPY (DELETE FROM \"G\" RETURNING n) TO STDOUT").await, "\\N\n2\n");
+    });
+}
+
+#[test]
+fn binary_data_comes_back_whatever_its_pieces_are() {
+    with_client(async |client, _| {
+        let (text, out) = ("1\tä\t0.1\n2\t\\N\t\\N\n", "COPY t TO STDOUT (FORMAT binary)");
+        copy_in(&client, "COPY t FROM STDIN", text).await.unwrap();
+        let rows =
+            BinaryCopyOutStream::new(client.copy_out(out).await.unwrap(), &[Type::INT4, Type::TEXT, Type::FLOAT8]);
+        assert_eq!(
+            rows.map_ok(|row| row.get::<Option<f64>>(2)).try_collect::<Vec<_>>().await.unwrap(),
+            [Some(0.1), None]
+        );
+        let pieces: Vec<Bytes> = client.copy_out(out).await.unwrap().try_collect().await.unwrap();
+        client.batch_execute("DELETE FROM t").await.unwrap();
+        let mut sink = Box::pin(client.copy_in("COPY t FROM STDIN BINARY").await.unwrap());
+        for byte in pieces.concat() {
+            sink.send(Bytes::from(vec![byte])).await.unwrap();
+        }
+        assert_eq!(sink.as_mut().finish().await.unwrap(), 2);
+        assert_eq!(copy_out(&client, "COPY t TO STDOUT").await, text);
     });
 }

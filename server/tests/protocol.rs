@@ -173,7 +173,7 @@ fn wrong_starts_are_refused() {
     let server = Running::start();
     for (bytes, wanted) in [
         (startup(&[("user", "ann"), ("nothing", "1")]), "FATAL:42704 closed"),
-        (startup(&[("user", "ann"), ("client_encoding", "LATIN1")]), "FATAL:22023 closed"),
+        (startup(&[("user", "ann"), ("client_encoding", "KOI8R")]), "FATAL:22023 closed"),
         (startup(&[("user", "ann"), ("replication", "database")]), "FATAL:0A000 closed"),
         (startup(&[("user", "ann"), ("options", "-x")]), "FATAL:42601 closed"),
         // Version 2 of the protocol.
@@ -194,7 +194,7 @@ fn prepared_statements_are_described_before_they_run() {
     let cases = [
         (
             messages![parse("", "INSERT INTO t VALUES ($1, $2) RETURNING s"), describe(b'S', "")],
-            "ParseComplete [20, 25] (s:25:0) Idle",
+            "ParseComplete [23, 25] (s:25:0) Idle",
         ),
         (messages![parse("", "BEGIN"), describe(b'S', "")], "ParseComplete [] NoData Idle"),
         (messages![parse("", "COPY t FROM STDIN"), describe(b'S', "")], "ParseComplete [] NoData Idle"),
@@ -206,11 +206,11 @@ fn prepared_statements_are_described_before_they_run() {
         (
             messages![
                 parse("", "SELECT i + $1 FROM t"),
-                bind("", &[1], &[&[0, 0, 0, 0, 0, 0, 0, 7]]),
+                bind("", &[1], &[&[0, 0, 0, 7]]),
                 describe(b'P', ""),
                 execute("", 0)
             ],
-            "ParseComplete BindComplete (?column?:20:0) [SELECT 0] Idle",
+            "ParseComplete BindComplete (?column?:23:0) [SELECT 0] Idle",
         ),
         (
             messages![
@@ -256,7 +256,7 @@ fn a_portal_gives_its_rows_in_portions() {
 fn cursors_are_portals_with_a_name() {
     let server = Running::start();
     let (mut raw, _) = Raw::session(&server);
-    let columns = "(column1:20:0)";
+    let columns = "(column1:23:0)";
     for (sql, wanted) in [
         ("DECLARE c CURSOR FOR VALUES (1)", "ERROR:25P01 Idle"),
         (
@@ -269,7 +269,7 @@ fn cursors_are_portals_with_a_name() {
         ("CLOSE \"C\"", "[CLOSE CURSOR] Transaction"),
         ("FETCH 1 FROM \"C\"", "ERROR:34000 Error"),
         ("ROLLBACK", "[ROLLBACK] Idle"),
-        ("DECLARE c SCROLL CURSOR FOR VALUES (1)", "ERROR:0A000 Idle"),
+        ("DECLARE c BINARY CURSOR FOR COMMIT", "ERROR:42601 Idle"),
     ] {
         assert_eq!(raw.ask(&messages![query(sql)]), wanted, "{sql}");
     }
@@ -347,7 +347,7 @@ fn wrong_messages_end_nothing_but_their_connection() {
         let (mut raw, _) = Raw::session(&server);
         assert_eq!(raw.ask(bytes), wanted, "{bytes:?}");
     }
-    assert_eq!(other.ask(&messages![query("SELECT 1")]), "(?column?:20:0) \"1\" [SELECT 1] Idle");
+    assert_eq!(other.ask(&messages![query("SELECT 1")]), "(?column?:23:0) \"1\" [SELECT 1] Idle");
 }
 
 #[test]
@@ -389,5 +389,39 @@ fn copy_ends_when_the_client_gives_up_or_is_cancelled() {
         cancel(key);
         assert_eq!(raw.ask(&messages![data("1\n"), pgwire::messages::copy::CopyDone::new()]), wanted);
         raw.ask(&messages![query("DELETE FROM t")]);
+    }
+}
+
+#[test]
+fn a_client_that_leaves_while_it_waits_loses_its_locks_and_temporary_tables() {
+    let server = Running::start();
+    let [mut holder, mut leaver, mut other] = [(); 3].map(|()| Raw::session(&server).0);
+    holder.ask(&messages![query("SELECT pg_advisory_lock(1)")]);
+    assert_eq!(leaver.ask(&messages![query("CREATE TEMP TABLE own (i INTEGER)")]), "[CREATE TABLE] Idle");
+    leaver.ask(&messages![query("BEGIN; SELECT pg_advisory_lock(2)")]);
+    leaver.send(&messages![query("SELECT pg_advisory_lock(1)"), query("SELECT pg_advisory_lock(1)")]);
+    drop(leaver);
+    assert!(other.ask(&messages![query("SELECT pg_advisory_lock(2)")]).ends_with("[SELECT 1] Idle"));
+    let told = other.ask(&messages![query("SELECT 1 FROM pg_class WHERE relname = 'own'")]);
+    assert!(told.ends_with("[SELECT 0] Idle"), "{told}");
+}
+
+#[test]
+fn the_client_learns_of_notices_and_settings() {
+    let server = Running::start();
+    let (mut raw, _) = Raw::session(&server);
+    for (sql, end) in [
+        ("DO $$ BEGIN RAISE NOTICE 'a'; RAISE 'b'; END $$", "NOTICE:00000 ERROR:P0001 Idle"),
+        ("SELECT set_config('TimeZone', 'Asia/Tokyo', false)", "[SELECT 1] ParameterStatus Idle"),
+        ("SHOW login", "\"ann\" [SELECT 1] Idle"),
+        ("BEGIN; SET client_encoding = 'LATIN1'", "ParameterStatus [SET] Transaction"),
+        // The two bytes of the letter are two characters now.
+        ("SELECT 'ä' || length('ä') AS \"ö\"", "(ö:25:0) \"ä2\" [SELECT 1] Transaction"),
+        ("SELECT chr(8364)", "ERROR:22P05 Error"),
+        ("ROLLBACK", "[ROLLBACK] ParameterStatus Idle"),
+        ("SELECT chr(8364)", "\"€\" [SELECT 1] Idle"),
+    ] {
+        let told = raw.ask(&messages![query(sql)]);
+        assert!(told.ends_with(end), "{sql}: {told}");
     }
 }

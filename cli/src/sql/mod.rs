@@ -1,30 +1,45 @@
 //! `orrery sql`
 
-mod database;
+mod input;
 mod shell;
 mod table;
 
+use std::fs::File;
 use std::io::{self, BufReader, IsTerminal, Write};
 use std::path::PathBuf;
 use std::process::ExitCode;
 
+use anyhow::Context;
 use clap::Args;
+use server::Local;
 
-use database::Database;
+use input::Input;
 use shell::Shell;
 use table::Style;
 
 #[derive(Args)]
-#[command(after_help = "Exit codes: 0 success, 1 a command has failed, 2 usage, 3 a script has failed.")]
+#[command(after_help = "Exit codes: 0 success, 1 a command has failed, 2 usage, 3 a statement of a script has failed.")]
 pub struct Arguments {
     /// The directory of a database: of a node, or of a program that embeds one. It is created if it is missing
     directory: PathBuf,
-    /// Run the statements of a file, up to the first one that fails
+    /// Run the statements of a file
     #[arg(short, long, value_name = "FILE", conflicts_with = "command")]
     file: Option<PathBuf>,
     /// Run these statements, in one transaction unless they say otherwise
     #[arg(short, long, value_name = "SQL")]
     command: Option<String>,
+    /// End a script at the first statement that fails
+    #[arg(long)]
+    stop_on_error: bool,
+    #[command(flatten)]
+    layout: Layout,
+}
+
+#[derive(Args)]
+struct Layout {
+    /// Print aligned tables with the names of columns. This is the default on a terminal, and -A -t is elsewhere
+    #[arg(long, conflicts_with_all = ["no_align", "tuples_only"])]
+    table: bool,
     /// Separate values by | instead of aligning them
     #[arg(short = 'A', long)]
     no_align: bool,
@@ -33,24 +48,37 @@ pub struct Arguments {
     tuples_only: bool,
 }
 
+impl Layout {
+    fn style(&self) -> Style {
+        let is_plain = !(self.table || self.no_align || self.tuples_only || io::stdout().is_terminal());
+        Style { aligned: !self.no_align && !is_plain, rows_only: self.tuples_only || is_plain }
+    }
+}
+
 /// A command has failed, as in psql.
 const COMMAND_FAILED: u8 = 1;
 /// A script has failed, as in psql.
 const SCRIPT_FAILED: u8 = 3;
 
 pub fn run(arguments: &Arguments) -> anyhow::Result<ExitCode> {
-    let script = arguments.file.as_ref().map(|file| commands::files::read(file)).transpose()?;
-    let database = Database::open(&arguments.directory)?;
-    let style = Style { aligned: !arguments.no_align, rows_only: arguments.tuples_only };
-    let mut shell = Shell::new(database, style, io::BufWriter::new(io::stdout().lock()));
-    let result = match (&arguments.command, script) {
-        (Some(command), _) => shell.command(command).map(|succeeded| if succeeded { 0 } else { COMMAND_FAILED }),
-        (None, Some(script)) => {
-            let name = arguments.file.as_ref().map(|file| file.display().to_string());
-            shell.script(&script[..], &name.unwrap_or_default()).map(code)
+    let mut input = match &arguments.file {
+        Some(path) if path.as_os_str() != "-" => {
+            let file = File::open(path).with_context(|| format!("cannot read {}", path.display()))?;
+            Input::new(BufReader::new(file), Some(path.display().to_string()))
         }
-        (None, None) if io::stdin().is_terminal() => shell.prompt().map(|()| 0),
-        (None, None) => shell.script(BufReader::new(io::stdin().lock()), "<stdin>").map(code),
+        _ if arguments.command.is_some() => Input::new(io::stdin().lock(), None),
+        None if io::stdin().is_terminal() => Input::terminal()?,
+        _ => Input::new(io::stdin().lock(), Some("<stdin>".into())),
+    };
+    let database = Local::open(&arguments.directory)?;
+    let output = io::BufWriter::new(io::stdout().lock());
+    let mut shell =
+        Shell { database, style: arguments.layout.style(), stops_on_error: arguments.stop_on_error, output };
+    let result = match &arguments.command {
+        Some(command) => {
+            shell.query(command.as_bytes(), &mut input).map(|succeeded| if succeeded { 0 } else { COMMAND_FAILED })
+        }
+        None => shell.script(&mut input).map(|succeeded| if succeeded { 0 } else { SCRIPT_FAILED }),
     };
     let result = result.and_then(|code| Ok(shell.output.flush().map(|()| code)?));
     match result {
@@ -58,10 +86,6 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<ExitCode> {
         Err(error) if is_broken_pipe(&error) => Ok(ExitCode::SUCCESS),
         result => result.map(ExitCode::from),
     }
-}
-
-fn code(succeeded: bool) -> u8 {
-    if succeeded { 0 } else { SCRIPT_FAILED }
 }
 
 fn is_broken_pipe(error: &anyhow::Error) -> bool {

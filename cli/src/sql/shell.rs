@@ -1,162 +1,126 @@
 //! Runs the statements of commands, scripts and people, and prints what comes of them.
 
-use std::io::{self, BufRead, Write};
+use std::io::{self, Write};
 
-use engine::sql::{self, Kind, Output};
-use rustyline::DefaultEditor;
-use rustyline::error::ReadlineError;
-use server::{Statement, script, table, tag};
+use server::{Diagnostic, Event, Local, script};
 
-use super::database::Database;
+use super::input::{Input, Item};
 use super::table::Style;
 use crate::complain;
 
 pub struct Shell<W: Write> {
-    database: Database,
-    style: Style,
+    pub database: Local,
+    pub style: Style,
+    pub stops_on_error: bool,
     pub output: W,
 }
 
 impl<W: Write> Shell<W> {
-    pub fn new(database: Database, style: Style, output: W) -> Self {
-        Self { database, style, output }
+    /// Runs the statements of the input one by one. Returns false if one has failed, except on a terminal.
+    pub fn script(&mut self, input: &mut Input) -> anyhow::Result<bool> {
+        if input.is_terminal() {
+            let version = env!("CARGO_PKG_VERSION");
+            writeln!(self.output, "Orrery {version}: end each statement with a semicolon, and leave with \\q")?;
+        }
+        let mut has_failed = false;
+        loop {
+            self.output.flush()?;
+            let succeeded = match input.item(self.database.in_transaction())? {
+                Some(Item::Statement(sql)) => self.query(&sql, input)?,
+                Some(Item::Backslash(line)) if line != "\\q" && line != "\\quit" => self.backslash(&line, input)?,
+                _ => return Ok(!has_failed),
+            };
+            if !succeeded && !input.is_terminal() {
+                if self.stops_on_error {
+                    return Ok(false);
+                }
+                has_failed = true;
+            }
+        }
+    }
+
+    /// Runs a command of psql. Returns whether it is known.
+    fn backslash(&mut self, line: &str, input: &Input) -> io::Result<bool> {
+        match line.to_ascii_lowercase().split_whitespace().collect::<Vec<_>>()[..] {
+            // Dumps use them to forbid commands that this shell does not have.
+            ["\\restrict" | "\\unrestrict", _] => {}
+            ["\\set", "on_error_stop"] | ["\\set", "on_error_stop", "on" | "true" | "yes" | "1"] => {
+                self.stops_on_error = true;
+            }
+            ["\\unset", "on_error_stop"] | ["\\set", "on_error_stop", "off" | "false" | "no" | "0"] => {
+                self.stops_on_error = false;
+            }
+            _ => {
+                let hint = "HINT:  use psql with `orrery serve`";
+                self.complain(input, &format!("ERROR:  the command {line} is not supported\n{hint}"))?;
+                return Ok(false);
+            }
+        }
+        Ok(true)
     }
 
     /// Runs the statements of one text, up to the first one that fails. They are one transaction, unless they begin or
     /// end one themselves. Returns whether all have succeeded.
-    pub fn command(&mut self, text: &str) -> anyhow::Result<bool> {
-        let statements = script::statements(text);
-        let controls = |sql: &&str| {
-            let kind = Statement::parse(sql).map(|statement| statement.kind);
-            matches!(kind, Ok(Kind::Begin { .. } | Kind::Commit | Kind::Rollback))
-        };
-        let together = statements.len() > 1 && !statements.iter().any(controls);
-        if together && !self.quietly("BEGIN")? {
-            return Ok(false);
-        }
-        for sql in statements {
-            if !self.statement(sql, None)? {
-                return Ok(false);
+    pub fn query(&mut self, sql: &[u8], input: &mut Input) -> anyhow::Result<bool> {
+        self.database.query(sql)?;
+        let sql = String::from_utf8_lossy(sql);
+        let (mut columns, mut rows) = (None, Vec::new());
+        let (mut succeeded, mut has_read, mut copies_out) = (true, false, false);
+        while let Some(event) = self.database.event()? {
+            succeeded &= !matches!(event, Event::Error(_));
+            match event {
+                Event::Columns(described) => columns = Some(described),
+                Event::Row(row) => rows.push(row.into_iter().map(Option::unwrap_or_default).collect()),
+                Event::Complete(tag) => {
+                    if let Some(columns) = &columns {
+                        self.style.print(columns, &std::mem::take(&mut rows), &mut self.output)?;
+                    }
+                    let has_rows = columns.take().is_some() || std::mem::take(&mut copies_out);
+                    if !has_rows || ["INSERT", "UPDATE", "DELETE"].iter().any(|write| tag.starts_with(write)) {
+                        writeln!(self.output, "{tag}")?;
+                    }
+                }
+                Event::Notice(diagnostic) | Event::Error(diagnostic) => {
+                    self.complain(input, &describe(&diagnostic, &sql))?;
+                }
+                Event::CopyIn { is_binary } => {
+                    while let Some(line) = input.data(is_binary)? {
+                        self.database.copy(&line)?;
+                    }
+                    self.database.end_copy()?;
+                    has_read = true;
+                }
+                Event::CopyOut => copies_out = true,
+                Event::Data(data) => self.output.write_all(&data)?,
             }
         }
-        if together { self.quietly("COMMIT") } else { Ok(true) }
+        // The data of a COPY that was refused must not run as statements.
+        if !has_read && input.is_script() && script::takes_data(&sql) {
+            while input.data(false)?.is_some() {}
+        }
+        Ok(succeeded)
     }
 
-    /// Runs statements until one fails or the text ends. Returns whether all have succeeded. `name` is that of the
-    /// script.
-    pub fn script(&mut self, mut text: impl BufRead, name: &str) -> anyhow::Result<bool> {
-        let (mut lines, mut statements) = (0, String::new());
-        loop {
-            let line = read_line(&mut text)?;
-            if let Some(line) = &line {
-                lines += 1;
-                statements += line;
-                // Only a semicolon can end a statement.
-                if !line.contains(';') {
-                    continue;
-                }
-            }
-            for sql in take_complete(&mut statements, line.is_none()) {
-                if !self.statement(&sql, Some((name, lines)))? {
-                    return Ok(false);
-                }
-            }
-            if line.is_none() {
-                return Ok(true);
-            }
-        }
-    }
-
-    /// Asks a person for statements. Ctrl-C drops the present one, and Ctrl-D ends.
-    pub fn prompt(&mut self) -> anyhow::Result<()> {
-        let version = env!("CARGO_PKG_VERSION");
-        writeln!(self.output, "Orrery {version}: end each statement with a semicolon, and leave with \\q")?;
-        let mut editor = DefaultEditor::new()?;
-        let mut statements = String::new();
-        loop {
-            self.output.flush()?;
-            let transaction = if self.database.in_transaction() { "*" } else { "" };
-            let begins = script::is_empty(&statements);
-            let line = match editor.readline(&format!("orrery{}{transaction}> ", if begins { '=' } else { '-' })) {
-                Ok(line) if begins && matches!(line.trim(), "\\q" | "exit" | "quit") => return Ok(()),
-                Ok(line) => line,
-                Err(ReadlineError::Interrupted) => {
-                    statements.clear();
-                    continue;
-                }
-                Err(ReadlineError::Eof) => return Ok(()),
-                Err(error) => return Err(error.into()),
-            };
-            editor.add_history_entry(&line)?;
-            statements += &line;
-            statements.push('\n');
-            for sql in take_complete(&mut statements, false) {
-                self.statement(&sql, None)?;
-            }
-        }
-    }
-
-    /// Runs a statement, and prints its result or its error. Returns whether it has succeeded.
-    fn statement(&mut self, sql: &str, place: Option<(&str, usize)>) -> anyhow::Result<bool> {
-        match self.database.execute(sql)? {
-            Ok(output) => {
-                let table = table(&output);
-                if let Some((columns, rows)) = &table {
-                    self.style.print(columns, rows, &mut self.output)?;
-                }
-                if table.is_none() || matches!(**output, Output::Returning { .. }) {
-                    writeln!(self.output, "{}", tag(&output, 0))?;
-                }
-                Ok(true)
-            }
-            Err(error) => {
-                // What came before the error stands before it, also on a terminal.
-                self.output.flush()?;
-                let place = place.map_or(String::new(), |(name, line)| format!("{name}:{line}: "));
-                complain(&(place + &describe(&error, sql)));
-                Ok(false)
-            }
-        }
-    }
-
-    /// Runs a statement, and prints nothing but an error.
-    fn quietly(&mut self, sql: &str) -> anyhow::Result<bool> {
-        let result = self.database.execute(sql)?;
-        if let Err(error) = &result {
-            complain(&describe(error, sql));
-        }
-        Ok(result.is_ok())
+    fn complain(&mut self, input: &Input, message: &str) -> io::Result<()> {
+        // What came before the message stands before it, also on a terminal.
+        self.output.flush()?;
+        complain(&(input.place() + message));
+        Ok(())
     }
 }
 
-/// Returns `None` at the end of the input.
-fn read_line(input: &mut impl BufRead) -> io::Result<Option<String>> {
-    let mut line = String::new();
-    Ok((input.read_line(&mut line)? > 0).then_some(line))
-}
-
-/// Removes the complete statements from the beginning of a text. At the `end` of a script, the last one is complete
-/// without a semicolon.
-fn take_complete(text: &mut String, end: bool) -> Vec<String> {
-    let mut length = 0;
-    while let Some(next) = script::end(&text[length..]) {
-        length += next;
-    }
-    let complete = if end { std::mem::take(text) } else { text.drain(..length).collect() };
-    script::statements(&complete).into_iter().map(|sql| sql.trim_start().to_owned()).collect()
-}
-
-/// An error as psql shows it, with the line of the statement that has caused it.
-fn describe(error: &sql::Error, sql: &str) -> String {
-    let mut lines = vec![format!("ERROR:  {}", error.message)];
-    if let Some((line, column)) = error.position
-        && let Some(source) = sql.lines().nth(line.saturating_sub(1) as usize)
-    {
-        let start = format!("LINE {line}: ");
-        let indent = " ".repeat(start.len() + (column as usize).saturating_sub(1));
-        lines.push(start + source);
+/// An error or a notice as psql shows it, with the line of the statement that has caused it.
+fn describe(Diagnostic { severity, message, hint, character }: &Diagnostic, sql: &str) -> String {
+    let mut lines = vec![format!("{severity}:  {message}")];
+    if let Some(character) = character {
+        let before = sql.chars().take(character.saturating_sub(1));
+        let (line, column) =
+            before.fold((0, 0), |(line, column), c| if c == '\n' { (line + 1, 0) } else { (line, column + 1) });
+        let start = format!("LINE {}: ", line + 1);
+        let indent = " ".repeat(start.len() + column);
+        lines.push(start + sql.lines().nth(line).unwrap_or_default());
         lines.push(indent + "^");
     }
-    lines.extend(error.hint.as_ref().map(|hint| format!("HINT:  {hint}")));
+    lines.extend(hint.as_ref().map(|hint| format!("HINT:  {hint}")));
     lines.join("\n")
 }

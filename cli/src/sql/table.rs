@@ -2,7 +2,7 @@
 
 use std::io::{self, Write};
 
-use engine::sql::types::{Column, DataType, Value};
+use engine::sql::types::{Column, DataType};
 use unicode_width::UnicodeWidthStr;
 
 #[derive(Clone, Copy)]
@@ -13,15 +13,13 @@ pub struct Style {
 }
 
 impl Style {
-    pub fn print(self, columns: &[Column], rows: &[Vec<Value>], output: &mut impl Write) -> io::Result<()> {
+    pub fn print(self, columns: &[Column], rows: &[Vec<String>], output: &mut impl Write) -> io::Result<()> {
         let names: Vec<String> = columns.iter().map(|column| column.name.clone()).collect();
-        let text = |value: &Value| if let Value::Null = value { String::new() } else { value.to_string() };
-        let rows: Vec<Vec<String>> = rows.iter().map(|row| row.iter().map(text).collect()).collect();
         if self.aligned {
-            self.print_aligned(&names, columns, &rows, output)?;
+            self.print_aligned(&names, columns, rows, output)?;
         } else {
             let names = (!self.rows_only).then_some(&names);
-            for row in names.into_iter().chain(&rows) {
+            for row in names.into_iter().chain(rows) {
                 writeln!(output, "{}", row.join("|"))?;
             }
         }

@@ -7,7 +7,7 @@ use std::sync::atomic::Ordering;
 use super::locks::Patience;
 use super::shared::{Hold, Shared, SpillGuard};
 use crate::locks::Request;
-use crate::mvcc::{Isolation, Txn, space};
+use crate::mvcc::{Isolation, Txn, View, space};
 use crate::node::Abort;
 use crate::sql::executor::Settings;
 use crate::sql::inputs::Inputs;
@@ -58,6 +58,11 @@ impl<S: Storage> Session<S> {
 
     pub fn in_transaction(&self) -> bool {
         self.state.txn().is_some()
+    }
+
+    /// The notices of the last statement.
+    pub fn take_notices(&self) -> Vec<String> {
+        self.inputs.take_notices()
     }
 
     /// Runs statements that are separated by semicolons, up to the first one that fails. Outside BEGIN and COMMIT, each
@@ -125,6 +130,8 @@ impl<S: Storage> Session<S> {
     fn end<T>(&mut self, result: Result<T>) -> Result<T> {
         if let Err(failure) = &result {
             self.state.fail(matches!(failure, Failure::Sql(error) if error.state == SqlState::INTERNAL_ERROR));
+        } else {
+            self.state.adopt_settings();
         }
         if let Some(request) = self.locker.release(self.state.txn(), result.is_ok()) {
             self.shared.locks.tell(self.number, request, self.shared.snapshots.latest());
@@ -134,7 +141,7 @@ impl<S: Storage> Session<S> {
 
     /// Runs `work` in the open transaction, or in one of its own, until its result stands.
     fn in_a_transaction<T>(&mut self, prepared: &Prepared, mut work: impl Work<S, T>) -> Result<T> {
-        let is_reading = self.state.variables().modes().1 || prepared.statement().is_read_only();
+        let is_reading = self.state.variables().modes().1 || self.shared.is_read_only(prepared.statement());
         let (is_reading, is_open) = (is_reading || prepared.statement().as_of().is_some(), self.in_transaction());
         let takes_locks = self.state.variables().locking() != Locking::Off;
         self.inputs.begin(self.shared.now(), is_open);
@@ -254,6 +261,7 @@ impl<S: Storage> Session<S> {
 
     /// Runs a statement that controls the session or its transaction.
     fn control(&mut self, kind: Kind) -> Result<Output> {
+        self.inputs.rewind_effects();
         let step = self.state.step(kind);
         // However the transaction ends, nobody needs its snapshot or its spilled writes after this.
         let _guards = (!self.in_transaction()).then(|| (self.hold.take(), self.spill.take()));
@@ -268,7 +276,10 @@ impl<S: Storage> Session<S> {
                 self.hold = Some(hold);
                 Output::Begin
             }
-            Step::Commit(txn, variables) => {
+            Step::Commit(mut txn, variables) => {
+                if !txn.notes.is_empty() {
+                    sql::before_commit(&mut View::shared(&self.shared.store, &mut txn))?;
+                }
                 if txn.has_writes() {
                     let position = self.shared.commit(&mut self.shared.committing.write(), txn)?;
                     self.shared.publish(position)?;
@@ -295,6 +306,11 @@ impl<S: Storage> Session<S> {
 
 impl<S: Storage> Drop for Session<S> {
     fn drop(&mut self) {
+        if self.inputs.temporary().is_some()
+            && let Err(failure) = self.execute("ROLLBACK; RESET ALL; SET implicit_locks = off; DISCARD TEMP")
+        {
+            tracing::warn!(%failure, "temporary tables remain until DISCARD ORPHANED TEMP");
+        }
         self.shared.locks.leave(self.number);
     }
 }

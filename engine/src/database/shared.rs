@@ -228,6 +228,11 @@ impl<S: Storage> Shared<S> {
         work(Environment { functions: &functions, options, variables: Some(variables), spill, clock })
     }
 
+    /// Like [`Statement::is_read_only`](crate::sql::Statement::is_read_only). The program's own functions do not write.
+    pub fn is_read_only(&self, statement: &crate::sql::Statement) -> bool {
+        statement.is_read_only_with(|name| self.functions.read().is_scalar(name))
+    }
+
     pub fn execute(
         &self,
         prepared: &Prepared,

@@ -9,6 +9,7 @@ mod claims;
 mod cursor;
 mod garbage;
 mod layout;
+mod overlay;
 mod past;
 mod reader;
 mod reads;
@@ -27,6 +28,7 @@ use std::sync::atomic::AtomicBool;
 
 pub use claims::Claims;
 pub(crate) use claims::{Known, Mark};
+pub(crate) use overlay::{with_writers, without_writes};
 pub use past::Past;
 pub(crate) use spill::SpillId;
 pub use store::Store;
@@ -127,7 +129,7 @@ impl Eq for Snapshot {}
 
 /// A point in a transaction's writes to roll back to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Savepoint(usize);
+pub struct Savepoint(usize, usize);
 
 /// A unique number for a row: the transaction's snapshot, its count of numbers, and its identity. No two transactions
 /// at the same snapshot have the same identity.
@@ -195,6 +197,18 @@ pub trait Transaction {
     fn storage(&self) -> Result<Option<storage::Report>, Error> {
         Ok(None)
     }
+    /// What earlier statements have noted for later ones and for the commit. A rollback removes notes like writes.
+    fn notes(&self) -> Cow<'_, [Vec<u8>]> {
+        Cow::Borrowed(&[])
+    }
+    /// Adds to [`Transaction::notes`]. Returns false if the transaction keeps none.
+    fn note(&mut self, _note: Vec<u8>) -> bool {
+        false
+    }
+    /// The latest value of a key without versions, if the transaction runs on a store.
+    fn meta(&self, _key: &[u8]) -> Result<Option<Vec<u8>>, Error> {
+        Ok(None)
+    }
     /// The isolation level, and whether the transaction is read-only.
     fn modes(&self) -> (Isolation, bool);
     /// A flag that somebody sets to cancel the statements of the transaction.
@@ -203,6 +217,10 @@ pub trait Transaction {
     }
     /// A read-only view of the transaction as it was at a savepoint, without the writes since.
     fn past<'a>(&'a self, past: &'a mut Past) -> Box<dyn Transaction + 'a>;
+    /// Another way into the transaction, which can write while this one reads. Only an overlay has it.
+    fn writer(&self) -> Option<Box<dyn Transaction + '_>> {
+        None
+    }
     /// A number for a row without a primary key. It is unique among all transactions, and greater than all that this
     /// one has given out before.
     fn fresh_row(&mut self) -> RowNumber;

@@ -19,7 +19,7 @@ use crate::storage::{KeyRange, Storage, is_empty_range};
 #[derive(Debug)]
 pub struct Past {
     /// The number of writes at the savepoint.
-    savepoint: usize,
+    pub(super) savepoint: usize,
     /// The numbers of writes that had spilled, and of all writes, when `hidden` was brought up to date.
     spilled: usize,
     known: usize,
@@ -28,7 +28,7 @@ pub struct Past {
 }
 
 impl Past {
-    pub fn at(Savepoint(known): Savepoint) -> Self {
+    pub fn at(Savepoint(known, _): Savepoint) -> Self {
         Self { savepoint: known, spilled: 0, known, hidden: BTreeMap::new() }
     }
 

@@ -43,6 +43,9 @@ pub struct Txn {
     /// `None` if the transaction takes no locks.
     #[serde(default)]
     claims: Option<Box<RefCell<Claims>>>,
+    /// See [`super::Transaction::notes`].
+    #[serde(default)]
+    pub(crate) notes: Vec<Vec<u8>>,
 }
 
 /// What a transaction needs to grow beyond memory.
@@ -110,6 +113,7 @@ impl Txn {
             past,
             overflow,
             claims: None,
+            notes: Vec::new(),
         }
     }
 
@@ -288,7 +292,7 @@ impl Txn {
 
     /// See [`super::Transaction::savepoint`].
     pub fn savepoint(&self) -> Savepoint {
-        Savepoint(self.spilled_count() + self.undo.len())
+        Savepoint(self.spilled_count() + self.undo.len(), self.notes.len())
     }
 
     /// Undoes all writes since the savepoint, the latest first.
@@ -297,6 +301,7 @@ impl Txn {
         if let Some(spilled) = self.overflow.spilled.as_mut().filter(|spilled| savepoint.0 < spilled.count) {
             spilled.roll_back(savepoint.0);
         }
+        self.notes.truncate(savepoint.1);
         let kept = savepoint.0.saturating_sub(self.spilled_count());
         for (key, before) in self.undo.drain(kept..).rev() {
             match before {

@@ -121,6 +121,19 @@ impl<S: Storage> Transaction for View<'_, S> {
         if is_bare { self.reader.with(|store| store.snapshot(self.txn.snapshot())) } else { None }
     }
 
+    fn notes(&self) -> Cow<'_, [Vec<u8>]> {
+        Cow::Borrowed(&self.txn.notes)
+    }
+
+    fn note(&mut self, note: Vec<u8>) -> bool {
+        self.txn.notes.push(note);
+        true
+    }
+
+    fn meta(&self, key: &[u8]) -> Result<Option<Vec<u8>>, Error> {
+        self.reader.with(|store| store.get_meta(key))
+    }
+
     fn can_spill(&self) -> bool {
         self.spill.is_some()
     }

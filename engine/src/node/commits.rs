@@ -10,7 +10,7 @@ use super::machine::{Applied, Machine};
 use super::protocol::ClientId;
 use super::session::{Execution, Waiting};
 use super::{Error, Ready};
-use crate::mvcc::Txn;
+use crate::mvcc::{Txn, View};
 use crate::sql::{self, Output, SqlState, Variables};
 use crate::storage::Storage;
 
@@ -24,17 +24,26 @@ const SPACE_PER_BYTE: u64 = 4;
 
 impl Gateway {
     /// COMMIT of the transaction that the session had open.
-    pub(super) fn commit_open(
+    pub(super) fn commit_open<S: Storage>(
         &mut self,
         client: ClientId,
         transaction: u64,
-        txn: Txn,
+        mut txn: Txn,
         variables: Option<Variables>,
+        machine: &Machine<S>,
         out: &mut Ready,
-    ) {
+    ) -> Result<(), Error> {
         let session = self.session(client);
         let held = txn.claims().map_or(Ok(()), |claims| session.locker.check_held(claims.locks()));
-        if let Err(error) = held {
+        let ready = match held {
+            Ok(()) if !txn.notes.is_empty() => match sql::before_commit(&mut View::new(&machine.store(), &mut txn)) {
+                Ok(()) => Ok(()),
+                Err(sql::Failure::Sql(error)) => Err(error),
+                Err(sql::Failure::Storage(error)) => return Err(error.into()),
+            },
+            held => held,
+        };
+        if let Err(error) = ready {
             session.fail(client, error, &mut out.replies);
         } else if txn.has_writes() {
             if let Err(error) = self.propose_commit(client, transaction, Output::Commit, txn, variables, None) {
@@ -45,6 +54,7 @@ impl Gateway {
             // Without writes there is nothing to put into the log: the leader has confirmed what the transaction read.
             session.reply(client, executed(Output::Commit, Some(txn.snapshot())), &mut out.replies);
         }
+        Ok(())
     }
 
     /// COMMIT of a transaction that is not open here. An earlier COMMIT may have taken effect, or may still be on its

@@ -304,13 +304,19 @@ impl Gateway {
         }
         match session.state.step(kind) {
             Ok(Step::Done(output)) => session.reply(client, executed(output, None), &mut out.replies),
-            Ok(Step::Commit(txn, variables)) => self.commit_open(client, transaction, txn, variables, out),
+            Ok(Step::Commit(txn, variables)) => {
+                return self.commit_open(client, transaction, txn, variables, machine, out);
+            }
             Ok(Step::Query) => return self.run_in_open(client, statement, params, machine, out),
             Ok(Step::Begin { .. }) => unreachable!("BEGIN outside a transaction waits for a snapshot"),
             Err(Failure::Sql(error)) => session.fail(client, error, &mut out.replies),
             Err(Failure::Storage(error)) => return Err(error.into()),
         }
         Ok(())
+    }
+
+    pub fn inputs(&self, client: ClientId) -> Option<&Inputs> {
+        self.sessions.get(&client)?.state.variables().inputs()
     }
 
     pub(super) fn session(&mut self, client: ClientId) -> &mut Session {

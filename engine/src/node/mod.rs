@@ -445,6 +445,16 @@ impl<D: Disk, S: Storage> Node<D, S> {
         &self.raft
     }
 
+    /// The notices of a client's last statement.
+    pub fn take_notices(&self, client: protocol::ClientId) -> Vec<String> {
+        self.gateway.inputs(client).map(crate::sql::inputs::Inputs::take_notices).unwrap_or_default()
+    }
+
+    /// Whether a client should run DISCARD TEMP before it leaves.
+    pub fn has_temporary_tables(&self, client: protocol::ClientId) -> bool {
+        self.gateway.inputs(client).is_some_and(|inputs| inputs.temporary().is_some())
+    }
+
     /// Cancels the statement that a client waits for, if it runs as a [`Job`] or waits for a lock. It then fails with 57014.
     pub fn cancel(&mut self, client: protocol::ClientId) {
         self.gateway.cancel(client);

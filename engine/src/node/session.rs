@@ -83,6 +83,9 @@ impl Session {
     /// Answers the newest request, and keeps the answer for a duplicate of it.
     pub fn reply(&mut self, client: u64, body: ReplyBody, replies: &mut Vec<Arc<Reply>>) {
         assert!(self.answer.is_none(), "a request is answered once");
+        if matches!(body, ReplyBody::Executed { .. }) {
+            self.state.adopt_settings();
+        }
         let reply = Arc::new(Reply { client, request: self.request, body });
         self.waiting = Waiting::Nothing;
         self.answer = Some(Arc::clone(&reply));

@@ -1,8 +1,12 @@
 //! The syntax tree of statements. Names are not resolved yet, and types are not known.
 
 mod ddl;
+mod manage;
+mod routine;
 
 pub(super) use ddl::*;
+pub(super) use manage::*;
+pub(super) use routine::*;
 
 use super::algebra::{Binary, Is, JoinKind, Quantifier, SetOperator, Unary, Wait};
 use super::as_of::AsOf;
@@ -20,6 +24,8 @@ pub struct Statement {
     pub(super) as_of: Option<AsOf>,
     /// Whether its text asks for a lock that ends with the transaction, or changes a sequence.
     pub(super) has_effects: bool,
+    /// The functions of a query that are not built in, and so may write.
+    pub(super) calls: Vec<String>,
 }
 
 /// How a session handles a statement.
@@ -74,10 +80,17 @@ impl Statement {
     }
 
     /// Whether the statement certainly writes nothing. A query that takes locks for its transaction counts as a write.
+    /// So does one that calls a function that is not built in.
     pub fn is_read_only(&self) -> bool {
+        self.is_read_only_with(|_| false)
+    }
+
+    pub(crate) fn is_read_only_with(&self, is_known: impl Fn(&str) -> bool) -> bool {
         match &self.node {
+            _ if !self.calls.iter().all(|name| is_known(name)) => false,
             Node::Query(_) => !self.has_effects,
             Node::Transaction(_) | Node::Show(_) | Node::Types(_) => true,
+            Node::Manage(statement) => matches!(statement.what, Managed::SetConstraints { .. } | Managed::SetUser(_)),
             // EXPLAIN ANALYZE executes its statement.
             Node::Explain { analyze, statement } => !analyze || matches!(**statement, Node::Query(_)),
             _ => false,
@@ -96,18 +109,17 @@ impl PartialEq for Position {
     }
 }
 
-/// The name of a table, view or index, perhaps in a system schema.
+/// The name of an object.
 #[derive(Clone, Debug, PartialEq)]
 #[expect(clippy::struct_field_names, reason = "it is the name within the schema")]
 pub(super) struct Name {
-    /// `information_schema` or `pg_catalog`; `None` for user objects.
+    /// `None` leaves the choice to the search path.
     pub schema: Option<String>,
     pub name: String,
     pub position: Position,
 }
 
 #[derive(Clone, Debug, PartialEq)]
-#[expect(clippy::large_enum_variant, reason = "one for each statement")]
 pub(super) enum Node {
     Transaction(Kind),
     Query(Box<Query>),
@@ -116,6 +128,12 @@ pub(super) enum Node {
     Delete(Box<Delete>),
     Merge(Box<Merge>),
     Define(Box<Definition>),
+    Manage(Box<Management>),
+    Routine(Box<RoutineChange>),
+    Call(Box<Call>),
+    Do(String),
+    /// A statement after a WITH that writes.
+    Staged(Vec<Stage>, Box<Self>),
     Truncate(Truncate),
     LockTables(LockTables),
     CreateTable(CreateTable),
@@ -287,6 +305,8 @@ pub(super) enum ConflictTarget {
     Any,
     Columns(Vec<String>),
     Constraint(String),
+    /// The keys of an index over expressions, and the condition of a partial one.
+    Expressions(Vec<Expr>, Option<Expr>),
 }
 
 /// A column and its new value, where `None` stands for DEFAULT.
@@ -404,6 +424,7 @@ pub(super) enum Expr {
 /// A call of a function or an aggregate.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct Call {
+    pub schema: Option<String>,
     pub name: String,
     pub args: Vec<Expr>,
     /// Whether the argument is `*`, as in `COUNT(*)`.
@@ -454,5 +475,17 @@ impl Expr {
                 Self::Literal(_) | Self::Parameter(_) | Self::Scalar(_) | Self::Exists(_) => return None,
             };
         }
+    }
+}
+
+impl Name {
+    pub fn new(name: &str) -> Self {
+        Self { schema: None, name: name.into(), position: Position::default() }
+    }
+
+    /// Reads a name from a string, as for `regclass`.
+    pub fn parse(text: &str) -> Self {
+        let (schema, name) = super::catalog::name_parts(text);
+        Self { schema, name, position: Position::default() }
     }
 }

@@ -51,6 +51,8 @@ states! {
     INVALID_PARAMETER_VALUE = b"22023";
     /// A LIKE pattern ends in its escape character, or a string has an invalid escape sequence.
     INVALID_ESCAPE_SEQUENCE = b"22025";
+    /// A text is not well-formed XML.
+    INVALID_XML_CONTENT = b"2200N";
     /// A text cannot be converted to a type.
     INVALID_TEXT_REPRESENTATION = b"22P02";
     /// A pattern is not a valid regular expression.
@@ -79,6 +81,12 @@ states! {
     IN_FAILED_TRANSACTION = b"25P02";
     /// The object cannot be dropped or changed, because others depend on it.
     DEPENDENT_OBJECTS = b"2BP01";
+    /// There is no such schema.
+    INVALID_SCHEMA_NAME = b"3F000";
+    INVALID_GRANT = b"0LP01";
+    DUPLICATE_SCHEMA = b"42P06";
+    /// An expression is not allowed in an index or a generated column.
+    INVALID_OBJECT_DEFINITION = b"42P17";
     /// There is no such savepoint.
     INVALID_SAVEPOINT = b"3B001";
     /// The transaction was rolled back for another reason than a conflict.
@@ -156,11 +164,29 @@ states! {
     IO_ERROR = b"58030";
     /// The versions that the snapshot reads were garbage-collected.
     SNAPSHOT_TOO_OLD = b"72000";
+    NO_ACTIVE_HANDLER = b"0Z002";
+    CASE_NOT_FOUND = b"20000";
+    ERROR_IN_ASSIGNMENT = b"22005";
+    /// A trigger has changed a row that its statement changes too.
+    TRIGGERED_DATA_CHANGE = b"27000";
+    /// A function has ended without RETURN.
+    NO_RETURN = b"2F005";
+    AMBIGUOUS_FUNCTION = b"42725";
+    INVALID_FUNCTION_DEFINITION = b"42P13";
+    RAISE_EXCEPTION = b"P0001";
+    NO_DATA_FOUND = b"P0002";
+    TOO_MANY_ROWS = b"P0003";
+    ASSERT_FAILURE = b"P0004";
     /// An internal error, which is a bug.
     INTERNAL_ERROR = b"XX000";
 }
 
 impl SqlState {
+    pub(super) fn from_code(code: &str) -> Option<Self> {
+        let is_valid = code.bytes().all(|byte| byte.is_ascii_digit() || byte.is_ascii_uppercase());
+        code.as_bytes().try_into().ok().filter(|_| is_valid).map(Self)
+    }
+
     pub fn code(&self) -> &str {
         std::str::from_utf8(&self.0).unwrap_or("XX000")
     }
@@ -188,7 +214,7 @@ pub struct Error {
 
 impl Error {
     pub fn new(state: SqlState, message: impl Into<String>) -> Self {
-        Self { state, message: message.into(), position: None, hint: None }
+        Self { state, message: super::names::with_dots(message.into()), position: None, hint: None }
     }
 
     /// The error for a construct that is not supported.

@@ -241,7 +241,7 @@ fn names(node: &Node) -> Vec<String> {
         | Node::Distinct { input } => names(input),
         Node::Window { input, calls } | Node::Expand { input, calls } => {
             let name =
-                |call: &Expr| if let Expr::Call(function, _) = call { function.name() } else { "NULL" }.to_string();
+                |call: &Expr| if let Expr::Call(function, _) = call { format!("{function:?}") } else { "NULL".into() };
             names(input).into_iter().chain(calls.iter().map(name)).collect()
         }
         Node::Number { input, .. } => {
@@ -347,7 +347,7 @@ fn show(expr: &Expr, names: &[String]) -> String {
         }
         Expr::Call(function, args) => {
             let args = if let Function::Window(window) = function { window.operands(args).args } else { args };
-            format!("{}({})", function.name(), args.iter().map(show).collect::<Vec<_>>().join(", "))
+            format!("{function:?}({})", args.iter().map(show).collect::<Vec<_>>().join(", "))
         }
         Expr::Subquery(subquery) => match &subquery.kind {
             SubqueryKind::Scalar => "(subquery)".into(),

@@ -1,7 +1,7 @@
 //! What the statements of a session take from outside: the time, random numbers, and values of sequences.
 //!
 //! Only the gateway computes these, and the log gets the finished rows. So replicas agree. A statement that runs again gets the
-//! same inputs again, so it leaves no gap in a sequence.
+//! same inputs again, so it leaves no gap in a sequence. Its notices and its changes of settings wait here for the session.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -9,11 +9,14 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 
 use sha2::{Digest, Sha256};
 
-use super::error::{Error, SqlState};
+use super::error::{Error, Failure, SqlState};
 use super::sequence::{Blocks, Position, Sequence, Wanted};
+use super::settings::Setting;
 use super::types::TimestampTz;
 use crate::latch::Latch;
-use crate::mvcc::Time;
+use crate::mvcc::{Time, Transaction};
+
+const MAX_NOTICES: usize = 10_000;
 
 #[derive(Debug)]
 pub(crate) struct Inputs {
@@ -24,6 +27,8 @@ pub(crate) struct Inputs {
     /// Whether the statement has changed `draws`. Most do not, and need not take the latch.
     has_drawn: AtomicBool,
     draws: Latch<Draws>,
+    is_in_transaction: AtomicBool,
+    has_temporary: AtomicBool,
 }
 
 #[derive(Debug, Default)]
@@ -37,6 +42,9 @@ struct Draws {
     /// The instance of the last `nextval`.
     last: Option<u64>,
     wanted: Option<Wanted>,
+    /// What the statement has set, for the session to adopt.
+    settings: Vec<Setting>,
+    notices: Vec<String>,
 }
 
 /// The calls of one sequence.
@@ -68,12 +76,16 @@ impl Inputs {
             times: [u64::MAX; 2].map(AtomicU64::new),
             has_drawn: AtomicBool::new(false),
             draws: Latch::default(),
+            is_in_transaction: false.into(),
+            has_temporary: false.into(),
         }
     }
 
     /// A new statement begins.
     #[inline]
     pub fn begin(&self, time: Option<Time>, is_in_transaction: bool) {
+        self.is_in_transaction.store(is_in_transaction, Relaxed);
+        self.rewind_effects();
         for place in &self.times[usize::from(is_in_transaction)..] {
             place.store(time.unwrap_or(u64::MAX), Relaxed);
         }
@@ -90,11 +102,67 @@ impl Inputs {
 
     /// The statement runs again.
     pub fn rewind(&self) {
+        self.rewind_effects();
         if self.has_drawn.load(Relaxed) {
             let draws = &mut *self.draws.write();
             (draws.randoms, draws.wanted) = (0, None);
             draws.sequences.values_mut().for_each(|calls| calls.next = 0);
         }
+    }
+
+    /// Forgets the settings and notices of the last run.
+    #[inline]
+    pub fn rewind_effects(&self) {
+        self.take_settings();
+        self.take_notices();
+    }
+
+    pub fn is_in_transaction(&self) -> bool {
+        self.is_in_transaction.load(Relaxed)
+    }
+
+    /// The number of the session's schema for temporary tables, once it has used that.
+    pub fn temporary(&self) -> Option<u64> {
+        self.has_temporary.load(Relaxed).then(|| self.hash([u64::MAX; 2]) as u64)
+    }
+
+    pub fn use_temporary(&self) {
+        self.has_temporary.store(true, Relaxed);
+    }
+
+    /// Notices beyond [`MAX_NOTICES`] are dropped. See also [`super::Variables::notice`].
+    pub fn notice(&self, text: impl Into<String>) {
+        self.draw(|draws| draws.notices.extend((draws.notices.len() < MAX_NOTICES).then(|| text.into())));
+    }
+
+    pub fn take_notices(&self) -> Vec<String> {
+        self.take(|draws| &mut draws.notices)
+    }
+
+    /// Changes a setting once the statement has succeeded. The caller has checked it.
+    pub fn set(&self, setting: Setting) {
+        self.draw(|draws| {
+            draws.settings.retain(|old| (&old.name, old.local) != (&setting.name, setting.local));
+            draws.settings.push(setting);
+        });
+    }
+
+    pub fn settings(&self) -> Vec<Setting> {
+        self.draws.read().settings.clone()
+    }
+
+    pub fn take_settings(&self) -> Vec<Setting> {
+        self.take(|draws| &mut draws.settings)
+    }
+
+    #[inline]
+    fn take<T>(&self, list: fn(&mut Draws) -> &mut Vec<T>) -> Vec<T> {
+        if self.has_drawn.load(Relaxed) { std::mem::take(list(&mut self.draws.write())) } else { Vec::new() }
+    }
+
+    /// Where a sequence stands, without the values that this gateway has reserved and not used.
+    pub fn position(&self, sequence: &Sequence, txn: &dyn Transaction) -> Result<Position, Failure> {
+        self.blocks.position(sequence, txn)
     }
 
     pub fn transaction_time(&self) -> Result<TimestampTz, Error> {
@@ -113,11 +181,14 @@ impl Inputs {
 
     /// A hash of the seed and a count, so that one result does not reveal the next one.
     pub fn random(&self) -> u128 {
-        let [a, b, c] = self.seed;
-        let words = self.draw(|draws| {
+        self.hash(self.draw(|draws| {
             draws.randoms += 1;
-            [a, b, c, draws.statements, draws.randoms]
-        });
+            [draws.statements, draws.randoms]
+        }))
+    }
+
+    fn hash(&self, [statement, count]: [u64; 2]) -> u128 {
+        let words = [self.seed[0], self.seed[1], self.seed[2], statement, count];
         let hash = Sha256::digest(words.map(u64::to_le_bytes).as_flattened());
         u128::from_le_bytes(*hash.first_chunk().expect("a hash has 32 bytes"))
     }
@@ -142,7 +213,7 @@ impl Inputs {
         self.draw(|draws| {
             let (instance, sets) = (sequence.instance, position.is_some());
             let calls = draws.sequences.entry(instance).or_default();
-            if calls.made.get(calls.next).is_none_or(|(_, has_set)| *has_set != sets) {
+            if calls.made.get(calls.next).is_none_or(|(made, has_set)| has_set.then_some(*made) != position) {
                 calls.made.truncate(calls.next);
                 let Some(last) = (!sets).then(|| self.blocks.take(&sequence)).flatten() else {
                     draws.wanted = Some(Wanted { sequence, position, used: calls.next });

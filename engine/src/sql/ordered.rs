@@ -67,6 +67,7 @@ pub fn value_into(bytes: &mut Vec<u8>, value: &Value) {
         Value::Uuid(id) => bytes.extend(id),
         Value::Numeric(number) => number.key_into(bytes),
         Value::Jsonb(json) => json.key_into(bytes),
+        Value::Special(value) => value.key_into(bytes),
         Value::Array(_) | Value::Record(_) => {
             for part in value.parts() {
                 bytes.push(if matches!(part, Value::Null) { 4 } else { 3 });

@@ -46,7 +46,7 @@ impl Prepared {
     ) -> Result<Arc<Plan>, Failure> {
         let cached = self.plan.read().clone();
         if let Some(plan) = cached
-            && plan.dialect == environment.dialect()
+            && plan.suits(environment)
             && plan.is_valid(params, txn, environment.options)?
         {
             return Ok(plan);

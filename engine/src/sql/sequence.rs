@@ -164,6 +164,20 @@ impl Blocks {
         Ok(Some(block))
     }
 
+    /// The last value that anybody may have used.
+    pub fn position(&self, sequence: &Sequence, txn: &dyn mvcc::Transaction) -> Result<Position, super::Failure> {
+        let Some(bytes) = txn.meta(&State::key(sequence.instance))? else {
+            return Ok(Position { last: sequence.first, is_used: false });
+        };
+        let stored: State = STATE.deserialize(&bytes)?;
+        Ok(self
+            .0
+            .read()
+            .get(&sequence.instance)
+            .filter(|block| block.state == stored)
+            .map_or(stored.position, |block| block.position))
+    }
+
     /// Takes a block whose state is durable.
     pub fn insert(&self, block: Block) {
         self.0.write().insert(block.state.instance, block);
@@ -214,7 +228,7 @@ mod tests {
             blocks.insert(block);
             values.extend(std::iter::from_fn(|| blocks.take(&wanted.sequence)));
         }
-        assert_eq!(values, Vec::from_iter(1..=70));
+        assert_eq!(values, (1..=70).collect::<Vec<_>>());
         let error = Blocks::default().plan(&wanted, State::read(7, &store).unwrap(), 3).unwrap_err();
         assert_eq!(error.state, SqlState::SEQUENCE_LIMIT);
     }

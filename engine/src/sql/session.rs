@@ -63,6 +63,9 @@ impl SessionState {
     /// # Errors
     /// The statement's errors. The caller reports them to [`SessionState::fail`].
     pub fn step(&mut self, kind: Kind) -> Result<Step, Failure> {
+        if let Kind::Set(setting) = &kind {
+            self.variables().tell_if_ignored(setting);
+        }
         Ok(Step::Done(match kind {
             Kind::Query => return Ok(Step::Query),
             // As in PostgreSQL, BEGIN inside a transaction changes nothing.
@@ -97,6 +100,16 @@ impl SessionState {
                 None => return Err(Error::new(SqlState::NO_ACTIVE_TRANSACTION, "there is no transaction").into()),
             },
         }))
+    }
+
+    /// Takes over what a successful statement has set, as with `set_config`.
+    #[inline]
+    pub(crate) fn adopt_settings(&mut self) {
+        for setting in self.variables.inputs().map(super::inputs::Inputs::take_settings).unwrap_or_default() {
+            if let Err(failure) = self.step(Kind::Set(setting)) {
+                tracing::warn!(%failure, "a setting contradicts another one of its statement");
+            }
+        }
     }
 
     /// Opens the transaction of a [`Step::Begin`].

@@ -5,7 +5,10 @@
 //! point everywhere: [`STEPS_PER_MILLISECOND`] steps count as one millisecond of `statement_timeout`.
 
 mod definitions;
+mod number;
+mod texts;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use self::definitions::DEFINITIONS;
@@ -16,14 +19,14 @@ use super::error::{Error, SqlState};
 use super::executor::{STEPS_PER_MILLISECOND, Settings};
 use super::inputs::Inputs;
 use super::locking::Locking;
+use super::names::{Lookup, PUBLIC};
 use super::parse::{self, Limits};
 use super::plan::Options;
 use super::types::{Dialect, Value, Zone};
 use crate::mvcc::Isolation;
 
 /// What SHOW and `current_setting` know besides the settings that can be set.
-const CONSTANTS: [(&str, &str); 8] = [
-    ("default_table_access_method", "heap"),
+const CONSTANTS: [(&str, &str); 7] = [
     ("lc_collate", "C"),
     ("lc_ctype", "C"),
     ("max_identifier_length", "128"),
@@ -79,6 +82,9 @@ struct Values {
     application_name: String,
     dialect: Dialect,
     zone: Zone,
+    lookup: Arc<Lookup>,
+    /// See [`texts`].
+    texts: Option<Arc<BTreeMap<String, String>>>,
 }
 
 /// The type of a setting, and where its value is.
@@ -158,6 +164,8 @@ impl Variables {
             application_name: String::new(),
             dialect,
             zone: Zone::default(),
+            lookup: Arc::new(Lookup { search_path: PUBLIC.into(), ..Lookup::default() }),
+            texts: None,
         };
         Self { given: Arc::new((values.clone(), most)), values, inputs: None }
     }
@@ -173,6 +181,18 @@ impl Variables {
 
     pub(crate) fn dialect(&self) -> Dialect {
         self.values.dialect
+    }
+
+    pub(super) fn lookup(&self) -> &Arc<Lookup> {
+        &self.values.lookup
+    }
+
+    pub(super) fn lookup_mut(&mut self) -> &mut Lookup {
+        Arc::make_mut(&mut self.values.lookup)
+    }
+
+    pub(super) fn temporary(&self) -> Option<u64> {
+        self.inputs()?.temporary()
     }
 
     pub(crate) fn zone(&self) -> &Zone {
@@ -250,9 +270,18 @@ impl Variables {
         let (initial, most) = &*self.given;
         let Setting { name, value, .. } = setting;
         let Some(name) = name else {
-            self.values = initial.clone();
+            // As in PostgreSQL, the user stays.
+            let lookup = Arc::new(Lookup { search_path: PUBLIC.into(), ..(*self.values.lookup).clone() });
+            self.values = Values { lookup, ..initial.clone() };
             return Ok(());
         };
+        if texts::is_one(name) {
+            self.values.set_text(name, value.as_deref());
+            return Ok(());
+        }
+        if name == "login" && !self.values.lookup.login.is_empty() {
+            return Err(invalid(name, "changed", "connect again, or use SET ROLE"));
+        }
         let Definition { name, form, .. } = definition(name)?;
         // The accessors need `&mut`, so they read from a copy.
         let initial = &mut initial.clone();
@@ -302,11 +331,14 @@ impl Variables {
     }
 
     /// SHOW: the full name of a setting, and its value. Two of them are the modes of the transaction.
-    pub(super) fn show(
+    pub(super) fn show<'n>(
         &self,
-        name: &str,
+        name: &'n str,
         (isolation, read_only): (Isolation, bool),
-    ) -> Result<(&'static str, String), Error> {
+    ) -> Result<(&'n str, String), Error> {
+        if let Some(value) = self.text(name) {
+            return Ok((name, value.into()));
+        }
         match name {
             "transaction_isolation" | "transaction_isolation_level" => {
                 return Ok(("transaction_isolation", level_name(isolation).to_string()));
@@ -341,9 +373,16 @@ impl Variables {
             can_change: true,
         });
         let others = CONSTANTS.iter().map(|(name, _)| *name).chain(["transaction_isolation", "transaction_read_only"]);
-        let others = others.filter_map(|name| {
+        let others = others.chain(texts::names()).filter_map(|name| {
             let (name, value) = self.show(name, modes).ok()?;
-            Some(Shown { name, initial: value.clone(), value, about: "", datatype: "string", can_change: false })
+            Some(Shown {
+                name,
+                initial: value.clone(),
+                value,
+                about: "",
+                datatype: "string",
+                can_change: texts::is_one(name),
+            })
         });
         defined.chain(others).collect()
     }
@@ -353,7 +392,10 @@ impl Variables {
         let row = |definition: &Definition| {
             vec![definition.name.into(), self.value(definition).into(), definition.about.into()]
         };
-        DEFINITIONS.iter().map(row).collect()
+        let texts = texts::honoured().map(|(name, about)| vec![name.into(), self.text(name).into(), about.into()]);
+        let mut rows: Vec<Vec<Value>> = DEFINITIONS.iter().map(row).chain(texts).collect();
+        rows.sort_by(|a, b| a[0].sort_order(&b[0]));
+        rows
     }
 
     fn value(&self, definition: &Definition) -> String {
@@ -371,83 +413,8 @@ impl Variables {
     }
 }
 
-impl Slot<'_> {
-    fn get(self) -> u64 {
-        match self {
-            Self::Long(n) => *n,
-            Self::Size(n) => *n as u64,
-        }
-    }
-
-    fn put(self, value: u64) {
-        match self {
-            Self::Long(n) => *n = value,
-            Self::Size(n) => *n = usize::try_from(value).unwrap_or(usize::MAX),
-        }
-    }
-}
-
-impl Number {
-    fn parse(&self, name: &str, text: &str, most: u64) -> Result<u64, Error> {
-        let (least, range) = self.range;
-        let most = most.min(range);
-        let text = text.trim();
-        // These are valid only if the operator of the database has set no maximum.
-        if self.unlimited && matches!(text, "0" | "-1") {
-            return if most == u64::MAX {
-                Ok(u64::MAX)
-            } else {
-                Err(invalid(name, text, &format!("a limit of at most {} is required", self.show(most))))
-            };
-        }
-        let end = text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len());
-        let (digits, unit) = (&text[..end], text[end..].trim());
-        let factor = match (self.unit, unit) {
-            (Unit::None, "") | (Unit::Bytes, "B") | (Unit::Milliseconds, "" | "ms") => Some(1),
-            (Unit::Bytes, "" | "kB" | "KB") => Some(1 << 10),
-            (Unit::Bytes, "MB") => Some(1 << 20),
-            (Unit::Bytes, "GB") => Some(1 << 30),
-            (Unit::Bytes, "TB") => Some(1 << 40),
-            (Unit::Milliseconds, "s") => Some(1_000),
-            (Unit::Milliseconds, "min") => Some(60_000),
-            (Unit::Milliseconds, "h") => Some(3_600_000),
-            _ => None,
-        };
-        let n = digits.parse::<u64>().ok().zip(factor).and_then(|(n, factor)| n.checked_mul(factor));
-        n.filter(|n| (least..=most).contains(n)).ok_or_else(|| {
-            let units = match self.unit {
-                Unit::None => "",
-                Unit::Bytes => ", with B, kB, MB, GB or TB",
-                Unit::Milliseconds => ", with ms, s, min or h",
-            };
-            let most = if most == u64::MAX { String::new() } else { format!(" to {}", self.show(most)) };
-            invalid(name, text, &format!("it must be a number from {}{most}{units}", self.show(least)))
-        })
-    }
-
-    fn show(&self, n: u64) -> String {
-        if self.unlimited && n == u64::MAX {
-            return "0".to_string();
-        }
-        let units: &[(u64, &str)] = match self.unit {
-            Unit::None => &[],
-            Unit::Bytes => &[(1 << 40, "TB"), (1 << 30, "GB"), (1 << 20, "MB"), (1 << 10, "kB"), (1, "B")],
-            Unit::Milliseconds => &[(3_600_000, "h"), (60_000, "min"), (1_000, "s"), (1, "ms")],
-        };
-        // The largest unit that divides the number.
-        match units.iter().find(|(unit, _)| n > 0 && n.is_multiple_of(*unit)) {
-            Some((unit, name)) => format!("{}{name}", n / unit),
-            None => n.to_string(),
-        }
-    }
-}
-
 fn definition(name: &str) -> Result<&'static Definition, Error> {
-    let name = match name {
-        "time_zone" => "timezone",
-        "names" => "client_encoding",
-        name => name,
-    };
+    let name = if name == "time_zone" { "timezone" } else { name };
     DEFINITIONS.iter().find(|definition| definition.name == name).ok_or_else(|| {
         let error = Error::new(SqlState::UNDEFINED_OBJECT, format!("there is no setting {name:?}"));
         match nearest(name, DEFINITIONS.iter().map(|definition| definition.name)) {

@@ -11,10 +11,40 @@ pub struct Format {
     pub delimiter: u8,
     /// What stands for NULL.
     pub null: String,
-    pub header: bool,
+    pub header: Header,
+    pub fields: Vec<Field>,
+}
+
+/// Whether the first line has the names of the columns.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Header {
+    #[default]
+    Absent,
+    Present,
+    /// The names are checked.
+    Match,
+}
+
+/// A column and its options.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Field {
+    pub name: String,
+    pub force_quote: bool,
+    /// The text for NULL is NULL also in quotes.
+    pub force_null: bool,
+    /// The text for NULL is a text also without quotes.
+    pub force_not_null: bool,
 }
 
 impl Format {
+    /// The line with the names of the columns, if there is one.
+    pub fn header(&self) -> Option<Vec<u8>> {
+        let names: Vec<Value> = self.fields.iter().map(|field| field.name.as_str().into()).collect();
+        let mut line = Vec::new();
+        Self { fields: Vec::new(), ..self.clone() }.write(&names, &mut line);
+        (self.header != Header::Absent).then_some(line)
+    }
+
     /// Writes a row and its end.
     pub fn write(&self, row: &[Value], line: &mut Vec<u8>) {
         for (position, value) in row.iter().enumerate() {
@@ -23,7 +53,13 @@ impl Format {
             }
             match (value, self.quotes) {
                 (Value::Null, _) => line.extend(self.null.as_bytes()),
-                (value, Some(quotes)) => self.write_csv(&value.to_string(), quotes, row.len() == 1, line),
+                (value, Some(quotes)) => {
+                    let text = value.to_string();
+                    // `\.` alone on a line would end the data.
+                    let is_forced = self.fields.get(position).is_some_and(|field| field.force_quote)
+                        || row.len() == 1 && text == "\\.";
+                    self.write_csv(&text, quotes, is_forced, line);
+                }
                 (value, None) => self.write_text(&value.to_string(), line),
             }
         }
@@ -33,6 +69,9 @@ impl Format {
     fn write_text(&self, text: &str, line: &mut Vec<u8>) {
         for &byte in text.as_bytes() {
             match byte {
+                8 => line.extend(b"\\b"),
+                11 => line.extend(b"\\v"),
+                12 => line.extend(b"\\f"),
                 b'\n' => line.extend(b"\\n"),
                 b'\r' => line.extend(b"\\r"),
                 b'\t' => line.extend(b"\\t"),
@@ -43,10 +82,9 @@ impl Format {
         }
     }
 
-    fn write_csv(&self, text: &str, (quote, escape): (u8, u8), alone: bool, line: &mut Vec<u8>) {
+    fn write_csv(&self, text: &str, (quote, escape): (u8, u8), is_forced: bool, line: &mut Vec<u8>) {
         let special = |byte| [self.delimiter, quote, b'\n', b'\r'].contains(&byte);
-        // `\.` alone on a line would end the data.
-        if text != self.null && !text.bytes().any(special) && !(alone && text == "\\.") {
+        if text != self.null && !text.bytes().any(special) && !is_forced {
             return line.extend(text.as_bytes());
         }
         line.push(quote);
@@ -102,7 +140,7 @@ impl Reader {
                 continue;
             }
             self.row += 1;
-            if self.row == 1 && self.format.header {
+            if self.row == 1 && self.format.header == Header::Present {
                 continue;
             }
             let row = match self.format.quotes {
@@ -110,7 +148,14 @@ impl Reader {
                 Some(quotes) => self.format.read_csv(line, quotes),
             };
             let wrong = |reason: &str| Report::error("22P04", format!("row {} of the data {reason}", self.row));
-            return row.map(Some).map_err(wrong);
+            let row = row.map_err(wrong)?;
+            if self.row > 1 || self.format.header == Header::Absent {
+                return Ok(Some(row));
+            }
+            let names: Vec<&str> = self.format.fields.iter().map(|field| field.name.as_str()).collect();
+            if !row.iter().map(Option::as_deref).eq(names.iter().copied().map(Some)) {
+                return Err(wrong(&format!("does not have the names of the columns: {}", names.join(", "))));
+            }
         }
     }
 }
@@ -172,7 +217,11 @@ impl Format {
                 None if quoted => return Err("has a quote without an end"),
                 end => {
                     let field = std::mem::take(&mut field);
-                    let null = !has_quotes && field == self.null.as_bytes();
+                    let may_be_null = self
+                        .fields
+                        .get(row.len())
+                        .map_or(!has_quotes, |field| if has_quotes { field.force_null } else { !field.force_not_null });
+                    let null = may_be_null && field == self.null.as_bytes();
                     row.push(if null { None } else { Some(text(field)?) });
                     has_quotes = false;
                     if end.is_none() {
@@ -231,11 +280,17 @@ mod tests {
     use super::*;
 
     fn text_format() -> Format {
-        Format { quotes: None, delimiter: b'\t', null: "\\N".into(), header: false }
+        Format { quotes: None, delimiter: b'\t', null: "\\N".into(), header: Header::Absent, fields: Vec::new() }
     }
 
     fn csv(escape: u8) -> Format {
-        Format { quotes: Some((b'"', escape)), delimiter: b',', null: String::new(), header: false }
+        Format {
+            quotes: Some((b'"', escape)),
+            delimiter: b',',
+            null: String::new(),
+            header: Header::Absent,
+            fields: Vec::new(),
+        }
     }
 
     /// Reads data that arrives in pieces of this length.

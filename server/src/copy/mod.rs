@@ -3,25 +3,37 @@
 //! The rows from the client become INSERTs of many rows in one transaction. Their values are texts, which take on the
 //! types of the columns.
 
+mod binary;
 mod format;
 mod statement;
 
-use engine::sql::Output;
-use engine::sql::types::Value;
+use engine::sql::Kind;
+use engine::sql::types::{Column, Value};
 use pgwire::messages::PgWireFrontendMessage as Message;
 use pgwire::messages::copy::{CopyData, CopyDone, CopyInResponse, CopyOutResponse};
-use pgwire::messages::response::CommandComplete;
 
 use crate::client::Statement;
 use crate::connection::Connection;
+use crate::encoding::Encoding;
 use crate::failure::Failure;
 use crate::report::Report;
+use crate::rows::table;
 use crate::session::Session;
-use format::{Format, Reader};
-pub use statement::{Copy, Direction};
+use crate::words::Words;
+pub use statement::Copy;
+use statement::{Direction, Options, Table, joined};
 
 /// The most values in one INSERT.
 const MOST: usize = 5_000;
+
+const GENERATED: &str =
+    "SELECT attname FROM pg_catalog.pg_attribute WHERE attrelid = $1::regclass AND attgenerated = 's'";
+
+/// Whether a statement is a COPY FROM STDIN, valid or not. In a script, its data follows it.
+pub fn takes_data(sql: &str) -> bool {
+    let words = &mut Words(sql);
+    words.eat("COPY") && matches!(Direction::parse(words), Ok(Direction::In(_))) && words.eat("STDIN")
+}
 
 impl Connection<'_> {
     /// `last` says that the client waits for the result before it sends more.
@@ -31,31 +43,52 @@ impl Connection<'_> {
 
     async fn copy_rows(&mut self, copy: &Copy, last: bool) -> Result<(), Failure> {
         let count = match &copy.direction {
-            Direction::In { table, columns } => {
-                let count = self.copy_in(copy, table, columns).await?;
-                if last {
-                    self.session.finish().await?;
-                }
-                count
+            Direction::In(table) => self.copy_in(table, &copy.options).await?,
+            Direction::Out(table) => {
+                let query = format!("SELECT {} FROM {}", names(&self.columns(table).await?), table.name);
+                self.copy_out(&query, &copy.options).await?
             }
-            Direction::Out { query } => self.copy_out(query, &copy.format).await?,
+            Direction::Query(query) => self.copy_out(query, &copy.options).await?,
         };
-        self.wire.put(&CommandComplete::new(format!("COPY {count}")))
+        if last {
+            self.session.finish().await?;
+        }
+        self.complete(format!("COPY {count}"))
     }
 
-    async fn copy_in(&mut self, copy: &Copy, table: &str, columns: &[String]) -> Result<usize, Failure> {
-        let query = Statement::parse(&format!("{} LIMIT 0", copy.direction.query()))?;
+    /// The columns that are copied.
+    async fn columns(&mut self, Table { name, columns: listed }: &Table) -> Result<Vec<Column>, Failure> {
+        let list = if listed.is_empty() { "*".into() } else { joined(listed, ", ") };
+        let query = Statement::parse(&format!("SELECT {list} FROM {name} LIMIT 0"))?;
         let answer = self.session.run(&query, &[], false).await?;
-        let width = if let Output::Select { columns, .. } = &*answer { columns.len() } else { 0 };
-        self.wire.put(&CopyInResponse::new(0, width as i16, vec![0; width]))?;
-        let columns = if columns.is_empty() { String::new() } else { format!(" ({})", columns.join(", ")) };
-        let into = format!("INSERT INTO {table}{columns} OVERRIDING SYSTEM VALUE VALUES ");
+        let mut columns = table(&answer).unwrap_or_default().0.into_owned();
+        if listed.is_empty() {
+            let answer = self.session.run(&Statement::parse(GENERATED)?, &[name.as_str().into()], false).await?;
+            let (_, generated) = table(&answer).unwrap_or_default();
+            columns.retain(|column| generated.iter().all(|row| row[0].to_string() != column.name));
+        }
+        if columns.is_empty() {
+            return Err(Report::error("0A000", format!("the table {name} has no column to copy")).into());
+        }
+        Ok(columns)
+    }
+
+    async fn copy_in(&mut self, table: &Table, options: &Options) -> Result<usize, Failure> {
+        let columns = self.columns(table).await?;
+        let (code, mut reader) = match options.format(&columns)? {
+            Some(format) => {
+                (0, Reader::Text(format::Reader::new(format), options.encoding.unwrap_or(self.wire.encoding)))
+            }
+            None => (1, Reader::Binary(binary::Reader::new(&columns, self.wire.encoding))),
+        };
+        let width = columns.len();
+        self.wire.put(&CopyInResponse::new(code, width as i16, vec![code.into(); width]))?;
+        let into = format!("INSERT INTO {} ({}) OVERRIDING SYSTEM VALUE VALUES ", table.name, names(&columns));
         let mut insertion = Insertion { into, width, values: Vec::new(), count: 0, statement: None };
-        let mut reader = Reader::new(copy.format.clone());
         loop {
             let end = match self.wire.receive().await? {
                 Some(Message::CopyData(data)) => {
-                    reader.push(&data.data);
+                    reader.push(&data.data)?;
                     false
                 }
                 Some(Message::CopyDone(_)) => true,
@@ -79,19 +112,30 @@ impl Connection<'_> {
         }
     }
 
-    async fn copy_out(&mut self, query: &str, format: &Format) -> Result<usize, Failure> {
-        let mut results = self.session.start(&Statement::parse(query)?, &[], true).await?;
-        let Output::Select { columns, .. } = results.output() else {
-            return Err(Report::error("42601", "COPY needs a query").into());
-        };
-        self.wire.put(&CopyOutResponse::new(0, columns.len() as i16, vec![0; columns.len()]))?;
-        let names: Vec<Value> = columns.iter().map(|column| column.name.as_str().into()).collect();
-        let (mut header, mut count) = (format.header.then_some(&names), 0);
-        while let Output::Select { rows, .. } = results.output() {
-            for row in header.take().into_iter().chain(rows) {
-                let mut line = Vec::new();
-                format.write(row, &mut line);
-                self.wire.put(&CopyData::new(line.into()))?;
+    async fn copy_out(&mut self, query: &str, options: &Options) -> Result<usize, Failure> {
+        let no_rows = || Report::error("0A000", "COPY needs a query, or a statement with RETURNING");
+        let statement =
+            Some(Statement::parse(query)?).filter(|statement| statement.kind == Kind::Query).ok_or_else(no_rows)?;
+        let mut results = self.session.start(&statement, &[], false).await?;
+        let columns = results.columns().ok_or_else(no_rows)?.into_owned();
+        let format = options.format(&columns)?;
+        let encoding = options.encoding.filter(|_| format.is_some()).unwrap_or(self.wire.output_encoding());
+        let code = i8::from(format.is_none());
+        self.wire.put(&CopyOutResponse::new(code, columns.len() as i16, vec![code.into(); columns.len()]))?;
+        if let Some(header) = format.as_ref().and_then(format::Format::header) {
+            self.wire.put(&CopyData::new(encoding.encode(header)?.into()))?;
+        }
+        // Drivers expect the binary header in one message with the first row.
+        let (mut data, mut count) = (if format.is_none() { binary::HEADER.to_vec() } else { Vec::new() }, 0);
+        while let Some((_, rows)) = table(results.output()) {
+            for row in rows.iter() {
+                if let Some(format) = &format {
+                    format.write(row, &mut data);
+                    data = encoding.encode(data)?;
+                } else {
+                    binary::write(&columns, row, encoding, &mut data)?;
+                }
+                self.wire.put(&CopyData::new(std::mem::take(&mut data).into()))?;
                 self.wire.relieve().await?;
             }
             count += rows.len();
@@ -99,8 +143,37 @@ impl Connection<'_> {
                 break;
             }
         }
+        if format.is_none() {
+            self.wire.put(&CopyData::new([&data, binary::TRAILER].concat().into()))?;
+        }
         self.wire.put(&CopyDone::new())?;
         Ok(count)
+    }
+}
+
+fn names(columns: &[Column]) -> String {
+    joined(columns.iter().map(|column| &column.name), ", ")
+}
+
+enum Reader {
+    Text(format::Reader, Encoding),
+    Binary(binary::Reader),
+}
+
+impl Reader {
+    fn push(&mut self, data: &[u8]) -> Result<(), Report> {
+        match self {
+            Self::Text(reader, encoding) => reader.push(&encoding.decode(data)?),
+            Self::Binary(reader) => reader.push(data),
+        }
+        Ok(())
+    }
+
+    fn next(&mut self, end: bool) -> Result<Option<Vec<Value>>, Failure> {
+        match self {
+            Self::Text(reader, _) => Ok(reader.next(end)?.map(|row| row.into_iter().map(Value::from).collect())),
+            Self::Binary(reader) => reader.next(end),
+        }
     }
 }
 
@@ -118,13 +191,13 @@ struct Insertion {
 }
 
 impl Insertion {
-    async fn add(&mut self, row: Vec<Option<String>>, session: &mut Session) -> Result<(), Failure> {
+    async fn add(&mut self, row: Vec<Value>, session: &mut Session) -> Result<(), Failure> {
         self.count += 1;
         if row.len() != self.width {
             let message = format!("row {} of the data has {} values for {} columns", self.count, row.len(), self.width);
             return Err(Report::error("22P04", message).into());
         }
-        self.values.extend(row.into_iter().map(|value| value.map_or(Value::Null, Value::from)));
+        self.values.extend(row);
         if self.values.len() + self.width > MOST { self.flush(session).await } else { Ok(()) }
     }
 

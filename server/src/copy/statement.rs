@@ -1,151 +1,239 @@
 //! Parses COPY, which the engine does not know: the server turns it into other statements.
 
-use engine::sql::{self, SqlState};
-use sqlparser::ast::{CopyLegacyCsvOption, CopyLegacyOption, CopyOption, CopySource, CopyTarget, Statement};
-use sqlparser::dialect::PostgreSqlDialect;
-use sqlparser::parser::Parser;
+use engine::sql::types::Column;
+use engine::sql::{Error, SqlState};
 
-use super::format::Format;
-use crate::command::syntax;
-use crate::script;
+use super::format::{Field, Format, Header};
+use crate::encoding::Encoding;
+use crate::report::Report;
+use crate::words::{Words, quoted};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Copy {
     pub direction: Direction,
-    pub format: Format,
+    pub options: Options,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Direction {
     /// FROM STDIN
-    In {
-        table: String,
-        /// All columns if it is empty.
-        columns: Vec<String>,
-    },
-    /// TO STDOUT: the rows of this query.
-    Out { query: String },
+    In(Table),
+    /// TO STDOUT
+    Out(Table),
+    /// The rows of a statement TO STDOUT.
+    Query(String),
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Table {
+    /// With its quotes.
+    pub name: String,
+    /// If it is empty, all columns that are not generated.
+    pub columns: Vec<String>,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+enum Kind {
+    #[default]
+    Text,
+    Csv,
+    Binary,
 }
 
 /// The options as they were given. Some defaults depend on the format.
-#[derive(Default)]
-struct Options {
-    csv: bool,
-    header: bool,
-    delimiter: Option<char>,
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Options {
+    kind: Kind,
+    header: Header,
+    delimiter: Option<u8>,
     null: Option<String>,
-    quote: Option<char>,
-    escape: Option<char>,
+    quote: Option<u8>,
+    escape: Option<u8>,
+    pub encoding: Option<Encoding>,
+    /// In these three, an empty list stands for `*`.
+    force_quote: Option<Vec<String>>,
+    force_null: Option<Vec<String>>,
+    force_not_null: Option<Vec<String>>,
 }
 
 impl Copy {
-    pub fn parse(text: &str) -> Result<Self, sql::Error> {
-        let statement = Parser::new(&PostgreSqlDialect {})
-            .try_with_sql(text.trim_end().trim_end_matches(';'))
-            .and_then(|mut parser| parser.parse_statement())
-            .map_err(syntax)?;
-        let Statement::Copy { source, to, target, options, legacy_options, values: _ } = statement else {
-            return Err(sql::Error::new(
-                SqlState::SYNTAX_ERROR,
-                "the statement begins with COPY, but goes on otherwise",
-            ));
-        };
-        match (to, target) {
-            (true, CopyTarget::Stdout) | (false, CopyTarget::Stdin) => {}
-            _ => {
-                let error = sql::Error::unsupported("COPY with files of the server");
-                return Err(error.with_hint("use STDIN or STDOUT, or \\copy in psql"));
-            }
+    /// Parses what follows COPY.
+    pub fn parse(words: &mut Words<'_>) -> Result<Self, Error> {
+        let direction = Direction::parse(words)?;
+        if !words.eat("STDIN") && !words.eat("STDOUT") {
+            let error = Error::unsupported("COPY with files of the server");
+            return Err(error.with_hint("use STDIN or STDOUT, or \\copy in psql"));
         }
-        let mut chosen = Options::default();
-        options.into_iter().try_for_each(|option| chosen.set(option))?;
-        legacy_options.into_iter().try_for_each(|option| chosen.set_legacy(option))?;
-        let direction = match source {
-            CopySource::Query(_) => Direction::Out { query: script::in_parentheses(text).unwrap_or_default().into() },
-            CopySource::Table { table_name, columns } => {
-                let (table, columns) = (table_name.to_string(), columns.iter().map(ToString::to_string).collect());
-                let direction = Direction::In { table, columns };
-                if to { Direction::Out { query: direction.query() } } else { direction }
-            }
-        };
-        Ok(Self { direction, format: chosen.format()? })
+        let options = Options::parse(words)?;
+        if words.eat("WHERE") {
+            return Err(Error::unsupported("COPY with WHERE"));
+        }
+        options.check(matches!(direction, Direction::In(_)))?;
+        Ok(Self { direction, options })
     }
 }
 
 impl Direction {
-    /// The query that gives the rows, or those that the table has already.
-    pub fn query(&self) -> String {
-        match self {
-            Self::In { table, columns } if columns.is_empty() => format!("SELECT * FROM {table}"),
-            Self::In { table, columns } => format!("SELECT {} FROM {table}", columns.join(", ")),
-            Self::Out { query } => query.clone(),
+    pub fn parse(words: &mut Words<'_>) -> Result<Self, Error> {
+        if words.eat("(") {
+            let query = words.until(&[")"])?.into();
+            return words.expect(") TO").map(|()| Self::Query(query));
+        }
+        let name = joined(&words.names(".")?, ".");
+        let table = Table { name, columns: if words.peek() == "(" { columns(words)? } else { Vec::new() } };
+        match () {
+            () if words.eat("FROM") => Ok(Self::In(table)),
+            () if words.eat("TO") => Ok(Self::Out(table)),
+            () => Err(words.expected("FROM or TO")),
         }
     }
 }
 
+/// Writes names for a statement.
+pub fn joined<'n>(names: impl IntoIterator<Item = &'n String>, separator: &str) -> String {
+    names.into_iter().map(|name| quoted(name, "\"")).collect::<Vec<_>>().join(separator)
+}
+
 impl Options {
-    fn set(&mut self, option: CopyOption) -> Result<(), sql::Error> {
-        match option {
-            CopyOption::Format(name) => match name.value.to_ascii_lowercase().as_str() {
-                "text" => self.csv = false,
-                "csv" => self.csv = true,
-                other => return Err(sql::Error::unsupported(format!("COPY with the format {other}"))),
-            },
-            CopyOption::Delimiter(delimiter) => self.delimiter = Some(delimiter),
-            CopyOption::Null(null) => self.null = Some(null),
-            CopyOption::Header(header) => self.header = header,
-            CopyOption::Quote(quote) => self.quote = Some(quote),
-            CopyOption::Escape(escape) => self.escape = Some(escape),
-            CopyOption::Encoding(name) if matches!(name.to_ascii_lowercase().as_str(), "utf8" | "utf-8") => {}
-            CopyOption::Freeze(false) => {}
-            other => return Err(sql::Error::unsupported(format!("COPY with {other}"))),
+    fn parse(words: &mut Words<'_>) -> Result<Self, Error> {
+        let (mut options, mut names) = (Self::default(), Vec::new());
+        _ = words.eat("WITH") || words.eat("USING");
+        for item in words.list()? {
+            let item = &mut Words(item);
+            let name = item.name()?;
+            if names.contains(&name) {
+                return Err(Error::new(SqlState::SYNTAX_ERROR, format!("COPY has the option {name} twice")));
+            }
+            options.set(&name, item)?;
+            item.end()?;
+            names.push(name);
+        }
+        while names.is_empty() && !words.is_at_end() && !words.peek().eq_ignore_ascii_case("where") {
+            options.set_legacy(words)?;
+        }
+        Ok(options)
+    }
+
+    fn set(&mut self, name: &str, value: &mut Words<'_>) -> Result<(), Error> {
+        match name {
+            "format" => {
+                self.kind = match value.string()?.as_str() {
+                    "text" => Kind::Text,
+                    "csv" => Kind::Csv,
+                    "binary" => Kind::Binary,
+                    other => return Err(invalid(&format!("the format of COPY is text, csv or binary, not {other}"))),
+                }
+            }
+            "header" if value.eat("MATCH") || value.eat("'match'") => self.header = Header::Match,
+            "header" => self.header = if switch(value)? { Header::Present } else { Header::Absent },
+            // It saves PostgreSQL later work on the rows, which Orrery does not have.
+            "freeze" => _ = switch(value)?,
+            "delimiter" => self.delimiter = Some(byte(name, value)?),
+            "quote" => self.quote = Some(byte(name, value)?),
+            "escape" => self.escape = Some(byte(name, value)?),
+            "null" => self.null = Some(value.string()?),
+            "encoding" => self.encoding = Some(Encoding::parse(&value.string()?)?),
+            "force_quote" => self.force_quote = Some(columns(value)?),
+            "force_null" => self.force_null = Some(columns(value)?),
+            "force_not_null" => self.force_not_null = Some(columns(value)?),
+            _ => return Err(Error::new(SqlState::SYNTAX_ERROR, format!("COPY has no option {name}"))),
         }
         Ok(())
     }
 
     /// The syntax without parentheses.
-    fn set_legacy(&mut self, option: CopyLegacyOption) -> Result<(), sql::Error> {
-        match option {
-            CopyLegacyOption::Delimiter(delimiter) => self.delimiter = Some(delimiter),
-            CopyLegacyOption::Null(null) => self.null = Some(null),
-            CopyLegacyOption::Header => self.header = true,
-            CopyLegacyOption::Csv(options) => {
-                self.csv = true;
-                for option in options {
-                    match option {
-                        CopyLegacyCsvOption::Header => self.header = true,
-                        CopyLegacyCsvOption::Quote(quote) => self.quote = Some(quote),
-                        CopyLegacyCsvOption::Escape(escape) => self.escape = Some(escape),
-                        other => return Err(sql::Error::unsupported(format!("COPY with {other}"))),
-                    }
-                }
+    fn set_legacy(&mut self, words: &mut Words<'_>) -> Result<(), Error> {
+        match words.name()?.as_str() {
+            name @ ("csv" | "binary") => self.set("format", &mut Words(name)),
+            name @ ("header" | "freeze") => self.set(name, &mut Words("")),
+            "delimiters" => self.set("delimiter", words).map(|()| _ = words.eat("WITH")),
+            "force" if words.eat("QUOTE") => self.set("force_quote", words),
+            "force" if words.eat("NULL") => self.set("force_null", words),
+            "force" if words.eat("NOT NULL") => self.set("force_not_null", words),
+            name => {
+                words.eat("AS");
+                self.set(name, words)
             }
-            other => return Err(sql::Error::unsupported(format!("COPY with {other}"))),
         }
-        Ok(())
     }
 
-    fn format(self) -> Result<Format, sql::Error> {
-        let Self { csv, header, delimiter, null, quote, escape } = self;
-        let wrong = |message| Err(sql::Error::new(SqlState::INVALID_PARAMETER_VALUE, message));
-        let byte = |given: Option<char>, default: u8| given.map_or(Some(default), |c| u8::try_from(c).ok());
-        let delimiter = byte(delimiter, if csv { b',' } else { b'\t' });
-        let quote_byte = byte(quote, b'"');
-        let (Some(delimiter), Some(quote_byte), Some(escape_byte)) =
-            (delimiter, quote_byte, byte(escape, quote_byte.unwrap_or_default()))
-        else {
-            return wrong("the delimiter, quote and escape of COPY must be ASCII characters");
+    fn check(&self, is_in: bool) -> Result<(), Error> {
+        if self.kind == Kind::Binary && (self.delimiter.is_some() || self.null.is_some()) {
+            return Err(Error::new(SqlState::SYNTAX_ERROR, "the format binary has no DELIMITER and no NULL"));
+        }
+        let (Format { quotes, delimiter, null, .. }, is_csv) = (self.plain_format(), self.kind == Kind::Csv);
+        let forces_null = self.force_null.is_some() || self.force_not_null.is_some();
+        let misplaced = [
+            (self.quote.or(self.escape).is_some() && !is_csv, "QUOTE and ESCAPE need the format csv"),
+            (self.force_quote.is_some() && (is_in || !is_csv), "FORCE_QUOTE needs COPY TO and the format csv"),
+            (forces_null && !(is_in && is_csv), "FORCE_NULL and FORCE_NOT_NULL need COPY FROM and the format csv"),
+            (self.header == Header::Match && !is_in, "HEADER MATCH needs COPY FROM"),
+            (self.header != Header::Absent && self.kind == Kind::Binary, "the format binary has no HEADER"),
+            (null.as_bytes().contains(&delimiter), "the text for NULL must not contain the delimiter"),
+        ];
+        if let Some((_, message)) = misplaced.into_iter().find(|(applies, _)| *applies) {
+            return Err(Error::new(SqlState::FEATURE_NOT_SUPPORTED, message));
+        }
+        let is_in_escapes = matches!(delimiter, b'\\' | b'.' | b'a'..=b'z' | b'0'..=b'9');
+        if b"\r\n".contains(&delimiter) || quotes.map_or(is_in_escapes, |(quote, _)| quote == delimiter) {
+            return Err(invalid(&format!("{:?} cannot be the delimiter in this format", char::from(delimiter))));
+        }
+        if null.contains(['\r', '\n']) { Err(invalid("the text for NULL must not contain a line end")) } else { Ok(()) }
+    }
+
+    fn plain_format(&self) -> Format {
+        let (is_csv, quote) = (self.kind == Kind::Csv, self.quote.unwrap_or(b'"'));
+        Format {
+            quotes: is_csv.then_some((quote, self.escape.unwrap_or(quote))),
+            delimiter: self.delimiter.unwrap_or(if is_csv { b',' } else { b'\t' }),
+            null: self.null.clone().unwrap_or_else(|| if is_csv { "" } else { "\\N" }.into()),
+            header: self.header,
+            fields: Vec::new(),
+        }
+    }
+
+    /// The format for rows of these columns; `None` is the binary one.
+    pub fn format(&self, columns: &[Column]) -> Result<Option<Format>, Report> {
+        let lists = [&self.force_quote, &self.force_null, &self.force_not_null];
+        let is_missing = |name: &&String| columns.iter().all(|column| column.name != **name);
+        if let Some(name) = lists.into_iter().flatten().flatten().find(is_missing) {
+            return Err(Report::error("42703", format!("an option names the column {name:?}, which is not copied")));
+        }
+        let field = |Column { name, .. }: &Column| {
+            let [force_quote, force_null, force_not_null] =
+                lists.map(|list| list.as_ref().is_some_and(|list| list.is_empty() || list.contains(name)));
+            Field { name: name.clone(), force_quote, force_null, force_not_null }
         };
-        if ![delimiter, quote_byte, escape_byte].iter().all(u8::is_ascii) || b"\r\n\\.".contains(&delimiter) {
-            return wrong(
-                "the delimiter, quote and escape of COPY must be ASCII characters, and the delimiter no \\ or .",
-            );
-        }
-        if !csv && (quote.is_some() || escape.is_some()) {
-            return wrong("QUOTE and ESCAPE need the format csv");
-        }
-        let null = null.unwrap_or_else(|| if csv { "" } else { "\\N" }.into());
-        Ok(Format { quotes: csv.then_some((quote_byte, escape_byte)), delimiter, null, header })
+        let format = Format { fields: columns.iter().map(field).collect(), ..self.plain_format() };
+        Ok((self.kind != Kind::Binary).then_some(format))
+    }
+}
+
+fn invalid(message: &str) -> Error {
+    Error::new(SqlState::INVALID_PARAMETER_VALUE, message)
+}
+
+fn switch(value: &mut Words<'_>) -> Result<bool, Error> {
+    let wrong = value.expected("true or false");
+    match value.next().unwrap_or("on").trim_matches('\'').to_ascii_lowercase().as_str() {
+        "true" | "on" | "1" => Ok(true),
+        "false" | "off" | "0" => Ok(false),
+        _ => Err(wrong),
+    }
+}
+
+fn byte(name: &str, value: &mut Words<'_>) -> Result<u8, Error> {
+    match value.string()?.as_bytes() {
+        &[byte] => Ok(byte),
+        _ => Err(Error::new(SqlState::FEATURE_NOT_SUPPORTED, format!("the {name} must be one ASCII character"))),
+    }
+}
+
+fn columns(words: &mut Words<'_>) -> Result<Vec<String>, Error> {
+    match () {
+        () if words.eat("*") => Ok(Vec::new()),
+        () if words.eat("(") => words.names(",").and_then(|names| words.expect(")").map(|()| names)),
+        () => words.names(","),
     }
 }
 
@@ -153,52 +241,35 @@ impl Options {
 mod tests {
     use super::*;
 
-    fn parsed(text: &str) -> Copy {
-        Copy::parse(text).unwrap_or_else(|error| panic!("{text}: {error}"))
-    }
-
     #[test]
-    fn the_forms_that_clients_send_are_understood() {
-        let text = Format { quotes: None, delimiter: b'\t', null: "\\N".into(), header: false };
-        let csv = Format { quotes: Some((b'"', b'"')), delimiter: b',', null: String::new(), header: false };
-        let table = |columns: &[&str]| Direction::In {
-            table: "t".into(),
-            columns: columns.iter().map(|&column| column.into()).collect(),
-        };
-        let query = |query: &str| Direction::Out { query: query.into() };
-        for (sql, direction, format) in [
-            ("COPY t FROM STDIN", table(&[]), text.clone()),
-            ("copy t (a, \"B\") from stdin;", table(&["a", "\"B\""]), text.clone()),
+    fn both_forms_of_options_mean_the_same() {
+        for forms in [
             // psycopg2
-            ("COPY t (a) FROM stdin WITH DELIMITER AS '\t' NULL AS '\\N'", table(&["a"]), text.clone()),
+            ["t (a) FROM stdin WITH DELIMITER AS '\t' NULL AS ''''", r"T (A) FROM STDIN (DELIMITER E'\t', NULL $$'$$)"],
             // psql
-            ("COPY  t FROM STDIN csv header ;", table(&[]), Format { header: true, ..csv.clone() }),
-            (
-                "COPY t (a) TO STDOUT WITH (FORMAT csv, HEADER)",
-                query("SELECT a FROM t"),
-                Format { header: true, ..csv.clone() },
-            ),
-            (
-                "COPY (SELECT 1  AS a) TO STDOUT (FORMAT 'csv', NULL 'n')",
-                query("SELECT 1  AS a"),
-                Format { null: "n".into(), ..csv },
-            ),
+            [" s.t FROM STDIN csv header ;", "\"s\".t FROM STDIN WITH (FORMAT 'csv', HEADER on, FREEZE)"],
+            ["t FROM STDIN CSV FORCE NOT NULL a, b", "t FROM STDIN (FORCE_NOT_NULL (a, b), FORMAT CSV)"],
+            ["(SELECT ')') TO STDOUT CSV FORCE QUOTE *", "(SELECT ')') TO STDOUT (FORMAT csv, FORCE_QUOTE *)"],
+            ["t TO STDOUT BINARY", "t TO STDOUT (FORMAT binary, HEADER 0)"],
         ] {
-            assert_eq!(parsed(sql), Copy { direction, format }, "{sql}");
+            let [old, new] = forms.map(|sql| Copy::parse(&mut Words(sql)).unwrap());
+            assert_eq!(old, new);
         }
     }
 
     #[test]
     fn what_would_be_ignored_is_refused() {
         for (sql, wanted) in [
-            ("COPY t FROM '/etc/hosts'", "files of the server"),
-            ("COPY t FROM STDIN (FORMAT binary)", "format binary"),
-            ("COPY t FROM STDIN (FORCE_NULL (a))", "FORCE_NULL"),
-            ("COPY t FROM STDIN (DELIMITER 'ä')", "char"),
-            ("COPY t FROM STDIN (QUOTE 'x')", "csv"),
-            ("COPY t", "FROM or TO"),
+            ("t FROM 'rows.txt'", "files of the server"),
+            ("t FROM STDIN (FORMAT binary, HEADER)", "format binary"),
+            ("t FROM STDIN (FORCE_NULL (a))", "FORCE_NULL"),
+            ("t FROM STDIN (DELIMITER 'ä')", "char"),
+            ("t FROM STDIN (QUOTE 'x')", "csv"),
+            ("t FROM STDIN (HEADER, HEADER off)", "twice"),
+            ("t FROM STDIN WHERE a > 1", "WHERE"),
+            ("t", "FROM or TO"),
         ] {
-            let error = Copy::parse(sql).unwrap_err().to_string();
+            let error = Copy::parse(&mut Words(sql)).unwrap_err().to_string();
             assert!(error.contains(wanted), "{sql}: {error}");
         }
     }

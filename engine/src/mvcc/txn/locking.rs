@@ -106,7 +106,7 @@ impl Txn {
     /// now.
     pub(crate) fn rows_since<S: Storage>(
         &self,
-        Savepoint(start): Savepoint,
+        Savepoint(start, _): Savepoint,
         store: &Store<S>,
     ) -> Result<Option<BTreeSet<Vec<u8>>>, Error> {
         let Some(start) = start.checked_sub(self.spilled_count()) else { return Ok(None) };

@@ -1,6 +1,6 @@
 //! The syntax trees of schema changes.
 
-use super::super::schema::{Action, Identity};
+use super::super::schema::{Action, Deferral, Identity, Options};
 use super::super::types::DataType;
 use super::{Expr, Name, Query};
 
@@ -19,6 +19,31 @@ pub(in crate::sql) struct CreateTable {
     pub constraints: Vec<ConstraintDef>,
     /// The columns declared with INDEX.
     pub indexes: Vec<String>,
+    pub likes: Vec<Like>,
+    pub rows: Option<Box<Rows>>,
+    pub is_unlogged: bool,
+    /// ON COMMIT DROP.
+    pub ends_at_commit: bool,
+}
+
+/// LIKE in CREATE TABLE.
+#[derive(Clone, Debug, PartialEq)]
+pub(in crate::sql) struct Like {
+    /// How many column definitions stand before it.
+    pub place: usize,
+    pub table: Name,
+    /// The words after INCLUDING.
+    pub includes: Vec<&'static str>,
+}
+
+/// AS in CREATE TABLE or CREATE MATERIALIZED VIEW.
+#[derive(Clone, Debug, PartialEq)]
+pub(in crate::sql) struct Rows {
+    pub columns: Vec<String>,
+    pub query: Query,
+    /// The SQL text of a materialized view.
+    pub text: Option<String>,
+    pub with_data: bool,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -32,6 +57,7 @@ pub(in crate::sql) struct ColumnDef {
     pub nullable: Option<bool>,
     /// The expression, and its SQL text for the schema.
     pub default: Option<(Expr, String)>,
+    pub generated: Option<(Expr, String)>,
 }
 
 /// A constraint of a table. Constraints of columns are converted to these.
@@ -39,6 +65,7 @@ pub(in crate::sql) struct ColumnDef {
 pub(in crate::sql) struct ConstraintDef {
     pub name: Option<String>,
     pub constraint: Constraint,
+    pub options: Options,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -63,8 +90,11 @@ pub(in crate::sql) struct CreateIndex {
     pub table: Name,
     pub unique: bool,
     pub if_not_exists: bool,
-    /// Column names, and whether they descend.
-    pub columns: Vec<(String, bool)>,
+    /// Expressions with their texts, and whether they descend.
+    pub keys: Vec<((Expr, String), bool)>,
+    pub condition: Option<(Expr, String)>,
+    pub included: Vec<String>,
+    pub options: Options,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -80,20 +110,25 @@ pub(in crate::sql) struct CreateView {
 
 #[derive(Clone, Debug, PartialEq)]
 pub(in crate::sql) struct Drop {
-    pub what: DropKind,
+    pub what: ObjectKind,
     pub names: Vec<Name>,
     pub if_exists: bool,
     pub cascade: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::sql) enum DropKind {
+pub(in crate::sql) enum ObjectKind {
     Table,
     Index,
     View,
     Sequence,
     Type,
     Domain,
+    MaterializedView,
+    Schema,
+    Extension,
+    Role,
+    Routine,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -120,7 +155,25 @@ pub(in crate::sql) enum Alteration {
         from: String,
         to: String,
     },
-    RenameTable(String),
+    RenameConstraint {
+        from: String,
+        to: String,
+    },
+    ValidateConstraint(String),
+    /// ADD CONSTRAINT … USING INDEX.
+    AdoptIndex {
+        name: Option<String>,
+        index: String,
+        is_primary: bool,
+    },
+    SetDeferral(String, Deferral),
+    SetLogged(bool),
+    SetOwner(String),
+    /// Makes a generated column an ordinary one.
+    DropExpression(String),
+    SetIdentity(String, Identity),
+    /// Something that only tunes PostgreSQL.
+    Tune(&'static str),
     SetDefault {
         column: String,
         default: Option<(Expr, String)>,
@@ -149,6 +202,11 @@ pub(in crate::sql) enum Alteration {
         using: Option<Expr>,
     },
     AddConstraint(ConstraintDef),
+    /// ENABLE or DISABLE TRIGGER; without a name for all.
+    SwitchTriggers {
+        name: Option<String>,
+        disables: bool,
+    },
     DropConstraint {
         name: String,
         if_exists: bool,
@@ -204,7 +262,7 @@ pub(in crate::sql) enum Defined {
     },
     /// As a column with the name `value`.
     Domain(Box<ColumnDef>, Vec<ConstraintDef>),
-    Name(String),
+    DomainChange(Box<Alteration>),
 }
 
 pub(in crate::sql) type SequenceOptions = Vec<SequenceOption>;
@@ -222,5 +280,5 @@ pub(in crate::sql) enum SequenceOption {
     Cache(i64),
     Cycle(bool),
     /// A table and its column.
-    Owner(Option<(String, String)>),
+    Owner(Option<(Name, String)>),
 }

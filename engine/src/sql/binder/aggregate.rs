@@ -44,7 +44,7 @@ const OTHERS: [&str; 10] = [
     "percentile_disc",
 ];
 
-pub(super) fn is_aggregate(name: &str) -> bool {
+pub(in crate::sql) fn is_aggregate(name: &str) -> bool {
     functions::is_aggregate(name) || OF_PAIRS.contains(&name) || OTHERS.contains(&name)
 }
 

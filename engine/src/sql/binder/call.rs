@@ -6,10 +6,12 @@ use super::super::catalog::type_in_sql;
 use super::super::error::{Error, SqlState};
 use super::super::functions::window::WindowFunction;
 use super::super::functions::{self, Function, Resolved};
+use super::super::names::{is_system, qualified};
 use super::super::types::{DataType, Value};
 use super::aggregate::is_aggregate;
 use super::cast::shown;
 use super::expression::Scoped;
+use super::routine::named;
 use super::{Binder, Result, Typed};
 
 /// The functions of integers whose result is as wide as their arguments.
@@ -27,7 +29,13 @@ impl Scoped<'_, '_> {
     #[inline(never)]
     pub(super) fn call(&self, call: &ast::Call) -> Result<Typed> {
         let name = call.name.as_str();
-        if (is_aggregate(name) || WindowFunction::named(name).is_some()) && !self.binder.functions.is_scalar(name) {
+        if let (ast::FIELD, [row, ast::Expr::Literal(Value::Text(field))]) = (name, &call.args[..]) {
+            return self.field_of(row, field);
+        }
+        if (is_aggregate(name) || WindowFunction::named(name).is_some())
+            && !self.binder.functions.is_scalar(name)
+            && !self.binder.hides_aggregate(call)?
+        {
             return self.aggregate(call);
         }
         let clauses = [
@@ -41,8 +49,9 @@ impl Scoped<'_, '_> {
             let message = format!("{what} is specified, but {name} is not an aggregate function");
             return Err(Error::new(SqlState::WRONG_OBJECT_TYPE, message).into());
         }
+        let args = if name == "row" { self.spread(&call.args) } else { call.args[..].into() };
         // A sequence is found by its name, so `::regclass` need not list the catalog.
-        let args = call.args.iter().map(|arg| match arg {
+        let args = args.iter().map(|arg| match named(arg).1 {
             ast::Expr::Call(cast)
                 if cast.name == "regclass"
                     && cast.args.len() == 1
@@ -52,7 +61,19 @@ impl Scoped<'_, '_> {
             }
             arg => self.bind(arg),
         });
-        let typed = self.binder.call(name, args.collect::<Result<_>>()?)?;
+        let mut args: Vec<Typed> = args.collect::<Result<_>>()?;
+        // A default must find its sequence under any search path.
+        if let ("nextval" | "setval" | "currval", [Typed { expr: Expr::Constant(Value::Text(text)), .. }, ..]) =
+            (name, &mut args[..])
+        {
+            *text = qualified(
+                &self.binder.catalog.resolve(&ast::Name { position: call.position, ..ast::Name::parse(text) })?,
+            )
+            .into();
+            self.binder.catalog.amend(|mention| mention.is_string = true);
+        }
+        self.shift_subscript(call, &mut args)?;
+        let typed = self.binder.any_function(call, args)?;
         if matches!(&typed.expr, Expr::Call(function, _) if function.returns_rows())
             && !matches!(self.clause, "SELECT" | "GROUP BY" | "ORDER BY")
         {
@@ -65,9 +86,25 @@ impl Scoped<'_, '_> {
 }
 
 impl Binder<'_> {
+    /// A routine comes before a built-in function if the call has a user's schema, or names its arguments.
+    #[inline(never)]
+    fn any_function(&self, call: &ast::Call, mut args: Vec<Typed>) -> Result<Typed> {
+        let has_names = call.args.iter().any(|arg| named(arg).0.is_some());
+        if (has_names || call.schema.as_deref().is_some_and(|schema| !is_system(schema)))
+            && let Some(typed) = self.user_function(call, &args)?
+        {
+            return Ok(typed);
+        }
+        if has_names {
+            let message = format!("there is no function {} with these names and types of parameters", call.name);
+            return Err(Error::new(SqlState::UNDEFINED_FUNCTION, message).into());
+        }
+        self.call(self.as_arguments(call, &mut args)?, call, args)
+    }
+
     /// Handles the calls that depend on more than the values of their arguments, or on the dialect.
     #[inline(never)]
-    fn call(&self, name: &str, mut args: Vec<Typed>) -> Result<Typed> {
+    fn call(&self, name: &str, call: &ast::Call, mut args: Vec<Typed>) -> Result<Typed> {
         let types: Vec<Option<DataType>> = args.iter().map(Typed::argument).collect();
         let are_integers = types.iter().all(|of| of.is_some_and(DataType::is_integer));
         let cast_first = |args: &mut [Typed], to| args[0].clone().cast(to).map(|cast| args[0] = cast);
@@ -76,7 +113,7 @@ impl Binder<'_> {
                 args.extend([name == "<<", *of == DataType::Int2].map(|flag| Typed::constant(flag.into())));
                 return Ok(Typed::new(built_in("narrow shift", args)?.expr, Some(*of)));
             }
-            ("array_element", [Some(DataType::Jsonb), _]) => return self.call("->", args),
+            ("array_element", [Some(DataType::Jsonb), _]) => return self.call("->", call, args),
             (_, [_, _]) if !name.starts_with(|c: char| c.is_alphabetic() || c == '_') && !name.ends_with("ANY") => {
                 return self.operator(name, args.remove(0), args.remove(0));
             }
@@ -117,16 +154,31 @@ impl Binder<'_> {
             ("abs", [Some(DataType::Real)]) => return Ok(self.function(name, args)?.cast(DataType::Real)?),
             _ => {}
         }
-        self.function(name, args)
+        let types: Vec<Option<DataType>> = args.iter().map(Typed::argument).collect();
+        match self.functions.scalar(name, &types) {
+            Ok(resolved) => self.resolved(name, resolved, types, args),
+            Err(_) => self.user_function(call, &args)?.map_or_else(|| self.function(name, args), Ok),
+        }
     }
 
     pub(super) fn function(&self, name: &str, args: Vec<Typed>) -> Result<Typed> {
         let types: Vec<Option<DataType>> = args.iter().map(Typed::argument).collect();
-        let Resolved { mut function, arguments, result } = self.resolve(name, &types)?;
+        self.resolved(name, self.resolve(name, &types)?, types, args)
+    }
+
+    fn resolved(
+        &self,
+        name: &str,
+        resolved: Resolved,
+        types: Vec<Option<DataType>>,
+        args: Vec<Typed>,
+    ) -> Result<Typed> {
+        let Resolved { mut function, arguments, result } = resolved;
         if name == "nullif" && types.iter().all(|of| of.is_some_and(|of| of.is_integer() || of == DataType::Float)) {
             // Numbers of different types compare without a cast, so nullif returns its first argument with its own type.
             return Ok(Typed::new(Expr::Call(function, args.into_iter().map(|arg| arg.expr).collect()), types[0]));
         }
+        let has_literal = args.iter().any(|arg| arg.adapts);
         // coalesce and nullif of nothing but NULLs return an untyped NULL.
         let is_null = function == Function::Coalesce && args.iter().all(|arg| arg.datatype.is_none())
             || name == "nullif" && args[0].datatype.is_none();
@@ -150,6 +202,12 @@ impl Binder<'_> {
                 Some(width),
             ));
         }
+        // A literal is not padded to the length of a CHAR beside it.
+        let result = if matches!(result, DataType::Char(_)) && has_literal && name == "coalesce" {
+            DataType::Char(0)
+        } else {
+            result
+        };
         // REAL has values of its own, so a column of that type keeps it in each dialect.
         let result = if self.is_postgres() { result } else { result.widest() };
         Ok(Typed::new(Expr::Call(function, args), (!is_null).then_some(result)))

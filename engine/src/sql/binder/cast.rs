@@ -40,8 +40,9 @@ impl Binder<'_> {
     pub fn column_of(&self, TypeName { base, is_array, max_length, digits }: &TypeName) -> Result<Column> {
         let mut column = match base {
             BaseType::BuiltIn(datatype) => Column::new("", self.dialect.get().type_for(*datatype)),
-            BaseType::Named(name) => match self.catalog.object(&name.name)? {
+            BaseType::Named(name) => match self.catalog.object(&self.catalog.resolve(name)?)? {
                 Some(Object::Enum(id)) => Column::new("", DataType::Enum(id)),
+                None if let Some(datatype) = DataType::special(&name.name) => Column::new("", datatype),
                 Some(Object::Domain(_)) if *is_array => return Err(Error::unsupported("an array of a domain").into()),
                 Some(Object::Domain(mut domain)) => {
                     let mut column = Column { nullable: true, default: None, ..domain.columns.remove(0) };
@@ -73,7 +74,7 @@ impl Binder<'_> {
     }
 
     /// The constraints of a column's domain, as conditions on the first column of a row.
-    pub(super) fn domain_checks(&self, column: &Column) -> Result<Vec<Check>> {
+    pub fn domain_checks(&self, column: &Column) -> Result<Vec<Check>> {
         let mut checks = Vec::new();
         for domain in self.domains(column)? {
             if !domain.columns[0].nullable {
@@ -91,9 +92,9 @@ impl Binder<'_> {
     }
 
     #[inline(never)]
-    fn cast(&self, typed: Typed, to: &TypeName) -> Result<Typed> {
+    fn cast(&self, written: &ast::Expr, typed: Typed, to: &TypeName) -> Result<Typed> {
         let to = self.column_of(to)?;
-        let mut typed = typed.cast(to.datatype)?;
+        let mut typed = self.before_cast(written, typed, to.datatype)?.cast(to.datatype)?;
         if let Some((precision, scale)) = to.details.digits {
             typed = built_in("with digits", [typed, integer(precision), integer(scale)])?;
         }
@@ -120,7 +121,7 @@ impl Binder<'_> {
 
 impl Scoped<'_, '_> {
     pub(super) fn cast(&self, operand: &ast::Expr, to: &TypeName) -> Result<Typed> {
-        self.binder.cast(self.bind(operand)?, to).map_err(|error| error.at(operand.position()))
+        self.binder.cast(operand, self.bind(operand)?, to).map_err(|error| error.at(operand.position()))
     }
 }
 

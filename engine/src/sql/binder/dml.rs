@@ -4,7 +4,9 @@ use std::sync::Arc;
 
 use super::super::algebra::{Expr, JoinKind, Node};
 use super::super::ast;
+use super::super::catalog::Privilege;
 use super::super::error::{Error, SqlState};
+use super::super::names::bare;
 use super::super::schema::{Identity, Table};
 use super::super::types::Column;
 use super::from::{From, target};
@@ -18,6 +20,9 @@ use super::{Binder, Context, Result, nearest};
 pub(in super::super) struct Target {
     pub table: Arc<Table>,
     pub checks: Vec<Check>,
+    /// The generated and hidden columns, in the order of their evaluation.
+    pub generated: Vec<Set>,
+    pub triggers: Option<Arc<super::Triggers>>,
 }
 
 /// A CHECK constraint. The condition is over the table's columns; a row violates it if the result is false, not NULL.
@@ -90,7 +95,7 @@ impl Binder<'_> {
                 checks.push(check);
             }
         }
-        Ok(Target { table, checks })
+        Ok(Target { generated: self.generated(&table)?, table, checks, triggers: None })
     }
 
     /// The bound DEFAULT of a column; NULL if it has none.
@@ -107,7 +112,15 @@ impl Binder<'_> {
     }
 
     pub fn insert(&self, insert: &ast::Insert) -> Result<Insert> {
-        let table = self.table(&insert.table)?;
+        let updates = insert.conflict.as_ref().is_some_and(|conflict| conflict.update.is_some());
+        let table = self.table(
+            &insert.table,
+            [
+                (Privilege::Insert, true),
+                (Privilege::Update, updates),
+                (Privilege::Select, updates || insert.returning.is_some()),
+            ],
+        )?;
         let mut positions = Vec::with_capacity(insert.columns.len());
         for name in &insert.columns {
             let position = column(&table, name)?;
@@ -147,6 +160,7 @@ impl Binder<'_> {
                     check_width(values, row)?;
                 }
                 for values in values {
+                    let values = &*scoped.spread(values);
                     fits(values.len())?;
                     let mut row = defaults.clone();
                     for (&position, value) in positions.iter().zip(values) {
@@ -172,11 +186,11 @@ impl Binder<'_> {
                 super::select::project(query.node, exprs)
             }
         };
-        let alias = insert.alias.as_deref().unwrap_or(&table.name);
+        let alias = insert.alias.as_deref().unwrap_or(bare(&table.name));
         let scope = Scope::of_table(&table, alias);
         let conflict = insert.conflict.as_ref().map(|conflict| self.conflict(conflict, &table, alias)).transpose()?;
         let returning = self.returning(insert.returning.as_deref(), &scope)?;
-        Ok(Insert { target: self.target(table)?, source, conflict, returning })
+        Ok(Insert { target: self.written(table)?, source, conflict, returning })
     }
 
     fn conflict(&self, conflict: &ast::Conflict, table: &Table, alias: &str) -> Result<OnConflict> {
@@ -210,6 +224,9 @@ impl Binder<'_> {
                     return Err(Error::new(SqlState::INVALID_COLUMN_REFERENCE, message).into());
                 }
                 keys
+            }
+            ast::ConflictTarget::Expressions(keys, condition) => {
+                self.arbiters(table, alias, keys, condition.as_ref())?
             }
             ast::ConflictTarget::Constraint(name) => {
                 let index = table.indexes.iter().position(|index| index.unique && index.name == *name);
@@ -260,8 +277,11 @@ impl Binder<'_> {
     }
 
     pub fn update(&self, update: &ast::Update) -> Result<Update> {
-        let table = self.table(&update.table)?;
-        let alias = update.alias.as_deref().unwrap_or(&table.name);
+        let table = self.table(
+            &update.table,
+            [(Privilege::Update, true), (Privilege::Select, update.filter.is_some() || update.returning.is_some())],
+        )?;
+        let alias = update.alias.as_deref().unwrap_or(bare(&table.name));
         let width = table.columns.len();
         let (source, (columns, scope)) = self.with(&update.with, update.recursive, Context::default(), &|context| {
             let others = (&update.from[..], update.filter.as_ref());
@@ -275,19 +295,22 @@ impl Binder<'_> {
             Ok((source, (columns, scope)))
         })?;
         let returning = self.returning(update.returning.as_deref(), &without_key(scope, width))?;
-        Ok(Update { target: self.target(table)?, source, columns, returning })
+        Ok(Update { target: self.written(table)?, source, columns, returning })
     }
 
     pub fn delete(&self, delete: &ast::Delete) -> Result<Delete> {
-        let table = self.table(&delete.table)?;
-        let alias = delete.alias.as_deref().unwrap_or(&table.name);
+        let table = self.table(
+            &delete.table,
+            [(Privilege::Delete, true), (Privilege::Select, delete.filter.is_some() || delete.returning.is_some())],
+        )?;
+        let alias = delete.alias.as_deref().unwrap_or(bare(&table.name));
         let (source, scope) = self.with(&delete.with, delete.recursive, Context::default(), &|context| {
             let others = (&delete.using[..], delete.filter.as_ref());
             let From { node, scope } = self.joined(target(&table, alias), others, context)?;
             Ok((node, scope))
         })?;
         let returning = self.returning(delete.returning.as_deref(), &without_key(scope, table.columns.len()))?;
-        Ok(Delete { target: self.target(table)?, source, returning })
+        Ok(Delete { target: self.written(table)?, source, returning })
     }
 
     /// Joins the written table with those of FROM or USING, and applies the WHERE condition.
@@ -302,7 +325,8 @@ impl Binder<'_> {
             from = self.join(from, other, JoinKind::Inner, &ast::JoinCondition::None, context.into())?;
         }
         let Some(filter) = filter else { return Ok(from) };
-        let predicate = self.scoped(&from.scope, context, "WHERE").condition(filter, "WHERE")?;
+        let mut predicate = self.scoped(&from.scope, context, "WHERE").condition(filter, "WHERE")?;
+        self.use_hidden(&from.node, 0, &mut predicate)?;
         Ok(From { node: Node::Filter { input: Box::new(from.node), predicate }, scope: from.scope })
     }
 
@@ -316,6 +340,10 @@ impl Binder<'_> {
 /// Fails if a column takes no value from the user.
 fn check_generated(table: &Table, position: usize, overrides: bool) -> Result<()> {
     let column = &table.columns[position];
+    if table.extras.generated.contains_key(&position) {
+        let error = Error::new(SqlState::GENERATED_ALWAYS, format!("column {:?} is generated", column.name));
+        return Err(error.with_hint("leave it out, or write DEFAULT").into());
+    }
     if column.details.identity == Some(Identity::Always) && !overrides {
         let error = Error::new(SqlState::GENERATED_ALWAYS, format!("column {:?} is GENERATED ALWAYS", column.name));
         return Err(error.with_hint("write DEFAULT, or INSERT with OVERRIDING SYSTEM VALUE").into());
@@ -335,7 +363,7 @@ fn without_key(mut scope: Scope, width: usize) -> Scope {
 
 /// The name of the primary key constraint; PostgreSQL's default if the user gave none.
 pub(in super::super) fn primary_key_name(table: &Table) -> String {
-    table.key_name.clone().unwrap_or_else(|| format!("{}_pkey", table.name))
+    table.key_name.clone().unwrap_or_else(|| format!("{}_pkey", bare(&table.name)))
 }
 
 /// The position of a column; an error with a suggestion if the table has no such column.

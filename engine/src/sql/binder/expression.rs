@@ -46,6 +46,9 @@ impl Scoped<'_, '_> {
         match expr {
             ast::Expr::Literal(value) => Ok(self.binder.literal(value)),
             ast::Expr::Parameter(number) => self.parameter(*number),
+            ast::Expr::Column { table, name, position } if let Some(locals) = self.binder.locals() => {
+                self.local(locals, table.as_deref(), name).map_err(|error| error.at(position.0))
+            }
             ast::Expr::Column { table, name, position } => self
                 .column(table.as_deref(), name)
                 .or_else(|error| self.whole_row(table.as_deref(), name)?.ok_or(error.at(position.0).into())),
@@ -73,6 +76,9 @@ impl Scoped<'_, '_> {
 
     #[inline(never)]
     fn parameter(&self, number: usize) -> Result<Typed> {
+        if let Some(locals) = self.binder.locals() {
+            return self.binder.numbered(locals, number);
+        }
         let datatype = *self.binder.params.get(number - 1).ok_or_else(|| {
             let count = self.binder.params.len();
             let message = format!("there is no parameter ${number}: {count} values were given");
@@ -83,14 +89,17 @@ impl Scoped<'_, '_> {
 
     #[inline(never)]
     fn binary(&self, op: Binary, a: &ast::Expr, b: &ast::Expr) -> Result<Typed> {
-        let place = a;
-        let (a, b) = (self.bind(a)?, self.bind(b)?);
-        self.binder.binary(op, a, b).map_err(|error| error.at(place.position()))
+        self.binder.with_references(op, [a, b], self.bind(a)?, self.bind(b)?).map_err(|error| error.at(a.position()))
     }
 
     #[inline(never)]
     fn is(&self, operand: &ast::Expr, what: Is, negated: bool) -> Result<Typed> {
         let here = |error: Error| error.at(operand.position());
+        if what == Is::Null
+            && let Some(test) = self.is_null_row(operand, negated)?
+        {
+            return Ok(test);
+        }
         let typed = self.bind(operand)?;
         let expr = match what {
             // IS NULL takes any type.
@@ -112,6 +121,10 @@ impl Scoped<'_, '_> {
     fn in_list(&self, operand: &ast::Expr, list: &[ast::Expr], negated: bool) -> Result<Typed> {
         let here = |error: Error| error.at(operand.position());
         let (expr, list) = (self.bind(operand)?, self.bind_all(list)?);
+        let expr = match list.first() {
+            Some(first) => self.binder.as_operand(Binary::Equal, operand, expr, first)?,
+            None => expr,
+        };
         let (expr, list) = adapt_all(Binary::Equal, expr, list).map_err(here)?;
         let list = list.into_iter().map(|item| item.expr).collect();
         Ok(Typed::boolean(Expr::In { expr: Box::new(expr.expr), list, negated }))
@@ -133,12 +146,14 @@ impl Scoped<'_, '_> {
         };
         let (operand, pattern) = (self.bind(expr)?, self.bind(pattern)?);
         for side in [&operand, &pattern] {
-            if side.datatype.is_some_and(|datatype| datatype.widest() != DataType::Text) {
+            if side.datatype.is_some_and(|datatype| datatype.cost_to(DataType::Text).is_none()) {
                 return Err(no_operator("LIKE", &[&operand, &pattern]).at(expr.position()).into());
             }
         }
-        let (expr, pattern) = (Box::new(operand.expr), Box::new(pattern.expr));
-        let (escape, insensitive, negated) = (*escape, *insensitive, *negated);
+        let (escape, insensitive, negated) =
+            (*escape, *insensitive || operand.datatype == Some(DataType::CiText), *negated);
+        let (expr, pattern) =
+            (Box::new(operand.cast(DataType::Text)?.expr), Box::new(pattern.cast(DataType::Text)?.expr));
         Ok(Typed::boolean(Expr::Like { expr, pattern, escape, insensitive, negated }))
     }
 
@@ -213,7 +228,7 @@ impl Scoped<'_, '_> {
     }
 
     #[inline(never)]
-    fn column(&self, table: Option<&str>, name: &str) -> std::result::Result<Typed, Error> {
+    pub(super) fn column(&self, table: Option<&str>, name: &str) -> std::result::Result<Typed, Error> {
         // The order of precedence: columns of this query, aliases of its results, columns of enclosing queries.
         if let Some(typed) = self.scope.resolve(table, name)? {
             return Ok(typed);
@@ -236,9 +251,13 @@ impl Scoped<'_, '_> {
 
     /// The row value that `t` or `t.*` stands for, if there is such a table.
     #[inline(never)]
-    fn whole_row(&self, table: Option<&str>, name: &str) -> Result<Option<Typed>> {
+    pub(super) fn whole_row(&self, table: Option<&str>, name: &str) -> Result<Option<Typed>> {
         let Some(table) = (if name == "*" { table } else { table.is_none().then_some(name) }) else { return Ok(None) };
-        let Ok((level, columns)) = table_columns(self.scope, self.context, table) else { return Ok(None) };
+        let Ok((level, columns)) = table_columns(self.scope, self.context, table) else {
+            // These are functions only if nothing else has their name.
+            let is_function = matches!(name, "user" | "current_role" | "current_schema") && self.binder.is_postgres();
+            return is_function.then(|| built_in(if name == "user" { "current_user" } else { name }, [])).transpose();
+        };
         let scope = if level == 0 { self.scope } else { self.context.outer_at(level).expect("it has the table").scope };
         let mut fields = columns.iter().map(|named| {
             let column = named.position;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::super::algebra::{Binary, Expr, Is, Join, JoinKind, JoinMethod, Node, RowLock, Scan};
 use super::super::ast;
-use super::super::catalog::{Relation, system_table};
+use super::super::catalog::{Object, Privilege, Relation, system_table};
 use super::super::error::{Error, SqlState};
 use super::super::schema::Table;
 use super::super::types::DataType;
@@ -55,8 +55,9 @@ impl Binder<'_> {
             ast::From::Query { query, lateral, alias } => {
                 let context = if *lateral { surroundings.lateral } else { surroundings.plain };
                 let called = alias.as_ref().map_or("", |alias| &alias.name);
-                let query = self.bind_query(query, Context { locks: context.locks.within(called), ..context })?;
-                named(query, called, alias.as_ref())
+                let bound = self.bind_query(query, Context { locks: context.locks.within(called), ..context })?;
+                let own = alias.as_ref().and_then(|alias| super::routine::alias_in_from(query, &bound, alias));
+                named(bound, called, own.as_ref().or(alias.as_ref()))
             }
             ast::From::Join { left: first, right, kind, condition } => self.deeper(|| {
                 let first = self.one_of_from(first, surroundings)?;
@@ -97,19 +98,44 @@ impl Binder<'_> {
             let node = Node::Common { id: common.id, width: common.columns.len() };
             return named(Query { node, columns: common.columns.to_vec() }, called, alias);
         }
+        if name.schema.is_none()
+            && let Some(query) = self.stage(&name.name)?.or_else(|| self.transition_table(&name.name))
+        {
+            return named(query, called, alias);
+        }
         if let Some(table) = system_table(name.schema.as_deref(), &name.name) {
             self.prepare_listing(table.name)?;
-            let rows = table.rows(&*self.listing()?);
+            let rows = table.rows(&*self.listing()?, self.catalog)?;
             let output = |(name, datatype): (&str, DataType)| Output {
                 name: name.to_string(),
                 datatype: Some(if self.is_postgres() { datatype } else { datatype.widest() }),
                 adapts: false,
             };
             let columns: Vec<Output> = table.shape().map(output).collect();
-            let node = Node::Rows { rows: Arc::new(rows), width: columns.len() };
-            return named(Query { node, columns }, called, alias);
+            let node = Node::Rows { rows: Arc::new(rows), width: columns.len() + 1 };
+            let mut from = named(Query { node, columns }, called, alias)?;
+            from.scope.columns.push(Named::table_oid(called, from.scope.columns.len()));
+            return Ok(from);
         }
-        match self.catalog.relation(name)? {
+        let relation = self.catalog.relation(name)?;
+        self.catalog.amend(|mention| mention.is_alias = alias.is_none());
+        if let Some(relation) = &relation {
+            self.catalog.require(Privilege::Select, relation.id(), &name.name)?;
+        }
+        match relation {
+            Some(Relation::Table(table))
+                if self.variables.is_some() && table.extras.view.as_ref().is_some_and(|view| !view.is_populated) =>
+            {
+                let error = Error::new(
+                    SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE,
+                    format!("the materialized view {:?} has not been populated", table.name),
+                );
+                Err(error.with_hint("use REFRESH MATERIALIZED VIEW").into())
+            }
+            None if let Some(Object::Sequence(sequence)) = self.catalog.object(&self.catalog.resolve(name)?)? => {
+                self.catalog.require(Privilege::Select, sequence.id, &name.name)?;
+                named(state_of(&sequence.name)?, called, alias)
+            }
             Some(Relation::Table(table)) => {
                 let mut scope = Scope::of_table(&table, called);
                 // In a view, columns that were added after its creation stay invisible.
@@ -120,6 +146,7 @@ impl Binder<'_> {
                 }
                 rename(&mut scope.columns, called, alias)?;
                 if let Some((mode, wait)) = context.locks.of(called) {
+                    self.catalog.require(Privilege::Update, table.id, &table.name)?;
                     self.has_locks.set(true);
                     let node = target(&table, called).node;
                     scope.locks.push((table.columns.len(), RowLock { table, mode, wait }));
@@ -154,6 +181,7 @@ impl Binder<'_> {
         condition: &ast::JoinCondition,
         surroundings: Surroundings<'_>,
     ) -> Result<From> {
+        self.uses.joins.update(|joins| joins + 1);
         let (right, right_is_lateral) = self.right_side(right, &left.scope, surroundings)?;
         // Two tables of one name could not be told apart in `table.column`.
         for column in &right.scope.columns {
@@ -324,4 +352,20 @@ pub(super) fn target(table: &Arc<Table>, alias: &str) -> From {
     let mut scan = Scan::all(Arc::clone(table), alias.to_string());
     scan.columns.push(table.columns.len());
     From { node: Node::Scan(Box::new(scan)), scope: Scope::of_table(table, alias) }
+}
+
+/// A sequence as a table of one row.
+fn state_of(sequence: &str) -> Result<Query> {
+    let call =
+        |function| super::call::built_in(function, [Typed::constant(super::super::names::qualified(sequence).into())]);
+    let all = [
+        ("last_value", call("last value")?),
+        ("log_cnt", Typed::constant(0.into())),
+        ("is_called", call("is called")?),
+    ];
+    let (columns, row): (Vec<_>, _) = all
+        .into_iter()
+        .map(|(name, Typed { expr, datatype, adapts })| (Output { name: name.into(), datatype, adapts }, expr))
+        .unzip();
+    Ok(Query { node: Node::Values { rows: vec![row], width: columns.len() }, columns })
 }

@@ -2,6 +2,7 @@
 
 use super::super::algebra::{Binary, Expr, Is, JoinKind, Node};
 use super::super::ast::{self, MergeAction};
+use super::super::catalog::Privilege;
 use super::super::error::{Error, SqlState};
 use super::super::schema::Table;
 use super::super::types::Value;
@@ -15,29 +16,45 @@ pub(in super::super) struct Merge {
     /// Gives the old row, its key, the number of the clause or NULL, and the new row.
     pub source: Node,
     pub clauses: Vec<Merging>,
+    /// The columns that any UPDATE assigns.
+    pub columns: Vec<usize>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in super::super) enum Merging {
-    Write,
+    Insert,
+    Update,
     Delete,
     Nothing,
 }
 
 impl Binder<'_> {
     pub fn merge(&self, merge: &ast::Merge) -> Result<Merge> {
-        let table = self.table(&merge.table)?;
+        let needs = merge.clauses.iter().map(|clause| match clause.action {
+            MergeAction::Insert { .. } => Privilege::Insert,
+            MergeAction::Update(_) => Privilege::Update,
+            MergeAction::Delete => Privilege::Delete,
+            MergeAction::Nothing => Privilege::Select,
+        });
+        let table = self.table(&merge.table, needs.chain([Privilege::Select]).map(|privilege| (privilege, true)))?;
         let (source, ()) = self.with(&merge.with, merge.recursive, Context::default(), &|context| {
-            let (alias, on) = (merge.alias.as_deref().unwrap_or(&table.name), ast::JoinCondition::On(merge.on.clone()));
+            let (alias, on) =
+                (merge.alias.as_deref().unwrap_or(&merge.table.name), ast::JoinCondition::On(merge.on.clone()));
             let joined = self.join(target(&table, alias), &merge.source, JoinKind::Right, &on, context.into())?;
             Ok((self.merged(joined, &merge.clauses, &table, context)?, ()))
         })?;
         let clauses = merge.clauses.iter().map(|clause| match clause.action {
-            MergeAction::Insert { .. } | MergeAction::Update(_) => Merging::Write,
+            MergeAction::Insert { .. } => Merging::Insert,
+            MergeAction::Update(_) => Merging::Update,
             MergeAction::Delete => Merging::Delete,
             MergeAction::Nothing => Merging::Nothing,
         });
-        Ok(Merge { target: self.target(table)?, source, clauses: clauses.collect() })
+        let assigned = merge.clauses.iter().flat_map(|clause| match &clause.action {
+            MergeAction::Update(all) => &all[..],
+            _ => &[],
+        });
+        let columns = assigned.map(|(name, _)| super::column(&table, name)).collect::<Result<_>>()?;
+        Ok(Merge { target: self.written(table)?, source, columns, clauses: clauses.collect() })
     }
 
     fn merged(

@@ -11,33 +11,49 @@ mod cast;
 mod dml;
 mod expression;
 mod from;
+mod generated;
 mod grouping;
+mod listing;
+mod locals;
 mod locks;
 mod merge;
 mod operator;
 mod query;
+mod reference;
+mod routine;
 mod scope;
 mod select;
+mod signature;
+mod stages;
+mod stored;
+mod trigger;
 mod typed;
 mod window;
 
 use std::cell::{Cell, OnceCell};
-use std::collections::BTreeMap;
+
 use std::sync::Arc;
 
 use super::algebra::{Expr, Node};
 use super::ast;
-use super::catalog::{Catalog, Listing, Relation, View};
+use super::catalog::{Catalog, Listing, Privilege, View};
 use super::error::{Error, Failure, SqlState};
 use super::functions::Registry;
+use super::names::bare;
 use super::parse::parse_query;
 use super::schema::Table;
 use super::settings::Variables;
 use super::types::{Column, DataType, Dialect};
 
+pub(super) use aggregate::is_aggregate;
 pub(super) use dml::{Check, Delete, Insert, OnConflict, Returning, Target, Update, column, primary_key_name};
+pub(super) use listing::Described;
+pub(super) use locals::Locals;
 pub(super) use merge::{Merge, Merging};
+pub(super) use routine::Invocation;
 pub(super) use scope::nearest;
+pub(super) use stored::Text;
+pub(super) use trigger::{Armed, Reaction, TSVECTOR_TRIGGER, Triggers};
 
 use locks::Locks;
 use scope::Scope;
@@ -69,6 +85,13 @@ pub(super) struct Binder<'a> {
     /// That of the session, or of the table or view whose text is being bound.
     dialect: Cell<Dialect>,
     listing: OnceCell<Arc<Listing>>,
+    /// The variables of the routine that the statement belongs to.
+    locals: Option<&'a Locals<'a>>,
+    stages: stages::Stages,
+    is_in_stored: Cell<bool>,
+    /// Whether the rows go to a routine or a later stage, and not to the client.
+    is_internal: Cell<bool>,
+    pub uses: routine::Uses,
 }
 
 pub(super) struct Query {
@@ -83,6 +106,12 @@ pub(super) struct Output {
     pub datatype: Option<DataType>,
     /// Whether all values are text literals, which can still take on another type.
     pub adapts: bool,
+}
+
+impl From<Column> for Output {
+    fn from(Column { name, datatype }: Column) -> Self {
+        Self { name, datatype, adapts: false }
+    }
 }
 
 impl Output {
@@ -134,6 +163,7 @@ struct Commons<'c> {
 impl<'a> Binder<'a> {
     pub fn new(catalog: &'a Catalog<'a>, functions: &'a Registry, params: &'a [Option<DataType>]) -> Self {
         let (next_common, depth, views, momentary, has_locks, listing) = Default::default();
+        let (locals, stages, is_in_stored, is_internal, uses) = Default::default();
         Self {
             catalog,
             functions,
@@ -146,6 +176,11 @@ impl<'a> Binder<'a> {
             variables: None,
             dialect: Cell::default(),
             listing,
+            locals,
+            stages,
+            is_in_stored,
+            is_internal,
+            uses,
         }
     }
 
@@ -157,40 +192,18 @@ impl<'a> Binder<'a> {
         Self { dialect: Cell::new(dialect), ..self }
     }
 
+    /// Binds a stored text.
     fn in_dialect<T>(&self, dialect: Dialect, bind: impl FnOnce() -> T) -> T {
         let outer = self.dialect.replace(dialect);
-        let bound = bind();
+        let was_in_stored = self.is_in_stored.replace(true);
+        let bound = self.catalog.in_stored(bind);
+        self.is_in_stored.set(was_in_stored);
         self.dialect.set(outer);
         bound
     }
 
     fn is_postgres(&self) -> bool {
         self.dialect.get() == Dialect::Postgres
-    }
-
-    /// What the system tables and their functions show. It is read once for each statement.
-    fn listing(&self) -> Result<Arc<Listing>> {
-        self.momentary.set(true);
-        if let Some(listing) = self.listing.get() {
-            return Ok(Arc::clone(listing));
-        }
-        let relations = self.catalog.relations()?;
-        let mut types = BTreeMap::new();
-        for relation in relations.values() {
-            if let Relation::View(view) = relation {
-                types.insert(view.name.clone(), self.types_of(view)?);
-            }
-        }
-        let settings = self.variables.map_or_else(Vec::new, |variables| variables.listed(self.catalog.modes()));
-        let listing = Listing::new(
-            relations,
-            types,
-            self.catalog.definitions()?,
-            self.functions.all().collect(),
-            settings,
-            self.catalog.locks(),
-        );
-        Ok(Arc::clone(self.listing.get_or_init(|| Arc::new(listing))))
     }
 
     /// The types of the parameters.
@@ -222,10 +235,14 @@ impl<'a> Binder<'a> {
 
     /// Binds a query whose rows go to the client.
     pub fn result(&self, query: &ast::Query) -> Result<Query> {
-        let Query { node, columns } = self.query(query)?;
+        let Query { node, columns } = if self.is_internal.get() { self.query(query) } else { self.with_names(query) }?;
         let shown =
-            columns.iter().enumerate().map(|(at, column)| cast::shown(Typed::new(Expr::Column(at), column.datatype)));
+            columns.iter().enumerate().map(|(at, column)| self.shown(Typed::new(Expr::Column(at), column.datatype)));
         Ok(Query { node: select::project(node, shown.collect::<Result<_>>()?), columns })
+    }
+
+    fn shown(&self, typed: Typed) -> Result<Expr> {
+        if self.is_internal.get() { Ok(typed.expr) } else { cast::shown(typed) }
     }
 
     pub fn view(&self, view: &View) -> Result<Query> {
@@ -235,12 +252,14 @@ impl<'a> Binder<'a> {
     /// A view is stored as text, so it is parsed and bound again for each statement.
     fn locked_view(&self, view: &View, locks: Locks<'_>) -> Result<Query> {
         let context = Context { shapes: Some(&view.shapes), locks, ..Context::default() };
-        self.in_dialect(view.dialect, || self.bind_query(&parse_query(&view.query)?, context))
+        self.catalog.as_owner(view.id, || {
+            self.in_dialect(view.dialect, || self.bind_query(&parse_query(&view.query)?, context))
+        })
     }
 
     /// Binds a CHECK condition over the columns of its table.
     pub fn check(&self, table: &Table, condition: &ast::Expr) -> Result<Expr> {
-        let scope = Scope::of_table(table, &table.name);
+        let scope = Scope::of_table(table, bare(&table.name));
         let scoped = self.scoped(&scope, Context::default(), "CHECK");
         let bound = self.in_dialect(table.dialect, || scoped.condition(condition, "CHECK"))?;
         Self::without_query(&bound, "CHECK")?;
@@ -249,7 +268,7 @@ impl<'a> Binder<'a> {
 
     /// Binds the USING expression of ALTER COLUMN TYPE: over the columns of `before`, converted to the new type.
     pub fn conversion(&self, before: &Table, after: &Table, column: usize, using: &ast::Expr) -> Result<Expr> {
-        let scope = Scope::of_table(before, &before.name);
+        let scope = Scope::of_table(before, bare(&before.name));
         let bound = self.scoped(&scope, Context::default(), "USING").bind(using)?;
         let bound = typed::assign(bound, after, column)?;
         Self::without_query(&bound, "USING")?;
@@ -282,27 +301,23 @@ impl<'a> Binder<'a> {
         Ok(())
     }
 
-    /// The table called `name`; an error if it is a view or does not exist.
-    pub fn table(&self, name: &ast::Name) -> Result<Arc<Table>> {
-        self.catalog.must_table(name)
-    }
-
-    /// The types of the columns of a view. They are not stored.
-    fn types_of(&self, view: &View) -> Result<Vec<DataType>> {
-        // A view of system tables has the same types if these are empty. The depth goes on, to bound the recursion.
-        let (depth, listing) = (self.depth.clone(), OnceCell::from(Arc::default()));
-        let binder = Binder { depth, listing, ..Binder::new(self.catalog, self.functions, &[]) };
-        match binder.view(view) {
-            Ok(query) => Ok(query.columns.iter().map(|column| column.datatype.unwrap_or(DataType::Text)).collect()),
-            // A view that cannot be used now, because the program lacks a function, must not hide all other objects.
-            Err(Failure::Sql(_)) => Ok(vec![DataType::Text; view.columns.len()]),
-            Err(failure) => Err(failure),
+    /// The table that a statement writes, with the privileges that it needs.
+    fn table(&self, name: &ast::Name, needs: impl IntoIterator<Item = (Privilege, bool)>) -> Result<Arc<Table>> {
+        let table = self.catalog.must_table(name)?;
+        if table.extras.view.is_some() {
+            let error = Error::new(SqlState::WRONG_OBJECT_TYPE, format!("{:?} is a materialized view", table.name));
+            return Err(error.with_hint("only REFRESH changes its rows").into());
         }
+        for (privilege, _) in needs.into_iter().filter(|(_, is_needed)| *is_needed) {
+            self.catalog.require(privilege, table.id, &table.name)?;
+        }
+        Ok(table)
     }
 
     /// Runs `f` one nesting level deeper, and fails if that is too deep for the stack.
     fn deeper<T>(&self, f: impl FnOnce() -> Result<T>) -> Result<T> {
         self.depth.set(self.depth.get() + 1);
+        self.uses.depth.update(|deepest| deepest.max(self.depth.get()));
         if self.depth.get() > MAX_DEPTH {
             let message = format!("the statement is nested too deeply, views included: at most {MAX_DEPTH} levels");
             return Err(Error::new(SqlState::STATEMENT_TOO_COMPLEX, message).into());

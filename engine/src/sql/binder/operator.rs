@@ -49,6 +49,11 @@ impl Binder<'_> {
                 Ok(Typed::boolean(Expr::Binary(op, Box::new(a), Box::new(b))))
             }
             Binary::Concat => self.concat(a, b),
+            Binary::Remainder
+                if [&a, &b].iter().all(|side| side.datatype.map(DataType::widest) == Some(DataType::Text)) =>
+            {
+                self.operator("%", a, b)
+            }
             Binary::Add | Binary::Subtract | Binary::Multiply | Binary::Divide | Binary::Remainder | Binary::Power => {
                 self.arithmetic(op, a, b)
             }
@@ -66,15 +71,23 @@ impl Binder<'_> {
             [Some(true), Some(false)] => return built_in("array_append", [a, b]),
             [Some(false), Some(true)] => return built_in("array_prepend", [a, b]),
             [Some(true), _] | [_, Some(true)] => return built_in("array_cat", [a, b]),
+            _ if types.contains(&Some(DataType::Ltree)) => {
+                return built_in("||", [a.cast(DataType::Ltree)?, b.cast(DataType::Ltree)?]);
+            }
             _ => {}
         }
-        let is_text = |side: &Typed| side.datatype.is_none_or(|datatype| datatype.widest() == DataType::Text);
+        let is_text = |side: &Typed| side.datatype.is_none_or(|datatype| datatype.cost_to(DataType::Text).is_some());
         if !is_text(&a) && !is_text(&b) || types != [None; 2] && functions::scalar("||", &types).is_ok() {
             return self.operator("||", a, b);
         }
-        // One TEXT side is enough. The operator converts the other one, but it does not know the time zone.
+        // One TEXT side is enough. The operator converts the other one, but it does not know the time zone, nor show the
+        // mask of a host.
         let [a, b] = [a, b].map(|side| {
-            if side.datatype.is_some_and(DataType::has_zone) { side.cast(DataType::Text) } else { Ok(side) }
+            if side.datatype.is_some_and(|of| of.has_zone() || of == DataType::Inet) {
+                side.cast(DataType::Text)
+            } else {
+                Ok(side)
+            }
         });
         Ok(Typed::new(combine(Binary::Concat, a?, b?), Some(DataType::Text)))
     }

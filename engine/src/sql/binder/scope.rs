@@ -41,6 +41,18 @@ pub(super) struct Named {
     pub merged: bool,
 }
 
+impl Named {
+    /// The column `tableoid` of a system table. It can be named, but is no part of `*`.
+    pub fn table_oid(table: &str, position: usize) -> Self {
+        let (table, name) = (table.into(), "tableoid".into());
+        Self { table, name, datatype: Some(DataType::Oid), adapts: false, position, merged: true }
+    }
+
+    fn is_table_oid(&self) -> bool {
+        self.merged && self.datatype == Some(DataType::Oid) && self.name == "tableoid"
+    }
+}
+
 impl Scope {
     /// The columns of a table. Dropped ones keep their positions, but cannot be named.
     pub fn of_table(table: &Table, alias: &str) -> Self {
@@ -100,7 +112,7 @@ impl Scope {
             column.name == name
                 && match table {
                     Some(table) => column.table == table,
-                    None => !column.merged,
+                    None => !column.merged || column.is_table_oid(),
                 }
         });
         let first = found.next();
@@ -145,7 +157,8 @@ pub(super) fn table_columns<'s>(
 ) -> Result<(usize, Vec<&'s Named>), Error> {
     let (mut level, mut here, mut outer) = (0, scope, context.outer);
     loop {
-        let columns: Vec<&Named> = here.columns.iter().filter(|column| column.table == table).collect();
+        let columns: Vec<&Named> =
+            here.columns.iter().filter(|column| column.table == table && !column.is_table_oid()).collect();
         if !columns.is_empty() {
             return Ok((level, columns));
         }

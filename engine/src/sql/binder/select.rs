@@ -12,10 +12,10 @@ use super::super::error::{Error, SqlState};
 use super::super::functions::window::WindowFunction;
 use super::super::types::{DataType, Value};
 use super::aggregate::Aggregates;
-use super::cast::shown;
 use super::expression::Scoped;
 use super::grouping::Grouping;
 use super::query::ordinal;
+use super::routine::columns_in_from;
 use super::scope::{Named, table_columns};
 use super::window::{add_rows, add_windows, ranking};
 use super::{Binder, Context, Output, Query, Result, Typed};
@@ -39,12 +39,13 @@ impl Binder<'_> {
         let from = self.from(&select.from, context)?;
         let (mut node, scope) = (from.node, from.scope);
         if let Some(filter) = &select.filter {
-            let predicate = self.scoped(&scope, context, "WHERE").condition(filter, "WHERE")?;
+            let mut predicate = self.scoped(&scope, context, "WHERE").condition(filter, "WHERE")?;
+            self.use_hidden(&node, 0, &mut predicate)?;
             node = Node::Filter { input: Box::new(node), predicate };
         }
         let aggregates = Aggregates { width: node.width(), calls: RefCell::default(), windows: select.windows.clone() };
         let scoped = Scoped { aggregates: Some(&aggregates), ..self.scoped(&scope, context, "SELECT") };
-        let mut items = scoped.items(&select.items)?;
+        let mut items = scoped.items(&select.items, !select.from.is_empty())?;
         // GROUP BY and HAVING may name aliases of results. PostgreSQL allows that in GROUP BY only.
         let aliases: Vec<(String, Typed)> = items
             .iter()
@@ -179,7 +180,7 @@ fn postpone_effects(exprs: &mut Vec<Expr>, width: usize, keys: &[SortKey]) -> Ve
 }
 
 impl Scoped<'_, '_> {
-    fn items(&self, items: &[Item]) -> Result<Vec<Selected>> {
+    fn items(&self, items: &[Item], has_from: bool) -> Result<Vec<Selected>> {
         let mut selected = Vec::with_capacity(items.len());
         for item in items {
             match item {
@@ -188,9 +189,13 @@ impl Scoped<'_, '_> {
                     let columns = self.scope.columns.iter().filter(|column| !column.merged);
                     let before = selected.len();
                     selected.extend(columns.map(|column| whole_column(column, Expr::Column(column.position))));
-                    if selected.len() == before {
+                    if selected.len() == before && !has_from {
                         return Err(Error::new(SqlState::SYNTAX_ERROR, "SELECT * needs a table in FROM").into());
                     }
+                }
+                Item::All { table: Some(row) } if let Some(fields) = self.fields(row) => {
+                    let items: Vec<_> = fields.into_iter().map(|expr| Item::Expr { expr, alias: None }).collect();
+                    selected.extend(self.items(&items, true)?);
                 }
                 Item::All { table: Some(table) } => {
                     let (level, mut columns) = table_columns(self.scope, self.context, table)?;
@@ -203,6 +208,13 @@ impl Scoped<'_, '_> {
                 }
                 Item::Expr { expr, alias } => {
                     let Typed { expr: bound, datatype, adapts } = self.bind(expr)?;
+                    if alias.as_deref() == Some(ast::IN_FROM)
+                        && let Some(columns) = columns_in_from(&bound)?
+                    {
+                        let select = |(column, expr)| Selected { output: Output::from(column), expr, aliased: false };
+                        selected.extend(columns.into_iter().map(select));
+                        continue;
+                    }
                     // A text parameter adapts only where it stands; outside of this query, only literals do.
                     let adapts = adapts && !matches!(bound, Expr::Parameter(_));
                     let name =
@@ -216,10 +228,12 @@ impl Scoped<'_, '_> {
     }
 
     pub(super) fn returning(&self, items: &[Item]) -> Result<(Vec<Output>, Vec<Expr>)> {
-        let items = self.items(items)?;
+        let items = self.items(items, true)?;
         items
             .into_iter()
-            .map(|Selected { output, expr, .. }| shown(Typed::new(expr, output.datatype)).map(|expr| (output, expr)))
+            .map(|Selected { output, expr, .. }| {
+                self.binder.shown(Typed::new(expr, output.datatype)).map(|expr| (output, expr))
+            })
             .collect()
     }
 }
@@ -237,6 +251,18 @@ fn name_of(expr: &ast::Expr, datatype: Option<DataType>) -> String {
     loop {
         return match expr {
             ast::Expr::Column { name, .. } => name.clone(),
+            ast::Expr::Call(call)
+                if datatype.is_some()
+                    && super::reference::kind(&call.name) == Some(&call.name)
+                    && let [ast::Expr::Column { name, .. }] = &call.args[..] =>
+            {
+                name.clone()
+            }
+            ast::Expr::Call(call)
+                if let (ast::FIELD, [_, ast::Expr::Literal(name)]) = (&*call.name, &call.args[..]) =>
+            {
+                name.to_string()
+            }
             ast::Expr::Call(call)
                 if matches!(&*call.name, "array_element" | "array_slice") && !call.args.is_empty() =>
             {

@@ -128,6 +128,7 @@ pub(super) fn comparable(op: Binary, a: &Typed, b: &Typed) -> Result<()> {
     match (a.datatype, b.datatype) {
         (Some(x), Some(y)) if class(x) != class(y) => Err(no_operator(symbol(op), &[a, b])),
         (Some(DataType::Json), _) => Err(no_operator(symbol(op), &[a, b]).with_hint("cast to JSONB")),
+        (Some(DataType::Xml), _) => Err(no_operator(symbol(op), &[a, b])),
         _ => Ok(()),
     }
 }

@@ -4,14 +4,14 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::super::ast::{Name, Position};
+use super::super::ast::Name;
 use super::super::binder::column;
 use super::super::error::{Error, SqlState};
-use super::super::quote;
 use super::super::schema::Table;
 use super::super::sequence::Sequence;
 use super::super::types::{Label, Value};
-use super::{Catalog, Object, Result, name_parts, put};
+use super::super::{names, quote};
+use super::{Catalog, Object, Result, put};
 use crate::encoding::value;
 use crate::mvcc::{Read, Transaction};
 
@@ -69,19 +69,26 @@ impl Catalog<'_> {
 
     /// Finds a sequence by a name as SQL writes it, perhaps with a schema and quotes.
     pub fn sequence(&self, name: &str) -> Result<Sequence> {
-        let (schema, bare) = name_parts(name);
-        match self.object(&bare)? {
-            Some(Object::Sequence(sequence)) if schema.is_none_or(|schema| schema == "public") => Ok(sequence),
+        match self.object(&self.resolve(&Name::parse(name))?)? {
+            Some(Object::Sequence(sequence)) => Ok(sequence),
             _ => Err(Error::new(SqlState::UNDEFINED_TABLE, format!("there is no sequence {name}")).into()),
         }
     }
 
     /// `pg_get_serial_sequence`.
     pub fn sequence_of(&self, table: &str, name: &str) -> Result<Option<String>> {
-        let table =
-            self.must_table(&Name { schema: None, name: name_parts(table).1, position: Position::default() })?;
-        let owned = self.owned(&table, Some(column(&table, name)?))?;
-        Ok(owned.first().map(|sequence| format!("public.{}", quote::name(&sequence.name))))
+        let table = self.must_table(&Name::parse(table))?;
+        let position = column(&table, name)?;
+        // Tools ask this for each column. Mostly the default names the sequence, which saves a scan of the catalog.
+        if let Some(named) = table.columns[position].default.as_ref().and_then(|default| default.split('\'').nth(1))
+            && let Some(Object::Sequence(sequence)) =
+                self.object(&self.in_stored(|| self.resolve(&Name::parse(named)))?)?
+            && sequence.owner == Some((table.id, position))
+        {
+            return Ok(Some(names::qualified(&sequence.name)));
+        }
+        let owned = self.owned(&table, Some(position))?;
+        Ok(owned.first().map(|sequence| names::qualified(&sequence.name)))
     }
 
     /// The sequences of a table, or of one of its columns. A change of owner writes the table, so this needs no validation.
@@ -101,7 +108,7 @@ impl Catalog<'_> {
                 Object::Sequence(sequence) => all.sequences.push(sequence),
                 Object::Enum(id) => all.enums.push(self.enumeration(id)?),
                 Object::Domain(domain) => all.domains.push(domain),
-                Object::Table(_) | Object::View(_) | Object::Index(_) => {}
+                _ => {}
             }
         }
         Ok(all)

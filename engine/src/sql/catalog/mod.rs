@@ -4,20 +4,26 @@
 //! | key | value |
 //! |---|---|
 //! | `0` | the number of the next table |
-//! | `1`, name | a table, a view, a sequence, a domain, the number of an enum, or the table of an index |
+//! | `1`, [full name](super::names) | an [`Object`] |
 //! | `2`, … | rows and index entries: see [`super::schema::keys`] |
 //! | `3`, table number | the statistics that ANALYZE collected |
 //! | `4`, enum number | its labels |
+//! | `5`, number of an object | its owner, grants and comments |
+//! | `6`, name | a role |
 //!
-//! All objects share one namespace. Catalog reads are [`Read::Schema`], which every
+//! The objects of a schema share one namespace. Catalog reads are [`Read::Schema`], which every
 //! commit validates, so no statement outruns a schema change. A [`Catalog`] also records what it reads: a cached plan
 //! is valid as long as these keys keep their values.
 
 mod definitions;
+mod object;
+mod privileges;
+mod resolve;
+mod routine;
 mod statistics;
 mod system;
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -27,107 +33,25 @@ use super::ast;
 use super::binder::nearest;
 use super::error::{Error, Failure, SqlState};
 use super::locking;
-use super::schema::{Column, Details, Table};
-use super::sequence::Sequence;
+use super::schema::{Materialized, Options, Table};
+use super::settings::Variables;
 use super::types::Dialect;
 use crate::encoding::{keycode, value};
 use crate::locks::Entry;
 use crate::mvcc::space::{OBJECT, SCHEMA};
 use crate::mvcc::{Isolation, Read, Transaction};
 
-pub(super) use definitions::{Definitions, Enumeration};
+pub(super) use definitions::Enumeration;
+pub(super) use object::Object;
+pub use object::stored_table;
+pub(super) use privileges::{EVERYBODY, Privilege, Properties, Role};
+pub(super) use resolve::Mention;
+pub(super) use routine::{Attributes, Declared, Language, Parameter, ParameterMode, Routine, Volatility};
 pub use statistics::{ColumnStatistics, Statistics};
 pub use system::{FUNCTIONS, Listing};
-pub(super) use system::{find as system_table, name_parts, type_in_catalog, type_in_sql};
+pub(super) use system::{find as system_table, name_parts, oid as oid_of_table, type_in_catalog, type_in_sql};
 
 const NEXT_TABLE: &[u8] = &[SCHEMA];
-
-/// The object that a name stands for.
-#[derive(Clone, Debug, PartialEq)]
-pub(super) enum Object {
-    Table(Table),
-    View(View),
-    /// An index, as the name of its table; the index itself is stored there.
-    Index(String),
-    Sequence(Sequence),
-    /// The number under which its labels are stored.
-    Enum(u32),
-    /// As a table with the one column `value`.
-    Domain(Table),
-}
-
-/// The stored form of an [`Object`].
-#[derive(Serialize, Deserialize)]
-enum Stored {
-    Table(Table),
-    View(View),
-    Index(String),
-    /// A table with a named primary key. The name is stored beside the table, whose `key_name` is not serialized.
-    Named(Table, String),
-    /// Format 2 of a table. One that format 1 can hold is still stored in that.
-    Table2(Whole),
-    View2(View, Dialect),
-    Sequence(Sequence),
-    Enum(u32),
-    Domain(Whole),
-}
-
-/// A table with the fields that it does not serialize itself.
-#[derive(Serialize, Deserialize)]
-struct Whole(Option<String>, Dialect, Vec<Details>, Table);
-
-impl From<Table> for Whole {
-    fn from(mut table: Table) -> Self {
-        Self(
-            table.key_name.take(),
-            table.dialect,
-            table.columns.iter().map(|column| column.details.clone()).collect(),
-            table,
-        )
-    }
-}
-
-impl From<Whole> for Table {
-    fn from(Whole(key_name, dialect, details, mut table): Whole) -> Self {
-        table.columns.iter_mut().zip(details).for_each(|(column, details)| column.details = details);
-        Self { key_name, dialect, ..table }
-    }
-}
-
-impl Object {
-    pub fn kind(&self) -> &'static str {
-        match self {
-            Self::Table(_) => "table",
-            Self::View(_) => "view",
-            Self::Index(_) => "index",
-            Self::Sequence(_) => "sequence",
-            Self::Enum(_) => "type",
-            Self::Domain(_) => "domain",
-        }
-    }
-
-    fn decode(bytes: &[u8]) -> Result<Self> {
-        Ok(match value::deserialize(bytes)? {
-            Stored::Table(table) => Self::Table(table),
-            Stored::View(view) => Self::View(view),
-            Stored::Index(table) => Self::Index(table),
-            Stored::Named(table, name) => Self::Table(Table { key_name: Some(name), ..table }),
-            Stored::Table2(table) => Self::Table(table.into()),
-            Stored::View2(view, dialect) => Self::View(View { dialect, ..view }),
-            Stored::Sequence(sequence) => Self::Sequence(sequence),
-            Stored::Enum(id) => Self::Enum(id),
-            Stored::Domain(table) => Self::Domain(table.into()),
-        })
-    }
-}
-
-/// Decodes a key-value pair of the store if it describes a table. For observers of committed writes.
-pub fn stored_table(key: &[u8], value: &[u8]) -> Option<Table> {
-    match Object::decode(value) {
-        Ok(Object::Table(table)) if key.first() == Some(&OBJECT) => Some(table),
-        _ => None,
-    }
-}
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(super) struct View {
@@ -141,6 +65,22 @@ pub(super) struct View {
     pub shapes: Vec<(String, usize)>,
     #[serde(skip)]
     pub dialect: Dialect,
+}
+
+impl View {
+    /// The definition of a view or of a materialized view.
+    pub fn of(object: &Object) -> Option<Self> {
+        match object {
+            Object::View(view) => Some(view.clone()),
+            Object::Table(Table { id, name, columns, dialect, extras, .. }) => {
+                let Materialized { query, shapes, .. } = extras.view.clone()?;
+                let columns =
+                    columns.iter().filter(|column| !column.dropped).map(|column| column.name.clone()).collect();
+                Some(Self { id: *id, name: name.clone(), columns, query, shapes, dialect: *dialect })
+            }
+            _ => None,
+        }
+    }
 }
 
 /// An object that FROM can read.
@@ -158,7 +98,7 @@ impl Relation {
         }
     }
 
-    fn id(&self) -> u32 {
+    pub fn id(&self) -> u32 {
         match self {
             Self::Table(table) => table.id,
             Self::View(view) => view.id,
@@ -174,14 +114,27 @@ pub(super) struct Catalog<'a> {
     txn: &'a dyn Transaction,
     seen: RefCell<Seen>,
     relations: RefCell<BTreeMap<String, Relation>>,
+    /// `None` searches `public` only, and may do everything.
+    variables: Option<&'a Variables>,
+    /// Whether names come from a stored text, where they have their schema unless that is `public`.
+    is_in_stored: Cell<bool>,
+    /// The role whose privileges count instead of the session's.
+    deputy: RefCell<Option<Role>>,
+    /// Where a text names objects, while somebody wants to know.
+    pub mentions: RefCell<Option<Vec<Mention>>>,
 }
 
 type Result<T> = std::result::Result<T, Failure>;
 
 impl<'a> Catalog<'a> {
     pub fn new(txn: &'a dyn Transaction) -> Self {
-        let (seen, relations) = Default::default();
-        Self { txn, seen, relations }
+        Self::of_session(txn, None)
+    }
+
+    /// With the search path and the user of a session.
+    pub fn of_session(txn: &'a dyn Transaction, variables: Option<&'a Variables>) -> Self {
+        let (seen, relations, is_in_stored, deputy, mentions) = Default::default();
+        Self { txn, seen, relations, variables, is_in_stored, deputy, mentions }
     }
 
     /// The isolation level of the transaction, and whether it is read-only.
@@ -240,26 +193,26 @@ impl<'a> Catalog<'a> {
         }
     }
 
-    /// The table or view called `name`. A name with a schema is a system table's, so it is never found here.
+    /// The table or view called `name`.
     pub fn relation(&self, name: &ast::Name) -> Result<Option<Relation>> {
-        if name.schema.is_some() {
-            return Ok(None);
-        }
-        if let Some(relation) = self.relations.borrow().get(&name.name) {
+        self.relation_named(&self.resolve(name)?)
+    }
+
+    fn relation_named(&self, name: &str) -> Result<Option<Relation>> {
+        if let Some(relation) = self.relations.borrow().get(name) {
             return Ok(Some(relation.clone()));
         }
-        let relation = match self.object(&name.name)? {
+        let relation = match self.object(name)? {
             Some(Object::Table(table)) => Relation::Table(Arc::new(table)),
             Some(Object::View(view)) => Relation::View(Arc::new(view)),
             _ => return Ok(None),
         };
-        self.relations.borrow_mut().insert(name.name.clone(), relation.clone());
+        self.relations.borrow_mut().insert(name.into(), relation.clone());
         Ok(Some(relation))
     }
 
     pub fn table(&self, name: &str) -> Result<Option<Arc<Table>>> {
-        let name = ast::Name { schema: None, name: name.to_string(), position: ast::Position::default() };
-        Ok(match self.relation(&name)? {
+        Ok(match self.relation_named(name)? {
             Some(Relation::Table(table)) => Some(table),
             _ => None,
         })
@@ -326,11 +279,8 @@ impl<'a> Catalog<'a> {
 
     /// The views that directly read a table or view.
     pub fn dependents(&self, name: &str) -> Result<Vec<View>> {
-        let views = self.objects(Read::Schema)?.into_iter().filter_map(|(_, object)| match object {
-            Object::View(view) if view.shapes.iter().any(|(shape, _)| shape == name) => Some(view),
-            _ => None,
-        });
-        Ok(views.collect())
+        let views = self.objects(Read::Schema)?.into_iter().filter_map(|(_, object)| View::of(&object));
+        Ok(views.filter(|view| view.shapes.iter().any(|(shape, _)| shape == name)).collect())
     }
 }
 
@@ -346,26 +296,13 @@ pub(super) fn is_unchanged(seen: &Seen, txn: &dyn Transaction) -> Result<bool> {
 }
 
 pub(super) fn put(txn: &mut dyn Transaction, name: &str, object: Object) -> Result<()> {
-    let is_new = |column: &Column| !column.datatype.is_basic() || column.details != Details::default();
-    let bytes = value::serialize(&match object {
-        Object::Table(table) if table.dialect != Dialect::Orrery || table.columns.iter().any(is_new) => {
-            Stored::Table2(table.into())
-        }
-        Object::View(view @ View { dialect: Dialect::Postgres, .. }) => Stored::View2(view, Dialect::Postgres),
-        Object::Sequence(sequence) => Stored::Sequence(sequence),
-        Object::Enum(id) => Stored::Enum(id),
-        Object::Domain(table) => Stored::Domain(table.into()),
-        Object::Table(mut table) => match table.key_name.take() {
-            Some(name) => Stored::Named(table, name),
-            None => Stored::Table(table),
-        },
-        Object::View(view) => Stored::View(view),
-        Object::Index(table) => Stored::Index(table),
-    })?;
-    Ok(txn.set(object_key(name), bytes)?)
+    Ok(txn.set(object_key(name), object.encode()?)?)
 }
 
-pub(super) fn put_table(txn: &mut dyn Transaction, table: Table) -> Result<()> {
+pub(super) fn put_table(txn: &mut dyn Transaction, mut table: Table) -> Result<()> {
+    let mut options = std::mem::take(&mut table.extras.options);
+    options.retain(|name, options| table.has_part(name) && *options != Options::default());
+    table.extras.options = options;
     let name = table.name.clone();
     put(txn, &name, Object::Table(table))
 }

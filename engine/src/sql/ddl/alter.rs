@@ -4,10 +4,10 @@ use sqlparser::dialect::GenericDialect;
 use sqlparser::tokenizer::{Token, Tokenizer};
 
 use super::super::algebra::Expr;
-use super::super::ast::{self, Alteration, Constraint, ConstraintDef};
+use super::super::ast::{self, Alteration};
 use super::super::binder::{column, primary_key_name};
-use super::super::catalog::{Object, Statistics, put, put_table, remove};
-use super::super::dml::{check_row, has_key, put_row, rows_of, violation};
+use super::super::catalog::{Object, Statistics, put_table};
+use super::super::dml::{check_row, deferred, put_row, rows_of};
 use super::super::error::{Error, SqlState};
 use super::super::executor;
 use super::super::locking::claim_table;
@@ -19,29 +19,40 @@ use crate::locks::Mode;
 
 impl Change<'_> {
     pub(super) fn alter_table(&mut self, alter: &ast::AlterTable) -> Result<()> {
-        if alter.if_exists && self.object(&alter.table.name)?.is_none() {
-            return Ok(());
+        match self.object(&alter.table.name)? {
+            None if alter.if_exists => return Ok(()),
+            Some(Object::View(view)) => return self.alter_view(view, alter),
+            _ => {}
         }
+        let before = self.meanings(&alter.table.name)?;
         let mut table = self.table(&alter.table)?;
         claim_table(self.txn, &table, Mode::AccessExclusive);
         // Each operation sees the results of those before it.
         for operation in &alter.operations {
-            // Read by its current name, since the previous operation may have been a RENAME.
+            if table.extras.view.is_some()
+                && !matches!(operation, Alteration::RenameColumn { .. } | Alteration::Tune(_))
+            {
+                return Err(Error::unsupported("this change of a materialized view").into());
+            }
             table = self.table_named(&table.name)?;
             self.alter(&mut table, operation)?;
             put_table(self.txn, table.clone())?;
         }
-        self.check_views(&table.name)
+        let cascades =
+            alter.operations.iter().any(|operation| matches!(operation, Alteration::DropColumn { cascade: true, .. }));
+        self.keep_meanings(&table.name, &before, cascades)
     }
 
-    fn alter(&mut self, table: &mut Table, operation: &Alteration) -> Result<()> {
+    pub(super) fn alter(&mut self, table: &mut Table, operation: &Alteration) -> Result<()> {
         match operation {
+            Alteration::SwitchTriggers { name, disables } => super::trigger::switch(table, name.as_deref(), *disables),
             Alteration::AddColumn { column, constraints, index, if_not_exists } => {
                 let exists = table.columns.iter().any(|other| !other.dropped && other.name == column.name);
                 if exists && *if_not_exists {
                     return Ok(());
                 }
                 let position = self.add_column(table, column)?;
+                self.generate(table, column)?;
                 self.fill(table, position)?;
                 for constraint in constraints {
                     self.add(table, constraint)?;
@@ -60,15 +71,46 @@ impl Change<'_> {
                 self.drop_column(table, name, *cascade)
             }
             Alteration::RenameColumn { from, to } => self.rename_column(table, from, to),
-            Alteration::RenameTable(to) => self.rename_table(table, to),
-            Alteration::SetDefault { column: name, default } => {
-                let position = column(table, name)?;
-                // Evaluated only so that an invalid default fails now, and not at the first INSERT.
-                if let Some((default, _)) = default {
-                    self.check_default(table, position, default)?;
-                }
-                table.columns[position].default = default.as_ref().map(|(_, text)| text.clone());
+            Alteration::RenameConstraint { from, to } => self.rename_part(table, from, to, false),
+            Alteration::ValidateConstraint(name) => {
+                table.options_mut(name).is_unvalidated = false;
+                self.validate(table, name)
+            }
+            Alteration::SetDeferral(name, deferral) => Self::set_deferral(table, name, *deferral),
+            Alteration::SetOwner(role) => self.set_owner(table.id, role),
+            Alteration::SetLogged(is_logged) => {
+                table.extras.is_unlogged = !is_logged;
                 Ok(())
+            }
+            Alteration::DropExpression(name) => {
+                column(table, name).map(|position| _ = table.extras.generated.remove(&position))
+            }
+            Alteration::SetIdentity(name, identity) => {
+                identity_column(table, name).map(|position| table.columns[position].details.identity = Some(*identity))
+            }
+            Alteration::Tune(what) => {
+                self.notice(format!("{what} has no effect"));
+                Ok(())
+            }
+            Alteration::SetDefault { column: name, .. } | Alteration::SetNullable { column: name, nullable: true }
+                if table.columns[column(table, name)?].details.identity.is_some() =>
+            {
+                Err(Error::new(SqlState::SYNTAX_ERROR, format!("{name:?} is an identity column"))
+                    .with_hint("use DROP IDENTITY")
+                    .into())
+            }
+            Alteration::SetDefault { column: name, .. }
+                if table.extras.generated.contains_key(&column(table, name)?) =>
+            {
+                Err(Error::new(SqlState::SYNTAX_ERROR, format!("{name:?} is a generated column"))
+                    .with_hint("use DROP EXPRESSION")
+                    .into())
+            }
+            Alteration::SetDefault { column: name, default } => {
+                self.set_default(table, column(table, name)?, default.as_ref())
+            }
+            Alteration::AdoptIndex { name, index, is_primary } => {
+                self.adopt_index(table, name.as_ref().unwrap_or(index), index, *is_primary)
             }
             Alteration::SetNullable { column: name, nullable } => {
                 let position = column(table, name)?;
@@ -98,12 +140,9 @@ impl Change<'_> {
             Alteration::DropIdentity { column: name, .. } => {
                 let position = identity_column(table, name)?;
                 (table.columns[position].default, table.columns[position].details.identity) = (None, None);
-                self.drop_owned(table, Some(position))
+                self.drop_owned(table, Some(position), false)
             }
-            Alteration::AddConstraint(definition) => {
-                self.add(table, definition)?;
-                if matches!(definition.constraint, Constraint::Check(..)) { self.check_rows(table) } else { Ok(()) }
-            }
+            Alteration::AddConstraint(definition) => self.add(table, definition),
             Alteration::DropConstraint { name, if_exists, cascade } => {
                 self.drop_constraint(table, name, *if_exists, *cascade)
             }
@@ -113,7 +152,7 @@ impl Change<'_> {
     /// Gives the existing rows the default of a new column. They are rewritten only if each gets another value.
     fn fill(&mut self, table: &mut Table, position: usize) -> Result<()> {
         let default = self.bind(|binder| binder.default_of(table, position))?;
-        if default.has_effects() {
+        if default.has_effects() || table.extras.generated.contains_key(&position) {
             return self.rewrite(table, table, |row, context| {
                 executor::evaluate(&default, &[], context).map(|value| row[position] = value)
             });
@@ -123,43 +162,9 @@ impl Change<'_> {
         Ok(())
     }
 
-    /// Adds a constraint, and checks existing rows. For a CHECK, that is left to the caller.
-    fn add(&mut self, table: &mut Table, definition: &ConstraintDef) -> Result<()> {
-        match &definition.constraint {
-            Constraint::PrimaryKey(columns) => {
-                if !table.primary_key.is_empty() {
-                    let message = format!("table {:?} already has a primary key", table.name);
-                    return Err(Error::new(SqlState::INVALID_TABLE_DEFINITION, message).into());
-                }
-                let before = table.clone();
-                // The storage key of every row changes, and with it the entries of all indexes.
-                Self::set_primary_key(table, definition.name.as_deref(), columns, &[])?;
-                self.rewrite(&before, table, |_, _| Ok(()))
-            }
-            Constraint::Unique(_) | Constraint::Check(..) => self.add_constraint(table, definition),
-            Constraint::ForeignKey { .. } => {
-                self.add_constraint(table, definition)?;
-                let key = table.foreign_keys.last().expect("it was added just now").clone();
-                let parent = if key.table == table.name { table.clone() } else { self.table_named(&key.table)? };
-                for row in rows_of(table, &*self.txn)? {
-                    let row = row?.1;
-                    let values: Vec<Value> = key.columns.iter().map(|&column| row[column].clone()).collect();
-                    // As in SQL, a foreign key with a NULL refers to nothing.
-                    if values.iter().any(|value| matches!(value, Value::Null)) {
-                        continue;
-                    }
-                    if !has_key(&parent, &key.referenced, &values, &*self.txn)? {
-                        return Err(violation(table, &key, &values, &parent));
-                    }
-                }
-                Ok(())
-            }
-        }
-    }
-
     /// Checks that all rows satisfy NOT NULL, the maximum lengths and the CHECK constraints.
-    fn check_rows(&self, table: &Table) -> Result<()> {
-        let target = self.target(table)?;
+    pub(super) fn check_rows(&self, table: &Table) -> Result<()> {
+        let target = self.validated(table)?;
         for row in rows_of(table, &*self.txn)? {
             check_row(&target, row?.1, || self.context())?;
         }
@@ -198,9 +203,27 @@ impl Change<'_> {
             let default = super::super::parse::parse_expression(default)?;
             self.check_default(table, position, &default)?;
         }
+        for (at, text) in table.extras.generated.clone() {
+            if table.columns[at].dropped {
+                table.columns[at].datatype = self.bind(|binder| binder.immutable(table, &text))?.0;
+            }
+        }
+        table
+            .extras
+            .triggers
+            .iter()
+            .try_for_each(|trigger| self.bind(|binder| binder.when(table, trigger).map(drop)))?;
+        // A deferred violation has values of the old type.
+        deferred::check(&[], self.txn)?;
         self.rewrite(&before, table, |row, context| {
             executor::evaluate(&using, row, context).map(|value| row[position] = value)
         })?;
+        for index in table.indexes.iter().filter(|index| index.constraint && !index.unique) {
+            self.validate(table, &index.name)?;
+        }
+        if foreign {
+            self.validate_references(table, position)?;
+        }
         // The statistics hold values of the old type.
         Statistics::remove(self.txn, table.id)
     }
@@ -212,7 +235,7 @@ impl Change<'_> {
         table: &Table,
         change: impl Fn(&mut Row, &executor::Context<'_>) -> Result<()>,
     ) -> Result<()> {
-        let target = self.target(table)?;
+        let target = self.validated(table)?;
         // The new rows are computed before anything is deleted, since the scan reads the same keys.
         let mut rows: Vec<Row> = rows_of(before, &*self.txn)?.map(|row| Ok(row?.1)).collect::<Result<_>>()?;
         rows.iter_mut().try_for_each(|row| change(row, &self.context()))?;
@@ -226,7 +249,9 @@ impl Change<'_> {
     pub(super) fn drop_column(&mut self, table: &mut Table, name: &str, cascade: bool) -> Result<()> {
         let position = column(table, name)?;
         let dependent = |message: String| Error::new(SqlState::DEPENDENT_OBJECTS, message);
-        if table.primary_key.contains(&position) {
+        if table.primary_key.contains(&position) && self.is_postgres() {
+            self.drop_constraint(table, &primary_key_name(table), false, cascade)?;
+        } else if table.primary_key.contains(&position) {
             let message = format!("column {name:?} is in the primary key of table {:?}", table.name);
             return Err(dependent(message).with_hint("drop the primary key first").into());
         }
@@ -259,92 +284,37 @@ impl Change<'_> {
             condition.condition.walk(0, &mut |_, expr| uses |= *expr == Expr::Column(position));
             !uses
         });
-        while let Some(index) =
-            table.indexes.iter().position(|index| index.columns.iter().any(|by| by.column == position))
+        let mut gone = vec![position];
+        for (other, expr) in &target.generated {
+            expr.for_each_column(&mut |read| gone.extend((read == position).then_some(*other)));
+        }
+        while let Some(other) =
+            gone[1..].iter().map(|&at| &table.columns[at]).find(|other| !other.dropped).map(|other| other.name.clone())
         {
+            if !cascade {
+                return Err(dependent(format!("the generated column {other:?} reads column {name:?}"))
+                    .with_hint("use CASCADE")
+                    .into());
+            }
+            self.drop_column(table, &other, true)?;
+        }
+        let user = |table: &Table| {
+            table.all_indexes().position(|index| {
+                index
+                    .columns
+                    .iter()
+                    .map(|by| &by.column)
+                    .chain(&table.options(&index.name).included)
+                    .any(|column| gone.contains(column))
+            })
+        };
+        while let Some(index) = user(table) {
             self.remove_index(table, index)?;
         }
-        self.drop_owned(table, Some(position))?;
-        // The column stays in stored rows, so it keeps its place; new rows have NULL there.
-        let column = &mut table.columns[position];
-        (column.dropped, column.nullable, column.default) = (true, true, None);
-        // Its type may be dropped later.
-        if !column.datatype.is_basic() {
-            column.datatype = DataType::Text;
-        }
-        (column.max_length, column.details) = Default::default();
-        column.name = String::new();
-        Ok(())
-    }
-
-    /// Drops the foreign key `name` of the table `child`: either `child` refers to `table`, or it is `table` itself.
-    /// Changes to `table` are left for the caller to store, and those to other tables are stored here.
-    fn drop_foreign_key(&mut self, table: &mut Table, child: &str, name: &str) -> Result<()> {
-        let mut other = if child == table.name { table.clone() } else { self.table_named(child)? };
-        let Some(position) = other.foreign_keys.iter().position(|key| key.name == name) else { return Ok(()) };
-        let key = other.foreign_keys.remove(position);
-        let last = !other.foreign_keys.iter().any(|others| others.table == key.table);
-        if child == table.name {
-            *table = other;
-        } else {
-            put_table(self.txn, other)?;
-        }
-        // `referenced_by` lists tables, not keys, so it changes with the last key only.
-        if last {
-            if key.table == table.name {
-                table.referenced_by.retain(|referring| referring != child);
-            } else {
-                let mut parent = self.table_named(&key.table)?;
-                parent.referenced_by.retain(|referring| referring != child);
-                put_table(self.txn, parent)?;
-            }
-        }
-        Ok(())
-    }
-
-    fn drop_constraint(&mut self, table: &mut Table, name: &str, if_exists: bool, cascade: bool) -> Result<()> {
-        if let Some(position) = table.checks.iter().position(|check| check.name == name) {
-            table.checks.remove(position);
-        } else if table.foreign_keys.iter().any(|key| key.name == name) {
-            let child = table.name.clone();
-            self.drop_foreign_key(table, &child, name)?;
-        } else if let Some(position) = table.indexes.iter().position(|index| index.constraint && index.name == name) {
-            if cascade {
-                let columns: Vec<usize> = table.indexes[position].columns.iter().map(|by| by.column).collect();
-                self.drop_references(table, &columns)?;
-            }
-            self.check_referenced(table, position)?;
-            self.remove_index(table, position)?;
-        } else if !table.primary_key.is_empty() && name == primary_key_name(table) {
-            let columns = table.primary_key.clone();
-            if cascade {
-                self.drop_references(table, &columns)?;
-            }
-            if let Some((child, key)) =
-                self.references_to(table)?.into_iter().find(|(_, key)| same(&key.referenced, &columns))
-            {
-                let message = format!("the foreign key {:?} of table {child:?} refers to the primary key", key.name);
-                return Err(Error::new(SqlState::DEPENDENT_OBJECTS, message).with_hint("use CASCADE").into());
-            }
-            // Without a primary key, rows are stored under row numbers.
-            let before = table.clone();
-            table.primary_key.clear();
-            table.key_name = None;
-            self.rewrite(&before, table, |_, _| Ok(()))?;
-        } else if !if_exists {
-            let message = format!("table {:?} has no constraint {name:?}", table.name);
-            return Err(Error::new(SqlState::UNDEFINED_OBJECT, message).into());
-        }
-        Ok(())
-    }
-
-    /// Drops the foreign keys that refer to exactly these columns.
-    fn drop_references(&mut self, table: &mut Table, columns: &[usize]) -> Result<()> {
-        for (child, key) in self.references_to(table)? {
-            if same(&key.referenced, columns) {
-                self.drop_foreign_key(table, &child, &key.name)?;
-            }
-        }
+        self.change_properties(table.id, |properties| _ = properties.comments.remove(&Some(position)))?;
+        super::trigger::release_column(table, position, cascade)?;
+        self.drop_owned(table, Some(position), cascade)?;
+        retire(table, position);
         Ok(())
     }
 
@@ -358,90 +328,21 @@ impl Change<'_> {
         // bound conditions refer to positions, so they must be the same as before.
         let before = self.target(table)?;
         table.columns[position].name = to.to_string();
-        for check in &mut table.checks {
-            check.condition = rename_in(&check.condition, from, to);
+        for text in table.expressions_mut() {
+            *text = rename_in(text, from, to);
         }
         let after = self.target(table)?;
         let same = before.checks.iter().zip(&after.checks).all(|(a, b)| a.condition == b.condition);
-        if !same {
+        if !same || before.generated != after.generated {
             let message = format!("a CHECK constraint of table {:?} names column {from:?}", table.name);
             return Err(Error::new(SqlState::DEPENDENT_OBJECTS, message).with_hint("drop it first").into());
         }
         Ok(())
     }
-
-    fn rename_table(&mut self, table: &mut Table, to: &str) -> Result<()> {
-        self.must_be_free(&ast::Name { schema: None, name: to.to_string(), position: ast::Position::default() })?;
-        let from = std::mem::replace(&mut table.name, to.to_string());
-        // A view stores the text of its query, which would not find the table under its new name.
-        if let Some(view) = self.catalog().dependents(&from)?.first() {
-            let message = format!("view {:?} depends on table {from:?}", view.name);
-            return Err(Error::new(SqlState::DEPENDENT_OBJECTS, message).with_hint("drop it first").into());
-        }
-        // Foreign keys store the names of both tables.
-        for key in &mut table.foreign_keys {
-            if key.table == from {
-                key.table = to.to_string();
-            } else {
-                let mut parent = self.table_named(&key.table)?;
-                for child in parent.referenced_by.iter_mut().filter(|child| **child == from) {
-                    *child = to.to_string();
-                }
-                put_table(self.txn, parent)?;
-            }
-        }
-        for name in &mut table.referenced_by {
-            if *name == from {
-                *name = to.to_string();
-                continue;
-            }
-            let mut child = self.table_named(name)?;
-            for key in child.foreign_keys.iter_mut().filter(|key| key.table == from) {
-                key.table = to.to_string();
-            }
-            put_table(self.txn, child)?;
-        }
-        for index in &table.indexes {
-            put(self.txn, &index.name, Object::Index(to.to_string()))?;
-        }
-        remove(self.txn, &from)?;
-        // A CHECK that names the table as `table.column` no longer binds, and fails here.
-        self.target(table)?;
-        Ok(())
-    }
-
-    /// Fails if a view that reads `name`, directly or through other views, is no longer valid.
-    pub(super) fn check_views(&self, name: &str) -> Result<()> {
-        let (mut names, mut next) = (vec![name.to_string()], 0);
-        while let Some(name) = names.get(next) {
-            next += 1;
-            for view in self.catalog().dependents(name)? {
-                let bound = self.bind(|binder| binder.view(&view));
-                let broken = match bound {
-                    Ok(query) => query.columns.len() < view.columns.len(),
-                    Err(super::Failure::Sql(_)) => true,
-                    Err(failure) => return Err(failure),
-                };
-                if broken {
-                    let message = format!("view {:?} depends on this and would become invalid", view.name);
-                    return Err(Error::new(SqlState::DEPENDENT_OBJECTS, message).with_hint("drop it first").into());
-                }
-                if !names.contains(&view.name) {
-                    names.push(view.name);
-                }
-            }
-        }
-        Ok(())
-    }
 }
 
-/// Whether two keys have the same columns, in any order.
-fn same(a: &[usize], b: &[usize]) -> bool {
-    a.len() == b.len() && a.iter().all(|column| b.contains(column))
-}
-
-/// Renames a column in the text of a condition: every identifier of that name, unless a parenthesis follows, which
-/// makes it a function.
+/// Renames a column in the text of a condition: every identifier of that name, unless it is a function, a type,
+/// a table or a schema.
 pub(super) fn rename_in(condition: &str, from: &str, to: &str) -> String {
     // Without unescaping, tokens are written back exactly as they were.
     let tokens = Tokenizer::new(&GenericDialect {}, condition).with_unescape(false).tokenize();
@@ -454,7 +355,11 @@ pub(super) fn rename_in(condition: &str, from: &str, to: &str) -> String {
             _ => false,
         };
         let next = tokens[position + 1..].iter().find(|token| !matches!(token, Token::Whitespace(_)));
-        if named && next != Some(&Token::LParen) {
+        let before = tokens[..position].iter().rfind(|token| !matches!(token, Token::Whitespace(_)));
+        let in_name = |token: &&Token| matches!(token, Token::Word(_) | Token::Period);
+        let is_type = before.is_some_and(|token| token.to_string() == "AS")
+            || tokens[..position].iter().rfind(|token| !in_name(token)) == Some(&Token::DoubleColon);
+        if named && !is_type && !matches!(next, Some(Token::LParen | Token::Period)) {
             text.push('"');
             text.push_str(&to.replace('"', "\"\""));
             text.push('"');
@@ -463,4 +368,17 @@ pub(super) fn rename_in(condition: &str, from: &str, to: &str) -> String {
         }
     }
     text
+}
+
+pub(super) fn retire(table: &mut Table, position: usize) {
+    table.extras.generated.remove(&position);
+    // The column stays in stored rows, so it keeps its place; new rows have NULL there.
+    let column = &mut table.columns[position];
+    (column.dropped, column.nullable, column.default) = (true, true, None);
+    // Its type may be dropped later.
+    if !column.datatype.is_basic() {
+        column.datatype = DataType::Text;
+    }
+    (column.max_length, column.details) = Default::default();
+    column.name = String::new();
 }

@@ -1,12 +1,14 @@
 //! CREATE TABLE and CREATE VIEW, with columns and constraints.
 
 use super::super::ast::{self, Constraint, ConstraintDef};
-use super::super::binder::{column, primary_key_name};
-use super::super::catalog::{Object, View, next_table, put, put_table};
+use super::super::binder::{Text, column, primary_key_name};
+use super::super::catalog::{Object, View, put, put_table};
+use super::super::dml::deferred::Note;
 use super::super::error::{Error, SqlState};
 use super::super::executor;
-use super::super::schema::{Check, Column, ForeignKey, IndexColumn, Table};
-use super::{Change, Result, constraint_exists};
+use super::super::names::{TEMPORARY, bare};
+use super::super::schema::{Check, Column, Deferral, ForeignKey, IndexColumn, Table};
+use super::{Change, Result};
 
 /// The maximum number of columns of a table, as in PostgreSQL.
 const MAX_COLUMNS: usize = 1600;
@@ -16,11 +18,18 @@ impl Change<'_> {
         if create.if_not_exists && matches!(self.object(&create.name.name)?, Some(Object::Table(_))) {
             return Ok(());
         }
-        self.must_be_free(&create.name)?;
-        let mut table =
-            Table { id: next_table(self.txn)?, ..Table::new(&create.name.name, self.environment.dialect()) };
+        let (mut table, mut copied) = (self.new_table(create)?, Vec::new());
+        for place in 0..=create.columns.len() {
+            for like in create.likes.iter().filter(|like| like.place == place) {
+                copied.push((like, self.copy_columns(like, &mut table)?));
+            }
+            if let Some(definition) = create.columns.get(place) {
+                self.add_column(&mut table, definition)?;
+            }
+        }
+        // A generated column may read later ones.
         for definition in &create.columns {
-            self.add_column(&mut table, definition)?;
+            self.generate(&mut table, definition)?;
         }
 
         // Keys come first, since a foreign key may refer to a key of this table.
@@ -39,6 +48,9 @@ impl Change<'_> {
         for definition in keys.into_iter().filter(|def| !primary(&def)) {
             self.add_constraint(&mut table, definition)?;
         }
+        for (like, model) in copied {
+            self.copy_constraints(like, &model, &mut table)?;
+        }
         for name in &create.indexes {
             let column = column(&table, name)?;
             // A key over the column already has an index.
@@ -55,32 +67,69 @@ impl Change<'_> {
         put_table(self.txn, table)
     }
 
+    pub(super) fn new_table(&mut self, create: &ast::CreateTable) -> Result<Table> {
+        self.must_be_free(&create.name)?;
+        let mut table = Table { id: self.new_id()?, ..Table::new(&create.name.name, self.environment.dialect()) };
+        table.extras.is_unlogged = create.is_unlogged;
+        if create.ends_at_commit {
+            Note::Drop(table.id).add(self.txn)?;
+        }
+        Ok(table)
+    }
+
+    /// Makes a new column a generated one, if its definition says so.
+    pub(super) fn generate(&self, table: &mut Table, definition: &ast::ColumnDef) -> Result<()> {
+        let Some(expr) = &definition.generated else { return Ok(()) };
+        let (position, text) = (column(table, &definition.name)?, self.qualify(table, expr)?.1);
+        table.extras.generated.insert(position, text);
+        for (_, text) in table.extras.generated.iter().filter(|(position, _)| !table.columns[**position].dropped) {
+            let (_, reads) = self.bind(|binder| binder.immutable(table, text))?;
+            if table.columns[position].default.is_some()
+                || reads.iter().any(|read| table.extras.generated.contains_key(read))
+            {
+                return Err(Error::new(
+                    SqlState::INVALID_OBJECT_DEFINITION,
+                    "a generated column can neither have a default nor read a generated column",
+                )
+                .into());
+            }
+        }
+        self.target(table).map(drop)
+    }
+
     /// Adds a column and returns its position. Its constraints are separate.
     pub(super) fn add_column(&mut self, table: &mut Table, definition: &ast::ColumnDef) -> Result<usize> {
-        let ast::ColumnDef { name, datatype, sequence, identity, nullable, default } = definition;
-        if table.columns.iter().any(|column| !column.dropped && column.name == *name) {
-            let message = format!("column {name:?} of table {:?} already exists", table.name);
-            return Err(Error::new(SqlState::DUPLICATE_COLUMN, message).into());
-        }
-        if table.columns.len() == MAX_COLUMNS {
-            let message = format!("a table has at most {MAX_COLUMNS} columns, dropped ones included");
-            return Err(Error::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message).into());
-        }
-        let position = table.columns.len();
-        table.columns.push(Column {
-            name: name.clone(),
+        let ast::ColumnDef { name, datatype, sequence, identity, nullable, default, generated: _ } = definition;
 
-            nullable: nullable.unwrap_or(true),
-            default: default.as_ref().map(|(_, text)| text.clone()),
-            ..self.bind(|binder| binder.column_of(datatype))?
-        });
+        let position = push_column(
+            table,
+            Column {
+                name: name.clone(),
+
+                nullable: nullable.unwrap_or(true),
+                ..self.bind(|binder| binder.column_of(datatype))?
+            },
+        )?;
+        self.set_default(table, position, default.as_ref())?;
         if let Some(options) = sequence {
             self.add_sequence(table, position, *identity, options)?;
         }
-        if let Some((default, _)) = default {
-            self.check_default(table, position, default)?;
-        }
         Ok(position)
+    }
+
+    pub(super) fn set_default(
+        &self,
+        table: &mut Table,
+        position: usize,
+        default: Option<&(ast::Expr, String)>,
+    ) -> Result<()> {
+        table.columns[position].default = None;
+        let Some(default) = default else { return Ok(()) };
+        let (default, mut text) = self.qualify(table, default)?;
+        self.check_default(table, position, &default)?;
+        self.freeze(&mut text, Text::Expression(table), Some(position))?;
+        table.columns[position].default = Some(text);
+        Ok(())
     }
 
     /// Rejects an invalid default when it is defined, instead of at the first INSERT. It runs without the session, so it
@@ -107,11 +156,18 @@ impl Change<'_> {
         columns: &[String],
         definitions: &[ast::ColumnDef],
     ) -> Result<()> {
+        if !table.primary_key.is_empty() {
+            return Err(Error::new(
+                SqlState::INVALID_TABLE_DEFINITION,
+                format!("table {:?} already has a primary key", table.name),
+            )
+            .into());
+        }
         // The default name is not stored: it follows from the name of the table.
         if let Some(name) = name
             && name != primary_key_name(table)
         {
-            if constraint_exists(table, name) {
+            if table.has_part(name) {
                 let message = format!("table {:?} has two constraints named {name:?}", table.name);
                 return Err(Error::new(SqlState::DUPLICATE_OBJECT, message).into());
             }
@@ -139,7 +195,7 @@ impl Change<'_> {
     pub(super) fn add_constraint(&mut self, table: &mut Table, definition: &ConstraintDef) -> Result<()> {
         let given = |change: &Self, columns: &[usize], suffix: &str, table: &Table| match &definition.name {
             None => change.free_name(table, columns, suffix),
-            Some(name) if constraint_exists(table, name) => {
+            Some(name) if table.has_part(name) => {
                 let message = format!("table {:?} already has a constraint {name:?}", table.name);
                 Err(Error::new(SqlState::DUPLICATE_OBJECT, message).into())
             }
@@ -155,17 +211,43 @@ impl Change<'_> {
                 }
                 let name = given(self, &columns, "key", table)?;
                 let columns = columns.into_iter().map(|column| IndexColumn { column, descending: false }).collect();
-                self.add_index(table, &name, columns, true, true)?;
+                let is_deferrable = definition.options.deferral != Deferral::Never;
+                self.add_index(table, &name, columns, !is_deferrable, true)?;
+                table.options_mut(&name).clone_from(&definition.options);
+                if is_deferrable {
+                    self.validate(table, &name)?;
+                }
             }
             Constraint::Check(condition, text, column_name) => {
-                self.bind(|binder| binder.check(table, condition))?;
-                let columns: Vec<usize> = column_name.iter().map(|name| column(table, name)).collect::<Result<_>>()?;
+                let (condition, text) = self.qualify(table, &(condition.clone(), text.clone()))?;
+                let bound = self.bind(|binder| binder.check(table, &condition))?;
+                let mut columns: Vec<usize> =
+                    column_name.iter().map(|name| column(table, name)).collect::<Result<_>>()?;
+                // PostgreSQL names a check after its column if it reads only one.
+                if self.is_postgres() {
+                    columns.clear();
+                    bound.for_each_column(&mut |column| columns.push(column));
+                    columns.dedup();
+                    columns.truncate(usize::from(columns.len() == 1));
+                }
                 let name = given(self, &columns, "check", table)?;
-                table.checks.push(Check { name, condition: text.clone() });
+                table.options_mut(&name).clone_from(&definition.options);
+                table.checks.push(Check { name, condition: text });
             }
             Constraint::ForeignKey { columns, table: parent, referenced, on_delete, on_update } => {
                 let columns = distinct_columns(table, columns, "FOREIGN KEY")?;
                 let name = given(self, &columns, "fkey", table)?;
+                table.options_mut(&name).clone_from(&definition.options);
+                if parent.name.starts_with(TEMPORARY)
+                    && !table.name.starts_with(TEMPORARY)
+                    && bare(&parent.name) != parent.name
+                {
+                    return Err(Error::new(
+                        SqlState::INVALID_TABLE_DEFINITION,
+                        "only a temporary table can refer to a temporary table",
+                    )
+                    .into());
+                }
                 let own = parent.name == table.name;
                 let mut other = if own { table.clone() } else { self.table(parent)? };
                 let referenced = referenced_columns(&other, referenced)?;
@@ -206,7 +288,7 @@ impl Change<'_> {
         };
         // Binding validates the query, and records the tables and views that it reads.
         let (columns, shapes) = {
-            let catalog = self.catalog();
+            let catalog = self.session();
             let binder = self.binder(&catalog);
             let columns: Vec<String> =
                 binder.query(&create.query)?.columns.into_iter().map(|column| column.name).collect();
@@ -240,20 +322,35 @@ impl Change<'_> {
         }
         let id = match before {
             Some(before) => before.id,
-            None => next_table(self.txn)?,
+            None => self.new_id()?,
         };
         let view = View {
             id,
             name: name.clone(),
             columns,
-            query: create.text.clone(),
+            query: self.qualify_query(&create.text)?,
             shapes,
             dialect: self.environment.dialect(),
         };
         put(self.txn, name, Object::View(view))?;
         // Views that read this one must stay valid, and must not form a cycle through it.
-        self.check_views(name)
+        self.check_views(name, false)
     }
+}
+
+/// Returns the position of the new column.
+pub(super) fn push_column(table: &mut Table, new: Column) -> Result<usize> {
+    let name = &new.name;
+    if table.columns.iter().any(|column| !column.dropped && column.name == *name) {
+        let message = format!("column {name:?} of table {:?} already exists", table.name);
+        return Err(Error::new(SqlState::DUPLICATE_COLUMN, message).into());
+    }
+    if table.columns.len() == MAX_COLUMNS {
+        let message = format!("a table has at most {MAX_COLUMNS} columns, dropped ones included");
+        return Err(Error::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message).into());
+    }
+    table.columns.push(new);
+    Ok(table.columns.len() - 1)
 }
 
 /// The positions of columns. Naming a column twice is an error.

@@ -1,23 +1,43 @@
 //! DROP and TRUNCATE.
 
-use super::super::ast::{self, DropKind};
-use super::super::catalog::{Object, Statistics, View, put_table, remove};
+use super::super::ast::{self, ObjectKind};
+use super::super::catalog::{Object, Privilege, Statistics, View, put_table, remove};
 use super::super::error::{Error, SqlState};
 use super::super::locking::claim_table;
+use super::super::names::{beside, join, split};
 use super::super::schema::Table;
 use super::{Change, Result};
 use crate::locks::Mode;
+use crate::mvcc::Read;
 
 impl Change<'_> {
     pub(super) fn drop(&mut self, drop: &ast::Drop) -> Result<()> {
         match drop.what {
-            DropKind::Table => self.drop_tables(drop),
-            DropKind::Sequence | DropKind::Type | DropKind::Domain => {
+            ObjectKind::View | ObjectKind::MaterializedView if drop.names.len() > 1 => self.drop_views(drop),
+            ObjectKind::Table | ObjectKind::MaterializedView => self.drop_tables(drop),
+            ObjectKind::Schema => drop.names.iter().try_for_each(|name| self.drop_schema(split(&name.name).0, drop)),
+            ObjectKind::Role => drop.names.iter().try_for_each(|name| self.drop_role(&name.name, drop.if_exists)),
+            ObjectKind::Routine => unreachable!("routines have their own statement"),
+            ObjectKind::Extension | ObjectKind::Sequence | ObjectKind::Type | ObjectKind::Domain => {
                 drop.names.iter().try_for_each(|name| self.drop_definition(name, drop))
             }
-            DropKind::Index => drop.names.iter().try_for_each(|name| self.drop_index(name, drop.if_exists)),
-            DropKind::View => drop.names.iter().try_for_each(|name| self.drop_view(name, drop.if_exists, drop.cascade)),
+            ObjectKind::Index => {
+                drop.names.iter().try_for_each(|name| self.drop_index(name, drop.if_exists, drop.cascade))
+            }
+            ObjectKind::View => {
+                drop.names.iter().try_for_each(|name| self.drop_view(name, drop.if_exists, drop.cascade))
+            }
         }
+    }
+
+    /// The views may read each other, so the newest one goes first.
+    fn drop_views(&mut self, drop: &ast::Drop) -> Result<()> {
+        let with_id = |name: &ast::Name| Ok((self.object(&name.name)?.as_ref().and_then(Object::id), name.clone()));
+        let mut views = drop.names.iter().map(with_id).collect::<Result<Vec<_>>>()?;
+        views.sort_by_key(|(id, _)| *id);
+        views.into_iter().rev().try_for_each(|(id, name)| {
+            self.drop(&ast::Drop { names: vec![name], if_exists: drop.if_exists || id.is_some(), ..*drop })
+        })
     }
 
     fn drop_tables(&mut self, drop: &ast::Drop) -> Result<()> {
@@ -25,6 +45,13 @@ impl Change<'_> {
         for name in &drop.names {
             match self.object(&name.name)? {
                 None if drop.if_exists => {}
+                Some(object @ Object::Table(_)) if !object.kind().eq_ignore_ascii_case(drop.what.words()) => {
+                    return Err(Error::new(
+                        SqlState::WRONG_OBJECT_TYPE,
+                        format!("{:?} is a {}", name.name, object.kind()),
+                    )
+                    .into());
+                }
                 _ => tables.push(self.table(name)?),
             }
         }
@@ -32,7 +59,7 @@ impl Change<'_> {
         // dropped.
         let dropped: Vec<String> = tables.iter().map(|table| table.name.clone()).collect();
         for name in &dropped {
-            let others = self.table_named(name)?.referenced_by;
+            let others = self.catalog().table(name)?.map(|table| table.referenced_by.clone()).unwrap_or_default();
             for child in others.iter().filter(|child| !dropped.contains(child)) {
                 if !drop.cascade {
                     let message = format!("table {child:?} has a foreign key to table {name:?}");
@@ -49,7 +76,7 @@ impl Change<'_> {
             let Some(Object::Table(table)) = self.object(name)? else { continue };
             self.drop_table(&table)?;
         }
-        Ok(())
+        tables.iter().try_for_each(|table| self.drop_owned(table, None, drop.cascade))
     }
 
     fn drop_table(&mut self, table: &Table) -> Result<()> {
@@ -60,25 +87,69 @@ impl Change<'_> {
             }
         }
         self.clear(table.whole_range())?;
-        for index in &table.indexes {
-            remove(self.txn, &index.name)?;
+        for index in table.all_indexes() {
+            remove(self.txn, &beside(&table.name, &index.name))?;
         }
-        self.drop_owned(table, None)?;
+
         Statistics::remove(self.txn, table.id)?;
-        remove(self.txn, &table.name)
+        self.erase(&table.name)
     }
 
     /// Drops the views that read `name`, and those that read them; without `cascade`, fails if there are any.
     fn drop_dependents(&mut self, name: &str, cascade: bool) -> Result<()> {
+        self.drop_routines_of_type(name, cascade)?;
         let views = self.catalog().dependents(name)?;
         for View { name: view, .. } in views {
             if !cascade {
                 return Err(dependent(format!("view {view:?} depends on {name:?}")).into());
             }
-            // A view that reads several others may have been dropped with one of them.
-            if self.object(&view)?.is_some() {
-                self.drop_dependents(&view, true)?;
-                remove(self.txn, &view)?;
+            self.drop_with_dependents(&view)?;
+        }
+        Ok(())
+    }
+
+    /// Drops a view or a materialized view. One that reads several others may have been dropped with one of them.
+    pub(super) fn drop_with_dependents(&mut self, view: &str) -> Result<()> {
+        let Some(object) = self.object(view)? else { return Ok(()) };
+        self.drop_dependents(view, true)?;
+        if let Object::Table(table) = object { self.drop_table(&table) } else { self.erase(view) }
+    }
+
+    /// `public` loses its objects, but stays.
+    fn drop_schema(&mut self, schema: &str, drop: &ast::Drop) -> Result<()> {
+        if drop.if_exists && self.catalog().schema(schema)?.is_none() {
+            return Ok(());
+        }
+        self.session().require_owner(self.catalog().must_schema(schema)?, schema)?;
+        let is_in = |name: &str, object: &Object| match object {
+            Object::Schema(_) => false,
+            Object::Extension(_, own) => own == schema,
+            _ => split(name).0 == schema,
+        };
+        if let Some((name, object)) =
+            self.catalog().objects(Read::Schema)?.iter().find(|(name, object)| !drop.cascade && is_in(name, object))
+        {
+            return Err(dependent(format!("schema {schema:?} has the {} {name:?}", object.kind())).into());
+        }
+        self.drop_all(&is_in)?;
+        self.erase(&join(schema, ""))
+    }
+
+    /// Drops some objects with all that depends on them.
+    pub(super) fn drop_all(&mut self, is_meant: &dyn Fn(&str, &Object) -> bool) -> Result<()> {
+        let mut objects = self.catalog().objects(self.catalog().to_show())?;
+        objects.retain(|(name, object)| is_meant(name, object));
+        // Each object goes before those that it can use.
+        objects.sort_by_key(|(_, object)| {
+            (!matches!(object, Object::Table(_) | Object::View(_)), object.id().map(|id| !id))
+        });
+        for (name, object) in objects {
+            if let Object::Routines(_) = object {
+                self.drop_overloads(&name)?;
+            } else if let Some((_, what)) =
+                ObjectKind::ALL.into_iter().find(|(words, _)| words.eq_ignore_ascii_case(object.kind()))
+            {
+                self.drop(&ast::Drop { what, names: vec![ast::Name::new(&name)], if_exists: true, cascade: true })?;
             }
         }
         Ok(())
@@ -88,7 +159,7 @@ impl Change<'_> {
         match self.object(&name.name)? {
             Some(Object::View(_)) => {
                 self.drop_dependents(&name.name, cascade)?;
-                remove(self.txn, &name.name)
+                self.erase(&name.name)
             }
             Some(_) => {
                 let message = format!("{:?} is not a view", name.name);
@@ -120,14 +191,21 @@ impl Change<'_> {
                 tables.push(self.table_named(&child)?);
             }
         }
-        for table in tables {
-            claim_table(self.txn, &table, Mode::AccessExclusive);
-            if truncate.restarts {
-                self.alter_owned(&table, None, &[ast::SequenceOption::Restart(None)])?;
+        for table in &tables {
+            self.check_access(&table.name, Some(Privilege::Truncate))?;
+            if table.extras.view.is_some() {
+                return Err(Error::new(
+                    SqlState::WRONG_OBJECT_TYPE,
+                    format!("{:?} is a materialized view", table.name),
+                )
+                .into());
             }
-            self.clear(table.whole_range())?;
+            claim_table(self.txn, table, Mode::AccessExclusive);
+            if truncate.restarts {
+                self.alter_owned(table, None, &[ast::SequenceOption::Restart(None)])?;
+            }
         }
-        Ok(())
+        self.clear_tables(&tables)
     }
 }
 

@@ -6,22 +6,35 @@
 //! waits, or fails if it takes no locks.
 
 mod alter;
+mod constraints;
+mod copy;
 mod create;
 mod drop;
 mod index;
+mod literals;
+mod manage;
+mod rename;
+mod resolve;
+mod roles;
+mod routine;
 mod sequence;
+mod trigger;
 mod types;
+mod views;
 
 use std::ops::Bound;
 
 use super::ast::{self, Node};
 use super::binder::{Binder, Target};
-use super::catalog::{Catalog, Object, Statistics};
+use super::catalog::{Catalog, Object, Properties, Statistics, next_table, remove};
 use super::error::{Error, Failure, SqlState};
 use super::executor::Context;
+use super::functions::Registry;
+use super::names::{bare, beside};
 use super::output::Output;
-use super::plan::Environment;
+use super::plan::{Environment, Options};
 use super::schema::Table;
+use super::types::Dialect;
 use crate::mvcc::{Read, Transaction};
 use crate::storage::{KeyRange, Pair};
 
@@ -34,7 +47,13 @@ type Result<T> = std::result::Result<T, Failure>;
 
 pub(super) fn execute(node: &Node, txn: &mut dyn Transaction, environment: Environment<'_>) -> Result<Output> {
     let mut change = Change { txn, environment };
+    let node = &change.resolve(node.clone())?;
     match node {
+        Node::Routine(statement) => return change.change_routine(statement),
+        Node::Manage(statement) => return change.manage(statement),
+        Node::CreateTable(create @ ast::CreateTable { rows: Some(rows), .. }) => {
+            return change.create_from(create, rows);
+        }
         Node::CreateTable(create) => change.create_table(create)?,
         Node::CreateIndex(create) => change.create_index(create)?,
         Node::CreateView(create) => change.create_view(create)?,
@@ -50,16 +69,24 @@ pub(super) fn execute(node: &Node, txn: &mut dyn Transaction, environment: Envir
         Node::CreateIndex(_) => Output::CreateIndex,
         Node::CreateView(_) => Output::CreateView,
         Node::Drop(drop) => match drop.what {
-            ast::DropKind::Table => Output::DropTable,
-            ast::DropKind::Index => Output::DropIndex,
-            ast::DropKind::View => Output::DropView,
-            other => Output::Define { tag: format!("DROP {other:?}").to_uppercase() },
+            ast::ObjectKind::Table => Output::DropTable,
+            ast::ObjectKind::Index => Output::DropIndex,
+            ast::ObjectKind::View => Output::DropView,
+            other => Output::Define { tag: format!("DROP {}", other.words()) },
         },
         Node::Define(definition) => Output::Define { tag: definition.tag.into() },
         Node::AlterTable(_) => Output::AlterTable,
         Node::Truncate(_) => Output::Truncate,
         _ => Output::Analyze,
     })
+}
+
+/// ON COMMIT DROP.
+pub(super) fn drop_at_commit(table: u32, txn: &mut dyn Transaction) -> Result<()> {
+    let (functions, options) = (&Registry::default(), Options::default());
+    let mut change =
+        Change { txn, environment: Environment { functions, options, variables: None, spill: None, clock: None } };
+    change.drop_all(&|_, object| object.id() == Some(table))
 }
 
 /// A schema change within its transaction.
@@ -69,12 +96,52 @@ struct Change<'a> {
 }
 
 impl Change<'_> {
+    /// The catalog with the search path and the user of the session.
+    fn session(&self) -> Catalog<'_> {
+        Catalog::of_session(&*self.txn, self.environment.variables)
+    }
+
+    fn notice(&self, text: String) {
+        if let Some(variables) = self.environment.variables {
+            variables.notice(text);
+        }
+    }
+
+    fn is_postgres(&self) -> bool {
+        self.environment.dialect() == Dialect::Postgres
+    }
+
+    /// The number for a new object, which belongs to the user.
+    fn new_id(&mut self) -> Result<u32> {
+        let (id, owner) = (next_table(self.txn)?, self.session().user()?.id);
+        if owner != 0 {
+            Properties { owner, ..Properties::default() }.put(id, self.txn)?;
+        }
+        Ok(id)
+    }
+
+    /// Removes an object with its properties.
+    fn erase(&mut self, name: &str) -> Result<()> {
+        if let Some(id) = self.object(name)?.as_ref().and_then(Object::id) {
+            self.change_properties(id, |properties| *properties = Properties::default())?;
+        }
+        remove(self.txn, name)
+    }
+
+    fn change_properties(&mut self, id: u32, change: impl FnOnce(&mut Properties)) -> Result<()> {
+        let old = self.catalog().properties(id)?;
+        let mut new = old.clone();
+        change(&mut new);
+        if new == old { Ok(()) } else { new.put(id, self.txn) }
+    }
+
+    /// The catalog for full names.
     fn catalog(&self) -> Catalog<'_> {
         Catalog::new(&*self.txn)
     }
 
     fn bind<T>(&self, f: impl FnOnce(&Binder<'_>) -> Result<T>) -> Result<T> {
-        let catalog = self.catalog();
+        let catalog = self.session();
         f(&self.binder(&catalog))
     }
 
@@ -92,7 +159,7 @@ impl Change<'_> {
     }
 
     fn table_named(&self, name: &str) -> Result<Table> {
-        let name = ast::Name { schema: None, name: name.to_string(), position: ast::Position::default() };
+        let name = ast::Name::new(name);
         self.table(&name)
     }
 
@@ -103,30 +170,48 @@ impl Change<'_> {
     /// Fails if an object has the name.
     fn must_be_free(&self, name: &ast::Name) -> Result<()> {
         let Some(what) = self.object(&name.name)?.as_ref().map(Object::kind) else { return Ok(()) };
-        let error = Error::new(SqlState::DUPLICATE_TABLE, format!("{what} {:?} already exists", name.name));
+        let state =
+            if matches!(what, "type" | "domain") { SqlState::DUPLICATE_OBJECT } else { SqlState::DUPLICATE_TABLE };
+        let error = Error::new(state, format!("{what} {:?} already exists", name.name));
         Err(error.at(name.position.0).into())
     }
 
     /// An unused name for an index or constraint: the parts joined by underscores, and a number if that name is
     /// taken.
     fn free_name(&self, table: &Table, columns: &[usize], suffix: &str) -> Result<String> {
-        let mut parts = vec![table.name.as_str()];
-        parts.extend(columns.iter().map(|&column| table.columns[column].name.as_str()));
-        parts.push(suffix);
-        // Leaves room for a number within the maximum length of a name.
-        let name: String = parts.join("_").chars().take(100).collect();
-        let mut candidate = name.clone();
+        let columns: Vec<&str> = columns.iter().map(|&column| table.columns[column].name.as_str()).collect();
+        self.free_name_of(table, &columns.join("_"), suffix)
+    }
+
+    fn free_name_of(&self, table: &Table, columns: &str, suffix: &str) -> Result<String> {
         let mut number = 0;
-        while self.object(&candidate)?.is_some() || constraint_exists(table, &candidate) {
+        loop {
+            let digits = if number == 0 { String::new() } else { number.to_string() };
+            let mut parts = [bare(&table.name), columns, suffix].map(String::from);
+            // Migrations name constraints as PostgreSQL shortens them.
+            while self.is_postgres() && parts.concat().len() + digits.len() + usize::from(!columns.is_empty()) > 62 {
+                parts[usize::from(parts[0].len() <= parts[1].len())].pop();
+            }
+            let parts: Vec<_> = parts.into_iter().filter(|part| !part.is_empty()).collect();
+            // Leaves room for a number within the maximum length of a name.
+            let name = parts.join("_").chars().take(100).collect::<String>() + &digits;
+            if self.object(&beside(&table.name, &name))?.is_none() && !table.has_part(&name) {
+                return Ok(name);
+            }
             number += 1;
-            candidate = format!("{name}{number}");
         }
-        Ok(candidate)
     }
 
     /// The table with its bound CHECK constraints.
     fn target(&self, table: &Table) -> Result<Target> {
         self.bind(|binder| binder.target(std::sync::Arc::new(table.clone())))
+    }
+
+    /// Like [`Change::target`], for rows that are stored already.
+    fn validated(&self, table: &Table) -> Result<Target> {
+        let mut target = self.target(table)?;
+        target.checks.retain(|check| !table.options(&check.name).is_unvalidated);
+        Ok(target)
     }
 
     /// Deletes all keys in a range.
@@ -175,11 +260,4 @@ impl Change<'_> {
         }
         Ok(())
     }
-}
-
-fn constraint_exists(table: &Table, name: &str) -> bool {
-    table.checks.iter().any(|check| check.name == name)
-        || table.foreign_keys.iter().any(|key| key.name == name)
-        || table.indexes.iter().any(|index| index.name == name)
-        || super::binder::primary_key_name(table) == name
 }

@@ -2,9 +2,10 @@
 
 use super::super::ast::{self, Expr, SequenceOption};
 use super::super::binder::column;
-use super::super::catalog::{Object, name_parts, next_table, put, put_table, remove};
+use super::super::catalog::{Object, name_parts, put, put_table};
 use super::super::error::{Error, SqlState};
 use super::super::functions::Caller;
+use super::super::names::{PUBLIC, bare, beside, join, qualified};
 use super::super::parse::parse_expression;
 use super::super::quote;
 use super::super::schema::{Column, Identity, Table};
@@ -17,17 +18,30 @@ fn invalid<T>(message: impl Into<String>) -> Result<T> {
 }
 
 /// The default that takes the values of a sequence.
-pub(super) fn next_value(name: &str) -> String {
-    format!("nextval({}::regclass)", quote::text(&quote::name(name)))
+fn next_value(name: &str) -> String {
+    let name = if bare(name) == name { quote::name(name) } else { qualified(name) };
+    format!("nextval({}::regclass)", quote::text(&name))
+}
+
+/// Whether a text may name an object. It saves parsing the others.
+pub(super) fn mentions(text: &str, name: &str) -> bool {
+    name.contains(['"', '\'']) || text.to_lowercase().contains(&bare(name).to_lowercase())
 }
 
 /// Whether the default of a column is the next value of a sequence.
 pub(super) fn draws_from(column: &Column, sequence: &str) -> bool {
-    let Some(Ok(Expr::Call(mut call))) = column.default.as_deref().map(parse_expression) else { return false };
+    let Some(Ok(Expr::Call(mut call))) =
+        column.default.as_deref().filter(|text| mentions(text, sequence)).map(parse_expression)
+    else {
+        return false;
+    };
     while call.name == "nextval" || call.name == "regclass" {
         match call.args.pop() {
             Some(Expr::Call(inner)) => call = inner,
-            Some(Expr::Literal(Value::Text(name))) => return name_parts(&name).1 == sequence,
+            Some(Expr::Literal(Value::Text(name))) => {
+                let (schema, name) = name_parts(&name);
+                return join(schema.as_deref().unwrap_or(PUBLIC), &name) == sequence;
+            }
             _ => break,
         }
     }
@@ -60,7 +74,7 @@ impl Change<'_> {
         options: &[SequenceOption],
     ) -> Result<()> {
         self.must_be_free(name)?;
-        let (id, steps) = (next_table(self.txn)?, Steps { increment: 1, min: 1, max: i64::MAX, cycles: false });
+        let (id, steps) = (self.new_id()?, Steps { increment: 1, min: 1, max: i64::MAX, cycles: false });
         let sequence = Sequence {
             id,
             name: name.name.clone(),
@@ -103,7 +117,7 @@ impl Change<'_> {
                 SequenceOption::Cycle(cycles) => sequence.steps.cycles = *cycles,
                 SequenceOption::Owner(None) => sequence.owner = None,
                 SequenceOption::Owner(Some((table, name))) => {
-                    let table = self.table_named(table)?;
+                    let table = self.table(table)?;
                     sequence.owner = Some((table.id, column(&table, name)?));
                     put_table(self.txn, table)?;
                 }
@@ -139,6 +153,7 @@ impl Change<'_> {
             .iter()
             .find_map(|option| if let SequenceOption::Name(name) = option { Some(name.clone()) } else { None });
         let name = given.map_or_else(|| self.free_name(table, &[position], "seq"), Ok)?;
+        let name = beside(&table.name, &name);
         let column = &mut table.columns[position];
         if column.default.replace(next_value(&name)).is_some() {
             return Err(
@@ -147,11 +162,7 @@ impl Change<'_> {
         }
         (column.nullable, column.details.identity) = (false, identity);
         let options = [&[SequenceOption::Type(column.datatype)], options].concat();
-        self.create_sequence(
-            &ast::Name { schema: None, name, position: ast::Position::default() },
-            Some((table.id, position)),
-            &options,
-        )
+        self.create_sequence(&ast::Name::new(&name), Some((table.id, position)), &options)
     }
 
     /// Changes the sequences of a table, or of one of its columns.
@@ -165,8 +176,26 @@ impl Change<'_> {
         owned.into_iter().try_for_each(|sequence| self.alter_sequence(sequence, false, options))
     }
 
-    pub(super) fn drop_owned(&mut self, table: &Table, column: Option<usize>) -> Result<()> {
+    pub(super) fn drop_owned(&mut self, table: &Table, column: Option<usize>, cascade: bool) -> Result<()> {
         let owned = self.catalog().owned(table, column)?;
-        owned.iter().try_for_each(|sequence| remove(self.txn, &sequence.name))
+        for sequence in owned {
+            for user in self.users(&Object::Sequence(sequence.clone()))?.iter().filter(|user| **user != table.name) {
+                if !cascade {
+                    return Err(super::drop::dependent(format!(
+                        "table {user:?} uses the sequence {:?}",
+                        sequence.name
+                    ))
+                    .into());
+                }
+                let mut user = self.table_named(user)?;
+                user.columns
+                    .iter_mut()
+                    .filter(|column| draws_from(column, &sequence.name))
+                    .for_each(|column| column.default = None);
+                put_table(self.txn, user)?;
+            }
+            self.erase(&sequence.name)?;
+        }
+        Ok(())
     }
 }

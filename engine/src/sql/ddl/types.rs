@@ -1,20 +1,19 @@
-//! Creates and changes enums and domains, and renames and drops these and sequences.
+//! Creates and changes enums and domains, and drops these and sequences.
 
 use std::sync::Arc;
 
-use super::super::ast::{self, Constraint, Defined, Definition, DropKind};
-use super::super::catalog::{Enumeration, Object, Statistics, next_table, put, put_table, remove};
+use super::super::ast::{self, Constraint, Defined, Definition, ObjectKind};
+use super::super::catalog::{Enumeration, Object, Statistics, View, put, put_table};
 use super::super::error::{Error, Failure, SqlState};
+use super::super::parse::parse_expression;
 use super::super::schema::{Column, Table};
-use super::super::sequence::Sequence;
 use super::super::types::{DataType, Label, Value};
-use super::alter::rename_in;
 use super::drop::dependent;
-use super::sequence::{draws_from, next_value};
+use super::sequence::{draws_from, mentions};
 use super::{Change, Result};
 use crate::mvcc::Read;
 
-fn missing(kind: &str, name: &ast::Name) -> Failure {
+pub(super) fn missing(kind: &str, name: &ast::Name) -> Failure {
     let kind = kind.rsplit(' ').next().unwrap_or(kind).to_lowercase();
     let state = if kind == "sequence" { SqlState::UNDEFINED_TABLE } else { SqlState::UNDEFINED_OBJECT };
     Error::new(state, format!("there is no {kind} {:?}", name.name)).at(name.position.0).into()
@@ -23,11 +22,22 @@ fn missing(kind: &str, name: &ast::Name) -> Failure {
 /// Whether a column needs a sequence or a type.
 fn uses(column: &Column, object: &Object) -> bool {
     match object {
+        _ if column.dropped => false,
         Object::Sequence(sequence) => draws_from(column, &sequence.name),
         Object::Enum(id) => column.datatype.element() == DataType::Enum(*id),
         Object::Domain(domain) => column.details.domain.as_ref() == Some(&domain.name),
-        Object::Table(_) | Object::View(_) | Object::Index(_) => false,
+        _ => false,
     }
+}
+
+/// All SQL texts of an object, in one.
+fn texts_of(object: Object) -> String {
+    let mut all = View::of(&object).map(|view| view.query).unwrap_or_default();
+    if let Object::Table(mut table) | Object::Domain(mut table) = object {
+        all.extend(table.expressions_mut().map(|text| text.as_str()));
+        all.extend(table.columns.into_iter().filter_map(|column| column.default));
+    }
+    all
 }
 
 fn check_new(of: &Enumeration, label: &str) -> Result<()> {
@@ -68,18 +78,14 @@ fn relabel(value: &mut Value, new: &Arc<Label>) {
 impl Change<'_> {
     pub(super) fn define(&mut self, Definition { tag, name, is_optional, what }: &Definition) -> Result<()> {
         match (what, self.object(&name.name)?) {
-            (Defined::Sequence(_), Some(_)) | (Defined::SequenceOptions(_) | Defined::Name(_), None)
-                if *is_optional =>
-            {
-                Ok(())
-            }
+            (Defined::Sequence(_), Some(_)) | (Defined::SequenceOptions(_), None) if *is_optional => Ok(()),
             (Defined::Sequence(options), _) => self.create_sequence(name, None, options),
             (Defined::SequenceOptions(options), Some(Object::Sequence(sequence))) => {
                 self.alter_sequence(sequence, false, options)
             }
             (Defined::Enum(labels), _) => {
                 self.must_be_free(name)?;
-                let mut new = Enumeration { id: next_table(self.txn)?, name: name.name.clone(), labels: Vec::new() };
+                let mut new = Enumeration { id: self.new_id()?, name: name.name.clone(), labels: Vec::new() };
                 labels.iter().enumerate().try_for_each(|(position, label)| add_label(&mut new, label, position))?;
                 new.put(self.txn)
             }
@@ -94,9 +100,7 @@ impl Change<'_> {
             }
             (Defined::LabelName { from, to }, Some(Object::Enum(id))) => self.rename_label(id, from, to),
             (Defined::Domain(column, constraints), _) => self.create_domain(name, column, constraints),
-            (Defined::Name(to), Some(object @ (Object::Sequence(_) | Object::Enum(_)))) => {
-                self.rename(name, object, to)
-            }
+            (Defined::DomainChange(change), Some(Object::Domain(domain))) => self.alter_domain(domain, change),
             _ => Err(missing(tag, name)),
         }
     }
@@ -108,20 +112,39 @@ impl Change<'_> {
         constraints: &[ast::ConstraintDef],
     ) -> Result<()> {
         self.must_be_free(name)?;
-        let mut domain = Table { id: next_table(self.txn)?, ..Table::new(&name.name, self.environment.dialect()) };
+        let mut domain = Table { id: self.new_id()?, ..Table::new(&name.name, self.environment.dialect()) };
         self.add_column(&mut domain, column)?;
-        for mut definition in constraints.iter().cloned() {
-            let Constraint::Check(_, _, column) = &mut definition.constraint else {
-                return Err(Error::new(SqlState::SYNTAX_ERROR, "a domain cannot have keys").into());
-            };
-            *column = None;
-            self.add_constraint(&mut domain, &definition)?;
-        }
+        constraints.iter().try_for_each(|definition| self.constrain(&mut domain, definition.clone()))?;
         put(self.txn, &name.name, Object::Domain(domain))
     }
 
+    fn constrain(&mut self, domain: &mut Table, mut definition: ast::ConstraintDef) -> Result<()> {
+        if !matches!(definition.constraint, Constraint::Check(..)) {
+            return Err(Error::new(SqlState::SYNTAX_ERROR, "a domain cannot have keys").into());
+        }
+        definition.name.get_or_insert(self.free_name(domain, &[], "check")?);
+        self.add_constraint(domain, &definition)
+    }
+
+    fn alter_domain(&mut self, mut domain: Table, change: &ast::Alteration) -> Result<()> {
+        match change {
+            ast::Alteration::AddConstraint(definition) => self.constrain(&mut domain, definition.clone())?,
+            change => self.alter(&mut domain, change)?,
+        }
+        put(self.txn, &domain.name.clone(), Object::Domain(domain))?;
+        // Another domain may rest on this one.
+        for (_, object) in self.catalog().objects(Read::Schema)? {
+            if let Object::Table(table) = object
+                && table.columns.iter().any(|column| column.details.domain.is_some())
+            {
+                self.check_rows(&table)?;
+            }
+        }
+        Ok(())
+    }
+
     /// The names of the tables with a column that needs an object.
-    fn users(&self, object: &Object) -> Result<Vec<String>> {
+    pub(super) fn users(&self, object: &Object) -> Result<Vec<String>> {
         let all = self.catalog().objects(Read::Schema)?.into_iter();
         let users = all.filter(
             |(_, user)| matches!(user, Object::Table(table) if table.columns.iter().any(|column| uses(column, object))),
@@ -135,17 +158,13 @@ impl Change<'_> {
         let position = of.position(from)?;
         check_new(&of, to)?;
         Arc::make_mut(&mut of.labels[position]).name = to.into();
+        self.respell_all(&|value, datatype| {
+            relabel(value, &of.labels[position]);
+            datatype.element() == DataType::Enum(id)
+        })?;
         of.put(self.txn)?;
         for name in self.users(&Object::Enum(id))? {
-            let mut table = self.table_named(&name)?;
-            for default in table
-                .columns
-                .iter_mut()
-                .filter(|column| uses(column, &Object::Enum(id)))
-                .flat_map(|column| &mut column.default)
-            {
-                *default = default.replace(&super::super::quote::text(from), &super::super::quote::text(to));
-            }
+            let table = self.table_named(&name)?;
             self.rewrite(&table, &table, |row, _| {
                 for value in row {
                     relabel(value, &of.labels[position]);
@@ -158,84 +177,86 @@ impl Change<'_> {
         Ok(())
     }
 
-    fn rename(&mut self, name: &ast::Name, object: Object, to: &str) -> Result<()> {
-        self.must_be_free(&ast::Name { name: to.into(), ..name.clone() })?;
-        for user in self.users(&object)? {
-            let mut table = self.table_named(&user)?;
-            for default in
-                table.columns.iter_mut().filter(|column| uses(column, &object)).flat_map(|column| &mut column.default)
-            {
-                *default = if matches!(object, Object::Sequence(_)) {
-                    next_value(to)
-                } else {
-                    rename_in(default, &name.name, to)
-                };
-            }
-            put_table(self.txn, table)?;
-        }
-        remove(self.txn, &name.name)?;
-        match object {
-            Object::Sequence(sequence) => put(self.txn, to, Object::Sequence(Sequence { name: to.into(), ..sequence })),
-            Object::Enum(id) => {
-                let of = self.catalog().enumeration(id)?;
-                Enumeration { name: to.into(), ..of }.put(self.txn)?;
-                self.check_texts(name, false)
-            }
-            other => unreachable!("a {} is not renamed here", other.kind()),
-        }
-    }
-
     pub(super) fn drop_definition(&mut self, name: &ast::Name, drop: &ast::Drop) -> Result<()> {
         let object = match (self.object(&name.name)?, drop.what) {
             (None, _) if drop.if_exists => return Ok(()),
-            (Some(object @ Object::Sequence(_)), DropKind::Sequence)
-            | (Some(object @ Object::Enum(_)), DropKind::Type)
-            | (Some(object @ Object::Domain(_)), DropKind::Type | DropKind::Domain) => object,
+            (Some(Object::Extension(..)), ObjectKind::Extension) => return self.erase(&name.name),
+            (Some(object @ Object::Sequence(_)), ObjectKind::Sequence)
+            | (Some(object @ Object::Enum(_)), ObjectKind::Type)
+            | (Some(object @ Object::Domain(_)), ObjectKind::Type | ObjectKind::Domain) => object,
             (_, kind) => return Err(missing(&format!("{kind:?}"), name)),
         };
-        if let Some(domain) =
-            self.catalog().definitions()?.domains.iter().find(|domain| uses(&domain.columns[0], &object))
-        {
-            return Err(dependent(format!("domain {:?} depends on {:?}", domain.name, name.name))
-                .with_hint("drop it first")
-                .into());
+        let domains = self.catalog().definitions()?.domains;
+        for domain in domains.iter().filter(|domain| uses(&domain.columns[0], &object)) {
+            if !drop.cascade || drop.what == ObjectKind::Sequence {
+                return Err(dependent(format!("domain {:?} depends on {:?}", domain.name, name.name)).into());
+            }
+            self.drop_definition(
+                &ast::Name::new(&domain.name),
+                &ast::Drop { what: ObjectKind::Domain, ..drop.clone() },
+            )?;
         }
+        self.drop_routines_of_type(&name.name, drop.cascade)?;
         for user in self.users(&object)? {
             if !drop.cascade {
                 return Err(dependent(format!("table {user:?} depends on {:?}", name.name)).into());
             }
-            let mut table = self.table_named(&user)?;
+            let Some(Object::Table(mut table)) = self.object(&user)? else { continue };
+            if table.extras.view.is_some() {
+                self.drop_with_dependents(&user)?;
+                continue;
+            }
+            let before = self.meanings(&user)?;
             while let Some(column) = table.columns.iter_mut().find(|column| uses(column, &object)) {
                 (column.default, column.details.identity) = (None, None);
-                if drop.what != DropKind::Sequence {
+                if drop.what != ObjectKind::Sequence {
                     let name = column.name.clone();
                     self.drop_column(&mut table, &name, true)?;
                 }
             }
             put_table(self.txn, table)?;
+            self.keep_meanings(&user, &before, true)?;
         }
         if let Object::Enum(id) = object {
             self.txn.delete(Enumeration::key(id))?;
         }
-        remove(self.txn, &name.name)?;
+        self.erase(&name.name)?;
         self.check_texts(name, drop.cascade)
     }
 
-    /// Views, conditions and defaults are texts. Fails if one needs a name that is gone, or drops such a view.
-    fn check_texts(&mut self, gone: &ast::Name, drops_views: bool) -> Result<()> {
+    pub(super) fn bind_texts(&self, object: &Object) -> Result<()> {
+        self.bind(|binder| match object {
+            _ if let Some(view) = View::of(object) => binder.view(&view).map(drop),
+            Object::Table(table) | Object::Domain(table) => {
+                self.target(table)?;
+                (0..table.columns.len()).try_for_each(|column| binder.default_of(table, column).map(drop))
+            }
+            _ => Ok(()),
+        })
+    }
+
+    /// Views, conditions and defaults are texts. Fails if one needs a name that is gone, or drops such a view or check.
+    pub(super) fn check_texts(&mut self, gone: &ast::Name, cascades: bool) -> Result<()> {
         let objects = self.catalog().objects(Read::Schema)?;
-        for (name, object) in objects {
-            let bound = self.bind(|binder| match &object {
-                Object::View(view) => binder.view(view).map(drop),
-                Object::Table(table) | Object::Domain(table) => {
-                    self.target(table)?;
-                    (0..table.columns.len()).try_for_each(|column| binder.default_of(table, column).map(drop))
+        for (name, mut object) in objects {
+            if !mentions(&texts_of(object.clone()), &gone.name) {
+                continue;
+            }
+            if let (Object::Table(table), true) = (&mut object, cascades) {
+                let (old, mut checks) = (table.checks.len(), std::mem::take(&mut table.checks));
+                checks.retain(|check| {
+                    !self
+                        .bind(|binder| binder.check(table, &parse_expression(&check.condition)?))
+                        .is_err_and(|failure| failure.is(SqlState::UNDEFINED_OBJECT))
+                });
+                table.checks = checks;
+                if table.checks.len() < old {
+                    put_table(self.txn, table.clone())?;
                 }
-                _ => Ok(()),
-            });
-            match bound {
-                Err(Failure::Sql(_)) if drops_views && matches!(object, Object::View(_)) => {
-                    self.drop_view(&ast::Name { name, ..gone.clone() }, true, true)?;
+            }
+            match self.bind_texts(&object) {
+                Err(Failure::Sql(_)) if cascades && View::of(&object).is_some() => {
+                    self.drop_with_dependents(&name)?;
                 }
                 Err(Failure::Sql(_)) => {
                     return Err(dependent(format!("{} {name:?} depends on {:?}", object.kind(), gone.name))

@@ -15,10 +15,10 @@ use super::super::error::{Error, Failure, SqlState};
 use super::super::executor;
 use super::super::locking::claim_table;
 use super::super::schema::keys::{RowKey, encode_into};
-use super::super::schema::{Action, ForeignKey, Row, Table};
+use super::super::schema::{Action, Event, ForeignKey, Row, Table};
 use super::super::types::Value;
-use super::Writing;
-use super::write::{Change, apply, check_row};
+use super::write::Change;
+use super::{Writing, deferred};
 use crate::locks::Mode;
 use crate::mvcc::{Read, Transaction};
 
@@ -40,6 +40,8 @@ pub(super) struct References {
     gone: Vec<(Arc<Table>, Row, Option<Row>)>,
     /// Key values that disappeared and must have no references left in the end (NO ACTION and RESTRICT).
     refused: Vec<Refused>,
+    /// New values of deferrable UNIQUE constraints, with the positions of their indexes.
+    unique: Vec<(Arc<Table>, usize, Vec<Value>)>,
 }
 
 /// Key values that disappeared from `parent`, to which `child` must not refer.
@@ -49,16 +51,20 @@ struct Refused {
     /// The position of the foreign key in the child's list.
     key: usize,
     values: Vec<Value>,
+    /// Whether the action is RESTRICT.
+    is_strict: bool,
 }
 
 impl References {
     pub fn inserted(&mut self, table: &Arc<Table>, row: &Row) {
+        self.want_unique(table, None, row);
         for key in &table.foreign_keys {
             self.want(table, key, row);
         }
     }
 
     pub fn changed(&mut self, table: &Arc<Table>, old: &Row, new: &Row) {
+        self.want_unique(table, Some(old), new);
         for key in &table.foreign_keys {
             if key.columns.iter().any(|&column| old[column] != new[column]) {
                 self.want(table, key, new);
@@ -78,11 +84,20 @@ impl References {
         }
     }
 
+    fn want_unique(&mut self, table: &Arc<Table>, old: Option<&Row>, new: &Row) {
+        for (position, index) in table.indexes.iter().enumerate().filter(|(_, index)| index.constraint && !index.unique)
+        {
+            let values = |row: &Row| index.columns.iter().map(|by| row[by.column].clone()).collect::<Vec<_>>();
+            if old.map(values) != Some(values(new)) {
+                self.unique.push((Arc::clone(table), position, values(new)));
+            }
+        }
+    }
+
     /// Requires that the row's reference exists in the end.
     fn want(&mut self, table: &Arc<Table>, key: &ForeignKey, row: &Row) {
         let values: Vec<Value> = key.columns.iter().map(|&column| row[column].clone()).collect();
-        // MATCH SIMPLE: a reference with a NULL in it refers to nothing.
-        if values.iter().any(|value| matches!(value, Value::Null)) {
+        if !refers(table, key, &values) {
             return;
         }
         let mut encoded = Vec::new();
@@ -94,79 +109,96 @@ impl References {
     }
 
     /// Applies cascading changes until there are none, then checks all references.
-    pub fn settle(mut self, writing: &mut Writing<'_>) -> Result<()> {
+    pub fn settle(writing: &mut Writing<'_>) -> Result<()> {
         let mut rounds = 0;
-        while !self.gone.is_empty() {
+        while !writing.references.gone.is_empty() {
             rounds += 1;
             if rounds > MAX_ROUNDS {
                 let message = format!("foreign key actions cascade through more than {MAX_ROUNDS} rounds");
                 return Err(Error::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message).into());
             }
-            self.round(writing)?;
+            Self::round(writing)?;
         }
-        for Refused { parent, child, key, values } in &self.refused {
+        for (table, index, values) in &writing.references.unique {
+            let index = &table.indexes[*index];
+            if let Some(error) = deferred::duplicate(table, index, values, writing.txn)? {
+                deferred::postpone(table, &index.name, values, error, writing.txn)?;
+            }
+        }
+        for Refused { parent, child, key, values, is_strict } in &writing.references.refused {
             let key = &child.foreign_keys[*key];
             // Another row may have taken over the values, and the rows that referred to them may be gone or changed.
             if !has_key(parent, &key.referenced, values, writing.txn)?
                 && !matching(child, &key.columns, values, writing.txn)?.is_empty()
             {
-                return Err(still_referred_to(parent, child, key, values));
+                let error = still_referred_to(parent, child, key, values);
+                if *is_strict {
+                    return Err(error);
+                }
+                deferred::postpone(child, &key.name, values, error, writing.txn)?;
             }
         }
-        for (table, key, values) in self.wanted.values() {
-            let parent = Catalog::new(&*writing.txn).table(&key.table)?;
-            let parent = parent.ok_or_else(|| missing_table(&key.table))?;
-            // The row that made this reference may itself have been changed or deleted by a cascade.
-            if !has_key(&parent, &key.referenced, values, writing.txn)?
-                && !matching(table, &key.columns, values, writing.txn)?.is_empty()
+        for (table, key, values) in writing.references.wanted.values() {
+            if let Some(error) =
+                dangling(table, key, values, deferred::is_deferred(table, &key.name, writing.txn)?, writing.txn)?
             {
-                return Err(violation(table, key, values, &parent));
+                deferred::postpone(table, &key.name, values, error, writing.txn)?;
             }
         }
         Ok(())
     }
 
     /// Takes all deleted and changed rows of one table, and applies the consequences to the tables that refer to it.
-    fn round(&mut self, writing: &mut Writing<'_>) -> Result<()> {
-        let parent = Arc::clone(&self.gone[0].0);
-        let (gone, rest) = std::mem::take(&mut self.gone).into_iter().partition(|(table, _, _)| table.id == parent.id);
-        self.gone = rest;
+    fn round(writing: &mut Writing<'_>) -> Result<()> {
+        let parent = Arc::clone(&writing.references.gone[0].0);
+        let (gone, rest) =
+            std::mem::take(&mut writing.references.gone).into_iter().partition(|(table, _, _)| table.id == parent.id);
+        writing.references.gone = rest;
         let gone: Vec<(Arc<Table>, Row, Option<Row>)> = gone;
         for name in &parent.referenced_by {
             let child = Catalog::new(&*writing.txn).table(name)?.ok_or_else(|| missing_table(name))?;
             let mut consequences = Consequences { target: None, rows: BTreeMap::new() };
             for (position, key) in child.foreign_keys.iter().enumerate() {
                 if key.table == parent.name {
-                    self.consequences(&parent, &child, position, &gone, &mut consequences, writing)?;
+                    Self::consequences(&parent, &child, position, &gone, &mut consequences, writing)?;
                 }
             }
             let Consequences { target: Some((target, _)), rows } = consequences else { continue };
+            let keys = child.foreign_keys.iter().filter(|key| key.table == parent.name);
+            let columns: Vec<usize> = keys.clone().flat_map(|key| &key.columns).copied().collect();
+            for event in [Event::Update, Event::Delete] {
+                if rows.values().any(|row| row.new.is_some() == (event == Event::Update)) {
+                    writing.begin(&target, event, &columns)?;
+                }
+            }
             let mut changes: Vec<Change> = Vec::with_capacity(rows.len());
             for (row_key, Consequence { old, new, defaults }) in rows {
-                let new = new.map(|new| check_row(&target, new, || writing.context())).transpose()?;
+                // A trigger can skip or undo the action, and leave a reference to nothing.
+                for key in keys.clone().filter(|_| target.triggers.is_some()) {
+                    writing.references.want(&child, key, &old);
+                }
                 if let Some(new) = &new {
                     // The default reference must exist too, and may be the very row that was deleted.
                     for position in defaults {
-                        self.want(&child, &child.foreign_keys[position], new);
+                        writing.references.want(&child, &child.foreign_keys[position], new);
                     }
                 }
                 changes.push(Change { key: row_key, old: Some(old), new });
             }
             claim_table(writing.txn, &child, Mode::RowExclusive);
-            apply(&child, changes, writing.txn, self)?;
+            writing.write_all(&target, changes)?;
         }
         Ok(())
     }
 
     /// Collects the changes that one foreign key requires in the child's rows.
     fn consequences(
-        &mut self,
         parent: &Arc<Table>,
         child: &Arc<Table>,
         position: usize,
         gone: &[(Arc<Table>, Row, Option<Row>)],
         consequences: &mut Consequences,
-        writing: &Writing<'_>,
+        writing: &mut Writing<'_>,
     ) -> Result<()> {
         let key = &child.foreign_keys[position];
         let values_of =
@@ -182,7 +214,13 @@ impl References {
             let action = if after.is_some() { key.on_update } else { key.on_delete };
             if action == Action::Refuse {
                 let (parent, child) = (Arc::clone(parent), Arc::clone(child));
-                self.refused.push(Refused { parent, child, key: position, values });
+                writing.references.refused.push(Refused {
+                    parent,
+                    child: Arc::clone(&child),
+                    is_strict: child.options(&key.name).restricts[usize::from(after.is_some())],
+                    key: position,
+                    values,
+                });
                 continue;
             }
             for (row_key, old) in matching(child, &key.columns, &values, &*writing.txn)? {
@@ -246,7 +284,29 @@ fn target_of(table: &Arc<Table>, writing: &Writing<'_>) -> Result<(Target, Vec<E
     let catalog = Catalog::new(&*writing.txn);
     let binder = Binder::new(&catalog, writing.environment.functions, &[]);
     let defaults = (0..table.columns.len()).map(|column| binder.default_of(table, column)).collect::<Result<_>>()?;
-    Ok((binder.target(Arc::clone(table))?, defaults))
+    Ok((binder.written(Arc::clone(table))?, defaults))
+}
+
+/// Whether values of a foreign key need a row. One NULL is enough to need none, but MATCH FULL asks for all.
+pub(in super::super) fn refers(table: &Table, key: &ForeignKey, values: &[Value]) -> bool {
+    !values.contains(&Value::Null)
+        || table.options(&key.name).matches_fully && values.iter().any(|value| *value != Value::Null)
+}
+
+/// The error if a row has these values in a foreign key, and they refer to nothing. A deferred check does not look for
+/// the row yet, because that would lock its table against other inserts.
+pub(super) fn dangling(
+    table: &Table,
+    key: &ForeignKey,
+    values: &[Value],
+    is_deferred: bool,
+    txn: &dyn Transaction,
+) -> Result<Option<Failure>> {
+    let parent = Catalog::new(txn).table(&key.table)?.ok_or_else(|| missing_table(&key.table))?;
+    // The row that made this reference may itself have been changed or deleted since.
+    let dangles = !has_key(&parent, &key.referenced, values, txn)?
+        && (is_deferred || !matching(table, &key.columns, values, txn)?.is_empty());
+    Ok(dangles.then(|| violation(table, key, values, &parent)))
 }
 
 fn missing_table(name: &str) -> Failure {
@@ -288,6 +348,9 @@ pub(in super::super) fn has_key(
     values: &[Value],
     txn: &dyn Transaction,
 ) -> Result<bool> {
+    if values.contains(&Value::Null) {
+        return Ok(false);
+    }
     let mut row: Row = vec![Value::Null; table.columns.len()];
     for (&column, value) in columns.iter().zip(values) {
         row[column] = value.clone();
@@ -319,12 +382,12 @@ pub(in super::super) fn matching(
     let width = table.columns.len();
     let equal = |(&column, value): (&usize, &Value)| {
         let (left, right) = (Box::new(Expr::Column(column)), Box::new(Expr::Constant(value.clone())));
-        Expr::Binary(Binary::Equal, left, right)
+        Expr::Binary(if *value == Value::Null { Binary::Same } else { Binary::Equal }, left, right)
     };
     let both = |a: Expr, b: Expr| Expr::Binary(Binary::And, Box::new(a), Box::new(b));
     let filter = columns.iter().zip(values).map(equal).reduce(both);
     let prefix_of = |by: Vec<usize>| -> Option<Vec<Expr>> {
-        let first = by.get(..columns.len())?;
+        let first = by.get(..columns.len()).filter(|_| !values.contains(&Value::Null))?;
         let value = |column| columns.iter().position(|other| other == column).map(|at| values[at].clone());
         first.iter().map(|column| value(column).map(Expr::Constant)).collect()
     };

@@ -4,18 +4,28 @@ use std::collections::BTreeSet;
 
 use super::super::binder::{Merge, Merging};
 use super::super::error::{Error, SqlState};
-use super::super::schema::RowKey;
+use super::super::schema::{Event, RowKey};
 use super::super::types::Value;
-use super::{Change, References, Result, Writing, apply, check_row};
+use super::{Change, Result, Writing};
 
 /// Returns the number of rows that were inserted, updated or deleted.
-pub(in super::super) fn merge(Merge { target, source, clauses }: &Merge, writing: &mut Writing<'_>) -> Result<u64> {
+pub(in super::super) fn merge(
+    Merge { target, source, clauses, columns }: &Merge,
+    writing: &mut Writing<'_>,
+) -> Result<u64> {
+    for (clause, event) in
+        [(Merging::Insert, Event::Insert), (Merging::Update, Event::Update), (Merging::Delete, Event::Delete)]
+    {
+        if clauses.contains(&clause) {
+            writing.begin(target, event, columns)?;
+        }
+    }
     let (width, mut seen, mut changes) = (target.table.columns.len(), BTreeSet::new(), Vec::new());
     for row in writing.collect(&target.table, source)?.rows() {
         let mut row = row?;
         let Value::Integer(clause) = row[width + 1] else { continue };
         let new = match clauses[clause as usize] {
-            Merging::Write => Some(check_row(target, row.split_off(width + 2), || writing.context())?),
+            Merging::Insert | Merging::Update => Some(row.split_off(width + 2)),
             Merging::Delete => None,
             Merging::Nothing => continue,
         };
@@ -31,7 +41,5 @@ pub(in super::super) fn merge(Merge { target, source, clauses }: &Merge, writing
         row.truncate(width);
         changes.push(Change { key, old: Some(row), new });
     }
-    let (count, mut references) = (changes.len() as u64, References::default());
-    apply(&target.table, changes, writing.txn, &mut references)?;
-    references.settle(writing).map(|()| count)
+    writing.write_all(target, changes)
 }

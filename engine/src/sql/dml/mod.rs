@@ -6,77 +6,35 @@
 //! keys are checked last ([`foreign`]). Reads that a constraint depends on are validated at commit under every
 //! isolation level.
 
+pub(super) mod deferred;
 mod foreign;
 mod merge;
+mod trigger;
 mod write;
+mod writing;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::algebra::{Expr, Node};
-use super::binder::{Delete, Insert, OnConflict, Returning, Update};
+use super::binder::{Delete, Insert, OnConflict, Returning, Target, Update};
 use super::error::{Error, Failure, SqlState};
-use super::executor::{self, Spool};
-use super::locking::{await_removal, claim_table};
-use super::plan::Environment;
+use super::executor;
+use super::functions::Function;
+use super::locking::await_removal;
 use super::schema::keys::RowKey;
-use super::schema::{Row, Table};
-use super::types::Value;
-use crate::locks::Mode;
+use super::schema::{Event, Row, Table};
 use crate::mvcc::{Past, Read, Transaction};
 
-pub(super) use foreign::{has_key, violation};
+pub(super) use foreign::{has_key, refers, violation};
 pub(super) use merge::merge;
 pub(super) use write::{check_row, put_entry, put_row, rows_of};
+pub(super) use writing::Writing;
 
 use foreign::References;
 use write::{Change, add_new, apply, remove_old};
 
 type Result<T> = std::result::Result<T, Failure>;
-
-/// The environment of a writing statement.
-pub(super) struct Writing<'a> {
-    pub txn: &'a mut dyn Transaction,
-    pub params: &'a [Value],
-    pub environment: Environment<'a>,
-}
-
-impl Writing<'_> {
-    fn context(&self) -> executor::Context<'_> {
-        self.environment.context(&*self.txn, self.params)
-    }
-
-    /// Evaluates expressions over written rows. With a `start`, subqueries see the state at that point and none of the
-    /// writes since.
-    fn evaluate<T>(&self, start: Option<&mut Past>, f: impl FnOnce(&executor::Context<'_>) -> Result<T>) -> Result<T> {
-        match start {
-            None => f(&self.context()),
-            Some(start) => {
-                let past = self.txn.past(start);
-                f(&self.environment.context(&*past, self.params))
-            }
-        }
-    }
-
-    /// Marks the current state as the statement's start; `None` if no expression has a subquery that could tell.
-    fn start<'e>(&self, exprs: impl IntoIterator<Item = &'e Expr>) -> Option<Past> {
-        let mut reads = false;
-        for expr in exprs {
-            expr.walk(0, &mut |_, expr| reads = reads || matches!(expr, Expr::Subquery(_)));
-        }
-        reads.then(|| Past::at(self.txn.savepoint()))
-    }
-
-    fn start_of(&self, returning: Option<&Returning>) -> Option<Past> {
-        self.start(returning.into_iter().flat_map(|returning| &returning.exprs))
-    }
-
-    /// Reads the rows for a write to a table.
-    fn collect(&self, table: &Table, node: &Node) -> Result<Spool> {
-        claim_table(self.txn, table, Mode::RowExclusive);
-        Spool::of(node, &self.context())
-    }
-}
 
 /// The rows that a statement has met. A join can return a row several times, and only the first counts. Without one, the
 /// keys need no memory.
@@ -88,20 +46,26 @@ enum Seen {
 }
 
 impl Seen {
-    fn of(source: &Node, txn: &dyn Transaction) -> Self {
+    fn of(source: &Node, writing: &Writing<'_>) -> Self {
         let (mut node, mut has_query) = (source, false);
         loop {
             if matches!(node, Node::Scan(_) | Node::Filter { .. }) {
                 node.for_each_expr(&mut |expr| {
-                    expr.walk(0, &mut |_, expr| has_query |= matches!(expr, Expr::Subquery(_)));
+                    expr.walk(0, &mut |_, expr| {
+                        has_query |= matches!(expr, Expr::Subquery(_) | Expr::Call(Function::Routine(_), _));
+                    });
                 });
             }
             node = match node {
                 Node::Project { input, .. } | Node::Filter { input, .. } => input,
                 Node::Scan(scan) => {
                     // A subquery reads the new snapshot, so its condition may now choose only other rows.
-                    let chosen =
-                        txn.claims().filter(|_| !has_query).and_then(|claims| claims.attempt.known.chosen.clone());
+                    // So may a condition on the variables of a routine.
+                    let chosen = writing
+                        .txn
+                        .claims()
+                        .filter(|_| !has_query && !writing.is_nested)
+                        .and_then(|claims| claims.attempt.known.chosen.clone());
                     return chosen.map_or(Self::Distinct, |rows| Self::Chosen(Arc::clone(&scan.table), rows));
                 }
                 _ => return Self::Keys(BTreeSet::new()),
@@ -145,13 +109,16 @@ impl Written {
 
 pub(super) fn insert(insert: &Insert, writing: &mut Writing<'_>) -> Result<Written> {
     let Insert { target, source, conflict, returning } = insert;
+    let update = conflict.as_ref().and_then(|conflict| conflict.update.as_ref());
+    writing.begin(target, Event::Insert, &[])?;
+    if let Some((set, _)) = update.filter(|_| writing.is_interleaved()) {
+        writing.begin(target, Event::Update, &set.iter().map(|(column, _)| *column).collect::<Vec<_>>())?;
+    }
     let rows = writing.collect(&target.table, source)?.rows();
     // The source has been read and nothing is written yet: this is the state that later expressions see.
     let start = writing.start_of(returning.as_ref());
-    let update = conflict.as_ref().and_then(|conflict| conflict.update.as_ref());
     let mut start_of_update =
         writing.start(update.into_iter().flat_map(|(set, filter)| set.iter().map(|(_, value)| value).chain(filter)));
-    let mut references = References::default();
     let mut written: Vec<Row> = Vec::new();
     let keep = returning.is_some();
     let mut count = 0;
@@ -159,7 +126,10 @@ pub(super) fn insert(insert: &Insert, writing: &mut Writing<'_>) -> Result<Writt
     // because the result would depend on the order of the input.
     let mut touched: BTreeSet<RowKey> = BTreeSet::new();
     for row in rows {
-        let row = check_row(target, row?, || writing.context())?;
+        let mut rows = [None, Some(row?)];
+        let goes_on = target.triggers.is_none() || writing.before_row(&target.table, &mut rows)?;
+        let (true, [_, Some(row)]) = (goes_on, rows) else { continue };
+        let row = check_row(target, row, || writing.context())?;
         if let Some(conflict) = conflict
             && let Some((key, old)) = conflicting(&target.table, conflict, &row, writing.txn)?
         {
@@ -182,20 +152,21 @@ pub(super) fn insert(insert: &Insert, writing: &mut Writing<'_>) -> Result<Writt
                 }
                 Ok(Some(new))
             })?;
-            let Some(new) = new else { continue };
-            let new = check_row(target, new, || writing.context())?;
-            let change = Change { key, old: Some(old), new: Some(new.clone()) };
             // One row at a time, because the next one may conflict with this one.
-            let keys = apply(&target.table, vec![change], writing.txn, &mut references)?;
-            touched.extend(keys);
-            count += 1;
-            if keep {
-                written.push(new);
+            if new.is_some()
+                && let Some(Change { key, new, .. }) = writing.write(target, Change { key, old: Some(old), new })?
+            {
+                touched.insert(key);
+                count += 1;
+                written.extend(new.filter(|_| keep));
             }
             continue;
         }
         let key = put_row(&target.table, &row, writing.txn)?;
-        references.inserted(&target.table, &row);
+        writing.references.inserted(&target.table, &row);
+        if target.triggers.is_some() {
+            writing.after_row(&target.table, &[None, Some(row.clone())])?;
+        }
         if conflict.as_ref().is_some_and(|conflict| conflict.update.is_some()) {
             touched.insert(key);
         }
@@ -204,7 +175,6 @@ pub(super) fn insert(insert: &Insert, writing: &mut Writing<'_>) -> Result<Writt
             written.push(row);
         }
     }
-    references.settle(writing)?;
     Written::new(count, &written, returning.as_ref(), writing, start)
 }
 
@@ -252,28 +222,31 @@ fn conflicting(
 /// UPDATE. Each source row has the table's columns, the row's key, the new values, and then what RETURNING reads
 /// besides.
 pub(super) fn update(update: &Update, writing: &mut Writing<'_>) -> Result<Written> {
-    let Update { target, source, returning, .. } = update;
+    let Update { target, source, columns, returning } = update;
+    writing.begin(target, Event::Update, columns)?;
+    if writing.is_interleaved() {
+        return row_by_row(target, source, Some(columns), returning.as_ref(), writing);
+    }
     let parts = writing.collect(&target.table, source)?;
     let start = writing.start_of(returning.as_ref());
     // All old keys go before the first new one comes, so several parts need two passes.
     let first_pass = parts.again();
     let has_two_passes = first_pass.is_some();
-    let mut seen = Seen::of(source, writing.txn);
+    let mut seen = Seen::of(source, writing);
     for rows in first_pass.into_iter().flatten() {
         let changes = updates(update, rows?, &mut seen, &mut Vec::new(), writing)?;
         remove_old(&target.table, &changes, writing.txn)?;
     }
-    seen = Seen::of(source, writing.txn);
-    let (mut count, mut written, mut references) = (0, Vec::new(), References::default());
+    seen = Seen::of(source, writing);
+    let (mut count, mut written) = (0, Vec::new());
     for rows in parts {
         let changes = updates(update, rows?, &mut seen, &mut written, writing)?;
         count += changes.len();
         if !has_two_passes {
             remove_old(&target.table, &changes, writing.txn)?;
         }
-        add_new(&target.table, changes, writing.txn, &mut references)?;
+        add_new(&target.table, changes, writing.txn, &mut writing.references)?;
     }
-    references.settle(writing)?;
     Written::new(count, &written, returning.as_ref(), writing, start)
 }
 
@@ -312,11 +285,15 @@ fn updates(
 /// DELETE. Each source row has the table's columns, the row's key, and then what RETURNING reads besides.
 pub(super) fn delete(delete: &Delete, writing: &mut Writing<'_>) -> Result<Written> {
     let Delete { target, source, returning } = delete;
+    writing.begin(target, Event::Delete, &[])?;
+    if writing.is_interleaved() {
+        return row_by_row(target, source, None, returning.as_ref(), writing);
+    }
     let width = target.table.columns.len();
     let parts = writing.collect(&target.table, source)?;
     let start = writing.start_of(returning.as_ref());
-    let (mut count, mut written, mut references) = (0, Vec::new(), References::default());
-    let mut seen = Seen::of(source, writing.txn);
+    let (mut count, mut written) = (0, Vec::new());
+    let mut seen = Seen::of(source, writing);
     for rows in parts {
         let mut changes = Vec::new();
         for mut row in rows? {
@@ -331,8 +308,36 @@ pub(super) fn delete(delete: &Delete, writing: &mut Writing<'_>) -> Result<Writt
             changes.push(Change { key, old: Some(row), new: None });
         }
         count += changes.len();
-        apply(&target.table, changes, writing.txn, &mut references)?;
+        apply(&target.table, changes, writing.txn, &mut writing.references)?;
     }
-    references.settle(writing)?;
     Written::new(count, &written, returning.as_ref(), writing, start)
+}
+
+/// An interleaved UPDATE of `columns`, or a DELETE.
+fn row_by_row(
+    target: &Target,
+    source: &Node,
+    columns: Option<&[usize]>,
+    returning: Option<&Returning>,
+    writing: &mut Writing<'_>,
+) -> Result<Written> {
+    let (width, mut seen) = (target.table.columns.len(), Seen::of(source, writing));
+    let (mut count, mut written) = (0, Vec::new());
+    for old in writing.collect(&target.table, source)?.rows() {
+        let mut old = old?;
+        let (key, mut rest) = (RowKey::from_value(&old[width])?, old.split_off(width + 1).into_iter());
+        old.truncate(width);
+        let new = columns.map(|columns| {
+            let mut new = old.clone();
+            columns.iter().zip(&mut rest).for_each(|(&column, value)| new[column] = value);
+            new
+        });
+        if seen.is_new(&key)
+            && let Some(Change { old, new, .. }) = writing.write(target, Change { key, old: Some(old), new })?
+        {
+            count += 1;
+            written.extend(returning.map(|_| new.or(old).into_iter().flatten().chain(rest).collect()));
+        }
+    }
+    Written::new(count, &written, returning, writing, writing.start_of(returning))
 }

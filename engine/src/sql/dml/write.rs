@@ -35,34 +35,22 @@ pub(in super::super) fn rows_of<'a>(
     }))
 }
 
-/// Checks NOT NULL, lengths and CHECK constraints. Returns the row in its stored form.
+/// Checks NOT NULL, lengths and CHECK constraints. Returns the row in its stored form, with its generated columns.
 pub(in super::super) fn check_row<'c>(
     target: &Target,
     mut row: Row,
-    context: impl FnOnce() -> executor::Context<'c>,
+    context: impl Fn() -> executor::Context<'c>,
 ) -> Result<Row> {
     let table = &target.table;
-    for (column, value) in table.columns.iter().zip(&mut row) {
-        match value {
-            Value::Null if !column.nullable => {
-                let message = format!(
-                    "null value in column {:?} of table {:?} violates not-null constraint",
-                    column.name, table.name
-                );
-                return Err(Error::new(SqlState::NOT_NULL_VIOLATION, message).into());
-            }
-            Value::Null | Value::Integer(_) => {}
-            Value::Text(text) => check_length(text, column)?,
-            // -0 becomes 0, and all NaNs become one, so that values with equal keys are equal.
-            Value::Float(x) => *value = Value::float(*x + 0.0),
-            Value::Real(x) => *x += 0.0,
-            _ if let Some(digits) = column.details.digits => *value = value.fit(digits)?,
-            _ if column.max_length.is_some() => value
-                .parts()
-                .iter()
-                .try_for_each(|part| if let Value::Text(text) = part { check_length(text, column) } else { Ok(()) })?,
-            _ => {}
+    let is_plain = target.generated.is_empty();
+    for (position, (column, value)) in table.columns.iter().zip(&mut row).enumerate() {
+        if is_plain || !table.extras.generated.contains_key(&position) {
+            check_value(table, column, value)?;
         }
+    }
+    for (position, expr) in &target.generated {
+        row[*position] = executor::evaluate(expr, &row, &context())?;
+        check_value(table, &table.columns[*position], &mut row[*position])?;
     }
     for &column in &table.primary_key {
         check_key(table, column, &row)?;
@@ -85,6 +73,31 @@ pub(in super::super) fn check_row<'c>(
         }
     }
     Ok(row)
+}
+
+#[inline]
+fn check_value(table: &Table, column: &Column, value: &mut Value) -> Result<()> {
+    match value {
+        Value::Null if !column.nullable => {
+            let message = format!(
+                "null value in column {:?} of table {:?} violates not-null constraint",
+                column.name, table.name
+            );
+            return Err(Error::new(SqlState::NOT_NULL_VIOLATION, message).into());
+        }
+        Value::Null | Value::Integer(_) => {}
+        Value::Text(text) => check_length(text, column)?,
+        // -0 becomes 0, and all NaNs become one, so that values with equal keys are equal.
+        Value::Float(x) => *value = Value::float(*x + 0.0),
+        Value::Real(x) => *x += 0.0,
+        _ if let Some(digits) = column.details.digits => *value = value.fit(digits)?,
+        _ if column.max_length.is_some() => value
+            .parts()
+            .iter()
+            .try_for_each(|part| if let Value::Text(text) = part { check_length(text, column) } else { Ok(()) })?,
+        _ => {}
+    }
+    Ok(())
 }
 
 #[inline]
@@ -163,7 +176,10 @@ pub(in super::super) fn put_entry(
 
 /// The error for a duplicate key.
 pub(super) fn duplicate(table: &Table, columns: &[usize], row: &Row, name: &str) -> Failure {
-    let names: Vec<&str> = columns.iter().map(|&column| table.columns[column].name.as_str()).collect();
+    let columns = &columns[..columns.len() - usize::from(table.options(name).is_partial)];
+    let hidden = |column: usize| table.extras.generated.get(&column).filter(|_| table.columns[column].dropped);
+    let names: Vec<&str> =
+        columns.iter().map(|&column| hidden(column).unwrap_or(&table.columns[column].name).as_str()).collect();
     let values: Vec<String> = columns.iter().map(|&column| row[column].to_string()).collect();
     let (names, values) = (names.join(", "), values.join(", "));
     let message = format!(

@@ -9,7 +9,9 @@ use std::time::Duration;
 
 use super::super::algebra::Node;
 use super::super::error::{Error, Failure, SqlState};
-use super::super::functions::Caller;
+use super::super::functions::{Caller, Registry};
+use super::super::plan::{Environment, Options};
+use super::super::routine::Called;
 use super::super::settings::Variables;
 use super::super::types::Value;
 use super::batch::Batch;
@@ -38,6 +40,10 @@ pub const STEPS_PER_MILLISECOND: u64 = 1000;
 
 impl Settings {
     pub const UNLIMITED: Self = Self { memory: usize::MAX, temporary: u64::MAX, steps: u64::MAX, timeout: u64::MAX };
+
+    fn most_steps(&self) -> u64 {
+        self.steps.min(self.timeout.saturating_mul(STEPS_PER_MILLISECOND))
+    }
 }
 
 impl Default for Settings {
@@ -56,7 +62,7 @@ pub struct Context<'a> {
     cancelled: Option<&'a AtomicBool>,
     profile: Option<&'a Profile>,
     steps: Cell<u64>,
-    /// The lower of the two limits on steps.
+    /// The lower of the two limits on steps. It is 0 if routines share them, so that only those pay for the shared count.
     most_steps: u64,
     memory: Cell<usize>,
     /// Bytes of temporary files. Shared with the files, which subtract their length when they are dropped.
@@ -67,8 +73,13 @@ pub struct Context<'a> {
     made: Cell<u64>,
     pub(super) memos: RefCell<Memos>,
     variables: Option<&'a Variables>,
+    /// For the statements of routines.
+    functions: Option<&'a Registry>,
+    trigger_depth: u16,
     /// The results of casts of constants and parameters, by the address of the operand.
     pub(super) casts: RefCell<AddressMap<Value>>,
+    /// The sorted positions of known rows, by the address of their node.
+    pub(super) orders: RefCell<AddressMap<Rc<[usize]>>>,
 }
 
 impl<'a> Context<'a> {
@@ -94,14 +105,17 @@ impl<'a> Context<'a> {
             made: Cell::new(0),
             memos: RefCell::default(),
             variables: None,
+            functions: None,
+            trigger_depth: 0,
             casts: RefCell::default(),
+            orders: RefCell::default(),
         }
     }
 
     #[must_use]
     pub fn with_settings(mut self, settings: Settings) -> Self {
         self.settings = settings;
-        self.most_steps = settings.steps.min(settings.timeout.saturating_mul(STEPS_PER_MILLISECOND));
+        self.most_steps = settings.most_steps();
         self
     }
 
@@ -112,8 +126,32 @@ impl<'a> Context<'a> {
         self
     }
 
+    /// Lets expressions call routines. It must follow [`Context::with_settings`].
+    #[must_use]
+    pub(in crate::sql) fn with_functions(mut self, functions: &'a Registry) -> Self {
+        self.functions = Some(functions);
+        if let Some(run) = &functions.run {
+            (self.most_steps, self.trigger_depth) = (0, run.trigger_depth());
+        }
+        self
+    }
+
     pub(super) fn caller(&self) -> Caller<'a> {
-        self.txn.map_or(Caller::PLANNER, |txn| Caller::new(txn, self.variables))
+        let mut caller = self.txn.map_or(Caller::PLANNER, |txn| Caller::new(txn, self.variables));
+        caller.trigger_depth = self.trigger_depth;
+        caller
+    }
+
+    /// The results of a routine.
+    pub(super) fn call(&self, called: &Called, args: Vec<Value>) -> Result<Vec<Value>, Failure> {
+        let error = || Error::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, "a routine can only run in a statement");
+        let (txn, functions) = self.txn.zip(self.functions).ok_or_else(error)?;
+        let options = Options { settings: self.settings, ..self.variables.map(Variables::options).unwrap_or_default() };
+        called.evaluate(
+            args,
+            txn,
+            Environment { functions, options, variables: self.variables, spill: self.spill, clock: None },
+        )
     }
 
     /// Without a spill, operators that exceed the memory limit fail.
@@ -174,10 +212,10 @@ impl<'a> Context<'a> {
 
     /// Counts steps. Fails when they exceed the limit or the statement was cancelled.
     #[inline]
-    pub(super) fn step(&self, count: usize) -> Result<(), Failure> {
+    pub(in crate::sql) fn step(&self, count: usize) -> Result<(), Failure> {
         let steps = self.steps.get().saturating_add(count as u64);
         self.steps.set(steps);
-        if steps > self.most_steps {
+        if steps > self.most_steps && !self.shares_steps(count) {
             return Err(self.too_many_steps());
         }
         if self.cancelled.is_some_and(|cancelled| cancelled.load(Ordering::Relaxed)) {
@@ -186,13 +224,21 @@ impl<'a> Context<'a> {
         Ok(())
     }
 
+    /// Counts steps for a statement with routines. Returns false for any other, and beyond the limit.
+    #[cold]
+    fn shares_steps(&self, count: usize) -> bool {
+        let run = self.functions.and_then(|functions| functions.run.as_ref());
+        run.is_some_and(|run| run.add_steps(count as u64) <= self.settings.most_steps())
+    }
+
     #[cold]
     fn too_many_steps(&self) -> Failure {
         let Settings { steps, timeout, .. } = self.settings;
-        let (message, hint) = if self.most_steps == steps {
+        let most = self.settings.most_steps();
+        let (message, hint) = if most == steps {
             (format!("the statement exceeded its limit of {steps} steps"), "raise max_steps, or process fewer rows")
         } else {
-            let message = format!("the statement exceeded its timeout of {timeout} ms ({} steps)", self.most_steps);
+            let message = format!("the statement exceeded its timeout of {timeout} ms ({most} steps)");
             (message, "raise statement_timeout, or process fewer rows")
         };
         Error::new(SqlState::QUERY_CANCELED, message).with_hint(hint).into()

@@ -7,6 +7,7 @@ use hashbrown::hash_map::Entry;
 use super::super::algebra::{Binary, Expr, Is, Unary};
 use super::super::error::{Error, Failure, SqlState};
 use super::super::functions::Function;
+use super::super::routine::Called;
 use super::super::types::{DataType, Value};
 use super::arithmetic::{and, binary, comparison, integers, is_comparison, or, unary};
 use super::like::like;
@@ -104,6 +105,7 @@ impl<'e> Env<'e> {
                 }
                 Value::Null
             }
+            Expr::Call(Function::Routine(called), args) => self.routine(called, args, row)?,
             Expr::Call(function, args) => {
                 let call = |args: &[&Value]| function.call_for(self.ctx.caller(), args);
                 match args.as_slice() {
@@ -119,6 +121,12 @@ impl<'e> Env<'e> {
             // The remaining kinds are conditions; `truth` handles each of them.
             condition => self.truth(condition, row)?.map_or(Value::Null, Value::Boolean),
         })
+    }
+
+    #[inline(never)]
+    fn routine(self, called: &Called, args: &[Expr], row: Tuple<'_>) -> Result<Value, Failure> {
+        let args = args.iter().map(|arg| self.evaluate(arg, row)).collect::<Result<_, _>>()?;
+        Ok(self.ctx.call(called, args)?.pop().into())
     }
 
     #[inline(never)]

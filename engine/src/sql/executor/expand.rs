@@ -2,7 +2,7 @@
 
 use super::super::algebra::Expr;
 use super::super::error::Failure;
-use super::super::functions::Values;
+use super::super::functions::{Function, Values};
 use super::super::types::Value;
 use super::batch::Batch;
 use super::evaluate::{Env, Tuple};
@@ -28,6 +28,9 @@ fn start(call: &Expr, row: &[Value], env: Env<'_>) -> Result<Values, Failure> {
     // The optimizer turns a call with a NULL into a constant.
     let Expr::Call(function, args) = call else { return Ok(Box::new(std::iter::empty())) };
     let args = args.iter().map(|arg| env.evaluate(arg, Tuple::of(row))).collect::<Result<Vec<_>, _>>()?;
+    if let Function::Routine(called) = function {
+        return Ok(Box::new(env.ctx.call(called, args)?.into_iter().map(Ok)));
+    }
     function.rows(env.ctx.caller(), &args.iter().collect::<Vec<_>>())
 }
 

@@ -36,6 +36,7 @@ mod lock;
 mod lookup_join;
 mod merge_join;
 mod pile;
+mod probe;
 mod row;
 mod scan;
 mod screen;
@@ -215,7 +216,10 @@ fn build<'a>(node: &'a Node, ctx: &'a Context<'a>, depth: usize) -> Result<Boxed
         Node::Values { rows, width } => Box::new(row::Values::new(ctx, rows, *width)),
         Node::Rows { rows, width } => Box::new(row::Known::new(ctx, rows, *width)),
         Node::Scan(scan) => Box::new(scan::Scan::new(ctx, scan)?),
-        Node::Filter { input, predicate } => Box::new(row::Filter::new(ctx, below(input)?, predicate)),
+        Node::Filter { input, predicate } => {
+            let input = probe::Probe::boxed(ctx, input, predicate).map_or_else(|| below(input), Ok)?;
+            Box::new(row::Filter::new(ctx, input, predicate))
+        }
         Node::Project { input, exprs } => Box::new(row::Project::new(ctx, below(input)?, exprs)),
         Node::Number { input, partition } => Box::new(row::Number::new(ctx, below(input)?, partition, node.width())),
         Node::Window { input, calls } => Surplus::boxed(window::Windows::new(ctx, below(input)?, calls, node.width())),

@@ -14,6 +14,8 @@ pub(in crate::sql) struct Caller<'a> {
     txn: Option<&'a dyn Transaction>,
     variables: Option<&'a Variables>,
     has_zone: bool,
+    /// How many triggers are running.
+    pub trigger_depth: u16,
 }
 
 fn no_session() -> Error {
@@ -22,12 +24,12 @@ fn no_session() -> Error {
 
 impl<'a> Caller<'a> {
     /// Knows nothing, because a plan serves all sessions.
-    pub const PLANNER: Self = Self { txn: None, variables: None, has_zone: false };
+    pub const PLANNER: Self = Self { txn: None, variables: None, has_zone: false, trigger_depth: 0 };
     /// Has no session, and the time zone UTC.
     pub const ANYBODY: Self = Self { has_zone: true, ..Self::PLANNER };
 
     pub fn new(txn: &'a dyn Transaction, variables: Option<&'a Variables>) -> Self {
-        Self { txn: Some(txn), variables, has_zone: true }
+        Self { txn: Some(txn), variables, has_zone: true, trigger_depth: 0 }
     }
 
     pub fn txn(self) -> Result<&'a dyn Transaction, Error> {
@@ -35,7 +37,25 @@ impl<'a> Caller<'a> {
     }
 
     pub fn catalog(self) -> Result<Catalog<'a>, Error> {
-        self.txn().map(Catalog::new)
+        self.txn().map(|txn| Catalog::of_session(txn, self.variables))
+    }
+
+    /// The settings, with what the statement has set so far.
+    pub fn variables(self) -> Result<Variables, Error> {
+        let mut variables = self.txn().map(|_| self.variables.cloned().unwrap_or_default())?;
+        variables
+            .inputs()
+            .map(Inputs::settings)
+            .unwrap_or_default()
+            .iter()
+            .try_for_each(|setting| variables.set(setting))?;
+        Ok(variables)
+    }
+
+    /// `None` if there is no such setting, or no session.
+    pub fn setting(self, name: &str) -> Option<String> {
+        let (variables, modes) = (self.variables().ok()?, self.txn?.modes());
+        variables.show(&name.to_ascii_lowercase(), modes).ok().map(|(_, value)| value)
     }
 
     pub fn inputs(self) -> Result<&'a Inputs, Error> {

@@ -14,13 +14,17 @@ mod bytes;
 mod caller;
 mod collected;
 mod decimal;
+mod extensions;
 mod format;
 mod general;
 mod json;
+mod network;
 mod numeric;
 mod pattern;
 mod regexp;
 mod registry;
+mod routine;
+mod search;
 mod session;
 mod system;
 mod table;
@@ -34,6 +38,7 @@ use std::sync::Arc;
 use super::catalog::Listing;
 use super::error::{Error, Failure, SqlState};
 use super::locking;
+use super::routine::Called;
 use super::types::{DataType, Value};
 use crate::mvcc::Claims;
 
@@ -41,6 +46,7 @@ pub(in crate::sql) use aggregate::names as aggregate_names;
 pub use aggregate::{AggregateFunction, AggregateResolved, aggregate, is_aggregate};
 pub(in crate::sql) use bytes::parse as parse_bytes;
 pub(in crate::sql) use caller::Caller;
+pub(in crate::sql) use registry::is_built_in;
 pub use registry::{Registry, scalar};
 use table::functions;
 pub use text::MAX_TEXT;
@@ -56,7 +62,7 @@ pub(in crate::sql) type Values = Box<dyn Iterator<Item = Result<Value, Error>>>;
 enum Code {
     Plain(Call),
     /// Also reads the system catalog.
-    Catalog(fn(&Listing, &[&Value]) -> Result<Value, Error>),
+    Catalog(fn(&Listing, Caller<'_>, &[&Value]) -> Result<Value, Failure>),
     /// Uses the locks of the session.
     Session(fn(&mut Claims, &[&Value]) -> Value),
     /// Depends on the session or its transaction.
@@ -138,7 +144,7 @@ impl Scalar {
         name: &'static str,
         arguments: &'static [Argument],
         result: DataType,
-        call: fn(&Listing, &[&Value]) -> Result<Value, Error>,
+        call: fn(&Listing, Caller<'_>, &[&Value]) -> Result<Value, Failure>,
     ) -> Self {
         Self::of(name, arguments, None, Output::Is(result), Code::Catalog(call))
     }
@@ -198,14 +204,18 @@ impl Scalar {
     }
 
     fn call(&self, listing: Option<&Listing>, args: &[&Value]) -> Result<Value, Error> {
-        match (self.code, listing) {
-            (Code::Plain(call), _) => call(args),
-            (Code::Catalog(call), Some(listing)) => call(listing, args),
-            (Code::Session(_) | Code::Caller(_) | Code::Rows(_), _) => {
+        match self.code {
+            Code::Plain(call) => call(args),
+            // Outside of a statement there is nothing in the catalog, and no storage that could fail.
+            Code::Catalog(call) => {
+                call(listing.unwrap_or(&Listing::default()), Caller::ANYBODY, args).map_err(|failure| match failure {
+                    Failure::Sql(error) => error,
+                    Failure::Storage(error) => Error::new(SqlState::INTERNAL_ERROR, error.to_string()),
+                })
+            }
+            Code::Session(_) | Code::Caller(_) | Code::Rows(_) => {
                 Err(Error::unsupported(format!("{} in this place", self.name)))
             }
-            // Outside of a statement there is nothing in the catalog.
-            (Code::Catalog(call), None) => call(&Listing::default(), args),
         }
     }
 
@@ -292,6 +302,8 @@ pub enum Function {
     /// A function that reads the system catalog, and the catalog as it was when the statement was planned.
     Catalog(&'static Scalar, Arc<Listing>),
     Window(Arc<window::Window>),
+    /// A function from CREATE FUNCTION. Only the executor can call it.
+    Routine(Arc<Called>),
 }
 
 /// The signature that a call resolved to.
@@ -308,6 +320,7 @@ impl Function {
     pub fn name(&self) -> &'static str {
         match self {
             Self::Coalesce => "coalesce",
+            Self::Routine(_) => "a routine",
             Self::Window(window) => window.function.name(),
             Self::Scalar(scalar) | Self::Catalog(scalar, _) => scalar.name,
         }
@@ -323,9 +336,16 @@ impl Function {
         matches!(self, Self::Scalar(Scalar { code: Code::Catalog(_), .. }))
     }
 
+    /// Whether the result depends on nothing but the arguments.
+    pub(in crate::sql) fn is_plain(&self) -> bool {
+        matches!(self, Self::Routine(called) if called.is_immutable())
+            || matches!(self, Self::Coalesce | Self::Scalar(Scalar { code: Code::Plain(_), .. }))
+    }
+
     /// Whether it matters how often the function is called.
     pub(in crate::sql) fn has_effects(&self) -> bool {
         matches!(self, Self::Scalar(Scalar { has_effects: true, .. }))
+            || matches!(self, Self::Routine(called) if called.is_volatile())
     }
 
     /// Whether a statement that calls the function may have to run again, for locks or for values of a sequence.
@@ -336,6 +356,7 @@ impl Function {
     /// Whether the function needs [`Function::rows`].
     pub(in crate::sql) fn returns_rows(&self) -> bool {
         matches!(self, Self::Scalar(Scalar { code: Code::Rows(_), .. }))
+            || matches!(self, Self::Routine(called) if called.gives_rows)
     }
 
     /// Whether an argument can have any type, so that the function can only use its text.
@@ -353,6 +374,9 @@ impl Function {
             Self::Scalar(Scalar { code: Code::Caller(call), .. }) if !self.is_null_for(args) => call(caller, args),
             Self::Scalar(Scalar { code: Code::Session(call), .. }) if !self.is_null_for(args) => {
                 Ok(call(&mut *locking::claims(caller.txn()?)?, args))
+            }
+            Self::Catalog(Scalar { code: Code::Catalog(call), .. }, listing) if !self.is_null_for(args) => {
+                call(listing, caller, args)
             }
             _ => Ok(self.call(args)?),
         }
@@ -374,9 +398,11 @@ impl Function {
 
     /// Whether the function never fails, whatever the values of its arguments are.
     pub fn is_total(&self) -> bool {
-        const TOTAL: [&str; 33] = [
+        const TOTAL: [&str; 35] = [
             "= ANY",
             "now",
+            "current_schema",
+            "current_schemas",
             "current_date",
             "current_timestamp",
             "col_description",
@@ -411,7 +437,7 @@ impl Function {
         ];
         match self {
             Self::Coalesce => true,
-            Self::Window(_) => false,
+            Self::Window(_) | Self::Routine(_) => false,
             Self::Scalar(scalar) | Self::Catalog(scalar, _) => TOTAL.contains(&scalar.name) && scalar.is_built_in(),
         }
     }
@@ -432,6 +458,7 @@ impl Function {
             }
             _ if self.is_null_for(args) => Ok(Value::Null),
             Self::Scalar(scalar) => scalar.call(None, args),
+            Self::Routine(_) => Err(Error::unsupported("a routine in this place")),
             Self::Window(_) => {
                 Err(Error::new(SqlState::WINDOWING_ERROR, "a window function is not allowed in this place"))
             }
@@ -445,6 +472,7 @@ impl PartialEq for Function {
         match (self, other) {
             (Self::Coalesce, Self::Coalesce) => true,
             (Self::Window(a), Self::Window(b)) => a == b,
+            (Self::Routine(a), Self::Routine(b)) => a == b,
             // A statement has only one listing of the catalog.
             (Self::Scalar(a), Self::Scalar(b)) | (Self::Catalog(a, _), Self::Catalog(b, _)) => std::ptr::eq(*a, *b),
             _ => false,
@@ -454,7 +482,7 @@ impl PartialEq for Function {
 
 impl fmt::Debug for Function {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.name())
+        f.write_str(if let Self::Routine(called) = self { &called.name } else { self.name() })
     }
 }
 

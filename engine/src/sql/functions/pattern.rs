@@ -257,7 +257,7 @@ fn class(chars: &mut Peekable<Chars<'_>>, flags: Flags, translated: &mut String)
         match chars.peek() {
             None => return Err("a bracket is not closed".to_string()),
             Some(']') if !first => break,
-            Some(_) => member(chars, translated)?,
+            Some(_) => member(chars, flags, translated)?,
         }
         first = false;
     }
@@ -267,12 +267,13 @@ fn class(chars: &mut Peekable<Chars<'_>>, flags: Flags, translated: &mut String)
 }
 
 /// Translates one member of a bracket expression: a class, a character or a range.
-fn member(chars: &mut Peekable<Chars<'_>>, translated: &mut String) -> Result<(), String> {
+fn member(chars: &mut Peekable<Chars<'_>>, flags: Flags, translated: &mut String) -> Result<(), String> {
     let mut ahead = chars.clone();
     match (ahead.next(), ahead.next()) {
         (Some('['), Some(':')) => {
             let name = named(chars, ':')?;
-            translated.push_str(&posix(&name)?);
+            let is_any_letter = flags.is_insensitive && (name == "upper" || name == "lower");
+            translated.push_str(&posix(if is_any_letter { "alpha" } else { &name })?);
             return Ok(());
         }
         (Some('\\'), Some('d' | 's' | 'w')) => {

@@ -1,17 +1,23 @@
 //! Finds the function for a call.
 
+use std::collections::BTreeSet;
+use std::sync::{Arc, LazyLock};
+
 use super::super::error::{Error, SqlState};
+use super::super::routine::Run;
 use super::super::types::DataType;
 use super::super::{catalog, locking};
 use super::{
-    Argument, Resolved, Scalar, array, bytes, collected, decimal, format, general, is_aggregate, json, numeric,
-    pattern, regexp, session, system, text, time,
+    Argument, Resolved, Scalar, array, bytes, collected, decimal, extensions, format, general, is_aggregate, json,
+    network, numeric, pattern, regexp, search, session, system, text, time,
 };
 
 /// The built-in functions, and those that an embedding program has added.
 #[derive(Clone, Default)]
 pub struct Registry {
     added: Vec<&'static Scalar>,
+    /// A statement that calls routines has its own copy of the registry, with their state.
+    pub(in crate::sql) run: Option<Arc<Run>>,
 }
 
 static BUILT_IN: &[&[Scalar]] = &[
@@ -37,10 +43,23 @@ static REPLACEABLE: &[&[Scalar]] = &[
     array::FUNCTIONS,
     collected::FUNCTIONS,
     session::FUNCTIONS,
+    super::routine::FUNCTIONS,
     locking::advisory::FUNCTIONS,
+    search::FUNCTIONS,
+    network::FUNCTIONS,
+    extensions::citext::FUNCTIONS,
+    extensions::crypto::FUNCTIONS,
+    extensions::ltree::FUNCTIONS,
+    extensions::trigram::FUNCTIONS,
+    extensions::unaccent::FUNCTIONS,
+    extensions::uuid::FUNCTIONS,
 ];
 
 impl Registry {
+    pub(in crate::sql) fn with_run(&self, run: Arc<Run>) -> Self {
+        Self { added: self.added.clone(), run: Some(run) }
+    }
+
     /// Adds a function. Fails (42723) if one with the same name and parameters exists, or an aggregate with the name.
     pub fn add(&mut self, function: &'static Scalar) -> Result<(), Error> {
         let same = |other: &'static Scalar| other.arguments == function.arguments && other.rest == function.rest;
@@ -99,4 +118,14 @@ impl Registry {
 /// Resolves a call of a built-in function: see [`Registry::scalar`].
 pub fn scalar(name: &str, types: &[Option<DataType>]) -> Result<Resolved, Error> {
     Registry::default().scalar(name, types)
+}
+
+/// Whether a name is that of an operator, or of a built-in function of any kind.
+pub(in crate::sql) fn is_built_in(name: &str) -> bool {
+    const OF_BINDER: [&str; 5] = ["date", "enum_first", "enum_last", "enum_range", super::super::ast::FIELD];
+    static NAMES: LazyLock<BTreeSet<&str>> = LazyLock::new(|| Registry::default().names().chain(OF_BINDER).collect());
+    NAMES.contains(name)
+        || !name.contains(char::is_alphanumeric)
+        || super::super::binder::is_aggregate(name)
+        || super::window::WindowFunction::named(name).is_some()
 }

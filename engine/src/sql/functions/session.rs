@@ -1,7 +1,9 @@
 //! Functions whose results come from the session or the catalog: random values, sequences and enums.
 
+use super::super::catalog::Privilege;
 use super::super::error::{Error, Failure, SqlState};
 use super::super::sequence::{Position, Sequence};
+use super::super::settings::Setting;
 use super::super::types::{Interval, Value};
 use super::{Caller, Scalar, functions};
 
@@ -14,13 +16,25 @@ pub(super) static FUNCTIONS: &[Scalar] = functions! {
     "clock_timestamp"[caller]() -> TimestampTz = caller.inputs()?.statement_time()?;
     "nextval"[caller](name: Text) -> Integer, with_effects = caller.inputs()?.next_value(to_change(name, caller)?)?;
     "setval"[caller](name: Text, last: Integer) -> Integer, with_effects =
-        caller.inputs()?.set_value(to_change(name, caller)?, Position { last, is_used: true })?;
+        caller.inputs()?.set_value(to_set(name, caller)?, Position { last, is_used: true })?;
     "setval"[caller](name: Text, last: Integer, is_used: Boolean) -> Integer, with_effects =
-        caller.inputs()?.set_value(to_change(name, caller)?, Position { last, is_used })?;
+        caller.inputs()?.set_value(to_set(name, caller)?, Position { last, is_used })?;
     "currval"[caller](name: Text) -> Integer, with_effects =
         caller.inputs()?.current_value(Some(&caller.catalog()?.sequence(name)?))?;
     "lastval"[caller]() -> Integer, with_effects = caller.inputs()?.current_value(None)?;
     "pg_get_serial_sequence"[caller](table: Text, column: Text) -> Text = caller.catalog()?.sequence_of(table, column)?;
+    "current_setting"[caller](name: Text) -> Text = setting(caller, name, false)?;
+    "current_setting"[caller](name: Text, is_optional: Boolean) -> Text = setting(caller, name, is_optional)?;
+    "set_config"[caller](name: Text, value: Text, local: Boolean) -> Text, with_effects =
+        set(caller, name, value, local)?;
+    "current_schema"[caller]() -> Text = caller.catalog()?.schemas()?.into_iter().next();
+    "current_schemas"[caller](with_implicit: Boolean) -> Texts = {
+        let implicit = with_implicit.then(|| "pg_catalog".to_string());
+        implicit.into_iter().chain(caller.catalog()?.schemas()?).map(Value::from).collect::<Vec<_>>()
+    };
+    "current_user"[caller]() -> Text = caller.catalog()?.user()?.name;
+    "current_role"[caller]() -> Text = caller.catalog()?.user()?.name;
+    "session_user"[caller]() -> Text = caller.catalog()?.session_user()?.name;
     // The binder calls the rest. A name with a space cannot be that of a program's function.
     "in local time"[caller](value: Common) -> Common = value.shown_in(caller.zone()?);
     "with digits"(value: Common, precision: Integer, scale: Integer) -> Common =
@@ -35,6 +49,8 @@ pub(super) static FUNCTIONS: &[Scalar] = functions! {
         if is_short { i64::from(n as i16) } else { i64::from(n) }
     };
     "time part"(of: Interval) -> Interval = Interval { micros: of.micros, ..Interval::default() };
+    "last value"[caller](name: Text) -> Integer = position(caller, name)?.last;
+    "is called"[caller](name: Text) -> Boolean = position(caller, name)?.is_used;
     "round float"(x: Float) -> Float = x.round_ties_even();
     "check domain"(value: Common, holds: Any, name: Any) -> Common, with_nulls = check_domain(value, holds, name)?;
 };
@@ -52,7 +68,18 @@ fn to_change(name: &str, caller: Caller<'_>) -> Result<Sequence, Failure> {
             Error::new(SqlState::READ_ONLY_TRANSACTION, "cannot change a sequence in a read-only transaction").into()
         );
     }
-    caller.catalog()?.sequence(name)
+    let catalog = caller.catalog()?;
+    let sequence = catalog.sequence(name)?;
+    // Whoever may insert into a table may use the sequences of its columns.
+    if !sequence.owner.map_or(Ok(false), |(table, _)| catalog.permits(&catalog.user()?, Privilege::Insert, table))? {
+        catalog.require(Privilege::Usage, sequence.id, &sequence.name)?;
+    }
+    Ok(sequence)
+}
+
+fn to_set(name: &str, caller: Caller<'_>) -> Result<Sequence, Failure> {
+    let sequence = to_change(name, caller)?;
+    caller.catalog()?.require(Privilege::Update, sequence.id, &sequence.name).map(|()| sequence)
 }
 
 fn check_domain(value: &Value, holds: &Value, name: &Value) -> Result<Value, Error> {
@@ -61,4 +88,22 @@ fn check_domain(value: &Value, holds: &Value, name: &Value) -> Result<Value, Err
         Value::Boolean(false) => Err(Error::new(state, format!("{value} is not a value of the domain \"{name}\""))),
         _ => Ok(value.clone()),
     }
+}
+
+fn position(caller: Caller<'_>, name: &str) -> Result<Position, Failure> {
+    caller.inputs()?.position(&caller.catalog()?.sequence(name)?, caller.txn()?)
+}
+
+fn setting(caller: Caller<'_>, name: &str, is_optional: bool) -> Result<Option<String>, Error> {
+    match caller.txn().map(|_| caller.setting(name))? {
+        None if !is_optional => Err(Error::new(SqlState::UNDEFINED_OBJECT, format!("there is no setting {name:?}"))),
+        found => Ok(found),
+    }
+}
+
+fn set(caller: Caller<'_>, name: &str, value: &str, local: bool) -> Result<Option<String>, Error> {
+    let setting = Setting { name: Some(name.to_ascii_lowercase()), value: Some(value.into()), local };
+    caller.variables()?.set(&setting)?;
+    caller.inputs()?.set(setting);
+    Ok(caller.setting(name))
 }

@@ -2,20 +2,18 @@
 //! `catalog::system::lookup`.
 
 use super::super::error::Error;
-use super::super::types::{DataType, Element, Value};
+use super::super::types::{DataType, Value};
 use super::{Argument, Output, Scalar, mismatch};
 
 const INTEGER: Argument = Argument::INTEGER;
 const TEXT: Argument = Argument::TEXT;
 const BOOLEAN: Argument = Argument::BOOLEAN;
 const ANY: Argument = Argument::Any;
-const TEXTS: DataType = DataType::Array(Element::Text);
 
 pub(super) static FUNCTIONS: &[Scalar] = &[
     // All schemas that can have these are in the search path.
     Scalar::new("pg_collation_is_visible", &[INTEGER], DataType::Boolean, yes),
     Scalar::new("pg_conversion_is_visible", &[INTEGER], DataType::Boolean, yes),
-    Scalar::new("pg_function_is_visible", &[INTEGER], DataType::Boolean, yes),
     Scalar::new("pg_opclass_is_visible", &[INTEGER], DataType::Boolean, yes),
     Scalar::new("pg_operator_is_visible", &[INTEGER], DataType::Boolean, yes),
     Scalar::new("pg_opfamily_is_visible", &[INTEGER], DataType::Boolean, yes),
@@ -24,28 +22,18 @@ pub(super) static FUNCTIONS: &[Scalar] = &[
     Scalar::new("pg_ts_dict_is_visible", &[INTEGER], DataType::Boolean, yes),
     Scalar::new("pg_ts_parser_is_visible", &[INTEGER], DataType::Boolean, yes),
     Scalar::new("pg_ts_template_is_visible", &[INTEGER], DataType::Boolean, yes),
-    Scalar::new("pg_type_is_visible", &[INTEGER], DataType::Boolean, yes),
     Scalar::new("pg_relation_is_publishable", &[ANY], DataType::Boolean, yes),
-    // The only user may do everything.
-    Scalar::new("has_any_column_privilege", &[ANY, TEXT], DataType::Boolean, yes),
-    Scalar::new("has_column_privilege", &[ANY, ANY, TEXT], DataType::Boolean, yes),
-    Scalar::new("has_database_privilege", &[ANY, TEXT], DataType::Boolean, yes),
-    Scalar::new("has_function_privilege", &[ANY, TEXT], DataType::Boolean, yes),
-    Scalar::new("has_schema_privilege", &[ANY, TEXT], DataType::Boolean, yes),
-    Scalar::new("has_schema_privilege", &[ANY, ANY, TEXT], DataType::Boolean, yes),
-    Scalar::new("has_table_privilege", &[ANY, TEXT], DataType::Boolean, yes),
-    Scalar::new("has_table_privilege", &[ANY, ANY, TEXT], DataType::Boolean, yes),
-    Scalar::new("pg_has_role", &[ANY, TEXT], DataType::Boolean, yes),
-    Scalar::new("pg_has_role", &[ANY, ANY, TEXT], DataType::Boolean, yes),
-    Scalar::new("pg_get_userbyid", &[INTEGER], DataType::Text, |_| Ok("orrery".into())),
     Scalar::new("pg_encoding_to_char", &[INTEGER], DataType::Text, |_| Ok("UTF8".into())),
+    Scalar::new("pg_char_to_encoding", &[TEXT], DataType::Int4, |args| {
+        Ok(if matches!(args, [Value::Text(name)] if name.replace('-', "").eq_ignore_ascii_case("utf8")) {
+            6
+        } else {
+            -1
+        }
+        .into())
+    }),
     Scalar::new("getdatabaseencoding", &[], DataType::Text, |_| Ok("UTF8".into())),
-    // Expressions are stored as SQL text, so there is nothing to decompile.
-    Scalar::new("pg_get_expr", &[TEXT, INTEGER], DataType::Text, first),
-    Scalar::new("pg_get_expr", &[TEXT, INTEGER, BOOLEAN], DataType::Text, first),
     // Features that Orrery lacks, and sizes, which it does not count.
-    Scalar::new("col_description", &[INTEGER, INTEGER], DataType::Text, none),
-    Scalar::new("obj_description", &[ANY, TEXT], DataType::Text, none),
     Scalar::new("shobj_description", &[INTEGER, TEXT], DataType::Text, none),
     Scalar::new("pg_database_size", &[ANY], DataType::Integer, none),
     Scalar::new("pg_indexes_size", &[ANY], DataType::Integer, none),
@@ -53,27 +41,17 @@ pub(super) static FUNCTIONS: &[Scalar] = &[
     Scalar::new("pg_table_size", &[ANY], DataType::Integer, none),
     Scalar::new("pg_tablespace_size", &[ANY], DataType::Integer, none),
     Scalar::new("pg_total_relation_size", &[ANY], DataType::Integer, none),
-    Scalar::new("pg_size_pretty", &[INTEGER], DataType::Text, size),
+    Scalar::new("pg_size_pretty", &[Argument::FLOAT], DataType::Text, size),
     Scalar::new("pg_get_function_sqlbody", &[INTEGER], DataType::Text, none),
     Scalar::new("pg_get_partition_constraintdef", &[INTEGER], DataType::Text, none),
     Scalar::new("pg_get_partkeydef", &[INTEGER], DataType::Text, none),
     Scalar::new("pg_get_ruledef", &[INTEGER, BOOLEAN], DataType::Text, none),
     Scalar::new("pg_get_statisticsobjdef_columns", &[INTEGER], DataType::Text, none),
-    Scalar::new("pg_get_triggerdef", &[INTEGER, BOOLEAN], DataType::Text, none),
     Scalar::new("pg_partition_ancestors", &[ANY], DataType::Integer, none),
     Scalar::new("pg_tablespace_location", &[INTEGER], DataType::Text, |_| Ok("".into())),
     Scalar::new("pg_is_in_recovery", &[], DataType::Boolean, |_| Ok(false.into())),
-    Scalar::new("current_schema", &[], DataType::Text, |_| Ok("public".into())),
-    // The argument asks for the schemas that are searched without being named.
-    Scalar::new("current_schemas", &[BOOLEAN], TEXTS, |args| match args {
-        [Value::Boolean(true)] => Value::from("{pg_catalog,public}").cast(TEXTS),
-        _ => Value::from("{public}").cast(TEXTS),
-    }),
     Scalar::new("current_database", &[], DataType::Text, |_| Ok("orrery".into())),
     Scalar::new("current_catalog", &[], DataType::Text, |_| Ok("orrery".into())),
-    Scalar::new("current_role", &[], DataType::Text, |_| Ok("orrery".into())),
-    Scalar::new("current_user", &[], DataType::Text, |_| Ok("orrery".into())),
-    Scalar::new("session_user", &[], DataType::Text, |_| Ok("orrery".into())),
     // `&`, `|` and `#`.
     Scalar::new("int8and", &[INTEGER, INTEGER], DataType::Integer, |args| bits(args, |a, b| a & b)),
     Scalar::new("int8or", &[INTEGER, INTEGER], DataType::Integer, |args| bits(args, |a, b| a | b)),
@@ -94,10 +72,6 @@ fn none(_: &[&Value]) -> Result<Value, Error> {
     Ok(Value::Null)
 }
 
-fn first(args: &[&Value]) -> Result<Value, Error> {
-    args.first().map(|value| (*value).clone()).ok_or_else(|| mismatch("pg_get_expr", args))
-}
-
 fn bits(args: &[&Value], operator: fn(i64, i64) -> i64) -> Result<Value, Error> {
     match args {
         [Value::Integer(a), Value::Integer(b)] => Ok(Value::Integer(operator(*a, *b))),
@@ -107,8 +81,8 @@ fn bits(args: &[&Value], operator: fn(i64, i64) -> i64) -> Result<Value, Error> 
 
 /// A number of bytes in the largest unit that leaves at least ten of it, as PostgreSQL shows it.
 fn size(args: &[&Value]) -> Result<Value, Error> {
-    let [Value::Integer(bytes)] = args else { return Err(mismatch("pg_size_pretty", args)) };
-    let mut size = *bytes as f64;
+    let [Value::Float(bytes)] = args else { return Err(mismatch("pg_size_pretty", args)) };
+    let mut size = *bytes;
     for unit in ["bytes", "kB", "MB", "GB", "TB"] {
         if size.abs() < 10_240.0 {
             return Ok(format!("{:.0} {unit}", size.round()).into());

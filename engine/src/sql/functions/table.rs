@@ -49,6 +49,7 @@ macro_rules! functions {
     (@type Texts) => { $crate::sql::types::DataType::Array($crate::sql::types::Element::Text) };
     (@type Int4s) => { $crate::sql::types::DataType::Array($crate::sql::types::Element::Int4) };
     (@type Integers) => { $crate::sql::types::DataType::Array($crate::sql::types::Element::Integer) };
+    (@type Floats) => { $crate::sql::types::DataType::Array($crate::sql::types::Element::Float) };
     (@type $kind:ident) => { $crate::sql::types::DataType::$kind };
     (@take Any $arg:ident) => { Some(*$arg) };
     (@take Common $arg:ident) => { Some(*$arg) };
@@ -60,7 +61,19 @@ macro_rules! functions {
     (@take Json $arg:ident) => { functions!(@borrow Json $arg).map(|content| &**content) };
     (@take Jsonb $arg:ident) => { functions!(@borrow Jsonb $arg).map(|content| &**content) };
     (@take Numeric $arg:ident) => { functions!(@borrow Numeric $arg) };
+    (@take Floats $arg:ident) => { functions!(@take Array $arg) };
+    (@take TsVector $arg:ident) => { functions!(@special TsVector $arg) };
+    (@take TsQuery $arg:ident) => { functions!(@special TsQuery $arg) };
+    (@take Inet $arg:ident) => { functions!(@special Inet $arg) };
+    (@take Cidr $arg:ident) => { functions!(@special Cidr $arg) };
+    (@take CiText $arg:ident) => { functions!(@special CiText $arg) };
+    (@take Ltree $arg:ident) => { functions!(@special Ltree $arg) };
     (@take $kind:ident $arg:ident) => { functions!(@borrow $kind $arg).copied() };
+    (@special $kind:ident $arg:ident) => {
+        functions!(@borrow Special $arg).and_then(|special| {
+            if let $crate::sql::types::special::Special::$kind(content) = &**special { Some(content) } else { None }
+        })
+    };
     (@borrow $kind:ident $arg:ident) => {
         if let $crate::sql::types::Value::$kind(content) = $arg { Some(content) } else { None }
     };

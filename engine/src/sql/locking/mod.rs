@@ -18,11 +18,12 @@ pub(crate) use locker::{Locker, Next, lost};
 
 use super::algebra::{RowLock, Wait};
 use super::ast::LockTables;
-use super::catalog::{Catalog, object_key};
+use super::catalog::{Catalog, Privilege, object_key};
 use super::error::{Error, Failure, SqlState};
 use super::output::Output;
 use super::schema::Table;
 use super::schema::keys::RowKey;
+use super::settings::Variables;
 use crate::locks::{Lock, Mode};
 use crate::mvcc::{Claims, Isolation, Transaction};
 
@@ -100,14 +101,26 @@ pub(super) fn lock_row(txn: &dyn Transaction, lock: &RowLock, key: &RowKey) -> R
 }
 
 /// LOCK TABLE.
-pub(super) fn lock_tables(statement: &LockTables, txn: &dyn Transaction) -> Result<Output, Failure> {
-    if claims(txn)?.attempt.known.is_alone {
+pub(super) fn lock_tables(
+    statement: &LockTables,
+    txn: &dyn Transaction,
+    variables: Option<&Variables>,
+    is_in_routine: bool,
+) -> Result<Output, Failure> {
+    if claims(txn)?.attempt.known.is_alone && !is_in_routine {
         let error = Error::new(SqlState::NO_ACTIVE_TRANSACTION, "LOCK TABLE needs a transaction");
         return Err(error.with_hint("write BEGIN first, because the lock ends with the transaction").into());
     }
     claims(txn)?.implicit = true;
     for name in &statement.tables {
-        let key = object_key(&Catalog::new(txn).must_table(name)?.name);
+        let catalog = Catalog::of_session(txn, variables);
+        let table = catalog.must_table(name)?;
+        catalog.require(
+            if statement.mode == Mode::AccessShare { Privilege::Select } else { Privilege::Update },
+            table.id,
+            &table.name,
+        )?;
+        let key = object_key(&table.name);
         let mut claims = claims(txn)?;
         if statement.waits {
             claims.claim(&key, statement.mode);

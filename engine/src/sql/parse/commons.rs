@@ -3,8 +3,10 @@
 
 use std::collections::BTreeSet;
 
-use super::super::ast::{Body, Common, Expr, From, Item, JoinCondition, Order, Query};
+use super::super::ast::{Body, Common, Expr, From, Item, JoinCondition, Node, Order, Query};
 use super::super::error::Error;
+use super::super::functions::is_built_in;
+use super::super::names::is_system;
 use super::Result;
 
 /// Sorts common tables so that each reads only itself and earlier ones. Mutual recursion is an error.
@@ -33,6 +35,17 @@ pub(super) fn ordered(tables: Vec<Common>) -> Result<Vec<Common>> {
     Ok(order.into_iter().filter_map(|position| tables[position].take()).collect())
 }
 
+/// The functions of a query that may be routines.
+pub(super) fn unknown_calls(node: &Node) -> Vec<String> {
+    let mut names = Names::default();
+    match node {
+        Node::Query(query) => names.of_query(query),
+        Node::Explain { analyze: true, statement } => return unknown_calls(statement),
+        _ => {}
+    }
+    names.calls
+}
+
 fn keys(order_by: &[Order]) -> impl Iterator<Item = &Expr> {
     order_by.iter().map(|order| &order.expr)
 }
@@ -43,6 +56,7 @@ struct Names<'q> {
     found: BTreeSet<&'q str>,
     /// The query's own common tables that are visible at this point. They hide tables of the same name.
     own: Vec<&'q str>,
+    calls: Vec<String>,
 }
 
 impl<'q> Names<'q> {
@@ -129,6 +143,9 @@ impl<'q> Names<'q> {
                 branches.chain(ends).for_each(|expr| self.of_expr(expr));
             }
             Expr::Call(call) => {
+                if !call.schema.as_deref().map_or_else(|| is_built_in(&call.name), is_system) {
+                    self.calls.push(call.name.clone());
+                }
                 let window = call.over.iter().flat_map(|over| over.partition.iter().chain(keys(&over.order_by)));
                 let rest = keys(&call.order_by).chain(&call.filter).chain(window);
                 call.args.iter().chain(rest).for_each(|expr| self.of_expr(expr));

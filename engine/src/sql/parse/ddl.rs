@@ -4,51 +4,31 @@
 //! It is parsed again here, to verify that it means the same.
 
 use sqlparser::ast;
-use sqlparser::ast::helpers::stmt_create_table::CreateTableBuilder;
 use sqlparser::keywords::Keyword;
 use sqlparser::tokenizer::{Token, TokenWithSpan, Word};
 
-use super::super::ast::{
-    AlterTable, Alteration, ColumnDef, Constraint, ConstraintDef, CreateIndex, CreateTable, CreateView, Expr,
-};
+use super::super::ast::{Alteration, ColumnDef, Constraint, ConstraintDef, CreateIndex, CreateView, Expr, Query};
 use super::super::error::{Error, SqlState};
-use super::super::schema::Action;
-use super::statement::{name, names, object, plain, user_object};
+use super::super::names::TEMPORARY;
+use super::super::schema::{Action, Deferral, Options};
+use super::statement::{name, names, plain, user_object};
 use super::types::{serial, type_name};
 use super::{Result, expression, query, refuse};
-
-pub(super) fn create_table(table: ast::CreateTable) -> Result<CreateTable> {
-    // A clause that is not used below must have its default value. This covers clauses of future parser versions too.
-    let bare = CreateTableBuilder::new(table.name.clone())
-        .if_not_exists(table.if_not_exists)
-        .columns(table.columns.clone())
-        .constraints(table.constraints.clone())
-        .build();
-    if table != bare {
-        return Err(Error::unsupported(format!("a clause of {table}")));
-    }
-    let (mut columns, mut constraints, mut indexes) = (Vec::new(), Vec::new(), Vec::new());
-    for definition in table.columns {
-        let (definition, index) = column(definition, &mut constraints)?;
-        if index {
-            indexes.push(definition.name.clone());
-        }
-        columns.push(definition);
-    }
-    for definition in table.constraints {
-        constraints.push(constraint(definition)?);
-    }
-    let name = user_object(table.name)?;
-    Ok(CreateTable { name, if_not_exists: table.if_not_exists, columns, constraints, indexes })
-}
 
 /// Converts a column, and whether it has INDEX. Its constraints are added to those of the table.
 pub(super) fn column(column: ast::ColumnDef, constraints: &mut Vec<ConstraintDef>) -> Result<(ColumnDef, bool)> {
     let datatype = type_name(column.data_type)?;
     let (datatype, sequence) = serial(&datatype).map_or((datatype, None), |serial| (serial.into(), Some(Vec::new())));
     let mut index = false;
-    let mut converted =
-        ColumnDef { name: name(column.name)?, datatype, sequence, identity: None, nullable: None, default: None };
+    let mut converted = ColumnDef {
+        name: name(column.name)?,
+        datatype,
+        sequence,
+        identity: None,
+        nullable: None,
+        default: None,
+        generated: None,
+    };
     for ast::ColumnOptionDef { name: constraint_name, option } in column.options {
         let set_nullable = |converted: &mut ColumnDef, nullable: bool| match converted.nullable.replace(nullable) {
             Some(before) if before != nullable => Err(Error::new(
@@ -58,7 +38,16 @@ pub(super) fn column(column: ast::ColumnDef, constraints: &mut Vec<ConstraintDef
             _ => Ok(()),
         };
         let columns = || vec![converted.name.clone()];
+        let mut options = Options::default();
         let constraint = match option {
+            ast::ColumnOption::Collation(collation) => {
+                expression::check_collation(&collation)?;
+                continue;
+            }
+            ast::ColumnOption::Generated { generation_expr: Some(expr), .. } => {
+                converted.generated = Some(kept(expr)?);
+                continue;
+            }
             ast::ColumnOption::Null => {
                 set_nullable(&mut converted, true)?;
                 continue;
@@ -89,43 +78,40 @@ pub(super) fn column(column: ast::ColumnDef, constraints: &mut Vec<ConstraintDef
                 continue;
             }
             ast::ColumnOption::PrimaryKey(key) => {
-                refuse!(key.characteristics.is_some() => "DEFERRABLE");
+                refuse!(deferral(key.characteristics)? != Deferral::Never => "a DEFERRABLE primary key");
                 Constraint::PrimaryKey(columns())
             }
             ast::ColumnOption::Unique(key) => {
-                refuse!(
-                    key.characteristics.is_some() => "DEFERRABLE",
-                    key.nulls_distinct == ast::NullsDistinctOption::NotDistinct => "NULLS NOT DISTINCT",
-                );
+                refuse!(key.nulls_distinct == ast::NullsDistinctOption::NotDistinct => "NULLS NOT DISTINCT");
+                options.deferral = deferral(key.characteristics)?;
                 Constraint::Unique(columns())
             }
-            ast::ColumnOption::ForeignKey(key) => foreign_key(key, Some(columns()))?,
+            ast::ColumnOption::ForeignKey(key) => foreign_key(key, Some(columns()), &mut options)?,
             ast::ColumnOption::Check(check) => self::check(check, Some(converted.name.clone()))?,
             other => return Err(Error::unsupported(format!("the column option {other}"))),
         };
-        constraints.push(ConstraintDef { name: constraint_name.map(name).transpose()?, constraint });
+        constraints.push(ConstraintDef { name: constraint_name.map(name).transpose()?, constraint, options });
     }
     Ok((converted, index))
 }
 
-fn constraint(constraint: ast::TableConstraint) -> Result<ConstraintDef> {
+pub(super) fn constraint(constraint: ast::TableConstraint) -> Result<ConstraintDef> {
+    let mut options = Options::default();
     let (constraint_name, constraint) = match constraint {
         ast::TableConstraint::PrimaryKey(key) => {
-            refuse!(!key.include.is_empty() || key.characteristics.is_some() => "a clause of PRIMARY KEY");
+            refuse!(deferral(key.characteristics)? != Deferral::Never => "a DEFERRABLE primary key");
             (key.name, Constraint::PrimaryKey(key_columns(key.columns, "PRIMARY KEY")?))
         }
         ast::TableConstraint::Unique(key) => {
-            refuse!(
-                key.nulls_distinct == ast::NullsDistinctOption::NotDistinct => "NULLS NOT DISTINCT",
-                !key.include.is_empty() || key.characteristics.is_some() => "a clause of UNIQUE",
-            );
+            refuse!(key.nulls_distinct == ast::NullsDistinctOption::NotDistinct => "NULLS NOT DISTINCT");
+            options.deferral = deferral(key.characteristics)?;
             (key.name, Constraint::Unique(key_columns(key.columns, "UNIQUE")?))
         }
-        ast::TableConstraint::ForeignKey(mut key) => (key.name.take(), foreign_key(key, None)?),
+        ast::TableConstraint::ForeignKey(mut key) => (key.name.take(), foreign_key(key, None, &mut options)?),
         ast::TableConstraint::Check(mut check) => (check.name.take(), self::check(check, None)?),
         other => return Err(Error::unsupported(format!("the constraint {other}"))),
     };
-    Ok(ConstraintDef { name: constraint_name.map(name).transpose()?, constraint })
+    Ok(ConstraintDef { name: constraint_name.map(name).transpose()?, constraint, options })
 }
 
 fn check(check: ast::CheckConstraint, column: Option<String>) -> Result<Constraint> {
@@ -134,12 +120,27 @@ fn check(check: ast::CheckConstraint, column: Option<String>) -> Result<Constrai
     Ok(Constraint::Check(expr, text, column))
 }
 
-fn foreign_key(key: ast::ForeignKeyConstraint, column: Option<Vec<String>>) -> Result<Constraint> {
-    let full = !matches!(key.match_kind, None | Some(ast::ConstraintReferenceMatchKind::Simple));
-    refuse!(
-        key.characteristics.is_some() => "DEFERRABLE", full => "MATCH FULL or PARTIAL",
-        key.index_name.is_some() => "an index of a FOREIGN KEY",
-    );
+pub(super) fn deferral(characteristics: Option<ast::ConstraintCharacteristics>) -> Result<Deferral> {
+    let ast::ConstraintCharacteristics { deferrable, initially, enforced } = characteristics.unwrap_or_default();
+    refuse!(enforced == Some(false) => "NOT ENFORCED");
+    match (deferrable, initially == Some(ast::DeferrableInitial::Deferred)) {
+        (Some(false), true) => Err(Error::new(SqlState::SYNTAX_ERROR, "INITIALLY DEFERRED needs DEFERRABLE")),
+        (_, true) => Ok(Deferral::InitiallyDeferred),
+        (Some(true), _) => Ok(Deferral::InitiallyImmediate),
+        _ => Ok(Deferral::Never),
+    }
+}
+
+fn foreign_key(
+    key: ast::ForeignKeyConstraint,
+    column: Option<Vec<String>>,
+    options: &mut Options,
+) -> Result<Constraint> {
+    refuse!(key.match_kind == Some(ast::ConstraintReferenceMatchKind::Partial) => "MATCH PARTIAL");
+    refuse!(key.index_name.is_some() => "an index of a FOREIGN KEY");
+    options.deferral = deferral(key.characteristics)?;
+    options.matches_fully = key.match_kind == Some(ast::ConstraintReferenceMatchKind::Full);
+    options.restricts = [key.on_delete, key.on_update].map(|action| action == Some(ast::ReferentialAction::Restrict));
     let action = |action: Option<ast::ReferentialAction>| match action {
         None | Some(ast::ReferentialAction::NoAction | ast::ReferentialAction::Restrict) => Action::Refuse,
         Some(ast::ReferentialAction::Cascade) => Action::Cascade,
@@ -159,36 +160,38 @@ fn foreign_key(key: ast::ForeignKeyConstraint, column: Option<Vec<String>>) -> R
 }
 
 fn key_columns(columns: Vec<ast::IndexColumn>, what: &str) -> Result<Vec<String>> {
-    let mut converted = Vec::with_capacity(columns.len());
-    for (column, descending) in index_columns(columns, what)? {
-        refuse!(descending => format!("DESC in {what}"));
-        converted.push(column);
-    }
-    Ok(converted)
+    let column = |key| match key {
+        (_, true) => Err(Error::unsupported(format!("DESC in {what}"))),
+        ((Expr::Column { table: None, name, .. }, _), _) => Ok(name),
+        _ => Err(Error::unsupported(format!("{what} over an expression"))),
+    };
+    keys(columns, &mut Options::default())?.into_iter().map(column).collect()
 }
 
-fn index_columns(columns: Vec<ast::IndexColumn>, what: &str) -> Result<Vec<(String, bool)>> {
-    columns
-        .into_iter()
-        .map(|ast::IndexColumn { column, operator_class }| {
-            let ast::OrderByExpr { expr, options: ast::OrderByOptions { sort, nulls_first }, with_fill } = column;
-            // The encoding of keys fixes the place of NULLs: last if ascending, first if descending.
-            let descending = matches!(sort, Some(ast::OrderBySort::Desc));
-            refuse!(
-                operator_class.is_some() => "an operator class", with_fill.is_some() => "WITH FILL",
-                nulls_first.is_some_and(|first| first != descending) => format!("this order of NULLs in {what}"),
-                matches!(sort, Some(ast::OrderBySort::Using(_))) => "USING after a column",
-            );
-            match expr {
-                ast::Expr::Identifier(ident) => Ok((name(ident)?, descending)),
-                _ => Err(Error::unsupported(format!("{what} over an expression"))),
-            }
-        })
-        .collect()
+fn keys(columns: Vec<ast::IndexColumn>, options: &mut Options) -> Result<Vec<((Expr, String), bool)>> {
+    let mut keys = Vec::with_capacity(columns.len());
+    for ast::IndexColumn { column, operator_class } in columns {
+        let ast::OrderByExpr { mut expr, options: ast::OrderByOptions { sort, nulls_first }, with_fill } = column;
+        refuse!(with_fill.is_some() => "WITH FILL");
+        refuse!(matches!(sort, Some(ast::OrderBySort::Using(_))) => "USING after a column");
+        let descending = matches!(sort, Some(ast::OrderBySort::Desc));
+        options.reversed_nulls.extend((nulls_first == Some(!descending)).then_some(keys.len()));
+        options.operator_classes.extend(operator_class.map(|class| (keys.len(), class.to_string())));
+        while let ast::Expr::Nested(inner) = expr {
+            expr = *inner;
+        }
+        let key = match expr {
+            // A column can be called `nan`, which is a literal elsewhere.
+            ast::Expr::Identifier(ident) => (super::system::column(&name(ident.clone())?), ident.to_string()),
+            other => kept(other)?,
+        };
+        keys.push((key, descending));
+    }
+    Ok(keys)
 }
 
 /// An expression that the schema will store, with its text.
-fn kept(expr: ast::Expr) -> Result<(Expr, String)> {
+pub(super) fn kept(expr: ast::Expr) -> Result<(Expr, String)> {
     let text = expr.to_string();
     let expr = expression::convert(expr)?;
     if super::parse_expression(&text).ok().as_ref() != Some(&expr) {
@@ -204,28 +207,29 @@ pub(super) fn create_index(index: ast::CreateIndex) -> Result<CreateIndex> {
         using,
         columns,
         unique,
-        concurrently,
+        concurrently: _,
         r#async,
         if_not_exists,
         include,
         nulls_distinct,
-        with,
+        with: _,
         predicate,
         index_options,
         alter_options,
     } = index;
-    refuse!(
-        !matches!(using, None | Some(ast::IndexType::BTree)) => "USING", concurrently => "CONCURRENTLY",
-        r#async => "ASYNC", !include.is_empty() => "INCLUDE", nulls_distinct == Some(false) => "NULLS NOT DISTINCT",
-        !with.is_empty() => "WITH", predicate.is_some() => "an index with WHERE",
-        !index_options.is_empty() || !alter_options.is_empty() => "an index option",
-    );
+    refuse!(r#async => "ASYNC", nulls_distinct == Some(false) => "NULLS NOT DISTINCT");
+    refuse!(!index_options.is_empty() || !alter_options.is_empty() => "an index option");
+    let method = using.map(|method| method.to_string().to_ascii_lowercase()).filter(|method| method != "btree");
+    let mut options = Options { method, is_partial: predicate.is_some(), ..Options::default() };
     Ok(CreateIndex {
         name: index_name.map(plain).transpose()?,
         table: user_object(table_name)?,
         unique,
         if_not_exists,
-        columns: index_columns(columns, "an index")?,
+        keys: keys(columns, &mut options)?,
+        condition: predicate.map(kept).transpose()?,
+        included: names(include)?,
+        options,
     })
 }
 
@@ -250,7 +254,7 @@ pub(super) fn create_view(view: ast::CreateView) -> Result<CreateView> {
         params,
     } = view;
     refuse!(
-        or_alter => "OR ALTER", materialized => "MATERIALIZED", secure => "SECURE", temporary => "TEMPORARY",
+        or_alter => "OR ALTER", materialized => "MATERIALIZED", secure => "SECURE",
         options != ast::CreateTableOptions::None => "a view option", !cluster_by.is_empty() => "CLUSTER BY",
         comment.is_some() => "COMMENT", with_no_schema_binding => "NO SCHEMA BINDING", copy_grants => "COPY GRANTS",
         to.is_some() || params.is_some() => "a clause of CREATE VIEW",
@@ -260,27 +264,20 @@ pub(super) fn create_view(view: ast::CreateView) -> Result<CreateView> {
         refuse!(data_type.is_some() || options.is_some() => "a typed column of a view");
         converted.push(name(column)?);
     }
-    // As in `kept`, the stored text must have the meaning of the original.
+    let ((query, text), mut name) = (kept_query(*query)?, user_object(view_name)?);
+    name.schema = temporary.then(|| TEMPORARY.into()).or(name.schema);
+    Ok(CreateView { name, columns: converted, query, text, or_replace, if_not_exists })
+}
+
+/// Like [`kept`], for a query.
+pub(super) fn kept_query(query: ast::Query) -> Result<(Query, String)> {
     let text = query.to_string();
-    let query = query::convert(*query)?;
-    if super::parse_query(&text).ok().as_ref() != Some(&query) {
-        return Err(Error::unsupported("this query in a view"));
-    }
-    Ok(CreateView { name: user_object(view_name)?, columns: converted, query, text, or_replace, if_not_exists })
+    let query = query::convert(query)?;
+    refuse!(super::parse_query(&text).ok().as_ref() != Some(&query) => "this query in a view");
+    Ok((query, text))
 }
 
-pub(super) fn alter_table(table: ast::AlterTable) -> Result<AlterTable> {
-    let ast::AlterTable { name, if_exists, only, operations, location, on_cluster, table_type, end_token: _ } = table;
-    refuse!(
-        only => "ALTER TABLE ONLY", location.is_some() => "SET LOCATION", on_cluster.is_some() => "ON CLUSTER",
-        table_type.is_some() => "ALTER of this kind of table",
-    );
-    let table = user_object(name)?;
-    let operations = operations.into_iter().map(alterations).collect::<Result<Vec<_>>>()?;
-    Ok(AlterTable { table, if_exists, operations: operations.into_iter().flatten().collect() })
-}
-
-fn alterations(operation: ast::AlterTableOperation) -> Result<Vec<Alteration>> {
+pub(super) fn alterations(operation: ast::AlterTableOperation) -> Result<Vec<Alteration>> {
     use ast::AlterTableOperation as Op;
     let cascades = |behavior: Option<ast::DropBehavior>| matches!(behavior, Some(ast::DropBehavior::Cascade));
     Ok(vec![match operation {
@@ -298,9 +295,10 @@ fn alterations(operation: ast::AlterTableOperation) -> Result<Vec<Alteration>> {
         Op::RenameColumn { old_column_name, new_column_name } => {
             Alteration::RenameColumn { from: name(old_column_name)?, to: name(new_column_name)? }
         }
-        Op::RenameTable { table_name: ast::RenameTableNameKind::To(to) | ast::RenameTableNameKind::As(to) } => {
-            Alteration::RenameTable(object(to)?.name)
+        Op::RenameConstraint { old_name, new_name } => {
+            Alteration::RenameConstraint { from: name(old_name)?, to: name(new_name)? }
         }
+        Op::ValidateConstraint { name: constraint } => Alteration::ValidateConstraint(name(constraint)?),
         Op::AlterColumn { column_name, op } => {
             let column = name(column_name)?;
             match op {
@@ -321,8 +319,11 @@ fn alterations(operation: ast::AlterTableOperation) -> Result<Vec<Alteration>> {
             }
         }
         Op::AddConstraint { constraint, not_valid } => {
-            refuse!(not_valid => "NOT VALID");
-            Alteration::AddConstraint(self::constraint(constraint)?)
+            let mut definition = self::constraint(constraint)?;
+            let is_key = matches!(definition.constraint, Constraint::PrimaryKey(_) | Constraint::Unique(_));
+            refuse!(not_valid && is_key => "NOT VALID for a key");
+            definition.options.is_unvalidated = not_valid;
+            Alteration::AddConstraint(definition)
         }
         Op::DropConstraint { if_exists, name: constraint, drop_behavior } => {
             let cascade = cascades(drop_behavior);

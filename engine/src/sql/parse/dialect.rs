@@ -76,8 +76,9 @@ impl Dialect for Orrery {
         TypeId::of::<PostgreSqlDialect>()
     }
 
-    fn is_column_alias(&self, word: &Keyword, _: &mut Parser) -> bool {
-        !AFTER_ITEM.contains(word)
+    fn is_column_alias(&self, word: &Keyword, parser: &mut Parser) -> bool {
+        let locks = || parser.peek_keyword(Keyword::UPDATE) || parser.peek_keyword(Keyword::SHARE);
+        !AFTER_ITEM.contains(word) && (*word != Keyword::FOR || !locks())
     }
 
     fn is_table_alias(&self, word: &Keyword, parser: &mut Parser) -> bool {
@@ -104,6 +105,14 @@ impl Dialect for Orrery {
 
     fn is_delimited_identifier_start(&self, c: char) -> bool {
         c == '"'
+    }
+
+    fn supports_create_index_with_clause(&self) -> bool {
+        true
+    }
+
+    fn supports_named_fn_args_with_assignment_operator(&self) -> bool {
+        true
     }
 
     fn supports_group_by_expr(&self) -> bool {
@@ -327,18 +336,7 @@ fn is_case(parser: &Parser) -> bool {
 fn parse_operator(parser: &mut Parser, left: &ast::Expr) -> Result<ast::Expr, ParserError> {
     parser.next_token();
     parser.expect_token(&Token::LParen)?;
-    if parser.parse_identifier()?.value.eq_ignore_ascii_case("pg_catalog") {
-        parser.expect_token(&Token::Period)?;
-    }
-    let op = match parser.next_token().token {
-        Token::Tilde => ast::BinaryOperator::PGRegexMatch,
-        Token::TildeAsterisk => ast::BinaryOperator::PGRegexIMatch,
-        Token::ExclamationMarkTilde => ast::BinaryOperator::PGRegexNotMatch,
-        Token::ExclamationMarkTildeAsterisk => ast::BinaryOperator::PGRegexNotIMatch,
-        Token::Eq => ast::BinaryOperator::Eq,
-        Token::Neq => ast::BinaryOperator::NotEq,
-        other => return Err(ParserError::ParserError(format!("there is no OPERATOR(pg_catalog.{other})"))),
-    };
+    let op = super::operator::qualified(parser)?;
     parser.expect_token(&Token::RParen)?;
     let right = Box::new(parser.parse_subexpr(precedence::OTHER)?);
     Ok(ast::Expr::BinaryOp { left: Box::new(left.clone()), op, right })

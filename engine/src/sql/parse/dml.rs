@@ -79,6 +79,9 @@ pub(super) fn insert(statement: ast::Insert) -> Result<Insert> {
 /// Converts a query, or an INSERT, UPDATE or DELETE after WITH. The common tables of an INSERT move to the query that
 /// provides its rows.
 pub(super) fn query(mut query: ast::Query) -> Result<Node> {
+    if let Some(with) = query.with.take_if(|with| super::stages::writes(with)) {
+        return super::stages::convert(with, query);
+    }
     if !matches!(&*query.body, SetExpr::Insert(_) | SetExpr::Update(_) | SetExpr::Delete(_) | SetExpr::Merge(_)) {
         return Ok(Node::Query(Box::new(query::convert(query)?)));
     }
@@ -131,7 +134,7 @@ fn conflict(conflict: ast::OnConflict) -> Result<Conflict> {
     let target = match conflict.conflict_target {
         None => ConflictTarget::Any,
         Some(ast::ConflictTarget::Columns(columns)) => ConflictTarget::Columns(statement::names(columns)?),
-        Some(ast::ConflictTarget::OnConstraint(name)) => ConflictTarget::Constraint(statement::plain(name)?),
+        Some(ast::ConflictTarget::OnConstraint(name)) => super::conflict::target(name)?,
     };
     let update = match conflict.action {
         ast::OnConflictAction::DoNothing => None,
@@ -182,11 +185,7 @@ pub(super) fn target(table: ast::TableWithJoins) -> Result<(Name, Option<String>
         unreachable!("a table without joins is one table")
     };
     refuse!(alias.as_ref().is_some_and(|alias| !alias.columns.is_empty()) => "an alias with columns");
-    if let Some(schema) = &name.schema {
-        let message = format!("the objects of the system schema {schema:?} cannot be changed");
-        return Err(Error::new(SqlState::INSUFFICIENT_PRIVILEGE, message).at(name.position.0));
-    }
-    Ok((name.clone(), alias.as_ref().map(|alias| alias.name.clone())))
+    Ok((statement::of_user(name.clone())?, alias.as_ref().map(|alias| alias.name.clone())))
 }
 
 pub(super) fn update(statement: ast::Update) -> Result<Update> {

@@ -1,12 +1,12 @@
 //! Converts functions in FROM. Each becomes a lateral query that calls one function for each of its columns.
 
-use super::super::ast::{Alias, Body, Call, Expr, From, Item, Query, Select, Window};
+use super::super::ast::{Alias, Body, Call, Expr, FIELD, From, IN_FROM, Item, Name, Query, Select, Window};
 use super::super::error::Error;
 use super::super::quote;
 use super::super::types::{DataType, Value};
 use super::Result;
 use super::expression::function;
-use super::system::{plain, select};
+use super::system::{ACL, exploded, plain, select};
 use super::types::cast;
 
 /// A field of a row: of a table, of `ROW(…)`, or `x` (the element) and `n` (its number) of `_pg_expandarray`.
@@ -19,6 +19,10 @@ pub(super) fn field(row: Expr, name: String) -> Result<Expr> {
         {
             Ok(field.clone())
         }
+        Expr::Call(call) if call.name == "aclexplode" && ACL.contains(&&*name) => Ok(exploded(&name, call.args)),
+        Expr::Call(ref call) if call.name != "_pg_expandarray" => {
+            Ok(function(FIELD, vec![row, Expr::Literal(name.into())]))
+        }
         row if name == "x" || name == "n" => {
             let inside = function("btrim", vec![row, Expr::Literal("()".into())]);
             let place = Expr::Literal(Value::Integer(if name == "x" { 1 } else { 2 }));
@@ -29,15 +33,30 @@ pub(super) fn field(row: Expr, name: String) -> Result<Expr> {
     }
 }
 
-pub(super) fn from(name: &str, args: Vec<Expr>, ordinality: bool, alias: Option<Alias>) -> From {
+pub(super) fn from(
+    Name { schema, name, position }: &Name,
+    args: Vec<Expr>,
+    ordinality: bool,
+    alias: Option<Alias>,
+) -> From {
+    let name = name.as_str();
     let calls = |calls: Vec<Expr>| plain(select(calls, Vec::new(), None));
     let (called, given) = alias.map_or_else(|| (name.into(), Vec::new()), |alias| (alias.name, alias.columns));
     let called = called.as_str();
     let (mut query, columns) = match name {
-        // There are no partitions, extensions or foreign objects, so these return no rows.
-        "pg_partition_ancestors" => (nothing(1, DataType::Integer), vec![called]),
-        "pg_available_extensions" => (nothing(3, DataType::Text), vec!["name", "default_version", "comment"]),
-        "pg_options_to_table" => (nothing(2, DataType::Text), vec!["option_name", "option_value"]),
+        // There are no partitions or foreign objects, so these return no rows.
+        "pg_partition_ancestors" => (nothing(&[DataType::Integer]), vec![called]),
+        "pg_partition_tree" => (
+            nothing(&[DataType::Oid, DataType::Oid, DataType::Boolean, DataType::Int4]),
+            vec!["relid", "parentrelid", "isleaf", "level"],
+        ),
+        "pg_options_to_table" => (nothing(&[DataType::Text; 2]), vec!["option_name", "option_value"]),
+        "pg_available_extensions" => {
+            let (columns, from) =
+                (["name", "default_version", "comment"], From::Table { name: Name::new(name), alias: None });
+            (plain(select(columns.map(super::system::column).into(), vec![from], None)), columns.into())
+        }
+        "aclexplode" => (calls(ACL.map(|column| exploded(column, args.clone())).into()), ACL.into()),
         "pg_get_keywords" => {
             let row = |word: &str| vec![Expr::Literal(word.into()), Expr::Literal("R".into())];
             (plain(Body::Values(quote::KEYWORDS.split(' ').map(row).collect())), vec!["word", "catcode"])
@@ -50,7 +69,14 @@ pub(super) fn from(name: &str, args: Vec<Expr>, ordinality: bool, alias: Option<
             (calls(vec![keys, function(&format!("{name} value"), args)]), vec!["key", "value"])
         }
         // As in PostgreSQL, the only column of other functions has the name of the function, or its alias.
-        _ => (calls(vec![function(name, args)]), vec![if name.contains("_array_elements") { "value" } else { called }]),
+        _ => {
+            let call = Call { schema: schema.clone(), name: name.into(), args, position: *position, ..Call::default() };
+            let items = vec![Item::Expr { expr: Expr::Call(Box::new(call)), alias: Some(IN_FROM.into()) }];
+            (
+                plain(Body::Select(Box::new(Select { items, ..Select::default() }))),
+                vec![if name.contains("_array_elements") { "value" } else { called }],
+            )
+        }
     };
     if ordinality {
         let number = Call { name: "row_number".into(), over: Some(Window::default()), ..Call::default() };
@@ -70,9 +96,9 @@ pub(super) fn from(name: &str, args: Vec<Expr>, ordinality: bool, alias: Option<
     }
 }
 
-fn nothing(width: usize, datatype: DataType) -> Query {
+fn nothing(types: &[DataType]) -> Query {
     plain(select(
-        vec![cast(Expr::Literal(Value::Null), datatype); width],
+        types.iter().map(|datatype| cast(Expr::Literal(Value::Null), *datatype)).collect(),
         Vec::new(),
         Some(Expr::Literal(false.into())),
     ))

@@ -4,7 +4,7 @@
 use sqlparser::ast;
 
 use super::super::algebra::{Binary, Is, Quantifier, Unary};
-use super::super::ast::{Call, Expr};
+use super::super::ast::{Call, Expr, Name};
 use super::super::error::{Error, SqlState};
 use super::super::types::{Numeric, Value};
 use super::depth::balanced;
@@ -177,19 +177,9 @@ pub(super) fn convert(expr: ast::Expr) -> Result<Expr> {
             format: None,
         } => match system::reference(&to) {
             Some(name) => function(name, vec![convert(*expr)?]),
-            None => types::cast(convert(*expr)?, types::type_name(to)?),
+            None => super::bits::cast(*expr, to)?,
         },
-        // There is only one collation, by code point. The names that mean it are accepted.
-        ast::Expr::Collate { expr, collation } => {
-            let name = collation.to_string().to_ascii_lowercase();
-            let name = name.strip_prefix("pg_catalog.").unwrap_or(&name);
-            if !matches!(name.trim_matches('"'), "default" | "c" | "posix" | "ucs_basic" | "binary") {
-                return Err(
-                    Error::unsupported(format!("COLLATE {collation}")).with_hint("texts are ordered by code point")
-                );
-            }
-            convert(*expr)?
-        }
+        ast::Expr::Collate { expr, collation } => check_collation(&collation).and_then(|()| convert(*expr))?,
         ast::Expr::CompoundFieldAccess { root, access_chain } => access(*root, access_chain)?,
         ast::Expr::Array(ast::Array { elem, named: true }) => {
             function("array", elem.into_iter().map(convert).collect::<Result<_>>()?)
@@ -198,6 +188,15 @@ pub(super) fn convert(expr: ast::Expr) -> Result<Expr> {
         ast::Expr::Function(function) => call(function)?,
         other => rare(other)?,
     })
+}
+
+/// There is only one collation, by code point. The names that mean it are accepted.
+pub(super) fn check_collation(collation: &ast::ObjectName) -> Result<()> {
+    let name = collation.to_string().to_ascii_lowercase().replace('"', "");
+    match name.strip_prefix("pg_catalog.").unwrap_or(&name) {
+        "default" | "c" | "c.utf8" | "posix" | "ucs_basic" | "binary" => Ok(()),
+        _ => Err(Error::unsupported(format!("COLLATE {collation}")).with_hint("texts are ordered by code point")),
+    }
 }
 
 pub(super) fn all(exprs: impl IntoIterator<Item = ast::Expr>) -> Result<Vec<Expr>> {
@@ -225,6 +224,9 @@ fn rare(expr: ast::Expr) -> Result<Expr> {
             let pattern =
                 function("similar_to_escape", all([pattern].into_iter().chain(escape_char).map(|expr| *expr))?);
             operator::not(negated, function("regexp_like", vec![convert(*expr)?, pattern]))
+        }
+        ast::Expr::QualifiedWildcard(table, _) => {
+            argument(ast::FunctionArg::Unnamed(ast::FunctionArgExpr::QualifiedWildcard(table)))?
         }
         ast::Expr::Array(_) => return Err(Error::unsupported("an array of arrays")),
         other => return Err(Error::unsupported(format!("the expression {other}"))),
@@ -296,6 +298,7 @@ fn unary(op: ast::UnaryOperator, expr: ast::Expr) -> Result<Expr> {
         }
         ast::UnaryOperator::Not => Unary::Not,
         ast::UnaryOperator::BitwiseNot => return Ok(function("~", vec![convert(expr)?])),
+        ast::UnaryOperator::PGPrefixFactorial => return Ok(function("tsquery_not", vec![convert(expr)?])),
         ast::UnaryOperator::PGAbs => return Ok(function("abs", vec![convert(expr)?])),
         ast::UnaryOperator::PGPostfixFactorial => Unary::Factorial,
         other => return Err(Error::unsupported(format!("the operator {other}"))),
@@ -349,6 +352,7 @@ pub(super) fn argument(arg: ast::FunctionArg) -> Result<Expr> {
             let table = statement::object(table)?;
             Ok(Expr::Column { table: Some(table.name), name: "*".into(), position: table.position })
         }
+        ast::FunctionArg::Named { name, arg, .. } => super::routine::named_argument(name, arg),
         other => Err(Error::unsupported(format!("the argument {other}"))),
     }
 }
@@ -373,7 +377,7 @@ fn interval_parts(args: Vec<ast::FunctionArg>) -> Result<Vec<Expr>> {
 fn call(function: ast::Function) -> Result<Expr> {
     let ast::Function { name: called, uses_odbc_syntax, parameters, args, within_group, filter, null_treatment, over } =
         function;
-    let statement::Called { name, position } = statement::called(called)?;
+    let Name { schema, name, position } = statement::object(called)?;
     let (duplicate_treatment, args, clauses) = match args {
         ast::FunctionArguments::List(ast::FunctionArgumentList { duplicate_treatment, args, clauses }) => {
             (duplicate_treatment, args, clauses)
@@ -426,6 +430,7 @@ fn call(function: ast::Function) -> Result<Expr> {
         return Ok(Expr::Is { expr: Box::new(arg), what: Is::Nan, negated: false });
     }
     Ok(Expr::Call(Box::new(Call {
+        schema,
         name,
         args,
         star,

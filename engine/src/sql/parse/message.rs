@@ -14,7 +14,7 @@ use super::{escape, position_of, syntax};
 
 /// What the parser reports as expected, and how users are told. Keywords and punctuation need no entry.
 const EXPECTED: [(&str, &str); 27] = [
-    ("',' or ')' after column definition", "\",\" or \")\" after the column"),
+    ("',' or ')'", "\",\" or \")\""),
     ("ADD, RENAME, PARTITION, SWAP, DROP, REPLICA IDENTITY, SET, or SET TBLPROPERTIES after ALTER TABLE", ALTERATIONS),
     ("APPLY", "LEFT, RIGHT or FULL before OUTER"),
     ("SELECT, VALUES, or a subquery in the query body", "a query"),

@@ -5,7 +5,9 @@
 //! with SQLSTATE 0A000; none is ignored.
 
 mod array;
+mod bits;
 mod commons;
+mod conflict;
 mod ddl;
 mod define;
 mod depth;
@@ -16,19 +18,27 @@ mod expand;
 mod expression;
 mod grouping;
 mod locks;
+mod manage;
 mod merge;
 mod message;
 mod nested;
 mod operator;
 mod query;
+mod roles;
+mod routine;
 mod row;
+mod stages;
 mod statement;
 mod system;
+mod table;
 mod tokens;
 mod transaction;
+mod trigger;
 mod types;
 mod window;
+mod words;
 
+pub(super) use routine::parse_type;
 pub(super) use transaction::isolation;
 
 use sqlparser::parser::Parser;
@@ -123,7 +133,9 @@ fn next_statement(parser: &mut Parser<'_>, as_of: Option<AsOf>) -> Result<Statem
     let start = parser.index();
     let node = statement::statement(parser)?;
     let tokens = (start..parser.index()).map(|index| &parser.token_at(index).token);
-    Ok(Statement { node, as_of, has_effects: locks::are_asked_for(tokens) })
+    let calls =
+        if tokens.clone().any(|token| *token == Token::LParen) { commons::unknown_calls(&node) } else { Vec::new() };
+    Ok(Statement { node, as_of, has_effects: locks::are_asked_for(tokens), calls })
 }
 
 /// Limits for SQL text in the schema. It was checked when it was stored, perhaps by a session with higher limits.

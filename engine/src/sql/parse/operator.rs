@@ -2,6 +2,7 @@
 
 use sqlparser::ast::{self, BinaryOperator as Op};
 use sqlparser::keywords::Keyword;
+use sqlparser::parser::{Parser, ParserError};
 use sqlparser::tokenizer::{Token, TokenWithSpan, Whitespace};
 
 use super::super::algebra::{Binary, Unary};
@@ -25,6 +26,7 @@ pub(super) fn infix(left: ast::Expr, op: &Op, right: ast::Expr) -> Result<Expr> 
         Op::PGStartsWith => ("starts_with", None, false),
         Op::PGBitwiseShiftLeft
         | Op::PGBitwiseShiftRight
+        | Op::Custom(_)
         | Op::PGOverlap
         | Op::Arrow
         | Op::LongArrow
@@ -94,6 +96,57 @@ pub(super) fn like(
         Some(_) => return Err(Error::unsupported("ESCAPE with an expression")),
     };
     Ok(Expr::Like { expr: boxed(expr)?, pattern: boxed(pattern)?, escape, insensitive, negated })
+}
+
+/// Parses what stands in `OPERATOR(…)`. The operators of extensions are built in, so the schema does not matter.
+pub(super) fn qualified(parser: &mut Parser) -> std::result::Result<Op, ParserError> {
+    if matches!(parser.peek_token_ref().token, Token::Word(_)) {
+        parser.next_token();
+        parser.expect_token(&Token::Period)?;
+    }
+    let symbol = match parser.next_token().token {
+        Token::CustomBinaryOperator(symbol) => return Ok(Op::Custom(symbol)),
+        other => other.to_string(),
+    };
+    let op = QUALIFIED.iter().find(|op| op.to_string() == symbol);
+    op.cloned().ok_or_else(|| ParserError::ParserError(format!("there is no OPERATOR({symbol})")))
+}
+
+const QUALIFIED: &[Op] = &[
+    Op::Eq,
+    Op::NotEq,
+    Op::Lt,
+    Op::LtEq,
+    Op::Gt,
+    Op::GtEq,
+    Op::Modulo,
+    Op::StringConcat,
+    Op::AtArrow,
+    Op::ArrowAt,
+    Op::AtAt,
+    Op::PGOverlap,
+    Op::PGRegexMatch,
+    Op::PGRegexIMatch,
+    Op::PGRegexNotMatch,
+    Op::PGRegexNotIMatch,
+    Op::PGLikeMatch,
+    Op::PGILikeMatch,
+    Op::PGNotLikeMatch,
+    Op::PGNotILikeMatch,
+];
+
+/// Joins the operators that the tokenizer splits in two.
+pub(super) fn join_symbols(tokens: &mut [TokenWithSpan]) {
+    for at in 1..tokens.len() {
+        let symbol = match (&tokens[at - 1].token, &tokens[at].token) {
+            (Token::ShiftLeft, Token::Eq) => "<<=",
+            (Token::ShiftRight, Token::Eq) => ">>=",
+            (Token::Lt, Token::Arrow) => "<->",
+            _ => continue,
+        };
+        tokens[at - 1].token = Token::CustomBinaryOperator(symbol.into());
+        tokens[at].token = Token::Whitespace(Whitespace::Space);
+    }
 }
 
 /// Turns each `?` that follows an operand into an operator of JSON. The others are parameters.

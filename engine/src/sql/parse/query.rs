@@ -3,7 +3,7 @@
 use sqlparser::ast::{self, SetExpr, Spanned, TableFactor};
 
 use super::super::algebra::{JoinKind, SetOperator};
-use super::super::ast::{Alias, Body, Common, From, Item, JoinCondition, Order, Query, Select};
+use super::super::ast::{Alias, Body, Common, From, Item, JoinCondition, Name, Order, Query, Select};
 use super::super::error::{Error, SqlState};
 use super::depth::balanced;
 use super::{Result, commons, expand, expression, position, refuse, statement};
@@ -326,7 +326,7 @@ pub(super) fn factor(table: TableFactor) -> Result<From> {
                 return Ok(From::Table { name: statement::object(name)?, alias });
             };
             let args = args.into_iter().map(expression::argument).collect::<Result<_>>()?;
-            Ok(expand::from(&statement::called(name)?.name, args, with_ordinality, alias))
+            Ok(expand::from(&statement::object(name)?, args, with_ordinality, alias))
         }
         TableFactor::Derived { lateral, subquery, alias, sample } => {
             refuse!(sample.is_some() => "TABLESAMPLE");
@@ -343,11 +343,11 @@ pub(super) fn factor(table: TableFactor) -> Result<From> {
         }
         TableFactor::Function { lateral: _, name, args, with_ordinality, alias } => {
             let args = args.into_iter().map(expression::argument).collect::<Result<_>>()?;
-            Ok(expand::from(&statement::called(name)?.name, args, with_ordinality, alias.map(self::alias).transpose()?))
+            Ok(expand::from(&statement::object(name)?, args, with_ordinality, alias.map(self::alias).transpose()?))
         }
         TableFactor::UNNEST { alias, array_exprs, with_offset: false, with_offset_alias: None, with_ordinality } => {
             let args = array_exprs.into_iter().map(expression::convert).collect::<Result<_>>()?;
-            Ok(expand::from("unnest", args, with_ordinality, alias.map(self::alias).transpose()?))
+            Ok(expand::from(&Name::new("unnest"), args, with_ordinality, alias.map(self::alias).transpose()?))
         }
         other => Err(Error::unsupported(format!("{other} in FROM"))),
     }
@@ -361,7 +361,7 @@ fn named(join: From, alias: Alias) -> From {
     From::Query { query: Box::new(query), lateral, alias: Some(alias) }
 }
 
-fn alias(alias: ast::TableAlias) -> Result<Alias> {
+pub(super) fn alias(alias: ast::TableAlias) -> Result<Alias> {
     let ast::TableAlias { explicit: _, name, columns, at } = alias;
     refuse!(at.is_some() => "AT in an alias", columns.iter().any(|column| column.data_type.is_some()) => "a typed alias");
     let columns = columns.into_iter().map(|column| statement::name(column.name)).collect::<Result<_>>()?;

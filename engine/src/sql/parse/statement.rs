@@ -5,8 +5,9 @@ use sqlparser::keywords::Keyword;
 use sqlparser::parser::Parser;
 use sqlparser::tokenizer::Token;
 
-use super::super::ast::{Drop, DropKind, Kind, Name, Node, Position, Truncate};
+use super::super::ast::{Kind, Name, Node, Truncate};
 use super::super::error::{Error, SqlState};
+use super::super::names::{PUBLIC, is_system};
 use super::tokens::keyword;
 use super::{
     Result, ddl, dml, expected, locks, parser_error, place_of, position, position_of, refuse, syntax, transaction,
@@ -52,18 +53,15 @@ pub(super) fn object(object: ast::ObjectName) -> Result<Name> {
     Ok(match second.transpose()? {
         None => Name { schema: None, name: first, position },
         Some((_, second)) => match first.as_str() {
-            "public" | "main" => Name { schema: None, name: second, position },
-            "information_schema" | "pg_catalog" => Name { schema: Some(first), name: second, position },
-            _ => return Err(Error::unsupported(unsupported).at(position.0)),
+            "main" => Name { schema: Some(PUBLIC.into()), name: second, position },
+            _ => Name { schema: Some(first), name: second, position },
         },
     })
 }
 
-const SCHEMAS: [&str; 4] = ["public", "main", "pg_catalog", "information_schema"];
-
 /// Removes the schema from `schema.table.column`. It is redundant, since no two tables of a query have the same name.
 pub(super) fn without_schema(mut parts: Vec<ast::Ident>) -> Vec<ast::Ident> {
-    if parts.len() == 3 && SCHEMAS.iter().any(|schema| parts[0].value.eq_ignore_ascii_case(schema)) {
+    if parts.len() == 3 {
         parts.remove(0);
     }
     parts
@@ -71,8 +69,11 @@ pub(super) fn without_schema(mut parts: Vec<ast::Ident>) -> Vec<ast::Ident> {
 
 /// The name of a user object; an error for a name in a system schema.
 pub(super) fn user_object(object_name: ast::ObjectName) -> Result<Name> {
-    let name = object(object_name)?;
-    match &name.schema {
+    of_user(object(object_name)?)
+}
+
+pub(super) fn of_user(name: Name) -> Result<Name> {
+    match name.schema.as_ref().filter(|schema| is_system(schema)) {
         None => Ok(name),
         Some(schema) => {
             let message = format!("the objects of the system schema {schema:?} cannot be changed");
@@ -84,25 +85,9 @@ pub(super) fn user_object(object_name: ast::ObjectName) -> Result<Name> {
 /// A name that must not have a schema.
 pub(super) fn plain(object_name: ast::ObjectName) -> Result<String> {
     let Name { schema, name, position } = object(object_name)?;
-    match schema {
+    match schema.filter(|schema| schema != PUBLIC) {
         None => Ok(name),
         Some(schema) => Err(Error::unsupported(format!("the qualified name {schema}.{name}")).at(position.0)),
-    }
-}
-
-/// The function that a call names.
-pub(super) struct Called {
-    pub name: String,
-    pub position: Position,
-}
-
-/// Converts the name of a function. All functions are in `pg_catalog`.
-pub(super) fn called(object_name: ast::ObjectName) -> Result<Called> {
-    let Name { schema, name, position } = object(object_name)?;
-    match schema.as_deref() {
-        None | Some("pg_catalog") => Ok(Called { name, position }),
-        Some(_) if name == "_pg_expandarray" => Ok(Called { name, position }),
-        Some(schema) => Err(Error::unsupported(format!("the function {schema}.{name}")).at(position.0)),
     }
 }
 
@@ -115,10 +100,17 @@ pub(super) fn statement(parser: &mut Parser<'_>) -> Result<Node> {
     if let Some(node) = transaction::savepoint(parser)? {
         return Ok(node);
     }
-    if matches!(keyword(&parser.peek_token_ref().token), Keyword::CREATE | Keyword::ALTER | Keyword::DROP)
-        && let Some(node) = super::define::statement(parser)?
-    {
-        return Ok(node);
+    if !matches!(
+        keyword(&parser.peek_token_ref().token),
+        Keyword::SELECT | Keyword::INSERT | Keyword::UPDATE | Keyword::DELETE | Keyword::COMMIT
+    ) {
+        for parse in
+            [super::manage::statement, super::routine::statement, super::table::statement, super::define::statement]
+        {
+            if let Some(node) = super::words::attempt(parser, parse)? {
+                return Ok(node);
+            }
+        }
     }
     // The longer forms of SET are tried first, since plain SET would match them too.
     if parser.parse_keywords(&[Keyword::SET, Keyword::TRANSACTION]) {
@@ -146,14 +138,14 @@ pub(super) fn statement(parser: &mut Parser<'_>) -> Result<Node> {
     if parser.parse_keyword(Keyword::EXPLAIN) {
         return explain(parser);
     }
-    if parser.parse_keyword(Keyword::REINDEX) {
-        let _ = parser.parse_object_name(false).map_err(|error| parser_error(parser, error))?;
-        return Err(Error::unsupported("REINDEX").with_hint("indexes are never out of step with their tables"));
-    }
     if parser.peek_token_ref().token == Token::EOF {
         return Err(syntax("there is no statement".into(), position_of(&parser.peek_token())));
     }
-    convert(parser.parse_statement().map_err(|error| parser_error(parser, error))?)
+    let node = convert(parser.parse_statement().map_err(|error| parser_error(parser, error))?)?;
+    if matches!(node, Node::CreateIndex(_)) {
+        super::words::after(parser, "TABLESPACE", super::words::word)?;
+    }
+    Ok(node)
 }
 
 fn truncate(parser: &mut Parser<'_>) -> Result<Node> {
@@ -186,12 +178,15 @@ fn show(parser: &mut Parser<'_>) -> Result<Node> {
     while let Token::Word(word) = &parser.peek_token_ref().token {
         words.push(word.value.to_ascii_lowercase());
         parser.next_token();
+        if parser.consume_token(&Token::Period) {
+            words.push(".".into());
+        }
     }
     if words.is_empty() {
         return Err(expected("a name after SHOW", &next));
     }
     // SHOW TIME ZONE means the setting `time_zone`.
-    Ok(Node::Show(words.join("_")))
+    Ok(Node::Show(words.join("_").replace("_._", ".")))
 }
 
 /// Parses what follows EXPLAIN. A parenthesis there begins either options or a query.
@@ -262,21 +257,8 @@ fn convert(statement: ast::Statement) -> Result<Node> {
             refuse!(chain => "COMMIT AND CHAIN", modifier.is_some() => "END with a modifier");
             Node::Transaction(Kind::Commit)
         }
-        ast::Statement::CreateTable(table) => Node::CreateTable(ddl::create_table(table)?),
         ast::Statement::CreateIndex(index) => Node::CreateIndex(ddl::create_index(index)?),
         ast::Statement::CreateView(view) => Node::CreateView(ddl::create_view(view)?),
-        ast::Statement::AlterTable(table) => Node::AlterTable(ddl::alter_table(table)?),
-        ast::Statement::Drop { object_type, if_exists, names, cascade, restrict: _, purge, temporary, table } => {
-            let what = match object_type {
-                ast::ObjectType::Table => DropKind::Table,
-                ast::ObjectType::Index => DropKind::Index,
-                ast::ObjectType::View => DropKind::View,
-                other => return Err(Error::unsupported(format!("DROP {other}"))),
-            };
-            refuse!(purge => "PURGE", temporary => "TEMPORARY", table.is_some() => "DROP ... ON");
-            let names = names.into_iter().map(user_object).collect::<Result<_>>()?;
-            Node::Drop(Drop { what, names, if_exists, cascade })
-        }
         ast::Statement::Lock(lock) => Node::LockTables(locks::tables(lock)?),
         ast::Statement::Insert(statement) => Node::Insert(Box::new(dml::insert(statement)?)),
         ast::Statement::Update(statement) => Node::Update(Box::new(dml::update(statement)?)),
@@ -286,6 +268,12 @@ fn convert(statement: ast::Statement) -> Result<Node> {
         other => {
             // The statement is named in the error by its first word, or the first two for DDL.
             let text = other.to_string();
+            if let Some(rest) = text.strip_prefix("CREATE OR REPLACE ") {
+                return Err(Error::unsupported(format!(
+                    "CREATE OR REPLACE {}",
+                    rest.split(' ').next().unwrap_or(rest)
+                )));
+            }
             let mut words = text.split(|c: char| !c.is_ascii_uppercase()).take_while(|word| !word.is_empty());
             let first = words.next().unwrap_or("this statement");
             return Err(match words.next() {

@@ -4,6 +4,7 @@
 use sqlparser::ast;
 
 use super::super::ast::{Body, Expr, From, Item, Position, Query, Select};
+use super::expression::function;
 
 /// The function for a cast to an OID that is shown as a name. It converts in both directions.
 pub(super) fn reference(datatype: &ast::DataType) -> Option<&'static str> {
@@ -13,9 +14,19 @@ pub(super) fn reference(datatype: &ast::DataType) -> Option<&'static str> {
         _ => return None,
     };
     match name.strip_prefix("pg_catalog.").unwrap_or(&name) {
-        "regoper" | "regoperator" | "regprocedure" => Some("regproc"),
-        name => ["regclass", "regnamespace", "regproc", "regrole", "regtype"].into_iter().find(|known| *known == name),
+        "regoper" | "regoperator" => Some("regproc"),
+        name => ["regclass", "regnamespace", "regproc", "regprocedure", "regrole", "regtype"]
+            .into_iter()
+            .find(|known| *known == name),
     }
+}
+
+/// The columns of `aclexplode`.
+pub(super) const ACL: [&str; 4] = ["grantor", "grantee", "privilege_type", "is_grantable"];
+
+/// One of these, as a function that returns rows.
+pub(super) fn exploded(column: &str, args: Vec<Expr>) -> Expr {
+    function("unnest", vec![function(&format!("acl {column}"), args)])
 }
 
 pub(super) fn column(name: &str) -> Expr {

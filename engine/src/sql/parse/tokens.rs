@@ -21,6 +21,8 @@ pub(super) fn tokens(sql: &str, limits: Limits) -> Result<Vec<TokenWithSpan>> {
     let end = last.map_or(Location::new(1, 1), |token| token.span.end);
     tokens.push(TokenWithSpan { token: Token::EOF, span: Span::new(end, end) });
     locks::rewrite(&mut tokens);
+    super::conflict::rewrite(&mut tokens);
+    super::operator::join_symbols(&mut tokens);
     super::operator::find_question_marks(&mut tokens);
     let mut tokens = nested::disambiguate(rewritten(tokens));
     depth::check(&tokens, limits.depth.min(MAX_DEPTH))?;
@@ -126,7 +128,7 @@ impl Change {
 /// - OVERRIDING SYSTEM VALUE becomes a column with the name [`OVERRIDING`].
 /// - EXCLUDE moves, see [`super::window`].
 fn rewritten(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
-    let rewrites = [Keyword::ONLY, Keyword::TABLE, Keyword::TRIM, Keyword::EXCLUDE, Keyword::SYSTEM];
+    let rewrites = [Keyword::ONLY, Keyword::TABLE, Keyword::TRIM, Keyword::EXCLUDE, Keyword::SYSTEM, Keyword::FETCH];
     if !tokens.iter().any(|token| rewrites.contains(&keyword(&token.token))) {
         return tokens;
     }
@@ -228,12 +230,29 @@ fn changes(tokens: &[TokenWithSpan]) -> Vec<Change> {
                 if lists.len() > 1
                     && let Some((open, _)) = lists.pop() =>
             {
+                changes.extend(fetch_count(&significant, open, place));
                 changes.extend(super::window::move_exclusion(&significant[open + 1..place]).unwrap_or_default());
             }
             _ => {}
         }
     }
     changes
+}
+
+/// The parser takes only a literal after FETCH FIRST. A count in parentheses loses them, or becomes a LIMIT.
+fn fetch_count(tokens: &[(usize, &Token)], open: usize, close: usize) -> Vec<Change> {
+    let is = |place: usize, word| tokens.get(place).is_some_and(|(_, token)| keyword(token) == word);
+    let remove = |place: usize| Change::removal(tokens[place].0);
+    match open.checked_sub(2).filter(|&fetch| is(fetch, Keyword::FETCH)) {
+        Some(_) if close == open + 2 => vec![remove(open), remove(close)],
+        Some(fetch) if is(close + 2, Keyword::ONLY) => vec![
+            Change { added: vec![Token::make_keyword("LIMIT")], ..remove(fetch) },
+            remove(fetch + 1),
+            remove(close + 1),
+            remove(close + 2),
+        ],
+        _ => Vec::new(),
+    }
 }
 
 pub(super) const OVERRIDING: &str = "$overriding";

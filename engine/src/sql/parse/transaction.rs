@@ -8,6 +8,7 @@ use super::super::as_of::AsOf;
 use super::super::ast::{Kind, Node};
 use super::super::error::{Error, SqlState};
 use super::super::settings::Setting;
+use super::words::{take, word};
 use super::{Result, expected, parser_error, position_of, statement, syntax};
 use crate::mvcc::Isolation;
 
@@ -52,16 +53,31 @@ pub(super) fn set_setting(parser: &mut Parser<'_>) -> Result<Node> {
     if parser.parse_keywords(&[Keyword::TIME, Keyword::ZONE]) {
         return value(parser, "timezone".into(), local);
     }
-    let name = statement::name(parser.parse_identifier().map_err(|error| parser_error(parser, error))?)?;
+    let name = setting_name(parser)?;
+    if name == "schema" {
+        return value(parser, "search_path".into(), local);
+    }
     // SET NAMES 'UTF8' is standard SQL.
     if name != "names" && !parser.consume_token(&Token::Eq) && !parser.parse_keyword(Keyword::TO) {
         return Err(expected("= or TO", &parser.peek_token()));
     }
-    value(parser, name, local)
+    value(parser, if name == "names" { "client_encoding".into() } else { name }, local)
+}
+
+fn setting_name(parser: &mut Parser<'_>) -> Result<String> {
+    if take(parser, "SESSION AUTHORIZATION") {
+        return Ok("session_authorization".into());
+    }
+    let mut name = word(parser)?;
+    while parser.consume_token(&Token::Period) {
+        name = format!("{name}.{}", word(parser)?);
+    }
+    Ok(name.to_ascii_lowercase())
 }
 
 /// Parses the value of a setting: DEFAULT, or a list of words, numbers and strings.
 fn value(parser: &mut Parser<'_>, name: String, local: bool) -> Result<Node> {
+    let is_path = name == "search_path";
     let set = |value| Node::Transaction(Kind::Set(Setting { name: Some(name), value, local }));
     if parser.parse_keyword(Keyword::DEFAULT) {
         return Ok(set(None));
@@ -72,8 +88,7 @@ fn value(parser: &mut Parser<'_>, name: String, local: bool) -> Result<Node> {
         let next = parser.next_token();
         parts.push(match next.token {
             Token::Word(word) if minus.is_empty() => match word.quote_style {
-                // The search path `"$user"` keeps its quotes, as in PostgreSQL.
-                Some(_) if word.value.starts_with('$') => format!("\"{}\"", word.value),
+                Some(_) if is_path => super::super::quote::name(&word.value),
                 _ => word.value,
             },
             Token::SingleQuotedString(text) if minus.is_empty() => text,
@@ -93,7 +108,7 @@ pub(super) fn reset(parser: &mut Parser<'_>) -> Result<Node> {
     } else if parser.parse_keywords(&[Keyword::TIME, Keyword::ZONE]) {
         Some("timezone".into())
     } else {
-        Some(statement::name(parser.parse_identifier().map_err(|error| parser_error(parser, error))?)?)
+        Some(setting_name(parser)?)
     };
     Ok(Node::Transaction(Kind::Set(Setting { name, value: None, local: false })))
 }
@@ -201,6 +216,8 @@ fn modes(parser: &mut Parser<'_>) -> Result<Modes> {
             if modes.as_of.replace(past).is_some() {
                 return twice("AS OF SYSTEM TIME");
             }
+        } else if take(parser, "NOT DEFERRABLE") || take(parser, "DEFERRABLE") {
+            // A read-only transaction never fails to serialize, so it need not wait for a safe snapshot.
         } else if comma {
             return Err(expected("a transaction mode", &parser.peek_token()));
         } else {

@@ -42,6 +42,7 @@ pub(super) fn type_name(datatype: T) -> Result<TypeName> {
         T::Time(precision, TimezoneInfo::None | TimezoneInfo::WithoutTimeZone) => {
             return timed(DataType::Time, precision);
         }
+        T::Time(precision, _) => return timed(DataType::TimeTz, precision),
         T::Timestamp(precision, TimezoneInfo::None | TimezoneInfo::WithoutTimeZone) => {
             return timed(DataType::Timestamp, precision);
         }
@@ -51,6 +52,8 @@ pub(super) fn type_name(datatype: T) -> Result<TypeName> {
         T::Bytea => DataType::Bytes,
         T::JSON => DataType::Json,
         T::JSONB => DataType::Jsonb,
+        T::TsVector => DataType::TsVector,
+        T::TsQuery => DataType::TsQuery,
         // As in PostgreSQL, a size or a second pair of brackets means nothing.
         T::Array(ast::ArrayElemTypeDef::SquareBracket(element, _) | ast::ArrayElemTypeDef::Qualified(element, _)) => {
             return Ok(TypeName { is_array: true, ..type_name(*element)? });
@@ -73,7 +76,7 @@ fn named(name: ast::ObjectName) -> Result<TypeName> {
         "float4" => DataType::Real,
         "float8" => DataType::Float,
         "numeric" => DataType::Numeric,
-        "text" | "name" | "varchar" | "jsonpath" => DataType::Text,
+        "text" | "name" | "varchar" | "jsonpath" | "regconfig" | "regdictionary" => DataType::Text,
         "bpchar" => DataType::Char(0),
         "date" => DataType::Date,
         "time" => DataType::Time,

@@ -62,7 +62,8 @@ impl Body {
         let mut params: Vec<Option<DataType>> = Vec::new();
         self.walk(&mut |_, expr| {
             let (position, to) = match expr {
-                Expr::Parameter(position) => (*position, None),
+                // Further ones are the rows of stages.
+                Expr::Parameter(position @ ..MOST) => (*position, None),
                 Expr::Cast(operand, to) => match **operand {
                     Expr::Parameter(position) => (position, Some(*to)),
                     _ => return,
@@ -83,6 +84,8 @@ impl Body {
             Self::Query { node, .. } | Self::Merge(Merge { source: node, .. }) => return node.walk(0, f),
             Self::Explain { body, .. } => return body.walk(f),
             Self::Direct(_) => return,
+            Self::Call(invocation, _) => return invocation.args.iter().for_each(|arg| arg.walk(0, f)),
+            Self::Staged { stages, body, .. } => return stages.iter().chain([&**body]).for_each(|part| part.walk(f)),
             Self::Insert(Insert { source, conflict, returning, .. }) => {
                 source.walk(0, f);
                 if let Some((assignments, filter)) = conflict.as_ref().and_then(|conflict| conflict.update.as_ref()) {

@@ -4,14 +4,18 @@
 //! each row: the indexed values, followed by the row's key. In a unique index, an entry without NULLs consists of the
 //! values alone. Two transactions that insert the same values thus write the same key, and the second one fails.
 
+mod extras;
 pub mod keys;
 pub mod row;
+mod trigger;
 
 use serde::{Deserialize, Serialize};
 
 use super::types::{DataType, Dialect, Value};
 
+pub use extras::{Deferral, Extras, Materialized, Options, Unbuilt};
 pub use keys::RowKey;
+pub use trigger::{Event, Trigger};
 
 /// A value for each column of the table, dropped ones included.
 pub type Row = Vec<Value>;
@@ -39,6 +43,8 @@ pub struct Table {
     /// The dialect of its defaults and conditions. The catalog stores it beside the table.
     #[serde(skip)]
     pub dialect: Dialect,
+    #[serde(skip)]
+    pub extras: Extras,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -80,13 +86,14 @@ pub enum Identity {
 pub struct Index {
     /// The number in its storage keys, unique within the table.
     pub id: u32,
-    /// Unique among all tables, views and indexes.
+    /// Without the schema, which is that of the table. Unique among the objects there.
     pub name: String,
     /// In the order of the key.
     pub columns: Vec<IndexColumn>,
     /// Whether no two rows may have the same values. As in SQL, rows with a NULL among these are never the same.
     pub unique: bool,
-    /// Whether it belongs to a UNIQUE constraint. It can then only be dropped with that.
+    /// Whether it belongs to a UNIQUE constraint. It can then only be dropped with that. The index of a deferrable one is not
+    /// `unique`, because it may hold duplicates for a while.
     pub constraint: bool,
 }
 
@@ -147,6 +154,7 @@ impl Table {
             foreign_keys,
             referenced_by,
             dialect,
+            extras: Extras::default(),
         }
     }
 }

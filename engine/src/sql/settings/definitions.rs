@@ -1,5 +1,7 @@
 //! All settings that SET can change.
 
+use std::sync::Arc;
+
 use super::super::executor::Settings;
 use super::super::parse;
 use super::{Definition, Form, Number, Slot, Unit};
@@ -14,16 +16,6 @@ pub(super) const DEFINITIONS: [Definition; 22] = [
         name: "application_name",
         form: Form::Text(|values| &mut values.application_name),
         about: "What the client calls itself.",
-    },
-    Definition {
-        name: "client_encoding",
-        form: Form::Fixed(&["UTF8", "UTF-8", "UNICODE"]),
-        about: "The encoding of texts.",
-    },
-    Definition {
-        name: "client_min_messages",
-        form: Form::Fixed(&["notice", "warning", "error", "log"]),
-        about: "Has no effect: only errors are reported.",
     },
     Definition {
         name: "datestyle",
@@ -56,7 +48,6 @@ pub(super) const DEFINITIONS: [Definition; 22] = [
         about: "Which transactions wait for the rows that they write: on (all), read committed, or off.",
     },
     Definition { name: "integer_datetimes", form: Form::Fixed(&["on"]), about: "Always on; for client compatibility." },
-    Definition { name: "intervalstyle", form: Form::Fixed(&["postgres"]), about: "How intervals are shown." },
     Definition {
         name: "lock_timeout",
         form: Form::Number(Number {
@@ -67,6 +58,11 @@ pub(super) const DEFINITIONS: [Definition; 22] = [
             most: unbounded,
         }),
         about: "The longest wait for a lock; 0 means no limit.",
+    },
+    Definition {
+        name: "login",
+        form: Form::Text(|values| &mut Arc::make_mut(&mut values.lookup).login),
+        about: "The user name that the client has connected with. It can be set once.",
     },
     Definition {
         name: "max_expression_depth",
@@ -107,9 +103,19 @@ pub(super) const DEFINITIONS: [Definition; 22] = [
         about: "Whether statements are optimized.",
     },
     Definition {
+        name: "role",
+        form: Form::Text(|values| &mut Arc::make_mut(&mut values.lookup).role),
+        about: "The role of SET ROLE.",
+    },
+    Definition {
         name: "search_path",
-        form: Form::Fixed(&["public", "\"$user\", public", "public, pg_catalog", "pg_catalog, public", ""]),
-        about: "The schemas searched for unqualified table names.",
+        form: Form::Text(|values| &mut Arc::make_mut(&mut values.lookup).search_path),
+        about: "The schemas searched for unqualified names.",
+    },
+    Definition {
+        name: "session_authorization",
+        form: Form::Text(|values| &mut Arc::make_mut(&mut values.lookup).authorization),
+        about: "The role of SET SESSION AUTHORIZATION.",
     },
     Definition {
         name: "standard_conforming_strings",

@@ -5,6 +5,8 @@ use std::sync::Arc;
 
 use super::super::error::{Error, Failure, SqlState};
 use super::super::functions::{self, Caller};
+use super::special::tsquery::Draft;
+use super::special::{Inet, Ltree, Special, TimeTz, TsQuery, TsVector, validate_xml};
 use super::time::round_micros;
 use super::{
     DataType, Date, Interval, Jsonb, Numeric, Record, Time, Timestamp, TimestampTz, Value, Zone, composite, json,
@@ -32,7 +34,11 @@ impl Value {
             ),
             (value, to) if value.datatype() == Some(to) => value,
             (Self::Text(text), to) => parse(&text, to, caller)?,
-            (value, To::Char(_) | To::Letter) => value.cast_for(To::Text, caller)?.cast_for(to, caller)?,
+            (Self::Special(value), to) if let Some(cast) = value.cast(to) => cast,
+            (Self::TimestampTz(time), To::TimeTz) => TimeTz::at(time, caller.zone()?)?.into(),
+            (value, To::Char(_) | To::Letter | To::CiText | To::TimeTz) | (value @ Self::Special(_), _) => {
+                value.cast_for(To::Text, caller)?.cast_for(to, caller)?
+            }
             (Self::Boolean(b), To::Text) => if b { "true" } else { "false" }.into(),
             (value, To::Text) if value.datatype().is_some_and(To::has_zone) => {
                 value.shown_in(caller.zone()?).to_string().into()
@@ -118,6 +124,9 @@ impl Value {
         Ok(match self {
             Self::Numeric(number) => number.fit(precision, scale)?.into(),
             Self::Time(time) => Time(round(time.0)).into(),
+            Self::Special(value) if let Special::TimeTz(TimeTz { time, offset }) = **value => {
+                TimeTz { time: Time(round(time.0)), offset }.into()
+            }
             Self::Timestamp(time) => Timestamp(round(time.0)).checked()?.into(),
             Self::TimestampTz(time) => TimestampTz { micros: round(time.micros), offset: 0 }.checked()?.into(),
             Self::Interval(interval) => Interval { micros: round(interval.micros), ..*interval }.into(),
@@ -167,7 +176,7 @@ fn parse(text: &str, to: DataType, caller: Caller<'_>) -> Result<Value, Failure>
             "f" | "fa" | "fal" | "fals" | "false" | "n" | "no" | "of" | "off" | "0" => false.into(),
             _ => return Err(invalid().into()),
         },
-        DataType::Date | DataType::Time | DataType::Timestamp | DataType::TimestampTz
+        DataType::Date | DataType::Time | DataType::TimeTz | DataType::Timestamp | DataType::TimestampTz
             if let Some(time) = relative(word, caller)? =>
         {
             time.cast_for(to, caller)?
@@ -185,6 +194,17 @@ fn parse(text: &str, to: DataType, caller: Caller<'_>) -> Result<Value, Failure>
         DataType::Bytes => functions::parse_bytes(text)?.into(),
         DataType::Json => json::validate(text).map(|()| Value::Json(text.into()))?,
         DataType::Jsonb => Value::Jsonb(Jsonb::parse(text)?.into()),
+        DataType::TsVector => TsVector::parse(text)?.into(),
+        DataType::TsQuery => TsQuery::parse(text, |term| Ok(Draft::term(term)))?.into(),
+        DataType::Inet => Inet::parse(text, false).ok_or_else(invalid)?.into(),
+        DataType::Cidr => match Inet::parse(text, true).ok_or_else(invalid)? {
+            inet if inet == inet.network() => Special::Cidr(inet).into(),
+            inet => return Err(invalid().with_hint(format!("the network is {:#}", inet.network())).into()),
+        },
+        DataType::CiText => Special::CiText(text.into()).into(),
+        DataType::Xml => validate_xml(text).map(|()| Special::Xml(text.into()))?.into(),
+        DataType::Ltree => Ltree::parse(text)?.into(),
+        DataType::TimeTz => TimeTz::parse(word, caller)?.into(),
         DataType::Enum(id) => caller.catalog()?.enumeration(id)?.value(text)?,
         DataType::Array(_) => Value::from(composite::parse_array(text)?).cast_for(to, caller)?,
         DataType::Record => return Err(Error::unsupported("a text as a row value").into()),

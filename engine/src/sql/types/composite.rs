@@ -127,6 +127,7 @@ pub(super) fn heap_size(value: &Value) -> usize {
         Value::Bytes(bytes) => bytes.len(),
         Value::Json(text) => text.len(),
         Value::Jsonb(json) => json.heap_size(),
+        Value::Special(value) => value.heap_size(),
         Value::Enum(label) => label.name.len(),
         other => other.parts().iter().map(|part| size_of::<Value>() + part.heap_size()).sum(),
     }

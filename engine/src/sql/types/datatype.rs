@@ -93,6 +93,14 @@ types! {
     Oid = "OID",
     /// A `Text` of at most one character, for the system tables.
     Letter = "\"CHAR\"",
+    TsVector = "TSVECTOR",
+    TsQuery = "TSQUERY",
+    Inet = "INET",
+    Cidr = "CIDR",
+    CiText = "CITEXT",
+    Xml = "XML",
+    Ltree = "LTREE",
+    TimeTz = "TIMETZ",
 }
 
 impl Dialect {
@@ -116,6 +124,21 @@ impl Dialect {
 }
 
 impl DataType {
+    /// A special-purpose type by its name. A domain or an enum of that name comes first: it may be older than the type.
+    pub(crate) fn special(name: &str) -> Option<Self> {
+        Some(match name {
+            "tsvector" => Self::TsVector,
+            "tsquery" => Self::TsQuery,
+            "inet" => Self::Inet,
+            "cidr" => Self::Cidr,
+            "citext" => Self::CiText,
+            "xml" => Self::Xml,
+            "ltree" => Self::Ltree,
+            "timetz" => Self::TimeTz,
+            _ => return None,
+        })
+    }
+
     /// The type of the elements of an array. Any other type is its own.
     #[must_use]
     pub fn element(self) -> Self {
@@ -170,6 +193,8 @@ impl DataType {
             (Self::Int2 | Self::Int4 | Self::Integer, Self::Numeric) | (Self::Date, Self::Timestamp) => 2,
             (Self::Numeric, Self::Float) | (Self::Timestamp, Self::TimestampTz) | (Self::Time, Self::Interval) => 4,
             (Self::Int2 | Self::Int4 | Self::Integer | Self::Numeric, Self::Real) => 5,
+            (Self::Cidr, Self::Inet) | (Self::CiText, Self::Text) => 1,
+            (Self::Time, Self::TimeTz) => 5,
             (Self::Array(_), Self::Array(_)) => self.element().cost_to(to.element())?,
             _ => return None,
         })
@@ -185,6 +210,8 @@ impl DataType {
         match (self, to) {
             (Self::Array(_), Self::Array(_)) => self.element().assigns_to(to.element()),
             (_, Self::Text | Self::Char(_))
+            | (Self::Char(_), Self::CiText)
+            | (Self::TimestampTz, Self::TimeTz)
             | (Self::Json | Self::Jsonb, Self::Json | Self::Jsonb)
             | (Self::Timestamp | Self::TimestampTz, Self::Time) => true,
             _ => self.common(to).is_some(),
@@ -195,7 +222,10 @@ impl DataType {
     pub(crate) fn casts_to(self, to: Self) -> bool {
         match (self.widest(), to.widest()) {
             (Self::Array(_), Self::Array(_)) => self.element().casts_to(to.element()),
-            (Self::Text, _) | (Self::Boolean, Self::Integer) | (Self::Integer | Self::Jsonb, Self::Boolean) => true,
+            (Self::Text | Self::CiText, _)
+            | (_, Self::CiText)
+            | (Self::Boolean, Self::Integer)
+            | (Self::Integer | Self::Jsonb, Self::Boolean) => true,
             (from, to) => from.assigns_to(to) || from == Self::Jsonb && to.is_number(),
         }
     }

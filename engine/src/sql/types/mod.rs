@@ -6,6 +6,7 @@ mod datatype;
 mod float;
 pub mod json;
 mod numeric;
+pub mod special;
 pub mod time;
 
 use std::cmp::Ordering;
@@ -19,6 +20,7 @@ pub use composite::{Label, Record};
 pub use datatype::{DataType, Dialect, Element};
 pub use json::Jsonb;
 pub use numeric::Numeric;
+use special::Special;
 pub use time::{Date, Interval, Time, Timestamp, TimestampTz, Zone};
 
 /// Rows and the log store a variant as its position in this list, so new variants go to the end.
@@ -47,6 +49,7 @@ pub enum Value {
     /// One dimension, counted from 1.
     Array(Arc<[Self]>),
     Record(Arc<Record>),
+    Special(Arc<Special>),
 }
 
 const _: () = assert!(size_of::<Value>() == 24, "larger values would slow down every query");
@@ -118,6 +121,7 @@ impl Value {
             Self::Enum(value) => Self::Enum(value.clone()),
             Self::Array(value) => Self::Array(value.clone()),
             Self::Record(value) => Self::Record(value.clone()),
+            Self::Special(value) => Self::Special(value.clone()),
         }
     }
 
@@ -171,6 +175,7 @@ impl Value {
             Self::Json(_) => Some(DataType::Json),
             Self::Jsonb(_) => Some(DataType::Jsonb),
             Self::Record(_) => Some(DataType::Record),
+            Self::Special(value) => Some(value.datatype()),
             Self::Enum(label) => Some(DataType::Enum(label.of)),
             Self::Array(values) => values.iter().find_map(Self::datatype).unwrap_or(DataType::Text).array(),
         }
@@ -208,6 +213,7 @@ impl Value {
             (Self::Enum(a), Self::Enum(b)) => a.order.total_cmp(&b.order),
             (Self::Array(a), Self::Array(b)) => composite::compare(a, b)?,
             (Self::Record(a), Self::Record(b)) => composite::compare(&a.values, &b.values)?,
+            (Self::Special(a), Self::Special(b)) => a.compare(b)?,
             _ => return None,
         })
     }
@@ -270,6 +276,7 @@ impl fmt::Display for Value {
             Self::Enum(label) => f.write_str(&label.name),
             Self::Array(values) => composite::write_array(values, f),
             Self::Record(record) => record.fmt(f),
+            Self::Special(value) => value.fmt(f),
         }
     }
 }
@@ -285,7 +292,7 @@ macro_rules! from {
 }
 
 from!(Numeric => Numeric, Date => Date, Time => Time, Timestamp => Timestamp, TimestampTz => TimestampTz);
-from!(Interval => Interval, Vec<u8> => Bytes, Vec<Value> => Array);
+from!(Interval => Interval, Vec<u8> => Bytes, Vec<Value> => Array, Special => Special);
 
 impl<T: Into<Self>> From<Option<T>> for Value {
     fn from(value: Option<T>) -> Self {

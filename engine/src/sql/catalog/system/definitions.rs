@@ -1,77 +1,65 @@
 //! Enums and sequences.
 
-use super::super::super::sequence::Sequence;
-use super::tables::Known;
-use super::{DATABASE, Listing, SCHEMA, USER, oid, types};
+use super::{Item, Kind, Known, Listing, Reader, Result, oid, types};
+use crate::sql::catalog::Privilege;
+use crate::sql::schema::Table;
+use crate::sql::sequence::Sequence;
 
 /// `pg_enum`.
-pub fn labels(listing: &Listing) -> Vec<Known> {
-    let labels = listing.definitions.enums.iter().flat_map(|of| of.labels.iter().zip(2..));
-    labels
-        .map(|(label, number)| {
-            vec![
-                ("oid", (oid(label.of) + number).into()),
-                ("enumtypid", oid(label.of).into()),
-                ("enumsortorder", label.order.into()),
-                ("enumlabel", label.name.as_str().into()),
-            ]
-        })
-        .collect()
+pub(super) fn labels(listing: &Listing) -> Vec<Known> {
+    let mut rows = Vec::new();
+    for item in &listing.items {
+        let Kind::Enum(of) = &item.kind else { continue };
+        rows.extend(of.labels.iter().zip(item.oid + 2..).map(|(label, oid)| {
+            row! { oid: oid, enumtypid: item.oid, enumsortorder: label.order, enumlabel: &*label.name }
+        }));
+    }
+    rows
+}
+
+pub(super) fn all_sequences(listing: &Listing) -> impl Iterator<Item = (&Item, &Sequence)> {
+    listing.items.iter().filter_map(|item| if let Kind::Sequence(of) = &item.kind { Some((item, of)) } else { None })
+}
+
+/// The table and the position of the column that own a sequence, and whether that is an identity column.
+pub(super) fn column_of<'l>(listing: &'l Listing, sequence: &Sequence) -> Option<(&'l Table, usize, bool)> {
+    let (id, position) = sequence.owner?;
+    let table = listing.item(oid(id))?.table()?;
+    Some((table, position, table.columns.get(position)?.details.identity.is_some()))
 }
 
 /// `pg_sequence`.
-pub fn sequences(listing: &Listing) -> Vec<Known> {
-    let row = |of: &Sequence| {
-        vec![
-            ("seqrelid", oid(of.id).into()),
-            ("seqtypid", types::built_in(of.datatype).oid.into()),
-            ("seqstart", of.start.into()),
-            ("seqincrement", of.steps.increment.into()),
-            ("seqmax", of.steps.max.into()),
-            ("seqmin", of.steps.min.into()),
-            ("seqcache", of.cache.into()),
-            ("seqcycle", of.steps.cycles.into()),
-        ]
+pub(super) fn sequences(listing: &Listing) -> Vec<Known> {
+    let row = |(item, of): (&Item, &Sequence)| {
+        row! {
+            seqrelid: item.oid, seqtypid: types::built_in(of.datatype).oid, seqstart: of.start,
+            seqincrement: of.steps.increment, seqmax: of.steps.max, seqmin: of.steps.min, seqcache: of.cache,
+            seqcycle: of.steps.cycles,
+        }
     };
-    listing.definitions.sequences.iter().map(row).collect()
+    all_sequences(listing).map(row).collect()
+}
+
+/// `None` if the sequence is unused, or if the user may not read it.
+pub(super) fn last_value(reader: Reader<'_>, of: &Sequence) -> Result<Option<i64>> {
+    let catalog = reader.caller.catalog()?;
+    let (Ok(inputs), true) = (reader.caller.inputs(), catalog.permits(&catalog.user()?, Privilege::Select, of.id)?)
+    else {
+        return Ok(None);
+    };
+    let position = inputs.position(of, catalog.txn)?;
+    Ok(position.is_used.then_some(position.last))
 }
 
 /// `pg_sequences`.
-pub fn named_sequences(listing: &Listing) -> Vec<Known> {
-    let row = |of: &Sequence| {
-        vec![
-            ("schemaname", SCHEMA.into()),
-            ("sequencename", of.name.as_str().into()),
-            ("sequenceowner", USER.into()),
-            ("data_type", types::built_in(of.datatype).sql.as_str().into()),
-            ("start_value", of.start.into()),
-            ("min_value", of.steps.min.into()),
-            ("max_value", of.steps.max.into()),
-            ("increment_by", of.steps.increment.into()),
-            ("cycle", of.steps.cycles.into()),
-            ("cache_size", of.cache.into()),
-        ]
+pub(super) fn named_sequences(reader: Reader<'_>) -> Result<Vec<Known>> {
+    let row = |(item, of): (&Item, &Sequence)| {
+        Ok(row! {
+            schemaname: item.schema(), sequencename: item.bare(), sequenceowner: reader.owner_name(item),
+            data_type: &*types::built_in(of.datatype).sql, start_value: of.start, min_value: of.steps.min,
+            max_value: of.steps.max, increment_by: of.steps.increment, cycle: of.steps.cycles, cache_size: of.cache,
+            last_value: last_value(reader, of)?,
+        })
     };
-    listing.definitions.sequences.iter().map(row).collect()
-}
-
-/// `information_schema.sequences`.
-pub fn standard_sequences(listing: &Listing) -> Vec<Known> {
-    let row = |of: &Sequence| {
-        vec![
-            ("sequence_catalog", DATABASE.into()),
-            ("sequence_schema", SCHEMA.into()),
-            ("sequence_name", of.name.as_str().into()),
-            ("data_type", types::built_in(of.datatype).sql.as_str().into()),
-            ("start_value", of.start.to_string().into()),
-            ("minimum_value", of.steps.min.to_string().into()),
-            ("maximum_value", of.steps.max.to_string().into()),
-            ("increment", of.steps.increment.to_string().into()),
-            ("cycle_option", if of.steps.cycles { "YES" } else { "NO" }.into()),
-        ]
-    };
-    let is_identity = |(id, column): (u32, usize)| {
-        listing.tables().any(|table| table.id == id && table.columns[column].details.identity.is_some())
-    };
-    listing.definitions.sequences.iter().filter(|of| !of.owner.is_some_and(is_identity)).map(row).collect()
+    all_sequences(&reader).map(row).collect()
 }

@@ -1,248 +1,331 @@
-//! `information_schema`: what standard SQL says about tables. It lists user objects only.
+//! `information_schema`: what standard SQL says about objects.
+//!
+//! It lists user objects only, whatever the privileges of the session are. As in PostgreSQL, it leaves out materialized
+//! views, and the temporary tables of other sessions.
 
-use super::super::super::schema::{Action, Column, Details, ForeignKey, Identity};
-use super::super::super::types::{DataType, Value};
-use super::super::{Relation, View};
-use super::keys::{Constraint, What, constraints_of};
-use super::tables::Known;
-use super::{DATABASE, Listing, SCHEMA, Table, USER, types};
+use std::collections::{BTreeMap, BTreeSet};
 
-pub fn rows(table: &str) -> fn(&Listing) -> Vec<Known> {
-    match table {
-        "check_constraints" => checks,
-        "columns" => columns,
-        "constraint_column_usage" => used_columns,
-        "key_column_usage" => key_columns,
-        "referential_constraints" => referential,
-        "schemata" => |_| {
-            let row = |name: &str| {
-                vec![("catalog_name", DATABASE.into()), ("schema_name", name.into()), ("schema_owner", USER.into())]
-            };
-            [SCHEMA, "information_schema", "pg_catalog"].map(row).to_vec()
-        },
-        "sequences" => super::definitions::standard_sequences,
-        "table_constraints" => constraints,
-        "tables" => tables,
-        "views" => views,
-        _ => |_| Vec::new(),
-    }
-}
+use super::constraints::{self, Constraint, What};
+use super::relations::{self, numbered};
+use super::types::{self, Type};
+use super::{DATABASE, Item, Kind, Known, Listing, Reader, Result, access, definitions, routines, triggers};
+use crate::sql::catalog::routine::{Parameter, Routine, Volatility};
+use crate::sql::catalog::{Privilege, View};
+use crate::sql::names::{self, SUPERUSER, TEMPORARY};
+use crate::sql::schema::{Column, Deferral, Event, ForeignKey, Identity, Table};
+use crate::sql::sequence::Sequence;
+use crate::sql::types::{DataType, Value};
 
-fn yes(truth: bool) -> Value {
-    if truth { "YES" } else { "NO" }.into()
-}
-
-/// The columns that name a table.
-fn table_name(name: &str) -> Known {
-    vec![("table_catalog", DATABASE.into()), ("table_schema", SCHEMA.into()), ("table_name", name.into())]
-}
-
-/// The columns that name a constraint.
-fn constraint_name(name: &str) -> Known {
-    vec![
-        ("constraint_catalog", DATABASE.into()),
-        ("constraint_schema", SCHEMA.into()),
-        ("constraint_name", name.into()),
-    ]
-}
-
-fn tables(listing: &Listing) -> Vec<Known> {
-    let row = |relation: &Relation| {
-        let (name, kind) = match relation {
-            Relation::Table(table) => (&table.name, "BASE TABLE"),
-            Relation::View(view) => (&view.name, "VIEW"),
-        };
-        let mut row = table_name(name);
-        row.extend([
-            ("table_type", kind.into()),
-            ("is_insertable_into", yes(kind != "VIEW")),
-            ("is_typed", yes(false)),
-        ]);
-        row
+/// The three columns that name an object, from their prefix and its full name.
+macro_rules! named {
+    ($prefix:literal, $full:expr) => {
+        name([concat!($prefix, "_catalog"), concat!($prefix, "_schema"), concat!($prefix, "_name")], &$full)
     };
-    listing.relations.values().map(row).collect()
 }
 
-fn columns(listing: &Listing) -> Vec<Known> {
-    let mut rows = Vec::new();
-    for table in listing.tables() {
-        let columns = table.columns.iter().filter(|column| !column.dropped);
-        rows.extend(columns.zip(1..).map(|(column, position)| self::column(listing, &table.name, position, column)));
+fn name(columns: [&'static str; 3], full: &str) -> Known {
+    columns.into_iter().zip([DATABASE, names::split(full).0, names::bare(full)].map(Value::from)).collect()
+}
+
+fn yes(truth: bool) -> &'static str {
+    if truth { "YES" } else { "NO" }
+}
+
+pub(super) fn rows(reader: Reader<'_>, name: &str) -> Result<Vec<Known>> {
+    if name == "schemata" {
+        return Ok(schemas(&reader));
     }
-    for (view, types) in listing.views() {
-        rows.extend(
-            view.columns.iter().zip(types).zip(1..).map(|((name, datatype), position)| {
-                column(listing, &view.name, position, &Column::new(name, *datatype))
+    let (mut rows, identities) = (Vec::new(), identities(&reader));
+    for item in reader.items.iter().filter(|item| !reader.is_of_others(item.schema())) {
+        match (name, &item.kind, &item.view) {
+            (_, Kind::Table(_), Some(_)) => {}
+            ("tables", Kind::Table(_) | Kind::View, _) => rows.push(table(item)),
+            ("columns", Kind::Table(table), _) => rows.extend(columns(reader, table, &identities)?),
+            ("columns", _, Some(view)) => {
+                let columns = reader.view_columns(view)?;
+                rows.extend(columns.iter().zip(1..).map(|(own, at)| column(&reader, &view.name, at, own)));
+            }
+            ("views", _, Some(own)) => rows.push(view(reader, own)?),
+            ("view_table_usage", _, Some(view)) => rows.extend(used_tables(reader, view)?),
+            ("sequences", Kind::Sequence(own), _) => rows.extend(sequence(&reader, own)),
+            ("domains", Kind::Domain(Table { columns, .. }), _) => rows.push(row! {
+                named!("domain", item.name), column_type(&reader, &columns[0]);
+                domain_default: reader.default(&columns[0])?, dtd_identifier: "1",
             }),
-        );
+            ("routines", Kind::Routine(own), _) => rows.push(routine(&reader, item, own)),
+            ("parameters", Kind::Routine(routine), _) => rows.extend(parameters(reader, item, routine)?),
+            ("triggers", Kind::Table(table), _) => rows.extend(triggers(reader, table)?),
+            ("table_privileges" | "role_table_grants", Kind::Table(_) | Kind::View, _) => {
+                rows.extend(privileges(&reader, item));
+            }
+            _ => {
+                for constraint in constraints::of(item) {
+                    rows.extend(of_constraint(reader, name, &constraint)?);
+                }
+            }
+        }
     }
-    rows
+    Ok(rows)
+}
+
+fn schemas(listing: &Listing) -> Vec<Known> {
+    let rows = listing.schemas.iter().map(|(name, oid)| {
+        let owner = listing.item(*oid).and_then(|item| listing.owner_name(item)).unwrap_or(SUPERUSER);
+        row! { catalog_name: DATABASE, schema_name: name.as_str(), schema_owner: owner }
+    });
+    rows.collect()
+}
+
+fn table(item: &Item) -> Known {
+    let kind = match item.kind {
+        _ if item.schema().starts_with(TEMPORARY) => "LOCAL TEMPORARY",
+        Kind::View => "VIEW",
+        _ => "BASE TABLE",
+    };
+    row! { named!("table", item.name); table_type: kind, is_insertable_into: yes(item.view.is_none()), is_typed: "NO" }
+}
+
+/// The sequences of identity columns, by the numbers of their table and their column.
+type Identities<'l> = BTreeMap<(u32, i64), &'l Sequence>;
+
+fn identities(listing: &Listing) -> Identities<'_> {
+    let all = definitions::all_sequences(listing).filter_map(|(_, sequence)| {
+        let (table, position, is_identity) = definitions::column_of(listing, sequence)?;
+        is_identity.then(|| ((table.id, relations::number(table, position)), sequence))
+    });
+    all.collect()
+}
+
+fn columns(reader: Reader<'_>, table: &Table, identities: &Identities<'_>) -> Result<Vec<Known>> {
+    let mut rows = Vec::new();
+    for ((number, own, generated), nth) in numbered(table).filter(|(_, column, _)| !column.dropped).zip(1..) {
+        let mut row = column(&reader, &table.name, if reader.is_postgres { number } else { nth }, own);
+        row.extend(match (generated, identities.get(&(table.id, number))) {
+            (Some(text), _) => {
+                row! { is_generated: "ALWAYS", generation_expression: reader.expression(Some(table), text, false)? }
+            }
+            (_, Some(Sequence { start, steps, .. })) => row! {
+                is_identity: "YES",
+                identity_generation: if own.details.identity == Some(Identity::Always) { "ALWAYS" } else { "BY DEFAULT" },
+                identity_start: *start, identity_increment: steps.increment, identity_maximum: steps.max,
+                identity_minimum: steps.min, identity_cycle: yes(steps.cycles),
+            },
+            _ => row! { column_default: reader.default(own)? },
+        });
+        row.extend(row! { is_updatable: "YES" });
+        rows.push(row);
+    }
+    Ok(rows)
 }
 
 fn column(listing: &Listing, table: &str, position: i64, column: &Column) -> Known {
-    let (of, Details { digits, domain, identity }) = (types::base(&listing.own_types, column), &column.details);
-    let datatype = match column.datatype {
-        DataType::Array(_) => "ARRAY",
-        DataType::Enum(_) => "USER-DEFINED",
-        _ => &of.sql,
-    };
-    let mut row = table_name(table);
-    row.extend([
-        ("column_name", column.name.as_str().into()),
-        ("ordinal_position", position.into()),
-        ("column_default", column.default.as_deref().filter(|_| identity.is_none()).into()),
-        ("is_nullable", yes(column.nullable)),
-        ("data_type", datatype.into()),
-    ]);
-    if let Some(length) = column.max_length {
-        row.push(("character_maximum_length", (length as i64).into()));
+    let domain = column.details.domain.as_ref().and_then(|name| listing.named(name)?.table_or_domain());
+    let is_nullable = column.nullable && domain.is_none_or(|domain| domain.columns[0].nullable);
+    row! {
+        named!("table", table),
+        row! { column_name: &*column.name, ordinal_position: position, is_nullable: yes(is_nullable) },
+        column_type(listing, column), domain.map_or_else(Vec::new, |domain| named!("domain", domain.name));
+        dtd_identifier: position, is_self_referencing: "NO", is_identity: "NO", identity_cycle: "NO",
+        is_generated: "NEVER", is_updatable: "NO",
     }
-    let (precision, scale) = digits.map(|(precision, scale)| (i64::from(precision), i64::from(scale))).unzip();
+}
+
+/// The column `data_type`, and the full name of the type.
+fn type_names<'t>(listing: &Listing, of: &'t Type) -> (&'t str, String) {
+    let schema = of.schema(listing);
+    let kind = match schema {
+        _ if of.element != 0 => "ARRAY",
+        "pg_catalog" => &of.sql,
+        _ => "USER-DEFINED",
+    };
+    (kind, names::join(schema, &of.name))
+}
+
+fn column_type(listing: &Listing, column: &Column) -> Known {
+    let of = types::base(listing, column);
+    let (precision, scale) = column.details.digits.map(|(all, scale)| (i64::from(all), i64::from(scale))).unzip();
+    let length = column.max_length.and_then(|length| i32::try_from(length).ok()).map(i64::from);
     let figures = match column.datatype {
-        integer if integer.is_integer() => [Some(8 * of.length), Some(2), Some(0), None],
-        DataType::Real => [Some(24), Some(2), None, None],
-        DataType::Float => [Some(53), Some(2), None, None],
-        DataType::Numeric => [precision, Some(10), scale, None],
-        DataType::Date => [None, None, None, Some(0)],
-        DataType::Time | DataType::Timestamp | DataType::TimestampTz | DataType::Interval => {
-            [None, None, None, precision.or(Some(6))]
+        DataType::Text | DataType::Char(_) => row! {
+            character_maximum_length: length, character_octet_length: length.map_or(1 << 30, |n| (4 * n).min(1 << 30)),
+        },
+        DataType::Int2 | DataType::Int4 | DataType::Integer => {
+            row! { numeric_precision: 8 * of.length, numeric_precision_radix: 2, numeric_scale: 0 }
         }
-        _ => [None; 4],
+        DataType::Real => row! { numeric_precision: 24, numeric_precision_radix: 2 },
+        DataType::Float => row! { numeric_precision: 53, numeric_precision_radix: 2 },
+        DataType::Numeric => row! { numeric_precision: precision, numeric_precision_radix: 10, numeric_scale: scale },
+        DataType::Date => row! { datetime_precision: 0 },
+        DataType::Time | DataType::TimeTz | DataType::Timestamp | DataType::TimestampTz | DataType::Interval => {
+            row! { datetime_precision: precision.unwrap_or(6) }
+        }
+        _ => Vec::new(),
     };
-    row.extend(
-        ["numeric_precision", "numeric_precision_radix", "numeric_scale", "datetime_precision"]
-            .into_iter()
-            .zip(figures.map(Value::from)),
-    );
-    row.extend([
-        ("domain_name", domain.as_deref().into()),
-        ("udt_catalog", DATABASE.into()),
-        ("udt_schema", if of.oid < super::FIRST { "pg_catalog" } else { SCHEMA }.into()),
-        ("udt_name", of.name.as_str().into()),
-        ("dtd_identifier", position.to_string().into()),
-        ("is_self_referencing", yes(false)),
-        ("is_identity", yes(identity.is_some())),
-        (
-            "identity_generation",
-            identity.map(|identity| if identity == Identity::Always { "ALWAYS" } else { "BY DEFAULT" }).into(),
-        ),
-        ("is_generated", "NEVER".into()),
-    ]);
-    row
+    let (kind, full) = type_names(listing, of);
+    row! { row! { data_type: kind }, figures, named!("udt", full); }
 }
 
-fn views(listing: &Listing) -> Vec<Known> {
-    let row = |(view, _): (&View, &[DataType])| {
-        let mut row = table_name(&view.name);
-        row.extend([("view_definition", view.query.as_str().into()), ("check_option", "NONE".into())]);
-        row.extend([("is_updatable", yes(false)), ("is_insertable_into", yes(false))]);
-        row
+fn view(reader: Reader<'_>, view: &View) -> Result<Known> {
+    Ok(row! {
+        named!("table", view.name);
+        view_definition: relations::definition(reader, view)?, check_option: "NONE", is_updatable: "NO",
+        is_insertable_into: "NO", is_trigger_updatable: "NO", is_trigger_deletable: "NO",
+        is_trigger_insertable_into: "NO",
+    })
+}
+
+fn used_tables(reader: Reader<'_>, view: &View) -> Result<Vec<Known>> {
+    let mentions = reader.describe_view(view)?.mentions;
+    let used = view.shapes.iter().filter(|(table, _)| mentions.iter().any(|mention| mention.name == *table));
+    Ok(used.map(|(table, _)| row! { named!("view", view.name), named!("table", table); }).collect())
+}
+
+fn sequence(listing: &Listing, of: &Sequence) -> Option<Known> {
+    let datatype = types::built_in(of.datatype);
+    definitions::column_of(listing, of).is_none_or(|(.., is_identity)| !is_identity).then(|| {
+        row! {
+            named!("sequence", of.name);
+            data_type: &*datatype.sql, numeric_precision: 8 * datatype.length, numeric_precision_radix: 2,
+            numeric_scale: 0, start_value: of.start, minimum_value: of.steps.min, maximum_value: of.steps.max,
+            increment: of.steps.increment, cycle_option: yes(of.steps.cycles),
+        }
+    })
+}
+
+/// The name that tells a routine from its overloads.
+fn specific(item: &Item) -> Known {
+    named!("specific", names::beside(&item.name, &format!("{}_{}", item.bare(), item.oid)))
+}
+
+fn routine(listing: &Listing, item: &Item, routine: &Routine) -> Known {
+    let result = routine.returns.as_ref().and_then(|of| types::find(listing, routines::type_oid(listing, of)));
+    let (language, attributes) = (routines::language(routine).1.to_uppercase(), &routine.attributes);
+    let kind = match result.map(|of| type_names(listing, of)) {
+        Some((kind, full)) => row! {
+            named!("type_udt", full);
+            routine_type: "FUNCTION", data_type: kind, dtd_identifier: "0", is_null_call: yes(attributes.is_strict),
+        },
+        None => row! { routine_type: "PROCEDURE" },
     };
-    listing.views().map(row).collect()
+    row! {
+        specific(item), named!("routine", item.name), kind;
+        routine_body: if language == "SQL" { "SQL" } else { "EXTERNAL" }, routine_definition: &*routine.body,
+        external_language: language, parameter_style: "GENERAL",
+        is_deterministic: yes(attributes.volatility == Volatility::Immutable), sql_data_access: "MODIFIES",
+        schema_level_routine: "YES", max_dynamic_result_sets: 0,
+        security_type: if attributes.is_security_definer { "DEFINER" } else { "INVOKER" }, as_locator: "NO",
+        is_udt_dependent: "NO",
+    }
 }
 
-/// Makes a row of each constraint of each table.
-fn each_constraint(listing: &Listing, row: impl Fn(&Table, &Constraint<'_>) -> Vec<Known>) -> Vec<Known> {
-    let of_table = |table: &Table| constraints_of(table).iter().flat_map(|each| row(table, each)).collect::<Vec<_>>();
-    listing.tables().flat_map(of_table).collect()
-}
-
-fn constraints(listing: &Listing) -> Vec<Known> {
-    each_constraint(listing, |table, constraint| {
-        let kind = match &constraint.what {
-            What::Key(key) if key.primary => "PRIMARY KEY",
-            What::Key(_) => "UNIQUE",
-            What::Check(_) => "CHECK",
-            What::Foreign(_) => "FOREIGN KEY",
-        };
-        let mut row = constraint_name(&constraint.name);
-        row.extend(table_name(&table.name));
-        row.extend([
-            ("constraint_type", kind.into()),
-            ("is_deferrable", yes(false)),
-            ("initially_deferred", yes(false)),
-        ]);
-        row.push(("enforced", yes(true)));
-        vec![row]
-    })
-}
-
-fn key_columns(listing: &Listing) -> Vec<Known> {
-    each_constraint(listing, |table, constraint| {
-        let (columns, foreign) = match &constraint.what {
-            What::Key(key) => (key.positions(), false),
-            What::Foreign(key) => (key.columns.clone(), true),
-            What::Check(_) => return Vec::new(),
-        };
-        let row = |(column, position): (usize, i64)| {
-            let mut row = constraint_name(&constraint.name);
-            row.extend(table_name(&table.name));
-            row.push(("column_name", table.columns[column].name.as_str().into()));
-            row.push(("ordinal_position", position.into()));
-            if foreign {
-                row.push(("position_in_unique_constraint", position.into()));
-            }
-            row
-        };
-        columns.into_iter().zip(1..).map(row).collect()
-    })
-}
-
-/// The columns that the constraints are about: for a foreign key, those that it refers to.
-fn used_columns(listing: &Listing) -> Vec<Known> {
-    each_constraint(listing, |table, constraint| {
-        let (table, columns) = match &constraint.what {
-            What::Key(key) => (Some(table), key.positions()),
-            What::Foreign(key) => (listing.table(&key.table), key.referenced.clone()),
-            What::Check(_) => (None, Vec::new()),
-        };
-        let Some(table) = table else { return Vec::new() };
-        let row = |column: usize| {
-            let mut row = table_name(&table.name);
-            row.push(("column_name", table.columns[column].name.as_str().into()));
-            row.extend(constraint_name(&constraint.name));
-            row
-        };
-        columns.into_iter().map(row).collect()
-    })
-}
-
-fn referential(listing: &Listing) -> Vec<Known> {
-    let rule = |action: Action| match action {
-        Action::Refuse => "NO ACTION",
-        Action::Cascade => "CASCADE",
-        Action::SetNull => "SET NULL",
-        Action::SetDefault => "SET DEFAULT",
+fn parameters(reader: Reader<'_>, item: &Item, routine: &Routine) -> Result<Vec<Known>> {
+    let row = |(Parameter { name: called, mode, datatype, default }, position): (&Parameter, i64)| {
+        let of = types::find(&reader, routines::type_oid(&reader, datatype));
+        let (kind, full) = of.map(|of| type_names(&reader, of)).unwrap_or_default();
+        Ok(row! {
+            specific(item), named!("udt", full);
+            ordinal_position: position,
+            parameter_mode: [super::when(mode.is_input(), "IN"), super::when(mode.is_output(), "OUT")].concat(),
+            is_result: "NO", as_locator: "NO", parameter_name: (!called.is_empty()).then_some(called.as_str()),
+            data_type: kind, dtd_identifier: position,
+            parameter_default: default.as_ref().map(|text| reader.expression(None, text, false)).transpose()?,
+        })
     };
-    let unique = |key: &ForeignKey| {
-        let constraints = listing.table(&key.table).map(constraints_of).unwrap_or_default();
-        let name = constraints.into_iter().find_map(|constraint| match &constraint.what {
-            What::Key(other) if other.positions() == key.referenced => Some(constraint.name),
-            _ => None,
-        });
-        name.map_or(Value::Null, Value::from)
-    };
-    each_constraint(listing, |_, constraint| {
-        let What::Foreign(key) = constraint.what else { return Vec::new() };
-        let mut row = constraint_name(&constraint.name);
-        row.extend([
-            ("unique_constraint_catalog", DATABASE.into()),
-            ("unique_constraint_schema", SCHEMA.into()),
-            ("unique_constraint_name", unique(key)),
-            ("match_option", "NONE".into()),
-            ("update_rule", rule(key.on_update).into()),
-            ("delete_rule", rule(key.on_delete).into()),
-            ("referenced_table_name", key.table.as_str().into()),
-        ]);
-        vec![row]
+    routine.parameters.iter().zip(1..).map(row).collect()
+}
+
+fn triggers(reader: Reader<'_>, table: &Table) -> Result<Vec<Known>> {
+    let (mut rows, mut orders) = (Vec::new(), BTreeMap::new());
+    for trigger in &table.extras.triggers {
+        let ((timing, level, action), [old, new]) = (triggers::words(&reader, trigger), &trigger.transition_tables);
+        let condition =
+            trigger.condition.as_ref().map(|text| reader.expression(Some(table), text, false)).transpose()?;
+        for event in trigger.events.iter().filter(|event| **event != Event::Truncate) {
+            let order = orders.entry((event, timing, level)).and_modify(|order| *order += 1).or_insert(1_i64);
+            rows.push(row! {
+                named!("trigger", names::beside(&table.name, &trigger.name)),
+                name(["event_object_catalog", "event_object_schema", "event_object_table"], &table.name);
+                event_manipulation: event.word(), action_order: *order, action_condition: condition.as_deref(),
+                action_statement: &*action, action_orientation: level, action_timing: timing,
+                action_reference_old_table: old.as_deref(), action_reference_new_table: new.as_deref(),
+            });
+        }
+    }
+    Ok(rows)
+}
+
+fn privileges(listing: &Listing, item: &Item) -> impl Iterator<Item = Known> {
+    let mut grants = BTreeSet::from(Privilege::OF_TABLES.map(|privilege| (item.properties.owner, privilege)));
+    grants.extend(item.properties.grants.iter().flatten());
+    grants.into_iter().map(|(role, privilege)| {
+        row! {
+            named!("table", item.name);
+            grantor: listing.owner_name(item), grantee: listing.role_name(access::role_oid(role)).unwrap_or("PUBLIC"),
+            privilege_type: access::word(privilege), is_grantable: yes(role == item.properties.owner),
+            with_hierarchy: yes(privilege == Privilege::Select),
+        }
     })
 }
 
-fn checks(listing: &Listing) -> Vec<Known> {
-    each_constraint(listing, |_, constraint| {
-        let What::Check(check) = constraint.what else { return Vec::new() };
-        let mut row = constraint_name(&constraint.name);
-        row.push(("check_clause", check.condition.as_str().into()));
-        vec![row]
-    })
+/// The rows that a constraint has in the table `of`.
+fn of_constraint(reader: Reader<'_>, of: &str, constraint: &Constraint<'_>) -> Result<Vec<Known>> {
+    let Constraint { table, what, .. } = constraint;
+    let (deferral, is_of_table) = (constraint.options().deferral, constraint.of.table().is_some());
+    let timing = row! {
+        is_deferrable: yes(deferral != Deferral::Never), initially_deferred: yes(deferral == Deferral::InitiallyDeferred),
+    };
+    let used = |table: &Table, positions: &[usize]| {
+        positions
+            .iter()
+            .map(|&at| row! { named!("table", table.name); column_name: &*table.columns[at].name })
+            .collect()
+    };
+    let rows = match (of, what) {
+        ("table_constraints", _) if is_of_table => vec![row! {
+            named!("table", table.name), timing;
+            constraint_type: constraint.kind().1, enforced: "YES",
+            nulls_distinct: (constraint.kind().0 == "u").then_some("YES"),
+        }],
+        ("domain_constraints", _) if !is_of_table => vec![row! { named!("domain", table.name), timing; }],
+        ("check_constraints", What::Check(_)) if reader.is_postgres => {
+            vec![row! { check_clause: constraint.definition(reader, false)?.strip_prefix("CHECK ") }]
+        }
+        ("check_constraints", What::Check(condition)) => vec![row! { check_clause: *condition }],
+        ("key_column_usage", What::Key(_) | What::Foreign(_)) => key_columns(reader, constraint)?,
+        ("constraint_column_usage", What::Foreign(key)) => {
+            reader.table(&key.table).map_or_else(Vec::new, |table| used(table, &key.referenced))
+        }
+        ("constraint_column_usage", _) => used(table, &constraint.columns(reader)?),
+        ("constraint_table_usage", What::Foreign(key)) => vec![named!("table", key.table)],
+        ("constraint_table_usage", What::Key(_)) => vec![named!("table", table.name)],
+        ("referential_constraints", What::Foreign(key)) => vec![referential(&reader, constraint, key)],
+        _ => Vec::new(),
+    };
+    let full = names::beside(&table.name, &constraint.name);
+    Ok(rows.into_iter().map(|rest| row! { named!("constraint", full), rest; }).collect())
+}
+
+fn key_columns(reader: Reader<'_>, constraint: &Constraint<'_>) -> Result<Vec<Known>> {
+    let in_unique = |nth: usize| {
+        let What::Foreign(key) = constraint.what else { return None };
+        constraints::referenced(&reader, key)?.positions().iter().position(|at| *at == key.referenced[nth])
+    };
+    let row = |(nth, at): (usize, usize)| {
+        row! {
+            named!("table", constraint.table.name);
+            column_name: &*constraint.table.columns[at].name, ordinal_position: nth as i64 + 1,
+            position_in_unique_constraint: in_unique(nth).map(|nth| nth as i64 + 1),
+        }
+    };
+    Ok(constraint.columns(reader)?.into_iter().enumerate().map(row).collect())
+}
+
+fn referential(listing: &Listing, constraint: &Constraint<'_>, key: &ForeignKey) -> Known {
+    let unique = constraints::referenced(listing, key).filter(|index| index.is_constraint);
+    let [(_, on_update), (_, on_delete)] = constraint.actions(key);
+    row! {
+        unique.map_or_else(Vec::new, |index| named!("unique_constraint", index.full_name()));
+        match_option: if constraint.options().matches_fully { "FULL" } else { "NONE" }, update_rule: on_update,
+        delete_rule: on_delete, referenced_table_name: names::bare(&key.table),
+    }
 }

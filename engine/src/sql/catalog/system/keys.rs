@@ -1,246 +1,214 @@
-//! Indexes and constraints, and their definitions in SQL.
+//! Indexes, and their definitions in SQL. Hidden columns show as the expressions that they stand for.
 
-use super::super::super::binder::primary_key_name;
-use super::super::super::quote;
-use super::super::super::schema::{Action, Check, ForeignKey};
-use super::super::super::types::{DataType, Value};
-use super::tables::Known;
-use super::{CHECKS, FOREIGN, KEY, Listing, PUBLIC, SCHEMA, Table, index_oid, oid};
+use super::relations::{column_names, number};
+use super::{
+    INDEXES, KEY, Known, Listing, Reader, Result, extensions, methods, name_parts, oid, texts, types, vector, when,
+};
+use crate::sql::binder::primary_key_name;
+use crate::sql::schema::{Column, Deferral, Index, Options, Table, Unbuilt};
+use crate::sql::types::DataType;
+use crate::sql::{names, quote};
 
 /// An index, or the primary key, which PostgreSQL shows as an index too.
-pub struct Key {
+pub(super) struct Key<'t> {
+    pub table: &'t Table,
     pub oid: i64,
     pub name: String,
-    /// Column positions, and whether they descend.
-    pub columns: Vec<(usize, bool)>,
-    pub unique: bool,
-    pub primary: bool,
-    /// The OID of its constraint; `None` for a plain index.
-    pub constraint: Option<i64>,
+    pub parts: Vec<Part<'t>>,
+    pub condition: Option<&'t str>,
+    pub is_unique: bool,
+    pub is_primary: bool,
+    pub is_constraint: bool,
 }
 
-pub fn keys(table: &Table) -> Vec<Key> {
-    let mut keys = Vec::new();
-    if !table.primary_key.is_empty() {
-        let oid = oid(table.id) + KEY;
-        let columns = table.primary_key.iter().map(|&column| (column, false)).collect();
-        let (name, constraint) = (primary_key_name(table), Some(oid + 1));
-        keys.push(Key { oid, name, columns, unique: true, primary: true, constraint });
-    }
-    keys.extend(table.indexes.iter().map(|index| {
-        let oid = index_oid(table, index);
-        let columns = index.columns.iter().map(|by| (by.column, by.descending)).collect();
-        let (name, constraint) = (index.name.clone(), index.constraint.then_some(oid + 1));
-        Key { oid, name, columns, unique: index.unique, primary: false, constraint }
-    }));
-    keys
+#[derive(Clone, Copy)]
+pub(super) struct Part<'t> {
+    pub source: Source<'t>,
+    is_descending: bool,
+    datatype: DataType,
 }
 
-impl Key {
-    pub fn positions(&self) -> Vec<usize> {
-        self.columns.iter().map(|(column, _)| *column).collect()
+#[derive(Clone, Copy)]
+pub(super) enum Source<'t> {
+    Column(usize),
+    Expression(&'t str),
+}
+
+impl<'t> Part<'t> {
+    fn new(table: &'t Table, position: usize, is_descending: bool) -> Self {
+        let column = &table.columns[position];
+        let hidden = table.extras.generated.get(&position).filter(|_| column.dropped);
+        let source = hidden.map_or(Source::Column(position), |text| Source::Expression(text));
+        Self { source, is_descending, datatype: column.datatype }
     }
 
-    /// The definition as CREATE INDEX. `pretty` leaves the schema out.
-    pub fn definition(&self, table: &Table, pretty: bool) -> String {
-        let columns = self.columns.iter().map(|(column, descending)| {
-            format!("{}{}", quote::name(&table.columns[*column].name), if *descending { " DESC" } else { "" })
-        });
-        let columns = columns.collect::<Vec<_>>().join(", ");
-        let unique = if self.unique { "UNIQUE " } else { "" };
-        let schema = if pretty { String::new() } else { format!("{SCHEMA}.") };
-        let (name, on) = (quote::name(&self.name), quote::name(&table.name));
-        format!("CREATE {unique}INDEX {name} ON {schema}{on} USING btree ({columns})")
+    fn position(&self) -> Option<usize> {
+        if let Source::Column(position) = self.source { Some(position) } else { None }
+    }
+
+    pub fn expression(&self) -> Option<&'t str> {
+        if let Source::Expression(text) = self.source { Some(text) } else { None }
     }
 }
 
-/// `pg_index`. Its lists of numbers have spaces between them.
-pub fn indexes(listing: &Listing) -> Vec<Known> {
-    let row = |table: &Table, key: &Key| {
-        let count = key.columns.len() as i64;
-        let each = |number: &dyn Fn(&(usize, bool)) -> i64| {
-            let numbers = key.columns.iter().map(|column| number(column).to_string());
-            Value::from(numbers.collect::<Vec<_>>().join(" "))
+pub(super) fn keys(table: &Table) -> Vec<Key<'_>> {
+    let primary = (!table.primary_key.is_empty()).then(|| Key {
+        table,
+        oid: oid(table.id) + KEY,
+        name: primary_key_name(table),
+        parts: table.primary_key.iter().map(|&position| Part::new(table, position, false)).collect(),
+        condition: None,
+        is_unique: true,
+        is_primary: true,
+        is_constraint: true,
+    });
+    let unbuilt = table.extras.unbuilt.iter().map(|index| Key::unbuilt(table, index));
+    primary.into_iter().chain(table.indexes.iter().map(|index| Key::built(table, index))).chain(unbuilt).collect()
+}
+
+pub(super) fn find(listing: &Listing, oid: i64) -> Option<Key<'_>> {
+    keys(listing.around(oid)?.table()?).into_iter().find(|key| key.oid == oid)
+}
+
+impl<'t> Key<'t> {
+    fn built(table: &'t Table, index: &Index) -> Self {
+        let mut parts: Vec<_> = index.columns.iter().map(|by| Part::new(table, by.column, by.descending)).collect();
+        Self {
+            table,
+            oid: oid(table.id) + INDEXES + 2 * i64::from(index.id),
+            name: index.name.clone(),
+            condition: parts.pop_if(|_| table.options(&index.name).is_partial).and_then(|part| part.expression()),
+            parts,
+            is_unique: index.unique || index.constraint,
+            is_primary: false,
+            is_constraint: index.constraint,
+        }
+    }
+
+    fn unbuilt(table: &'t Table, Unbuilt { index, keys, condition }: &'t Unbuilt) -> Self {
+        let part = |text: &'t String| {
+            let (_, name) = name_parts(text);
+            match index.columns.iter().find(|by| table.columns[by.column].name == name) {
+                Some(by) => Part::new(table, by.column, false),
+                // The type of the expression is not stored.
+                None => Part { source: Source::Expression(text), is_descending: false, datatype: DataType::Text },
+            }
         };
-        vec![
-            ("indexrelid", key.oid.into()),
-            ("indrelid", oid(table.id).into()),
-            ("indnatts", count.into()),
-            ("indnkeyatts", count.into()),
-            ("indisunique", key.unique.into()),
-            ("indisprimary", key.primary.into()),
-            ("indimmediate", true.into()),
-            ("indisvalid", true.into()),
-            ("indisready", true.into()),
-            ("indislive", true.into()),
-            ("indkey", each(&|(column, _)| *column as i64 + 1)),
-            ("indclass", each(&|(column, _)| operators(table.columns[*column].datatype))),
-            // A descending column also has its NULLs first.
-            ("indoption", each(&|(_, descending)| if *descending { 3 } else { 0 })),
-        ]
-    };
-    listing.tables().flat_map(|table| keys(table).iter().map(|key| row(table, key)).collect::<Vec<_>>()).collect()
+        Self { parts: keys.iter().map(part).collect(), condition: condition.as_deref(), ..Self::built(table, index) }
+    }
+
+    pub fn full_name(&self) -> String {
+        names::beside(&self.table.name, &self.name)
+    }
+
+    fn options(&self) -> &'t Options {
+        self.table.options(&self.name)
+    }
+
+    pub fn method(&self) -> &'t str {
+        self.options().method.as_deref().unwrap_or("btree")
+    }
+
+    pub fn positions(&self) -> Vec<usize> {
+        self.parts.iter().filter_map(Part::position).collect()
+    }
+
+    /// The keys, and the columns of INCLUDE.
+    pub fn all_parts(&self) -> impl Iterator<Item = Part<'t>> {
+        let included = self.options().included.iter().map(|&position| Part::new(self.table, position, false));
+        self.parts.iter().copied().chain(included)
+    }
+
+    /// The columns of the index as a relation.
+    pub fn columns(&self) -> Vec<Column> {
+        let column = |part: Part<'_>| match part.source {
+            Source::Column(position) => self.table.columns[position].without_constraints(),
+            Source::Expression(text) => {
+                let function = text.split_once('(').filter(|_| texts::is_call(text));
+                Column::new(&name_parts(function.map_or("expr", |(name, _)| name)).1, part.datatype)
+            }
+        };
+        self.all_parts().map(column).collect()
+    }
+
+    fn class(&self, at: usize) -> Option<String> {
+        self.options().operator_classes.get(&at).map(|class| name_parts(class).1)
+    }
+
+    /// A part as SQL, without its order and its operator class.
+    pub fn part(&self, reader: Reader<'_>, part: Part<'_>, is_pretty: bool) -> Result<String> {
+        Ok(match part.source {
+            Source::Column(position) => quote::name(&self.table.columns[position].name),
+            Source::Expression(text) => {
+                let text = reader.expression(Some(self.table), text, is_pretty)?;
+                if texts::is_call(&text) { text } else { format!("({text})") }
+            }
+        })
+    }
+
+    /// The clause INCLUDE, if there is one.
+    pub fn included(&self) -> String {
+        match &self.options().included[..] {
+            [] => String::new(),
+            columns => format!(" INCLUDE ({})", column_names(self.table, columns)),
+        }
+    }
+
+    /// The definition as CREATE INDEX.
+    pub fn definition(&self, reader: Reader<'_>, is_pretty: bool) -> Result<String> {
+        let part = |(at, part): (usize, &Part<'_>)| {
+            let class = self.class(at).map(|class| format!(" {}", extensions::shown(&reader, &class).unwrap_or(class)));
+            let order = match (part.is_descending, self.options().reversed_nulls.contains(&at)) {
+                (false, false) => "",
+                (false, true) => " NULLS FIRST",
+                (true, false) => " DESC",
+                (true, true) => " DESC NULLS LAST",
+            };
+            Ok(self.part(reader, *part, is_pretty)? + &class.unwrap_or_default() + order)
+        };
+        let condition = self.condition.map(|text| reader.expression(Some(self.table), text, is_pretty)).transpose()?;
+        Ok(format!(
+            "CREATE {}INDEX {} ON {} USING {} ({}){}{}",
+            when(self.is_unique, "UNIQUE "),
+            quote::name(&self.name),
+            if is_pretty { reader.shown(&self.table.name) } else { names::qualified(&self.table.name) },
+            self.method(),
+            self.parts.iter().enumerate().map(part).collect::<Result<Vec<_>>>()?.join(", "),
+            self.included(),
+            condition.map_or_else(String::new, |condition| format!(" WHERE {condition}")),
+        ))
+    }
 }
 
-/// The OID of the default operator class of a type, as in PostgreSQL.
-fn operators(datatype: DataType) -> i64 {
-    match datatype {
-        DataType::Boolean => 424,
-        DataType::Integer => 3_124,
-        DataType::Float => 3_123,
-        DataType::Text => 3_126,
-        DataType::Array(_) => 397,
-        DataType::Int2 => 1_979,
-        DataType::Int4 => 1_978,
-        DataType::Date => 3_122,
-        DataType::Numeric => 3_125,
-        DataType::TimestampTz => 3_127,
-        DataType::Timestamp => 3_128,
-        // PostgreSQL has no fixed OIDs for the others.
-        _ => 0,
-    }
+/// `pg_index`.
+pub(super) fn indexes(listing: &Listing) -> Vec<Known> {
+    let row = |key: Key<'_>| {
+        let (options, parts) = (key.options(), || key.parts.iter().enumerate());
+        let expressions: Vec<&str> = key.parts.iter().filter_map(Part::expression).collect();
+        let order = |(at, part): (usize, &Part<'_>)| {
+            let has_nulls_first = part.is_descending != options.reversed_nulls.contains(&at);
+            i64::from(part.is_descending) + 2 * i64::from(has_nulls_first)
+        };
+        let classes = parts().map(|(at, part)| methods::class(key.method(), key.class(at).as_deref(), part.datatype));
+        row! {
+            indexrelid: key.oid, indrelid: oid(key.table.id), indnatts: key.all_parts().count() as i64,
+            indnkeyatts: key.parts.len() as i64, indisunique: key.is_unique, indisprimary: key.is_primary,
+            indimmediate: !key.is_constraint || options.deferral == Deferral::Never,
+            indisvalid: true, indisready: true, indislive: true,
+            indkey: vector(key.all_parts().map(|part| part.position().map_or(0, |at| number(key.table, at)))),
+            indcollation: vector(key.parts.iter().map(|part| types::plain(listing, part.datatype).collation)),
+            indclass: vector(classes), indoption: vector(parts().map(order)),
+            indexprs: (!expressions.is_empty()).then(|| expressions.join(", ")), indpred: key.condition,
+        }
+    };
+    listing.tables().flat_map(keys).map(row).collect()
 }
 
 /// `pg_indexes`.
-pub fn definitions(listing: &Listing) -> Vec<Known> {
-    let row = |table: &Table, key: &Key| {
-        vec![
-            ("schemaname", SCHEMA.into()),
-            ("tablename", table.name.as_str().into()),
-            ("indexname", key.name.as_str().into()),
-            ("indexdef", key.definition(table, false).into()),
-        ]
+pub(super) fn definitions(reader: Reader<'_>) -> Result<Vec<Known>> {
+    let row = |key: Key<'_>| {
+        let ((schema, table), definition) = (names::split(&key.table.name), key.definition(reader, false)?);
+        Ok(row! { schemaname: schema, tablename: table, indexname: key.name, indexdef: definition })
     };
-    listing.tables().flat_map(|table| keys(table).iter().map(|key| row(table, key)).collect::<Vec<_>>()).collect()
-}
-
-/// A constraint of a table.
-pub struct Constraint<'t> {
-    pub oid: i64,
-    pub name: String,
-    pub what: What<'t>,
-}
-
-pub enum What<'t> {
-    Key(Key),
-    Check(&'t Check),
-    Foreign(&'t ForeignKey),
-}
-
-pub fn constraints_of(table: &Table) -> Vec<Constraint<'_>> {
-    let keys = keys(table)
-        .into_iter()
-        .filter_map(|key| Some(Constraint { oid: key.constraint?, name: key.name.clone(), what: What::Key(key) }));
-    let place = |offset: i64, place: usize| oid(table.id) + offset + place as i64;
-    let checks = table.checks.iter().enumerate().map(|(nth, check)| Constraint {
-        oid: place(CHECKS, nth),
-        name: check.name.clone(),
-        what: What::Check(check),
-    });
-    let foreign = table.foreign_keys.iter().enumerate().map(|(nth, key)| Constraint {
-        oid: place(FOREIGN, nth),
-        name: key.name.clone(),
-        what: What::Foreign(key),
-    });
-    keys.chain(checks).chain(foreign).collect()
-}
-
-impl Constraint<'_> {
-    /// The definition as it stands in CREATE TABLE.
-    pub fn definition(&self, table: &Table, listing: &Listing) -> String {
-        match &self.what {
-            What::Key(key) => {
-                let kind = if key.primary { "PRIMARY KEY" } else { "UNIQUE" };
-                format!("{kind} ({})", names(table, &key.positions()))
-            }
-            What::Check(check) => format!("CHECK ({})", check.condition),
-            What::Foreign(key) => {
-                let referenced = listing.table(&key.table);
-                let referenced = referenced.map_or_else(String::new, |table| names(table, &key.referenced));
-                let action = |on: &str, action: Action| match action {
-                    Action::Refuse => String::new(),
-                    Action::Cascade => format!(" ON {on} CASCADE"),
-                    Action::SetNull => format!(" ON {on} SET NULL"),
-                    Action::SetDefault => format!(" ON {on} SET DEFAULT"),
-                };
-                format!(
-                    "FOREIGN KEY ({}) REFERENCES {}({referenced}){}{}",
-                    names(table, &key.columns),
-                    quote::name(&key.table),
-                    action("UPDATE", key.on_update),
-                    action("DELETE", key.on_delete)
-                )
-            }
-        }
-    }
-}
-
-fn names(table: &Table, columns: &[usize]) -> String {
-    columns.iter().map(|&column| quote::name(&table.columns[column].name)).collect::<Vec<_>>().join(", ")
-}
-
-/// `pg_constraint`.
-pub fn constraints(listing: &Listing) -> Vec<Known> {
-    let of_table = |table: &Table| {
-        let constraints = constraints_of(table);
-        constraints.into_iter().map(|constraint| self::constraint(&constraint, table, listing)).collect::<Vec<_>>()
-    };
-    listing.tables().flat_map(of_table).collect()
-}
-
-fn constraint(constraint: &Constraint<'_>, table: &Table, listing: &Listing) -> Known {
-    // PostgreSQL's letters for actions.
-    let action = |action: Action| match action {
-        Action::Refuse => "a",
-        Action::Cascade => "c",
-        Action::SetNull => "n",
-        Action::SetDefault => "d",
-    };
-    let list = |columns: &[usize]| {
-        let columns = columns.iter().map(|column| (column + 1).to_string()).collect::<Vec<_>>();
-        Value::from(format!("{{{}}}", columns.join(",")))
-    };
-    let (kind, index) = match &constraint.what {
-        What::Key(key) => (if key.primary { "p" } else { "u" }, key.oid),
-        What::Check(_) => ("c", 0),
-        What::Foreign(key) => ("f", referenced_index(key, listing)),
-    };
-    let mut row = vec![
-        ("oid", constraint.oid.into()),
-        ("conname", constraint.name.as_str().into()),
-        ("connamespace", PUBLIC.into()),
-        ("contype", kind.into()),
-        ("convalidated", true.into()),
-        ("conrelid", oid(table.id).into()),
-        ("conindid", index.into()),
-    ];
-    if let What::Foreign(key) = constraint.what {
-        row.extend([
-            ("confrelid", listing.table(&key.table).map_or(0, |table| oid(table.id)).into()),
-            ("confupdtype", action(key.on_update).into()),
-            ("confdeltype", action(key.on_delete).into()),
-            ("confmatchtype", "s".into()),
-        ]);
-    } else {
-        row.extend([("confupdtype", " ".into()), ("confdeltype", " ".into()), ("confmatchtype", " ".into())]);
-    }
-    row.extend([("conislocal", true.into()), ("connoinherit", (kind != "c").into())]);
-    match &constraint.what {
-        What::Key(key) => row.push(("conkey", list(&key.positions()))),
-        What::Foreign(key) => row.extend([("conkey", list(&key.columns)), ("confkey", list(&key.referenced))]),
-        What::Check(check) => row.push(("conbin", check.condition.as_str().into())),
-    }
-    row.push(("conenforced", true.into()));
-    row
-}
-
-/// The OID of the index that makes the referenced columns unique.
-fn referenced_index(key: &ForeignKey, listing: &Listing) -> i64 {
-    let same = |index: &Key| {
-        let positions = index.positions();
-        index.unique
-            && positions.len() == key.referenced.len()
-            && positions.iter().all(|column| key.referenced.contains(column))
-    };
-    listing.table(&key.table).and_then(|table| keys(table).into_iter().find(same)).map_or(0, |index| index.oid)
+    reader.tables().flat_map(keys).map(row).collect()
 }

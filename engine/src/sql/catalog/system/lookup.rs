@@ -1,239 +1,195 @@
-//! Functions that look something up in the system catalog: casts from and to types such as `regclass`, definitions of
-//! objects, and settings.
+//! Functions that look something up in the system catalog: names, definitions, comments and privileges.
 
-use super::super::super::error::{Error, SqlState};
-use super::super::super::functions::{Argument, Scalar};
-use super::super::super::quote;
-use super::super::super::types::{DataType, Element, Value};
-use super::super::Relation;
-use super::keys::{constraints_of, keys};
-use super::routines::signature;
-use super::{FIRST, INFORMATION, Listing, OWNER, PG_CATALOG, PUBLIC, SCHEMA, USER, find, oid, tables, types};
-
-use DataType::{Boolean, Integer, Text};
+use super::references::Reference::{self, Relation, Role, Routine, Schema, Signature, Type};
+use super::references::{all_parts, relation_name};
+use super::{
+    Class, FIRST, Item, Kind, Listing, Reader, Result, access, array, comments, constraints, definitions, find, keys,
+    locks, routines, triggers, types, with_commas,
+};
+use crate::sql::functions::{Argument, Scalar};
+use crate::sql::types::DataType::{self, Boolean, Integer, Oid, Text};
+use crate::sql::types::{Element, Value};
 
 const INTEGER: Argument = Argument::INTEGER;
 const TEXT: Argument = Argument::TEXT;
 const BOOLEAN: Argument = Argument::BOOLEAN;
+/// A name or an OID.
+const ANY: Argument = Argument::Any;
+const ACL: Argument = Argument::Is(TEXTS);
+const TEXTS: DataType = DataType::Array(Element::Text);
+const BOOLEANS: DataType = DataType::Array(Element::Boolean);
+const OIDS: DataType = DataType::Array(Element::Oid);
+
+/// A table of functions. Each has one or more lists of parameters. The expressions after `..` are further entries.
+macro_rules! lookups {
+    (
+        |$reader:ident, $args:ident|
+        $($name:literal $([$($kind:ident),*])+ -> $result:ident = $body:expr;)* .. $($other:expr,)*
+    ) => {
+        &[$($(Scalar::of_catalog($name, &[$($kind),*], $result, |listing, caller, args| {
+            #[allow(unused_variables, reason = "one has no arguments")]
+            let ($reader, $args) = (Reader { listing, caller }, Arguments(args));
+            Ok(Into::into($body))
+        }),)+)* $($other),*]
+    };
+}
 
 /// A cast to a type such as `regclass` has two directions: from a name to the OID, and from an OID to the name. The first
 /// one comes first, because it is also meant for a literal.
-pub static FUNCTIONS: &[Scalar] = &[
-    Scalar::of_catalog("regclass", &[TEXT], Integer, |listing, args| match relation(listing, args) {
-        Value::Null => {
-            let message = format!("there is no table, view or index {}", shown(args));
-            Err(Error::new(SqlState::UNDEFINED_TABLE, message))
-        }
-        found => Ok(found),
-    }),
-    Scalar::of_catalog("regclass", &[INTEGER], Text, |listing, args| Ok(by_oid(args, |oid| name(listing, oid)))),
-    Scalar::of_catalog("to_regclass", &[TEXT], Integer, |listing, args| Ok(relation(listing, args))),
-    Scalar::of_catalog("regtype", &[TEXT], Integer, |listing, args| match datatype(listing, args) {
-        Value::Null => Err(Error::new(SqlState::UNDEFINED_OBJECT, format!("there is no type {}", shown(args)))),
-        found => Ok(found),
-    }),
-    Scalar::of_catalog("regtype", &[INTEGER], Text, |listing, args| {
-        Ok(by_oid(args, |oid| Some(types::format(listing, oid, None))))
-    }),
-    Scalar::of_catalog("to_regtype", &[TEXT], Integer, |listing, args| Ok(datatype(listing, args))),
-    Scalar::new("regnamespace", &[TEXT], Integer, |args| named("schema", args, &SCHEMAS)),
-    Scalar::new("regnamespace", &[INTEGER], Text, |args| {
-        Ok(by_oid(args, |oid| SCHEMAS.iter().find(|(other, _)| *other == oid).map(|(_, name)| (*name).to_string())))
-    }),
-    Scalar::new("regrole", &[TEXT], Integer, |args| named("user", args, &[(OWNER, USER)])),
-    Scalar::new("regrole", &[INTEGER], Text, |args| Ok(by_oid(args, |oid| (oid == OWNER).then(|| USER.to_string())))),
+pub static FUNCTIONS: &[Scalar] = lookups! {
+    |reader, args|
+    "regclass"[TEXT] -> Integer = Relation.must_find(&reader, args.text(0))?;
+    "regclass"[INTEGER] -> Text = name(&reader, Relation, args.oid());
+    "to_regclass"[TEXT] -> Integer = Relation.find(&reader, args.text(0));
+    "regtype"[TEXT] -> Integer = Type.must_find(&reader, args.text(0))?;
+    "regtype"[INTEGER] -> Text = name(&reader, Type, args.oid());
+    "to_regtype"[TEXT] -> Integer = Type.find(&reader, args.text(0));
+    "regnamespace"[TEXT] -> Integer = Schema.must_find(&reader, args.text(0))?;
+    "regnamespace"[INTEGER] -> Text = name(&reader, Schema, args.oid());
+    "to_regnamespace"[TEXT] -> Integer = Schema.find(&reader, args.text(0));
+    "regrole"[TEXT] -> Integer = Role.must_find(&reader, args.text(0))?;
+    "regrole"[INTEGER] -> Text = name(&reader, Role, args.oid());
+    "to_regrole"[TEXT] -> Integer = Role.find(&reader, args.text(0));
+    "regprocedure"[TEXT] -> Integer = Signature.must_find(&reader, args.text(0))?;
+    "regprocedure"[INTEGER] -> Text = name(&reader, Signature, args.oid());
+    "to_regprocedure"[TEXT] -> Integer = Signature.find(&reader, args.text(0));
     // The system tables have functions by name.
-    Scalar::new("regproc", &[TEXT], Text, |args| match args {
-        [Value::Text(name)] => Ok(name.strip_prefix("pg_catalog.").unwrap_or(name).into()),
-        _ => Ok(Value::Null),
-    }),
-    Scalar::of_catalog("regproc", &[INTEGER], Text, |listing, args| {
-        Ok(by_oid(args, |oid| signature(listing, oid).map(|(name, ..)| name.to_string())))
-    }),
-    Scalar::of_catalog("format_type", &[INTEGER, INTEGER], Text, |listing, args| match args {
-        [Value::Integer(oid), modifier] => {
-            let modifier = if let Value::Integer(modifier) = modifier { Some(*modifier) } else { None };
-            Ok(types::format(listing, *oid, modifier).into())
-        }
+    "regproc"[TEXT] -> Text = args.text(0).trim_start_matches("pg_catalog.");
+    "regproc"[INTEGER] -> Text = name(&reader, Routine, args.oid());
+    "to_regproc"[TEXT] -> Integer = Routine.find(&reader, args.text(0));
+    "oidvectortypes"[TEXT] -> Text =
+        with_commas(args.text(0).split(' ').flat_map(str::parse).map(|oid| types::format(&reader, oid, None)));
+    "pg_describe_object"[INTEGER, INTEGER, INTEGER] -> Text = description(&reader, args.oid(), args.integer(1));
+
+    "pg_table_is_visible"[INTEGER] -> Boolean = relation_name(&reader, args.oid()).map(|name| reader.is_visible(&name));
+    "pg_type_is_visible"[INTEGER] -> Boolean = types::find(&reader, args.oid()).map(|of| of.is_visible(&reader));
+    "pg_function_is_visible"[INTEGER] -> Boolean =
+        reader.item(args.oid()).map(|item| reader.is_visible(&item.name)).or((args.oid() < FIRST).then_some(true));
+    "pg_my_temp_schema"[] -> Oid = *reader.temporary.as_ref().and_then(|own| reader.schemas.get(own)).unwrap_or(&0);
+    "pg_is_other_temp_schema"[INTEGER] -> Boolean =
+        reader.around(args.oid()).is_some_and(|item| reader.is_of_others(item.schema()));
+
+    "pg_get_expr"[TEXT, INTEGER][TEXT, INTEGER, BOOLEAN] -> Text =
+        reader.expression(reader.item(args.integer(1)).and_then(Item::table_or_domain), args.text(0), args.is_pretty())?;
+    "pg_get_indexdef"[INTEGER][INTEGER, INTEGER, BOOLEAN] -> Text = index(reader, args)?;
+    "pg_get_constraintdef"[INTEGER][INTEGER, BOOLEAN] -> Text =
+        constraints::find(&reader, args.oid()).map(|found| found.definition(reader, args.is_pretty())).transpose()?;
+    "pg_get_viewdef"[ANY][ANY, BOOLEAN][ANY, INTEGER] -> Text = match args.relation(&reader)? {
+        Some(Item { view: Some(view), .. }) => Some(reader.query(view)? + ";"),
+        _ => None,
+    };
+    "pg_get_triggerdef"[INTEGER][INTEGER, BOOLEAN] -> Text = triggers::definition(reader, args.oid(), args.is_pretty())?;
+    "pg_get_functiondef"[INTEGER] -> Text = routines::definition(reader, args.oid())?;
+    "pg_get_function_arguments"[INTEGER] -> Text = routines::arguments(reader, args.oid(), true)?;
+    "pg_get_function_identity_arguments"[INTEGER] -> Text = routines::arguments(reader, args.oid(), false)?;
+    "pg_get_function_result"[INTEGER] -> Text = routines::result(&reader, args.oid());
+    "pg_sequence_last_value"[ANY] -> Integer = match args.relation(&reader)? {
+        Some(Item { kind: Kind::Sequence(sequence), .. }) => definitions::last_value(reader, sequence)?,
+        _ => None,
+    };
+    "obj_description"[INTEGER][INTEGER, TEXT] -> Text = comment(&reader, args);
+    "col_description"[INTEGER, INTEGER] -> Text = comment(&reader, args);
+
+    "pg_get_userbyid"[INTEGER] -> Text =
+        reader.role_name(args.oid()).map_or_else(|| format!("unknown (OID={})", args.oid()), String::from);
+    "acldefault"[TEXT, INTEGER] -> TEXTS = reader.default_acl(args.text(0), args.integer(1));
+    "acl grantor"[ACL] -> OIDS = access::exploded(&reader, args.0[0], 0);
+    "acl grantee"[ACL] -> OIDS = access::exploded(&reader, args.0[0], 1);
+    "acl privilege_type"[ACL] -> TEXTS = access::exploded(&reader, args.0[0], 2);
+    "acl is_grantable"[ACL] -> BOOLEANS = access::exploded(&reader, args.0[0], 3);
+    "has_table_privilege"[ANY, TEXT][ANY, ANY, TEXT] -> Boolean =
+        access::on_object(reader, args.0, Relation, "SELECT INSERT UPDATE DELETE TRUNCATE REFERENCES TRIGGER RULE")?;
+    "has_sequence_privilege"[ANY, TEXT][ANY, ANY, TEXT] -> Boolean =
+        access::on_object(reader, args.0, Relation, "SELECT UPDATE USAGE")?;
+    "has_schema_privilege"[ANY, TEXT][ANY, ANY, TEXT] -> Boolean =
+        access::on_object(reader, args.0, Schema, "CREATE USAGE")?;
+    "has_function_privilege"[ANY, TEXT][ANY, ANY, TEXT] -> Boolean =
+        access::on_object(reader, args.0, Signature, "EXECUTE")?;
+    "has_type_privilege"[ANY, TEXT][ANY, ANY, TEXT] -> Boolean = access::on_object(reader, args.0, Type, "USAGE")?;
+    "has_any_column_privilege"[ANY, TEXT][ANY, ANY, TEXT] -> Boolean = access::on_columns(reader, args.0, 1)?;
+    "has_column_privilege"[ANY, ANY, TEXT][ANY, ANY, ANY, TEXT] -> Boolean = access::on_columns(reader, args.0, 2)?;
+    "has_database_privilege"[ANY, TEXT][ANY, ANY, TEXT] -> Boolean = access::on_database(reader, args.0)?;
+    "pg_has_role"[ANY, TEXT][ANY, ANY, TEXT] -> Boolean = access::on_role(reader, args.0)?;
+    ..
+    Scalar::of_catalog("format_type", &[INTEGER, INTEGER], Text, |listing, _, args| match args {
+        [Value::Integer(oid), Value::Integer(modifier)] => Ok(types::format(listing, *oid, Some(*modifier)).into()),
+        [Value::Integer(oid), _] => Ok(types::format(listing, *oid, None).into()),
         _ => Ok(Value::Null),
     })
     .with_nulls(),
-    // The search path has all schemas but `information_schema`.
-    Scalar::new("pg_table_is_visible", &[INTEGER], Boolean, |args| match args {
-        [Value::Integer(oid)] => Ok((!(INFORMATION..FIRST).contains(oid)).into()),
-        _ => Ok(Value::Null),
+    Scalar::of_catalog("pg_blocking_pids", &[INTEGER], DataType::Array(Element::Integer), |listing, _, args| {
+        Ok(args.first().map_or(Value::Null, |session| locks::blocking(listing, session)))
     }),
-    Scalar::of_catalog("pg_get_indexdef", &[INTEGER], Text, index),
-    Scalar::of_catalog("pg_get_indexdef", &[INTEGER, INTEGER, BOOLEAN], Text, index),
-    Scalar::of_catalog("pg_get_constraintdef", &[INTEGER], Text, constraint),
-    Scalar::of_catalog("pg_get_constraintdef", &[INTEGER, BOOLEAN], Text, constraint),
-    Scalar::of_catalog("pg_get_viewdef", &[INTEGER], Text, view),
-    Scalar::of_catalog("pg_get_viewdef", &[INTEGER, BOOLEAN], Text, view),
-    Scalar::of_catalog("pg_get_function_arguments", &[INTEGER], Text, arguments),
-    Scalar::of_catalog("pg_get_function_identity_arguments", &[INTEGER], Text, arguments),
-    Scalar::of_catalog("pg_get_function_result", &[INTEGER], Text, |listing, args| {
-        Ok(optional(oid_of(args).and_then(|oid| signature(listing, oid)).map(|(_, _, result)| result)))
-    }),
-    Scalar::of_catalog("pg_blocking_pids", &[INTEGER], DataType::Array(Element::Integer), |listing, args| {
-        Ok(args.first().map_or(Value::Null, |session| super::locks::blocking(listing, session)))
-    }),
-    Scalar::of_catalog("current_setting", &[TEXT], Text, |listing, args| match setting(listing, args) {
-        Value::Null => Err(Error::new(SqlState::UNDEFINED_OBJECT, format!("there is no setting {}", shown(args)))),
-        found => Ok(found),
-    }),
-    // The second argument asks for NULL if there is no such setting.
-    Scalar::of_catalog("current_setting", &[TEXT, BOOLEAN], Text, |listing, args| match args {
-        [name, Value::Boolean(false)] if matches!(setting(listing, args), Value::Null) => {
-            Err(Error::new(SqlState::UNDEFINED_OBJECT, format!("there is no setting {name:?}")))
-        }
-        _ => Ok(setting(listing, args)),
-    }),
-];
+    Scalar::new("parse_ident", &[TEXT], TEXTS, |args| Ok(array(all_parts(Arguments(args).text(0))))),
+};
 
-const SCHEMAS: [(i64, &str); 3] = [(PG_CATALOG, "pg_catalog"), (PUBLIC, SCHEMA), (INFORMATION, "information_schema")];
+/// An argument that is left out is 0, empty or false.
+#[derive(Clone, Copy)]
+struct Arguments<'a>(&'a [&'a Value]);
 
-fn optional(text: Option<String>) -> Value {
-    text.map_or(Value::Null, Value::from)
-}
+impl<'a> Arguments<'a> {
+    fn integer(self, at: usize) -> i64 {
+        if let Some(Value::Integer(n)) = self.0.get(at) { *n } else { 0 }
+    }
 
-/// The first argument, for errors.
-fn shown(args: &[&Value]) -> String {
-    args.first().map_or_else(String::new, |name| format!("{:?}", name.to_string()))
-}
+    fn text(self, at: usize) -> &'a str {
+        if let Some(Value::Text(text)) = self.0.get(at) { text } else { "" }
+    }
 
-fn oid_of(args: &[&Value]) -> Option<i64> {
-    match args.first() {
-        Some(Value::Integer(oid)) => Some(*oid),
-        _ => None,
+    fn oid(self) -> i64 {
+        self.integer(0)
+    }
+
+    fn is_pretty(self) -> bool {
+        matches!(self.0.last(), Some(Value::Boolean(true)))
+    }
+
+    fn relation(self, listing: &Listing) -> Result<Option<&Item>> {
+        Ok(listing.item(if self.text(0).is_empty() {
+            self.oid()
+        } else {
+            Relation.must_find(listing, self.text(0))?
+        }))
     }
 }
 
 /// The name of what an OID stands for, or the OID itself if there is nothing.
-fn by_oid(args: &[&Value], name: impl Fn(i64) -> Option<String>) -> Value {
-    optional(oid_of(args).map(|oid| name(oid).unwrap_or_else(|| oid.to_string())))
+fn name(listing: &Listing, kind: Reference, oid: i64) -> String {
+    kind.name(listing, oid).unwrap_or_else(|| if oid == 0 { "-".into() } else { oid.to_string() })
 }
 
-/// Looks a name up in a list. As in PostgreSQL, the name may also be an OID.
-fn named(kind: &str, args: &[&Value], list: &[(i64, &str)]) -> Result<Value, Error> {
-    let [Value::Text(name)] = args else { return Ok(Value::Null) };
-    let (_, name) = parts(name);
-    let found = list.iter().find(|(oid, known)| *known == name || oid.to_string() == name);
-    let error = || Error::new(SqlState::UNDEFINED_OBJECT, format!("there is no {kind} {name:?}"));
-    found.map(|(oid, _)| Value::Integer(*oid)).ok_or_else(error)
-}
-
-/// Splits a name that may have a schema and quotes.
-pub fn parts(name: &str) -> (Option<String>, String) {
-    let (mut parts, mut within) = (vec![String::new()], false);
-    let mut chars = name.trim().chars().peekable();
-    while let Some(c) = chars.next() {
-        let part = parts.last_mut().expect("there is one from the start");
-        match c {
-            '"' if within && chars.next_if_eq(&'"').is_some() => part.push('"'),
-            '"' => within = !within,
-            '.' if !within => parts.push(String::new()),
-            c if within => part.push(c),
-            c => part.extend(c.to_lowercase()),
-        }
-    }
-    let name = parts.pop().unwrap_or_default();
-    (parts.pop(), name)
-}
-
-/// The OID of a table, view or index; NULL if there is none.
-fn relation(listing: &Listing, args: &[&Value]) -> Value {
-    let [Value::Text(text)] = args else { return Value::Null };
-    if let Ok(oid) = text.trim().parse() {
-        return Value::Integer(oid);
-    }
-    let (schema, name) = parts(text);
-    let schema = schema.as_deref();
-    let found = match find(schema, &name) {
-        Some(table) => Some(table.oid),
-        None if matches!(schema, None | Some(SCHEMA)) => user_relation(listing, &name),
-        None => None,
+/// The kind and the name of an object that is no part of a table, or of an index.
+fn description(listing: &Listing, class: i64, oid: i64) -> Option<String> {
+    let relation = match listing.item(oid).map(|item| (&item.kind, &item.view)) {
+        None if oid >= FIRST => "index",
+        Some((Kind::Sequence(_), _)) => "sequence",
+        Some((Kind::View, _)) => "view",
+        Some((_, Some(_))) => "materialized view",
+        _ => "table",
     };
-    found.map_or(Value::Null, Value::Integer)
+    let kinds = [
+        (Class::Relation, Relation, relation),
+        (Class::Type, Type, "type"),
+        (Class::Routine, Signature, "function"),
+        (Class::Schema, Schema, "schema"),
+    ];
+    let (_, kind, word) = kinds.into_iter().find(|(own, ..)| *own as i64 == class)?;
+    Some(format!("{word} {}", kind.name(listing, oid)?))
 }
 
-fn user_relation(listing: &Listing, name: &str) -> Option<i64> {
-    let sequence = || listing.definitions.sequences.iter().find(|of| of.name == name).map(|of| oid(of.id));
-    let index = || listing.tables().flat_map(keys).find(|key| key.name == name).map(|key| key.oid);
-    listing.relations.get(name).map(|relation| oid(relation.id())).or_else(index).or_else(sequence)
+/// The second argument is the number of a column, or the system table that lists the object.
+fn comment<'l>(listing: &'l Listing, args: Arguments<'_>) -> Option<&'l str> {
+    let (class, text) = comments::all(listing).get(&(args.oid(), args.integer(1)))?;
+    (args.text(1).is_empty() || find(None, args.text(1))?.oid == *class as i64).then_some(text)
 }
 
-/// The name of a table, view or index, with its schema if that is not in the search path.
-fn name(listing: &Listing, wanted: i64) -> Option<String> {
-    if let Some(table) = tables::TABLES.iter().find(|table| table.oid == wanted) {
-        let schema = if wanted < INFORMATION { String::new() } else { format!("{}.", table.schema) };
-        return Some(format!("{schema}{}", table.name));
-    }
-    if let Some(sequence) = listing.definitions.sequences.iter().find(|sequence| oid(sequence.id) == wanted) {
-        return Some(quote::name(&sequence.name));
-    }
-    match listing.owner(wanted)? {
-        Relation::View(view) => (wanted == oid(view.id)).then(|| quote::name(&view.name)),
-        Relation::Table(table) if wanted == oid(table.id) => Some(quote::name(&table.name)),
-        Relation::Table(table) => keys(table).iter().find(|key| key.oid == wanted).map(|key| quote::name(&key.name)),
-    }
-}
-
-fn datatype(listing: &Listing, args: &[&Value]) -> Value {
-    match args {
-        [Value::Text(name)] => match name.trim().parse() {
-            Ok(oid) => Value::Integer(oid),
-            Err(_) => types::of_sql(listing, name).map_or(Value::Null, |of| Value::Integer(of.oid)),
-        },
-        _ => Value::Null,
-    }
-}
-
-/// `pg_get_indexdef`: the whole definition, or the name of one column.
-#[expect(clippy::unnecessary_wraps, reason = "as all functions")]
-fn index(listing: &Listing, args: &[&Value]) -> Result<Value, Error> {
-    let definition = |oid: i64| {
-        let Relation::Table(table) = listing.owner(oid)? else { return None };
-        let key = keys(table).into_iter().find(|key| key.oid == oid)?;
-        match args.get(1) {
-            None | Some(Value::Integer(0)) => {
-                Some(key.definition(table, matches!(args.get(2), Some(Value::Boolean(true)))))
-            }
-            Some(Value::Integer(place)) => {
-                let (column, _) = key.columns.get(usize::try_from(*place).ok()?.checked_sub(1)?)?;
-                Some(quote::name(&table.columns[*column].name))
-            }
-            Some(_) => None,
-        }
-    };
-    Ok(optional(oid_of(args).and_then(definition)))
-}
-
-#[expect(clippy::unnecessary_wraps, reason = "as all functions")]
-fn constraint(listing: &Listing, args: &[&Value]) -> Result<Value, Error> {
-    let definition = |oid: i64| {
-        let Relation::Table(table) = listing.owner(oid)? else { return None };
-        let constraint = constraints_of(table).into_iter().find(|constraint| constraint.oid == oid)?;
-        Some(constraint.definition(table, listing))
-    };
-    Ok(optional(oid_of(args).and_then(definition)))
-}
-
-#[expect(clippy::unnecessary_wraps, reason = "as all functions")]
-fn view(listing: &Listing, args: &[&Value]) -> Result<Value, Error> {
-    let definition = |oid: i64| match listing.owner(oid)? {
-        Relation::View(view) => Some(format!("{};", view.query)),
-        Relation::Table(_) => None,
-    };
-    Ok(optional(oid_of(args).and_then(definition)))
-}
-
-#[expect(clippy::unnecessary_wraps, reason = "as all functions")]
-fn arguments(listing: &Listing, args: &[&Value]) -> Result<Value, Error> {
-    Ok(optional(oid_of(args).and_then(|oid| signature(listing, oid)).map(|(_, arguments, _)| arguments)))
-}
-
-fn setting(listing: &Listing, args: &[&Value]) -> Value {
-    let Some(Value::Text(name)) = args.first() else { return Value::Null };
-    let found = listing.settings.iter().find(|setting| setting.name.eq_ignore_ascii_case(name));
-    found.map_or(Value::Null, |setting| setting.value.as_str().into())
+/// `pg_get_indexdef`: the whole definition, or one column.
+fn index(reader: Reader<'_>, args: Arguments<'_>) -> Result<Option<String>> {
+    let Some(key) = keys::find(&reader, args.oid()) else { return Ok(None) };
+    let part = key.all_parts().zip(1..).find(|(_, number)| *number == args.integer(1));
+    Ok(Some(match part {
+        Some((part, _)) => key.part(reader, part, args.is_pretty())?,
+        None if args.integer(1) == 0 => key.definition(reader, args.is_pretty())?,
+        None => String::new(),
+    }))
 }

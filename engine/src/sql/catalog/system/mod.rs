@@ -1,124 +1,92 @@
-//! The system tables, `pg_catalog` and `information_schema`, as `psql`, drivers and other tools query them.
+//! The system tables, `pg_catalog` and `information_schema`, as `psql`, `pg_dump`, drivers and other tools query them.
 //!
 //! They are computed from a [`Listing`] of the database. `tables.txt` has the columns of each table; a row names those
 //! of which something is known, and the others are empty. Tables of features that Orrery lacks have no rows.
 //!
-//! Object identifiers (OIDs) are computed, not stored. Each table owns a block of them, in which its indexes, DEFAULTs,
-//! CHECKs and foreign keys have fixed offsets. A view uses only the first OID of its block.
+//! Object identifiers (OIDs) are computed, not stored. Each object owns a block of them, in which its parts have fixed
+//! offsets.
 
+/// What is known of a row. It can extend other such parts, which stand before a semicolon.
+macro_rules! row {
+    ($($column:ident: $value:expr),* $(,)?) => {
+        vec![$((stringify!($column), $crate::sql::types::Value::from($value))),*]
+    };
+    ($($part:expr),+; $($rest:tt)*) => {
+        [$($part,)+ row! { $($rest)* }].into_iter().flatten().collect::<Vec<_>>()
+    };
+}
+
+mod access;
+mod comments;
+mod constraints;
 mod definitions;
+mod dependencies;
+mod extensions;
 mod globals;
 mod information;
 mod keys;
+mod listing;
 mod locks;
 mod lookup;
+mod methods;
+mod references;
 mod relations;
 mod routines;
 mod tables;
+mod texts;
+mod triggers;
 mod types;
 
-use std::collections::BTreeMap;
-use std::sync::Arc;
+use super::{Catalog, Result};
+use crate::sql::functions::Caller;
+use crate::sql::types::{DataType, Value};
+use listing::{Item, Kind, Reader};
+use tables::Known;
 
-use super::super::functions::Scalar;
-use super::super::schema::{Index, Table};
-use super::super::settings::Shown;
-use super::super::types::{DataType, Value};
-use super::{Definitions, Relation, View};
-use crate::locks::Entry;
-
-pub use lookup::{FUNCTIONS, parts as name_parts};
+pub use listing::Listing;
+pub use lookup::FUNCTIONS;
+pub use references::parts as name_parts;
 pub use tables::SystemTable;
 pub(in super::super) use types::{type_in_catalog, type_in_sql};
 
 /// The name of the only database.
 const DATABASE: &str = "orrery";
-/// The name and the OID of the only user.
-const USER: &str = "orrery";
+/// The OID of the built-in superuser.
 const OWNER: i64 = 10;
-/// The schema of all user objects.
-const SCHEMA: &str = "public";
 
-/// The OIDs of schemas and access methods, as in PostgreSQL.
+/// The OIDs of schemas, as in PostgreSQL.
 const PG_CATALOG: i64 = 11;
 const PUBLIC: i64 = 2_200;
 const INFORMATION: i64 = 13_000;
-const HEAP: i64 = 2;
-const BTREE: i64 = 403;
 
 /// The first OID of user objects, as in PostgreSQL.
 const FIRST: i64 = 16_384;
-/// How many OIDs each table has.
+/// How many OIDs each object has.
 const BLOCK: i64 = 8_192;
-/// Offsets within a table's block: the primary key's index, the other indexes, DEFAULTs, CHECKs and foreign keys. The
-/// constraint of an index has the OID after that of the index.
+/// Offsets within a block. The constraint of an index has the OID after that of the index, and an array type the one after
+/// that of its elements.
 const KEY: i64 = 1;
+const ROW_TYPE: i64 = 3;
+const RULE: i64 = 5;
+const TEMPORARY_SCHEMA: i64 = 6;
 const INDEXES: i64 = 16;
+const TRIGGERS: i64 = 3_072;
 const DEFAULTS: i64 = 4_096;
 const CHECKS: i64 = 6_144;
 const FOREIGN: i64 = 7_168;
 
-/// Everything in the database that the system tables show, as it was when the statement was planned.
-#[derive(Default)]
-pub struct Listing {
-    /// Tables and views by name.
-    relations: BTreeMap<String, Relation>,
-    /// Their names by number.
-    names: BTreeMap<u32, String>,
-    /// The types of the columns of each view, by its name.
-    types: BTreeMap<String, Vec<DataType>>,
-    definitions: Definitions,
-    /// The types of its enums and domains.
-    own_types: Vec<types::Type>,
-    functions: Vec<&'static Scalar>,
-    settings: Vec<Shown>,
-    locks: Arc<[Entry]>,
-}
-
-impl Listing {
-    /// Lists a database, with the types of the columns of each view.
-    pub(in super::super) fn new(
-        relations: BTreeMap<String, Relation>,
-        types: BTreeMap<String, Vec<DataType>>,
-        definitions: Definitions,
-        functions: Vec<&'static Scalar>,
-        settings: Vec<Shown>,
-        locks: Option<Arc<[Entry]>>,
-    ) -> Self {
-        let names = relations.iter().map(|(name, relation)| (relation.id(), name.clone())).collect();
-        Self {
-            relations,
-            names,
-            types,
-            own_types: types::own(&definitions),
-            definitions,
-            functions,
-            settings,
-            locks: locks.unwrap_or_default(),
-        }
-    }
-
-    fn tables(&self) -> impl Iterator<Item = &Table> {
-        self.relations.values().filter_map(Relation::table)
-    }
-
-    /// The views, with the types of their columns.
-    fn views(&self) -> impl Iterator<Item = (&View, &[DataType])> {
-        self.relations.values().filter_map(|relation| match relation {
-            Relation::Table(_) => None,
-            Relation::View(view) => Some((&**view, self.types.get(&view.name)?.as_slice())),
-        })
-    }
-
-    fn table(&self, name: &str) -> Option<&Table> {
-        self.relations.get(name)?.table()
-    }
-
-    /// The table or view that owns an OID.
-    fn owner(&self, oid: i64) -> Option<&Relation> {
-        let id = oid.checked_sub(FIRST).filter(|offset| *offset >= 0)? / BLOCK;
-        self.relations.get(self.names.get(&u32::try_from(id).ok()?)?)
-    }
+/// The OID of the system table that lists a kind of object.
+#[derive(Clone, Copy)]
+enum Class {
+    Type = 1_247,
+    Routine = 1_255,
+    Relation = 1_259,
+    Default = 2_604,
+    Constraint = 2_606,
+    Schema = 2_615,
+    Rule = 2_618,
+    Trigger = 2_620,
+    Extension = 3_079,
 }
 
 /// Finds a system table. The search path includes `pg_catalog`, so its tables need no schema.
@@ -136,37 +104,70 @@ impl SystemTable {
         self.columns.iter().map(|column| (column.name, column.of.datatype))
     }
 
-    pub fn rows(&self, listing: &Listing) -> Vec<Vec<Value>> {
-        let make = match (self.schema, self.name) {
-            ("information_schema", name) => information::rows(name),
-            (_, "pg_attrdef") => relations::defaults,
-            (_, "pg_attribute") => relations::attributes,
-            (_, "pg_class") => relations::classes,
-            (_, "pg_constraint") => keys::constraints,
-            (_, "pg_enum") => definitions::labels,
-            (_, "pg_sequence") => definitions::sequences,
-            (_, "pg_sequences") => definitions::named_sequences,
-            (_, "pg_index") => keys::indexes,
-            (_, "pg_indexes") => keys::definitions,
-            (_, "pg_locks") => locks::rows,
-            (_, "pg_proc") => routines::routines,
-            (_, "pg_tables") => relations::tables,
-            (_, "pg_type") => types::types,
-            (_, "pg_views") => relations::views,
-            (_, name) => globals::rows(name),
-        };
-        make(listing).into_iter().map(|known| self.row(known)).collect()
+    /// Each row ends with one more value: `tableoid`.
+    pub(in crate::sql) fn rows(&self, listing: &Listing, catalog: &Catalog<'_>) -> Result<Vec<Vec<Value>>> {
+        let reader = Reader { listing, caller: Caller::new(catalog.txn, catalog.variables) };
+        Ok(self.complete(self.known(reader)?))
+    }
+
+    fn known(&self, reader: Reader<'_>) -> Result<Vec<Known>> {
+        let listing = reader.listing;
+        Ok(match self.name {
+            name if self.schema == "information_schema" => information::rows(reader, name)?,
+            "pg_am" => methods::methods(),
+            "pg_attrdef" => relations::defaults(listing),
+            "pg_attribute" => relations::attributes(reader)?,
+            "pg_auth_members" => access::members(listing),
+            "pg_authid" | "pg_roles" => access::roles(listing),
+            "pg_available_extensions" => extensions::available(listing),
+            "pg_class" => relations::classes(reader)?,
+            "pg_constraint" => constraints::rows(reader)?,
+            "pg_depend" => dependencies::rows(reader)?,
+            "pg_description" => comments::rows(listing),
+            "pg_enum" => definitions::labels(listing),
+            "pg_extension" => extensions::installed(listing),
+            "pg_index" => keys::indexes(listing),
+            "pg_indexes" => keys::definitions(reader)?,
+            "pg_language" => routines::languages(),
+            "pg_locks" => locks::rows(listing),
+            "pg_matviews" => relations::materialized_views(reader)?,
+            "pg_opclass" => methods::classes(),
+            "pg_proc" => routines::rows(listing),
+            "pg_rewrite" => relations::rules(listing),
+            "pg_sequence" => definitions::sequences(listing),
+            "pg_sequences" => definitions::named_sequences(reader)?,
+            "pg_stat_activity" => Vec::from_iter(globals::activity(reader)?),
+            "pg_tables" => relations::tables(listing),
+            "pg_trigger" => triggers::rows(listing),
+            "pg_type" => types::rows(reader)?,
+            "pg_user" => access::users(listing),
+            "pg_views" => relations::views(reader)?,
+            name => globals::rows(listing, name),
+        })
     }
 }
 
-/// The OID of a table or view, from its number.
-fn oid(id: u32) -> i64 {
-    FIRST + i64::from(id) * BLOCK
+/// The OID of an object, from its number. Only the schema `public` has the number 0.
+pub(in crate::sql) fn oid(id: u32) -> i64 {
+    if id == 0 { PUBLIC } else { FIRST + i64::from(id) * BLOCK }
 }
 
-fn index_oid(table: &Table, index: &Index) -> i64 {
-    // Two OIDs for each index: its own, and that of its constraint.
-    oid(table.id) + INDEXES + 2 * i64::from(index.id)
+fn array(values: impl IntoIterator<Item = impl Into<Value>>) -> Value {
+    Value::Array(values.into_iter().map(Into::into).collect())
+}
+
+/// An `int2vector` or an `oidvector`.
+fn vector(numbers: impl Iterator<Item = i64>) -> String {
+    numbers.map(|number| number.to_string()).collect::<Vec<_>>().join(" ")
+}
+
+fn with_commas(texts: impl Iterator<Item = String>) -> String {
+    texts.collect::<Vec<_>>().join(", ")
+}
+
+/// An optional clause of a definition.
+fn when(is_there: bool, words: &str) -> &str {
+    if is_there { words } else { "" }
 }
 
 #[cfg(test)]

@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 use super::super::super::types::{DataType, Value};
 use super::types::{self, Type};
 
-/// What is known of a row: values by column, in the order of the table.
+/// What is known of a row: values by column. A later value replaces an earlier one.
 pub type Known = Vec<(&'static str, Value)>;
 
 pub struct SystemTable {
@@ -34,17 +34,19 @@ impl SystemTable {
         Some(Self { schema, name, oid, columns: words.map(SystemColumn::parse).collect::<Option<_>>()? })
     }
 
-    /// Completes a row.
-    pub fn row(&self, known: Known) -> Vec<Value> {
-        let mut known = known.into_iter().peekable();
-        let value = |column: &SystemColumn| {
-            known
-                .next_if(|(name, _)| *name == column.name)
-                .map_or_else(|| column.absent(), |(_, value)| column.typed(value))
+    /// Completes rows, and adds the OID of the table to each.
+    pub fn complete(&self, rows: Vec<Known>) -> Vec<Vec<Value>> {
+        let empty: Vec<Value> = self.columns.iter().map(SystemColumn::absent).chain([self.oid.into()]).collect();
+        let complete = |known: Known| {
+            let (mut row, mut at) = (empty.clone(), 0);
+            for (name, value) in known {
+                // Most values come in the order of the table.
+                at = (at..self.columns.len()).chain(0..at).find(|&at| self.columns[at].name == name).expect(name);
+                row[at] = self.columns[at].typed(value);
+            }
+            row
         };
-        let row = self.columns.iter().map(value).collect();
-        debug_assert!(known.peek().is_none(), "{} does not have {:?} in this place", self.name, known.peek());
-        row
+        rows.into_iter().map(complete).collect()
     }
 }
 
@@ -64,6 +66,7 @@ impl SystemColumn {
             DataType::Float => Value::Float(0.0),
             DataType::Real => Value::Real(0.0),
             DataType::Array(_) => Value::Array([].into()),
+            DataType::Text if self.of.name == "regproc" => "-".into(),
             DataType::Text => "".into(),
             _ => Value::Null,
         }

@@ -1,39 +1,48 @@
 //! The types that the system tables mention: those of Orrery under PostgreSQL's names, and those of the tables
 //! themselves.
 
+use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
-use super::super::super::error::Failure;
-use super::super::super::quote;
-use super::super::super::schema::Column;
-use super::super::super::types::{DataType, Element};
-use super::super::{Catalog, Definitions};
-use super::tables::Known;
-use super::{BLOCK, FIRST, Listing, OWNER, PG_CATALOG, PUBLIC, oid};
+use super::{BLOCK, FIRST, Item, Kind, Known, Listing, OWNER, Reader, extensions, name_parts, oid, texts};
+use crate::sql::ast::{BaseType, Expr};
+use crate::sql::catalog::Catalog;
+use crate::sql::error::Failure;
+use crate::sql::parse::parse_expression;
+use crate::sql::schema::Column;
+use crate::sql::types::{DataType, Element};
+use crate::sql::{names, quote};
+
+pub const RECORD: i64 = 2_249;
+pub const ANY_ARRAY: i64 = 2_277;
+pub const VOID: i64 = 2_278;
+pub const TRIGGER: i64 = 2_279;
+pub const ANY_ELEMENT: i64 = 2_283;
+pub const ANY_ENUM: i64 = 3_500;
+/// The first OID of the types of extensions.
+const OF_EXTENSIONS: i64 = 16_000;
 
 #[derive(Clone, Debug)]
 pub struct Type {
     pub oid: i64,
     pub name: String,
-    /// The name in SQL.
+    /// The name in SQL, if the type is built in.
     pub sql: String,
     /// The size in bytes; -1 if it varies.
     pub length: i64,
     category: &'static str,
     /// The OIDs of the element's type and of the array's, or 0.
-    element: i64,
+    pub element: i64,
     array: i64,
     pub collation: i64,
     /// The type of system columns.
     pub datatype: DataType,
-    /// Of a domain: the OID and the modifier of the type that it rests on.
-    base: Option<(i64, i64)>,
 }
 
 /// The OID, the name, the name in SQL, the length, the category, the OID of the array and that of the collation.
 type Base = (i64, &'static str, &'static str, i64, &'static str, i64, i64);
 
-const BASE: [Base; 36] = [
+const BASE: &[Base] = &[
     (16, "bool", "boolean", 1, "B", 1_000, 0),
     (17, "bytea", "bytea", -1, "U", 1_001, 0),
     (18, "char", "\"char\"", 1, "Z", 1_002, 0),
@@ -62,26 +71,37 @@ const BASE: [Base; 36] = [
     (1_700, "numeric", "numeric", -1, "N", 1_231, 0),
     (2_205, "regclass", "regclass", 4, "N", 2_210, 0),
     (2_206, "regtype", "regtype", 4, "N", 2_211, 0),
-    (2_249, "record", "record", -1, "P", 2_287, 0),
+    (RECORD, "record", "record", -1, "P", 2_287, 0),
     (2_276, "any", "\"any\"", 4, "P", 0, 0),
-    (2_277, "anyarray", "anyarray", -1, "P", 0, 0),
-    (2_283, "anyelement", "anyelement", 4, "P", 0, 0),
+    (ANY_ARRAY, "anyarray", "anyarray", -1, "P", 0, 0),
+    (VOID, "void", "void", 4, "P", 0, 0),
+    (TRIGGER, "trigger", "trigger", 4, "P", 0, 0),
+    (ANY_ENUM, "anyenum", "anyenum", 4, "P", 0, 0),
+    (ANY_ELEMENT, "anyelement", "anyelement", 4, "P", 0, 0),
     (2_950, "uuid", "uuid", 16, "U", 2_951, 0),
     (3_802, "jsonb", "jsonb", -1, "U", 3_807, 0),
     (4_089, "regnamespace", "regnamespace", 4, "N", 4_090, 0),
     (4_096, "regrole", "regrole", 4, "N", 4_097, 0),
+    (142, "xml", "xml", -1, "U", 143, 0),
+    (650, "cidr", "cidr", -1, "I", 651, 0),
+    (869, "inet", "inet", -1, "I", 1_041, 0),
+    (1_266, "timetz", "time with time zone", 12, "D", 1_270, 0),
+    (3_614, "tsvector", "tsvector", -1, "U", 3_643, 0),
+    (3_615, "tsquery", "tsquery", -1, "U", 3_645, 0),
+    // PostgreSQL has no fixed OIDs for the types of extensions.
+    (16_000, "citext", "citext", -1, "S", 16_001, 100),
+    (16_002, "ltree", "ltree", -1, "U", 16_003, 0),
 ];
 
 static TYPES: LazyLock<Vec<Type>> = LazyLock::new(|| {
     let mut types = Vec::new();
-    for (oid, name, sql, length, category, array, collation) in BASE {
+    for &(oid, name, sql, length, category, array, collation) in BASE {
         let other = if name == "xid" { DataType::Integer } else { DataType::Text };
         let datatype = OIDS.iter().find(|(_, known)| i64::from(*known) == oid).map_or(other, |(datatype, _)| *datatype);
         let (name, sql) = (name.to_string(), sql.to_string());
-        types.extend(
-            Type { oid, name, sql, length, category, element: 0, array, collation, datatype, base: None }.with_array(),
-        );
+        types.extend(Type { oid, name, sql, length, category, element: 0, array, collation, datatype }.with_array());
     }
+    types.sort_by_key(|of| of.oid);
     types
 });
 
@@ -99,50 +119,107 @@ impl Type {
                 element: self.oid,
                 array: 0,
                 datatype,
-                base: None,
+
                 ..self
             }
         });
         array.into_iter().chain([self])
     }
+
+    /// The extension that it belongs to, if that is created, and its schema.
+    pub(super) fn extension<'l>(&self, listing: &'l Listing) -> Option<(&'l Item, &'l str)> {
+        let name = (OF_EXTENSIONS..FIRST).contains(&self.oid).then(|| self.name.trim_start_matches('_'))?;
+        extensions::of(listing, name)
+    }
+
+    pub fn schema<'l>(&self, listing: &'l Listing) -> &'l str {
+        listing.around(self.oid).map(Item::schema).or_else(|| Some(self.extension(listing)?.1)).unwrap_or("pg_catalog")
+    }
+
+    pub fn is_visible(&self, listing: &Listing) -> bool {
+        match listing.around(self.oid) {
+            Some(item) => listing.is_visible(&item.name) && named(item.bare()).is_none(),
+            None => listing.is_in_path(self.schema(listing)),
+        }
+    }
+
+    pub fn is_by_value(&self) -> bool {
+        (1..=8).contains(&self.length)
+    }
+
+    pub fn alignment(&self) -> &'static str {
+        match self.length {
+            1 | 64 => "c",
+            2 => "s",
+            8.. => "d",
+            _ => "i",
+        }
+    }
+
+    pub fn storage(&self) -> &'static str {
+        match (self.length, self.category) {
+            (-1, "N" | "I") => "m",
+            (-1, _) => "x",
+            _ => "p",
+        }
+    }
 }
 
-/// The types of enums and domains.
-pub(super) fn own(Definitions { enums, domains, .. }: &Definitions) -> Vec<Type> {
-    let new = |id, name: &str, like: &Type| Type {
-        oid: oid(id),
-        name: name.into(),
-        sql: quote::name(name),
-        array: 0,
-        ..like.clone()
+/// The types of enums, domains, and the rows of tables and views.
+fn own(listing: &Listing) -> &BTreeMap<i64, Type> {
+    let new = |item: &Item| {
+        let (oid, label) = (item.type_oid()?, Type { category: "E", ..built_in(DataType::Int4).clone() });
+        let like = match &item.kind {
+            Kind::Enum(_) => Type { array: oid + 1, ..label },
+            Kind::Domain(domain) => match domain.columns[0].datatype {
+                DataType::Enum(_) => Type { array: 0, ..label },
+                other => Type { array: 0, element: 0, ..built_in(other).clone() },
+            },
+            _ => Type { category: "C", array: oid + 1, length: -1, ..label },
+        };
+        Some(Type { oid, name: item.bare().into(), sql: String::new(), ..like })
     };
-    let enums = enums.iter().flat_map(|of| {
-        Type { category: "E", array: oid(of.id) + 1, ..new(of.id, &of.name, built_in(DataType::Int4)) }.with_array()
-    });
-    let mut all: Vec<Type> = enums.collect();
-    for domain in domains {
-        let base = base(&all, &domain.columns[0]);
-        all.push(Type { base: Some((base.oid, modifier(&domain.columns[0]))), ..new(domain.id, &domain.name, base) });
-    }
-    all
+    let all = listing.items.iter().filter_map(new).flat_map(Type::with_array);
+    listing.types.get_or_init(|| all.map(|of| (of.oid, of)).collect())
+}
+
+pub fn all(listing: &Listing) -> impl Iterator<Item = &Type> {
+    TYPES.iter().chain(own(listing).values())
+}
+
+pub fn find(listing: &Listing, oid: i64) -> Option<&Type> {
+    by_oid(oid).or_else(|| own(listing).get(&oid))
 }
 
 pub fn named(name: &str) -> Option<&'static Type> {
     TYPES.iter().find(|of| of.name == name)
 }
 
-/// Finds a type by its name in SQL or in the catalog, perhaps with a schema.
-pub fn of_sql<'l>(listing: &'l Listing, name: &str) -> Option<&'l Type> {
-    let (_, name) = super::name_parts(name);
-    TYPES.iter().chain(&listing.own_types).find(|of| of.sql == name || of.name == name)
+/// The OID of a type, from its name in SQL or in the catalog.
+pub fn of_sql(listing: &Listing, text: &str) -> Option<i64> {
+    let element = text.trim().trim_end_matches("[]");
+    let (schema, name) = name_parts(element);
+    let stem = name.split('(').next()?.trim();
+    let fits = |of: &&Type| {
+        (of.sql == name || of.name == name || of.name == "varchar" && [&*of.name, &of.sql].contains(&stem))
+            && schema.as_ref().is_none_or(|schema| schema == of.schema(listing))
+    };
+    let own = |name| find(listing, listing.named(&listing.resolve(schema.as_deref(), name)?)?.type_oid()?);
+    let spelled = || match parse_expression(&format!("NULL::{element}")).ok()? {
+        Expr::Cast(_, to) if let BaseType::BuiltIn(datatype) = to.base => Some(built_in(datatype)),
+        _ => None,
+    };
+    let array = || find(listing, own(name.strip_prefix('_')?)?.array);
+    let of = TYPES.iter().find(fits).or_else(|| own(&name)).or_else(array).or_else(spelled)?;
+    Some(if element == text.trim() { of.oid } else { of.array }).filter(|oid| *oid != 0)
 }
 
 pub fn by_oid(oid: i64) -> Option<&'static Type> {
-    TYPES.iter().find(|of| of.oid == oid)
+    TYPES.get(TYPES.binary_search_by_key(&oid, |of| of.oid).ok()?)
 }
 
 /// The types that PostgreSQL has built in, with their OIDs.
-const OIDS: [(DataType, u32); 21] = [
+const OIDS: [(DataType, u32); 29] = [
     (DataType::Oid, 26),
     (DataType::Letter, 18),
     (DataType::Integer, 20),
@@ -164,6 +241,14 @@ const OIDS: [(DataType, u32); 21] = [
     (DataType::Json, 114),
     (DataType::Jsonb, 3_802),
     (DataType::Record, 2_249),
+    (DataType::Xml, 142),
+    (DataType::Cidr, 650),
+    (DataType::Inet, 869),
+    (DataType::TimeTz, 1_266),
+    (DataType::TsVector, 3_614),
+    (DataType::TsQuery, 3_615),
+    (DataType::CiText, 16_000),
+    (DataType::Ltree, 16_002),
 ];
 
 impl DataType {
@@ -209,7 +294,12 @@ pub(in crate::sql) fn type_in_sql(datatype: Option<DataType>, catalog: &Catalog<
     Ok(match datatype {
         None => "unknown".into(),
         Some(DataType::Array(element)) => type_in_sql(Some(element.into()), catalog)? + "[]",
-        Some(DataType::Enum(id)) => quote::name(&catalog.enumeration(id)?.name),
+        Some(DataType::Enum(id)) => match catalog.enumeration(id)?.name {
+            full if catalog.schemas()?.iter().any(|schema| schema == names::split(&full).0) => {
+                quote::name(names::bare(&full))
+            }
+            full => names::qualified(&full),
+        },
         Some(other) => built_in(other).sql.clone(),
     })
 }
@@ -220,22 +310,24 @@ pub fn built_in(datatype: DataType) -> &'static Type {
     by_oid(datatype.oid().into()).unwrap_or_else(|| built_in(text))
 }
 
+pub fn plain(listing: &Listing, datatype: DataType) -> &Type {
+    find(listing, datatype.oid().into()).unwrap_or_else(|| built_in(datatype))
+}
+
 /// The type of a column, without regard to its domain.
-pub fn base<'l>(own: &'l [Type], column: &Column) -> &'l Type {
-    let find = |oid| TYPES.iter().chain(own).find(|of| of.oid == oid);
-    let element = match column.datatype.element() {
-        DataType::Enum(id) if !own.is_empty() => find(oid(id)),
-        DataType::Text if column.max_length.is_some() => named("varchar"),
-        other => Some(built_in(other)),
-    };
-    if column.datatype.is_array() { element.and_then(|element| find(element.array)) } else { element }
-        .expect("it is in the list")
+pub fn base<'l>(listing: &'l Listing, column: &Column) -> &'l Type {
+    match (column.datatype, column.max_length) {
+        (DataType::Text, Some(_)) => named("varchar"),
+        (DataType::Array(Element::Text), Some(_)) => named("_varchar"),
+        _ => None,
+    }
+    .unwrap_or_else(|| plain(listing, column.datatype))
 }
 
 /// The type of a column, and its modifier.
 pub fn of<'l>(listing: &'l Listing, column: &Column) -> (&'l Type, i64) {
-    let domain = listing.own_types.iter().find(|of| Some(&of.name) == column.details.domain.as_ref());
-    domain.map_or_else(|| (base(&listing.own_types, column), modifier(column)), |domain| (domain, -1))
+    let domain = column.details.domain.as_ref().and_then(|name| find(listing, listing.named(name)?.oid));
+    domain.map_or_else(|| (base(listing, column), modifier(column)), |domain| (domain, -1))
 }
 
 /// Those of texts and NUMERIC count a header of four bytes.
@@ -251,49 +343,57 @@ fn modifier(column: &Column) -> i64 {
 
 /// A type as SQL writes it, from its OID and modifier.
 pub fn format(listing: &Listing, oid: i64, modifier: Option<i64>) -> String {
-    let Some(of) = by_oid(oid).or_else(|| listing.own_types.iter().find(|of| of.oid == oid)) else {
+    let Some(of) = find(listing, oid) else {
         return if oid == 0 { "-" } else { "???" }.to_string();
     };
     match (&*of.name, modifier) {
-        _ if of.element != 0 && of.base.is_none() => format(listing, of.element, modifier) + "[]",
+        _ if of.element != 0 => format(listing, of.element, modifier) + "[]",
+        (name, _) if !of.is_visible(listing) => names::qualified(&names::join(of.schema(listing), name)),
+        (name, _) if oid >= FIRST => quote::name(name),
+        // `character` would mean a length of 1.
+        ("bpchar", Some(-1)) => of.name.clone(),
+        ("interval", Some(digits @ 0..)) => format!("interval({})", digits & 0xffff),
         ("varchar" | "bpchar", Some(modifier @ 5..)) => format!("{}({})", of.sql, modifier - 4),
         ("numeric", Some(modifier @ 5..)) => {
             format!("numeric({},{})", (modifier - 4) >> 16, (modifier - 4) << 53 >> 53)
         }
-        ("time" | "timestamp" | "timestamptz", Some(digits @ 0..)) => of.sql.replacen(' ', &format!("({digits}) "), 1),
+        ("time" | "timetz" | "timestamp" | "timestamptz", Some(digits @ 0..)) => {
+            of.sql.replacen(' ', &format!("({digits}) "), 1)
+        }
         _ => of.sql.clone(),
     }
 }
 
 /// `pg_type`.
-pub(super) fn types(listing: &Listing) -> Vec<Known> {
-    let row = |of: &Type| {
-        let is_array = of.element != 0;
-        let kind = match of.category {
-            _ if of.base.is_some() => "d",
-            "E" => "e",
-            "P" => "p",
-            _ => "b",
-        };
-        vec![
-            ("oid", of.oid.into()),
-            ("typname", of.name.as_str().into()),
-            ("typnamespace", if of.oid < FIRST { PG_CATALOG } else { PUBLIC }.into()),
-            ("typowner", OWNER.into()),
-            ("typlen", of.length.into()),
-            ("typbyval", (1..=8).contains(&of.length).into()),
-            ("typtype", kind.into()),
-            ("typcategory", of.category.into()),
-            ("typisdefined", true.into()),
-            ("typdelim", ",".into()),
-            ("typelem", of.element.into()),
-            ("typarray", of.array.into()),
-            ("typinput", if is_array { "array_in".to_string() } else { format!("{}in", of.name) }.into()),
-            ("typoutput", if is_array { "array_out".to_string() } else { format!("{}out", of.name) }.into()),
-            ("typbasetype", of.base.map_or(0, |base| base.0).into()),
-            ("typtypmod", of.base.map_or(-1, |base| base.1).into()),
-            ("typcollation", of.collation.into()),
-        ]
+pub(super) fn rows(reader: Reader<'_>) -> Result<Vec<Known>, Failure> {
+    all(&reader).map(|of| row(reader, of)).collect()
+}
+
+fn row(reader: Reader<'_>, own: &Type) -> Result<Known, Failure> {
+    let item = reader.around(own.oid);
+    let (kind, prefix, more) = match item.map(|item| (item, &item.kind)) {
+        _ if own.element != 0 => ("b", "array_", row! { typsubscript: "array_subscript_handler" }),
+        Some((item, Kind::Domain(domain))) => {
+            let column = &domain.columns[0];
+            let (base, modifier) = of(&reader, column);
+            let more = row! {
+                typnotnull: !column.nullable, typbasetype: base.oid, typtypmod: modifier,
+                typdefaultbin: texts::typed_default(&reader, column), typdefault: reader.default(column)?,
+                typacl: reader.acl(item),
+            };
+            ("d", "domain_", more)
+        }
+        Some((item, Kind::Enum(_))) => ("e", "enum_", row! { typacl: reader.acl(item) }),
+        Some((item, _)) => ("c", "record_", row! { typrelid: item.oid }),
+        None => (if own.category == "P" { "p" } else { "b" }, &*own.name, Vec::new()),
     };
-    TYPES.iter().chain(&listing.own_types).map(row).collect()
+    let common = row! {
+        oid: own.oid, typname: &*own.name, typnamespace: reader.namespace(&names::join(own.schema(&reader), "")),
+        typowner: item.map_or(OWNER, |item| reader.owner(item)), typlen: own.length, typbyval: own.is_by_value(),
+        typtype: kind, typcategory: own.category, typisdefined: true, typdelim: ",", typelem: own.element,
+        typarray: own.array, typinput: format!("{prefix}in"), typoutput: format!("{prefix}out"),
+        typreceive: format!("{prefix}recv"), typsend: format!("{prefix}send"), typalign: own.alignment(),
+        typstorage: own.storage(), typtypmod: -1, typcollation: own.collation,
+    };
+    Ok(row! { common, more; })
 }

@@ -83,6 +83,10 @@ pub(super) static FUNCTIONS: &[Scalar] = functions! {
     "jsonb_exists"(json: Jsonb, key: Text) -> Boolean = tree::has(json, key);
     "?|"(json: Jsonb, keys: Texts) -> Boolean = tree::has_each(json, keys).any(|found| found);
     "?&"(json: Jsonb, keys: Texts) -> Boolean = tree::has_each(json, keys).all(|found| found);
+    "jsonb_exists_any"(json: Jsonb, keys: Texts) -> Boolean = tree::has_each(json, keys).any(|found| found);
+    "jsonb_exists_all"(json: Jsonb, keys: Texts) -> Boolean = tree::has_each(json, keys).all(|found| found);
+    "jsonb_contains"(whole: Jsonb, part: Jsonb) -> Boolean = tree::contains(whole, part)?;
+    "jsonb_concat"(a: Jsonb, b: Jsonb) -> Jsonb = edit::concatenate(a, b)?;
     "jsonb_pretty"(json: Jsonb) -> Text = json.pretty()?;
 
     "||"(a: Jsonb, b: Jsonb) -> Jsonb = edit::concatenate(a, b)?;

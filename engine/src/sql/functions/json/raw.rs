@@ -81,13 +81,21 @@ pub(super) fn at(json: &str, index: i64) -> Result<Option<&str>, Error> {
 }
 
 pub(super) fn follow<'a>(json: &str, path: impl IntoIterator<Item = &'a Value>) -> Result<Option<&str>, Error> {
-    path.into_iter().try_fold(Some(json.trim_ascii()), |json, step| {
-        let (Some(json), Some(step)) = (json, as_text(step)) else { return Ok(None) };
-        match as_index(step) {
-            Some(index) if kind(json) == "array" => at(json, index),
-            _ => get(json, step),
+    // As in PostgreSQL, the path may lead through any of several members with the same key. The last match counts.
+    let mut found = vec![json.trim_ascii()];
+    for step in path {
+        let Some(step) = as_text(step) else { return Ok(None) };
+        for json in std::mem::take(&mut found) {
+            match (kind(json), as_index(step)) {
+                ("array", Some(index)) => found.extend(at(json, index)?),
+                ("object", _) => {
+                    found.extend(members(json)?.iter().filter(|member| member.0 == step).map(|member| member.1));
+                }
+                _ => {}
+            }
         }
-    })
+    }
+    Ok(found.pop())
 }
 
 /// Removes members that are null. As in PostgreSQL, spaces and needless escapes go too.

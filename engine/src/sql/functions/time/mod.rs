@@ -12,6 +12,7 @@ mod to_char;
 
 use super::{Scalar, functions};
 use crate::sql::error::{Error, SqlState};
+use crate::sql::types::special::TimeTz;
 use crate::sql::types::time::{Timestamp, TimestampTz, Zone};
 use arithmetic::{add, add_days, add_in, add_to_time, age, bin, difference, duration, overlaps, scale, series};
 
@@ -55,6 +56,9 @@ pub(super) static FUNCTIONS: &[Scalar] = functions! {
     "current_timestamp"[caller]() -> TimestampTz = caller.now()?;
     "current_timestamp"[caller](digits: Integer) -> TimestampTz = make::rounded(caller.now()?, digits)?;
     "current_date"[caller]() -> Date = caller.now()?.local(caller.zone()?)?.date();
+    "current_time"[caller]() -> TimeTz = TimeTz::at(caller.now()?, caller.zone()?)?;
+    "current_time"[caller](digits: Integer) -> TimeTz =
+        TimeTz::at(make::rounded(caller.now()?, digits)?, caller.zone()?)?;
     "localtime"[caller]() -> Time = caller.now()?.local(caller.zone()?)?.time();
     "localtime"[caller](digits: Integer) -> Time = make::rounded(caller.now()?, digits)?.local(caller.zone()?)?.time();
     "localtimestamp"[caller]() -> Timestamp = caller.now()?.local(caller.zone()?)?;

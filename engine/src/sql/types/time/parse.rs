@@ -19,15 +19,18 @@ impl Date {
 
 impl Time {
     pub fn parse(text: &str) -> Result<Self> {
+        Self::parse_with_context(text).map(|(time, ..)| time)
+    }
+
+    /// Also returns the date and the zone, if the text has them.
+    pub(in crate::sql) fn parse_with_context(text: &str) -> Result<(Self, Option<Date>, Option<Zone>)> {
         let mut fields = Fields { date_is_optional: true, ..Fields::default() };
         let time = fields.read(text).and_then(|()| {
-            if fields.date_parts() > 0 {
-                fields.days()?;
-            }
+            let days = (fields.date_parts() > 0).then(|| fields.days()).transpose()?;
             fields.clock.ok_or(Problem::Syntax)?;
-            fields.time()
+            Ok((Self(fields.time()?), days.and_then(|days| Date::finite(days).ok()), fields.zone))
         });
-        time.map(Self).map_err(|problem| problem.error(text, "time"))
+        time.map_err(|problem| problem.error(text, "time"))
     }
 }
 

@@ -53,6 +53,11 @@ impl Zone {
         Self { name: SmolStr::default(), rules: Rules::Fixed(seconds_east) }
     }
 
+    /// The offset of a zone that never changes it.
+    pub(in crate::sql) fn fixed_offset(&self) -> Option<i32> {
+        if let Rules::Fixed(offset) = self.rules { Some(offset) } else { None }
+    }
+
     fn named(text: &str) -> Result<Self> {
         if text.eq_ignore_ascii_case("UTC") {
             return Ok(Self::default());

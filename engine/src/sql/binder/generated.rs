@@ -1,0 +1,171 @@
+//! Binds generated columns, and the [hidden ones](super::super::schema::Extras) of expression indexes and partial indexes.
+
+use super::super::algebra::{Binary, Expr, JoinKind, Node};
+use super::super::ast;
+use super::super::error::{Error, SqlState};
+use super::super::functions::Function;
+use super::super::names::bare;
+use super::super::parse::parse_expression;
+use super::super::schema::{Index, Table};
+use super::super::types::DataType;
+use super::{Binder, Context, Result, Scope, Typed, typed};
+
+impl Binder<'_> {
+    fn over_row(&self, table: &Table, text: &str) -> Result<Typed> {
+        let scope = Scope::of_table(table, bare(&table.name));
+        self.in_dialect(table.dialect, || {
+            self.scoped(&scope, Context::default(), "a definition").bind(&parse_expression(text)?)
+        })
+    }
+
+    /// Checks an expression whose values will be stored. Returns its type, and the columns that it reads.
+    pub fn immutable(&self, table: &Table, text: &str) -> Result<(DataType, Vec<usize>)> {
+        let Typed { expr, datatype, .. } = self.over_row(table, text)?;
+        Self::without_query(&expr, "an index or a generated column")?;
+        let (mut changes, mut columns) = (expr.has_effects(), Vec::new());
+        let is_of_session = |name: &str| {
+            matches!(name, "now" | "clock_timestamp" | "statement_timestamp" | "localtimestamp")
+                || name.starts_with("current_")
+        };
+        expr.walk(0, &mut |_, expr| {
+            changes |= matches!(expr, Expr::Call(Function::Routine(called), _) if !called.is_immutable());
+            changes |= matches!(expr, Expr::Call(function, _) if is_of_session(function.name()));
+        });
+        // Such a cast depends on the time zone of the session.
+        expr.walk(0, &mut |_, expr| {
+            if let Expr::Cast(operand, to) = expr
+                && let Expr::Column(column) = **operand
+            {
+                changes |= table.columns[column].datatype.has_zone() != to.has_zone();
+            }
+        });
+        if changes {
+            return Err(Error::new(SqlState::INVALID_OBJECT_DEFINITION, format!("{text} is not immutable"))
+                .with_hint("it may only depend on its row")
+                .into());
+        }
+        expr.for_each_column(&mut |column| columns.push(column));
+        Ok((datatype.unwrap_or(DataType::Text), columns))
+    }
+
+    /// What a column stands for: itself, or the expression of a hidden one.
+    fn meaning(&self, table: &Table, column: usize) -> Result<Expr> {
+        let text = table.extras.generated.get(&column).filter(|_| table.columns[column].dropped);
+        text.map_or(Ok(Expr::Column(column)), |text| Ok(self.over_row(table, text)?.expr))
+    }
+
+    pub(super) fn generated(&self, table: &Table) -> Result<Vec<(usize, Expr)>> {
+        let when = |condition, then| Expr::Case { operand: None, branches: vec![(condition, then)], otherwise: None };
+        let bind = |(&column, text): (&usize, &String)| {
+            let value = typed::assign(self.over_row(table, text)?, table, column)?;
+            Ok((
+                column,
+                match guard(table, column) {
+                    None => value,
+                    Some(guard) if guard == column => when(value, Expr::Constant(true.into())),
+                    Some(guard) => when(Expr::Column(guard), value),
+                },
+            ))
+        };
+        table.extras.generated.iter().map(bind).collect()
+    }
+
+    /// Lets a condition read hidden columns in place of their expressions, so that the optimizer finds their indexes. The
+    /// columns of `node` begin at `offset`.
+    pub(super) fn use_hidden(&self, node: &Node, offset: usize, condition: &mut Expr) -> Result<()> {
+        match node {
+            // Where an outer join has no row, an expression need not be NULL.
+            Node::Join(join) if matches!(join.kind, JoinKind::Inner | JoinKind::Left) => {
+                self.use_hidden(&join.left, offset, condition)?;
+                if join.kind == JoinKind::Inner {
+                    self.use_hidden(&join.right, offset + join.left.width(), condition)?;
+                }
+            }
+            Node::Scan(scan) => {
+                for &column in
+                    scan.table.extras.generated.keys().filter(|&&column| guard(&scan.table, column).is_none())
+                {
+                    let mut meaning = self.meaning(&scan.table, column)?;
+                    if is_same_for_all(&meaning, &scan.table) {
+                        meaning.map_columns(&mut |column| offset + column);
+                        substitute(condition, &meaning, offset + column);
+                    }
+                }
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
+    /// The unique indexes that ON CONFLICT names by their keys and their condition.
+    pub(super) fn arbiters(
+        &self,
+        table: &Table,
+        alias: &str,
+        keys: &[ast::Expr],
+        condition: Option<&ast::Expr>,
+    ) -> Result<Vec<Option<usize>>> {
+        let scope = Scope::of_table(table, alias);
+        let bind = |expr| Ok(self.scoped(&scope, Context::default(), "ON CONFLICT").bind(expr)?.expr);
+        let (keys, condition) = (keys.iter().map(bind).collect::<Result<Vec<_>>>()?, condition.map(bind).transpose()?);
+        let fits = |own: &[Expr]| {
+            !own.is_empty() && own.iter().all(|key| keys.contains(key)) && keys.iter().all(|key| own.contains(key))
+        };
+        let mut found = Vec::from_iter(
+            fits(&table.primary_key.iter().copied().map(Expr::Column).collect::<Vec<_>>()).then_some(None),
+        );
+        for (position, index) in table.indexes.iter().enumerate().filter(|(_, index)| index.unique) {
+            let mut own = index.columns.iter().map(|by| self.meaning(table, by.column)).collect::<Result<Vec<_>>>()?;
+            let needed = own.pop_if(|_| table.options(&index.name).is_partial);
+            if fits(&own) && needed.is_none_or(|needed| condition.as_ref().is_some_and(|given| implies(given, &needed)))
+            {
+                found.push(Some(position));
+            }
+        }
+        if found.is_empty() {
+            return Err(Error::new(
+                SqlState::INVALID_COLUMN_REFERENCE,
+                format!("no unique index of table {:?} has the keys and the condition of ON CONFLICT", table.name),
+            )
+            .into());
+        }
+        Ok(found)
+    }
+}
+
+/// For a hidden column of a partial index, the column with the condition.
+fn guard(table: &Table, column: usize) -> Option<usize> {
+    let has_it = |index: &&Index| table.columns[column].dropped && index.columns.iter().any(|by| by.column == column);
+    let index = table.indexes.iter().find(has_it).filter(|index| table.options(&index.name).is_partial)?;
+    index.columns.last().map(|by| by.column)
+}
+
+/// Whether all sessions get the same value, whatever their time zones and other settings are.
+fn is_same_for_all(expr: &Expr, table: &Table) -> bool {
+    let mut is_same = !matches!(expr, Expr::Constant(_) | Expr::Column(_));
+    expr.walk(0, &mut |_, expr| {
+        is_same &= match expr {
+            Expr::Call(function, _) => function.is_plain(),
+            Expr::Column(column) => !table.columns[*column].datatype.has_zone(),
+            Expr::Cast(_, to) => !to.has_zone(),
+            _ => true,
+        }
+    });
+    is_same
+}
+
+fn substitute(expr: &mut Expr, meaning: &Expr, column: usize) {
+    if expr == meaning {
+        *expr = Expr::Column(column);
+    } else {
+        expr.for_each_operand_mut(&mut |operand| substitute(operand, meaning, column));
+    }
+}
+
+fn implies(given: &Expr, needed: &Expr) -> bool {
+    match (given, needed) {
+        (_, Expr::Binary(Binary::And, a, b)) => implies(given, a) && implies(given, b),
+        (Expr::Binary(Binary::And, a, b), _) => implies(a, needed) || implies(b, needed),
+        _ => given == needed,
+    }
+}

@@ -1,0 +1,121 @@
+//! Connects the binder with the system tables: it reads them, and tells them what stored texts mean.
+
+use std::cell::{Cell, OnceCell};
+use std::sync::Arc;
+
+use super::super::algebra::{Expr, Node};
+use super::super::ast::{self, Body, Item};
+use super::super::catalog::{Listing, Mention};
+use super::super::error::Failure;
+use super::super::names::bare;
+use super::super::parse::{parse_expression, parse_query};
+use super::super::schema::{Column, Table};
+use super::super::types::DataType;
+use super::trigger::old_and_new;
+use super::{Binder, Context, Query, Result, Scope, Text};
+
+/// What binding tells of a stored text. With an error, it has only the mentions before that.
+#[derive(Default)]
+pub(in crate::sql) struct Described {
+    pub mentions: Vec<Mention>,
+    /// The numbers of the routines that it calls, also through views.
+    pub routines: Vec<u32>,
+    /// The positions of the columns that an expression reads.
+    pub reads: Vec<usize>,
+    /// The columns that a query returns.
+    pub columns: Vec<Column>,
+}
+
+impl Binder<'_> {
+    /// What the system tables and their functions show. It is read once for each statement.
+    pub(super) fn listing(&self) -> Result<Arc<Listing>> {
+        self.momentary.set(true);
+        let listing = match self.listing.get() {
+            Some(listing) => Arc::clone(listing),
+            None => Arc::new(Listing::new(self.catalog, self.functions, self.variables)?),
+        };
+        listing.use_at(self.depth.get());
+        Ok(Arc::clone(self.listing.get_or_init(|| listing)))
+    }
+
+    /// Binds a stored text, from a depth of nesting on.
+    pub fn describe(self, text: &str, kind: Text<'_>, depth: usize) -> Result<Described> {
+        // A view of system tables has the same types if these are empty.
+        let binder = Self { depth: Cell::new(depth), listing: OnceCell::from(Arc::default()), ..self };
+        let mut described = Described::default();
+        binder.catalog.mentions.replace(Some(Vec::new()));
+        let bound = match kind {
+            Text::Expression(table) => binder.read_by(text, table).map(|reads| described.reads = reads),
+            Text::Query(shapes) => binder.returned_by(text, shapes).map(|columns| described.columns = columns),
+        };
+        described.mentions = binder.catalog.mentions.take().unwrap_or_default();
+        described.routines = binder.uses.routines.take();
+
+        match bound {
+            Ok(()) | Err(Failure::Sql(_)) => Ok(described),
+            Err(failure) => Err(failure),
+        }
+    }
+
+    fn read_by(&self, text: &str, table: &Table) -> Result<Vec<usize>> {
+        let (mut scope, mut reads) = (Scope::of_table(table, bare(&table.name)), Vec::new());
+        // It may be the condition of a trigger.
+        if !table.extras.triggers.is_empty() {
+            scope.append(old_and_new(table), table.columns.len());
+        }
+        let bound = self.scoped(&scope, Context::default(), "").bind(&parse_expression(text)?)?;
+        bound.expr.for_each_column(&mut |at| {
+            if at < table.columns.len() && !reads.contains(&at) {
+                reads.push(at);
+            }
+        });
+        Ok(reads)
+    }
+
+    fn returned_by(&self, text: &str, shapes: &[(String, usize)]) -> Result<Vec<Column>> {
+        let context = Context { shapes: Some(shapes), ..Context::default() };
+        let query = parse_query(text)?;
+        let Query { node, columns } = self.bind_query(&query, context)?;
+        let cast = |at: usize| match &query.body {
+            Body::Select(select)
+                if let Some(Item::Expr { expr: ast::Expr::Cast(_, to), .. }) = select.items.get(at)
+                    && select.items.len() == node.width() =>
+            {
+                self.column_of(to).ok()
+            }
+            _ => None,
+        };
+        let columns = columns.into_iter().enumerate().map(|(at, output)| {
+            let datatype = output.datatype.unwrap_or(DataType::Text);
+            match cast(at)
+                .as_ref()
+                .or_else(|| origin(&node, at))
+                .filter(|column| column.datatype == datatype && self.is_postgres())
+            {
+                Some(column) => Column { name: output.name, ..column.without_constraints() },
+                None => Column::new(&output.name, datatype),
+            }
+        });
+        Ok(columns.collect())
+    }
+}
+
+/// The column of a table that a plan returns unchanged. A view has its length, its precision and its domain.
+fn origin(mut node: &Node, mut at: usize) -> Option<&Column> {
+    let column = |expr: &Expr| if let Expr::Column(at) = expr { Some(*at) } else { None };
+    loop {
+        (node, at) = match node {
+            Node::Scan(scan) => return scan.table.columns.get(*scan.columns.get(at)?),
+            Node::Project { input, exprs } => (&**input, column(exprs.get(at)?)?),
+            Node::Aggregate(aggregate) => (&aggregate.input, column(aggregate.groups.get(at)?)?),
+            Node::Join(join) => at.checked_sub(join.left.width()).map_or((&join.left, at), |at| (&join.right, at)),
+            Node::Filter { input, .. }
+            | Node::Sort { input, .. }
+            | Node::Window { input, .. }
+            | Node::Expand { input, .. }
+            | Node::Limit { input, .. }
+            | Node::Distinct { input } => (&**input, at),
+            _ => return None,
+        };
+    }
+}

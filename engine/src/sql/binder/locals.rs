@@ -1,0 +1,134 @@
+//! Binds the variables of a routine. Each one that a statement names becomes a parameter of its plan.
+//!
+//! Views, defaults and other stored texts do not see the variables.
+
+use std::borrow::Cow;
+use std::cell::RefCell;
+use std::sync::Arc;
+
+use super::super::algebra::{Binary, Expr, Node};
+use super::super::ast;
+use super::super::error::{Error, SqlState};
+use super::super::routine::{Place, Precedence, Stack, fail};
+use super::call::built_in;
+use super::expression::Scoped;
+use super::scope::table_columns;
+use super::{Binder, Output, Query, Result, Typed};
+
+pub(in crate::sql) struct Locals<'v> {
+    variables: &'v Stack,
+    places: RefCell<Vec<Place>>,
+}
+
+impl<'v> Locals<'v> {
+    pub fn new(variables: &'v Stack) -> Self {
+        Self { variables, places: RefCell::default() }
+    }
+
+    /// Where the value of each parameter comes from.
+    pub fn into_places(self) -> Vec<Place> {
+        self.places.into_inner()
+    }
+}
+
+impl<'a> Binder<'a> {
+    pub fn with_locals(self, locals: Option<&'a Locals<'a>>) -> Self {
+        self.is_internal.set(locals.is_some());
+        Self { locals, ..self }
+    }
+
+    pub(super) fn locals(&self) -> Option<&'a Locals<'a>> {
+        self.locals.filter(|_| !self.is_in_stored.get())
+    }
+
+    fn variable(&self, locals: &Locals<'_>, place: Place) -> Typed {
+        let mut places = locals.places.borrow_mut();
+        let number = places.iter().position(|known| *known == place).unwrap_or_else(|| {
+            places.push(place);
+            places.len() - 1
+        });
+        Typed::new(Expr::Parameter(self.stages.count.get() + number), locals.variables.datatype(place).datatype())
+    }
+
+    /// `$n` within a routine.
+    pub(super) fn numbered(&self, locals: &Locals<'_>, number: usize) -> Result<Typed> {
+        if number > locals.variables.numbered {
+            return fail(SqlState::UNDEFINED_PARAMETER, format!("there is no parameter ${number}"));
+        }
+        Ok(self.variable(locals, Place { slot: number - 1, field: None }))
+    }
+
+    pub(super) fn transition_table(&self, name: &str) -> Option<Query> {
+        let table = self.locals()?.variables.tables.iter().find(|table| table.name == name)?;
+        self.momentary.set(true);
+        let node = Node::Rows { rows: Arc::clone(&table.rows), width: table.shape.types.len() };
+        Some(Query { node, columns: table.shape.columns().map(Output::from).collect() })
+    }
+}
+
+impl Scoped<'_, '_> {
+    /// A name within a routine, where it can also be a variable.
+    #[inline(never)]
+    pub(super) fn local(&self, locals: &Locals<'_>, table: Option<&str>, name: &str) -> Result<Typed> {
+        let column = self.column(table, name).or_else(|error| self.whole_row(table, name)?.ok_or(error.into()));
+        let place = locals.variables.find(table, name).or_else(|error| column.as_ref().map(|_| None).or(Err(error)))?;
+        let is_alias = table.is_none() && self.aliases.iter().any(|(alias, _)| alias == name);
+        match (place, &column, locals.variables.precedence) {
+            (None, ..) | (_, Ok(_), Precedence::Column) => column,
+            (_, Ok(_), _) if is_alias && self.clause == "GROUP BY" => column,
+            (_, Ok(_), Precedence::None) if !is_alias => {
+                let error = Error::new(SqlState::AMBIGUOUS_COLUMN, format!("{name:?} is both a variable and a column"));
+                Err(error.with_hint("qualify the column, or rename the variable").into())
+            }
+            (_, Err(error), Precedence::None | Precedence::Column) if error.is(SqlState::AMBIGUOUS_COLUMN) => column,
+            (Some(place), ..) => Ok(self.binder.variable(locals, place)),
+        }
+    }
+
+    /// What `row.*` stands for, if that is a row variable.
+    pub(super) fn fields(&self, row: &str) -> Option<Vec<ast::Expr>> {
+        let variables = self.binder.locals()?.variables;
+        let shape = variables[variables.slot(None, row)?].datatype.shape()?;
+        let field = |name| ast::Expr::Column { table: Some(row.into()), name, position: ast::Position::default() };
+        let is_table = table_columns(self.scope, self.context, row).is_ok();
+        (!is_table).then(|| shape.names.iter().map(ToString::to_string).map(field).collect())
+    }
+
+    /// Puts the fields of row variables in place of `row.*` in a list.
+    pub(super) fn spread<'l, T>(&self, list: &'l [T]) -> Cow<'l, [T]>
+    where
+        T: Clone + From<ast::Expr>,
+        &'l T: Into<Option<&'l ast::Expr>>,
+    {
+        let spread = |item: &'l T| match item.into() {
+            Some(ast::Expr::Column { table: Some(row), name, .. })
+                if name == "*"
+                    && let Some(fields) = self.fields(row) =>
+            {
+                fields.into_iter().map(T::from).collect()
+            }
+            _ => vec![item.clone()],
+        };
+        if self.binder.locals().is_some() { list.iter().flat_map(spread).collect() } else { Cow::Borrowed(list) }
+    }
+
+    /// IS \[NOT\] NULL of a row variable, which holds if it holds for all fields.
+    #[inline(never)]
+    pub(super) fn is_null_row(&self, operand: &ast::Expr, negated: bool) -> Result<Option<Typed>> {
+        let ast::Expr::Column { table: None, name, .. } = operand else { return Ok(None) };
+        let Some(fields) = self.fields(name) else { return Ok(None) };
+        let others = built_in(if negated { "num_nulls" } else { "num_nonnulls" }, self.bind_all(&fields)?)?;
+        self.binder.binary(Binary::Equal, others, Typed::constant(0.into())).map(Some)
+    }
+
+    /// `TG_ARGV` is the only array that begins at 0.
+    pub(super) fn shift_subscript(&self, call: &ast::Call, args: &mut [Typed]) -> Result<()> {
+        if let ([ast::Expr::Column { table: None, name, .. }, _], [_, subscript]) = (&call.args[..], args)
+            && self.binder.locals().is_some()
+            && (&*call.name, &**name) == ("array_element", "tg_argv")
+        {
+            *subscript = self.binder.binary(Binary::Add, subscript.clone(), Typed::constant(1.into()))?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,106 @@
+//! Changes the names of objects in the SQL texts that the catalog stores.
+//!
+//! Binding a text tells where it names which object. A new text gets the schemas of its names that way, so that it does not
+//! depend on the search path. A stored text follows a renamed object.
+
+use super::super::algebra::Expr;
+use super::super::catalog::Mention;
+use super::super::error::Failure;
+use super::super::parse::{parse_expression, parse_query};
+use super::super::schema::Table;
+use super::super::types::{DataType, Value};
+use super::super::{names, quote};
+use super::{Binder, Context, Result, Scope};
+
+/// What a text is.
+#[derive(Clone, Copy)]
+pub(in crate::sql) enum Text<'t> {
+    /// Over the columns of a table.
+    Expression(&'t Table),
+    /// With the shapes of its view.
+    Query(&'t [(String, usize)]),
+}
+
+impl Binder<'_> {
+    /// Writes the full names that `rename` returns in place of the old ones. A text with an error is only changed up to that.
+    pub fn rename_in(&self, text: &str, kind: Text<'_>, rename: &dyn Fn(&str) -> Option<String>) -> Result<String> {
+        self.catalog.mentions.replace(Some(Vec::new()));
+        let bound = match kind {
+            Text::Expression(table) => {
+                let mut scope = Scope::of_table(table, names::bare(&table.name));
+                // The text may be the condition of a trigger.
+                scope.append(super::trigger::old_and_new(table), table.columns.len());
+                self.scoped(&scope, Context::default(), "").bind(&parse_expression(text)?).map(drop)
+            }
+            Text::Query(shapes) => {
+                self.bind_query(&parse_query(text)?, Context { shapes: Some(shapes), ..Context::default() }).map(drop)
+            }
+        };
+        let mut mentions = self.catalog.mentions.take().unwrap_or_default();
+        if let Err(failure @ Failure::Storage(_)) = bound {
+            return Err(failure);
+        }
+        // From the end, so that the earlier positions stay valid.
+        mentions.sort_by_key(|mention| std::cmp::Reverse(mention.position));
+        mentions.dedup_by_key(|mention| (mention.position, mention.is_string));
+        let mut text = text.to_string();
+        for mention in mentions {
+            if let Some(new) = rename(&mention.name)
+                && self.catalog.object(&mention.name)?.is_some()
+            {
+                replace(&mut text, &mention, &new);
+            }
+        }
+        Ok(text)
+    }
+}
+
+impl Binder<'_> {
+    /// The text literals of a text, each with the type that a session casts it to. An expression is assigned to `column`.
+    pub fn literals(&self, text: &str, kind: Text<'_>, column: Option<usize>) -> Result<Vec<(Value, DataType)>> {
+        let (mut all, mut cast) = (Vec::new(), None);
+        let mut visit = |_, expr: &Expr| match expr {
+            Expr::Cast(operand, to) if matches!(**operand, Expr::Constant(Value::Text(_))) => cast = Some(*to),
+            Expr::Constant(literal @ Value::Text(_)) => {
+                all.push((literal.clone(), cast.take().unwrap_or(DataType::Text)));
+            }
+            _ => {}
+        };
+        match kind {
+            Text::Expression(table) => {
+                let mut scope = Scope::of_table(table, names::bare(&table.name));
+                scope.append(super::trigger::old_and_new(table), table.columns.len());
+                let typed = self.scoped(&scope, Context::default(), "").bind(&parse_expression(text)?)?;
+                match column {
+                    Some(column) => super::typed::assign(typed, table, column)?,
+                    None => typed.expr,
+                }
+                .walk(0, &mut visit);
+            }
+            Text::Query(shapes) => self
+                .bind_query(&parse_query(text)?, Context { shapes: Some(shapes), ..Context::default() })?
+                .node
+                .walk(0, &mut visit),
+        }
+        Ok(all)
+    }
+}
+
+fn replace(text: &mut String, mention: &Mention, new: &str) {
+    let ((line, column), old) = (mention.position, names::bare(&mention.name));
+    let mut start: usize = text.split_inclusive('\n').take(line as usize - 1).map(str::len).sum();
+    start += text[start..].chars().take(column as usize - 1).map(char::len_utf8).sum::<usize>();
+    let (mut written, mut mark) = (names::qualified(new), '"');
+    if mention.is_string {
+        start += text[start..].find('\'').unwrap_or(0);
+        (written, mark) = (quote::text(&written), '\'');
+    } else if mention.is_alias && old != names::bare(new) {
+        written = format!("{written} AS {}", quote::name(old));
+    }
+    let mut is_quoted = false;
+    let length = text[start..].find(|c: char| {
+        is_quoted ^= c == mark;
+        !is_quoted && c != mark && c.is_ascii() && !c.is_ascii_alphanumeric() && !"_$.".contains(c)
+    });
+    text.replace_range(start..length.map_or(text.len(), |length| start + length), &written);
+}

@@ -1,0 +1,80 @@
+//! The full names of objects, and what a session resolves names with.
+//!
+//! The full name of an object in `public` is its bare name, as it was before there were schemas. Any other one has its schema
+//! and a control character in front, because a name in quotes can contain a dot.
+
+use super::quote;
+
+pub const PUBLIC: &str = "public";
+/// The built-in role that may do everything.
+pub const SUPERUSER: &str = "orrery";
+/// How the schemas of temporary tables begin. Alone, it means that of the session.
+pub const TEMPORARY: &str = "pg_temp";
+/// Ends the full name of routines, so that a table can have the same name.
+pub const ROUTINES: &str = "\u{1e}";
+/// Extensions are stored like the objects of this schema.
+pub const EXTENSIONS: &str = "pg_extension";
+const SEPARATOR: char = '\u{1f}';
+
+/// The settings that decide which objects a statement finds and may use. An empty user is not set.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Lookup {
+    pub search_path: String,
+    pub login: String,
+    pub authorization: String,
+    pub role: String,
+    /// The number of the role that owns the running SECURITY DEFINER routine.
+    pub definer: Option<u32>,
+}
+
+impl Lookup {
+    /// The schemas of the search path, without the system's own.
+    pub fn path(&self) -> Vec<String> {
+        let mut is_quoted = false;
+        let parts = self.search_path.split(|c| {
+            is_quoted ^= c == '"';
+            c == ',' && !is_quoted
+        });
+        let user = [&self.role, &self.authorization, &self.login].into_iter().find(|user| !user.is_empty());
+        let schemas = parts
+            .map(|part| super::catalog::name_parts(part).1)
+            .filter_map(|schema| if schema == "$user" { user.cloned() } else { Some(schema) });
+        schemas.filter(|schema| !schema.is_empty() && schema != TEMPORARY && !is_system(schema)).collect()
+    }
+}
+
+pub fn is_system(schema: &str) -> bool {
+    matches!(schema, "pg_catalog" | "information_schema")
+}
+
+/// The full name of an object. A schema is stored as its own object with an empty name.
+pub fn join(schema: &str, name: &str) -> String {
+    if schema == PUBLIC { name.into() } else { format!("{schema}{SEPARATOR}{name}") }
+}
+
+/// The schema and the bare name.
+pub fn split(full: &str) -> (&str, &str) {
+    full.split_once(SEPARATOR).unwrap_or((PUBLIC, full))
+}
+
+pub fn bare(full: &str) -> &str {
+    split(full).1.trim_end_matches(ROUTINES)
+}
+
+/// The full name of another object in the same schema.
+pub fn beside(full: &str, name: &str) -> String {
+    join(split(full).0, name)
+}
+
+/// A full name as SQL, always with its schema.
+pub fn qualified(full: &str) -> String {
+    format!("{}.{}", quote::name(split(full).0), quote::name(bare(full)))
+}
+
+/// Makes the full names in a text readable, also those that `Debug` has written.
+pub fn with_dots(text: String) -> String {
+    if !text.contains(['\\', SEPARATOR]) {
+        return text;
+    }
+    text.replace(SEPARATOR, ".").replace("\\u{1f}", ".").replace("\\u{1e}", "")
+}

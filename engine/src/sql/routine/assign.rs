@@ -1,0 +1,176 @@
+//! Converts values for the variables and results of a routine. Types without a cast between them convert through text.
+
+use std::sync::Arc;
+
+use super::super::error::{Error, SqlState};
+use super::super::executor;
+use super::super::schema::{Column, Row};
+use super::super::types::{DataType, Value};
+use super::frame::{Frame, Outcome};
+use super::program::Target;
+use super::variable::{Place, Shape, Type};
+use super::{Result, fail};
+
+/// The maximum nesting of rows and arrays in a value. A loop could otherwise build one that overflows the stack.
+const MAX_NESTING: usize = 16;
+
+impl Frame<'_> {
+    pub fn convert(&self, value: Value, to: &Type) -> Result<Value> {
+        check_size(&value, 0, &mut (self.memory() / size_of::<Value>()))?;
+        match (to, &value) {
+            (Type::Limited(column), _) => self.limit(self.convert(value, &column.datatype.into())?, column),
+            (Type::Plain(None), _) | (_, Value::Null) | (Type::Record(_), Value::Record(_)) => Ok(value),
+            (Type::Plain(Some(to)), _) if value.datatype().is_some_and(|from| from.casts_to(*to)) => {
+                value.cast_for(*to, self.caller())
+            }
+            (Type::Plain(Some(to)), _) => value.cast_for(DataType::Text, self.caller())?.cast_for(*to, self.caller()),
+            (Type::Row(shape), Value::Record(record)) => self.convert_row(record.values.clone(), shape),
+            _ => fail(SqlState::DATATYPE_MISMATCH, format!("a row is expected, but the value is {value}")),
+        }
+    }
+
+    fn memory(&self) -> usize {
+        self.environment().options.settings.memory
+    }
+
+    /// Missing fields become NULL, and further ones are dropped.
+    fn convert_row(&self, mut row: Row, shape: &Shape) -> Result<Value> {
+        row.resize(shape.types.len(), Value::Null);
+        Ok(shape.record(
+            row.into_iter().zip(&shape.types).map(|(value, to)| self.convert(value, to)).collect::<Result<_>>()?,
+        ))
+    }
+
+    fn limit(&self, value: Value, column: &Column) -> Result<Value> {
+        if let (Value::Text(text), Some(most)) = (&value, column.max_length)
+            && text.chars().count() as u64 > most
+        {
+            return fail(SqlState::STRING_TOO_LONG, format!("the value is too long for type VARCHAR({most})"));
+        }
+        let value = if let Some(digits) = column.details.digits { value.fit(digits)? } else { value };
+        // A variable begins as NULL, whatever its domain demands.
+        if column.details.domain.is_some() && value != Value::Null {
+            let context = self.environment().context(&*self.txn, &[]);
+            for check in self.bind(|binder| binder.domain_checks(column))? {
+                if executor::truth(&check.condition, std::slice::from_ref(&value), &context)? == Some(false) {
+                    return fail(
+                        SqlState::CHECK_VIOLATION,
+                        format!("{value} violates the constraint {:?}", check.name),
+                    );
+                }
+            }
+        }
+        Ok(value)
+    }
+
+    pub fn place(&self, Target { qualifier, name }: &Target) -> Result<Place> {
+        self.variables.must_find(qualifier.as_deref(), name)
+    }
+
+    pub fn assign(&mut self, target: &Target, value: Value) -> Result<()> {
+        let place = self.place(target)?;
+        let to = self.variables.datatype(place);
+        let (mut value, is_untyped) = (self.convert(value, to)?, matches!(to, Type::Plain(None) | Type::Record(_)));
+        let variable = &mut self.variables[place.slot];
+        if let (Some(field), Some(shape)) = (place.field, variable.datatype.shape()) {
+            let mut fields = variable.value.parts().to_vec();
+            fields.resize(shape.types.len(), Value::Null);
+            fields[field] = value;
+            value = shape.record(fields);
+        }
+        variable.check_assignment(&value)?;
+        variable.value = value;
+        if is_untyped {
+            variable.reshape();
+        }
+        Ok(())
+    }
+
+    pub fn assign_each(&mut self, targets: &[Target], row: Row) -> Result<()> {
+        let mut values = row.into_iter();
+        targets.iter().try_for_each(|target| self.assign(target, values.next().into()))
+    }
+
+    /// Assigns a row of a query to a row variable, or to a list of others.
+    pub fn assign_row(&mut self, targets: &[Target], shape: &Arc<Shape>, row: Option<Row>) -> Result<()> {
+        let (place, row) = (self.place(&targets[0])?, row.unwrap_or_else(|| Value::nulls(shape.types.len()).collect()));
+        if targets.len() > 1
+            || place.field.is_some()
+            || self.variables.datatype(place).datatype() != Some(DataType::Record)
+        {
+            return self.assign_each(targets, row);
+        }
+        let value = self.convert(shape.record(row), self.variables.datatype(place))?;
+        let variable = &mut self.variables[place.slot];
+        variable.check_assignment(&value)?;
+        variable.value = value;
+        if let Type::Record(own) = &mut variable.datatype {
+            *own = Some(Arc::clone(shape));
+        }
+        Ok(())
+    }
+
+    /// Whether RETURN must have a value.
+    pub fn needs_value(&self) -> bool {
+        self.returns.is_some() && !self.returns_set && self.outputs.is_empty()
+    }
+
+    /// Adds a result.
+    pub fn give(&mut self, value: Value) -> Result<()> {
+        let Some(to) = self.returns else { return Ok(()) };
+        if let (Type::Row(shape), Value::Record(record)) = (to, &value)
+            && shape.types.len() != record.values.len()
+        {
+            return wrong_width(record.values.len(), shape.types.len());
+        }
+        let value = self.convert(value, to)?;
+        self.size += size_of::<Value>() + value.heap_size();
+        if self.returns_set && self.size > self.memory() {
+            let error = Error::new(SqlState::OUT_OF_MEMORY, "the rows of a function need too much memory");
+            return Err(error.with_hint("raise work_mem, or return fewer rows").into());
+        }
+        self.results.push(value);
+        Ok(())
+    }
+
+    /// Adds the values of the OUT parameters as a result.
+    pub fn give_outputs(&mut self) -> Result<()> {
+        let mut values: Row = self.outputs.iter().map(|&slot| self.variables[slot].value.clone()).collect();
+        match (values.len(), self.returns) {
+            // The result of a procedure is a row even with one output.
+            (1, Some(to))
+                if to.shape().is_none_or(|shape| shape.types != [self.variables[self.outputs[0]].datatype.clone()]) =>
+            {
+                self.give(values.remove(0))
+            }
+            (1.., Some(Type::Row(shape))) => self.give(shape.record(values)),
+            _ => fail(SqlState::SYNTAX_ERROR, "RETURN NEXT needs a value"),
+        }
+    }
+
+    pub fn give_rows(&mut self, outcome: Outcome) -> Result<()> {
+        let (shape, rows) = outcome.into_rows()?;
+        let is_row = self.returns.and_then(Type::datatype) == Some(DataType::Record);
+        match shape.types[..] {
+            [Type::Record(_)] => {}
+            _ if is_row => return rows.into_iter().try_for_each(|row| self.give(shape.record(row))),
+            [_] => {}
+            _ => return wrong_width(shape.types.len(), 1),
+        }
+        rows.into_iter().flatten().try_for_each(|value| self.give(value))
+    }
+}
+
+fn wrong_width(given: usize, wanted: usize) -> Result<()> {
+    fail(SqlState::DATATYPE_MISMATCH, format!("the result has {given} columns, but the function returns {wanted}"))
+}
+
+/// `left` is how many parts the value may have.
+fn check_size(value: &Value, depth: usize, left: &mut usize) -> Result<()> {
+    if depth > MAX_NESTING || value.parts().len() > *left {
+        let message = format!("a value exceeds work_mem, or nests more than {MAX_NESTING} rows and arrays");
+        return fail(SqlState::PROGRAM_LIMIT_EXCEEDED, message);
+    }
+    *left -= value.parts().len();
+    value.parts().iter().try_for_each(|part| check_size(part, depth + 1, left))
+}
