@@ -26,7 +26,7 @@ struct Arguments {
     /// The connection to Orrery, as a URL or like "host=HOST port=PORT user=USER".
     #[arg(long, value_name = "CONNECTION")]
     orrery: String,
-    /// The connection to PostgreSQL. The database must have the locale C and the encoding UTF8.
+    /// The connection to PostgreSQL. The database must have the locale C.UTF-8.
     #[arg(long, value_name = "CONNECTION")]
     postgres: String,
     /// The number of queries. It is rounded up to whole rounds.
