@@ -31,7 +31,9 @@ const MODELLED: [WorkloadKind; 3] = [WorkloadKind::Register, WorkloadKind::Bank,
 
 /// The models here have no locks and no sequences. Workloads that need these are tested by the planted bugs of the engine.
 fn without_waits() -> Vec<WorkloadKind> {
-    let waits = |kind| kind == WorkloadKind::Types || scenario(0, kind).workload.locks() == Some(true);
+    let waits = |kind| {
+        matches!(kind, WorkloadKind::Types | WorkloadKind::Objects) || scenario(0, kind).workload.locks() == Some(true)
+    };
     WorkloadKind::ALL.into_iter().filter(|kind| !waits(*kind)).collect()
 }
 

@@ -18,6 +18,7 @@ mod index;
 mod job_queue;
 mod locks;
 mod long_fork;
+mod objects;
 mod register;
 mod rows;
 mod run;
@@ -228,7 +229,7 @@ macro_rules! define {
 // The order decides which bytes of a seed or of a fuzzing corpus select a workload, so new files go to the end.
 collect! { [
     register bank append write_skew long_fork time_travel unique foreign_key index ddl sql job_queue shared_tables locks
-    types
+    types objects
 ] }
 
 /// What differs between workloads. `self` has the data.
