@@ -17,7 +17,7 @@ use support::Running;
 
 const SCRIPTS: [&str; 7] = ["dbeaver", "grafana", "names", "prisma", "psql", "rails", "sqlx"];
 const COMMANDS: &str = "d da dA dAc dAf dAo dAp db dc dconfig dC dd dD ddp dE des det deu dew df dF dFd dFp dFt dg di \
-                        dL dm dn do dO dp dP drds dRp dRs ds dt dT du dv dx dX dy l";
+                        dl dL dm dn do dO dp dP drds dRp dRs ds dt dT du dv dx dX dy l";
 
 struct Database {
     settings: String,
@@ -113,7 +113,8 @@ fn a_dump_restores_into_an_equal_database() {
 #[test]
 fn all_commands_of_psql_run() {
     let Some(orrery) = Database::orrery().map(|orrery| orrery.with(&script("objects"))) else { return };
-    let lines: Vec<_> = COMMANDS.split(' ').map(|command| format!("\\{command}\n\\{command}+ (pla|s|t)*\n")).collect();
+    let forms = |command| format!("\\{command}\n\\{command}+\n\\{command}+ (pla|s|t)*\n");
+    let lines: Vec<_> = COMMANDS.split(' ').map(forms).collect();
     orrery.run(&lines.concat());
 }
 

@@ -65,7 +65,18 @@ pub(super) fn classes() -> Vec<Known> {
     let row = |class: &Class| {
         row! {
             oid: class.oid, opcmethod: method(class.method), opcname: class.name, opcnamespace: PG_CATALOG,
-            opcowner: OWNER, opcintype: class.of, opcdefault: class.is_default,
+            opcowner: OWNER, opcfamily: class.oid, opcintype: class.of, opcdefault: class.is_default,
+        }
+    };
+    CLASSES.iter().map(row).collect()
+}
+
+/// `pg_opfamily`. Each class is a family of its own, with the same name and OID.
+pub(super) fn families() -> Vec<Known> {
+    let row = |class: &Class| {
+        row! {
+            oid: class.oid, opfmethod: method(class.method), opfname: class.name, opfnamespace: PG_CATALOG,
+            opfowner: OWNER,
         }
     };
     CLASSES.iter().map(row).collect()

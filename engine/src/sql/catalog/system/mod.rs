@@ -132,6 +132,7 @@ impl SystemTable {
             "pg_locks" => locks::rows(listing),
             "pg_matviews" => relations::materialized_views(reader)?,
             "pg_opclass" => methods::classes(),
+            "pg_opfamily" => methods::families(),
             "pg_proc" => routines::rows(listing),
             "pg_rewrite" => relations::rules(listing),
             "pg_sequence" => definitions::sequences(listing),
