@@ -68,6 +68,8 @@ pub(crate) struct Attempt {
     pub session: Option<Vec<Lock>>,
     /// Whether the statement asks for explicit locks.
     pub is_explicit: bool,
+    /// After how many grants of locks the statement runs again if anybody has committed meanwhile.
+    pub refreshes: usize,
     pub wants_listing: bool,
     /// Whether rows have left for the client, so that the statement cannot run again.
     pub has_streamed: bool,

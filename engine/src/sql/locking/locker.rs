@@ -274,7 +274,7 @@ impl Progress {
             return Ok(false);
         }
         match txn.validate(store)? {
-            Ok(()) => return Ok(true),
+            Ok(()) => return Ok(txn.claims().is_none_or(|claims| self.grants > claims.attempt.refreshes)),
             Err(Conflict::TooOld { .. }) => return Ok(!self.may_renew()),
             Err(Conflict::Write { .. }) if txn.isolation() == Isolation::ReadCommitted => {
                 let start = self.start.expect("the run was prepared");

@@ -136,7 +136,13 @@ impl Called {
             let mut frame = Frame::new(txn, run, environment);
             self.pass(args, &mut frame)?;
             self.configure(&mut frame)?;
-            work(&mut frame)
+            let before = frame.changes.pending.clone();
+            let result = work(&mut frame);
+            // SET LOCAL ends with a routine that has a SET clause for the same setting.
+            for (name, _) in &self.routine.attributes.settings {
+                frame.undo_settings(&before, |setting| setting.local && setting.name.as_ref() == Some(name));
+            }
+            result
         });
         result.map_err(|failure| match failure {
             // The client would look for the position in its own statement.

@@ -15,10 +15,15 @@ use super::super::plan::{Environment, Plan};
 use super::super::schema::Row;
 use super::super::settings::Variables;
 use super::super::types::{DataType, Value};
+use super::lexer::with_plain_fields;
+use super::settings::{Changes, pending};
 use super::variable::{Place, Shape, Stack, Type, Variable};
 use super::{Result, Run, fail};
 use crate::latch::Latch;
 use crate::mvcc::Transaction;
+
+/// How often a statement runs again to read behind its locks. One that wants other locks in each run would never end.
+const MAX_REFRESHES: usize = 32;
 
 /// A statement in the body of a routine.
 pub(super) struct Sql {
@@ -71,8 +76,7 @@ pub(super) struct Frame<'a> {
     pub txn: &'a mut dyn Transaction,
     pub run: &'a Run,
     outer: Environment<'a>,
-    /// The settings, if they differ from those of the caller.
-    settings: Option<Box<Variables>>,
+    pub changes: Changes,
     pub variables: Stack,
     pub is_volatile: bool,
     /// The type of a result; `None` is `void`.
@@ -90,13 +94,13 @@ pub(super) struct Frame<'a> {
 
 impl<'a> Frame<'a> {
     pub fn new(txn: &'a mut dyn Transaction, run: &'a Run, outer: Environment<'a>) -> Self {
-        let (settings, variables, returns, returns_set, outputs, results, size, row_count, caught) = Default::default();
+        let (variables, returns, returns_set, outputs, results, size, row_count, caught) = Default::default();
         let is_volatile = true;
         Self {
             txn,
             run,
             outer,
-            settings,
+            changes: Changes { own: None, pending: pending(outer.variables) },
             variables,
             is_volatile,
             returns,
@@ -110,7 +114,7 @@ impl<'a> Frame<'a> {
     }
 
     pub fn environment(&self) -> Environment<'_> {
-        Environment { variables: self.settings.as_deref().or(self.outer.variables), ..self.outer }
+        Environment { variables: self.changes.own.as_deref().or(self.outer.variables), ..self.outer }
     }
 
     pub fn caller(&self) -> Caller<'_> {
@@ -125,7 +129,7 @@ impl<'a> Frame<'a> {
 
     /// A change of these lasts until the routine returns.
     pub fn settings(&mut self) -> &mut Variables {
-        self.settings.get_or_insert_with(|| Box::new(self.outer.variables().into_owned()))
+        self.changes.own.get_or_insert_with(|| Box::new(self.outer.variables().into_owned()))
     }
 
     #[inline(never)]
@@ -179,7 +183,7 @@ impl<'a> Frame<'a> {
         let Some((Value::Text(text), _)) = values.next() else {
             return fail(SqlState::NULL_NOT_ALLOWED, "the text of EXECUTE is NULL");
         };
-        let statements = parse_all(&text)?;
+        let statements = parse_all(&with_plain_fields(&text))?;
         let mut using = Stack::of_parameters(values.map(|(value, datatype)| Variable::new("", datatype, value)));
         using.tables.clone_from(&self.variables.tables);
         let own = std::mem::replace(&mut self.variables, using);
@@ -202,7 +206,7 @@ impl<'a> Frame<'a> {
             Kind::Set(setting) => {
                 self.settings().set(&setting)?;
                 self.caller().inputs()?.set(setting);
-                return Ok(None);
+                return self.adopt_settings().map(|()| None);
             }
             _ => return Err(Error::unsupported("control of the transaction within a routine").into()),
         }
@@ -213,11 +217,21 @@ impl<'a> Frame<'a> {
         Ok(Some(Arc::new(Planned { shape: plan.columns().map(Shape::of_result), plan, places })))
     }
 
+    /// What follows an explicit lock must see all that its last holder has committed, also in rows that are not locked.
+    fn read_behind_locks(&self) {
+        if let Some(mut claims) = self.txn.claims().filter(|claims| claims.attempt.is_explicit && self.is_volatile) {
+            claims.attempt.refreshes = MAX_REFRESHES;
+        }
+    }
+
     fn run_plan(&mut self, Planned { plan, places, shape }: &Planned) -> Result<Outcome> {
+        self.read_behind_locks();
         let params: Row = places.iter().map(|(place, _)| self.variables.value(*place)).collect();
-        let environment = Environment { variables: self.settings.as_deref().or(self.outer.variables), ..self.outer };
+        let environment = Environment { variables: self.changes.own.as_deref().or(self.outer.variables), ..self.outer };
         let outcome = Outcome { shape: shape.clone(), outputs: plan.outputs().to_vec(), ..Outcome::default() };
-        Ok(match plan.execute(&params, self.txn, environment)? {
+        let output = plan.execute(&params, self.txn, environment)?;
+        self.adopt_settings()?;
+        Ok(match output {
             Output::Select { rows, .. } => Outcome { count: Some(rows.len() as u64), rows, ..outcome },
             Output::Returning { count, rows, .. } => Outcome { count: Some(count), rows, is_write: true, ..outcome },
             Output::Insert { count }

@@ -29,14 +29,16 @@ impl Frame<'_> {
         for (name, declaration) in &block.declarations {
             self.declare(name, block.label.as_deref(), declaration)?;
         }
-        let savepoint = self.txn.savepoint();
+        let (savepoint, changes) = (self.txn.savepoint(), (!block.handlers.is_empty()).then(|| self.changes.clone()));
         let flow = match self.statements(&block.body) {
-            Err(Failure::Sql(error)) => {
+            Err(Failure::Sql(error)) if let Some(changes) = changes => {
                 let catches = |condition: &Option<SqlState>| conditions::catches(*condition, error.state);
                 let Some((_, handler)) = block.handlers.iter().find(|(states, _)| states.iter().any(catches)) else {
                     return Err(error.into());
                 };
                 self.txn.rollback_to(savepoint);
+                self.undo_settings(&changes.pending, |_| true);
+                self.changes = changes;
                 self.handle(error, handler)?
             }
             result => result?,

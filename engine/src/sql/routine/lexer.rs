@@ -1,6 +1,6 @@
 //! Splits the body of a routine into tokens.
 //!
-//! It only finds where the SQL within the body begins and ends. That text goes to the SQL parser unchanged, so operators,
+//! It only finds where the SQL within the body begins and ends. That text goes to the SQL parser, so operators,
 //! numbers and escapes are not decoded here.
 
 use super::super::error::{Error, SqlState};
@@ -105,6 +105,25 @@ impl<'t> Tokens<'t> {
     }
 }
 
+/// Writes `(row).field`, `($1).*` and `$1.field` as qualified names, which is how the binder finds the fields of variables.
+pub(super) fn with_plain_fields(sql: &str) -> String {
+    // The SQL parser reports an open quote.
+    let Ok(mut tokens) = Tokens::new(sql) else { return sql.into() };
+    let (mut plain, mut copied) = (String::new(), 0);
+    for start in 0..tokens.all.len() {
+        tokens.at = start;
+        let is_enclosed = tokens.take("(");
+        let row = tokens.peek();
+        let quote = if row.starts_with('$') { "\"" } else { "" };
+        tokens.at += 1;
+        if (is_enclosed && tokens.take(")") || !is_enclosed && !quote.is_empty()) && tokens.is(".") {
+            plain.extend([&sql[copied..tokens.all[start].0], " ", quote, row, quote]);
+            copied = tokens.all[tokens.at].0;
+        }
+    }
+    plain + &sql[copied..]
+}
+
 fn is_letter(c: char) -> bool {
     c.is_ascii_alphanumeric() || c == '_' || !c.is_ascii()
 }
@@ -113,7 +132,7 @@ fn is_letter(c: char) -> bool {
 fn length(text: &str) -> Option<usize> {
     let end = |from: usize, is_part: fn(char) -> bool| text.len() - text[from..].trim_start_matches(is_part).len();
     Some(match text.as_bytes() {
-        [b'-', b'-', ..] => end(2, |c| c != '\n'),
+        [b'-', b'-', ..] => end(2, |c| c != '\n' && c != '\r'),
         [b'/', b'*', ..] => comment(text.as_bytes())?,
         [b'\'' | b'"', ..] => quoted(text.as_bytes(), false)?,
         [b'e' | b'E', b'\'', ..] => 1 + quoted(&text.as_bytes()[1..], true)?,

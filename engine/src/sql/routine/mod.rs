@@ -14,6 +14,7 @@ mod interpret;
 mod lexer;
 mod parser;
 mod program;
+mod settings;
 mod variable;
 
 use std::collections::BTreeMap;

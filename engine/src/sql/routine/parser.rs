@@ -6,7 +6,7 @@ use super::super::parse::{parse, parse_expression, parse_type};
 use super::super::types::Value;
 use super::conditions;
 use super::frame::Sql;
-use super::lexer::Tokens;
+use super::lexer::{Tokens, with_plain_fields};
 use super::program::{
     Block, Command, Declaration, Destination, Diagnostic, Level, Loop, OPERAND, Over, Program, Raise, Statement, Target,
 };
@@ -68,7 +68,8 @@ impl<'t> Parser<'t> {
         Ok(items)
     }
 
-    fn sql(&self, text: String) -> Result<Sql> {
+    fn sql(&self, text: impl AsRef<str>) -> Result<Sql> {
+        let text = with_plain_fields(text.as_ref());
         // What is only unsupported may be in a branch that never runs.
         match self.checks.then(|| parse(&text)) {
             Some(Err(error)) if error.state == SqlState::SYNTAX_ERROR => {
@@ -83,7 +84,7 @@ impl<'t> Parser<'t> {
     }
 
     fn query(&mut self, ends: &[&str]) -> Result<Sql> {
-        self.text(ends).and_then(|text| self.sql(text.into()))
+        self.text(ends).and_then(|text| self.sql(text))
     }
 
     fn expression(&mut self, ends: &[&str]) -> Result<Sql> {
@@ -366,7 +367,7 @@ impl<'t> Parser<'t> {
             Ok(target)
         })?;
         self.tokens.expect(")")?;
-        Ok(Statement::Call(self.sql(self.tokens.since(start).into())?, targets))
+        Ok(Statement::Call(self.sql(self.tokens.since(start))?, targets))
     }
 
     fn diagnostics(&mut self) -> Result<Statement> {
@@ -400,7 +401,12 @@ impl<'t> Parser<'t> {
         ]);
         let mut raise = Raise { level: level.unwrap_or_default(), ..Raise::default() };
         if self.tokens.is_text() {
-            raise.format = around_placeholders(&self.literal()?);
+            // A long text continues on the next line.
+            let mut format = String::new();
+            while self.tokens.is_text() {
+                format += &self.literal()?;
+            }
+            raise.format = around_placeholders(&format);
             for _ in 1..raise.format.len() {
                 if !self.tokens.take(",") {
                     return Err(self.tokens.expected("an argument for each % of RAISE"));
