@@ -96,7 +96,7 @@ fn token(text: &[u8], at: usize) -> Option<(usize, Token)> {
     match (first, rest.first()) {
         (b';', _) => Some((at + 1, Token::End)),
         (b'-', Some(b'-')) => {
-            let length = text[at..].iter().position(|&byte| byte == b'\n');
+            let length = text[at..].iter().position(|&byte| byte == b'\n' || byte == b'\r');
             Some((length.map_or(text.len(), |length| at + length + 1), Token::Space))
         }
         (b'/', Some(b'*')) => Some((comment(text, at)?, Token::Space)),

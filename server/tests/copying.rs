@@ -58,6 +58,16 @@ fn rows_are_copied_in_and_out() {
 }
 
 #[test]
+fn a_table_without_columns_has_empty_lines() {
+    with_client(async |client, _| {
+        client.batch_execute("CREATE TABLE e ()").await.unwrap();
+        assert_eq!(copy_in(&client, "COPY e FROM STDIN", "\n\n").await.unwrap(), 2);
+        assert!(copy_in(&client, "COPY e FROM STDIN", "a\n").await.is_err());
+        assert_eq!(copy_out(&client, "COPY e TO STDOUT").await, "\n\n");
+    });
+}
+
+#[test]
 fn a_copy_is_one_transaction() {
     with_client(async |client, _| {
         let mut data = String::new();

@@ -72,10 +72,10 @@ impl Input {
                 // The last statement of a script needs no semicolon.
                 return Ok((!begins && !self.is_terminal()).then(|| self.take(self.pending.len())));
             };
+            let line = line.strip_prefix("\u{feff}".as_bytes()).filter(|_| self.lines == 1).unwrap_or(&line);
             match line.trim_ascii() {
                 b"exit" | b"quit" if begins && self.is_terminal() => return Ok(None),
                 line @ [b'\\', ..] if begins => return Ok(Some(Item::Backslash(String::from_utf8_lossy(line).into()))),
-                _ if self.lines == 1 => self.pending.extend(line.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&line)),
                 _ => self.pending.extend(line),
             }
         }

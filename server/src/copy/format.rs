@@ -108,6 +108,9 @@ pub struct Reader {
     row: u64,
     /// Whether `\.` has come.
     ended: bool,
+    search: Search,
+    /// The last byte of the first line: a line feed or a carriage return.
+    line_end: Option<u8>,
 }
 
 /// A row as texts; `None` is NULL.
@@ -115,7 +118,7 @@ type Row = Vec<Option<String>>;
 
 impl Reader {
     pub fn new(format: Format) -> Self {
-        Self { format, data: Vec::new(), start: 0, row: 0, ended: false }
+        Self { format, data: Vec::new(), start: 0, row: 0, ended: false, search: Search::default(), line_end: None }
     }
 
     pub fn push(&mut self, data: &[u8]) {
@@ -127,27 +130,34 @@ impl Reader {
     pub fn next(&mut self, end: bool) -> Result<Option<Row>, Report> {
         loop {
             let data = &self.data[self.start..];
-            let (length, next) = match self.format.line(data) {
+            let (length, next) = match self.search.line(data, self.format.quotes) {
+                Some(length) if &data[length..] == b"\r" && !end => return Ok(None),
+                Some(length) if data[length..].starts_with(b"\r\n") => (length, length + 2),
                 Some(length) => (length, length + 1),
                 None if end && !data.is_empty() => (data.len(), data.len()),
                 None => return Ok(None),
             };
             let line = &data[..length];
-            let line = line.strip_suffix(b"\r").unwrap_or(line);
+            self.search = Search::default();
             self.start += next;
             if self.ended || line == b"\\." {
                 self.ended = true;
                 continue;
             }
             self.row += 1;
+            let wrong = |reason: &str| Report::error("22P04", format!("row {} of the data {reason}", self.row));
+            if data[length..next].last().is_some_and(|last| *self.line_end.get_or_insert(*last) != *last) {
+                let hint = "within a value, quote a line break in CSV, and write \\r or \\n in the text format";
+                return Err(wrong("has another line end than the first row").with_hint(hint));
+            }
             if self.row == 1 && self.format.header == Header::Present {
                 continue;
             }
             let row = match self.format.quotes {
+                _ if line.is_empty() && self.format.fields.is_empty() => Ok(Vec::new()),
                 None => self.format.read_text(line),
                 Some(quotes) => self.format.read_csv(line, quotes),
             };
-            let wrong = |reason: &str| Report::error("22P04", format!("row {} of the data {reason}", self.row));
             let row = row.map_err(wrong)?;
             if self.row > 1 || self.format.header == Header::Absent {
                 return Ok(Some(row));
@@ -160,25 +170,36 @@ impl Reader {
     }
 }
 
-impl Format {
+/// The search for the end of a line. It goes on where it has stopped, because a stray quote makes a line of all the rest.
+#[derive(Default)]
+struct Search {
+    at: usize,
+    quoted: bool,
+    escaped: bool,
+}
+
+impl Search {
     /// The length of the first line, if it has an end.
-    fn line(&self, data: &[u8]) -> Option<usize> {
-        let (mut quoted, mut escaped) = (false, false);
-        data.iter().position(|&byte| {
-            let ends = byte == b'\n' && !quoted && !escaped;
-            match self.quotes {
-                None => escaped = byte == b'\\' && !escaped,
+    fn line(&mut self, data: &[u8], quotes: Option<(u8, u8)>) -> Option<usize> {
+        let Self { at, quoted, escaped } = self;
+        loop {
+            let byte = *data.get(*at)?;
+            match quotes {
+                _ if matches!(byte, b'\n' | b'\r') && !*quoted && !*escaped => return Some(*at),
+                None => *escaped = byte == b'\\' && !*escaped,
                 // An escape that is a quote itself changes `quoted` twice.
-                Some((quote, escape)) if quote != escape && quoted && byte == escape && !escaped => escaped = true,
+                Some((quote, escape)) if quote != escape && *quoted && byte == escape && !*escaped => *escaped = true,
                 Some((quote, _)) => {
-                    quoted ^= byte == quote && !escaped;
-                    escaped = false;
+                    *quoted ^= byte == quote && !*escaped;
+                    *escaped = false;
                 }
             }
-            ends
-        })
+            *at += 1;
+        }
     }
+}
 
+impl Format {
     fn read_text(&self, line: &[u8]) -> Result<Row, &'static str> {
         let mut row = Vec::new();
         let mut rest = line;
@@ -280,17 +301,12 @@ mod tests {
     use super::*;
 
     fn text_format() -> Format {
-        Format { quotes: None, delimiter: b'\t', null: "\\N".into(), header: Header::Absent, fields: Vec::new() }
+        let field = Field { name: "a".into(), force_quote: false, force_null: false, force_not_null: false };
+        Format { quotes: None, delimiter: b'\t', null: "\\N".into(), header: Header::Absent, fields: vec![field] }
     }
 
     fn csv(escape: u8) -> Format {
-        Format {
-            quotes: Some((b'"', escape)),
-            delimiter: b',',
-            null: String::new(),
-            header: Header::Absent,
-            fields: Vec::new(),
-        }
+        Format { quotes: Some((b'"', escape)), delimiter: b',', null: String::new(), ..text_format() }
     }
 
     /// Reads data that arrives in pieces of this length.
@@ -318,6 +334,7 @@ mod tests {
             (&text, "\n\tä", &[&[Some("")], &[Some(""), Some("ä")]]),
             (&csv, "1,\"a,\"\"b\"\"\nc\"\n,\"\"\n", &[&[Some("1"), Some("a,\"b\"\nc")], &[None, Some("")]]),
             (&csv, "a\"b,\"c\r\nd,e", &[&[Some("ab,c")], &[Some("d"), Some("e")]]),
+            (&csv, "a\r\"b\n\"\r", &[&[Some("a")], &[Some("b\n")]]),
             (&backslash, "\"a\\\"\n\\\\\",b\n", &[&[Some("a\"\n\\"), Some("b")]]),
         ] {
             let wanted: Vec<Row> =
@@ -348,6 +365,7 @@ mod tests {
     fn wrong_data_is_refused_with_its_row() {
         let error = read(&csv(b'"'), "a\n\"b\nc", 100).unwrap_err();
         assert_eq!(error, Report::error("22P04", "row 2 of the data has a quote without an end"));
+        assert!(read(&text_format(), "a\nb\rc\n", 1).is_err());
         let mut reader = Reader::new(text_format());
         reader.push(b"\xff\n");
         assert!(reader.next(false).is_err());

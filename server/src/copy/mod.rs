@@ -7,8 +7,8 @@ mod binary;
 mod format;
 mod statement;
 
-use engine::sql::Kind;
 use engine::sql::types::{Column, Value};
+use engine::sql::{Kind, Output};
 use pgwire::messages::PgWireFrontendMessage as Message;
 use pgwire::messages::copy::{CopyData, CopyDone, CopyInResponse, CopyOutResponse};
 
@@ -67,9 +67,6 @@ impl Connection<'_> {
             let (_, generated) = table(&answer).unwrap_or_default();
             columns.retain(|column| generated.iter().all(|row| row[0].to_string() != column.name));
         }
-        if columns.is_empty() {
-            return Err(Report::error("0A000", format!("the table {name} has no column to copy")).into());
-        }
         Ok(columns)
     }
 
@@ -83,8 +80,11 @@ impl Connection<'_> {
         };
         let width = columns.len();
         self.wire.put(&CopyInResponse::new(code, width as i16, vec![code.into(); width]))?;
-        let into = format!("INSERT INTO {} ({}) OVERRIDING SYSTEM VALUE VALUES ", table.name, names(&columns));
-        let mut insertion = Insertion { into, width, values: Vec::new(), count: 0, statement: None };
+        let into = match width {
+            0 => format!("INSERT INTO {} SELECT FROM ", table.name),
+            _ => format!("INSERT INTO {} ({}) OVERRIDING SYSTEM VALUE VALUES ", table.name, names(&columns)),
+        };
+        let mut insertion = Insertion { into, width, ..Insertion::default() };
         loop {
             let end = match self.wire.receive().await? {
                 Some(Message::CopyData(data)) => {
@@ -107,7 +107,7 @@ impl Connection<'_> {
             }
             if end {
                 insertion.flush(&mut self.session).await?;
-                return Ok(insertion.count);
+                return Ok(insertion.inserted);
             }
         }
     }
@@ -178,6 +178,7 @@ impl Reader {
 }
 
 /// Collects rows, and inserts many of them at once.
+#[derive(Default)]
 struct Insertion {
     /// The INSERT without its values.
     into: String,
@@ -186,7 +187,11 @@ struct Insertion {
     values: Vec<Value>,
     /// The rows that were added.
     count: usize,
-    /// The last INSERT. It serves all INSERTs of equally many values.
+    /// The rows in `values`.
+    waiting: usize,
+    /// The rows that were written. A trigger can skip some.
+    inserted: usize,
+    /// The last INSERT. It serves all INSERTs of equally many rows.
     statement: Option<(usize, Statement)>,
 }
 
@@ -198,25 +203,31 @@ impl Insertion {
             return Err(Report::error("22P04", message).into());
         }
         self.values.extend(row);
-        if self.values.len() + self.width > MOST { self.flush(session).await } else { Ok(()) }
+        self.waiting += 1;
+        if (self.waiting + 1) * self.width.max(1) > MOST { self.flush(session).await } else { Ok(()) }
     }
 
     async fn flush(&mut self, session: &mut Session) -> Result<(), Failure> {
-        let values = std::mem::take(&mut self.values);
-        if values.is_empty() {
+        let (values, rows) = (std::mem::take(&mut self.values), std::mem::take(&mut self.waiting));
+        if rows == 0 {
             return Ok(());
         }
         let statement = match self.statement.take() {
-            Some((length, statement)) if length == values.len() => statement,
-            _ => Statement::parse(&self.sql(values.len()))?,
+            Some((length, statement)) if length == rows => statement,
+            _ => Statement::parse(&self.sql(rows))?,
         };
-        session.run(&statement, &values, false).await?;
-        self.statement = Some((values.len(), statement));
+        if let Output::Insert { count } = &*session.run(&statement, &values, false).await? {
+            self.inserted += *count as usize;
+        }
+        self.statement = Some((rows, statement));
         Ok(())
     }
 
-    fn sql(&self, values: usize) -> String {
-        let params: Vec<String> = (1..=values).map(|number| format!("${number}")).collect();
+    fn sql(&self, rows: usize) -> String {
+        if self.width == 0 {
+            return format!("{}pg_catalog.generate_series(1, {rows})", self.into);
+        }
+        let params: Vec<String> = (1..=rows * self.width).map(|number| format!("${number}")).collect();
         let rows: Vec<String> = params.chunks(self.width).map(|row| format!("({})", row.join(", "))).collect();
         self.into.clone() + &rows.join(", ")
     }
