@@ -49,7 +49,8 @@ impl Database {
 
     fn program(&self, name: &str, args: &[&str]) -> String {
         let output = Command::new(name).args(args).arg(&self.settings).env("PGTZ", "UTC").output().unwrap();
-        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+        let messages = String::from_utf8_lossy(&output.stderr);
+        assert!(output.status.success() && !messages.contains("ERROR:"), "{messages}");
         String::from_utf8(output.stdout).unwrap()
     }
 
@@ -115,7 +116,8 @@ fn all_commands_of_psql_run() {
     let Some(orrery) = Database::orrery().map(|orrery| orrery.with(&script("objects"))) else { return };
     let forms = |command| format!("\\{command}\n\\{command}+\n\\{command}+ (pla|s|t)*\n");
     let lines: Vec<_> = COMMANDS.split(' ').map(forms).collect();
-    orrery.run(&lines.concat());
+    // psql would also stop where a command such as `\dF+` finds nothing.
+    orrery.run(&format!("\\unset ON_ERROR_STOP\n{}", lines.concat()));
 }
 
 /// The timeout counts steps, so this does not depend on the machine. A scan for each row would exceed it.
