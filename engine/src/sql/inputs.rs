@@ -113,8 +113,15 @@ impl Inputs {
     /// Forgets the settings and notices of the last run.
     #[inline]
     pub fn rewind_effects(&self) {
-        self.take_settings();
-        self.take_notices();
+        if self.has_drawn() {
+            self.take_settings();
+            self.take_notices();
+        }
+    }
+
+    #[inline]
+    pub fn has_drawn(&self) -> bool {
+        self.has_drawn.load(Relaxed)
     }
 
     pub fn is_in_transaction(&self) -> bool {

@@ -105,7 +105,8 @@ impl SessionState {
     /// Takes over what a successful statement has set, as with `set_config`.
     #[inline]
     pub(crate) fn adopt_settings(&mut self) {
-        for setting in self.variables.inputs().map(super::inputs::Inputs::take_settings).unwrap_or_default() {
+        let Some(inputs) = self.variables.inputs().filter(|inputs| inputs.has_drawn()) else { return };
+        for setting in inputs.take_settings() {
             if let Err(failure) = self.step(Kind::Set(setting)) {
                 tracing::warn!(%failure, "a setting contradicts another one of its statement");
             }

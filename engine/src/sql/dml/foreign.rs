@@ -56,8 +56,14 @@ struct Refused {
 }
 
 impl References {
+    pub fn is_empty(&self) -> bool {
+        self.wanted.is_empty() && self.gone.is_empty() && self.refused.is_empty() && self.unique.is_empty()
+    }
+
     pub fn inserted(&mut self, table: &Arc<Table>, row: &Row) {
-        self.want_unique(table, None, row);
+        if !table.indexes.is_empty() {
+            self.want_unique(table, None, row);
+        }
         for key in &table.foreign_keys {
             self.want(table, key, row);
         }

@@ -114,7 +114,9 @@ pub(super) fn insert(insert: &Insert, writing: &mut Writing<'_>) -> Result<Writt
     if let Some((set, _)) = update.filter(|_| writing.is_interleaved()) {
         writing.begin(target, Event::Update, &set.iter().map(|(column, _)| *column).collect::<Vec<_>>())?;
     }
-    let rows = writing.collect(&target.table, source)?.rows();
+    let mut plain = writing.plain_row(&target.table, source);
+    let mut others = if plain.is_some() { None } else { Some(writing.collect(&target.table, source)?.rows()) };
+    let rows = std::iter::from_fn(|| plain.take().map(Ok).or_else(|| others.as_mut()?.next()));
     // The source has been read and nothing is written yet: this is the state that later expressions see.
     let start = writing.start_of(returning.as_ref());
     let mut start_of_update =

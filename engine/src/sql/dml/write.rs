@@ -44,7 +44,7 @@ pub(in super::super) fn check_row<'c>(
     let table = &target.table;
     let is_plain = target.generated.is_empty();
     for (position, (column, value)) in table.columns.iter().zip(&mut row).enumerate() {
-        if is_plain || !table.extras.generated.contains_key(&position) {
+        if !matches!(value, Value::Integer(_)) && (is_plain || !table.extras.generated.contains_key(&position)) {
             check_value(table, column, value)?;
         }
     }

@@ -96,6 +96,27 @@ impl<'a> Writing<'a> {
         self.read(|context| Spool::of(node, context))
     }
 
+    /// Like [`Writing::collect`], for one row of constants and parameters. That is the commonest INSERT, and needs no executor.
+    pub(super) fn plain_row(&self, table: &Table, node: &Node) -> Option<Row> {
+        let Node::Values { rows, .. } = node else { return None };
+        // Within a routine, each row counts towards the limit on steps.
+        let ([exprs], false) = (&rows[..], self.is_nested) else { return None };
+        let mut row: Row = Value::nulls(exprs.len()).collect();
+        for (value, expr) in row.iter_mut().zip(exprs) {
+            let given = match expr {
+                Expr::Constant(value) => value,
+                Expr::Parameter(position) => self.params.get(*position)?,
+                _ => return None,
+            };
+            match given {
+                Value::Integer(n) => value.set_integer(*n),
+                other => value.clone_from(other),
+            }
+        }
+        claim_table(self.txn, table, Mode::RowExclusive);
+        Some(row)
+    }
+
     /// Announces writes of one kind. `columns` are those that UPDATE assigns.
     #[inline]
     pub fn begin(&mut self, target: &Target, event: Event, columns: &[usize]) -> Result<()> {
@@ -148,7 +169,12 @@ impl<'a> Writing<'a> {
     }
 
     /// Applies and checks the foreign keys, and fires the AFTER triggers.
+    #[inline]
     pub fn finish(&mut self) -> Result<()> {
+        if self.is_interleaved() || !self.references.is_empty() { self.settle() } else { Ok(()) }
+    }
+
+    fn settle(&mut self) -> Result<()> {
         // A foreign key action must not skip a row.
         self.is_staged = false;
         self.end_writes()?;

@@ -19,6 +19,18 @@ pub struct Batch {
     values: Vec<Value>,
 }
 
+/// Most values own no memory, and the code that drops any value is too large to be inlined.
+impl Drop for Batch {
+    fn drop(&mut self) {
+        while let Some(value) = self.values.last_mut() {
+            if !matches!(value, Value::Null | Value::Boolean(_) | Value::Integer(_) | Value::Float(_)) {
+                *value = Value::Null;
+            }
+            std::mem::forget(self.values.pop());
+        }
+    }
+}
+
 impl Batch {
     pub fn new(width: usize) -> Self {
         Self { width, rows: 0, values: Vec::new() }
@@ -224,9 +236,9 @@ impl Batch {
     }
 
     /// Appends each row to `rows`.
-    pub fn into_rows(self, rows: &mut Vec<Row>) {
+    pub fn into_rows(mut self, rows: &mut Vec<Row>) {
         rows.reserve(self.rows);
-        let mut values = self.values.into_iter();
+        let mut values = std::mem::take(&mut self.values).into_iter();
         for _ in 0..self.rows {
             rows.push(values.by_ref().take(self.width).collect());
         }

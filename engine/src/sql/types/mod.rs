@@ -156,7 +156,16 @@ impl Value {
     }
 
     /// The widest type that has this value. Returns `None` for NULL.
+    #[inline]
     pub fn datatype(&self) -> Option<DataType> {
+        match self {
+            Self::Integer(_) => Some(DataType::Integer),
+            Self::Text(_) => Some(DataType::Text),
+            other => other.any_datatype(),
+        }
+    }
+
+    fn any_datatype(&self) -> Option<DataType> {
         match self {
             Self::Null => None,
             Self::Boolean(_) => Some(DataType::Boolean),
