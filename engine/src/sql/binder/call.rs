@@ -72,8 +72,7 @@ impl Scoped<'_, '_> {
             .into();
             self.binder.catalog.amend(|mention| mention.is_string = true);
         }
-        self.shift_subscript(call, &mut args)?;
-        let typed = self.binder.any_function(call, args)?;
+        let typed = self.call_with_bounds(call, args)?;
         if matches!(&typed.expr, Expr::Call(function, _) if function.returns_rows())
             && !matches!(self.clause, "SELECT" | "GROUP BY" | "ORDER BY")
         {
@@ -88,7 +87,7 @@ impl Scoped<'_, '_> {
 impl Binder<'_> {
     /// A routine comes before a built-in function if the call has a user's schema, or names its arguments.
     #[inline(never)]
-    fn any_function(&self, call: &ast::Call, mut args: Vec<Typed>) -> Result<Typed> {
+    pub(super) fn any_function(&self, call: &ast::Call, mut args: Vec<Typed>) -> Result<Typed> {
         let has_names = call.args.iter().any(|arg| named(arg).0.is_some());
         if (has_names || call.schema.as_deref().is_some_and(|schema| !is_system(schema)))
             && let Some(typed) = self.user_function(call, &args)?

@@ -121,14 +121,18 @@ impl Scoped<'_, '_> {
         self.binder.binary(Binary::Equal, others, Typed::constant(0.into())).map(Some)
     }
 
-    /// `TG_ARGV` is the only array that begins at 0.
-    pub(super) fn shift_subscript(&self, call: &ast::Call, args: &mut [Typed]) -> Result<()> {
-        if let ([ast::Expr::Column { table: None, name, .. }, _], [_, subscript]) = (&call.args[..], args)
-            && self.binder.locals().is_some()
-            && (&*call.name, &**name) == ("array_element", "tg_argv")
-        {
-            *subscript = self.binder.binary(Binary::Add, subscript.clone(), Typed::constant(1.into()))?;
+    /// Binds a call. `TG_ARGV` is the only array that begins at 0, so its subscripts and bounds are shifted.
+    pub(super) fn call_with_bounds(&self, call: &ast::Call, mut args: Vec<Typed>) -> Result<Typed> {
+        let is_argv =
+            matches!(&call.args[..], [ast::Expr::Column { table: None, name, .. }, _, ..] if name == "tg_argv");
+        let shift = |op, number| self.binder.binary(op, number, Typed::constant(1.into()));
+        match &*call.name {
+            _ if !is_argv || self.binder.locals().is_none() => {}
+            "array_element" => args[1] = shift(Binary::Add, args[1].clone())?,
+            "array_lower" | "array_upper" => return shift(Binary::Subtract, self.binder.any_function(call, args)?),
+            "array_slice" => return Err(Error::unsupported("a slice of TG_ARGV").into()),
+            _ => {}
         }
-        Ok(())
+        self.binder.any_function(call, args)
     }
 }

@@ -75,8 +75,13 @@ fn try_lock(claims: &mut Claims, lock: Lock) -> Value {
 }
 
 fn unlock(claims: &mut Claims, lock: Lock) -> Value {
-    let locks = of_session(claims);
-    locks.iter().rposition(move |other| *other == lock).map(|position| locks.remove(position)).is_some().into()
+    let Some(position) = of_session(claims).iter().rposition(|other| *other == lock) else { return false.into() };
+    of_session(claims).remove(position);
+    // A statement that takes and releases a lock must wait for it too.
+    if !claims.attempt.known.advisory.contains(&lock) {
+        claims.attempt.momentary.push(lock);
+    }
+    true.into()
 }
 
 fn lock_for_transaction(claims: &mut Claims, Lock { key, mode, .. }: Lock) -> Value {

@@ -326,7 +326,7 @@ impl Progress {
 
 /// Whether the commit of another transaction can make an error go away.
 fn depends_on_commits(state: SqlState) -> bool {
-    state == SqlState::UNDEFINED_COLUMN || ["22", "23"].iter().any(|class| state.code().starts_with(class))
+    state == SqlState::UNDEFINED_COLUMN || ["22", "23", "P0"].iter().any(|class| state.code().starts_with(class))
 }
 
 fn is_within(locks: &[Lock], granted: &[Lock]) -> bool {

@@ -338,6 +338,13 @@ fn parse_operator(parser: &mut Parser, left: &ast::Expr) -> Result<ast::Expr, Pa
     parser.expect_token(&Token::LParen)?;
     let op = super::operator::qualified(parser)?;
     parser.expect_token(&Token::RParen)?;
+    if let Some(quantifier) = parser.parse_one_of_keywords(&[Keyword::ANY, Keyword::SOME, Keyword::ALL]) {
+        let (left, right) = (Box::new(left.clone()), Box::new(parser.parse_prefix()?));
+        return Ok(match quantifier {
+            Keyword::ALL => ast::Expr::AllOp { left, compare_op: op, right },
+            _ => ast::Expr::AnyOp { left, compare_op: op, right, is_some: false },
+        });
+    }
     let right = Box::new(parser.parse_subexpr(precedence::OTHER)?);
     Ok(ast::Expr::BinaryOp { left: Box::new(left.clone()), op, right })
 }

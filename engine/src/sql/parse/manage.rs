@@ -7,7 +7,21 @@ use super::super::error::Error;
 use super::words::{after, column, enclosed, expect, is_end, list, name, one_of, take, text, word};
 use super::{Result, expected, roles, table};
 
+/// Dumps have these, and the parser would only report a syntax error.
+const MISSING: [&str; 7] = [
+    "ALTER DEFAULT PRIVILEGES",
+    "CREATE AGGREGATE",
+    "CREATE CAST",
+    "CREATE PUBLICATION",
+    "CREATE RULE",
+    "CREATE STATISTICS",
+    "CREATE SUBSCRIPTION",
+];
+
 pub(super) fn statement(parser: &mut Parser<'_>) -> Result<Option<Node>> {
+    if let Some(missing) = one_of(parser, &MISSING) {
+        return Err(Error::unsupported(missing));
+    }
     let tags = [
         "CREATE SCHEMA",
         "CREATE EXTENSION",

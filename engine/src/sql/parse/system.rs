@@ -10,7 +10,9 @@ use super::expression::function;
 pub(super) fn reference(datatype: &ast::DataType) -> Option<&'static str> {
     let name = match datatype {
         ast::DataType::Regclass => return Some("regclass"),
-        ast::DataType::Custom(name, modifiers) if modifiers.is_empty() => name.to_string().to_ascii_lowercase(),
+        ast::DataType::Custom(name, modifiers) if modifiers.is_empty() => {
+            name.to_string().replace('"', "").to_ascii_lowercase()
+        }
         _ => return None,
     };
     match name.strip_prefix("pg_catalog.").unwrap_or(&name) {

@@ -182,7 +182,15 @@ fn changes(tokens: &[TokenWithSpan]) -> Vec<Change> {
             Keyword::TABLE if before_name => {
                 let query = match token(before(1)) {
                     None | Some(Token::SemiColon | Token::LParen) => true,
-                    Some(_) if word(Some(0)) == Keyword::EXPLAIN && token(before(1)) == Some(&Token::RParen) => true,
+                    // After the options of EXPLAIN, the columns of INSERT, or a common table.
+                    Some(Token::RParen) => true,
+                    Some(_)
+                        if [2, 4].iter().any(|&back| {
+                            word(before(back)) == Keyword::INTO && word(before(back + 1)) == Keyword::INSERT
+                        }) =>
+                    {
+                        true
+                    }
                     Some(token) => BEFORE_QUERY.contains(&keyword(token)),
                 };
                 if query {
