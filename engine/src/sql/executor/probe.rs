@@ -91,5 +91,9 @@ fn is_from_outside(expr: &Expr) -> bool {
 }
 
 fn compare<'v>(row: &[Value], values: impl Iterator<Item = (usize, &'v Value)>) -> Ordering {
-    values.map(|(at, value)| row[at].sort_order(value)).find(|order| order.is_ne()).unwrap_or(Ordering::Equal)
+    let is_null = |value: &Value| matches!(value, Value::Null);
+    values
+        .map(|(at, value)| is_null(&row[at]).cmp(&is_null(value)).then_with(|| row[at].sort_order(value)))
+        .find(|order| order.is_ne())
+        .unwrap_or(Ordering::Equal)
 }
