@@ -108,6 +108,7 @@ fn alter(parser: &mut Parser<'_>) -> Result<Option<Node>> {
         () if take(parser, "SET SCHEMA") => Managed::SetSchema(subject, word(parser)?),
         () if kind == ObjectKind::Role => roles::role(parser, subject.name.name, Vec::new())?,
         () if kind == ObjectKind::View && take(parser, "RENAME") => return Ok(None),
+        () if is_end(parser) => return Err(expected("what to change", parser.peek_token_ref())),
         () if matches!(kind, ObjectKind::Index | ObjectKind::View | ObjectKind::Extension) => {
             return Err(Error::unsupported(format!("ALTER {} with {}", kind.words(), parser.peek_token_ref().token)));
         }
@@ -147,6 +148,9 @@ fn extension(parser: &mut Parser<'_>) -> Result<Managed> {
 
 fn comment(parser: &mut Parser<'_>) -> Result<Managed> {
     expect(parser, "ON")?;
+    if is_end(parser) {
+        return Err(expected("a kind of object", parser.peek_token_ref()));
+    }
     let (subject, part) = if let Some((name, column)) = after(parser, "COLUMN", column)? {
         (Subject { kind: ObjectKind::Table, name, arguments: None }, Part::Column(column))
     } else if let Some(kind) = one_of(parser, &["CONSTRAINT", "TRIGGER"]) {
