@@ -11,14 +11,16 @@
 //! have voted in the same term.
 //!
 //! Within one step of a node, events must be reported in this order: term, vote, log, persisted, leader, committed,
-//! applied. The monitor does not check liveness. It assumes logs that begin at index 1 and are never compacted.
+//! applied. The monitor does not check liveness. Its copies keep what the nodes drop (`compaction`).
 //!
 //! These properties break only when several accidents follow a mistake. So the monitor also checks the rules that make
 //! each single step correct, if the messages of the nodes are reported too: `elections`, `requests`, `replication`,
-//! `reads`, `promises` and `amnesia` have them.
+//! `reads`, `promises`, `amnesia` and `members` have them.
 
 mod amnesia;
+mod compaction;
 mod elections;
+mod members;
 mod promises;
 mod reads;
 mod replication;
@@ -30,6 +32,7 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use crate::Violation;
 use elections::Campaigns;
+pub use members::Voters;
 pub use promises::HardState;
 use reads::{Questions, Rounds};
 use replication::{Answers, Reign};
@@ -41,6 +44,8 @@ pub use requests::{VoteRequest, Voter};
 struct Link {
     term: u64,
     chain: u64,
+    /// The term of the entry before.
+    before: u64,
 }
 
 #[derive(Debug, Default)]
@@ -67,6 +72,8 @@ struct Node {
     written: Option<HardState>,
     rounds: Rounds,
     ballot: Ballot,
+    /// Up to here, the log has not changed in the present step.
+    unchanged: u64,
 }
 
 impl Node {
@@ -94,6 +101,8 @@ pub struct Monitor {
     committed_by: BTreeMap<u64, u64>,
     /// By index - 1: the hash of the result of applying the entry.
     outcomes: Vec<Option<u64>>,
+    /// By index and term: the entries that are configurations.
+    configurations: BTreeMap<(u64, u64), Voters>,
     campaigns: Campaigns,
     answers: Answers,
     questions: Questions,
@@ -113,6 +122,7 @@ impl Monitor {
             committed: Vec::new(),
             committed_by: BTreeMap::new(),
             outcomes: Vec::new(),
+            configurations: BTreeMap::new(),
             campaigns: Campaigns::new(),
             answers: Answers::new(),
             questions: Questions::new(),
@@ -209,6 +219,7 @@ impl Monitor {
             return violation("log-gap", message);
         }
         state.log.truncate(first_index as usize - 1);
+        state.unchanged = state.unchanged.min(first_index - 1);
         // A truncation on disk counts at once, also if the new entries are not persisted yet.
         state.persisted = state.persisted.min(first_index - 1);
         self.extend(node, entries)?;
@@ -361,10 +372,23 @@ impl Monitor {
     /// # Errors
     /// If a persisted entry vanished or changed, or if log matching is broken.
     pub fn restarted(&mut self, node: usize, log: impl IntoIterator<Item = (u64, u64)>) -> Result<(), Violation> {
+        self.restarted_from(node, (0, 0), log)
+    }
+
+    /// As [`Monitor::restarted`], for a log that begins after the entry with the index and the term in `base`.
+    pub fn restarted_from(
+        &mut self,
+        node: usize,
+        base: (u64, u64),
+        log: impl IntoIterator<Item = (u64, u64)>,
+    ) -> Result<(), Violation> {
+        self.check_base(node, base)?;
+        let compacted = self.history(base);
         self.comparisons += 1;
         let state = &mut self.nodes[node];
         let (persisted, expected) = (state.persisted, state.chain(state.persisted));
-        let before = std::mem::take(&mut state.log);
+        let before = std::mem::replace(&mut state.log, compacted);
+        state.unchanged = 0;
         state.committed = 0;
         state.applied = None;
         state.reign = None;
@@ -387,7 +411,7 @@ impl Monitor {
     /// Appends to the copy of a node's log and checks log matching.
     fn extend(&mut self, node: usize, entries: impl IntoIterator<Item = (u64, u64)>) -> Result<(), Violation> {
         let log = &mut self.nodes[node].log;
-        let mut last = log.last().copied().unwrap_or(Link { term: 0, chain: 0 });
+        let mut last = log.last().copied().unwrap_or(Link { term: 0, chain: 0, before: 0 });
         for (term, content) in entries {
             self.comparisons += 1;
             let at = log.len();
@@ -395,7 +419,7 @@ impl Monitor {
                 let message = format!("node {node} has term {term} at index {} after term {}", at + 1, last.term);
                 return violation("log-term-regression", message);
             }
-            last = Link { term, chain: link(last.chain, term, content) };
+            last = Link { term, chain: link(last.chain, term, content), before: last.term };
             log.push(last);
             if self.matching.len() == at {
                 self.matching.push(Vec::new());

@@ -62,7 +62,8 @@ impl Monitor {
         self.comparisons += 1;
         // The leader has voted for itself.
         let votes = 1 + self.campaigns.get(&(term, node)).map_or(0, |campaign| campaign.voters.len());
-        if votes < quorum {
+        let voted = |other| self.campaigns.get(&(term, node)).is_some_and(|campaign| campaign.voters.contains(&other));
+        if let Some(quorum) = self.missing_quorum(node, votes, quorum, voted) {
             let message = format!("node {node} leads term {term} with {votes} votes, and a quorum is {quorum}");
             return violation("leader-without-quorum", message);
         }

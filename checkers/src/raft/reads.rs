@@ -79,10 +79,13 @@ impl Monitor {
             return violation("stale-read-index", message);
         }
         let Rounds { term: of, started } = &self.nodes[leader].rounds;
-        let is_later = |round: u64| started.get(round as usize).copied().flatten().is_some_and(|start| start > asked);
+        let is_later = |round: u64| {
+            *of == term && started.get(round as usize).copied().flatten().is_some_and(|start| start > asked)
+        };
         let followers = self.answers.range((term, 0)..=(term, usize::MAX));
         let confirmed = followers.filter(|&(&(_, node), answer)| node != leader && is_later(answer.round)).count();
-        if quorum > 1 && (*of != term || 1 + confirmed < quorum) {
+        let confirms = |other| self.answers.get(&(term, other)).is_some_and(|answer| is_later(answer.round));
+        if let Some(quorum) = self.missing_quorum(leader, 1 + confirmed, quorum, confirms) {
             let message = format!(
                 "node {leader} lets node {node} read at index {index} in term {term}, though only {} nodes have \
                  confirmed since the question that it leads, and a quorum is {quorum}",

@@ -158,7 +158,8 @@ impl Monitor {
         // The leader has the entry itself.
         let copies =
             1 + followers.filter(|&(&(_, follower), answer)| follower != node && answer.index >= index).count();
-        if copies < quorum {
+        let stores = |other| self.answers.get(&(term, other)).is_some_and(|answer| answer.index >= index);
+        if let Some(quorum) = self.missing_quorum(node, copies, quorum, stores) {
             let message = format!(
                 "node {node} committed index {index} as the leader of term {term} with {copies} durable copies on \
                  voters, and a quorum is {quorum}"

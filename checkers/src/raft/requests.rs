@@ -103,6 +103,7 @@ impl Monitor {
     /// If it has refused a vote that it owes.
     pub fn ended_step(&mut self, node: usize) -> Result<(), Violation> {
         let state = &mut self.nodes[node];
+        state.unchanged = state.log.len() as u64;
         state.ballot.before = state.ballot.ticks;
         state.ballot.barred.clear();
         if state.ballot.owed.is_empty() {
