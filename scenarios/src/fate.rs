@@ -111,11 +111,19 @@ pub enum MessageKind {
     Reply,
     /// Between a gateway and the lock table of the leader.
     Locks,
+    /// The leader tells a follower that it needs a snapshot.
+    Compacted,
+    /// A request for a chunk of a snapshot, or the answer.
+    Snapshot,
+    /// A leader passes the lead to its successor.
+    HandOver,
+    /// A node tells the leader that it supports a later version.
+    Version,
 }
 
 impl MessageKind {
     /// In the order of declaration, so a kind's number is its index here.
-    pub const ALL: [Self; 16] = [
+    pub const ALL: [Self; 20] = [
         Self::PreVote,
         Self::PreVoteGranted,
         Self::Vote,
@@ -132,6 +140,10 @@ impl MessageKind {
         Self::Request,
         Self::Reply,
         Self::Locks,
+        Self::Compacted,
+        Self::Snapshot,
+        Self::HandOver,
+        Self::Version,
     ];
 
     /// The name in texts for people. JSON has underscores instead of hyphens.
@@ -153,6 +165,10 @@ impl MessageKind {
             Self::Request => "request",
             Self::Reply => "reply",
             Self::Locks => "locks",
+            Self::Compacted => "compacted",
+            Self::Snapshot => "snapshot",
+            Self::HandOver => "hand-over",
+            Self::Version => "version",
         }
     }
 }
@@ -162,7 +178,7 @@ impl From<&raft::Message> for MessageKind {
         match message {
             raft::Message::PreVote { .. } => Self::PreVote,
             raft::Message::PreVoteGranted => Self::PreVoteGranted,
-            raft::Message::Vote { .. } => Self::Vote,
+            raft::Message::Vote { .. } | raft::Message::SuccessorVote { .. } => Self::Vote,
             raft::Message::VoteGranted => Self::VoteGranted,
             raft::Message::Append(append) if append.entries.is_empty() => Self::Heartbeat,
             raft::Message::Append(_) => Self::Append,
@@ -172,6 +188,8 @@ impl From<&raft::Message> for MessageKind {
             raft::Message::ReadIndex { .. } => Self::ReadIndex,
             raft::Message::ReadIndexResponse { .. } => Self::ReadIndexResponse,
             raft::Message::NewerTerm => Self::NewerTerm,
+            raft::Message::Compacted { .. } => Self::Compacted,
+            raft::Message::HandOver(_) => Self::HandOver,
         }
     }
 }

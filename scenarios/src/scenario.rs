@@ -133,6 +133,9 @@ pub struct EngineOptions {
     /// Whether sessions start with `implicit_locks = on`. Otherwise transactions do not wait for each other.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub locks: bool,
+    /// How many bytes of applied entries a log keeps when it is compacted. Without a value, it is never compacted.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub log_margin: Option<u64>,
 }
 
 /// A distribution of latencies: a minimum plus an exponentially distributed part.

@@ -62,12 +62,14 @@ impl Scenario {
     }
 
     fn describe_storage(&self) -> String {
+        let log =
+            self.engine.log_margin.map_or(String::new(), |bytes| format!("; the log is compacted to {bytes} bytes"));
         let retention = match self.engine.retention {
             None => "all versions kept".to_owned(),
             Some(positions) => format!("versions kept for {positions} positions"),
         };
         format!(
-            "{}; flushed every {}; {retention}; {} parsed statements kept{}",
+            "{}; flushed every {}; {retention}{log}; {} parsed statements kept{}",
             self.engine.storage,
             entries(self.engine.flush_every),
             self.engine.cached_statements,

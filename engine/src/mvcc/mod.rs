@@ -31,6 +31,7 @@ pub(crate) use claims::{Known, Mark};
 pub(crate) use overlay::{with_writers, without_writes};
 pub use past::Past;
 pub(crate) use spill::SpillId;
+pub(crate) use store::Export;
 pub use store::Store;
 pub use txn::{Commit, Conflict, Txn};
 pub use view::View;

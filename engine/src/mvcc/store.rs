@@ -4,12 +4,15 @@
 //! oldest readable position, takes a position too when it moves. What no readable position sees is then removed step by
 //! step (`garbage`).
 
+mod copy;
 mod large;
 
 use std::borrow::Cow;
 use std::ops::Bound;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+pub(crate) use self::copy::Export;
 use self::large::Spills;
 use super::garbage::{Sweep, is_garbage};
 use super::layout::{self, APPLIED, SWEPT, VersionKey, VersionRef, WATERMARK, invalid};
@@ -32,6 +35,8 @@ pub struct Store<S: Storage> {
     schema: Version,
     /// Tells this store from others, for [`Snapshot`].
     number: u64,
+    /// Each [`Export`] has a clone. Garbage collection waits for them.
+    exports: Arc<()>,
 }
 
 /// How many stores the process has opened. Their numbers are only compared with each other, so it does not matter which
@@ -41,6 +46,26 @@ static OPENED: AtomicU64 = AtomicU64::new(0);
 impl<S: Storage> Store<S> {
     /// Opens the store in a storage. A garbage collection that was interrupted begins again.
     pub fn new(storage: S) -> Result<Self, Error> {
+        let (recent, spills, exports) = (Recent::new(0), Spills::default(), Arc::default());
+        let mut store = Self {
+            storage,
+            applied: 0,
+            watermark: 0,
+            sweep: None,
+            time: 0,
+            recent,
+            spills,
+            schema: 0,
+            number: 0,
+            exports,
+        };
+        store.load()?;
+        Ok(store)
+    }
+
+    /// Takes all positions from the storage.
+    fn load(&mut self) -> Result<(), Error> {
+        let storage = &self.storage;
         let read = |key| -> Result<Version, Error> {
             let Some(bytes) = storage.get(key)? else { return Ok(0) };
             let bytes = <[u8; 8]>::try_from(bytes.as_slice())
@@ -51,12 +76,12 @@ impl<S: Storage> Store<S> {
         if swept > watermark || watermark > applied {
             return Err(invalid(format!("applied {applied}, watermark {watermark}, swept {swept} are out of order")));
         }
-        let spills = Spills::find(&storage, applied)?;
-        let sweep = (swept < watermark).then(|| Sweep::new(watermark));
-        let (recent, number) = (Recent::new(applied), OPENED.fetch_add(1, Ordering::Relaxed));
-        let mut store = Self { storage, applied, watermark, sweep, time: 0, recent, spills, schema: applied, number };
-        store.time = store.time_up_to(Version::MAX)?;
-        Ok(store)
+        self.spills = Spills::find(storage, applied)?;
+        self.sweep = (swept < watermark).then(|| Sweep::new(watermark));
+        (self.recent, self.number) = (Recent::new(applied), OPENED.fetch_add(1, Ordering::Relaxed));
+        (self.applied, self.watermark, self.schema) = (applied, watermark, applied);
+        self.time = self.time_up_to(Version::MAX)?;
+        Ok(())
     }
 
     pub fn storage(&self) -> &S {
@@ -369,8 +394,11 @@ impl<S: Storage> Store<S> {
         Ok(self.storage.compact_step()? || self.sweep.is_some())
     }
 
-    /// Returns false if the disk is full: removals take space too. The same step then comes again.
+    /// Returns false during an export, and if the disk is full: removals take space too. The same step then comes again.
     fn try_sweep(&mut self) -> Result<bool, Error> {
+        if Arc::strong_count(&self.exports) > 1 {
+            return Ok(false);
+        }
         match self.sweep_step() {
             Err(Error::Storage(error)) if error.is_full() => Ok(false),
             result => result.map(|_| true),

@@ -64,6 +64,8 @@ pub enum Command {
     },
     /// Replaces the state of a sequence, if it has the next revision.
     Sequence(sequence::State),
+    /// Raises the cluster version.
+    Upgrade { version: u8 },
 }
 
 const FORMAT: Format = Format { what: "a command in the log", number: 1 };
@@ -71,6 +73,14 @@ const FORMAT: Format = Format { what: "a command in the log", number: 1 };
 impl Command {
     pub fn encode(&self) -> Result<Arc<[u8]>, encoding::Error> {
         Ok(FORMAT.serialize(self)?.into())
+    }
+
+    /// Checks a command of another gateway. Every replica must be able to apply it, and only the leader decides on upgrades.
+    pub(super) fn check_proposal(bytes: &[u8]) -> Result<(), encoding::Error> {
+        match Self::decode(bytes)? {
+            Self::Upgrade { .. } => Err(encoding::Error::Value("a gateway cannot propose an upgrade".to_owned())),
+            _ => Ok(()),
+        }
     }
 
     pub fn decode(bytes: &[u8]) -> Result<Self, encoding::Error> {

@@ -237,6 +237,17 @@ impl Gateway {
         self.end(client);
     }
 
+    /// Ends all sessions, and tells the clients that wait.
+    pub fn close(&mut self, out: &mut Ready) {
+        while let Some((&client, session)) = self.sessions.first_key_value() {
+            probe!("a gateway sent its clients to other nodes");
+            if !matches!(session.waiting, Waiting::Nothing) {
+                out.replies.push(Arc::new(Reply { client, request: session.request, body: ReplyBody::NotConnected }));
+            }
+            self.end(client);
+        }
+    }
+
     /// Ends a session: rolls back its open transaction, releases its locks, and stops sending its proposals.
     fn end(&mut self, client: ClientId) {
         if self.sessions.remove(&client).is_some_and(|session| session.locker.is_involved()) {

@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 use super::command::{Abort, Command, Outcome};
 use super::job::Replica;
 use super::protocol::ClientId;
+use super::version::{NEXT_VERSION, VERSION};
 use crate::encoding::value::Format;
 use crate::latch::Latch;
 use crate::mvcc::{self, Commit, Conflict, Store, Time, Version};
@@ -21,6 +22,9 @@ use crate::sql::Output;
 use crate::storage::{self, Storage};
 
 const RECORD: Format = Format { what: "the record of a client", number: 1 };
+/// From [`NEXT_VERSION`] on: the record, and the index of its entry.
+const DATED_RECORD: Format = Format { number: 2, ..RECORD };
+const VERSION_KEY: &[u8] = b"version";
 
 /// A client's last finished transaction, kept in replicated state.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -93,6 +97,7 @@ pub struct Machine<S: Storage> {
     unflushed: u64,
     /// The index of the last attempt that has failed without a record.
     attempt: Index,
+    version: u8,
 }
 
 impl<S: Storage> Machine<S> {
@@ -100,7 +105,19 @@ impl<S: Storage> Machine<S> {
     pub fn new(store: Store<S>, flush_every: u64) -> Self {
         assert!(flush_every > 0, "flush_every must be at least 1");
         let applied = store.applied();
-        Self { store: Arc::new(Latch::new(store)), applied, flush_every, unflushed: 0, attempt: 0 }
+        Self { store: Arc::new(Latch::new(store)), applied, flush_every, unflushed: 0, attempt: 0, version: VERSION }
+    }
+
+    /// Reads the cluster version from the store.
+    pub(super) fn load_version(&mut self) -> Result<(), mvcc::Error> {
+        let stored = self.store.read().get_meta(VERSION_KEY)?;
+        self.version = stored.and_then(|bytes| bytes.first().copied()).unwrap_or(VERSION);
+        Ok(())
+    }
+
+    /// The cluster version after the last applied entry.
+    pub fn version(&self) -> u8 {
+        self.version
     }
 
     pub fn store(&self) -> impl Deref<Target = Store<S>> {
@@ -126,7 +143,7 @@ impl<S: Storage> Machine<S> {
         assert_eq!(entry.index, self.applied() + 1, "entries are applied in order, each once");
         let decided = match &entry.payload {
             // Who votes does not concern the state machine, but each entry moves the applied index.
-            Payload::Empty | Payload::Reinstate { .. } => {
+            Payload::Empty | Payload::Reinstate { .. } | Payload::Members(_) | Payload::Base(_) => {
                 self.store.write().commit(entry.index, [], [])?;
                 None
             }
@@ -144,6 +161,12 @@ impl<S: Storage> Machine<S> {
                 }
                 Command::Sequence(state) => {
                     state.apply(entry.index, &mut self.store.write())?;
+                    None
+                }
+                Command::Upgrade { version } => {
+                    probe!("the cluster version has risen");
+                    self.version = self.version.max(version);
+                    self.store.write().commit(entry.index, [], [(VERSION_KEY.to_vec(), Some(vec![self.version]))])?;
                     None
                 }
                 Command::Advance { time } => {
@@ -169,6 +192,14 @@ impl<S: Storage> Machine<S> {
     pub fn maintain(&mut self) -> Result<(), mvcc::Error> {
         self.store.write().maintain()?;
         Ok(())
+    }
+
+    /// Changes the store without an entry, for a snapshot.
+    pub(super) fn replace<T>(&mut self, change: impl FnOnce(&mut Store<S>) -> T) -> T {
+        let mut store = self.store.write();
+        let result = change(&mut store);
+        self.applied = store.applied();
+        result
     }
 
     /// Makes all applied entries durable.
@@ -233,7 +264,7 @@ impl<S: Storage> Machine<S> {
         };
         // An abort is recorded too: a later copy of the command must not commit after the client was told of the
         // conflict.
-        let record = Self::encode(client, transaction, &outcome)?;
+        let record = self.encode(client, transaction, &outcome)?;
         self.store.write().commit_at(time, index, writes, [record])?;
         Ok(Applied { client, transaction, outcome })
     }
@@ -247,7 +278,7 @@ impl<S: Storage> Machine<S> {
         }
         probe!("a transaction that was lost with its gateway is aborted for good");
         let outcome = Outcome::Aborted(Abort::Resolved);
-        let record = Self::encode(client, transaction, &outcome)?;
+        let record = self.encode(client, transaction, &outcome)?;
         self.store.write().commit(index, [], [record])?;
         Ok(Applied { client, transaction, outcome })
     }
@@ -263,7 +294,13 @@ impl<S: Storage> Machine<S> {
 
     fn record(&self, client: ClientId) -> Result<Option<Record>, mvcc::Error> {
         let Some(bytes) = self.store.read().get_meta(&Self::record_key(client))? else { return Ok(None) };
-        Ok(Some(RECORD.deserialize(&bytes).map_err(storage::Error::from)?))
+        let is_dated = self.version >= NEXT_VERSION && bytes.first() == Some(&DATED_RECORD.number);
+        let record = if is_dated {
+            DATED_RECORD.deserialize::<(_, Index)>(&bytes).map(|(record, _)| record)
+        } else {
+            RECORD.deserialize(&bytes)
+        };
+        Ok(Some(record.map_err(storage::Error::from)?))
     }
 
     fn record_key(client: ClientId) -> Vec<u8> {
@@ -273,12 +310,18 @@ impl<S: Storage> Machine<S> {
     }
 
     fn encode(
+        &self,
         client: ClientId,
         transaction: u64,
         outcome: &Outcome,
     ) -> Result<(Vec<u8>, Option<Vec<u8>>), mvcc::Error> {
         let record = Record { transaction, outcome: outcome.clone() };
-        Ok((Self::record_key(client), Some(RECORD.serialize(&record).map_err(storage::Error::from)?)))
+        let bytes = if self.version < NEXT_VERSION {
+            RECORD.serialize(&record)
+        } else {
+            DATED_RECORD.serialize(&(record, self.applied + 1))
+        };
+        Ok((Self::record_key(client), Some(bytes.map_err(storage::Error::from)?)))
     }
 }
 

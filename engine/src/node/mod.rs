@@ -16,12 +16,14 @@
 mod answers;
 mod command;
 mod commits;
+mod compaction;
 mod execution;
 mod gateway;
 mod job;
 mod leader;
 mod locks;
 mod machine;
+mod observe;
 mod options;
 mod past;
 mod proposals;
@@ -30,9 +32,11 @@ mod reads;
 mod repair;
 mod sequences;
 mod session;
+mod snapshot;
 mod statements;
 #[cfg(test)]
 mod tests;
+mod version;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -40,9 +44,11 @@ use std::sync::Arc;
 pub use command::{Abort, Command, Outcome};
 pub use job::{Done, Job, Replica};
 pub use machine::{Applied, Decided, Machine};
+pub use observe::Backlog;
 pub use options::GatewayOptions;
-use protocol::{Message, Reply, Request};
-pub use repair::{Freshness, Repair, format};
+use protocol::{Message, Reply, ReplyBody, Request};
+pub use repair::{Freshness, Repair, format, format_joining};
+pub use version::{NEXT_VERSION, VERSION};
 
 use crate::buggify::{Buggify, Site};
 use crate::disk::Disk;
@@ -50,16 +56,19 @@ use crate::mvcc;
 use crate::raft::{self, HardState, Index, Log, NodeId, Raft};
 use crate::sql::ParsedStatements;
 use crate::storage::{self, Storage};
+use compaction::Compaction;
 use gateway::Gateway;
 use leader::Leader;
 use locks::{Keeper, LockMessage};
 use repair::Parts;
+use version::Versions;
 
-/// How a node is set up. `id` and `peers` must stay the same for as long as its disk is in use.
+/// How a node is set up. `id` must stay the same for as long as its disk is in use.
 #[derive(Clone, Debug)]
 pub struct Config {
     pub id: NodeId,
-    /// The other voters of the cluster.
+    /// The other voters with which the cluster was founded. Once the members have changed, the log has them, and these should
+    /// be the other present voters: they decide whether a lost log can be repaired.
     pub peers: BTreeSet<NodeId>,
     pub raft: raft::Options,
     pub gateway: GatewayOptions,
@@ -116,15 +125,6 @@ impl Ready {
     }
 }
 
-/// What a node holds for requests that are not done. Without new requests, all of it is 0 after a while.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Backlog {
-    /// The clients that wait for an answer.
-    pub unanswered: usize,
-    /// The commands and reads that the node has sent and may have to send again, and those that it has proposed.
-    pub queued: usize,
-}
-
 /// Why a node stopped, or could not open.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
@@ -142,6 +142,14 @@ pub enum Error {
         /// The log's last index.
         last: Index,
     },
+    #[error("the cluster has version {cluster}, but this program supports only {supported}: start the newer program")]
+    TooOld { cluster: u8, supported: u8 },
+}
+
+impl From<crate::disk::Error> for Error {
+    fn from(error: crate::disk::Error) -> Self {
+        Self::Storage(error.into())
+    }
 }
 
 impl From<mvcc::Error> for Error {
@@ -159,6 +167,8 @@ pub struct Node<D: Disk, S: Storage> {
     raft: Raft,
     log: Log<D>,
     machine: Machine<S>,
+    compaction: Compaction<D>,
+    versions: Versions,
     gateway: Gateway,
     leader: Leader,
     /// `None` unless the node leads, and was asked for locks.
@@ -186,7 +196,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
         seed: u64,
         open_store: impl FnMut(Freshness) -> Result<S, storage::Error>,
     ) -> Result<Self, Error> {
-        let Parts { log, recovered, machine, repair } = repair::open(&config, disk.clone(), seed, open_store)?;
+        let Parts { log, recovered, machine, repair } = repair::open(&config, &disk, seed, open_store)?;
         let raft = Raft::new(config.id, config.peers.clone(), config.raft.clone(), seed, recovered);
         tracing::info!(
             term = raft.term(),
@@ -199,7 +209,9 @@ impl<D: Disk, S: Storage> Node<D, S> {
         // The sites are those of the run; when they fire depends on this life of the node.
         let buggify = if config.buggify == 0 { Buggify::OFF } else { Buggify::new(config.buggify, seed) };
         let (leader, is_new_turn, out) = (Leader::default(), true, Ready::default());
-        Ok(Self {
+        let mut node = Self {
+            compaction: Compaction::new(seed),
+            versions: Versions::default(),
             config,
             disk,
             raft,
@@ -213,7 +225,9 @@ impl<D: Disk, S: Storage> Node<D, S> {
             buggify,
             is_new_turn,
             out,
-        })
+        };
+        node.resume_install()?;
+        Ok(node)
     }
 
     /// Uses and extends the parsed statements of other nodes in this process. That only saves time.
@@ -234,9 +248,10 @@ impl<D: Disk, S: Storage> Node<D, S> {
     /// If the disk fails, or if the input shows that the log lacks entries which the node had acknowledged. In the
     /// second case the log was set aside, unless the peers are no quorum without this node.
     pub fn step(&mut self, input: Input) -> Result<(), Error> {
+        self.versions.require(self.machine.version())?;
         // Within a turn, the gateway counts what it takes, because nothing is written yet.
         if std::mem::take(&mut self.is_new_turn) {
-            self.gateway.tell_space(self.disk.free_space().map_err(storage::Error::from)?);
+            self.gateway.tell_space(self.disk.free_space()?);
         }
         match input {
             Input::Tick => {
@@ -248,6 +263,8 @@ impl<D: Disk, S: Storage> Node<D, S> {
                     keeper.tick(&self.config.gateway);
                 }
                 self.propose_collection();
+                self.tick_compaction()?;
+                self.tick_version()?;
             }
             Input::Peer(Message::Raft(envelope)) => {
                 if let Err(forgot) = self.raft.step(envelope) {
@@ -260,12 +277,17 @@ impl<D: Disk, S: Storage> Node<D, S> {
                     return Err(forgot.into());
                 }
             }
-            // Every replica must be able to decode the log, so check a command before it is proposed.
-            Input::Peer(Message::Propose { from, command, .. }) => match Command::decode(&command) {
-                Ok(_) => self.leader.propose(command, &mut self.raft),
-                Err(error) => tracing::warn!(from, %error, "dropped a proposal that does not decode"),
+
+            Input::Peer(Message::Propose { from, command, .. }) => match Command::check_proposal(&command) {
+                Ok(()) => self.leader.propose(command, &mut self.raft),
+                Err(error) => tracing::warn!(from, %error, "dropped an invalid proposal"),
             },
             Input::Peer(Message::Locks(message)) => self.step_locks(*message),
+            Input::Peer(Message::Snapshot(message)) => self.step_snapshot(*message)?,
+            Input::Peer(Message::Version { from, version, .. }) => self.versions.note(from, version),
+            Input::Client(Request { client, request, .. }) if !self.serves_clients() => {
+                self.out.replies.push(Arc::new(Reply { client, request, body: ReplyBody::NotConnected }));
+            }
             Input::Client(request) if self.buggify.seldom(Site::EndSession) => {
                 probe!("a session ended for no reason");
                 self.gateway.drop_session(request.client);
@@ -280,6 +302,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
     /// Ends a turn: makes durable what must be, in one sync, then moves everything that may leave the node into
     /// `ready`. Returns whether to call it again at once, because there is more to make durable or to read.
     pub fn ready(&mut self, ready: &mut Ready) -> Result<bool, Error> {
+        self.store_base()?;
         self.out.asked = self.gateway.start_reads(&mut self.raft).map(|token| self.raft.mark(token));
         self.send_proposals();
         // Sync before messages leave: a vote or an acknowledgement that a crash can undo breaks Raft's promises.
@@ -298,12 +321,16 @@ impl<D: Disk, S: Storage> Node<D, S> {
             }
             self.raft.persisted();
         }
-        self.out.messages.extend(self.raft.drain_messages().map(Message::Raft));
+        // A sole voter has just become the leader, and its messages wait for the sync of its first entry.
+        if self.raft.unpersisted().is_none() {
+            self.out.messages.extend(self.raft.drain_messages().map(Message::Raft));
+        }
         // What became durable may have committed entries, whose replies go out in this turn.
         self.advance()?;
         self.send_proposals();
         self.send_lock_messages();
         self.machine.maintain()?;
+        self.continue_snapshot()?;
         (self.is_new_turn, self.released) = (true, 0);
         // Swapped, so that the buffers of both are used again.
         std::mem::swap(ready, &mut self.out);
@@ -313,9 +340,13 @@ impl<D: Disk, S: Storage> Node<D, S> {
 
     /// Applies the committed entries, and continues the sessions that waited for them.
     fn advance(&mut self) -> Result<(), Error> {
+        if !self.serves_clients() {
+            self.gateway.close(&mut self.out);
+        }
         let (applied, commit) = (self.machine.applied(), self.raft.commit_index());
-        if commit > applied {
+        if commit > applied && !self.raft.lacks_state() {
             for entry in self.raft.entries(applied + 1, commit) {
+                self.versions.require(self.machine.version())?;
                 self.leader.applied(entry);
                 let decided = self.machine.apply(entry)?;
                 if self.buggify.fires(Site::FlushEarly) {
@@ -426,6 +457,21 @@ impl<D: Disk, S: Storage> Node<D, S> {
         Ok(self.replica().0.write().storage_mut().close()?)
     }
 
+    /// See [`Raft::change_members`].
+    pub fn change_members(&mut self, plan: raft::Plan) -> Result<(), raft::Refused> {
+        self.raft.change_members(plan)
+    }
+
+    /// See [`Raft::transfer_leadership`]. Before a clean shutdown, a host calls this, and goes on until the node no longer leads.
+    pub fn transfer_leadership(&mut self, to: Option<NodeId>) -> Result<(), raft::Refused> {
+        self.raft.transfer_leadership(to)
+    }
+
+    /// Whether the node is a member and has its data.
+    pub fn serves_clients(&self) -> bool {
+        !self.raft.lacks_state() && self.raft.members().contains(self.config.id)
+    }
+
     pub fn id(&self) -> NodeId {
         self.config.id
     }
@@ -435,7 +481,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
         self.raft.is_recovering()
     }
 
-    /// What was lost and repaired when the node opened.
+    /// What was lost and repaired when the node opened, or when it installed a snapshot.
     pub fn repaired(&self) -> &Repair {
         &self.repair
     }
@@ -463,43 +509,5 @@ impl<D: Disk, S: Storage> Node<D, S> {
     /// The node's store, for [`Job::run`].
     pub fn replica(&self) -> Replica<S> {
         self.machine.replica()
-    }
-
-    /// For observers.
-    pub fn machine(&self) -> &Machine<S> {
-        &self.machine
-    }
-
-    /// For observers: the client requests (client, request number) that wait for the answer to this node's
-    /// [`raft::Message::ReadIndex`] with this token.
-    pub fn waiting_for_read(&self, token: u64) -> &[(protocol::ClientId, u64)] {
-        self.gateway.waiting_for_read(self.raft.mark(token))
-    }
-
-    /// For observers: the content of the lock table, which only a leader has.
-    pub fn locks(&self) -> Vec<crate::locks::Entry> {
-        self.keeper.as_ref().map(Keeper::list).unwrap_or_default()
-    }
-
-    /// For observers: a number that changes whenever [`Node::locks`] does.
-    pub fn lock_steps(&self) -> u64 {
-        self.keeper.as_ref().map_or(0, |keeper| keeper.table.steps())
-    }
-
-    /// For observers: the sessions that this node's gateway has, if it is at the end of this link.
-    pub fn sessions_of(&self, link: u64) -> Option<impl Iterator<Item = protocol::ClientId>> {
-        self.gateway.link.as_ref().filter(|own| own.number == link).map(|_| self.gateway.sessions.keys().copied())
-    }
-
-    pub fn connections(&self) -> usize {
-        self.gateway.connections()
-    }
-
-    /// For observers: what the node holds for requests that are not done.
-    pub fn backlog(&self) -> Backlog {
-        let leads = self.raft.role() == raft::Role::Leader;
-        // What an earlier leader has proposed may never be applied, and only its next proposal makes it forget that.
-        let proposed = if leads { self.leader.waiting(self.raft.term()) } else { 0 };
-        Backlog { unanswered: self.gateway.unanswered(), queued: self.gateway.under_way() + proposed }
     }
 }

@@ -12,6 +12,8 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 pub use super::locks::LockMessage;
+pub use super::snapshot::SnapshotMessage;
+use crate::encoding::{self, value::Format};
 use crate::mvcc::Version;
 use crate::raft::{Envelope, NodeId};
 use crate::sql::{Error, Output, types::Value};
@@ -62,7 +64,8 @@ pub enum ReplyBody {
     /// The connection's number, which all further requests must carry.
     Connected(u64),
     /// The node does not know the connection: it was restarted, or the client has connected again. This delivery of the
-    /// request did nothing; an earlier one may have taken effect.
+    /// request did nothing; an earlier one may have taken effect. As the answer to [`Body::Connect`], it says that the node
+    /// is no member or lacks its data, so the client needs another gateway.
     NotConnected,
     /// The statement took effect.
     Executed {
@@ -89,22 +92,48 @@ pub enum Message {
         command: Arc<[u8]>,
     },
     Locks(Box<LockMessage>),
+    Snapshot(Box<SnapshotMessage>),
+    /// The highest cluster version that the sender supports.
+    Version {
+        from: NodeId,
+        to: NodeId,
+        version: u8,
+    },
 }
 
+const FORMAT: Format = Format { what: "a message between nodes", number: 1 };
+
 impl Message {
+    /// The bytes for a network: the number of the format, the content, and a CRC-32 of both.
+    pub fn encode(&self) -> Result<Vec<u8>, encoding::Error> {
+        let mut bytes = FORMAT.serialize(self)?;
+        bytes.extend(crc32fast::hash(&bytes).to_be_bytes());
+        Ok(bytes)
+    }
+
+    /// A host drops a message that does not decode, as if the network had lost it.
+    pub fn decode(bytes: &[u8]) -> Result<Self, encoding::Error> {
+        match bytes.split_last_chunk() {
+            Some((content, crc)) if crc32fast::hash(content).to_be_bytes() == *crc => FORMAT.deserialize(content),
+            _ => Err(encoding::Error::Value(format!("{} does not match its checksum", FORMAT.what))),
+        }
+    }
+
     pub fn from(&self) -> NodeId {
         match self {
             Self::Raft(envelope) => envelope.from,
-            Self::Propose { from, .. } => *from,
+            Self::Propose { from, .. } | Self::Version { from, .. } => *from,
             Self::Locks(message) => message.from,
+            Self::Snapshot(message) => message.from,
         }
     }
 
     pub fn to(&self) -> NodeId {
         match self {
             Self::Raft(envelope) => envelope.to,
-            Self::Propose { to, .. } => *to,
+            Self::Propose { to, .. } | Self::Version { to, .. } => *to,
             Self::Locks(message) => message.to,
+            Self::Snapshot(message) => message.to,
         }
     }
 }

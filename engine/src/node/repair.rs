@@ -1,6 +1,6 @@
 //! Opens a node's log and store, and repairs what its disk has lost.
 //!
-//! The store holds nothing that the log does not. A damaged store is set aside, and built again from the log.
+//! A damaged store is set aside, and built again from the log. If the log is compacted, that begins with a peer's snapshot.
 //!
 //! The log holds the node's promises to its peers. A node that has lost it must not vote until its peers have given it
 //! back what it needs (`raft::amnesia`). So log and store are both set aside, and the node recovers with empty ones.
@@ -19,7 +19,7 @@ use crate::raft::{Log, Lost, NodeId, Nonce, Opened, Raft, Recovered};
 use crate::storage::{self, Storage};
 
 /// The log's directory on the node's disk.
-const DIR: &str = "raft";
+pub(super) const DIR: &str = "raft";
 
 /// Which store a node asks for when it opens.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,7 +34,7 @@ pub enum Freshness {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Repair {
     Nothing,
-    /// The store was damaged, and is being built again from the log.
+    /// The store was damaged, and is being built again from the log, or from a snapshot.
     StoreRebuilt(storage::Error),
     /// The log was lost. The node recovers from its peers, and votes again once they have reinstated it. The reason is
     /// `None` if an earlier start has begun the new log, and stopped before the node took part.
@@ -48,6 +48,12 @@ pub fn format<D: Disk>(disk: &D) -> Result<(), storage::Error> {
     Log::format(disk.clone(), DIR)
 }
 
+/// Prepares the disk of a node that joins a running cluster, durably. The node waits until a [plan](crate::raft::Plan) names
+/// it. `seed` must differ from all that a node with this id has had.
+pub fn format_joining<D: Disk>(disk: &D, seed: u64) -> Result<(), storage::Error> {
+    Log::format_joining(disk.clone(), DIR, nonce(seed))
+}
+
 pub(super) struct Parts<D: Disk, S: Storage> {
     pub log: Log<D>,
     pub recovered: Recovered,
@@ -58,25 +64,39 @@ pub(super) struct Parts<D: Disk, S: Storage> {
 /// Opens a node's log and store, and repairs what can be repaired.
 pub(super) fn open<D: Disk, S: Storage>(
     config: &Config,
-    disk: D,
+    disk: &D,
     seed: u64,
     mut open_store: impl FnMut(Freshness) -> Result<S, storage::Error>,
 ) -> Result<Parts<D, S>, Error> {
     let mut open = |freshness| -> Result<Machine<S>, mvcc::Error> {
-        Ok(Machine::new(Store::new(open_store(freshness)?)?, config.flush_every))
+        let mut machine = Machine::new(Store::new(open_store(freshness)?)?, config.flush_every);
+        machine.load_version().map(|()| machine)
     };
-    let (lost, reason) = match Log::open(disk, DIR)? {
+    let (lost, reason) = match Log::open(disk.clone(), DIR)? {
         Opened::Lost(lost, error) => (lost, error.into()),
         Opened::Whole(log, recovered) => {
-            let (machine, repair) = match open(Freshness::Kept) {
+            let base = recovered.base_index();
+            let is_alone = recovered
+                .members()
+                .map_or(config.peers.is_empty(), |members| members.others(config.id).next().is_none());
+            let is_only_copy = base > 0 && is_alone;
+            let (machine, mut repair) = match open(Freshness::Kept) {
                 // The log is whole, so everything in the store can be applied again.
-                Err(mvcc::Error::Storage(error)) if error.is_loss() => {
+                Err(mvcc::Error::Storage(error)) if error.is_loss() && !is_only_copy => {
                     probe!("a damaged store is built again from the log");
                     tracing::warn!(%error, "the store is damaged: it is set aside, and built again from the log");
                     (open(Freshness::Empty)?, Repair::StoreRebuilt(error))
                 }
                 machine => (machine?, Repair::Nothing),
             };
+            if machine.applied() < base && repair == Repair::Nothing && !disk.exists(super::snapshot::FILE)? {
+                let reason = format!("it ends at entry {}, and the log begins after entry {base}", machine.applied());
+                let error = storage::Error::Corrupt { path: "store".to_owned(), offset: 0, reason };
+                if is_only_copy {
+                    return Err(error.into());
+                }
+                repair = Repair::StoreRebuilt(error);
+            }
             // Term 0 and recovering: an earlier start has begun this log, and stopped before the node met a leader.
             let begun = recovered.hard_state.recovering.is_some() && recovered.hard_state.term == 0;
             let repair = if begun { Repair::LogLost(None) } else { repair };

@@ -14,7 +14,20 @@
 //! is committed, and has everything up to it on disk. In the same record it gives its vote of the present term to the
 //! leader that it follows.
 //!
+//! A new member starts in the same way, because nobody knows what an earlier node with its id has promised. So an id can be
+//! used again, if the old disk never returns. Its answers count once it is reinstated and a configuration names it as a voter.
+//!
 //! # Why this is safe
+//!
+//! The argument needs the quorum that commits an entry to share a node with the electors of the first later leader that
+//! lacks the entry. This follows by induction over the configurations. The quorums of two consecutive configurations share
+//! a node, because they need a majority of the same set. So do those of two successors of one configuration. A candidate
+//! cannot be further behind: a leader appends a configuration only when the one before is committed, and by induction every
+//! later leader holds that one. A candidate cannot be further ahead either: its configuration follows one that was
+//! committed. That one comes after the entry, so the candidate holds both, or before it, so the committing leader had it.
+//!
+//! To *hold* an entry includes to have a base at or after it. A base has only committed entries, and keeps the last
+//! configuration and the last reinstatement of each node.
 //!
 //! Let node X forget. Let r be the entry that ends this amnesia, and let quorum Q commit r in term T. Then X is not in
 //! Q: what X said before it forgot cannot be about r, which was created later, and what X says while it recovers is not
@@ -98,7 +111,7 @@ impl Raft {
             (Some(held), Some(term)) => held == term,
             (held, _) => held.is_some(),
         };
-        if holds || self.is_recovering() {
+        if holds || index < self.base_index() || self.is_recovering() {
             return Ok(());
         }
         probe!("a node found that it had forgotten what it acknowledged");
@@ -121,7 +134,7 @@ impl Raft {
     /// As the leader, appends the entry that reinstates a node, once per amnesia. One that an earlier leader appended
     /// serves as well: it is committed together with this leader's entries.
     pub(super) fn reinstate(&mut self, node: NodeId, nonce: Nonce) {
-        if self.log.reinstatement(node, nonce).is_none() {
+        if self.log.last_reinstated(node) != Some(nonce) {
             probe!("a leader reinstates a node");
             self.append(Payload::Reinstate { node, nonce });
         }

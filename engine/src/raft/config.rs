@@ -1,45 +1,98 @@
-//! The set of voters, and what a quorum of them is.
-//!
-//! The set is fixed when a node starts. Nothing outside this module counts voters, so membership change would replace
-//! this module only.
+//! The members of a cluster, and what a quorum of them is. Nothing outside this module counts voters.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
 
 use super::message::NodeId;
 
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(super) struct Config {
-    voters: BTreeSet<NodeId>,
+/// The members that an operator wants.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct Plan {
+    pub voters: BTreeSet<NodeId>,
+    /// They get the log and serve clients, but have no vote.
+    pub observers: BTreeSet<NodeId>,
+    /// A leader hands over to a voter with a higher priority. The default is 0.
+    pub priorities: BTreeMap<NodeId, u8>,
 }
 
-impl Config {
+impl Plan {
+    pub fn of(voters: impl IntoIterator<Item = NodeId>) -> Self {
+        Self { voters: voters.into_iter().collect(), ..Self::default() }
+    }
+
+    pub(super) fn is_valid(&self) -> bool {
+        self.voters.first() > Some(&0) && !self.observers.contains(&0) && self.voters.is_disjoint(&self.observers)
+    }
+
+    pub(super) fn priority(&self, id: NodeId) -> u8 {
+        self.priorities.get(&id).copied().unwrap_or(0)
+    }
+}
+
+/// A configuration: who votes now, and the plan that the leader works towards. A voter of the plan that has no vote yet is a
+/// *learner*.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct Members {
+    pub voters: BTreeSet<NodeId>,
+    /// The former voters, while the configuration is joint. A quorum then has a majority of them too.
+    pub outgoing: BTreeSet<NodeId>,
+    pub plan: Plan,
+}
+
+impl Members {
     pub(super) fn new(voters: BTreeSet<NodeId>) -> Self {
         assert!(!voters.is_empty(), "a cluster has at least one voter");
-        Self { voters }
+        Self { plan: Plan::of(voters.clone()), voters, outgoing: BTreeSet::new() }
     }
 
-    pub(super) fn contains(&self, id: NodeId) -> bool {
-        self.voters.contains(&id)
+    /// Whether the plan is carried out.
+    pub fn is_settled(&self) -> bool {
+        self.outgoing.is_empty() && self.voters == self.plan.voters
     }
 
-    pub(super) fn others(&self, id: NodeId) -> impl Iterator<Item = NodeId> {
-        self.voters.iter().copied().filter(move |&voter| voter != id)
+    pub fn contains(&self, id: NodeId) -> bool {
+        self.has_voter(id) || self.plan.voters.contains(&id) || self.plan.observers.contains(&id)
     }
 
-    /// Whether `count` different voters are a quorum.
-    pub(super) fn is_quorum(&self, count: usize) -> bool {
-        count > self.voters.len() / 2
+    pub fn has_voter(&self, id: NodeId) -> bool {
+        self.voters.contains(&id) || self.outgoing.contains(&id)
     }
 
-    /// Whether the other voters are a quorum without any one of them.
-    pub(super) fn can_spare_one(&self) -> bool {
-        self.is_quorum(self.voters.len() - 1)
+    /// All members but one, with or without a vote.
+    pub fn others(&self, id: NodeId) -> impl Iterator<Item = NodeId> + use<> {
+        let sets = [&self.voters, &self.outgoing, &self.plan.voters, &self.plan.observers];
+        sets.into_iter().flatten().copied().filter(|&other| other != id).collect::<BTreeSet<_>>().into_iter()
     }
 
-    /// The largest value that a quorum has reached, given each voter's value. Takes quadratic time, which beats sorting
-    /// a copy for a handful of voters.
-    pub(super) fn reached(&self, values: &(impl Iterator<Item = u64> + Clone)) -> u64 {
-        let reached = |bound: u64| values.clone().filter(|&value| value >= bound).count();
-        values.clone().filter(|&value| self.is_quorum(reached(value))).max().unwrap_or(0)
+    pub(super) fn is_quorum(&self, agrees: impl Fn(NodeId) -> bool) -> bool {
+        is_majority(&self.voters, &agrees) && (self.outgoing.is_empty() || is_majority(&self.outgoing, &agrees))
+    }
+
+    /// The largest value that a quorum has reached. Takes quadratic time, which beats sorting a copy for a handful of voters.
+    pub(super) fn reached(&self, value: impl Fn(NodeId) -> u64) -> u64 {
+        let bounds = self.voters.iter().chain(&self.outgoing).map(|&id| value(id));
+        bounds.fold(0, |best, bound| if bound > best && self.is_quorum(|id| value(id) >= bound) { bound } else { best })
+    }
+}
+
+pub(super) fn is_majority(voters: &BTreeSet<NodeId>, agrees: impl Fn(NodeId) -> bool) -> bool {
+    voters.iter().filter(|&&id| agrees(id)).count() > voters.len() / 2
+}
+
+impl fmt::Display for Members {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "voters {:?}", self.voters)?;
+        if !self.outgoing.is_empty() {
+            write!(f, " jointly with {:?}", self.outgoing)?;
+        }
+        if self.voters != self.plan.voters {
+            write!(f, ", planned voters {:?}", self.plan.voters)?;
+        }
+        if !self.plan.observers.is_empty() {
+            write!(f, ", observers {:?}", self.plan.observers)?;
+        }
+        Ok(())
     }
 }

@@ -5,22 +5,23 @@
 //! state behind it is durable, and that state may change again in the same turn. When the message leaves, a state at
 //! least as new is on disk. To the other nodes it looks as if each step had been stored in turn.
 //!
-//! Bytes from a network can decode to any [`Envelope`]. The node ignores messages that no correct peer sends: from
-//! strangers, with gaps, past the end, against committed entries. They never cause a panic, and never change a
+//! Bytes from a network can decode to any [`Envelope`]. The node ignores messages that no correct peer sends: for
+//! others, with gaps, past the end, against committed entries. They never cause a panic, and never change a
 //! committed entry. A peer that lies plausibly is beyond Raft's fault model.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::amnesia::Forgot;
-use super::config::Config;
+use super::config::Members;
 use super::log::Recovered;
 use super::memory::MemoryLog;
 use super::message::{Entry, Envelope, HardState, Index, Message, NodeId, Payload, Term};
 use super::replication::Leader;
+use super::timers::Timer;
 
 /// Messages of later terms are ignored. No honest cluster gets this far, and terms up to here can be incremented.
-const MAX_TERM: Term = u64::MAX / 2;
+pub(super) const MAX_TERM: Term = u64::MAX / 2;
 
 /// Timing in ticks, and limits of replication.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -90,7 +91,9 @@ pub(super) enum State {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Raft {
     pub(super) id: NodeId,
-    pub(super) config: Config,
+    /// The latest configuration in the log, or `founders`.
+    pub(super) config: Arc<Members>,
+    pub(super) founders: Arc<Members>,
     pub(super) options: Options,
     pub(super) hard_state: HardState,
     /// The latest `hard_state` that is durable.
@@ -108,11 +111,15 @@ pub struct Raft {
     pub(super) draws: u64,
     pub(super) messages: Vec<Envelope>,
     pub(super) reads: Vec<(u64, Index)>,
+    pub(super) lacks_state: bool,
+    /// The latest base of a leader that this log did not reach: its index and its term.
+    pub(super) missing: Option<(Index, Term)>,
 }
 
 impl Raft {
-    /// Starts a follower from what [`super::Log::open`] recovered. `peers` are the other voters. `seed` determines the
-    /// election timeouts, and marks this node's reads. It must differ each time that the node starts.
+    /// Starts a follower from what [`super::Log::open`] recovered. `peers` are the other voters, unless the log has a
+    /// configuration. `seed` determines the election timeouts, and marks this node's reads. It must differ each time that
+    /// the node starts.
     pub fn new(id: NodeId, peers: BTreeSet<NodeId>, options: Options, seed: u64, recovered: Recovered) -> Self {
         assert!(id != 0 && !peers.contains(&0), "node ids start at 1");
         assert!(!peers.contains(&id), "node {id} is its own peer");
@@ -127,14 +134,16 @@ impl Raft {
         assert!(log.last_term() <= hard_state.term, "the log is of a later term than the hard state");
         let mut voters = peers;
         voters.insert(id);
+        let founders = Arc::new(Members::new(voters));
         let mut raft = Self {
             id,
-            config: Config::new(voters),
+            config: Arc::clone(&founders),
+            founders,
             options,
             hard_state,
             persisted_hard_state: hard_state,
+            commit: log.base_index(),
             log,
-            commit: 0,
             state: State::Follower { leader: None },
             elapsed: 0,
             timeout: 0,
@@ -142,7 +151,10 @@ impl Raft {
             draws: 0,
             messages: Vec::new(),
             reads: Vec::new(),
+            lacks_state: false,
+            missing: None,
         };
+        raft.adopt_members();
         raft.restart_timer();
         raft
     }
@@ -155,11 +167,8 @@ impl Raft {
         } else if self.elapsed >= self.timeout {
             if self.is_recovering() {
                 probe!("a recovering node lost its leader");
-                // It may not campaign, so it can only wait for another leader.
-                self.become_follower(self.term(), None);
-            } else {
-                self.pre_campaign();
             }
+            self.expire(Timer::Election);
         }
     }
 
@@ -170,7 +179,7 @@ impl Raft {
     /// then, and its log is to be given up ([`super::Log::set_aside`]).
     pub fn step(&mut self, envelope: Envelope) -> Result<(), Forgot> {
         let Envelope { from, to, term, message } = envelope;
-        if to != self.id || from == self.id || !self.config.contains(from) || term == 0 || term > MAX_TERM {
+        if to != self.id || from == self.id || from == 0 || term == 0 || term > MAX_TERM {
             return Ok(());
         }
         if term < self.term() {
@@ -217,7 +226,9 @@ impl Raft {
             leader.heard_from(from);
         }
         match message {
-            Message::Vote { last_index, last_term } => self.step_vote(from, last_index, last_term),
+            Message::Vote { last_index, last_term } | Message::SuccessorVote { last_index, last_term } => {
+                self.step_vote(from, last_index, last_term);
+            }
             Message::VoteGranted => self.step_vote_granted(from),
             Message::Append(append) => return self.step_append(from, append),
             Message::AppendAccepted { matched, round, recovering } => {
@@ -231,6 +242,8 @@ impl Raft {
             Message::Commit { index, index_term } => return self.step_commit(from, index, index_term),
             Message::ReadIndex { token } => self.step_read_index(from, token),
             Message::ReadIndexResponse { token, index } => self.step_read_index_response(from, token, index),
+            Message::Compacted { index, index_term } => self.step_compacted(from, index, index_term),
+            Message::HandOver(append) => return self.step_hand_over(from, append),
             // Its term is all it says, and was handled above.
             Message::NewerTerm => {}
             Message::PreVote { .. } | Message::PreVoteGranted => unreachable!("handled above"),
@@ -284,6 +297,7 @@ impl Raft {
         } else {
             self.start_round();
             self.replicate();
+            self.hand_over();
         }
         self.messages.drain(..)
     }
@@ -328,6 +342,10 @@ impl Raft {
         self.hard_state.vote
     }
 
+    pub fn hard_state(&self) -> HardState {
+        self.hard_state
+    }
+
     pub fn role(&self) -> Role {
         match self.state {
             State::Follower { leader } => Role::Follower { leader },
@@ -347,7 +365,7 @@ impl Raft {
 
     /// Whether the peers are a quorum without node `id`. If not, they cannot reinstate it after it has lost its log.
     pub fn can_spare_one(id: NodeId, peers: &BTreeSet<NodeId>) -> bool {
-        Config::new(peers.iter().copied().chain([id]).collect()).can_spare_one()
+        Members::new(peers.iter().copied().chain([id]).collect()).is_quorum(|other| other != id)
     }
 
     pub fn id(&self) -> NodeId {

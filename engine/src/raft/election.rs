@@ -61,11 +61,11 @@ impl Raft {
     }
 
     /// Asks for votes in a new term. The node's own vote counts once it is durable, in [`Raft::persisted`].
-    fn campaign(&mut self) {
+    pub(super) fn campaign(&mut self, request: fn(Index, Term) -> Message) {
         self.set_hard_state(HardState { term: self.term() + 1, vote: Some(self.id), ..self.hard_state });
         self.restart_timer();
         self.state = State::Candidate { granted: BTreeSet::new() };
-        let message = Message::Vote { last_index: self.log.last_index(), last_term: self.log.last_term() };
+        let message = request(self.log.last_index(), self.log.last_term());
         self.send_to_others(self.term(), &message);
     }
 
@@ -83,7 +83,7 @@ impl Raft {
 
     fn send_to_others(&mut self, term: Term, message: &Message) {
         let config = self.config.clone();
-        for to in config.others(self.id) {
+        for to in config.others(self.id).filter(|&to| config.has_voter(to)) {
             self.send_in(term, to, message.clone());
         }
     }
@@ -116,8 +116,8 @@ impl Raft {
     fn count_pre_vote(&mut self, from: NodeId) {
         if let State::PreCandidate { granted } = &mut self.state {
             granted.insert(from);
-            if self.config.is_quorum(granted.len()) {
-                self.campaign();
+            if self.config.is_quorum(|id| granted.contains(&id)) {
+                self.campaign(|last_index, last_term| Message::Vote { last_index, last_term });
             }
         }
     }
@@ -153,7 +153,7 @@ impl Raft {
     pub(super) fn count_vote(&mut self, from: NodeId) {
         if let State::Candidate { granted } = &mut self.state {
             granted.insert(from);
-            if self.config.is_quorum(granted.len()) {
+            if self.config.is_quorum(|id| granted.contains(&id)) {
                 self.become_leader();
             }
         }

@@ -14,9 +14,10 @@
 //! dropped the pages that it could not write, and the second sync would succeed without them (PostgreSQL's "fsyncgate",
 //! 2018).
 //!
-//! The file is never compacted. A snapshot would begin a new file, whose first record says where its entries start.
+//! [`Log::rewrite`] compacts the log. It replaces the file by a new one, whose first record has the base.
 
-use super::message::{Entry, HardState, Index, Nonce};
+use super::config::Members;
+use super::message::{Entry, HardState, Index, Nonce, Payload};
 use super::record;
 use super::recovery::{self, Recovery};
 use crate::disk::{self, Disk, ErrorKind, File};
@@ -66,15 +67,19 @@ impl<D: Disk> Place<D> {
     fn begin(&self, first: HardState) -> Result<(D::File, u64), Error> {
         let mut record = Vec::new();
         record::encode_hard_state(&mut record, 0, 0, first)?;
+        self.replace(&record)
+    }
+
+    fn replace(&self, records: &[u8]) -> Result<(D::File, u64), Error> {
         let next = self.disk.open(&self.path(NEXT))?;
         // An earlier attempt may have left data.
         next.set_len(0)?;
-        next.write_at(&record, 0)?;
+        next.write_at(records, 0)?;
         next.sync()?;
         // Sync before rename: a file with the log's name always has its first record.
         self.disk.rename(&self.path(NEXT), &self.path(FILE))?;
         self.sync()?;
-        Ok((self.disk.open(&self.path(FILE))?, record.len() as u64))
+        Ok((self.disk.open(&self.path(FILE))?, records.len() as u64))
     }
 
     /// Renames the log, if there is one, durably. Replaces a log that was set aside before.
@@ -98,6 +103,7 @@ pub struct Log<D: Disk> {
     /// damage.
     synced: u64,
     hard_state: HardState,
+    base_index: Index,
     last_index: Index,
     buffer: Vec<u8>,
     /// The error that ended the use of this log. It leaves the state of the file unknown.
@@ -110,8 +116,24 @@ pub struct Log<D: Disk> {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Recovered {
     pub hard_state: HardState,
-    /// Contiguous, from index 1.
+    /// Contiguous, from index 1 or from a [base](Payload::Base).
     pub entries: Vec<Entry>,
+}
+
+impl Recovered {
+    /// The latest configuration. `None` if the members have never changed.
+    pub fn members(&self) -> Option<&Members> {
+        self.entries.iter().rev().find_map(|entry| match &entry.payload {
+            Payload::Members(members) => Some(&**members),
+            Payload::Base(base) => base.members.as_deref(),
+            _ => None,
+        })
+    }
+
+    /// 0 unless the log was compacted.
+    pub fn base_index(&self) -> Index {
+        self.entries.first().filter(|first| matches!(first.payload, Payload::Base(_))).map_or(0, |base| base.index)
+    }
 }
 
 pub enum Opened<D: Disk> {
@@ -148,11 +170,20 @@ impl<D: Disk> Log<D> {
     /// node would forget its promises and still vote. Does nothing if the directory has a log, or one that was set
     /// aside.
     pub fn format(disk: D, dir: &str) -> Result<(), Error> {
+        Self::create(disk, dir, None)
+    }
+
+    /// Like [`Log::format`], for a node that joins a running cluster. It starts without a vote, under a new nonce.
+    pub fn format_joining(disk: D, dir: &str, nonce: Nonce) -> Result<(), Error> {
+        Self::create(disk, dir, Some(nonce))
+    }
+
+    fn create(disk: D, dir: &str, recovering: Option<Nonce>) -> Result<(), Error> {
         let place = Place::enter(disk, dir)?;
         if place.has(FILE)? || place.has(DAMAGED)? {
             return place.sync();
         }
-        place.begin(HardState::default())?;
+        place.begin(HardState { recovering, ..HardState::default() })?;
         Ok(())
     }
 
@@ -183,6 +214,7 @@ impl<D: Disk> Log<D> {
             end,
             synced: end,
             hard_state: recovered.hard_state,
+            base_index: recovered.base_index(),
             last_index: recovered.entries.last().map_or(0, |entry| entry.index),
             buffer: Vec::new(),
             failed: None,
@@ -214,7 +246,11 @@ impl<D: Disk> Log<D> {
             record::encode_hard_state(&mut self.buffer, self.end, self.synced, hard_state)?;
         }
         if let Some(first) = entries.first() {
-            assert!(first.index > 0 && first.index <= self.last_index + 1, "entry {} leaves a gap", first.index);
+            assert!(
+                first.index > self.base_index && first.index <= self.last_index + 1,
+                "entry {} leaves a gap",
+                first.index
+            );
             assert!(entries.is_sorted_by(|a, b| a.index + 1 == b.index), "entries are contiguous");
             record::encode_entries(&mut self.buffer, self.end, self.synced, entries)?;
         }
@@ -236,6 +272,33 @@ impl<D: Disk> Log<D> {
         self.poison_on_error(synced)?;
         self.synced = self.end;
         Ok(())
+    }
+
+    /// Replaces the whole log, atomically and durably. The entries follow the base.
+    pub fn rewrite(&mut self, hard_state: HardState, base: &Entry, entries: &[Entry]) -> Result<(), Error> {
+        self.check()?;
+        assert!(hard_state.term >= self.hard_state.term, "the durable term never decreases");
+        assert!(entries.first().is_none_or(|first| first.index == base.index + 1), "the entries follow the base");
+        let mut records = Vec::new();
+        record::encode_compacted(&mut records, hard_state, base)?;
+        if !entries.is_empty() {
+            record::encode_entries(&mut records, 0, 0, entries)?;
+            // All of the file is durable before it gets its name. This record says so: damage is then no torn tail.
+            let synced = records.len() as u64;
+            record::encode_hard_state(&mut records, 0, synced, hard_state)?;
+        }
+        // After an error, the name can belong to either file.
+        self.failed = Some(disk::Error::new("replace", self.place.path(FILE), ErrorKind::Io));
+        (self.file, self.end) = self.place.replace(&records)?;
+        (self.failed, self.synced, self.hard_state) = (None, self.end, hard_state);
+        (self.base_index, self.last_index) = (base.index, base.index + entries.len() as u64);
+        // One large commit must not keep its memory for ever.
+        self.buffer = Vec::new();
+        Ok(())
+    }
+
+    pub fn base_index(&self) -> Index {
+        self.base_index
     }
 
     /// The length of the file in bytes.

@@ -1,13 +1,16 @@
 //! The log in memory: all entries, and how many of them are durable.
 //!
 //! Release builds too assert that indexes are contiguous and that terms never decrease. Entries start after a base
-//! position, which stays 0 as long as there is no compaction.
+//! position, which is 0 until the first compaction.
 
-use super::message::{Entry, Index, NodeId, Nonce, Payload, Term};
+use std::sync::Arc;
 
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+use super::config::Members;
+use super::message::{Base, Entry, Index, NodeId, Nonce, Payload, Term};
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct MemoryLog {
-    /// The index before the first entry. A compacted log would start later.
+    /// The index before the first entry.
     base_index: Index,
     /// The term at `base_index`.
     base_term: Term,
@@ -16,18 +19,27 @@ pub(super) struct MemoryLog {
     persisted: Index,
     /// The entries that reinstate a node, in order, so that looking for one does not search the whole log.
     reinstatements: Vec<(Index, NodeId, Nonce)>,
+    /// Likewise the configurations. Those from the base have its index in both lists.
+    configs: Vec<(Index, Arc<Members>)>,
 }
 
 impl MemoryLog {
     pub(super) fn new(entries: Vec<Entry>) -> Self {
-        let mut log =
-            Self { base_index: 0, base_term: 0, entries: Vec::new(), persisted: 0, reinstatements: Vec::new() };
+        let mut log = Self::default();
         log.entries.reserve_exact(entries.len());
         for entry in entries {
-            log.push(entry);
+            if matches!(entry.payload, Payload::Base(_)) {
+                log.rebase(entry);
+            } else {
+                log.push(entry);
+            }
         }
         log.mark_persisted();
         log
+    }
+
+    pub(super) fn base_index(&self) -> Index {
+        self.base_index
     }
 
     pub(super) fn last_index(&self) -> Index {
@@ -60,6 +72,11 @@ impl MemoryLog {
     /// match by accident.
     pub(super) fn term(&self, index: Index) -> Option<Term> {
         if index == self.base_index { Some(self.base_term) } else { self.get(index).map(|entry| entry.term) }
+    }
+
+    /// Whether the log has this entry of a leader. Compacted entries are committed, so they equal the leader's.
+    pub(super) fn holds(&self, index: Index, term: Term) -> bool {
+        index < self.base_index || self.term(index) == Some(term)
     }
 
     /// The entries of a range, both ends included. Panics if the log lacks any of them.
@@ -107,11 +124,56 @@ impl MemoryLog {
         found.map(|&(index, ..)| index)
     }
 
+    /// The amnesia of a node that was ended last. A base keeps only this one.
+    pub(super) fn last_reinstated(&self, node: NodeId) -> Option<Nonce> {
+        self.reinstatements.iter().rfind(|(_, of, _)| *of == node).map(|&(.., nonce)| nonce)
+    }
+
+    /// The index of the latest configuration; 0 if there is none.
+    pub(super) fn members_index(&self) -> Index {
+        self.configs.last().map_or(0, |(index, _)| *index)
+    }
+
+    pub(super) fn members_at(&self, index: Index) -> Option<&Arc<Members>> {
+        self.configs.iter().rfind(|(at, _)| *at <= index).map(|(_, members)| members)
+    }
+
+    pub(super) fn base_at(&self, index: Index) -> Entry {
+        let term = self.term(index).expect("the index is in the log");
+        let earlier = self.reinstatements.iter().filter(|(at, ..)| *at <= index);
+        let reinstated = earlier.map(|&(_, node, nonce)| (node, nonce)).collect();
+        let members = self.members_at(index).cloned();
+        Entry { index, term, payload: Payload::Base(Arc::new(Base { members, reinstated })) }
+    }
+
+    /// Lets the log begin after a base. Later entries stay only if they follow the same entry. The node may have acknowledged
+    /// those, and all others can never be committed.
+    pub(super) fn rebase(&mut self, Entry { index, term, payload }: Entry) {
+        let Payload::Base(base) = payload else { panic!("entry {index} is no base") };
+        assert!(index >= self.base_index, "the base goes back from {} to {index}", self.base_index);
+        let continues = self.term(index) == Some(term);
+        let rest = if continues { self.entries.split_off(self.offset(index + 1)) } else { Vec::new() };
+        *self = Self {
+            base_index: index,
+            base_term: term,
+            entries: Vec::with_capacity(rest.len()),
+            persisted: self.persisted.clamp(index, index + rest.len() as u64),
+            reinstatements: base.reinstated.iter().map(|(&node, &nonce)| (index, node, nonce)).collect(),
+            configs: base.members.iter().map(|members| (index, Arc::clone(members))).collect(),
+        };
+        for entry in rest {
+            self.push(entry);
+        }
+    }
+
     pub(super) fn push(&mut self, entry: Entry) {
         assert_eq!(entry.index, self.last_index() + 1, "log indexes are contiguous");
         assert!(entry.term >= self.last_term(), "terms never decrease along the log");
-        if let Payload::Reinstate { node, nonce } = entry.payload {
-            self.reinstatements.push((entry.index, node, nonce));
+        match &entry.payload {
+            Payload::Reinstate { node, nonce } => self.reinstatements.push((entry.index, *node, *nonce)),
+            Payload::Members(members) => self.configs.push((entry.index, Arc::clone(members))),
+            Payload::Base(_) => panic!("entry {} is a base within the log", entry.index),
+            Payload::Empty | Payload::Command(_) => {}
         }
         self.entries.push(entry);
     }
@@ -119,6 +181,7 @@ impl MemoryLog {
     pub(super) fn truncate_from(&mut self, index: Index) {
         self.entries.truncate(self.offset(index));
         self.reinstatements.truncate(self.reinstatements.partition_point(|&(at, ..)| at < index));
+        self.configs.retain(|(at, _)| *at < index);
         // What replaces the removed entries is not durable.
         self.persisted = self.persisted.min(index - 1);
     }

@@ -3,10 +3,13 @@
 //! Every message travels in an [`Envelope`] with its sender's term. A request of an older term is answered with
 //! [`Message::NewerTerm`], so that its sender does not wait in vain. An answer of an older term is dropped.
 
+use std::collections::BTreeMap;
 use std::num::NonZeroU64;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
+
+use super::config::Members;
 
 /// A node of the cluster. Numbers start at 1.
 pub type NodeId = u8;
@@ -28,7 +31,7 @@ pub struct Entry {
 
 impl Entry {
     /// The size in bytes that counts for the limits of an append: the command, and an allowance for the rest.
-    pub(super) fn size(&self) -> usize {
+    pub fn size(&self) -> usize {
         16 + self.payload.command().map_or(0, |command| command.len())
     }
 }
@@ -44,13 +47,26 @@ pub enum Payload {
         /// The amnesia that this entry ends. Another one needs another entry.
         nonce: Nonce,
     },
+    /// A new configuration.
+    Members(Arc<Members>),
+    /// Stands for all entries up to its index. Only the first entry of a stored log can be one.
+    Base(Arc<Base>),
+}
+
+/// What Raft still needs of compacted entries.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct Base {
+    /// `None` if the cluster still has its first voters.
+    pub members: Option<Arc<Members>>,
+    /// The last amnesia of each node that an entry has ended.
+    pub reinstated: BTreeMap<NodeId, Nonce>,
 }
 
 impl Payload {
     pub fn command(&self) -> Option<&Arc<[u8]>> {
         match self {
             Self::Command(command) => Some(command),
-            Self::Empty | Self::Reinstate { .. } => None,
+            Self::Empty | Self::Reinstate { .. } | Self::Members(_) | Self::Base(_) => None,
         }
     }
 }
@@ -143,6 +159,12 @@ pub enum Message {
     },
     /// The receiver's request was of an older term than the sender's.
     NewerTerm,
+    /// The leader's log begins after this entry. A follower that lacks the entry needs a snapshot.
+    Compacted { index: Index, index_term: Term },
+    /// The last append of a leader that has stepped down. The receiver is its successor.
+    HandOver(Append),
+    /// [`Message::Vote`] of a successor. It counts although the receiver has just heard from the old leader.
+    SuccessorVote { last_index: Index, last_term: Term },
 }
 
 /// Entries from the leader. An append without entries is a heartbeat.
@@ -165,7 +187,14 @@ pub struct Append {
 impl Message {
     /// Whether the sender waits for an answer. Silence could keep it in an old term.
     pub(super) fn is_request(&self) -> bool {
-        matches!(self, Self::PreVote { .. } | Self::Vote { .. } | Self::Append(_) | Self::ReadIndex { .. })
+        matches!(
+            self,
+            Self::PreVote { .. }
+                | Self::Vote { .. }
+                | Self::SuccessorVote { .. }
+                | Self::Append(_)
+                | Self::ReadIndex { .. }
+        )
     }
 }
 

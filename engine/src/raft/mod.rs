@@ -13,8 +13,8 @@
 //! and a round of reads.
 //!
 //! Implemented are pre-vote and check-quorum (Ongaro's thesis, 9.6 and 6.2), replication with conflict hints and
-//! bounded pipelining, and ReadIndex in shared rounds (thesis, 6.4). The set of voters is fixed. There are no
-//! snapshots, no log compaction, no membership changes and no leadership transfer.
+//! bounded pipelining, and ReadIndex in shared rounds (thesis, 6.4). See also `compaction`, `membership`
+//! and `transfer`.
 //!
 //! A node that has lost its log has forgotten its promises. [`Log::open`] or [`Raft::step`] notices the loss. The host
 //! then gives the log up ([`Lost`]) and begins a new one. The node follows without a vote until its peers have
@@ -22,20 +22,28 @@
 //! without the node, so clusters of one or two cannot do it ([`Raft::can_spare_one`]).
 
 mod amnesia;
+mod compaction;
 mod config;
 mod core;
 mod election;
 mod log;
+mod membership;
 mod memory;
 mod message;
+mod progress;
 mod read;
 mod record;
 mod recovery;
 mod replication;
 #[cfg(test)]
 mod tests;
+mod timers;
+mod transfer;
 
 pub use self::core::{NotLeader, Options, Raft, Role, Unpersisted};
 pub use amnesia::Forgot;
+pub use config::{Members, Plan};
 pub use log::{Log, Lost, Opened, Recovered};
-pub use message::{Append, Entry, Envelope, HardState, Index, Message, NodeId, Nonce, Payload, Term};
+pub use membership::Refused;
+pub use message::{Append, Base, Entry, Envelope, HardState, Index, Message, NodeId, Nonce, Payload, Term};
+pub use timers::Timer;

@@ -105,8 +105,8 @@ impl Raft {
         if rounds.confirming.is_empty() {
             return;
         }
-        let acked = std::iter::once(rounds.round).chain(leader.peers.values().map(|peer| peer.acked_round));
-        if self.config.reached(&acked) < rounds.round {
+        let acked = |id| if id == self.id { rounds.round } else { leader.peers[&id].acked_round };
+        if self.config.reached(acked) < rounds.round {
             return;
         }
         let index = rounds.index;

@@ -14,14 +14,17 @@
 //! The content is a kind, then one of these:
 //!
 //! - hard state: term, vote (one byte, 0 for none), and the amnesia that the node recovers from (0 for none);
-//! - entries: each has an index, a term, and a kind of its own: empty; a command, as its length and bytes; or a
-//!   reinstatement, as node (one byte) and nonce.
+//! - entries: each has an index, a term, and a kind of its own: empty; a command, as its length and bytes; a
+//!   reinstatement, as node (one byte) and nonce; or a configuration or a base, as a length and a [`FORMAT`];
+//! - the start of a compacted log: a hard state, and then an entry that is a base. One record has both, because a log that
+//!   has lost only its base would pass for an empty one.
 //!
-//! Numbers in the content have 8 bytes, lengths 4. The first record of every log is a hard state.
+//! Numbers in the content have 8 bytes, lengths 4. The first record of every log has a hard state.
 
 use std::sync::Arc;
 
 use super::message::{Entry, HardState, Nonce, Payload};
+use crate::encoding::value::Format;
 use crate::storage::Error;
 
 const MAGIC: u32 = 0x4f52_4c32;
@@ -31,9 +34,12 @@ pub(super) const FIRST_BYTE: u8 = MAGIC.to_be_bytes()[0];
 pub(super) const HEADER: usize = 24;
 const KIND_HARD_STATE: u8 = 1;
 const KIND_ENTRIES: u8 = 2;
+const KIND_COMPACTED: u8 = 3;
 const PAYLOAD_EMPTY: u8 = 0;
 const PAYLOAD_COMMAND: u8 = 1;
 const PAYLOAD_REINSTATE: u8 = 2;
+const PAYLOAD_MEMBERS: u8 = 3;
+const FORMAT: Format = Format { what: "the members of the cluster", number: 1 };
 
 /// A header whose checksum was right.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -86,6 +92,7 @@ pub(super) enum Content {
     HardState(HardState),
     /// Replaces the log from the first entry's index on.
     Entries(Vec<Entry>),
+    Compacted(HardState, Entry),
 }
 
 impl Content {
@@ -94,14 +101,18 @@ impl Content {
         let mut rest = bytes;
         let kind = rest.split_off_first().ok_or("the record has no kind")?;
         match *kind {
-            KIND_HARD_STATE => {
+            KIND_HARD_STATE | KIND_COMPACTED => {
                 let term = take_u64(&mut rest).ok_or("the term is cut off")?;
                 let vote = take_u8(&mut rest).ok_or("the vote is cut off")?;
                 let recovering = Nonce::new(take_u64(&mut rest).ok_or("the amnesia is cut off")?);
+                let hard_state = HardState { term, vote: (vote != 0).then_some(vote), recovering };
+                let base = (*kind == KIND_COMPACTED)
+                    .then(|| take_entry(&mut rest).ok_or("the base is invalid"))
+                    .transpose()?;
                 if !rest.is_empty() {
                     return Err("the hard state is too long");
                 }
-                Ok(Self::HardState(HardState { term, vote: (vote != 0).then_some(vote), recovering }))
+                Ok(base.map_or(Self::HardState(hard_state), |base| Self::Compacted(hard_state, base)))
             }
             KIND_ENTRIES => {
                 let mut entries = Vec::new();
@@ -136,6 +147,10 @@ fn take_entry(bytes: &mut &[u8]) -> Option<Entry> {
             Payload::Command(Arc::from(bytes.split_off(..length)?))
         }
         PAYLOAD_REINSTATE => Payload::Reinstate { node: take_u8(bytes)?, nonce: Nonce::new(take_u64(bytes)?)? },
+        PAYLOAD_MEMBERS => {
+            let length = usize::try_from(take_u32(bytes)?).ok()?;
+            FORMAT.deserialize(bytes.split_off(..length)?).ok()?
+        }
         _ => return None,
     };
     Some(Entry { index, term, payload })
@@ -150,9 +165,7 @@ pub(super) fn encode_hard_state(
 ) -> Result<(), Error> {
     encode(buffer, position, synced, |buffer| {
         buffer.push(KIND_HARD_STATE);
-        buffer.extend_from_slice(&hard_state.term.to_be_bytes());
-        buffer.push(hard_state.vote.unwrap_or(0));
-        buffer.extend_from_slice(&hard_state.recovering.map_or(0, Nonce::get).to_be_bytes());
+        put_hard_state(buffer, hard_state);
     })
 }
 
@@ -162,25 +175,50 @@ pub(super) fn encode_entries(buffer: &mut Vec<u8>, position: u64, synced: u64, e
     encode(buffer, position, synced, |buffer| {
         buffer.push(KIND_ENTRIES);
         for entry in entries {
-            buffer.extend_from_slice(&entry.index.to_be_bytes());
-            buffer.extend_from_slice(&entry.term.to_be_bytes());
-            match &entry.payload {
-                Payload::Empty => buffer.push(PAYLOAD_EMPTY),
-                Payload::Command(command) => {
-                    buffer.push(PAYLOAD_COMMAND);
-                    // A command of 4 GiB or more cuts its length short here. Its content is then over the limit, which
-                    // is checked below.
-                    buffer.extend_from_slice(&(command.len() as u32).to_be_bytes());
-                    buffer.extend_from_slice(command);
-                }
-                Payload::Reinstate { node, nonce } => {
-                    buffer.push(PAYLOAD_REINSTATE);
-                    buffer.push(*node);
-                    buffer.extend_from_slice(&nonce.get().to_be_bytes());
-                }
-            }
+            put_entry(buffer, entry);
         }
     })
+}
+
+/// Begins `buffer` with the first record of a compacted log.
+pub(super) fn encode_compacted(buffer: &mut Vec<u8>, hard_state: HardState, base: &Entry) -> Result<(), Error> {
+    encode(buffer, 0, 0, |buffer| {
+        buffer.push(KIND_COMPACTED);
+        put_hard_state(buffer, hard_state);
+        put_entry(buffer, base);
+    })
+}
+
+fn put_hard_state(buffer: &mut Vec<u8>, hard_state: HardState) {
+    buffer.extend_from_slice(&hard_state.term.to_be_bytes());
+    buffer.push(hard_state.vote.unwrap_or(0));
+    buffer.extend_from_slice(&hard_state.recovering.map_or(0, Nonce::get).to_be_bytes());
+}
+
+fn put_entry(buffer: &mut Vec<u8>, entry: &Entry) {
+    buffer.extend_from_slice(&entry.index.to_be_bytes());
+    buffer.extend_from_slice(&entry.term.to_be_bytes());
+    match &entry.payload {
+        Payload::Empty => buffer.push(PAYLOAD_EMPTY),
+        Payload::Command(command) => {
+            buffer.push(PAYLOAD_COMMAND);
+            // A command of 4 GiB or more cuts its length short here. Its content is then over the limit, which
+            // is checked below.
+            buffer.extend_from_slice(&(command.len() as u32).to_be_bytes());
+            buffer.extend_from_slice(command);
+        }
+        Payload::Members(_) | Payload::Base(_) => {
+            let bytes = FORMAT.serialize(&entry.payload).expect("sets of numbers encode");
+            buffer.push(PAYLOAD_MEMBERS);
+            buffer.extend_from_slice(&(bytes.len() as u32).to_be_bytes());
+            buffer.extend_from_slice(&bytes);
+        }
+        Payload::Reinstate { node, nonce } => {
+            buffer.push(PAYLOAD_REINSTATE);
+            buffer.push(*node);
+            buffer.extend_from_slice(&nonce.get().to_be_bytes());
+        }
+    }
 }
 
 /// Appends a record with any content, and checks its size.

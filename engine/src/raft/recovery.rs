@@ -11,7 +11,7 @@
 //! file that has become shorter. If entries are missing then, the leader that counts on them reveals it.
 
 use super::log::Recovered;
-use super::message::{Entry, HardState, Index};
+use super::message::{Entry, HardState, Payload};
 use super::record::{self, Content, HEADER, Header};
 use crate::disk::{self, File};
 use crate::storage::Error;
@@ -44,7 +44,7 @@ pub(super) fn recover<F: File>(file: &F, path: &str) -> Result<Recovery, Error> 
     }
     while let Some((header, content)) = reader.record(end)? {
         let content = Content::decode(content).map_err(|reason| corrupt(end, reason.to_owned()))?;
-        if end == 0 && !matches!(content, Content::HardState(_)) {
+        if end == 0 && matches!(content, Content::Entries(_)) {
             return Err(corrupt(end, "the first record is not a hard state".to_owned()));
         }
         replay(&mut recovered, content, end == 0).map_err(|reason| corrupt(end, reason))?;
@@ -89,14 +89,21 @@ fn replay(recovered: &mut Recovered, content: Content, first: bool) -> Result<()
             }
             recovered.hard_state = new;
         }
+        Content::Compacted(hard_state, base) => {
+            if !first || !matches!(base.payload, Payload::Base(_)) || base.term > hard_state.term {
+                return Err(format!("entry {} cannot be the base", base.index));
+            }
+            *recovered = Recovered { hard_state, entries: vec![base] };
+        }
         Content::Entries(entries) => {
             let Entry { index, .. } = *entries.first().ok_or("a record of no entries")?;
-            let last = recovered.entries.len() as Index;
-            if index == 0 || index > last.saturating_add(1) {
+            let last = recovered.entries.last().map_or(0, |entry| entry.index);
+            let has_base = entries.iter().any(|entry| matches!(entry.payload, Payload::Base(_)));
+            if has_base || index <= recovered.base_index() || index > last.saturating_add(1) {
                 return Err(format!("entry {index} cannot follow entry {last}"));
             }
             // Entries replace the log from the first of them on, as a leader had them do.
-            recovered.entries.truncate(index as usize - 1);
+            recovered.entries.truncate(recovered.entries.len() - (last + 1 - index) as usize);
             for entry in entries {
                 let (index, term) = recovered.entries.last().map_or((0, 0), |last: &Entry| (last.index, last.term));
                 if entry.index != index + 1 || entry.term < term || entry.term > recovered.hard_state.term {

@@ -12,8 +12,9 @@ use std::collections::BTreeMap;
 
 use super::amnesia::Forgot;
 use super::core::{Raft, State};
-use super::memory::MemoryLog;
-use super::message::{Append, Entry, Envelope, Index, Message, NodeId, Nonce, Term};
+
+use super::message::{Append, Envelope, Index, Message, NodeId, Nonce, Payload, Term};
+use super::progress::{Flow, Progress};
 use super::read::Rounds;
 
 /// What a node knows only while it leads.
@@ -26,12 +27,14 @@ pub(super) struct Leader {
     /// one knows of.
     pub(super) term_start: Index,
     pub(super) rounds: Rounds,
+    /// The target of a leadership transfer, and the tick of the reign at which the leader gives up.
+    pub(super) successor: Option<(NodeId, u32)>,
 }
 
 impl Leader {
     pub(super) fn new(others: impl Iterator<Item = NodeId>, next: Index) -> Self {
         let peers = others.map(|id| (id, Progress::new(next))).collect();
-        Self { peers, heartbeat_elapsed: 0, term_start: next, rounds: Rounds::default() }
+        Self { peers, heartbeat_elapsed: 0, term_start: next, rounds: Rounds::default(), successor: None }
     }
 
     pub(super) fn heard_from(&mut self, id: NodeId) {
@@ -41,122 +44,33 @@ impl Leader {
     }
 }
 
-/// What the leader knows about a peer.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(super) struct Progress {
-    /// The peer has acknowledged, as a voter, that its log durably equals the leader's up to here. 0 while it recovers.
-    pub(super) matched: Index,
-    /// Set while the peer recovers, and so is no voter.
-    learner: Option<Learner>,
-    /// The next entry to send.
-    next: Index,
-    flow: Flow,
-    /// The commit index that the peer will know once it has received everything sent to it.
-    sent_commit: Index,
-    /// The latest round of reads that was sent to the peer with an append.
-    sent_round: u64,
-    /// The latest round that the peer has answered.
-    pub(super) acked_round: u64,
-    /// Ticks since the leader heard from the peer.
-    silent: u32,
-    heartbeat_due: bool,
-}
-
-/// What a recovering peer holds. It decides what to send next, and counts for nothing else.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-struct Learner {
-    /// The amnesia it recovers from.
-    nonce: Nonce,
-    /// The logs are known to be equal up to here.
-    learned: Index,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-enum Flow {
-    /// Searching for the place where the logs meet, one append at a time. `waiting` for the answer to it.
-    Probe { waiting: bool },
-    /// Sending ahead of the answers.
-    Replicate,
-}
-
-impl Progress {
-    fn new(next: Index) -> Self {
-        Self {
-            matched: 0,
-            learner: None,
-            next,
-            flow: Flow::Probe { waiting: false },
-            sent_commit: 0,
-            sent_round: 0,
-            acked_round: 0,
-            silent: 0,
-            heartbeat_due: true,
-        }
-    }
-
-    /// The logs are known to be equal up to here, whether that counts for a commit or not.
-    fn position(&self) -> Index {
-        self.learner.map_or(self.matched, |learner| learner.learned)
-    }
-
-    fn may_send(&self, max_inflight_entries: u64) -> bool {
-        match self.flow {
-            Flow::Probe { waiting } => !waiting,
-            Flow::Replicate => self.next - 1 - self.position() < max_inflight_entries,
-        }
-    }
-
-    /// Notes whether the peer recovers. A late answer can bring an earlier status back; the peer's next answer corrects
-    /// it.
-    fn note_status(&mut self, recovering: Option<Nonce>) {
-        if self.learner.map(|learner| learner.nonce) == recovering {
-            return;
-        }
-        self.learner = recovering.map(|nonce| Learner { nonce, learned: 0 });
-        if recovering.is_some() {
-            // The peer has forgotten its entries, and the commit index that it knew.
-            (self.matched, self.sent_commit) = (0, 0);
-            self.flow = Flow::Probe { waiting: false };
-        }
-    }
-
-    /// Notes that the logs are equal up to `index`, and returns whether that is news.
-    fn note_equal(&mut self, index: Index) -> bool {
-        let position = self.learner.as_mut().map_or(&mut self.matched, |learner| &mut learner.learned);
-        let advanced = index > *position;
-        *position = index.max(*position);
-        advanced
-    }
-
-    /// Makes an append of the entries after `prev_index`, and notes what the peer will learn from it.
-    fn append(&mut self, log: &MemoryLog, prev_index: Index, entries: &[Entry], commit: Index, round: u64) -> Message {
-        let prev_term = log.term(prev_index).expect("the leader holds all that its peers lack");
-        self.heartbeat_due = false;
-        self.sent_round = round;
-        self.sent_commit = self.sent_commit.max(commit.min(prev_index + entries.len() as u64));
-        let entries = entries.to_vec();
-        Message::Append(Append { prev_index, prev_term, entries, commit, round, matched: self.matched })
-    }
-}
-
 impl Raft {
     /// Makes heartbeats due, and steps down if a quorum has been silent for an election timeout (check-quorum).
     pub(super) fn tick_leader(&mut self) {
         let State::Leader(leader) = &mut self.state else { return };
-        let mut heard = 1;
+
         for peer in leader.peers.values_mut() {
             peer.silent = peer.silent.saturating_add(1);
-            // A recovering peer is no voter, so hearing from it says nothing about the quorum.
-            heard += usize::from(peer.learner.is_none() && peer.silent < self.options.election_ticks);
         }
-        if !self.config.is_quorum(heard) {
+        if !self.config.is_quorum(|id| id == self.id || leader.peers[&id].counts(self.options.election_ticks)) {
             probe!("a leader stepped down because its quorum is silent");
             return self.become_follower(self.term(), None);
         }
         leader.heartbeat_elapsed += 1;
         if leader.heartbeat_elapsed >= self.options.heartbeat_ticks {
-            leader.heartbeat_elapsed = 0;
-            leader.peers.values_mut().for_each(|peer| peer.heartbeat_due = true);
+            self.beat();
+        }
+    }
+
+    /// Makes heartbeats due, and looks after the members.
+    pub(super) fn beat(&mut self) {
+        let State::Leader(leader) = &mut self.state else { return };
+        leader.heartbeat_elapsed = 0;
+        leader.peers.values_mut().for_each(|peer| peer.heartbeat_due = true);
+        if self.log.members_index() > 0 {
+            self.continue_change();
+            self.dismiss_removed();
+            self.consider_transfer();
         }
     }
 
@@ -173,7 +87,7 @@ impl Raft {
             while peer.next <= log.last_index() && peer.may_send(self.options.max_inflight_entries) {
                 let (max_entries, max_bytes) = (self.options.max_entries_per_append, self.options.max_bytes_per_append);
                 let entries = log.batch(peer.next, max_entries, max_bytes);
-                send(peer.append(log, peer.next - 1, entries, commit, round));
+                send(Message::Append(peer.append(log, peer.next - 1, entries, commit, round)));
                 let last = peer.next - 1 + entries.len() as u64;
                 // While probing, `next` stays until the answer tells where the logs meet.
                 match &mut peer.flow {
@@ -182,12 +96,12 @@ impl Raft {
                 }
             }
             if peer.heartbeat_due {
-                send(peer.append(log, peer.next - 1, &[], commit, round));
+                send(Message::Append(peer.append(log, peer.next - 1, &[], commit, round)));
             } else if peer.sent_round < round {
                 // A round of reads needs any answer. An append behind everything sent would be rejected if earlier ones
                 // are only late, and make them look lost. So name a position that is known to match.
-                send(peer.append(log, peer.position(), &[], commit, round));
-            } else if peer.sent_commit < commit.min(peer.position()) {
+                send(Message::Append(peer.append(log, peer.position().max(log.base_index()), &[], commit, round)));
+            } else if peer.sent_commit < commit.min(peer.position()) && peer.position() >= log.base_index() {
                 let index = commit.min(peer.position());
                 let index_term = log.term(index).expect("the leader holds what is committed");
                 peer.sent_commit = index;
@@ -198,7 +112,7 @@ impl Raft {
 
     /// Follows the sender of an append or a commit message as the leader of this term. Returns false if it cannot be
     /// the leader, because the term has another one.
-    fn follow(&mut self, from: NodeId) -> bool {
+    pub(super) fn follow(&mut self, from: NodeId) -> bool {
         match self.state {
             State::Leader(_) => return false,
             State::Follower { leader: Some(leader) } if leader != from => return false,
@@ -210,7 +124,8 @@ impl Raft {
         true
     }
 
-    pub(super) fn step_append(&mut self, from: NodeId, append: Append) -> Result<(), Forgot> {
+    pub(super) fn step_append(&mut self, from: NodeId, mut append: Append) -> Result<(), Forgot> {
+        self.skip_compacted(&mut append);
         if !is_well_formed(&append, self.term()) || !self.follow(from) {
             return Ok(());
         }
@@ -250,6 +165,7 @@ impl Raft {
             for entry in entries.into_iter().skip(new) {
                 self.log.push(entry);
             }
+            self.adopt_members();
         }
         if last > prev_index && new.is_none() {
             probe!("an append brought nothing new");
@@ -305,6 +221,7 @@ impl Raft {
         peer.next = peer.next.max(peer.position() + 1);
         if advanced {
             self.advance_commit();
+            self.continue_change();
         }
     }
 
@@ -329,7 +246,14 @@ impl Raft {
             Flow::Probe { .. } => prev_index == peer.next - 1,
             Flow::Replicate => prev_index < peer.next,
         };
-        if current && prev_index > peer.position() {
+        let base = self.log.base_index();
+        if current && prev_index > peer.position() && prev_index <= base {
+            probe!("a peer lacks entries that the leader has dropped");
+            // Heartbeats probe the base until the peer has a snapshot.
+            (peer.next, peer.flow) = (base + 1, Flow::Probe { waiting: true });
+            let index_term = self.log.term(base).expect("the base has a term");
+            self.send(from, Message::Compacted { index: base, index_term });
+        } else if current && prev_index > peer.position() {
             // The logs can meet only where the terms are equal. If this log has entries of the conflicting term,
             // continue after the last one. If not, skip all that the peer has of that term.
             let shared = self.log.last_of_term(conflict_term, prev_index).filter(|_| conflict_term > 0);
@@ -337,7 +261,7 @@ impl Raft {
             if peer.flow == Flow::Replicate {
                 probe!("a lost append sent a peer back to probing");
             }
-            peer.next = next.clamp(peer.position() + 1, prev_index);
+            peer.next = next.clamp(peer.position().max(base) + 1, prev_index);
             peer.flow = Flow::Probe { waiting: false };
         }
     }
@@ -362,8 +286,8 @@ impl Raft {
     pub(super) fn advance_commit(&mut self) {
         let State::Leader(leader) = &self.state else { return };
         let own = self.log.persisted_index();
-        let matches = std::iter::once(own).chain(leader.peers.values().map(|peer| peer.matched));
-        let index = self.config.reached(&matches).min(own);
+        let matched = |id| if id == self.id { own } else { leader.peers[&id].matched };
+        let index = self.config.reached(matched).min(own);
         if index > self.known_commit() && self.log.term(index) != Some(self.term()) {
             probe!("an entry of an earlier term is on a majority and not committed");
         }
@@ -383,7 +307,7 @@ fn is_well_formed(append: &Append, term: Term) -> bool {
     let contiguous = entries.iter().all(|entry| {
         let follows = last.0.checked_add(1) == Some(entry.index) && entry.term >= last.1;
         last = (entry.index, entry.term);
-        follows
+        follows && !matches!(entry.payload, Payload::Base(_))
     });
     let terms = (prev_index == 0) == (prev_term == 0) && last.1 <= term && entries.first().is_none_or(|e| e.term > 0);
     contiguous && terms && matched <= prev_index

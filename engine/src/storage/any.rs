@@ -110,6 +110,12 @@ macro_rules! any_storage {
                 }
             }
 
+            fn is_volatile(&self) -> bool {
+                match self {
+                    $(Self::$Engine(store) => store.is_volatile(),)*
+                }
+            }
+
             fn flushing(&self) -> Option<Flushing> {
                 match self {
                     $(Self::$Engine(store) => store.flushing(),)*

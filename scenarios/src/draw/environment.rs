@@ -140,6 +140,7 @@ pub(super) fn engine(
         flush_every,
         cached_statements,
         locks: false,
+        log_margin: None,
     }
 }
 

@@ -14,6 +14,7 @@ mod region;
 use crate::faults;
 use crate::knobs::{self, Knobs};
 use crate::scenario::{FaultsMode, Mode, Scenario};
+use crate::storage::StorageOptions;
 use crate::streams::stream;
 use crate::workloads::WorkloadKind;
 use arbitrary::{Arbitrary, Unstructured};
@@ -99,6 +100,8 @@ impl Scenario {
 
         let plan = clients::Plan::draw(&mut region("workload").record(), &size, overrides.scenario);
         engine.locks = plan.workload.locks().unwrap_or(options.percent(30));
+        let (compacts, margin) = (options.percent(55), options.scale(128, 8 << 10));
+        engine.log_margin = (compacts && engine.storage != StorageOptions::Memory).then_some(margin);
         let clients = (1..=size.clients)
             .map(|id| plan.program(id, size.share(id), &mut Region::client(input, seed, id)))
             .collect();
@@ -160,7 +163,7 @@ pub(crate) struct Size {
 
 impl Size {
     fn draw(record: &mut Record<192>, overrides: &Overrides) -> Self {
-        let nodes = [5, 3, 4, 7, 2, 1][record.weighted(&[70, 18, 4, 4, 2, 2])];
+        let nodes = [5, 3, 4, 7, 9, 2, 1][record.weighted(&[70, 18, 4, 3, 1, 2, 2])];
         let clients = record.range(3, 10) as u32;
         let operations = record.range(160, 240) as usize;
         let horizon_us = record.range(4_000_000, 20_000_000);

@@ -10,6 +10,7 @@
 //! Write its file, for example starting from `pause.rs`. Declare the module here, and add it at the end of the list of
 //! `registry`. If the fault has an effect that no other fault has, [`World`] needs a method for it.
 
+mod bad_link;
 mod clock_jump;
 mod crash;
 mod crash_loop;
@@ -18,15 +19,19 @@ mod disk_errors;
 mod disk_full;
 mod disk_stall;
 mod fields;
+mod hand_over;
 mod latency_spike;
 mod lose_kind;
+mod members;
 mod older_image;
+mod outage;
 mod partition;
 mod pause;
 mod schedule;
 mod short_reigns;
 mod stutter;
 mod swizzle;
+mod upgrade;
 mod when;
 mod wipe;
 mod world;
@@ -144,7 +149,7 @@ macro_rules! define {
 
 registry! {
     crash pause partition disk_stall disk_errors latency_spike short_reigns swizzle lose_kind crash_loop clock_jump disk_full
-    damage wipe older_image stutter
+    damage wipe older_image stutter members hand_over outage upgrade bad_link
 }
 
 /// What differs between kinds of faults. `self` has the fields.

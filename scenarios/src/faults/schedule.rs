@@ -15,6 +15,9 @@ pub const FAULTS_HEADER: usize = 128;
 /// How many bytes each fault takes.
 pub const FAULT_RECORD: usize = 48;
 
+/// How many classes have their choices in the header. Stored corpora fix its size.
+const IN_HEADER: usize = 16;
+
 /// How seeds draw the faults of a file.
 pub(super) struct Class {
     /// How frequent these faults are, relative to the other classes.
@@ -23,6 +26,15 @@ pub(super) struct Class {
     pub(super) heavy: bool,
     /// Adds faults to the schedule.
     pub(super) draw: fn(&mut Draft<'_>),
+}
+
+impl Class {
+    /// Reads its choices even if the class is off, so that the others get the same bytes.
+    fn draw_weight(&self, record: &mut Record<FAULTS_HEADER>, mode: FaultsMode) -> u64 {
+        let on = class(record, mode) && (mode == FaultsMode::Full || !self.heavy);
+        let drawn = record.range(1, 4) * self.weight;
+        if on { drawn } else { 0 }
+    }
 }
 
 /// The choices from which a fault is drawn, and the schedule to which it is added.
@@ -43,22 +55,22 @@ pub(super) struct Draft<'a> {
 
 pub(crate) fn schedule(region: &mut Region<'_>, size: &Size, mode: FaultsMode) -> Vec<Fault> {
     let mut all: Record<FAULTS_HEADER> = region.record();
-    // Each class reads its choices even if it is off, so that the others get the same bytes.
-    let weights = CLASSES.map(|&Class { weight, heavy, .. }| {
-        let on = class(&mut all, mode) && (mode == FaultsMode::Full || !heavy);
-        let drawn = all.range(1, 4) * weight;
-        if on { drawn } else { 0 }
-    });
+    let (first, later) = CLASSES.split_at(IN_HEADER);
+    let mut weights: Vec<u64> = first.iter().map(|of| of.draw_weight(&mut all, mode)).collect();
     let count = match mode {
         FaultsMode::None => 0,
         FaultsMode::Light => all.range(1, 5),
         FaultsMode::Full => all.scale(4, 40),
     };
+
+    let longest_us = all.scale(500_000, 8_000_000);
+    let messages = all.scale(4, 16) as u32;
+    // Some runs have none of the later classes, so that crashes and partitions stay as frequent in them.
+    let (has_later, mut more) = (all.percent(60), all.more::<FAULTS_HEADER>());
+    weights.extend(later.iter().filter(|_| has_later).map(|of| of.draw_weight(&mut more, mode)));
     if weights.iter().all(|&weight| weight == 0) {
         return Vec::new();
     }
-    let longest_us = all.scale(500_000, 8_000_000);
-    let messages = all.scale(4, 16) as u32;
     let (mut faults, mut down) = (Vec::new(), Vec::new());
     if size.unsettled && mode == FaultsMode::Full {
         let kind = FaultKind::ShortReigns { for_us: size.horizon_us * 3 / 4, messages };

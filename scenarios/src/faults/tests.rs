@@ -125,6 +125,16 @@ impl World for Patient {
         self.later(down_us, Box::new(|_| {}));
     }
 
+    fn change_members(&self, _voters: &[u8], _observers: &[u8], _preferred: &[u8]) {}
+
+    fn hand_over(&self, _node: u8) {}
+
+    fn install(&self, _node: u8, _next_version: bool) {}
+
+    fn degrade(&self, _nodes: &[u8], _latency_us: u64, _bytes_per_second: u64, _corrupt_ppm: u32, for_us: u64) {
+        self.later(for_us, Box::new(|_| {}));
+    }
+
     fn save_image(&self, _node: u8) {}
 
     fn restore_image(&self, _node: u8, down_us: u64) {

@@ -67,4 +67,16 @@ pub trait World {
 
     /// Stops a node for a while, and restores the saved image of its disk. Without an image, nothing happens.
     fn restore_image(&self, node: u8, down_us: u64);
+
+    /// Asks each leader for these members, until the next call. `preferred` have a higher priority.
+    fn change_members(&self, voters: &[u8], observers: &[u8], preferred: &[u8]);
+
+    /// Asks the leader to hand over to this node, or to any other if the node itself leads.
+    fn hand_over(&self, node: u8);
+
+    /// Gives a node the program of the next version, or the present one, for its next start.
+    fn install(&self, node: u8, next_version: bool);
+
+    /// Makes the links between these nodes and all other nodes slow, and corrupts messages on them.
+    fn degrade(&self, nodes: &[u8], latency_us: u64, bytes_per_second: u64, corrupt_ppm: u32, for_us: u64);
 }

@@ -41,6 +41,11 @@ pub fn read(
         // entries of an earlier leader, until new ones replace them.
         gauges.push(gauge("uncommitted-entries", raft.last_index() - raft.commit_index(), 1));
     }
+    if let Some(margin) = options.log_margin.filter(|_| options.storage != StorageOptions::Memory) {
+        // A compaction must drop as much as it keeps. It also keeps a collection that is not applied yet.
+        let bytes = raft.persisted_entries().iter().map(|entry| entry.size() as u64).sum();
+        gauges.push(gauge("log-bytes", bytes, margin.saturating_add(64).saturating_mul(2)));
+    }
     if let Some(retention) = options.retention {
         // The leader moves the watermark once twice the retention has accumulated.
         let kept = store.applied() - store.watermark();

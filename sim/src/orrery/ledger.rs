@@ -152,7 +152,8 @@ fn transaction(command: &[u8]) -> Option<Transaction> {
             | Command::CommitLocked { client, transaction, .. }
             | Command::Resolve { client, transaction },
         ) => Some((client, transaction)),
-        Ok(Command::Collect { .. } | Command::Advance { .. } | Command::Sequence(_)) | Err(_) => None,
+        Ok(Command::Collect { .. } | Command::Advance { .. } | Command::Sequence(_) | Command::Upgrade { .. })
+        | Err(_) => None,
     }
 }
 
@@ -161,6 +162,8 @@ pub fn label(entry: &Entry) -> String {
     match &entry.payload {
         Payload::Empty => format!("the empty first entry of term {}", entry.term),
         Payload::Reinstate { node, .. } => format!("reinstatement of n{node}, which may vote again"),
+        Payload::Members(members) => format!("the configuration with {members}"),
+        Payload::Base(_) => "the base of a compacted log".to_string(),
         Payload::Command(command) => words(command),
     }
 }
@@ -179,6 +182,7 @@ fn words(command: &[u8]) -> String {
             format!("check whether c{client}.{transaction} has committed, which aborts it if not")
         }
         Ok(Command::Sequence(_)) => "reservation of values of a sequence".to_string(),
+        Ok(Command::Upgrade { version }) => format!("upgrade to version {version}"),
         Ok(Command::Advance { time }) => format!("the time {time}"),
         Ok(Command::Collect { watermark }) => format!("removal of versions older than {watermark}"),
         Err(_) => format!("a command of {} bytes that does not decode", command.len()),

@@ -78,7 +78,8 @@ impl System for Orrery {
 
     fn belongs_to(target: Target, path: &str) -> bool {
         // A B+ tree has logs of its own.
-        path == Self::path(target) || target == Target::Store && path.starts_with("store/log.")
+        path == Self::path(target)
+            || target == Target::Store && (path.starts_with("store/log.") || path == "raft/snapshot")
     }
 
     fn open(&self, id: u8, seed: u64, disk: &SimDisk) -> Result<OrreryNode, Death> {

@@ -4,10 +4,10 @@ use std::cell::Cell;
 use std::collections::BTreeSet;
 
 use checkers::Violation;
-use checkers::raft::HardState;
+use checkers::raft::{HardState, Voters};
 use engine::disk::ErrorKind;
 use engine::node::{self, Config, Decided, Error, GatewayOptions, Job, Ready};
-use engine::raft::{self, Entry, Payload};
+use engine::raft::{self, Entry, Members, Payload, Plan};
 use engine::sql::Locking;
 use engine::storage;
 use scenarios::{AnyStorage, EngineOptions, Scenario};
@@ -46,7 +46,10 @@ impl OrreryNode {
     pub fn open(scenario: &Scenario, id: u8, seed: u64, disk: &SimDisk) -> Result<Self, Death> {
         let storage = &scenario.engine.storage;
         let open = |freshness| storage.open(disk.clone(), "store", freshness);
-        let node = node::Node::open(config(scenario, id), disk.clone(), seed, open).map_err(death)?;
+        let mut node = node::Node::open(config(scenario, id), disk.clone(), seed, open).map_err(death)?;
+        if let Some(margin) = scenario.engine.log_margin {
+            node.limit_log(margin);
+        }
         Ok(Self {
             node,
             disk: disk.clone(),
@@ -97,6 +100,7 @@ fn death(error: Error) -> Death {
             _ => Death::DiskError(error.to_string()),
         },
         Error::Forgot(error) => Death::Forgot(error.to_string()),
+        Error::TooOld { .. } => Death::TooOld,
         error => Death::Corruption(error.to_string()),
     }
 }
@@ -107,8 +111,14 @@ fn content(entry: &Entry) -> (u64, u64) {
         Payload::Empty => 0,
         Payload::Command(command) => xxh3_64(command),
         Payload::Reinstate { node, nonce } => u64::from(*node) ^ nonce.get(),
+        other @ (Payload::Members(_) | Payload::Base(_)) => xxh3_64(format!("{other:?}").as_bytes()),
     };
     (entry.term, hash)
+}
+
+fn voters(members: &Members) -> Voters {
+    let sets = [&members.voters, &members.outgoing].into_iter().filter(|set| !set.is_empty());
+    sets.map(|set| set.iter().map(|&id| usize::from(id)).collect()).collect()
 }
 
 impl Node for OrreryNode {
@@ -189,6 +199,48 @@ impl Node for OrreryNode {
             goes_on
         });
         done.into_iter().try_for_each(|done| self.node.step(node::Input::Done(Box::new(done)))).map_err(death)
+    }
+
+    fn change_members(&mut self, plan: &Plan) {
+        if self.node.raft().members().plan != *plan
+            && let Err(refused) = self.node.change_members(plan.clone())
+        {
+            assert_ne!(refused, raft::Refused::InvalidPlan);
+        }
+    }
+
+    fn hand_over(&mut self, to: Option<u8>) {
+        if let Err(refused) = self.node.transfer_leadership(to) {
+            tracing::info!(%refused, "the leader stays");
+        }
+    }
+
+    fn support_next_version(&mut self) {
+        self.node.support_next_version();
+    }
+
+    fn is_upgraded(&self) -> bool {
+        self.node.machine().version() == node::NEXT_VERSION
+    }
+
+    fn base(&self) -> (u64, u64) {
+        let raft = self.node.raft();
+        (raft.base_index(), raft.term_at(raft.base_index()).expect("the base has a term"))
+    }
+
+    fn lacks_state(&self) -> bool {
+        self.node.raft().lacks_state()
+    }
+
+    fn voters(&self) -> Voters {
+        voters(self.node.raft().members())
+    }
+
+    fn configurations(&self, first: u64, last: u64) -> impl Iterator<Item = (u64, u64, Voters)> {
+        self.node.raft().entries(first, last).iter().filter_map(|entry| match &entry.payload {
+            Payload::Members(members) => Some((entry.index, entry.term, voters(members))),
+            _ => None,
+        })
     }
 
     fn status(&self) -> Status {

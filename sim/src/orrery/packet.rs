@@ -28,6 +28,8 @@ impl Packet {
             Self::Peer(Message::Raft(envelope)) => MessageKind::from(&envelope.message),
             Self::Peer(Message::Propose { .. }) => MessageKind::Propose,
             Self::Peer(Message::Locks(_)) => MessageKind::Locks,
+            Self::Peer(Message::Version { .. }) => MessageKind::Version,
+            Self::Peer(Message::Snapshot(_)) => MessageKind::Snapshot,
             Self::Request(_) => MessageKind::Request,
             Self::Reply(_) => MessageKind::Reply,
         }
@@ -62,6 +64,8 @@ impl Packet {
             }
             Self::Peer(Message::Propose { command, .. }) => xxhash_rust::xxh3::xxh3_64(command),
             Self::Peer(Message::Locks(message)) => message.fingerprint(),
+            Self::Peer(Message::Version { version, .. }) => u64::from(*version),
+            Self::Peer(Message::Snapshot(message)) => message.transfer ^ message.number,
             Self::Request(request) => request.client << 32 ^ request.request,
             Self::Reply(reply) => reply.client << 32 ^ reply.request,
         }
@@ -71,10 +75,14 @@ impl Packet {
     pub fn text(&self, ledger: &mut Ledger, rules: &Rules) -> String {
         match self {
             Self::Peer(Message::Raft(envelope)) => match &envelope.message {
-                raft::Message::PreVote { last_index, last_term } | raft::Message::Vote { last_index, last_term } => {
+                raft::Message::PreVote { last_index, last_term }
+                | raft::Message::Vote { last_index, last_term }
+                | raft::Message::SuccessorVote { last_index, last_term } => {
                     format!("my log ends at {last_index} of term {last_term}")
                 }
-                raft::Message::Append(raft::Append { prev_index, prev_term, entries, commit, round, .. }) => {
+                raft::Message::Compacted { index, .. } => format!("my log begins after {index}"),
+                raft::Message::Append(append) | raft::Message::HandOver(append) => {
+                    let raft::Append { prev_index, prev_term, entries, commit, round, .. } = append;
                     let entries = if entries.is_empty() { "no entries".to_string() } else { ledger.entries(entries) };
                     format!("{entries}; after {prev_index} of term {prev_term}, commit {commit}, round {round}")
                 }
@@ -96,6 +104,8 @@ impl Packet {
             },
             Self::Peer(Message::Propose { command, .. }) => ledger.proposal(command),
             Self::Peer(Message::Locks(message)) => message.to_string(),
+            Self::Peer(Message::Version { version, .. }) => format!("supports version {version}"),
+            Self::Peer(Message::Snapshot(message)) => message.to_string(),
             Self::Request(request) => ledger.request(request),
             Self::Reply(reply) => ledger.reply(reply),
         }
@@ -117,6 +127,15 @@ impl system::Packet for Packet {
 
     fn report(&self, monitor: &mut Monitor, has_written: bool, quorum: usize) -> Result<(), Violation> {
         Self::report(self, monitor, has_written, quorum)
+    }
+
+    fn encode(&self) -> Vec<u8> {
+        let Self::Peer(message) = self else { unreachable!("{self:?} is sent between nodes") };
+        message.encode().expect("a message encodes")
+    }
+
+    fn decode(bytes: &[u8]) -> Option<Self> {
+        Message::decode(bytes).ok().map(Self::Peer)
     }
 
     fn request(&self) -> Option<VoteRequest> {

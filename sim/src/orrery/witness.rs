@@ -1,9 +1,11 @@
 //! Explains filmed runs of Orrery. The [`Ledger`] puts packets and log entries into words, and the [`Audit`] compares
 //! each step of each node with the rules that the engine relies on.
 
+use std::borrow::Cow;
+
 use engine::node::protocol::Message;
 use engine::node::{Decided, Repair};
-use engine::raft::{self, Envelope, Raft, Role};
+use engine::raft::{self, Entry, Envelope, Index, Payload, Raft, Role};
 use engine::storage::Storage as _;
 
 use super::audit::{Audit, Mistake, Ruling, keeper, places};
@@ -18,10 +20,41 @@ use crate::universe::{Slot, now_ns};
 pub struct OrreryWitness {
     ledger: Ledger,
     audit: Audit,
+    committed: Committed,
     /// By node id: whether a part of the log was not durable when the node recovered.
     unsafe_since_start: Vec<bool>,
     /// By node id: whether the node has ever made a promise that its disk could forget.
     promised_too_much: Vec<bool>,
+}
+
+/// The committed entries from the first one on, because nodes drop them.
+#[derive(Default)]
+struct Committed(Vec<Entry>);
+
+impl Committed {
+    fn follow(&mut self, raft: &Raft) {
+        let known = self.0.len() as Index;
+        if known >= raft.base_index() {
+            self.0.extend_from_slice(raft.entries(known + 1, raft.commit_index()));
+        }
+    }
+
+    /// The log of a node up to an index, as if it was never compacted.
+    fn log<'a>(&self, raft: &'a Raft, last: Index) -> Cow<'a, [Entry]> {
+        match raft.base_index() {
+            0 => raft.entries(1, last).into(),
+            base => self.0.iter().take(base.min(last) as usize).chain(raft.entries(base + 1, last)).cloned().collect(),
+        }
+    }
+}
+
+impl Audit {
+    fn note_members(&mut self, entries: &[Entry]) {
+        if entries.iter().any(|entry| matches!(entry.payload, Payload::Members(_))) {
+            self.rules.stop_counting();
+            self.elections.stop_counting();
+        }
+    }
 }
 
 /// A mistake as an event of the film.
@@ -34,6 +67,7 @@ impl Witness<Orrery> for OrreryWitness {
         let places = usize::from(nodes) + 1;
         Self {
             ledger: Ledger::default(),
+            committed: Committed::default(),
             audit: Audit::new(nodes),
             unsafe_since_start: vec![false; places],
             promised_too_much: vec![false; places],
@@ -47,10 +81,11 @@ impl Witness<Orrery> for OrreryWitness {
     fn opened(&mut self, OrreryNode { node, .. }: &OrreryNode, slot: &Slot<Packet>) -> Vec<What> {
         let (id, raft) = (node.id(), node.raft());
         self.unsafe_since_start[usize::from(id)] = !slot.disk.is_durable(LOG);
-        self.audit.rules.starts(id, raft.entries(1, raft.last_index()));
+        self.audit.rules.starts(id, &self.committed.log(raft, raft.last_index()));
+        self.audit.note_members(raft.persisted_entries());
         let (store, replica) = (node.machine().store(), &self.audit.replica);
         let store = &*store;
-        let is_known = replica.has_followed(raft.entries(1, store.applied()));
+        let is_known = !raft.lacks_state() && replica.has_followed(&self.committed.log(raft, store.applied()));
         let check = || replica.check_all(store, store.applied(), places::RECOVER_STORE);
         let mistake = slot.observe(|| if is_known { store.storage().unnoticed(check) } else { None });
         let mut films: Vec<What> = mistake.into_iter().map(film).collect();
@@ -82,9 +117,14 @@ impl Witness<Orrery> for OrreryWitness {
         let (id, raft) = (node.id(), node.raft());
         let audit = &mut self.audit;
         let mut films = Vec::new();
+        self.committed.follow(raft);
+        if raft.lacks_state() {
+            audit.rules.stores(id, &self.committed.log(raft, raft.last_index()));
+        }
         if let Some((first, last)) = ready.persisted {
+            audit.note_members(raft.entries(first, last));
             // The entry before the first new one is the only older one that the ledger needs.
-            let mut before = if first > 1 { raft.entries(first - 1, first - 1)[0].term } else { 0 };
+            let mut before = raft.term_at(first - 1).expect("new entries follow the base");
             for entry in raft.entries(first, last) {
                 if let Some(text) = self.ledger.learn(entry, before) {
                     films.push(What::Entry { index: entry.index, term: entry.term, text });
@@ -119,9 +159,12 @@ impl Witness<Orrery> for OrreryWitness {
         let store = node.machine().store();
         let store = &*store;
         films.extend(audit.compactions.observes(id, &store.storage().status()).map(film));
+        if raft.lacks_state() {
+            return films;
+        }
         films.extend(audit.times.observes(id, store.applied(), store.time()).map(film));
         // The answers of this turn can rest on entries that were applied in it.
-        audit.replica.follow(raft.entries(1, store.applied()));
+        audit.replica.follow(&self.committed.log(raft, store.applied()));
         for (_, packet) in &output.packets {
             let Packet::Reply(reply) = packet else { continue };
             let name = self.ledger.transactions(&[(reply.client, reply.request)]);
@@ -153,7 +196,7 @@ impl Witness<Orrery> for OrreryWitness {
         let store = &*store;
         let mut films = Vec::new();
         for (index, decided) in &ready.applied {
-            let log = node.raft().entries(1, *index);
+            let log = &*self.committed.log(node.raft(), *index);
             let Some(entry) = log.last() else { continue };
             replica.follow(log);
             let Ruling { text: ruling, wrong } = replica.rule(log, decided.as_ref());
@@ -169,7 +212,7 @@ impl Witness<Orrery> for OrreryWitness {
             // A collection of old versions can damage any key. After a commit, only its own keys are compared, because
             // that is cheaper.
             let check = || {
-                if !replica.has_followed(log) {
+                if node.raft().lacks_state() || !replica.has_followed(log) {
                     None
                 } else if replica.collects(*index) {
                     replica.check_collection(store, *index)

@@ -8,12 +8,15 @@
 //!   damage to the end of the log, which looks like a torn write. It makes the node forget promises without knowing it.
 //!   If these promises counted, no protocol could keep the data safe.
 //!
+//! With compaction, a store counts like a log. After membership changes, the rules hold for each set of voters so far.
+//!
 //! A blocked fault is counted and has no effect.
 
 use engine::disk::READ_TRIES;
 use scenarios::{Damage, Mode, Target};
 
 use super::Universe;
+use super::operator::is_majority;
 use super::record::Occurrence;
 use super::system::{Repair, System};
 
@@ -33,8 +36,9 @@ impl<S: System> Universe<S> {
             Damage::LoseSector => false,
             Damage::Misdirect => true,
         };
-        // A damaged store needs no permission, because the node can build it again from the log.
-        if file == Target::Log && !(self.may_destroy(node) && (!silent || self.may_forget(node))) {
+        // Without compaction, a damaged store needs no permission, because the node can build it again from the log.
+        let is_needed = file == Target::Log || self.scenario.engine.log_margin.is_some();
+        if is_needed && !self.may_destroy(node) || file == Target::Log && silent && !self.may_forget(node) {
             return self.hold_back(node);
         }
         let done = match damage {
@@ -50,6 +54,7 @@ impl<S: System> Universe<S> {
                 engine::probe!("damage to a log that its node cannot miss");
             }
         }
+        slot.rotten_store.set(slot.rotten_store.get() || is_needed && file == Target::Store);
         slot.hurt.set(true);
         let name = match (damage, file) {
             (Damage::Rot, Target::Log) => "log rotten",
@@ -88,6 +93,8 @@ impl<S: System> Universe<S> {
         }
         self.crash(node, true);
         if slot.disk.restore_image() {
+            // The image may have a store that was damaged and repaired since.
+            slot.rotten_store.set(slot.hurt.get() && self.scenario.engine.log_margin.is_some());
             slot.rotten.set(true);
             slot.silent.set(true);
             slot.hurt.set(true);
@@ -100,18 +107,21 @@ impl<S: System> Universe<S> {
 
     /// Whether a disk may be damaged in a way that its node notices.
     fn may_destroy(&self, node: u8) -> bool {
-        let good = (1..=self.scenario.nodes).filter(|&other| other != node && !self.node(other).is_damaged()).count();
+        let is_good = |other| other != node && !self.node(other).is_damaged();
         // A run in which hardly anything was written would test nothing.
         let written = self.monitor.borrow().highest_committed();
         let worth_it = self.filled.get().is_some_and(|filled| written >= filled + WRITTEN);
-        self.scenario.mode == Mode::Unrestricted && worth_it || good >= self.quorum()
+        self.scenario.mode == Mode::Unrestricted && worth_it
+            || self.operator.voters.borrow().iter().all(|voters| is_majority(voters, is_good))
     }
 
     /// Whether a node may lose persisted data without noticing, because it is dispensable.
     fn may_forget(&self, node: u8) -> bool {
-        let others = (1..=self.scenario.nodes).filter(|&other| other != node && !self.node(other).is_damaged());
-        let others: Vec<usize> = others.map(usize::from).collect();
-        self.monitor.borrow().is_dispensable(usize::from(node), &others, self.quorum())
+        self.operator.voters.borrow().iter().all(|voters| {
+            let others = voters.iter().copied().filter(|&other| other != node && !self.node(other).is_damaged());
+            let others: Vec<usize> = others.map(usize::from).collect();
+            self.monitor.borrow().is_dispensable(usize::from(node), &others, voters.len() / 2 + 1)
+        })
     }
 
     /// A node has recovered from its disk, so it has now lost what the damage took from it. Returns whether it may have
@@ -125,6 +135,10 @@ impl<S: System> Universe<S> {
         let silent = slot.silent.replace(false) || again;
         slot.repeats.set(silent && recovering);
         slot.recovering.set(recovering);
+        if *repair != Repair::Nothing && self.scenario.engine.log_margin.is_some() {
+            slot.rotten_store.set(false);
+            slot.stateless.set(true);
+        }
         match repair {
             Repair::LogLost => {
                 // The saved image does not know of this loss.
@@ -133,10 +147,7 @@ impl<S: System> Universe<S> {
             }
             Repair::StoreRebuilt(damage) => {
                 self.count("store rebuilt");
-                // A store must recover from crashes by itself. In an embedded database, no other log would repair it.
-                if !self.explains_damage(node) && slot.disk.counters().eio_reads < u64::from(READ_TRIES) {
-                    self.report("durability", "corruption", damage.clone(), Vec::new(), Some(node));
-                }
+                self.check_lost_store(node, damage);
             }
             Repair::Nothing => {}
         }
@@ -150,6 +161,13 @@ impl<S: System> Universe<S> {
         silent
     }
 
+    /// A store must recover from crashes by itself. In an embedded database, no other log would repair it.
+    pub(super) fn check_lost_store(&self, node: u8, damage: &str) {
+        if !self.explains_damage(node) && self.node(node).disk.counters().eio_reads < u64::from(READ_TRIES) {
+            self.report("durability", "corruption", damage.to_owned(), Vec::new(), Some(node));
+        }
+    }
+
     /// Whether a fault explains that a node finds durable data damaged. If not, the engine has damaged them.
     pub fn explains_damage(&self, node: u8) -> bool {
         let slot = self.node(node);
@@ -161,7 +179,7 @@ impl<S: System> Universe<S> {
         usize::from(self.scenario.nodes) / 2 + 1
     }
 
-    fn hold_back(&self, node: u8) {
+    pub(super) fn hold_back(&self, node: u8) {
         engine::probe!("the atlas held a fault back");
         self.record(&Occurrence::HeldBack { node });
     }

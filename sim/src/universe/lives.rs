@@ -25,12 +25,15 @@ pub enum Death {
     Corruption(String),
     /// The engine found that it had lost something that it had promised.
     Forgot(String),
+    /// The cluster has a later version than the program.
+    TooOld,
 }
 
 impl fmt::Display for Death {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::PowerLoss => f.write_str("the machine lost power in the middle of a step"),
+            Self::TooOld => f.write_str("its program is too old for the cluster"),
             Self::DiskError(error) => write!(f, "the disk failed: {error}"),
             Self::Corruption(error) => write!(f, "durable data are damaged: {error}"),
             Self::Forgot(error) => write!(f, "it lost what it had promised to keep: {error}"),
@@ -60,6 +63,10 @@ pub struct Slot<P> {
     pub(super) paused: Cell<bool>,
     /// Whether its log was damaged after the node last recovered.
     pub(super) rotten: Cell<bool>,
+    /// With compaction: whether its store has damage that the node has not found yet.
+    pub(super) rotten_store: Cell<bool>,
+    /// Whether it has given up its store, and waits for a snapshot.
+    pub(super) stateless: Cell<bool>,
     /// Whether the node may fail to notice that damage.
     pub(super) silent: Cell<bool>,
     /// Whether it has lost its log, and must not vote until it is reinstated.
@@ -114,6 +121,8 @@ impl<P> Slot<P> {
             up: Cell::new(false),
             paused: Cell::new(false),
             rotten: Cell::new(false),
+            rotten_store: Cell::new(false),
+            stateless: Cell::new(false),
             silent: Cell::new(false),
             repeats: Cell::new(false),
             recovering: Cell::new(false),
@@ -141,9 +150,13 @@ impl<P> Slot<P> {
         if self.hurt.get() { None } else { self.disk.unseen(look) }
     }
 
-    /// Whether its log may lack something that it had: from the damage until the node has everything again.
+    /// Whether its disk may lack something that it had: from the damage until the node has everything again.
     pub(super) fn is_damaged(&self) -> bool {
-        self.rotten.get() || self.recovering.get() || self.forgotten.get() > 0
+        self.rotten.get()
+            || self.recovering.get()
+            || self.forgotten.get() > 0
+            || self.rotten_store.get()
+            || self.stateless.get()
     }
 }
 
@@ -175,6 +188,7 @@ impl<S: System> Universe<S> {
         let cause = match death {
             Death::PowerLoss => "crash mid-step",
             Death::DiskError(_) => "stop on disk error",
+            Death::TooOld => "stop on old version",
             Death::Corruption(_) | Death::Forgot(_) => "stop on damage",
         };
         self.record(&Occurrence::Stops { node: id, cause, why: death.to_string() });
@@ -185,6 +199,11 @@ impl<S: System> Universe<S> {
                 engine::probe!("the power went between two disk operations of a step");
                 // The disk already knows of the power loss, because that is what ended the process. The power comes
                 // back after a while, unless a fault of the scenario restarts the node earlier.
+                self.plan_restart(id);
+            }
+            Death::TooOld => {
+                slot.disk.process_crash();
+                self.replace_program(id);
                 self.plan_restart(id);
             }
             Death::DiskError(_) => {

@@ -8,8 +8,10 @@ mod account;
 mod camera;
 mod damage;
 mod episode;
+mod links;
 mod lives;
 mod observe;
+mod operator;
 mod pace;
 mod phases;
 mod process;
@@ -45,6 +47,7 @@ use crate::run::story::Moment;
 use crate::run::verdict::Finding;
 use camera::Camera;
 use episode::Episodes;
+use operator::Operator;
 use record::Occurrence;
 use reigns::Reigns;
 use schedule::Timeline;
@@ -85,6 +88,8 @@ pub struct Universe<S: System> {
     triggers: Triggers,
     episodes: Episodes,
     reigns: Reigns,
+    operator: Operator,
+    bad_links: RefCell<Vec<links::BadLinks>>,
     /// The terms that had a leader.
     leaders: RefCell<BTreeSet<u64>>,
     /// Starts, stops, pauses and elections, in order.
@@ -164,6 +169,8 @@ impl<S: System> Universe<S> {
             // Each part has its own random stream, so a change to one leaves the choices of the others unchanged.
             episodes: Episodes::new(stream(seed, "episodes", 0).next_u64()),
             reigns: Reigns::new(stream(seed, "reigns", 0).next_u64()),
+            operator: Operator::new(scenario.nodes),
+            bad_links: RefCell::default(),
             leaders: RefCell::default(),
             story: RefCell::default(),
             troubles: RefCell::default(),

@@ -40,7 +40,14 @@ impl<S: System> Universe<S> {
         self.film_opened(id, node);
         let status = node.status();
         let mut monitor = self.monitor.borrow_mut();
-        let mut result = monitor.restarted(usize::from(id), node.log(1, status.last));
+        let mut result = monitor.restarted_from(usize::from(id), node.base(), node.log(node.base().0 + 1, status.last));
+        for (index, term, voters) in node.configurations(node.base().0 + 1, status.last) {
+            monitor.configuration(index, term, voters);
+        }
+        if !silent && self.scenario.engine.log_margin.is_some() && status.applied > monitor.highest_committed() {
+            // A leader has crashed in the turn of this commit. Its snapshot can pass the commit on.
+            result = result.and_then(|()| monitor.committed(usize::from(id), status.applied));
+        }
         if silent {
             // An image can be from the middle of an earlier recovery. The entry that ended that recovery makes the node a
             // voter again, although it lacks later entries. Such a node is dispensable, see `damage`.
@@ -62,13 +69,17 @@ impl<S: System> Universe<S> {
     /// ones.
     pub fn observe_write(&self, id: u8, node: &S::Node) {
         self.film_write(id, node);
+        if let Some(first) = node.unpersisted() {
+            self.monitor.borrow_mut().overwriting(usize::from(id), first);
+        }
+        if node.lacks_state() {
+            let result = self.monitor.borrow_mut().restores(usize::from(id), node.base(), node.status().last);
+            self.judge(result, id);
+        }
         if self.node(id).recovering.get() && !node.status().recovering {
             self.node(id).repeats.set(false);
             let result = self.monitor.borrow_mut().reinstated(usize::from(id));
             self.judge(result, id);
-        }
-        if let Some(first) = node.unpersisted() {
-            self.monitor.borrow_mut().overwriting(usize::from(id), first);
         }
     }
 
@@ -89,13 +100,16 @@ impl<S: System> Universe<S> {
                 .and_then(|()| monitor.persisted(usize::from(id), last));
             drop(monitor);
             self.judge(result, id);
+            if self.operator.has_plan() {
+                self.observe_members(id, node, &status, (first, last));
+            }
             // The log is as long as before the possible loss, so nothing is missing any more.
             if last >= slot.forgotten.get() {
                 slot.forgotten.set(0);
             }
         }
         self.observe_status(id, &status);
-        self.observe_packets(id, &status, output);
+        self.observe_packets(id, &status, output, output.persisted.is_some() || node.lacks_state());
         self.judge(node.check(), id);
         if let Some(&(last, _)) = output.applied.last() {
             let mut monitor = self.monitor.borrow_mut();
@@ -110,12 +124,21 @@ impl<S: System> Universe<S> {
             self.judge(result, id);
             self.record(&Occurrence::Applies { node: id, last, decided: together });
             slot.applied.set(last);
-            if self.timed {
+            if self.timed && !node.lacks_state() {
                 self.stamps.borrow_mut().push(Stamp { position: last, time: node.time() });
             }
             self.film_applied(id, node, output);
             self.happened(|when| matches!(when, When::Applied { node, index } if node == id && index <= last));
         }
+        if node.lacks_state() {
+            if let Repair::StoreRebuilt(damage) = node.repair() {
+                slot.stateless.set(true);
+                self.check_lost_store(id, &damage);
+            }
+            let result = self.monitor.borrow_mut().restored(usize::from(id), node.base().0, status.last);
+            return self.judge(result, id);
+        }
+        slot.stateless.set(false);
         if let Some(index) = slot.asked.take() {
             slot.contents.replace(node.contents(index).unwrap_or_else(|error| vec![error]));
         }
@@ -127,10 +150,31 @@ impl<S: System> Universe<S> {
         }
         if let Some(clients) = slot.measured.take() {
             match node.gauges(clients) {
-                Ok(gauges) => *slot.gauges.borrow_mut() = Some(gauges),
+                Ok(mut gauges) => {
+                    gauges.extend(self.operator_gauges(node));
+                    slot.gauges.replace(Some(gauges));
+                }
                 Err(error) => self.stop_unreadable(id, &error),
             }
         }
+    }
+
+    /// Tells the monitor about the configurations among the entries that a node has stored.
+    fn observe_members(&self, id: u8, node: &S::Node, status: &Status, (first, last): (u64, u64)) {
+        let (mut monitor, mut result) = (self.monitor.borrow_mut(), Ok(()));
+        for (index, term, voters) in node.configurations(first, last) {
+            let mut joint = self.operator.joint.borrow_mut();
+            if voters.len() > 1 && joint.insert(index) && joint.len() == 2 {
+                engine::probe!("the voters have changed more than once");
+            }
+            monitor.configuration(index, term, voters);
+            if status.role == Role::Leader && status.term == term {
+                result = result.and_then(|()| monitor.reconfigured(usize::from(id), index, status.commit));
+            }
+        }
+        result = result.and_then(|()| monitor.counts_voters(usize::from(id), &node.voters()));
+        drop(monitor);
+        self.judge(result, id);
     }
 
     /// The store has found damage and refuses all further work, so the process must start again.
@@ -143,8 +187,7 @@ impl<S: System> Universe<S> {
     }
 
     /// Tells the monitor what a node is about to send.
-    fn observe_packets(&self, id: u8, status: &Status, output: &Output<S::Packet>) {
-        let has_written = output.persisted.is_some();
+    fn observe_packets(&self, id: u8, status: &Status, output: &Output<S::Packet>, has_written: bool) {
         // An answer to a heartbeat promises nothing new.
         let promises = |kind| match kind {
             MessageKind::Vote | MessageKind::VoteGranted => true,

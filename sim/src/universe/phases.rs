@@ -14,6 +14,7 @@ use madsim::runtime::Runtime;
 use scenarios::{Fate, FinalRead, Mode, Recorder, Scenario, Setup, SetupError, run_client, run_final, run_setup};
 
 use super::camera::Camera;
+use super::operator::is_majority;
 use super::pace::Timed;
 use super::record::Occurrence;
 use super::standstill::{Standing, describe};
@@ -249,16 +250,19 @@ impl<S: System> Universe<S> {
         self.record(&Occurrence::Peace);
         let core = self.core();
         self.heal_everything(&core);
+        self.recall_members();
     }
 
     /// The nodes that run at the end: those that the scenario names. If fewer than a quorum of them have undamaged
     /// logs, other undamaged nodes join them.
     fn core(&self) -> BTreeSet<u8> {
         let mut core = self.scenario.core.clone();
-        let good = |core: &BTreeSet<u8>| core.iter().filter(|&&id| !self.node(id).is_damaged()).count();
-        for id in 1..=self.scenario.nodes {
-            if good(&core) < self.quorum() && !self.node(id).is_damaged() {
-                core.insert(id);
+        for voters in &*self.operator.voters.borrow() {
+            for &id in voters {
+                let has_quorum = is_majority(voters, |id| core.contains(&id) && !self.node(id).is_damaged());
+                if !has_quorum && !self.node(id).is_damaged() {
+                    core.insert(id);
+                }
             }
         }
         core

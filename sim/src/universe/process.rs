@@ -25,6 +25,9 @@ async fn run<S: System>(universe: &Rc<Universe<S>>, id: u8, life: u32) -> Result
     universe.film_probes(None);
     universe.acting.set(Some(id));
     let mut node = universe.system.open(id, seed, &disk)?;
+    if universe.operator.has_upgraded(id) {
+        node.support_next_version();
+    }
     universe.film_probes(Some(id));
     if let Some(time) = universe.time_of(id) {
         node.tell_time(time);
@@ -71,6 +74,9 @@ fn take_input<S: System>(universe: &Universe<S>, id: u8, node: &mut S::Node) -> 
     let Some(input) = universe.node(id).inbox.borrow_mut().pop_front() else { return Ok(false) };
     if let (Input::Tick, Some(time)) = (&input, universe.time_of(id)) {
         node.tell_time(time);
+    }
+    if matches!(input, Input::Tick) {
+        universe.operate(id, node);
     }
     universe.observe_input(id, node, &input);
     node.step(input)?;

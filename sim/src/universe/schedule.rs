@@ -81,6 +81,7 @@ impl<S: System> Universe<S> {
         self.disarm();
         self.film_peace(false);
         self.end_losing();
+        self.bad_links.take();
         self.end_short_reigns();
         self.network.borrow_mut().set_faults_enabled(false);
         for id in 1..=self.scenario.nodes {

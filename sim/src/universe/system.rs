@@ -8,7 +8,8 @@ use std::fmt;
 use std::rc::Rc;
 
 use checkers::Violation;
-use checkers::raft::{self, HardState, Monitor};
+use checkers::raft::{self, HardState, Monitor, Voters};
+use engine::raft::Plan;
 use scenarios::{Client, MessageKind, Scenario, Target};
 
 use super::{Death, Slot, Universe};
@@ -72,6 +73,12 @@ pub trait Packet: Clone + fmt::Debug + 'static {
     /// Tells the monitor what the packet says, before it is sent. `has_written` says whether the sender has changed its
     /// log in the same turn. `quorum` is the number of nodes that can elect a leader.
     fn report(&self, monitor: &mut Monitor, has_written: bool, quorum: usize) -> Result<(), Violation>;
+
+    /// The bytes of a packet between two nodes.
+    fn encode(&self) -> Vec<u8>;
+
+    /// `None` if the receiver drops these bytes.
+    fn decode(bytes: &[u8]) -> Option<Self>;
 
     /// The request for a vote that the packet is, if it is one.
     fn request(&self) -> Option<raft::VoteRequest>;
@@ -140,7 +147,30 @@ pub trait Node {
     /// of those that are over.
     fn work(&mut self, now_ns: u64) -> Result<(), Death>;
 
+    /// Begins a change of the members, if the node leads, can begin one, and has another plan.
+    fn change_members(&mut self, plan: &Plan);
+
+    /// Begins a leadership transfer, if that is possible.
+    fn hand_over(&mut self, to: Option<u8>);
+
+    /// Makes this process one of the next version.
+    fn support_next_version(&mut self);
+
+    /// Whether the cluster has the next version.
+    fn is_upgraded(&self) -> bool;
+
     fn status(&self) -> Status;
+
+    /// The index and the term of the entry before the first one of the log.
+    fn base(&self) -> (u64, u64);
+
+    /// Whether the applied state is behind the base, so that the node needs or installs a snapshot.
+    fn lacks_state(&self) -> bool;
+
+    fn voters(&self) -> Voters;
+
+    /// The configurations among the log entries from `first` to `last`, each with its index and its term.
+    fn configurations(&self, first: u64, last: u64) -> impl Iterator<Item = (u64, u64, Voters)>;
 
     /// The time of the last commit that was applied, in milliseconds since 1970. Called only if the workload needs
     /// times.

@@ -27,17 +27,14 @@ impl<P> Default for Mailbox<P> {
 }
 
 impl<S: System> Universe<S> {
-    pub fn send(&self, from: Address, to: Address, packet: S::Packet) {
+    pub fn send(&self, from: Address, to: Address, mut packet: S::Packet) {
         let (kind, term, fingerprint) = (packet.kind(), packet.term(), packet.fingerprint());
         // Described first, because the network takes the packet.
         let text = self.packet_words(from, &packet);
         let mut network = self.network.borrow_mut();
         let before = network.next_due();
-        let sent = if self.loses(from, to, kind) {
-            Sent::Lost
-        } else {
-            network.send(tasks::now_ns(), from, to, kind as u8, packet)
-        };
+        let departure = if self.loses(from, to, kind) { None } else { self.departure_ns(from, to, &mut packet) };
+        let sent = departure.map_or(Sent::Lost, |ns| network.send(ns, from, to, kind as u8, packet));
         // The delivering task sleeps until the next arrival, so it must know if that has changed.
         if network.next_due() != before {
             self.sent.notify();

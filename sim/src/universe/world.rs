@@ -2,6 +2,7 @@
 
 use scenarios::{Damage, Later, MessageKind, Target, World};
 
+use super::links::BadLinks;
 use super::system::System;
 use super::{Universe, tasks, translate};
 
@@ -94,6 +95,33 @@ impl<S: System> World for Universe<S> {
 
     fn wipe(&self, node: u8, down_us: u64) {
         Self::wipe(self, node, tasks::now_ns() + down_us * 1_000);
+    }
+
+    fn change_members(&self, voters: &[u8], observers: &[u8], preferred: &[u8]) {
+        self.plan_members(voters, observers, preferred);
+    }
+
+    fn hand_over(&self, node: u8) {
+        self.operator.hands_over.set(Some(node));
+    }
+
+    fn install(&self, node: u8, next_version: bool) {
+        self.operator.programs.borrow_mut().entry(node).and_modify(|is_new| *is_new = false);
+        if next_version {
+            self.operator.programs.borrow_mut().insert(node, true);
+        }
+    }
+
+    fn degrade(&self, nodes: &[u8], latency_us: u64, bytes_per_second: u64, corrupt_ppm: u32, for_us: u64) {
+        let (nodes, until_ns, busy_ns) = (nodes.to_vec(), tasks::now_ns() + for_us * 1_000, [].into());
+        self.bad_links.borrow_mut().push(BadLinks {
+            nodes,
+            latency_us,
+            bytes_per_second,
+            corrupt_ppm,
+            until_ns,
+            busy_ns,
+        });
     }
 
     fn save_image(&self, node: u8) {

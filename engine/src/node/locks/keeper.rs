@@ -99,12 +99,12 @@ impl Keeper {
                     }
                     self.pass_answers();
                 }
-                // Every replica must be able to decode the log.
+
                 Call::Propose(command)
                     if from != to
-                        && let Err(error) = Command::decode(&command) =>
+                        && let Err(error) = Command::check_proposal(&command) =>
                 {
-                    tracing::warn!(from, %error, "dropped a proposal that does not decode");
+                    tracing::warn!(from, %error, "dropped an invalid proposal");
                 }
                 Call::Propose(command) => {
                     leader.propose(command, raft);

@@ -64,6 +64,14 @@ impl Cluster {
         }
     }
 
+    /// Starts a node that the others have never heard of.
+    pub fn join(&mut self, id: NodeId) {
+        let disk = MemDisk::new();
+        node::format_joining(&disk, id.into()).unwrap();
+        self.hosts.insert(id, Host { disk, node: None, lives: 0 });
+        self.start(id);
+    }
+
     pub fn ids(&self) -> Vec<NodeId> {
         self.hosts.keys().copied().collect()
     }
@@ -132,7 +140,7 @@ impl Cluster {
         while more {
             more = node.ready(&mut ready).unwrap();
             let lost = |message: &Message| match message {
-                Message::Raft(_) => false,
+                Message::Raft(_) | Message::Snapshot(_) | Message::Version { .. } => false,
                 Message::Propose { .. } => self.lose_proposals,
                 Message::Locks(message) => self.lose_proposals && message.to_string().contains("commits"),
             };

@@ -5,10 +5,12 @@ mod cluster;
 mod full;
 mod golden;
 mod jobs;
+mod members;
 mod panics;
 mod power;
 mod promises;
 mod repair;
+mod snapshots;
 
 use cluster::Cluster;
 
@@ -22,7 +24,8 @@ fn a_proposal_that_does_not_decode_never_reaches_the_log() {
     cluster.elect();
     let last = |cluster: &Cluster| cluster.node(1).unwrap().raft().last_index();
     let before = last(&cluster);
-    for garbage in [&[][..], &[0xff; 40], &[0, 1, 2]] {
+    let upgrade = super::Command::Upgrade { version: 255 }.encode().unwrap();
+    for garbage in [&[][..], &upgrade, &[0xff; 40], &[0, 1, 2]] {
         cluster.input(1, Input::Peer(Message::Propose { from: 9, to: 1, command: garbage.into() }));
     }
     assert_eq!(last(&cluster), before);

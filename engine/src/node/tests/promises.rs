@@ -30,7 +30,9 @@ fn turn(node: &mut OnFaulty, input: Input) -> Vec<raft::Message> {
     }
     let message = |message| match message {
         Message::Raft(envelope) => envelope.message,
-        Message::Propose { .. } | Message::Locks(_) => panic!("nothing was proposed"),
+        Message::Propose { .. } | Message::Locks(_) | Message::Snapshot(_) | Message::Version { .. } => {
+            panic!("nothing was proposed")
+        }
     };
     sent.into_iter().map(message).collect()
 }

@@ -16,7 +16,7 @@ const LOG: &str = "raft/log";
 const DATA: &str = "store/data";
 
 /// Runs statements on a node, each as a new client.
-fn execute(cluster: &mut Cluster, node: NodeId, statements: &[&str]) {
+pub(super) fn execute(cluster: &mut Cluster, node: NodeId, statements: &[&str]) {
     for sql in statements {
         let client = cluster.replies.len() as u64 + 1;
         cluster.request(node, Request { client, connection: 0, request: 1, body: Body::Connect });
@@ -31,7 +31,7 @@ fn execute(cluster: &mut Cluster, node: NodeId, statements: &[&str]) {
 }
 
 /// A cluster led by node 1, with a table of ten rows.
-fn filled(size: u8) -> Cluster {
+pub(super) fn filled(size: u8) -> Cluster {
     let mut cluster = Cluster::new(size);
     cluster.ids().into_iter().for_each(|id| cluster.start(id));
     (0..raft::Options::default().election_ticks * 2).for_each(|_| cluster.tick(1));
@@ -58,7 +58,7 @@ fn bytes(disk: &MemDisk, path: &str) -> Vec<u8> {
 }
 
 /// Flips a bit in the middle of a file.
-fn damage(disk: &MemDisk, path: &str) {
+pub(super) fn damage(disk: &MemDisk, path: &str) {
     let bytes = bytes(disk, path);
     let middle = bytes.len() / 2;
     disk.open(path).unwrap().write_at(&[bytes[middle] ^ 1], middle as u64).unwrap();

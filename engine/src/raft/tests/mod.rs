@@ -1,6 +1,7 @@
 //! Tests of the protocol and of the durable log. Golden scripts show what should happen in known situations; arbitrary
 //! schedules check what must never happen.
 
+mod changes;
 mod cluster;
 mod codec;
 mod durable_log;

@@ -27,6 +27,7 @@ fn show_entry(entry: &Entry) -> String {
     let payload = match &entry.payload {
         Payload::Empty => "no-op".into(),
         Payload::Command(command) => String::from_utf8_lossy(command).into_owned(),
+        other @ (Payload::Members(_) | Payload::Base(_)) => format!("{other:?}"),
         Payload::Reinstate { node, nonce } => format!("reinstate {node} after {nonce}"),
     };
     format!("{}@{} {payload}", entry.index, entry.term)

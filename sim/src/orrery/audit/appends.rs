@@ -20,13 +20,14 @@ pub struct Appends {
 impl Appends {
     /// A node is about to take a message. `raft` is its state before that.
     pub fn hears(&mut self, raft: &Raft, &Envelope { from, to, term, ref message }: &Envelope) {
-        let Message::Append(Append { prev_index, prev_term, entries, round, .. }) = message else { return };
-        let own = raft.entry(*prev_index).map_or(0, |entry| entry.term);
-        let why = (own != *prev_term).then(|| {
+        let (Message::Append(append) | Message::HandOver(append)) = message else { return };
+        let Append { prev_index, prev_term, entries, round, .. } = append;
+        let own = raft.term_at(*prev_index).unwrap_or(0);
+        let why = (own != *prev_term && *prev_index >= raft.base_index()).then(|| {
             let has = if own == 0 { "no entry".to_string() } else { format!("an entry of term {own}") };
             format!("the append continues after entry {prev_index} of term {prev_term}, and its log has {has} there")
         });
-        let answer = (from, term, prev_index + entries.len() as Index, *round);
+        let answer = (from, term, raft.base_index().max(prev_index + entries.len() as Index), *round);
         let known = self.heard.entry(to).or_default().entry(answer).or_insert_with(|| why.clone());
         // Two appends can have the same answer. If one of them fits, that one was accepted.
         if why.is_none() {

@@ -23,8 +23,17 @@ impl Elections {
         Self { nodes: usize::from(nodes), votes: BTreeMap::new(), judged: BTreeSet::new() }
     }
 
+    /// See [`super::Rules::stop_counting`].
+    pub fn stop_counting(&mut self) {
+        self.nodes = 1;
+    }
+
     /// A message has arrived at a node that is up.
     pub fn hears(&mut self, Envelope { from, to, term, message }: &Envelope) {
+        // A successor needs no pre-votes.
+        if let Message::HandOver(_) = message {
+            self.judged.insert((*to, term + 1, true));
+        }
         if let Message::VoteGranted | Message::PreVoteGranted = message {
             let in_advance = matches!(message, Message::PreVoteGranted);
             self.votes.entry((*to, *term, in_advance)).or_default().insert(*from);

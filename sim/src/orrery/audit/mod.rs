@@ -103,6 +103,9 @@ pub mod places {
     /// A read that comes during a round waits for the next one.
     pub const STEP_READ_INDEX: Place = Place { file: "engine/src/raft/read.rs", function: "step_read_index" };
     /// A statement reads at the position that the leader has given, or later.
+    pub const REBASE: Place = Place { file: "engine/src/raft/memory.rs", function: "rebase" };
+    pub const BASE_AT: Place = Place { file: "engine/src/raft/memory.rs", function: "base_at" };
+    pub const MAY_RECONFIGURE: Place = Place { file: "engine/src/raft/membership.rs", function: "may_reconfigure" };
     pub const ADVANCE: Place = Place { file: "engine/src/node/mod.rs", function: "advance" };
     /// A COMMIT is answered with what the log has decided.
     pub const SETTLE_LOST: Place = Place { file: "engine/src/node/commits.rs", function: "settle_lost" };
@@ -180,6 +183,9 @@ pub mod places {
         START_ROUND,
         CONFIRM_ROUND,
         STEP_READ_INDEX,
+        MAY_RECONFIGURE,
+        BASE_AT,
+        REBASE,
         ADVANCE,
         SETTLE_LOST,
         COMMIT,
@@ -226,6 +232,9 @@ pub fn keeper(anomaly: &str) -> Option<Place> {
         "commit-of-earlier-term" | "commit-without-quorum" => Some(places::ADVANCE_COMMIT),
         "false-acknowledgement" | "committed-entry-replaced" => Some(places::APPEND),
         "stale-read-index" => Some(places::START_ROUND),
+        "snapshot-drops-entries" | "snapshot-keeps-entries" => Some(places::REBASE),
+        "stale-members" | "uncommitted-base" => Some(places::BASE_AT),
+        "premature-change" => Some(places::MAY_RECONFIGURE),
         "two-holders" => Some(places::DECIDE_LOCK),
         "forgotten-waiter" => Some(places::STEP_LOCKS),
         "undetected-deadlock" => Some(places::CYCLE),

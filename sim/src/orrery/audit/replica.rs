@@ -111,7 +111,7 @@ impl Replica {
                     collects = watermark > self.watermark && watermark < index;
                     self.watermark = if collects { watermark } else { self.watermark };
                 }
-                Ok(Command::Advance { .. } | Command::Sequence(_)) | Err(_) => {}
+                Ok(Command::Advance { .. } | Command::Sequence(_) | Command::Upgrade { .. }) | Err(_) => {}
             }
         }
         self.outcomes.push(Outcome { term: entry.term, decided, settled, collects, broken });

@@ -55,6 +55,7 @@ pub struct Rules {
     candidates: BTreeMap<(NodeId, Term), (Term, Index)>,
     /// By client and number: the transactions that were tried again.
     retried: BTreeSet<(u64, u64)>,
+    quorum: usize,
 }
 
 impl Rules {
@@ -63,6 +64,7 @@ impl Rules {
             members: (0..=nodes).map(|_| Member::default()).collect(),
             candidates: BTreeMap::new(),
             retried: BTreeSet::new(),
+            quorum: usize::from(nodes) / 2 + 1,
         }
     }
 
@@ -70,8 +72,9 @@ impl Rules {
         &mut self.members[usize::from(id)]
     }
 
-    fn quorum(&self) -> usize {
-        (self.members.len() - 1) / 2 + 1
+    /// The members change. From now on, only the monitor knows what a quorum is.
+    pub fn stop_counting(&mut self) {
+        self.quorum = 1;
     }
 
     /// A node has started with this log.
@@ -100,7 +103,7 @@ impl Rules {
 
     /// A node's commit index is now `commit`.
     pub fn commits(&mut self, id: NodeId, term: Term, leads: bool, commit: Index) -> Option<Mistake> {
-        let quorum = self.quorum();
+        let quorum = self.quorum;
         let member = self.member(id);
         let before = std::mem::replace(&mut member.commit, commit);
         member.term = term;
@@ -166,11 +169,11 @@ impl Rules {
     pub fn sends(&mut self, now: u64, envelope: &Envelope, words: &str) -> Option<Mistake> {
         let Envelope { from, to, term, message } = envelope;
         match message {
-            Message::Vote { last_index, last_term } => {
+            Message::SuccessorVote { last_index, last_term } | Message::Vote { last_index, last_term } => {
                 self.candidates.insert((*from, *term), (*last_term, *last_index));
             }
             Message::VoteGranted => return self.votes(*from, *to, *term),
-            Message::Append(Append { round, .. }) => {
+            Message::HandOver(Append { round, .. }) | Message::Append(Append { round, .. }) => {
                 self.member(*from).reign.rounds.entry(*round).or_insert(now);
             }
             Message::AppendAccepted { matched, .. } => return self.acknowledges(*from, *to, *term, *matched),
@@ -190,15 +193,15 @@ impl Rules {
         let reign = &self.members[usize::from(leader)].reign;
         // The leader confirms itself.
         let confirmed = reign.confirmations(&reign.answered, asked.at) + 1;
-        if confirmed < self.quorum() {
-            if asked.under_way.is_some_and(|round| reign.has_answered(round) + 1 >= self.quorum()) {
+        if confirmed < self.quorum {
+            if asked.under_way.is_some_and(|round| reign.has_answered(round) + 1 >= self.quorum) {
                 let why = ", though the round of heartbeats that confirmed its leadership had begun before the request \
                            came: the request must wait for the next round";
                 return Some((why.to_string(), places::STEP_READ_INDEX));
             }
             let mut why = ", though no majority has confirmed its leadership since the request came".to_string();
             // If the answers of recovering nodes make the difference, the mistake was to count them.
-            if confirmed + reign.confirmations(&reign.recovering, asked.at) < self.quorum() {
+            if confirmed + reign.confirmations(&reign.recovering, asked.at) < self.quorum {
                 return Some((why, who_miscounts(places::CONFIRM_ROUND)));
             }
             why.push_str(&reign.without_votes());
@@ -225,7 +228,7 @@ impl Rules {
         let reign = &self.members[usize::from(leader)].reign;
         let (last, _) = reign.rounds.last_key_value()?;
         // Round 0 is for no reads.
-        (*last > 0 && reign.has_answered(*last) + 1 < self.quorum()).then_some(*last)
+        (*last > 0 && reign.has_answered(*last) + 1 < self.quorum).then_some(*last)
     }
 
     /// A node may vote only for a candidate whose log is at least as new as its own.

@@ -15,12 +15,13 @@ impl Packet {
         let Self::Peer(Message::Raft(Envelope { from, to, term, message })) = self else { return Ok(()) };
         let (from, to, term) = (usize::from(*from), usize::from(*to), *term);
         match *message {
-            raft::Message::Vote { last_index, last_term } => {
+            raft::Message::SuccessorVote { last_index, last_term } | raft::Message::Vote { last_index, last_term } => {
                 return monitor.campaigned(from, term, (last_term, last_index));
             }
             raft::Message::PreVoteGranted => return monitor.supports(from, to, term, true),
             raft::Message::VoteGranted => return monitor.granted(from, term, to, has_written),
-            raft::Message::Append(Append { matched, round, .. }) => {
+            raft::Message::Append(Append { matched, round, .. })
+            | raft::Message::HandOver(Append { matched, round, .. }) => {
                 monitor.sent_round(from, term, round);
                 return monitor.matched(from, term, to, matched);
             }
@@ -37,7 +38,8 @@ impl Packet {
             raft::Message::PreVote { .. }
             | raft::Message::ReadIndex { .. }
             | raft::Message::Commit { .. }
-            | raft::Message::NewerTerm => {}
+            | raft::Message::NewerTerm
+            | raft::Message::Compacted { .. } => {}
         }
         Ok(())
     }

@@ -22,7 +22,7 @@ pub(super) const RATES: [fn(&mut Scenario) -> &mut u32; 11] = [
 ];
 
 /// Each of these makes one option plain.
-const PLAIN: [fn(&mut Scenario); 17] = [
+const PLAIN: [fn(&mut Scenario); 18] = [
     |s| s.engine.locks = s.workload.locks().unwrap_or(false),
     |s| s.buggify = 0,
     |s| s.knobs.clear(),
@@ -43,10 +43,12 @@ const PLAIN: [fn(&mut Scenario); 17] = [
     |s| s.engine = EngineOptions { flush_every: 1, cached_statements: 256, ..s.engine.clone() },
     |s| s.conflict_retries = 0,
     |s| s.patience = s.patience.min(1),
+    |s| s.engine.log_margin = None,
 ];
 
 /// If an option cannot be plain, its extreme is simpler than a random value, and takes fewer operations to matter.
-const EXTREME: [fn(&mut Scenario); 7] = [
+const EXTREME: [fn(&mut Scenario); 8] = [
+    |s| s.engine.log_margin = s.engine.log_margin.map(|_| 0),
     |s| s.engine.retention = s.engine.retention.map(|retention| retention.min(2)),
     |s| s.disk.sector = 512,
     |s| {

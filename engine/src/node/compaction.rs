@@ -1,0 +1,180 @@
+//! When a node compacts its log, and when it replaces its store by a [snapshot](super::snapshot).
+
+use super::protocol::Message;
+use super::snapshot::{self, Download, Install, SnapshotMessage, Uploads};
+use super::{Error, Node, Repair};
+use crate::disk::Disk;
+use crate::raft::{Entry, Index};
+use crate::storage::{self, Storage};
+
+/// A leader keeps up to this many margins of entries for a follower that it hears, or as much as its store has. Beyond that,
+/// a snapshot is cheaper.
+const MARGINS_FOR_FOLLOWERS: u64 = 8;
+/// For how many election timeouts both ends of a snapshot wait for each other.
+const PATIENCE: u32 = 8;
+/// The bytes that a compaction leaves for the flush of the store.
+const FLUSH_SPACE: u64 = 256 << 10;
+
+pub(super) struct Compaction<D: Disk> {
+    /// `None` keeps the whole log.
+    margin: Option<u64>,
+    /// What was committed and applied when the last turn ended. Observers may still ask for later entries.
+    reported: Index,
+    is_due: bool,
+    /// The size of the log after the last attempt. A host without ticks gets the next one by growth.
+    checked: u64,
+    seed: u64,
+    uploads: Uploads,
+    download: Option<Download<D>>,
+    install: Option<Install<D>>,
+}
+
+impl<D: Disk> Compaction<D> {
+    pub fn new(seed: u64) -> Self {
+        Self {
+            margin: None,
+            reported: 0,
+            is_due: false,
+            checked: 0,
+            seed,
+            uploads: Uploads::default(),
+            download: None,
+            install: None,
+        }
+    }
+
+    pub fn under_way(&self) -> usize {
+        self.uploads.len() + usize::from(self.download.is_some()) + usize::from(self.install.is_some())
+    }
+}
+
+impl<D: Disk, S: Storage> Node<D, S> {
+    /// Lets the node compact its log from now on. It keeps `margin` bytes of applied entries for slow followers, and up to as
+    /// many again. A damaged store can then be repaired only from a peer. With a store in memory, this has no effect.
+    pub fn limit_log(&mut self, margin: u64) {
+        self.compaction.margin = (!self.machine.store().storage().is_volatile()).then_some(margin);
+    }
+
+    /// Continues with the snapshot of an earlier process, or removes it.
+    pub(super) fn resume_install(&mut self) -> Result<(), Error> {
+        self.raft.set_lacks_state(self.machine.applied() < self.raft.base_index());
+        if !self.disk.exists(snapshot::FILE)? {
+            return Ok(());
+        }
+        if !self.raft.lacks_state() {
+            return self.remove_snapshot();
+        }
+        probe!("the installation of a snapshot begins again");
+        self.compaction.install = Some(Install::new(&self.disk, self.raft.base_index())?);
+        Ok(())
+    }
+
+    pub(super) fn tick_compaction(&mut self) -> Result<(), Error> {
+        let (state, options) = (&mut self.compaction, &self.config.raft);
+        let patience = options.election_ticks.saturating_mul(PATIENCE);
+        state.is_due |= self.gateway.now.is_multiple_of(u64::from(options.heartbeat_ticks));
+        state.uploads.tick(patience);
+        if state.install.is_some() || self.raft.wanted_snapshot().is_none() {
+            return state.download.take().map_or(Ok(()), |_| self.remove_snapshot());
+        }
+        let download = match &mut state.download {
+            Some(download) => download,
+            none => none.insert(Download::new(&self.disk, state.seed ^ self.gateway.now << 32)?),
+        };
+        Ok(download.tick(&self.raft, options, patience)?)
+    }
+
+    pub(super) fn step_snapshot(&mut self, message: SnapshotMessage) -> Result<(), Error> {
+        let state = &mut self.compaction;
+        if message.is_request() {
+            let answer = state.uploads.answer(&message, &self.raft, &self.machine)?;
+            self.out.messages.extend(answer.map(|answer| Message::Snapshot(Box::new(answer))));
+        } else if let Some(download) = &mut state.download
+            && let Some((base, term)) = download.receive(message, &self.disk)?
+            && base.index > self.machine.applied()
+            && self.raft.restore(base, term)
+        {
+            tracing::info!(index = self.raft.base_index(), "a snapshot replaces the store");
+            (state.download, state.uploads) = (None, Uploads::default());
+            state.install = Some(Install::new(&self.disk, self.raft.base_index())?);
+        }
+        Ok(())
+    }
+
+    /// Stores a new base of the log. To be called before the entries of the turn are stored.
+    pub(super) fn store_base(&mut self) -> Result<(), Error> {
+        let is_due = std::mem::take(&mut self.compaction.is_due);
+        if is_due && let Some(index) = self.next_base() {
+            probe!("the log was compacted");
+            self.machine.flush()?;
+            self.raft.compact(index);
+        }
+        let base = self.raft.base_index();
+        if base != self.log.base_index() {
+            self.log.rewrite(self.raft.hard_state(), &self.raft.base_at(base), self.raft.persisted_entries())?;
+        }
+        if is_due {
+            self.compaction.checked = self.log.size();
+        }
+        Ok(())
+    }
+
+    /// The index up to which the log should be dropped now.
+    fn next_base(&self) -> Option<Index> {
+        let margin = self.compaction.margin.filter(|margin| self.log.size() / 2 > *margin)?;
+        let applied = self.raft.entries(self.raft.base_index() + 1, self.compaction.reported);
+        let most = margin.saturating_mul(MARGINS_FOR_FOLLOWERS).max(self.machine.store().storage().status().size);
+        // Without peers, nobody needs the margin.
+        let margin = self.raft.members().others(self.config.id).next().map_or(0, |_| margin);
+        let (unneeded, mut kept) = (self.raft.unneeded_index(), 0);
+        let last = applied.iter().rposition(|entry| {
+            kept += entry.size() as u64;
+            kept > if entry.index > unneeded { most } else { margin }
+        })?;
+        // The rest is written again, so that must be worth it.
+        let size = |entries: &[Entry]| entries.iter().map(Entry::size).sum::<usize>();
+        let rest = size(self.raft.entries(applied[last].index + 1, self.raft.last_index()));
+        // This frees space, so it may use what commits must leave.
+        let fits = self.gateway.space.is_none_or(|space| space >= 2 * rest as u64 + FLUSH_SPACE);
+        (size(&applied[..=last]) >= rest && fits).then_some(applied[last].index)
+    }
+
+    /// Asks for the next chunk of a snapshot, or installs the next part. To be called when the log is durable.
+    pub(super) fn continue_snapshot(&mut self) -> Result<(), Error> {
+        let state = &mut self.compaction;
+        state.is_due |= state.margin.is_some_and(|margin| self.log.size().saturating_sub(state.checked) / 2 > margin);
+        state.reported = self.machine.applied().min(self.raft.commit_index());
+        if let Some(download) = &mut state.download
+            && let Some(least) = self.raft.wanted_snapshot().filter(|_| self.gateway.has_space(0))
+        {
+            let request = download.request(self.config.id, least);
+            self.out.messages.extend(request.map(|request| Message::Snapshot(Box::new(request))));
+        }
+        if let Some(install) = &mut state.install
+            && !install.step(&mut self.machine)?
+        {
+            state.install = None;
+            if self.machine.applied() == self.raft.base_index() {
+                probe!("a snapshot was installed");
+                self.machine.load_version()?;
+                self.raft.set_lacks_state(false);
+            } else {
+                let reason = "the snapshot is incomplete or damaged".to_owned();
+                let error = storage::Error::Corrupt { path: snapshot::FILE.to_owned(), offset: 0, reason };
+                tracing::warn!(%error, "the node fetches another snapshot");
+                self.repair = Repair::StoreRebuilt(error);
+            }
+            self.remove_snapshot()?;
+        }
+        Ok(())
+    }
+
+    /// Removes the file once the store is durable without it. A store in memory needs it at each start.
+    fn remove_snapshot(&mut self) -> Result<(), Error> {
+        if !self.machine.store().storage().is_volatile() {
+            self.machine.flush()?;
+            self.disk.remove(snapshot::FILE)?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,59 @@
+//! What simulators and other observers can see of a node.
+
+use super::locks::Keeper;
+use super::{Machine, Node, protocol};
+use crate::disk::Disk;
+use crate::raft;
+use crate::storage::Storage;
+
+/// What a node holds for requests that are not done. Without new requests, all of it is 0 after a while.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Backlog {
+    /// The clients that wait for an answer.
+    pub unanswered: usize,
+    /// The commands and reads that the node has sent and may have to send again, those that it has proposed, and snapshots.
+    pub queued: usize,
+}
+
+impl<D: Disk, S: Storage> Node<D, S> {
+    /// For observers.
+    pub fn machine(&self) -> &Machine<S> {
+        &self.machine
+    }
+
+    /// For observers: the client requests (client, request number) that wait for the answer to this node's
+    /// [`raft::Message::ReadIndex`] with this token.
+    pub fn waiting_for_read(&self, token: u64) -> &[(protocol::ClientId, u64)] {
+        self.gateway.waiting_for_read(self.raft.mark(token))
+    }
+
+    /// For observers: the content of the lock table, which only a leader has.
+    pub fn locks(&self) -> Vec<crate::locks::Entry> {
+        self.keeper.as_ref().map(Keeper::list).unwrap_or_default()
+    }
+
+    /// For observers: a number that changes whenever [`Node::locks`] does.
+    pub fn lock_steps(&self) -> u64 {
+        self.keeper.as_ref().map_or(0, |keeper| keeper.table.steps())
+    }
+
+    /// For observers: the sessions that this node's gateway has, if it is at the end of this link.
+    pub fn sessions_of(&self, link: u64) -> Option<impl Iterator<Item = protocol::ClientId>> {
+        self.gateway.link.as_ref().filter(|own| own.number == link).map(|_| self.gateway.sessions.keys().copied())
+    }
+
+    pub fn connections(&self) -> usize {
+        self.gateway.connections()
+    }
+
+    /// For observers: what the node holds for requests that are not done.
+    pub fn backlog(&self) -> Backlog {
+        let leads = self.raft.role() == raft::Role::Leader;
+        // What an earlier leader has proposed may never be applied, and only its next proposal makes it forget that.
+        let proposed = if leads { self.leader.waiting(self.raft.term()) } else { 0 };
+        Backlog {
+            unanswered: self.gateway.unanswered(),
+            queued: self.gateway.under_way() + proposed + self.compaction.under_way(),
+        }
+    }
+}

@@ -1,0 +1,63 @@
+//! Replaces the content of a store by a downloaded snapshot, in steps of bounded size.
+
+use super::super::{Error, Machine};
+use super::{FILE, FORMAT, RATE, digest};
+use crate::disk::{self, Disk, File as _};
+use crate::raft::Index;
+use crate::storage::{self, Storage};
+
+pub(in crate::node) struct Install<D: Disk> {
+    file: D::File,
+    index: Index,
+    is_cleared: bool,
+    /// Where the next chunk begins, and the digest up to there.
+    offset: u64,
+    digest: u32,
+}
+
+impl<D: Disk> Install<D> {
+    pub fn new(disk: &D, index: Index) -> Result<Self, disk::Error> {
+        Ok(Self { file: disk.open(FILE)?, index, is_cleared: false, offset: 0, digest: 0 })
+    }
+
+    /// Returns whether there is more to do. In the end the store is at the snapshot's index, unless the file is damaged or of
+    /// another snapshot.
+    pub fn step<S: Storage>(&mut self, machine: &mut Machine<S>) -> Result<bool, Error> {
+        if !self.is_cleared {
+            self.is_cleared = machine.replace(|store| store.clear_part(RATE.get() / 64))?;
+            return Ok(true);
+        }
+        let end = self.offset + RATE.get() as u64;
+        while self.offset < end {
+            let Some(bytes) = self.next_chunk()? else { return Ok(false) };
+            let part = FORMAT.deserialize(&bytes).map_err(storage::Error::from)?;
+            machine.replace(|store| store.import_part(part))?;
+            if machine.applied() > 0 {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    fn next_chunk(&mut self) -> Result<Option<Vec<u8>>, disk::Error> {
+        let Some(header) = self.read(8)? else { return Ok(None) };
+        let [length, expected] = [0, 1].map(|field| u32::from_be_bytes(header.as_chunks().0[field]));
+        let Some(bytes) = self.read(length)? else { return Ok(None) };
+        self.digest = digest(self.digest, self.index, &bytes);
+        Ok((self.digest == expected).then_some(bytes))
+    }
+
+    /// `None` if the file is too short or unreadable.
+    fn read(&mut self, length: u32) -> Result<Option<Vec<u8>>, disk::Error> {
+        let start = self.offset;
+        self.offset += u64::from(length);
+        if self.offset > self.file.len()? {
+            return Ok(None);
+        }
+        let mut bytes = vec![0; length as usize];
+        match disk::read_steadily(&self.file, &mut bytes, start) {
+            Err(disk::Error { kind: disk::ErrorKind::Io, .. }) => Ok(None),
+            result => result.map(|()| Some(bytes)),
+        }
+    }
+}

@@ -1,0 +1,89 @@
+//! The sender's side of snapshots. It only answers: the receiver sets the pace, and asks again for what got lost.
+
+use std::collections::BTreeMap;
+
+use super::super::{Error, Machine};
+use super::{Chunk, Content, FORMAT, SnapshotMessage, digest};
+use crate::mvcc::Export;
+use crate::raft::{NodeId, Raft, Role};
+use crate::storage::{self, Storage};
+
+knob! {
+    /// How many bytes of the store are read for a chunk.
+    CHUNK = "snapshot.chunk", 64 << 10, at least 1024
+}
+
+/// By receiver.
+#[derive(Default)]
+pub(in crate::node) struct Uploads(BTreeMap<NodeId, Upload>);
+
+struct Upload {
+    transfer: u64,
+    /// `None` after the last chunk.
+    export: Option<Export>,
+    /// How many chunks were read, and the last of them.
+    count: u64,
+    chunk: Chunk,
+    silent_ticks: u32,
+}
+
+impl Uploads {
+    pub fn len(&self) -> usize {
+        self.0.len()
+    }
+
+    /// Gives up the transfers of silent receivers, because garbage collection waits for them.
+    pub fn tick(&mut self, patience: u32) {
+        self.0.retain(|_, upload| {
+            upload.silent_ticks += 1;
+            upload.silent_ticks < patience
+        });
+    }
+
+    pub fn answer<S: Storage>(
+        &mut self,
+        request: &SnapshotMessage,
+        raft: &Raft,
+        machine: &Machine<S>,
+    ) -> Result<Option<SnapshotMessage>, Error> {
+        let &SnapshotMessage { from, to, transfer, number, content: Content::Fetch(least) } = request else {
+            return Ok(None);
+        };
+        let answer = |content| Some(SnapshotMessage { from: to, to: from, transfer, number, content });
+        if self.0.get(&from).is_none_or(|upload| upload.transfer != transfer) {
+            // After a restart, the store can be ahead of what the node knows to be committed. A leader holds these entries in any
+            // case, and it may need the receiver for its first commit.
+            let known = if raft.role() == Role::Leader { raft.last_index() } else { raft.commit_index() };
+            let is_fit = !raft.lacks_state() && (least.max(1)..=known).contains(&machine.applied());
+            if number > 0 || !is_fit {
+                probe!("a peer has no snapshot to give");
+                return Ok(answer(Content::Refused));
+            }
+            let base = raft.base_at(machine.applied());
+            let chunk = Chunk { base, term: raft.term(), bytes: Vec::new(), digest: 0, is_last: false };
+            let export = Some(machine.store().export()?);
+            self.0.insert(from, Upload { transfer, export, count: 0, chunk, silent_ticks: 0 });
+        }
+        let upload = self.0.get_mut(&from).expect("just found or inserted");
+        upload.silent_ticks = 0;
+        if number == upload.count {
+            upload.read_next(machine)?;
+        }
+        Ok(if number == upload.count - 1 { answer(Content::Chunk(upload.chunk.clone())) } else { None })
+    }
+}
+
+impl Upload {
+    fn read_next<S: Storage>(&mut self, machine: &Machine<S>) -> Result<(), Error> {
+        let Self { export: Some(export), chunk, .. } = self else { return Ok(()) };
+        if machine.applied() > chunk.base.index {
+            probe!("a store took commits while it sent a snapshot");
+        }
+        let (pairs, is_last) = machine.store().export_part(export, CHUNK.get())?;
+        chunk.bytes = FORMAT.serialize(&pairs).map_err(storage::Error::from)?;
+        (chunk.digest, chunk.is_last) = (digest(chunk.digest, chunk.base.index, &chunk.bytes), is_last);
+        self.export.take_if(|_| is_last);
+        self.count += 1;
+        Ok(())
+    }
+}
