@@ -10,6 +10,7 @@ use scenarios::{FaultsMode, Mode, Overrides, Scenario, WorkloadKind};
 
 use crate::explain::inspect::cli::Inspect;
 use crate::logging;
+use crate::model;
 use crate::play::{play, play_twice};
 use crate::run::report;
 use crate::run::trace::Trace;
@@ -36,7 +37,7 @@ sim sweep --seeds 0..1000\n  sim sweep --seeds 0..1000 --shard 1/4 --out 1.json\
 enum Command {
     /// Replay a saved trace, and tell whether the verdict and the digest are the same
     Replay {
-        /// The trace, written by `--trace` or by a sweep
+        /// The trace, written by `--trace`, by a sweep or by `model`
         path: PathBuf,
         /// Print the result as JSON
         #[arg(long)]
@@ -50,6 +51,8 @@ enum Command {
     Sweep(SweepArguments),
     /// Merge the results of several sweeps, as if one process had played all seeds
     Merge(MergeArguments),
+    /// Check all schedules of small Raft clusters
+    Model(model::Arguments),
 }
 
 #[derive(Args)]
@@ -116,6 +119,7 @@ pub fn main() -> ExitCode {
         Some(Command::Inspect(command)) => command.run(),
         Some(Command::Sweep(arguments)) => run_sweep(arguments),
         Some(Command::Merge(arguments)) => run_merge(arguments),
+        Some(Command::Model(arguments)) => model::run(&arguments),
         None => run(&cli.run),
     };
     match result {
@@ -185,7 +189,10 @@ pub(crate) fn command_line(seed: u64, fixed: &Overrides) -> String {
 
 fn replay(path: &Path, json: bool, log: &Log) -> anyhow::Result<u8> {
     logging::init(log.verbose)?;
-    let trace = Trace::load(path)?;
+    let trace = match Trace::load(path) {
+        Ok(trace) => trace,
+        Err(error) => return model::replay(path, json).unwrap_or_else(|| Err(error.into())),
+    };
     if !json {
         print(&report::draw(&trace.scenario))?;
     }

@@ -4,6 +4,7 @@
 //! - [`hardware`] simulates the network, the disks and the clocks.
 //! - [`play()`] plays one scenario and returns its [`report`].
 //! - [`search`] plays many scenarios and shrinks those that fail.
+//! - `model` explores all schedules of small Raft clusters.
 //! - [`explain`] tells people what happened in a run.
 
 pub mod cli;
@@ -11,6 +12,7 @@ pub mod explain;
 pub mod hardware;
 pub mod host;
 mod logging;
+mod model;
 pub mod orrery;
 mod play;
 pub mod run;

@@ -171,3 +171,18 @@ fn help_names_everything() {
         assert!(help.contains(word), "{help}");
     }
 }
+
+#[test]
+fn models_are_checked_and_their_traces_replayed() {
+    let code = |arguments: &[&str]| sim(arguments).status.code().unwrap();
+    assert_eq!((code(&["model", "shrink"]), code(&["model", "shrink", "--max-steps", "9"])), (0, 6));
+    refused(&["model", "shrunk"], &["no model", "shrink"]);
+    // A single node has nobody to hand over to.
+    let model = r#"{"name": "m", "nodes": 1, "window": 1, "events": {"transfer": 1, "propose": 1}}"#;
+    assert_eq!(code(&["model", "--models", &write("models.json", format!("[{model}]"))]), 5);
+    let trace = format!(
+        r#"{{"model_format": 1, "model": {model}, "actions": [{{"event": ["propose", 1, 1]}}, {{"deliver": 7}}]}}"#
+    );
+    let steps = text(&sim(&["replay", &write("steps.json", trace)]).stdout);
+    assert!(steps.contains("commit 2") && steps.contains("cannot happen"), "{steps}");
+}
