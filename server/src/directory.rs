@@ -16,8 +16,8 @@ use engine::disk::{self, Disk, ErrorKind, File, OsDisk};
 use engine::raft::NodeId;
 use serde::{Deserialize, Serialize};
 
-/// The version of the directory's format.
-const FORMAT: u64 = 1;
+/// The version of the directory's format. In format 1, the log was never compacted.
+const FORMAT: u64 = 2;
 const DESCRIPTION: &str = "node.json";
 const LOCK: &str = "lock";
 const LOG: &str = "raft";
@@ -36,7 +36,7 @@ pub enum Error {
     #[error("{} is a file, not a directory", .0.display())]
     NotADirectory(PathBuf),
     #[error(
-        "{} has format {found}, but this version of Orrery reads format {FORMAT} only: use the version that wrote it",
+        "{} has format {found}, but this version of Orrery reads formats 1 to {FORMAT}: use the version that wrote it",
         path.display()
     )]
     Format { path: PathBuf, found: u64 },
@@ -139,7 +139,7 @@ fn require_node(path: &Path) -> Result<Content, Error> {
     }
 }
 
-/// Reads the node's id.
+/// Reads the node's id. Raises an older format, so that an older program does not take a compacted log for a damaged one.
 fn read(path: &Path, disk: &OsDisk) -> Result<NodeId, Error> {
     let read = || {
         let file = disk.open(DESCRIPTION)?;
@@ -150,11 +150,11 @@ fn read(path: &Path, disk: &OsDisk) -> Result<NodeId, Error> {
     let content = read().map_err(failed(path))?;
     let damaged = |reason| Error::Damaged { path: path.into(), reason };
     let Format { format } = serde_json::from_slice(&content).map_err(damaged)?;
-    if format != FORMAT {
+    if !(1..=FORMAT).contains(&format) {
         return Err(Error::Format { path: path.into(), found: format });
     }
     let description: Description = serde_json::from_slice(&content).map_err(damaged)?;
-    Ok(description.id)
+    if format < FORMAT { write(path, disk, &Description { format: FORMAT, ..description }) } else { Ok(description.id) }
 }
 
 /// Prepares the directory of the first node of a new cluster, and returns the node's id.
@@ -163,8 +163,11 @@ fn create(path: &Path, disk: &OsDisk) -> Result<NodeId, Error> {
         engine::storage::Error::Disk(error) => failed(path)(error),
         error => failed(path)(disk::Error::new("create", LOG, ErrorKind::Other(error.to_string()))),
     })?;
-    let description = Description { format: FORMAT, id: 1, created_by: env!("CARGO_PKG_VERSION").into() };
-    let mut content = serde_json::to_vec_pretty(&description).expect("it has no maps");
+    write(path, disk, &Description { format: FORMAT, id: 1, created_by: env!("CARGO_PKG_VERSION").into() })
+}
+
+fn write(path: &Path, disk: &OsDisk, description: &Description) -> Result<NodeId, Error> {
+    let mut content = serde_json::to_vec_pretty(description).expect("it has no maps");
     content.push(b'\n');
     let write = || {
         let new = unfinished(DESCRIPTION);
@@ -211,8 +214,8 @@ mod tests {
     #[test]
     fn what_is_not_a_node_is_refused() {
         assert_eq!(
-            refused(&[("node.json", r#"{"format": 2, "id": "one"}"#)]),
-            "DIR has format 2, but this version of Orrery reads format 1 only: use the version that wrote it"
+            refused(&[("node.json", r#"{"format": 3, "id": "one"}"#)]),
+            "DIR has format 3, but this version of Orrery reads formats 1 to 2: use the version that wrote it"
         );
         assert!(refused(&[("node.json", "")]).starts_with("DIR/node.json is damaged: "));
         assert_eq!(

@@ -81,7 +81,8 @@ impl Host {
             Freshness::Kept => AnyStorage::open(disk.clone(), STORE, ENGINE),
             Freshness::Empty => AnyStorage::open_empty(disk.clone(), STORE, ENGINE),
         };
-        let node = Node::open(config(&directory), disk.clone(), crate::random()?, store)?;
+        let mut node = Node::open(config(&directory), disk.clone(), crate::random()?, store)?;
+        node.limit_log(LOG_MARGIN);
         let (ready, next_tick) = (Ready::default(), Instant::now());
         let mut host = Self { node, ready, next_tick, time: 0, _directory: directory };
         // Nobody else can vote, so its next election makes it the leader.
@@ -188,6 +189,9 @@ impl Drop for Host {
         }
     }
 }
+
+/// The log is compacted when it has twice this many bytes.
+const LOG_MARGIN: u64 = 4 << 20;
 
 fn config(directory: &Directory) -> Config {
     let GatewayOptions { statements, most, .. } = GatewayOptions::default();
