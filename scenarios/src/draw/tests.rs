@@ -239,8 +239,8 @@ fn everything_is_drawn_in_a_few_hundred_seeds() {
             ("power lost in flight", |s| s.disk.crash_in_flight_ppm > 0),
             ("large sectors", |s| s.disk.sector == 4_096),
             ("one statement kept", |s| s.engine.cached_statements == 1),
-            ("storage in memory", |s| s.engine.storage == crate::StorageOptions::Memory),
-            ("storage in pages", |s| matches!(s.engine.storage, crate::StorageOptions::BTree { .. })),
+            ("storage in memory", |s| s.engine.storage == StorageOptions::Memory),
+            ("storage in pages", |s| matches!(s.engine.storage, StorageOptions::BTree { .. })),
             ("garbage collection", |s| s.engine.retention.is_some()),
             ("leaders that come and go throughout", |s| {
                 s.faults.iter().any(|f| matches!(f.kind, FaultKind::ShortReigns { for_us, .. } if for_us >= 3_000_000))
