@@ -24,7 +24,10 @@ fn a_filmed_run_goes_as_it_does_without_a_film_and_shows_no_mistake() {
 #[test]
 fn a_probe_belongs_to_the_node_that_has_passed_it() {
     let (mut recoveries, mut starts) = (0, 0);
-    for seed in [7, 11, 13] {
+    let wipes = |seed: &u64| {
+        Scenario::draw(*seed, &Overrides::default()).faults.iter().any(|fault| fault.kind.name() == "wipe")
+    };
+    for seed in (0..).filter(wipes).take(3) {
         let (_, film) = filmed(seed);
         for (place, event) in film.iter().enumerate() {
             match &event.what {

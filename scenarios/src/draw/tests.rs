@@ -200,7 +200,7 @@ fn everything_is_drawn_in_a_few_hundred_seeds() {
     let declared: BTreeSet<String> = variants.map(|v| v["required"][0].as_str().unwrap().to_owned()).collect();
     assert_eq!(drawn, declared);
     assert!(operations.values().all(|&count| count >= 100), "{operations:?}");
-    assert_eq!(nodes.keys().copied().collect::<Vec<_>>(), [1, 2, 3, 4, 5, 7]);
+    assert_eq!(nodes.keys().copied().collect::<Vec<_>>(), [1, 2, 3, 4, 5, 7, 9]);
     assert!(nodes[&5] > 240 && nodes[&3] > 40, "{nodes:?}");
     frequencies(
         &scenarios,
@@ -241,6 +241,7 @@ fn everything_is_drawn_in_a_few_hundred_seeds() {
             ("one statement kept", |s| s.engine.cached_statements == 1),
             ("storage in memory", |s| s.engine.storage == StorageOptions::Memory),
             ("storage in pages", |s| matches!(s.engine.storage, StorageOptions::BTree { .. })),
+            ("log compaction", |s| s.engine.log_margin.is_some()),
             ("garbage collection", |s| s.engine.retention.is_some()),
             ("leaders that come and go throughout", |s| {
                 s.faults.iter().any(|f| matches!(f.kind, FaultKind::ShortReigns { for_us, .. } if for_us >= 3_000_000))

@@ -194,7 +194,12 @@ const BY_EFFECT: [&str; 9] =
 /// Everything that can be counted as a fault.
 pub fn countable() -> impl Iterator<Item = &'static str> {
     let others = FaultKind::NAMES.into_iter().filter(|name| !FAULTS.contains(name) && !BY_EFFECT.contains(name));
-    FAULTS.into_iter().chain(others)
+    // The length of `FAULTS` is part of its released type.
+    FAULTS.into_iter().chain(others).chain([
+        "message corrupted",
+        "message dropped by a full link",
+        "stop on old version",
+    ])
 }
 
 /// The names of faults and of what nodes do about them, as they are counted. See also [`countable`].

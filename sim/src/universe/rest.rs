@@ -156,7 +156,7 @@ impl<S: System> Universe<S> {
 
 #[cfg(test)]
 mod tests {
-    use scenarios::{Overrides, Scenario};
+    use scenarios::{Mode, Overrides, Scenario};
 
     use crate::play::play;
     use crate::run::verdict::Verdict;
@@ -166,7 +166,8 @@ mod tests {
     fn a_cluster_comes_to_rest_after_its_clients_were_stopped() {
         let mut rested = 0;
         for seed in 0..8 {
-            let overrides = Overrides { ops: Some(60), ..Overrides::default() };
+            // In the other mode, a cluster may stop for good.
+            let overrides = Overrides { ops: Some(60), mode: Some(Mode::Recoverable), ..Overrides::default() };
             let mut scenario = Scenario::draw(seed, &overrides);
             scenario.safety_us = 1_500_000;
             let report = play(&scenario);
