@@ -1,4 +1,4 @@
-//! When a node compacts its log, and when it replaces its store by a [snapshot](super::snapshot).
+//! When a node compacts its log, and when it replaces its store by a [snapshot].
 
 use super::protocol::Message;
 use super::snapshot::{self, Download, Install, SnapshotMessage, Uploads};

@@ -4,7 +4,7 @@
 //! an embedded database *reserves* a block of values that way, and hands them out when the reservation is durable. So no
 //! value comes twice, and a crash leaves a gap. A clean shutdown returns what remains.
 //!
-//! A statement does not wait while it runs. Without a value it stops, and runs again after the reservation ([`Wanted`]).
+//! A statement does not wait while it runs. Without a value it stops, and runs again after the reservation (`Wanted`).
 
 use std::collections::BTreeMap;
 

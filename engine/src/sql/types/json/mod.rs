@@ -1,7 +1,7 @@
 //! The types `json` and `jsonb`.
 //!
 //! A `json` is a validated text. A `jsonb` is a tree whose copies share their parts. Its methods are recursive, so a
-//! new tree must pass [`Jsonb::checked`]. The functions of SQL are in `functions::json`.
+//! new tree must pass `Jsonb::checked`. The functions of SQL are in `functions::json`.
 
 mod text;
 
