@@ -136,6 +136,12 @@ pub struct EngineOptions {
     /// How many bytes of applied entries a log keeps when it is compacted. Without a value, it is never compacted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub log_margin: Option<u64>,
+    /// For how many log entries the outcome of a transaction stays known. Without a value, outcomes never expire.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub outcome_retention: Option<u64>,
+    /// Whether the nodes start with files that an earlier revision of the engine has written.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub earlier_files: bool,
 }
 
 /// A distribution of latencies: a minimum plus an exponentially distributed part.

@@ -64,12 +64,15 @@ impl Scenario {
     fn describe_storage(&self) -> String {
         let log =
             self.engine.log_margin.map_or(String::new(), |bytes| format!("; the log is compacted to {bytes} bytes"));
+        let outcomes =
+            self.engine.outcome_retention.map_or(String::new(), |n| format!("; outcomes expire after {n} positions"));
+        let files = if self.engine.earlier_files { "; files of an earlier revision" } else { "" };
         let retention = match self.engine.retention {
             None => "all versions kept".to_owned(),
             Some(positions) => format!("versions kept for {positions} positions"),
         };
         format!(
-            "{}; flushed every {}; {retention}{log}; {} parsed statements kept{}",
+            "{}; flushed every {}; {retention}{log}{outcomes}{files}; {} parsed statements kept{}",
             self.engine.storage,
             entries(self.engine.flush_every),
             self.engine.cached_statements,

@@ -54,6 +54,9 @@ impl Scenario {
     pub fn validate(&self) -> Result<(), Error> {
         within("nodes", self.nodes, 1..=MAX_NODES)?;
         self.engine.validate()?;
+        if self.engine.earlier_files && !self.workload.allows_earlier_files() {
+            return Err(error("engine.earlier_files", "this workload needs an empty database: choose another one"));
+        }
         self.network.validate()?;
         self.disk.validate()?;
         if self.clocks.len() != usize::from(self.nodes) {
@@ -152,6 +155,9 @@ impl EngineOptions {
         within("engine.max_inflight", self.max_inflight, 1..=1_000_000)?;
         if let Some(retention) = self.retention {
             within("engine.retention", retention, 1..=u64::MAX / 2)?;
+        }
+        if let Some(retention) = self.outcome_retention {
+            within("engine.outcome_retention", retention, 16..=1 << 40)?;
         }
         self.storage.validate()?;
         within("engine.flush_every", self.flush_every, 1..=1_000_000)?;

@@ -117,7 +117,7 @@ impl Client {
         let result = match &reply.body {
             ReplyBody::Executed { .. } => Ok(Answer(reply)),
             ReplyBody::Failed(error) => Err(error.clone()),
-            ReplyBody::Connected(_) | ReplyBody::NotConnected => {
+            ReplyBody::Connected(_) | ReplyBody::NotConnected | ReplyBody::Redirected(_) => {
                 Err(sql::Error::new(SqlState::CONNECTION_FAILURE, "the node does not know the session"))
             }
         };

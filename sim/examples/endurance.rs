@@ -9,7 +9,7 @@
 use std::collections::BTreeMap;
 
 use anyhow::{Context as _, Result, bail, ensure};
-use engine::node::protocol::{Body, Reply, ReplyBody, Request};
+use engine::node::protocol::{Body, Reply, ReplyBody, Request, next_transaction};
 use engine::node::{self, Config, GatewayOptions, Input, Node, Ready};
 use engine::raft::{self, Plan, Role};
 use engine::sql::types::Value;
@@ -37,6 +37,8 @@ struct Client {
     connection: u64,
     request: u64,
     sent_ns: u64,
+    transaction: u64,
+    position: u64,
 }
 
 struct Cluster {
@@ -44,7 +46,7 @@ struct Cluster {
     clients: BTreeMap<u32, Client>,
     network: Network<Packet>,
     now_ns: u64,
-    /// What each client repeats.
+    /// What each client repeats. Empty at the end.
     statement: &'static str,
     latencies_ns: Vec<u64>,
 }
@@ -61,6 +63,7 @@ impl Cluster {
             BTree::open(disk.clone(), "store", options()).map(AnyStorage::BTree)
         })?;
         node.limit_log(1 << 20);
+        node.expire_outcomes(10_000);
         self.hosts.insert(id, Host { node, disk, inbox: Vec::new(), busy_until_ns: 0 });
         Ok(())
     }
@@ -82,12 +85,20 @@ impl Cluster {
         let client = self.clients.entry(id).or_default();
         match &reply.body {
             ReplyBody::Connected(connection) => client.connection = *connection,
-            ReplyBody::Executed { committed: Some(_), .. } => self.latencies_ns.push(self.now_ns - client.sent_ns),
+            ReplyBody::Executed { committed: Some(position), .. } => {
+                client.position = *position;
+                self.latencies_ns.push(self.now_ns - client.sent_ns);
+            }
+            ReplyBody::Redirected(routes) => client.position = routes.position,
             other => bail!("client {id} got {other:?}"),
         }
+        client.transaction = next_transaction(client.transaction, client.position);
         // No two clients write the same row.
-        let (transaction, key) = (client.request, client.request * u64::from(CLIENTS) + u64::from(id));
+        let (transaction, key) = (client.transaction, client.request * u64::from(CLIENTS) + u64::from(id));
         let sql = self.statement;
+        if sql.is_empty() {
+            return Ok(());
+        }
         let params = sql.contains("$1").then_some(Value::Integer(key as i64)).into_iter().collect();
         self.send(id, Body::Execute { sql: sql.into(), params, transaction, begun: false, retry: false });
         Ok(())
@@ -207,5 +218,13 @@ fn main() -> Result<()> {
     ensure!(has_joined(&cluster), "the node has not joined within a minute");
     println!("\nA node joined {mib} MiB in {:.1} s.", (cluster.now_ns - began_ns) as f64 / 1e9);
     println!("p99 latency: {during:.2} ms meanwhile, {before:.2} ms before, and {normal:.2} ms with the small store.");
+
+    cluster.statement = "";
+    let end_ns = cluster.now_ns + 5_000_000_000;
+    cluster.run_until(|cluster| cluster.now_ns >= end_ns)?;
+    let digests =
+        cluster.hosts.values().map(|host| host.node.machine().store().digest()).collect::<Result<Vec<_>, _>>()?;
+    ensure!(digests.iter().all(|digest| *digest == digests[0]), "the stores differ: {digests:x?}");
+    println!("All six stores are equal.");
     Ok(())
 }

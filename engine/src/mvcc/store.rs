@@ -19,7 +19,7 @@ use super::layout::{self, APPLIED, SWEPT, VersionKey, VersionRef, WATERMARK, inv
 use super::reader::Reader;
 use super::recent::Recent;
 use super::{Commit, Conflict, Cursor, Error, ROWS, Scan, Snapshot, Time, Version};
-use crate::storage::{Batch, Entry, KeyRange, Storage};
+use crate::storage::{Batch, Entry, KeyRange, Pair, Storage};
 
 pub struct Store<S: Storage> {
     storage: S,
@@ -212,6 +212,16 @@ impl<S: Storage> Store<S> {
 
     pub fn get_meta(&self, key: &[u8]) -> Result<Option<Vec<u8>>, Error> {
         Ok(self.storage.get(&layout::meta_key(key))?)
+    }
+
+    /// The metadata from one key to another, both included. Keys are returned as they are stored.
+    pub(crate) fn scan_meta(
+        &self,
+        first: &[u8],
+        last: &[u8],
+    ) -> impl Iterator<Item = Result<Pair, Error>> + use<'_, S> {
+        let range = (Bound::Included(layout::meta_key(first)), Bound::Included(layout::meta_key(last)));
+        self.storage.scan(range).map(|pair| Ok(pair?))
     }
 
     /// Decides whether a transaction may commit now: no key that it wrote, or read under validation, may have a version

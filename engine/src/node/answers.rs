@@ -17,6 +17,8 @@ pub(super) fn settled(outcome: Outcome, error: Option<sql::Error>) -> ReplyBody 
         Outcome::Committed { snapshot, version, output } => {
             ReplyBody::Executed { output, snapshot: Some(snapshot), committed: Some(version) }
         }
+        // An earlier attempt may have committed, so the error of this one says nothing.
+        Outcome::Aborted(abort @ (Abort::Superseded | Abort::Expired)) => ReplyBody::Failed(abort.into()),
         Outcome::Aborted(abort) => ReplyBody::Failed(error.unwrap_or_else(|| abort.into())),
     }
 }
@@ -40,6 +42,11 @@ impl From<Abort> for sql::Error {
                 SqlState::TRANSACTION_ROLLBACK,
                 "the transaction was aborted: its session ended before it committed".to_string(),
             ),
+            Abort::Expired => {
+                let message = "the transaction began too long ago, so its outcome is no longer known";
+                return Self::new(SqlState::STATEMENT_COMPLETION_UNKNOWN, message)
+                    .with_hint("read the data to see whether it has committed");
+            }
             Abort::Superseded => (
                 SqlState::STATEMENT_COMPLETION_UNKNOWN,
                 "the client has since finished a later transaction, so the outcome of this one is no longer known"

@@ -66,6 +66,8 @@ pub enum Command {
     Sequence(sequence::State),
     /// Raises the cluster version.
     Upgrade { version: u8 },
+    /// Lets the transactions with numbers below `horizon` expire, and examines the next `records` records of clients.
+    Expire { horizon: u64, records: u32 },
 }
 
 const FORMAT: Format = Format { what: "a command in the log", number: 1 };
@@ -75,10 +77,12 @@ impl Command {
         Ok(FORMAT.serialize(self)?.into())
     }
 
-    /// Checks a command of another gateway. Every replica must be able to apply it, and only the leader decides on upgrades.
+    /// Checks a command of another gateway. Every replica must be able to apply it, and only the leader decides on upgrades and expiry.
     pub(super) fn check_proposal(bytes: &[u8]) -> Result<(), encoding::Error> {
         match Self::decode(bytes)? {
-            Self::Upgrade { .. } => Err(encoding::Error::Value("a gateway cannot propose an upgrade".to_owned())),
+            Self::Upgrade { .. } | Self::Expire { .. } => {
+                Err(encoding::Error::Value("only a leader proposes this command".to_owned()))
+            }
             _ => Ok(()),
         }
     }
@@ -121,4 +125,6 @@ pub enum Abort {
     Resolved,
     /// The client has finished a later transaction since, so the outcome of this one is no longer known.
     Superseded,
+    /// The transaction began too long ago, so its outcome is no longer known. It has no further effect.
+    Expired,
 }

@@ -87,8 +87,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
     pub(super) fn step_snapshot(&mut self, message: SnapshotMessage) -> Result<(), Error> {
         let state = &mut self.compaction;
         if message.is_request() {
-            let answer = state.uploads.answer(&message, &self.raft, &self.machine)?;
-            self.out.messages.extend(answer.map(|answer| Message::Snapshot(Box::new(answer))));
+            state.uploads.note(message);
         } else if let Some(download) = &mut state.download
             && let Some((base, term)) = download.receive(message, &self.disk)?
             && base.index > self.machine.applied()
@@ -139,11 +138,15 @@ impl<D: Disk, S: Storage> Node<D, S> {
         (size(&applied[..=last]) >= rest && fits).then_some(applied[last].index)
     }
 
-    /// Asks for the next chunk of a snapshot, or installs the next part. To be called when the log is durable.
+    /// Sends the chunks of snapshots, asks for the next one, or installs the next part. To be called when the log is durable.
     pub(super) fn continue_snapshot(&mut self) -> Result<(), Error> {
         let state = &mut self.compaction;
         state.is_due |= state.margin.is_some_and(|margin| self.log.size().saturating_sub(state.checked) / 2 > margin);
         state.reported = self.machine.applied().min(self.raft.commit_index());
+        while let Some(request) = state.uploads.next_request() {
+            let answer = state.uploads.answer(&request, &self.raft, &self.machine)?;
+            self.out.messages.extend(answer.map(|answer| Message::Snapshot(Box::new(answer))));
+        }
         if let Some(download) = &mut state.download
             && let Some(least) = self.raft.wanted_snapshot().filter(|_| self.gateway.has_space(0))
         {
@@ -156,7 +159,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
             state.install = None;
             if self.machine.applied() == self.raft.base_index() {
                 probe!("a snapshot was installed");
-                self.machine.load_version()?;
+                self.machine.load()?;
                 self.raft.set_lacks_state(false);
             } else {
                 let reason = "the snapshot is incomplete or damaged".to_owned();

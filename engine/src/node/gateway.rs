@@ -21,6 +21,7 @@ use super::past::{Past, Times, past};
 use super::proposals::Proposals;
 use super::protocol::{Body, ClientId, Reply, ReplyBody, Request};
 use super::reads::{Reads, Waiter};
+use super::routes::Router;
 use super::sequences::Sequences;
 use super::session::{Execution, Session, Waiting};
 use super::statements::Statements;
@@ -44,6 +45,7 @@ pub(super) struct Gateway {
     pub(super) sessions: BTreeMap<ClientId, Session>,
     statements: Statements,
     pub(super) reads: Reads,
+    pub(super) router: Router,
     pub(super) proposals: Proposals,
     pub(super) sequences: Sequences,
     /// The host's latest report of its clock; `None` if it never reported.
@@ -67,7 +69,8 @@ pub(super) struct Gateway {
 impl Gateway {
     /// Starts without sessions. Connection numbers start at a place that depends on `seed`, so that a restarted gateway
     /// refuses requests on the connections of its earlier life.
-    pub fn new(options: GatewayOptions, id: NodeId, seed: u64) -> Self {
+    pub fn new(options: GatewayOptions, raft: &Raft, seed: u64) -> Self {
+        let id = raft.id();
         // An odd multiplier puts nearby seeds far apart. Connection numbers stay odd, so none is 0, the number in
         // Connect.
         let next_connection = seed.wrapping_add(1).wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1;
@@ -76,6 +79,7 @@ impl Gateway {
         let (sessions, reads, proposals, times) = Default::default();
         Self {
             idle_check: 0,
+            router: Router::new(raft),
             options,
             now,
             next_connection,
@@ -310,7 +314,10 @@ impl Gateway {
                 session.state.roll_back();
             }
             self.release(client);
-            self.wait_for_read(client, Execution { statement, params, transaction, retry, time: None });
+            let execution = Execution { statement, params, transaction, retry, time: None };
+            if open_here || !self.redirect(client, &execution, machine, out) {
+                self.wait_for_read(client, execution);
+            }
             return Ok(());
         }
         match session.state.step(kind) {

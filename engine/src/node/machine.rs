@@ -11,6 +11,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::command::{Abort, Command, Outcome};
+use super::expiry::Expiry;
 use super::job::Replica;
 use super::protocol::ClientId;
 use super::version::{NEXT_VERSION, VERSION};
@@ -25,6 +26,8 @@ const RECORD: Format = Format { what: "the record of a client", number: 1 };
 /// From [`NEXT_VERSION`] on: the record, and the index of its entry.
 const DATED_RECORD: Format = Format { number: 2, ..RECORD };
 const VERSION_KEY: &[u8] = b"version";
+const EXPIRY: Format = Format { what: "the horizon of outcomes", number: 1 };
+const EXPIRY_KEY: &[u8] = b"expiry";
 
 /// A client's last finished transaction, kept in replicated state.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -68,6 +71,7 @@ impl Decided {
             Err(Abort::TooOld { watermark }) => (4, *watermark),
             Err(Abort::Resolved) => (5, 0),
             Err(Abort::Superseded) => (6, 0),
+            Err(Abort::Expired) => (7, 0),
         };
         [*client, *transaction, kind, position]
             .into_iter()
@@ -98,6 +102,7 @@ pub struct Machine<S: Storage> {
     /// The index of the last attempt that has failed without a record.
     attempt: Index,
     version: u8,
+    expiry: Expiry,
 }
 
 impl<S: Storage> Machine<S> {
@@ -105,14 +110,28 @@ impl<S: Storage> Machine<S> {
     pub fn new(store: Store<S>, flush_every: u64) -> Self {
         assert!(flush_every > 0, "flush_every must be at least 1");
         let applied = store.applied();
-        Self { store: Arc::new(Latch::new(store)), applied, flush_every, unflushed: 0, attempt: 0, version: VERSION }
+        Self {
+            store: Arc::new(Latch::new(store)),
+            applied,
+            flush_every,
+            unflushed: 0,
+            attempt: 0,
+            version: VERSION,
+            expiry: Expiry::default(),
+        }
     }
 
-    /// Reads the cluster version from the store.
-    pub(super) fn load_version(&mut self) -> Result<(), mvcc::Error> {
+    /// Reads the cluster version and the horizon from the store.
+    pub(super) fn load(&mut self) -> Result<(), mvcc::Error> {
         let stored = self.store.read().get_meta(VERSION_KEY)?;
         self.version = stored.and_then(|bytes| bytes.first().copied()).unwrap_or(VERSION);
+        let stored = self.store.read().get_meta(EXPIRY_KEY)?.map(|bytes| EXPIRY.deserialize(&bytes));
+        self.expiry = stored.transpose().map_err(storage::Error::from)?.unwrap_or_default();
         Ok(())
+    }
+
+    pub(super) fn expiry(&self) -> Expiry {
+        self.expiry
     }
 
     /// The cluster version after the last applied entry.
@@ -169,6 +188,10 @@ impl<S: Storage> Machine<S> {
                     self.store.write().commit(entry.index, [], [(VERSION_KEY.to_vec(), Some(vec![self.version]))])?;
                     None
                 }
+                Command::Expire { horizon, records } => {
+                    self.expire(entry.index, horizon, records as usize)?;
+                    None
+                }
                 Command::Advance { time } => {
                     self.store.write().commit_at(Some(time), entry.index, [], [])?;
                     None
@@ -212,6 +235,10 @@ impl<S: Storage> Machine<S> {
     /// The outcome of a client's transaction, or `None` if it is not finished. Only the client's last one is
     /// remembered: an older one counts as superseded.
     pub fn outcome(&self, client: ClientId, transaction: u64) -> Result<Option<Outcome>, mvcc::Error> {
+        if transaction < self.expiry.horizon {
+            probe!("the outcome of a transaction has expired");
+            return Ok(Some(Outcome::Aborted(Abort::Expired)));
+        }
         let Some(record) = self.record(client)? else { return Ok(None) };
         Ok(match record.transaction.cmp(&transaction) {
             std::cmp::Ordering::Less => None,
@@ -292,15 +319,42 @@ impl<S: Storage> Machine<S> {
         self.store.write().move_watermark(index, watermark)
     }
 
+    /// Moves the horizon, and removes those of the next `count` records that are below it.
+    fn expire(&mut self, index: Index, horizon: u64, count: usize) -> Result<(), mvcc::Error> {
+        let mut records = self.records(self.expiry.next.unwrap_or(0), count.saturating_add(1))?;
+        let next = records.get(count).map(|&(client, _)| client);
+        records.truncate(count);
+        self.expiry = Expiry { horizon: horizon.max(self.expiry.horizon), next };
+        let expired = records.into_iter().filter(|&(_, transaction)| transaction < self.expiry.horizon);
+        let state = (EXPIRY_KEY.to_vec(), Some(EXPIRY.serialize(&self.expiry).map_err(storage::Error::from)?));
+        self.store.write().commit(index, [], expired.map(|(client, _)| (Self::record_key(client), None)).chain([state]))
+    }
+
+    /// Up to `count` clients from `first` on that have a record, each with the number of its last transaction.
+    pub fn records(&self, first: ClientId, count: usize) -> Result<Vec<(ClientId, u64)>, mvcc::Error> {
+        let store = self.store.read();
+        let pairs = store.scan_meta(&Self::record_key(first), &Self::record_key(ClientId::MAX)).take(count);
+        pairs
+            .map(|pair| {
+                let (key, bytes) = pair?;
+                let client = key.last_chunk().expect("the key is longer than its prefix");
+                Ok((ClientId::from_be_bytes(*client), self.decode(&bytes)?.transaction))
+            })
+            .collect()
+    }
+
     fn record(&self, client: ClientId) -> Result<Option<Record>, mvcc::Error> {
-        let Some(bytes) = self.store.read().get_meta(&Self::record_key(client))? else { return Ok(None) };
+        self.store.read().get_meta(&Self::record_key(client))?.map(|bytes| self.decode(&bytes)).transpose()
+    }
+
+    fn decode(&self, bytes: &[u8]) -> Result<Record, mvcc::Error> {
         let is_dated = self.version >= NEXT_VERSION && bytes.first() == Some(&DATED_RECORD.number);
         let record = if is_dated {
-            DATED_RECORD.deserialize::<(_, Index)>(&bytes).map(|(record, _)| record)
+            DATED_RECORD.deserialize::<(_, Index)>(bytes).map(|(record, _)| record)
         } else {
-            RECORD.deserialize(&bytes)
+            RECORD.deserialize(bytes)
         };
-        Ok(Some(record.map_err(storage::Error::from)?))
+        Ok(record.map_err(storage::Error::from)?)
     }
 
     fn record_key(client: ClientId) -> Vec<u8> {

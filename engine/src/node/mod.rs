@@ -18,6 +18,7 @@ mod command;
 mod commits;
 mod compaction;
 mod execution;
+mod expiry;
 mod gateway;
 mod job;
 mod leader;
@@ -30,8 +31,10 @@ mod proposals;
 pub mod protocol;
 mod reads;
 mod repair;
+mod routes;
 mod sequences;
 mod session;
+mod shutdown;
 mod snapshot;
 mod statements;
 #[cfg(test)]
@@ -46,7 +49,7 @@ pub use job::{Done, Job, Replica};
 pub use machine::{Applied, Decided, Machine};
 pub use observe::Backlog;
 pub use options::GatewayOptions;
-use protocol::{Message, Reply, ReplyBody, Request};
+use protocol::{Body, Message, Reply, ReplyBody, Request};
 pub use repair::{Freshness, Repair, format, format_joining};
 pub use version::{NEXT_VERSION, VERSION};
 
@@ -169,6 +172,10 @@ pub struct Node<D: Disk, S: Storage> {
     machine: Machine<S>,
     compaction: Compaction<D>,
     versions: Versions,
+    /// `None` keeps the records of all clients.
+    outcome_retention: Option<u64>,
+    /// The tick at which a shutdown stops waiting for a successor.
+    shutdown: Option<u64>,
     gateway: Gateway,
     leader: Leader,
     /// `None` unless the node leads, and was asked for locks.
@@ -205,13 +212,15 @@ impl<D: Disk, S: Storage> Node<D, S> {
             recovering = raft.is_recovering(),
             "opened"
         );
-        let gateway = Gateway::new(config.gateway.clone(), config.id, seed);
+        let gateway = Gateway::new(config.gateway.clone(), &raft, seed);
         // The sites are those of the run; when they fire depends on this life of the node.
         let buggify = if config.buggify == 0 { Buggify::OFF } else { Buggify::new(config.buggify, seed) };
         let (leader, is_new_turn, out) = (Leader::default(), true, Ready::default());
         let mut node = Self {
             compaction: Compaction::new(seed),
             versions: Versions::default(),
+            outcome_retention: None,
+            shutdown: None,
             config,
             disk,
             raft,
@@ -263,6 +272,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
                     keeper.tick(&self.config.gateway);
                 }
                 self.propose_collection();
+                self.propose_expiry()?;
                 self.tick_compaction()?;
                 self.tick_version()?;
             }
@@ -285,18 +295,27 @@ impl<D: Disk, S: Storage> Node<D, S> {
             Input::Peer(Message::Locks(message)) => self.step_locks(*message),
             Input::Peer(Message::Snapshot(message)) => self.step_snapshot(*message)?,
             Input::Peer(Message::Version { from, version, .. }) => self.versions.note(from, version),
-            Input::Client(Request { client, request, .. }) if !self.serves_clients() => {
-                self.out.replies.push(Arc::new(Reply { client, request, body: ReplyBody::NotConnected }));
-            }
-            Input::Client(request) if self.buggify.seldom(Site::EndSession) => {
-                probe!("a session ended for no reason");
-                self.gateway.drop_session(request.client);
-                self.gateway.request(request, &self.machine, &mut self.out)?;
-            }
-            Input::Client(request) => self.gateway.request(request, &self.machine, &mut self.out)?,
+            Input::Client(request) => self.step_client(request)?,
             Input::Done(done) => self.gateway.finish(*done, &mut self.out)?,
         }
         self.advance()
+    }
+
+    fn step_client(&mut self, request: Request) -> Result<(), Error> {
+        self.gateway.router.follow(&self.raft);
+        if !self.serves_clients() {
+            let body = match request.body {
+                Body::Connect => self.gateway.router.redirect(self.machine.applied(), true),
+                _ => ReplyBody::NotConnected,
+            };
+            self.out.replies.push(Arc::new(Reply { client: request.client, request: request.request, body }));
+            return Ok(());
+        }
+        if self.buggify.seldom(Site::EndSession) {
+            probe!("a session ended for no reason");
+            self.gateway.drop_session(request.client);
+        }
+        self.gateway.request(request, &self.machine, &mut self.out)
     }
 
     /// Ends a turn: makes durable what must be, in one sync, then moves everything that may leave the node into
@@ -452,17 +471,12 @@ impl<D: Disk, S: Storage> Node<D, S> {
         }
     }
 
-    /// Prepares the store for a quick start, before the node is dropped. Nothing is lost without it.
-    pub fn close(&mut self) -> Result<(), Error> {
-        Ok(self.replica().0.write().storage_mut().close()?)
-    }
-
     /// See [`Raft::change_members`].
     pub fn change_members(&mut self, plan: raft::Plan) -> Result<(), raft::Refused> {
         self.raft.change_members(plan)
     }
 
-    /// See [`Raft::transfer_leadership`]. Before a clean shutdown, a host calls this, and goes on until the node no longer leads.
+    /// See [`Raft::transfer_leadership`].
     pub fn transfer_leadership(&mut self, to: Option<NodeId>) -> Result<(), raft::Refused> {
         self.raft.transfer_leadership(to)
     }

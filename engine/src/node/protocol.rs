@@ -7,6 +7,7 @@
 //! A gateway that restarts knows none of its old connections. Its connection numbers differ from those of its earlier
 //! lives, so it refuses late requests on them.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -64,8 +65,7 @@ pub enum ReplyBody {
     /// The connection's number, which all further requests must carry.
     Connected(u64),
     /// The node does not know the connection: it was restarted, or the client has connected again. This delivery of the
-    /// request did nothing; an earlier one may have taken effect. As the answer to [`Body::Connect`], it says that the node
-    /// is no member or lacks its data, so the client needs another gateway.
+    /// request did nothing; an earlier one may have taken effect.
     NotConnected,
     /// The statement took effect.
     Executed {
@@ -77,6 +77,35 @@ pub enum ReplyBody {
     },
     /// The statement had no effect, and never will.
     Failed(Error),
+    /// No delivery of this request had an effect. The client notes the routes and repeats the request. If it was no retry, its
+    /// transaction takes a [new number](next_transaction).
+    ///
+    /// This only answers [`Body::Connect`] and the first statement of a transaction. It never comes from a cluster that keeps its
+    /// first members, its whole log and all outcomes.
+    Redirected(Box<Routes>),
+}
+
+/// What a node knows of its cluster. The host maps ids to addresses.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Routes {
+    pub voters: BTreeSet<NodeId>,
+    /// They serve read-only transactions.
+    pub observers: BTreeSet<NodeId>,
+    /// The node's applied index.
+    pub position: Version,
+    /// Whether the request needs another node: this one is no member, lacks its data, or takes no writes.
+    pub must_leave: bool,
+}
+
+/// The number for a client's transaction after `last`. `position` is the highest log index in the replies so far. Numbers need
+/// to carry it only if [outcomes expire](super::Node::expire_outcomes).
+pub fn next_transaction(last: u64, position: Version) -> u64 {
+    last.saturating_add(1).max(first_transaction_at(position))
+}
+
+/// Leaves room for transactions that only read, and so take no position.
+pub(super) fn first_transaction_at(position: Version) -> u64 {
+    position.saturating_mul(10_000)
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

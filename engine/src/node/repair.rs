@@ -70,7 +70,7 @@ pub(super) fn open<D: Disk, S: Storage>(
 ) -> Result<Parts<D, S>, Error> {
     let mut open = |freshness| -> Result<Machine<S>, mvcc::Error> {
         let mut machine = Machine::new(Store::new(open_store(freshness)?)?, config.flush_every);
-        machine.load_version().map(|()| machine)
+        machine.load().map(|()| machine)
     };
     let (lost, reason) = match Log::open(disk.clone(), DIR)? {
         Opened::Lost(lost, error) => (lost, error.into()),

@@ -23,6 +23,8 @@ pub(super) struct Session {
     pub transaction: u64,
     /// The tick at which its newest request came.
     pub active: u64,
+    /// How many changes of the members the client was told of.
+    pub known_changes: u64,
 }
 
 #[expect(clippy::large_enum_variant, reason = "a box would cost each commit an allocation")]
@@ -72,6 +74,7 @@ impl Session {
             locker,
             transaction: 0,
             active: now,
+            known_changes: 0,
         }
     }
 

@@ -39,6 +39,11 @@ impl Raft {
         &self.config
     }
 
+    /// Whether the log has a configuration. Otherwise the cluster has its first members.
+    pub(crate) fn has_changed_members(&self) -> bool {
+        self.log.members_at(self.log.last_index()).is_some()
+    }
+
     /// Whether the latest plan is carried out and committed.
     pub fn are_members_final(&self) -> bool {
         self.config.is_settled() && self.is_config_committed()

@@ -141,6 +141,8 @@ pub(super) fn engine(
         cached_statements,
         locks: false,
         log_margin: None,
+        outcome_retention: None,
+        earlier_files: false,
     }
 }
 

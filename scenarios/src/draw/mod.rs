@@ -102,6 +102,11 @@ impl Scenario {
         engine.locks = plan.workload.locks().unwrap_or(options.percent(30));
         let (compacts, margin) = (options.percent(55), options.scale(128, 8 << 10));
         engine.log_margin = (compacts && engine.storage != StorageOptions::Memory).then_some(margin);
+        let (expires, retention, inherits) = (options.percent(30), options.scale(16, 128), options.percent(25));
+        engine.outcome_retention = expires.then_some(retention);
+        // The earlier files have pages of this size.
+        let fits = !matches!(engine.storage, StorageOptions::BTree { page_size, .. } if page_size != 4_096);
+        engine.earlier_files = inherits && fits && !expires && plan.workload.allows_earlier_files();
         let clients = (1..=size.clients)
             .map(|id| plan.program(id, size.share(id), &mut Region::client(input, seed, id)))
             .collect();

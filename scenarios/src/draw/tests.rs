@@ -241,6 +241,8 @@ fn everything_is_drawn_in_a_few_hundred_seeds() {
             ("one statement kept", |s| s.engine.cached_statements == 1),
             ("storage in memory", |s| s.engine.storage == StorageOptions::Memory),
             ("storage in pages", |s| matches!(s.engine.storage, StorageOptions::BTree { .. })),
+            ("outcomes that expire", |s| s.engine.outcome_retention.is_some()),
+            ("earlier files", |s| s.engine.earlier_files),
             ("log compaction", |s| s.engine.log_margin.is_some()),
             ("garbage collection", |s| s.engine.retention.is_some()),
             ("leaders that come and go throughout", |s| {

@@ -4,7 +4,7 @@ use super::{Class, Definition, FaultKind, World, kinds};
 
 macro_rules! declaration {
     ($($before:tt)*) => { collect! { $($before)*
-        /// The leader hands over to a node. If that node leads, it chooses a successor, as before a clean shutdown.
+        /// The leader hands over to a node. If that node leads, it chooses a successor.
         HandOver = "hand over" {
             node: u8 = node,
         }

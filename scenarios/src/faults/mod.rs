@@ -29,6 +29,7 @@ mod partition;
 mod pause;
 mod schedule;
 mod short_reigns;
+mod shut_down;
 mod stutter;
 mod swizzle;
 mod upgrade;
@@ -149,7 +150,7 @@ macro_rules! define {
 
 registry! {
     crash pause partition disk_stall disk_errors latency_spike short_reigns swizzle lose_kind crash_loop clock_jump disk_full
-    damage wipe older_image stutter members hand_over outage upgrade bad_link
+    damage wipe older_image stutter members hand_over outage upgrade bad_link shut_down
 }
 
 /// What differs between kinds of faults. `self` has the fields.

@@ -128,6 +128,7 @@ impl World for Patient {
     fn change_members(&self, _voters: &[u8], _observers: &[u8], _preferred: &[u8]) {}
 
     fn hand_over(&self, _node: u8) {}
+    fn shut_down(&self, _node: u8) {}
 
     fn install(&self, _node: u8, _next_version: bool) {}
 

@@ -74,6 +74,9 @@ pub trait World {
     /// Asks the leader to hand over to this node, or to any other if the node itself leads.
     fn hand_over(&self, node: u8);
 
+    /// Asks a node to shut down cleanly.
+    fn shut_down(&self, node: u8);
+
     /// Gives a node the program of the next version, or the present one, for its next start.
     fn install(&self, node: u8, next_version: bool);
 

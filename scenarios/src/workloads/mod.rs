@@ -393,6 +393,11 @@ impl Workload {
         self.clone().numbers_mut().into_iter().map(|(number, count)| (number, *count)).collect()
     }
 
+    /// The files of earlier revisions have a table of their own, and commits that are later than the simulated time.
+    pub(crate) fn allows_earlier_files(&self) -> bool {
+        !self.needs_time() && self.kind() != WorkloadKind::Sql
+    }
+
     /// Whether nodes must know the time, because transactions read the past by time or call `now()`.
     pub fn needs_time(&self) -> bool {
         self.definition().needs_time()

@@ -9,12 +9,12 @@ use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use engine::node::protocol::{Body, ClientId, ReplyBody, Request};
+use engine::node::protocol::{Body, ClientId, ReplyBody, Request, Routes, next_transaction};
 use engine::sql::types::Value;
 use engine::sql::{self, Kind, Limits, Output, ParsedStatements, SqlState};
 use scenarios::{Client, Executed, Failure};
 
-use super::{Orrery, Packet};
+use super::{Orrery, Packet, earlier};
 use crate::hardware::network::Address;
 use crate::universe::{Universe, now_ns, sleep_ns};
 
@@ -29,6 +29,12 @@ pub(super) struct State {
     id: u32,
     /// The node that the client talks to.
     gateway: u8,
+    /// The voters that the client was told of and has not tried yet.
+    candidates: Vec<u8>,
+    /// Without candidates, the client tries all nodes in turn, because routes can be out of date. This is the last of them.
+    in_turn: u8,
+    /// The highest log index in the replies.
+    position: u64,
     /// `None` if the client is not connected to its gateway.
     connection: Option<u64>,
     /// The number of the last request.
@@ -62,6 +68,10 @@ enum Answer {
     Failed(sql::Error),
     /// The gateway does not know the connection. An earlier copy of the request may have taken effect.
     NotConnected,
+    /// The request had no effect.
+    Redirected {
+        must_leave: bool,
+    },
     /// No answer came in time.
     Lost,
 }
@@ -93,7 +103,8 @@ impl SimClient {
     /// Clients begin with different gateways, depending on their ids.
     pub fn new(universe: Rc<Universe<Orrery>>, id: u32) -> Self {
         let gateway = (id % u32::from(universe.scenario.nodes)) as u8 + 1;
-        Self { universe, state: State { id, gateway, ..State::default() } }
+        let transaction = if universe.scenario.engine.earlier_files { earlier::LAST_TRANSACTION } else { 0 };
+        Self { universe, state: State { id, gateway, in_turn: gateway, transaction, ..State::default() } }
     }
 
     /// All clients that are gone come back.
@@ -132,7 +143,28 @@ impl SimClient {
         if let Some(connection) = self.state.connection.take().filter(|_| self.universe.scenario.engine.locks) {
             self.send(connection, Body::Disconnect);
         }
-        self.state.gateway = self.state.gateway % self.universe.scenario.nodes + 1;
+        let state = &mut self.state;
+        state.gateway = state.candidates.pop().unwrap_or_else(|| {
+            state.in_turn = state.in_turn % self.universe.scenario.nodes + 1;
+            state.in_turn
+        });
+    }
+
+    fn note(&mut self, routes: &Routes) {
+        let state = &mut self.state;
+        state.position = state.position.max(routes.position);
+        // Nodes that are out of date could send the client to each other for ever.
+        if state.gateway == state.in_turn {
+            state.candidates = routes.voters.iter().copied().filter(|&id| id != state.gateway).collect();
+            let turn = state.id as usize % state.candidates.len().max(1);
+            state.candidates.rotate_left(turn);
+        }
+    }
+
+    fn next_transaction(&mut self) {
+        // Small numbers are easier to read.
+        let position = self.universe.scenario.engine.outcome_retention.map_or(0, |_| self.state.position);
+        self.state.transaction = next_transaction(self.state.transaction, position);
     }
 
     /// Sends a request to the present gateway.
@@ -151,7 +183,15 @@ impl SimClient {
             Packet::Reply(reply) if reply.request == self.state.request => Some(reply.body.clone()),
             _ => None,
         };
-        self.universe.wait_for(self.state.id, deadline, answers).await
+        let reply = self.universe.wait_for(self.state.id, deadline, answers).await?;
+        match &reply {
+            ReplyBody::Redirected(routes) => self.note(routes),
+            ReplyBody::Executed { snapshot, committed, .. } => {
+                self.state.position = self.state.position.max(committed.or(*snapshot).unwrap_or(0));
+            }
+            _ => {}
+        }
+        Some(reply)
     }
 
     /// Connects to the present gateway, if that is necessary.
@@ -183,6 +223,7 @@ impl SimClient {
                 self.state.connection = None;
                 Answer::NotConnected
             }
+            Some(ReplyBody::Redirected(routes)) => Answer::Redirected { must_leave: routes.must_leave },
             Some(ReplyBody::Connected(_)) | None => Answer::Lost,
         }
     }
@@ -217,15 +258,20 @@ impl SimClient {
                 self.next_gateway();
                 continue;
             };
-            let answer = self.attempt(connection, sql, params, *sent).await;
-            *sent = true;
+            let mut answer = self.attempt(connection, sql, params, *sent).await;
+            while let Answer::Redirected { must_leave: false } = answer {
+                assert!(!*sent, "a retry keeps its number");
+                self.next_transaction();
+                answer = self.attempt(connection, sql, params, false).await;
+            }
+            *sent |= !matches!(answer, Answer::Redirected { .. });
             match answer {
                 Answer::Executed(executed) => return Some(Ok(executed)),
                 Answer::Failed(error) if error.state == SqlState::STATEMENT_COMPLETION_UNKNOWN => {
                     return Some(Err(Failure::Unknown { reason: error.to_string() }));
                 }
                 Answer::Failed(error) => return Some(Err(Failure::Failed(error))),
-                Answer::NotConnected | Answer::Lost => self.next_gateway(),
+                Answer::Redirected { .. } | Answer::NotConnected | Answer::Lost => self.next_gateway(),
             }
         }
         None
@@ -253,7 +299,7 @@ impl Client for SimClient {
         let (sql, sort) = self.universe.system.intern(sql);
         if !self.state.begun {
             // A statement outside of an explicit transaction is a transaction of its own.
-            self.state.transaction += 1;
+            self.next_transaction();
             if sort == Sort::Begin {
                 self.state.begun = true;
                 let result = self.persist(&sql, params, sort).await;
@@ -284,6 +330,9 @@ impl Client for SimClient {
             (_, Some(connection)) => match self.attempt(connection, &sql, params, false).await {
                 Answer::Executed(executed) => Ok(executed),
                 Answer::Failed(error) => Err(Failure::Failed(error)),
+                Answer::Redirected { .. } => {
+                    unreachable!("a gateway has redirected a statement of an open transaction")
+                }
                 Answer::NotConnected | Answer::Lost => {
                     self.next_gateway();
                     Err(Failure::Failed(unreachable_gateway()))

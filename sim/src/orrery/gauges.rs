@@ -4,11 +4,13 @@
 //! none do: a snapshot that is too old fails.
 
 use engine::mvcc;
+use engine::node::protocol::next_transaction;
 use engine::raft::Role;
 use engine::storage::{AnyStorage, Status, Storage as _, Survey};
 use scenarios::{EngineOptions, StorageOptions};
 
 use super::node::OrreryNode;
+use super::{contents, earlier};
 use crate::universe::system::Gauge;
 
 /// A log and a store. Of each there can be an old one that was set aside, and a new one that is not complete. A store of
@@ -24,6 +26,7 @@ pub fn read(
     options: &EngineOptions,
     clients: u64,
 ) -> Result<Vec<Gauge>, mvcc::Error> {
+    let records = options.outcome_retention.map(|_| node.machine().records(0, usize::MAX)).transpose()?;
     let (raft, store, backlog) = (node.raft(), node.machine().store(), node.backlog());
     let gauge = |name, value, bound| Gauge { name, value, bound };
     let mut gauges = vec![
@@ -45,6 +48,19 @@ pub fn read(
         // A compaction must drop as much as it keeps. It also keeps a collection that is not applied yet.
         let bytes = raft.persisted_entries().iter().map(|entry| entry.size() as u64).sum();
         gauges.push(gauge("log-bytes", bytes, margin.saturating_add(64).saturating_mul(2)));
+    }
+    if let Some((retention, records)) = options.outcome_retention.zip(records) {
+        // The removal itself takes positions, and so do the garbage collections meanwhile.
+        let oldest = next_transaction(0, store.applied().saturating_sub(4 * retention));
+        gauges.push(gauge("expired-records", records.iter().filter(|(_, number)| *number < oldest).count() as u64, 0));
+    }
+    if options.earlier_files {
+        let (table, rows) = earlier::TABLE;
+        let found = contents::lines(&store, store.applied())?
+            .iter()
+            .filter(|line| line.starts_with("row") && line.ends_with(table))
+            .count();
+        gauges.push(gauge("changed-earlier-rows", found.abs_diff(rows) as u64, 0));
     }
     if let Some(retention) = options.retention {
         // The leader moves the watermark once twice the retention has accumulated.

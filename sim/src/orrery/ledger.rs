@@ -137,6 +137,13 @@ impl Ledger {
                 let wrote = committed.map_or(String::new(), |committed| format!(", committed at {committed}"));
                 format!("{}{read}{wrote}", output(result))
             }
+            ReplyBody::Redirected(routes) => {
+                let place = if routes.must_leave { "another node" } else { "again" };
+                format!(
+                    "ask {place}: voters {:?}, observers {:?}, position {}",
+                    routes.voters, routes.observers, routes.position
+                )
+            }
             ReplyBody::Failed(error) => format!("failed: {error}"),
         };
         format!("{about}request {request}: {answer}")
@@ -152,7 +159,13 @@ fn transaction(command: &[u8]) -> Option<Transaction> {
             | Command::CommitLocked { client, transaction, .. }
             | Command::Resolve { client, transaction },
         ) => Some((client, transaction)),
-        Ok(Command::Collect { .. } | Command::Advance { .. } | Command::Sequence(_) | Command::Upgrade { .. })
+        Ok(
+            Command::Collect { .. }
+            | Command::Advance { .. }
+            | Command::Sequence(_)
+            | Command::Upgrade { .. }
+            | Command::Expire { .. },
+        )
         | Err(_) => None,
     }
 }
@@ -183,6 +196,7 @@ fn words(command: &[u8]) -> String {
         }
         Ok(Command::Sequence(_)) => "reservation of values of a sequence".to_string(),
         Ok(Command::Upgrade { version }) => format!("upgrade to version {version}"),
+        Ok(Command::Expire { horizon, .. }) => format!("expiry of the transactions below number {horizon}"),
         Ok(Command::Advance { time }) => format!("the time {time}"),
         Ok(Command::Collect { watermark }) => format!("removal of versions older than {watermark}"),
         Err(_) => format!("a command of {} bytes that does not decode", command.len()),

@@ -3,6 +3,7 @@
 mod audit;
 mod client;
 mod contents;
+mod earlier;
 mod gauges;
 mod ledger;
 mod locks;
@@ -28,6 +29,7 @@ use witness::OrreryWitness;
 
 /// The path of a node's log.
 const LOG: &str = "raft/log";
+const SNAPSHOT: &str = "raft/snapshot";
 
 pub struct Orrery {
     scenario: Rc<Scenario>,
@@ -65,7 +67,10 @@ impl System for Orrery {
         Self { scenario, statements: RefCell::default(), parsed: Arc::default(), former: RefCell::default() }
     }
 
-    fn format(disk: &SimDisk) {
+    fn format(&self, disk: &SimDisk) {
+        if self.scenario.engine.earlier_files {
+            return earlier::copy(&self.scenario.engine.storage, disk).expect("a new disk takes files");
+        }
         engine::node::format(disk).expect("a new disk can be formatted");
     }
 
@@ -78,8 +83,7 @@ impl System for Orrery {
 
     fn belongs_to(target: Target, path: &str) -> bool {
         // A B+ tree has logs of its own.
-        path == Self::path(target)
-            || target == Target::Store && (path.starts_with("store/log.") || path == "raft/snapshot")
+        path == Self::path(target) || target == Target::Store && (path.starts_with("store/log.") || path == SNAPSHOT)
     }
 
     fn open(&self, id: u8, seed: u64, disk: &SimDisk) -> Result<OrreryNode, Death> {

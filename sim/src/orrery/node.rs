@@ -14,7 +14,7 @@ use scenarios::{AnyStorage, EngineOptions, Scenario};
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::running::Running;
-use super::{Packet, contents, gauges, locks};
+use super::{Packet, SNAPSHOT, contents, gauges, locks};
 use crate::hardware::disk::SimDisk;
 use crate::hardware::draw::Dice;
 use crate::hardware::network::Address;
@@ -40,6 +40,8 @@ pub struct OrreryNode {
     client_timeout_ms: u32,
     /// The steps of the lock table when it was checked last.
     lock_steps: Cell<u64>,
+    /// The base of the log after the last two turns.
+    bases: [u64; 2],
 }
 
 impl OrreryNode {
@@ -50,7 +52,11 @@ impl OrreryNode {
         if let Some(margin) = scenario.engine.log_margin {
             node.limit_log(margin);
         }
+        if let Some(positions) = scenario.engine.outcome_retention {
+            node.expire_outcomes(positions);
+        }
         Ok(Self {
+            bases: [node.raft().base_index(); 2],
             node,
             disk: disk.clone(),
             options: scenario.engine.clone(),
@@ -151,6 +157,7 @@ impl Node for OrreryNode {
 
     fn ready(&mut self, output: &mut Output<Packet>) -> Result<bool, Death> {
         let more = self.node.ready(&mut self.ready).map_err(death)?;
+        self.bases = [self.bases[1], self.node.raft().base_index()];
         // Moved and not copied. The emptied buffers are used again in the next turn.
         let messages = self.ready.messages.drain(..);
         output.packets.extend(messages.map(|message| (Address::Node(message.to()), Packet::Peer(message))));
@@ -215,6 +222,10 @@ impl Node for OrreryNode {
         }
     }
 
+    fn shut_down(&mut self) -> Result<bool, Death> {
+        self.node.shut_down().map_err(death)
+    }
+
     fn support_next_version(&mut self) {
         self.node.support_next_version();
     }
@@ -230,6 +241,10 @@ impl Node for OrreryNode {
 
     fn lacks_state(&self) -> bool {
         self.node.raft().lacks_state()
+    }
+
+    fn has_undurable_snapshot(&self) -> bool {
+        self.bases[0] != self.bases[1] && self.lacks_state() && !self.disk.is_durable(SNAPSHOT)
     }
 
     fn voters(&self) -> Voters {

@@ -199,6 +199,7 @@ pub fn countable() -> impl Iterator<Item = &'static str> {
         "message corrupted",
         "message dropped by a full link",
         "stop on old version",
+        "clean stop",
     ])
 }
 

@@ -27,12 +27,15 @@ pub enum Death {
     Forgot(String),
     /// The cluster has a later version than the program.
     TooOld,
+    /// The operator has asked for it.
+    ShutDown,
 }
 
 impl fmt::Display for Death {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::PowerLoss => f.write_str("the machine lost power in the middle of a step"),
+            Self::ShutDown => f.write_str("it has shut down cleanly"),
             Self::TooOld => f.write_str("its program is too old for the cluster"),
             Self::DiskError(error) => write!(f, "the disk failed: {error}"),
             Self::Corruption(error) => write!(f, "durable data are damaged: {error}"),
@@ -61,6 +64,8 @@ pub struct Slot<P> {
     /// Whether its process runs. A paused process counts.
     pub(super) up: Cell<bool>,
     pub(super) paused: Cell<bool>,
+    /// Whether its process was asked to shut down.
+    pub(super) stopping: Cell<bool>,
     /// Whether its log was damaged after the node last recovered.
     pub(super) rotten: Cell<bool>,
     /// With compaction: whether its store has damage that the node has not found yet.
@@ -120,6 +125,7 @@ impl<P> Slot<P> {
             votes: Cell::new(0),
             up: Cell::new(false),
             paused: Cell::new(false),
+            stopping: Cell::new(false),
             rotten: Cell::new(false),
             rotten_store: Cell::new(false),
             stateless: Cell::new(false),
@@ -166,6 +172,7 @@ impl<S: System> Universe<S> {
         let slot = self.node(id);
         slot.lives.set(slot.lives.get() + 1);
         slot.up.set(true);
+        slot.stopping.set(false);
         slot.sending.set(false);
         slot.leads.set(false);
         slot.status.set(None);
@@ -188,6 +195,7 @@ impl<S: System> Universe<S> {
         let cause = match death {
             Death::PowerLoss => "crash mid-step",
             Death::DiskError(_) => "stop on disk error",
+            Death::ShutDown => "clean stop",
             Death::TooOld => "stop on old version",
             Death::Corruption(_) | Death::Forgot(_) => "stop on damage",
         };
@@ -206,7 +214,7 @@ impl<S: System> Universe<S> {
                 self.replace_program(id);
                 self.plan_restart(id);
             }
-            Death::DiskError(_) => {
+            Death::DiskError(_) | Death::ShutDown => {
                 slot.disk.process_crash();
                 self.plan_restart(id);
             }

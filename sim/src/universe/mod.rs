@@ -142,10 +142,14 @@ impl<S: System> Universe<S> {
     /// Creates the universe of this thread and starts its nodes.
     fn begin(scenario: Rc<Scenario>, watch: Watch) -> Rc<Self> {
         let seed = scenario.seed;
+        let system = S::new(Rc::clone(&scenario));
         let nodes = (1..=scenario.nodes)
             .map(|id| {
                 let clock = scenario.clocks[usize::from(id) - 1];
-                Slot::new(translate::disk(&scenario, id, S::format), NodeClock::new(clock.skew_us, clock.drift_ppm))
+                Slot::new(
+                    translate::disk(&scenario, id, |disk| system.format(disk)),
+                    NodeClock::new(clock.skew_us, clock.drift_ppm),
+                )
             })
             .collect();
         let mut network = translate::network(&scenario);
@@ -154,7 +158,7 @@ impl<S: System> Universe<S> {
         }
         let universe = Rc::new(Self {
             network: RefCell::new(network),
-            system: S::new(Rc::clone(&scenario)),
+            system,
             nodes,
             mailboxes: RefCell::default(),
             sent: Signal::default(),
@@ -186,6 +190,9 @@ impl<S: System> Universe<S> {
             scenario,
         });
         UNIVERSE.set(Some(Rc::clone(&universe) as Rc<dyn Any>));
+        if universe.scenario.engine.earlier_files {
+            universe.observe_earlier_files();
+        }
         for id in 1..=universe.scenario.nodes {
             Rc::clone(&universe).start(id);
         }

@@ -3,13 +3,38 @@
 use checkers::Violation;
 use checkers::raft::{HardState, Voter};
 use checkers::timestamps::Stamp;
+use scenarios::streams::stream;
 use scenarios::{MessageKind, Target, When};
 
 use super::record::Occurrence;
 use super::system::{Input, Node as _, Output, Packet as _, Repair, Role, Status, System};
 use super::{Universe, tasks};
+use crate::hardware::disk::{DiskOptions, SimDisk};
 
 impl<S: System> Universe<S> {
+    /// Tells the monitor that the log with which all nodes start is committed.
+    pub(super) fn observe_earlier_files(&self) {
+        let disk = SimDisk::new(DiskOptions::default(), stream(0, "disk", 0));
+        self.system.format(&disk);
+        let node = match self.system.open(1, 0, &disk) {
+            Ok(node) if node.repair() == Repair::Nothing => node,
+            other => {
+                let why = other.map_or_else(|death| death.to_string(), |node| format!("{:?}", node.repair()));
+                let message = format!("the files of an earlier revision do not open: {why}");
+                return self.report("versions", "earlier-files", message, Vec::new(), None);
+            }
+        };
+        let (Status { last, last_term, .. }, mut monitor) = (node.status(), self.monitor.borrow_mut());
+        for place in 1..=usize::from(self.scenario.nodes) {
+            monitor
+                .term(place, last_term)
+                .and_then(|()| monitor.appended(place, 1, node.log(1, last)))
+                .and_then(|()| monitor.persisted(place, last))
+                .and_then(|()| monitor.committed(place, last))
+                .expect("equal logs break no rule");
+        }
+    }
+
     /// A node is about to take an input.
     pub fn observe_input(&self, id: u8, node: &S::Node, input: &Input<S::Packet>) {
         self.film_input(node, input);
@@ -131,6 +156,11 @@ impl<S: System> Universe<S> {
             self.happened(|when| matches!(when, When::Applied { node, index } if node == id && index <= last));
         }
         if node.lacks_state() {
+            if node.has_undurable_snapshot() && !slot.hurt.get() {
+                let message = format!("node {id} begins its log after a snapshot that is not durable");
+                self.film_breach(id, "undurable-snapshot", &message);
+                self.report("raft", "undurable-snapshot", message, Vec::new(), Some(id));
+            }
             if let Repair::StoreRebuilt(damage) = node.repair() {
                 slot.stateless.set(true);
                 self.check_lost_store(id, &damage);

@@ -77,6 +77,7 @@ impl<S: System> Universe<S> {
     pub(super) fn replace_program(&self, id: u8) {
         if self.operator.programs.borrow_mut().insert(id, true).is_none() && !self.operator.has_plan() {
             let message = format!("the cluster version has risen, though node {id} has never supported it");
+            self.film_breach(id, "premature-upgrade", &message);
             self.report("versions", "premature-upgrade", message, Vec::new(), Some(id));
         }
     }

@@ -66,6 +66,9 @@ async fn run<S: System>(universe: &Rc<Universe<S>>, id: u8, life: u32) -> Result
             }
         }
         universe.observe_rest(id);
+        if slot.stopping.get() && node.shut_down()? {
+            return Err(Death::ShutDown);
+        }
     }
 }
 

@@ -32,7 +32,7 @@ pub trait System: Sized + 'static {
     fn new(scenario: Rc<Scenario>) -> Self;
 
     /// Prepares a new disk. This takes no virtual time and meets no faults.
-    fn format(disk: &SimDisk);
+    fn format(&self, disk: &SimDisk);
 
     /// The main file of a target of faults.
     fn path(target: Target) -> &'static str;
@@ -153,6 +153,9 @@ pub trait Node {
     /// Begins a leadership transfer, if that is possible.
     fn hand_over(&mut self, to: Option<u8>);
 
+    /// Goes on with a clean shutdown. Returns whether the process can end.
+    fn shut_down(&mut self) -> Result<bool, Death>;
+
     /// Makes this process one of the next version.
     fn support_next_version(&mut self);
 
@@ -166,6 +169,9 @@ pub trait Node {
 
     /// Whether the applied state is behind the base, so that the node needs or installs a snapshot.
     fn lacks_state(&self) -> bool;
+
+    /// Whether the log has got the base of a snapshot in this turn, and a power loss could destroy that snapshot.
+    fn has_undurable_snapshot(&self) -> bool;
 
     fn voters(&self) -> Voters;
 

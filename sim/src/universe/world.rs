@@ -101,6 +101,10 @@ impl<S: System> World for Universe<S> {
         self.plan_members(voters, observers, preferred);
     }
 
+    fn shut_down(&self, node: u8) {
+        self.node(node).stopping.set(true);
+    }
+
     fn hand_over(&self, node: u8) {
         self.operator.hands_over.set(Some(node));
     }

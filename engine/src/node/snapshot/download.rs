@@ -9,6 +9,8 @@ pub(in crate::node) struct Download<D: Disk> {
     file: D::File,
     seed: u64,
     attempts: usize,
+    /// How many sources were silent. Each one lengthens the wait for the next, which may only be slow.
+    timeouts: u32,
     attempt: Option<Attempt>,
 }
 
@@ -30,7 +32,7 @@ struct Attempt {
 impl<D: Disk> Download<D> {
     /// `seed` must differ from that of all earlier downloads.
     pub fn new(disk: &D, seed: u64) -> Result<Self, disk::Error> {
-        Ok(Self { file: disk.open(FILE)?, seed, attempts: 0, attempt: None })
+        Ok(Self { file: disk.open(FILE)?, seed, attempts: 0, timeouts: 0, attempt: None })
     }
 
     /// Waits `patience` ticks for a source that has answered before, because the next one would begin again.
@@ -38,10 +40,12 @@ impl<D: Disk> Download<D> {
         if let Some(attempt) = &mut self.attempt {
             (attempt.silent_ticks, attempt.received) = (attempt.silent_ticks + 1, 0);
             attempt.has_asked &= !attempt.silent_ticks.is_multiple_of(options.election_ticks.div_ceil(3));
-            if attempt.silent_ticks < if attempt.count == 0 { options.election_ticks } else { patience } {
+            let for_first = options.election_ticks.saturating_mul(self.timeouts + 1).min(patience);
+            if attempt.silent_ticks < if attempt.count == 0 { for_first } else { patience } {
                 return Ok(());
             }
             probe!("the source of a snapshot is silent");
+            self.timeouts += 1;
         }
         // The leader has the most work, so it comes last.
         let followers = raft.members().others(raft.id()).filter(|&id| Some(id) != raft.leader());

@@ -13,9 +13,13 @@ knob! {
     CHUNK = "snapshot.chunk", 64 << 10, at least 1024
 }
 
-/// By receiver.
 #[derive(Default)]
-pub(in crate::node) struct Uploads(BTreeMap<NodeId, Upload>);
+pub(in crate::node) struct Uploads {
+    by_receiver: BTreeMap<NodeId, Upload>,
+    /// The latest request of each receiver in this turn. On a slow disk, answers to all requests would make each turn longer
+    /// than the one before.
+    requests: BTreeMap<NodeId, SnapshotMessage>,
+}
 
 struct Upload {
     transfer: u64,
@@ -29,15 +33,23 @@ struct Upload {
 
 impl Uploads {
     pub fn len(&self) -> usize {
-        self.0.len()
+        self.by_receiver.len()
     }
 
     /// Gives up the transfers of silent receivers, because garbage collection waits for them.
     pub fn tick(&mut self, patience: u32) {
-        self.0.retain(|_, upload| {
+        self.by_receiver.retain(|_, upload| {
             upload.silent_ticks += 1;
             upload.silent_ticks < patience
         });
+    }
+
+    pub fn note(&mut self, request: SnapshotMessage) {
+        self.requests.insert(request.from, request);
+    }
+
+    pub fn next_request(&mut self) -> Option<SnapshotMessage> {
+        self.requests.pop_first().map(|(_, request)| request)
     }
 
     pub fn answer<S: Storage>(
@@ -50,7 +62,7 @@ impl Uploads {
             return Ok(None);
         };
         let answer = |content| Some(SnapshotMessage { from: to, to: from, transfer, number, content });
-        if self.0.get(&from).is_none_or(|upload| upload.transfer != transfer) {
+        if self.by_receiver.get(&from).is_none_or(|upload| upload.transfer != transfer) {
             // After a restart, the store can be ahead of what the node knows to be committed. A leader holds these entries in any
             // case, and it may need the receiver for its first commit.
             let known = if raft.role() == Role::Leader { raft.last_index() } else { raft.commit_index() };
@@ -62,9 +74,9 @@ impl Uploads {
             let base = raft.base_at(machine.applied());
             let chunk = Chunk { base, term: raft.term(), bytes: Vec::new(), digest: 0, is_last: false };
             let export = Some(machine.store().export()?);
-            self.0.insert(from, Upload { transfer, export, count: 0, chunk, silent_ticks: 0 });
+            self.by_receiver.insert(from, Upload { transfer, export, count: 0, chunk, silent_ticks: 0 });
         }
-        let upload = self.0.get_mut(&from).expect("just found or inserted");
+        let upload = self.by_receiver.get_mut(&from).expect("just found or inserted");
         upload.silent_ticks = 0;
         if number == upload.count {
             upload.read_next(machine)?;

@@ -214,6 +214,7 @@ fn parameter(text: &str) -> Value {
 
 fn answer(body: &ReplyBody) -> String {
     match body {
+        ReplyBody::Redirected(routes) => format!("{routes:?}"),
         ReplyBody::Connected(_) => "connected".into(),
         ReplyBody::NotConnected => "not connected".into(),
         ReplyBody::Failed(error) => error.to_string(),

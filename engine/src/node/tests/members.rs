@@ -6,7 +6,7 @@ use super::snapshots::{compact, digest, pass};
 use crate::node::{Error, NEXT_VERSION, VERSION};
 use crate::raft::{Plan, Refused};
 
-fn change(cluster: &mut Cluster, plan: Plan) {
+pub(super) fn change(cluster: &mut Cluster, plan: Plan) {
     let leader = cluster.elect();
     cluster.node_mut(leader).unwrap().change_members(plan).unwrap();
     pass(cluster, 60);
@@ -81,4 +81,27 @@ fn the_version_rises_with_the_last_node() {
     cluster.stopped = Some(Vec::new());
     restart(&mut cluster, 2, false);
     assert_eq!(cluster.stopped.unwrap(), [(2, Error::TooOld { cluster: NEXT_VERSION, supported: VERSION })]);
+}
+
+#[test]
+fn a_shutdown_hands_over_and_does_not_wait_for_ever() {
+    let mut cluster = filled(3);
+    assert_eq!(cluster.node_mut(1).unwrap().shut_down(), Ok(false));
+    cluster.tick(1);
+    assert_eq!(cluster.node_mut(1).unwrap().shut_down(), Ok(true));
+    cluster.kill(1);
+    let successor = cluster.node(2).unwrap().raft().leader().unwrap();
+    cluster.isolate(successor);
+    assert_eq!(cluster.node_mut(successor).unwrap().shut_down(), Ok(false));
+    pass(&mut cluster, 10);
+    assert_eq!(cluster.node_mut(successor).unwrap().shut_down(), Ok(true));
+}
+
+#[test]
+fn a_new_node_applies_every_entry_of_a_long_log() {
+    let mut cluster = filled(1);
+    execute(&mut cluster, 1, &["UPDATE t SET x = x + 1"; 40]);
+    cluster.join(2);
+    change(&mut cluster, Plan::of([1, 2]));
+    assert_eq!(digest(&cluster, 1), digest(&cluster, 2));
 }

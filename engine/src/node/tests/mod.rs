@@ -1,6 +1,7 @@
 //! Tests with a whole cluster and its clients.
 
 mod as_of;
+mod clients;
 mod cluster;
 mod full;
 mod golden;

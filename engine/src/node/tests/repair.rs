@@ -24,9 +24,12 @@ pub(super) fn execute(cluster: &mut Cluster, node: NodeId, statements: &[&str]) 
             panic!("not connected");
         };
         let body = Body::Execute { sql: (*sql).into(), params: vec![], transaction: 1, begun: false, retry: false };
-        cluster.request(node, Request { client, connection, request: 2, body });
+        cluster.request(node, Request { client, connection, request: 2, body: body.clone() });
+        if let ReplyBody::Redirected(_) = cluster.replies.last().unwrap().body {
+            cluster.request(node, Request { client, connection, request: 3, body });
+        }
         let reply = cluster.replies.last().unwrap();
-        assert!(reply.request == 2 && matches!(reply.body, ReplyBody::Executed { .. }), "{sql}: {:?}", reply.body);
+        assert!(reply.client == client && matches!(reply.body, ReplyBody::Executed { .. }), "{sql}: {:?}", reply.body);
     }
 }
 

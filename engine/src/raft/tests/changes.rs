@@ -95,3 +95,24 @@ fn damage_to_a_compacted_log_is_noticed_or_harmless() {
     }
     assert!(whole > 0, "the last record only repeats the first");
 }
+
+#[test]
+fn a_quorum_does_not_depend_on_the_order_of_the_voters() {
+    let members = Members::new((1..=5).collect());
+    for first in 0..5 {
+        assert_eq!(members.reached(|id| [7, 1, 6, 2, 3][(first + usize::from(id)) % 5]), 3);
+    }
+}
+
+#[test]
+fn a_leader_that_has_handed_over_answers_no_reads() {
+    let mut node = node(Vec::new());
+    node.expire(Timer::Election);
+    for message in [Message::PreVoteGranted, Message::VoteGranted, accepted(1)] {
+        answers(&mut node, 3, message);
+    }
+    node.transfer_leadership(Some(2)).unwrap();
+    assert!(node.take_messages().iter().any(|envelope| matches!(envelope.message, Message::HandOver(_))));
+    node.read(1);
+    assert_eq!(node.take_reads(), []);
+}

@@ -102,10 +102,17 @@ pub mod places {
     pub const CONFIRM_ROUND: Place = Place { file: "engine/src/raft/read.rs", function: "confirm_round" };
     /// A read that comes during a round waits for the next one.
     pub const STEP_READ_INDEX: Place = Place { file: "engine/src/raft/read.rs", function: "step_read_index" };
-    /// A statement reads at the position that the leader has given, or later.
+    /// A snapshot is durable before the log relies on it.
+    pub const RECEIVE: Place = Place { file: "engine/src/node/snapshot/download.rs", function: "receive" };
+    /// The cluster version rises only when all members support it.
+    pub const TICK_VERSION: Place = Place { file: "engine/src/node/version.rs", function: "tick_version" };
+    /// A log keeps exactly the entries that follow a snapshot.
     pub const REBASE: Place = Place { file: "engine/src/raft/memory.rs", function: "rebase" };
+    /// A base has the configuration at its index.
     pub const BASE_AT: Place = Place { file: "engine/src/raft/memory.rs", function: "base_at" };
+    /// A change waits for the last one, and for a commit of the term.
     pub const MAY_RECONFIGURE: Place = Place { file: "engine/src/raft/membership.rs", function: "may_reconfigure" };
+    /// A statement reads at the position that the leader has given, or later.
     pub const ADVANCE: Place = Place { file: "engine/src/node/mod.rs", function: "advance" };
     /// A COMMIT is answered with what the log has decided.
     pub const SETTLE_LOST: Place = Place { file: "engine/src/node/commits.rs", function: "settle_lost" };
@@ -186,6 +193,8 @@ pub mod places {
         MAY_RECONFIGURE,
         BASE_AT,
         REBASE,
+        RECEIVE,
+        TICK_VERSION,
         ADVANCE,
         SETTLE_LOST,
         COMMIT,
@@ -234,6 +243,8 @@ pub fn keeper(anomaly: &str) -> Option<Place> {
         "stale-read-index" => Some(places::START_ROUND),
         "snapshot-drops-entries" | "snapshot-keeps-entries" => Some(places::REBASE),
         "stale-members" | "uncommitted-base" => Some(places::BASE_AT),
+        "undurable-snapshot" => Some(places::RECEIVE),
+        "premature-upgrade" => Some(places::TICK_VERSION),
         "premature-change" => Some(places::MAY_RECONFIGURE),
         "two-holders" => Some(places::DECIDE_LOCK),
         "forgotten-waiter" => Some(places::STEP_LOCKS),

@@ -48,6 +48,8 @@ pub struct Replica {
     outcomes: Vec<Outcome>,
     /// Snapshots below this index cannot be read any more.
     watermark: Index,
+    /// Transactions with lower numbers have expired, by the entry at this index.
+    horizon: (u64, Index),
     /// By client: its last finished transaction, with the fate and the entry that decided it.
     clients: BTreeMap<u64, (u64, Fate, Index)>,
     /// By key: its versions in ascending order.
@@ -111,6 +113,7 @@ impl Replica {
                     collects = watermark > self.watermark && watermark < index;
                     self.watermark = if collects { watermark } else { self.watermark };
                 }
+                Ok(Command::Expire { horizon, .. }) => self.horizon = self.horizon.max((horizon, index)),
                 Ok(Command::Advance { .. } | Command::Sequence(_) | Command::Upgrade { .. }) | Err(_) => {}
             }
         }
@@ -124,6 +127,9 @@ impl Replica {
 
     /// The fate of a transaction that is already decided, and the entry that decided it.
     fn known(&self, client: u64, transaction: u64) -> Option<(Fate, Index)> {
+        if transaction < self.horizon.0 {
+            return Some((Err(Abort::Expired), self.horizon.1));
+        }
         let (last, fate, by) = self.clients.get(&client)?;
         match last.cmp(&transaction) {
             std::cmp::Ordering::Less => None,
@@ -203,7 +209,7 @@ impl Replica {
             (Ok(version), Some(_)) => {
                 format!("nothing changes: {name} was committed by entry {version}, and that is the answer again")
             }
-            (Err(Abort::Superseded), _) | (_, None) => told(&name, fate),
+            (Err(Abort::Superseded | Abort::Expired), _) | (_, None) => told(&name, fate),
             (Err(_), Some(before)) => format!("nothing changes: {name} was aborted by entry {before}"),
         };
         Ruling { text, wrong: None }
@@ -339,6 +345,9 @@ fn correct(name: &str, entry: &Entry, settled: Option<Index>, fate: &Fate, right
             );
             (text, places::OUTCOME)
         }
+        (_, Err(Abort::Expired), Some(before)) => {
+            (format!("{}, THOUGH it had expired with entry {before}", told(name, fate)), places::OUTCOME)
+        }
         (Ok(version), _, Some(before)) if *version == index => {
             let first = if right.is_ok() { "committed" } else { "aborted" };
             (format!("{name} commits AGAIN, though entry {before} had {first} it already"), by)
@@ -381,6 +390,7 @@ fn told(name: &str, fate: &Fate) -> String {
             format!("{name} is aborted: its snapshot is older than {watermark}, the oldest that is kept")
         }
         Err(Abort::Resolved) => format!("{name} is aborted for good, since it has not committed so far"),
+        Err(Abort::Expired) => format!("nothing changes: {name} has expired"),
         Err(Abort::Superseded) => format!("nothing changes: the client has finished a later transaction than {name}"),
     }
 }

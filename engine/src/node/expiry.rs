@@ -1,0 +1,50 @@
+//! The records of clients expire by log position, so that clients that have left take no space.
+//!
+//! The number of a transaction [carries a position](super::protocol::next_transaction). The *horizon* is replicated state. A
+//! transaction with a number below it has no further effect, and its outcome is unknown. So the records of such transactions
+//! can be removed. Safety does not depend on the positions that clients report (Liskov, Shrira and Wroclawski, "Efficient
+//! at-most-once messages based on synchronized clocks", 1991).
+
+use serde::{Deserialize, Serialize};
+
+use super::protocol::{ClientId, first_transaction_at};
+use super::{Command, Error, Node};
+use crate::disk::Disk;
+use crate::raft::Role;
+use crate::storage::{self, Storage};
+
+knob! {
+    /// How many records one command examines.
+    RECORDS = "node.expired_records", 1024, at least 2
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Expiry {
+    pub horizon: u64,
+    /// The first client whose record is still to be examined.
+    pub next: Option<ClientId>,
+}
+
+impl<D: Disk, S: Storage> Node<D, S> {
+    /// Lets the outcomes of transactions expire, between `positions` and twice as many log entries after they began. All clients
+    /// must then take their numbers from [`super::protocol::next_transaction`], and all members must run a program that has this call.
+    pub fn expire_outcomes(&mut self, positions: u64) {
+        // The commands of the expiry take positions too.
+        self.outcome_retention = Some(positions.max(16));
+    }
+
+    pub(super) fn propose_expiry(&mut self) -> Result<(), Error> {
+        let Some(retention) = self.outcome_retention.filter(|_| self.raft.role() == Role::Leader) else {
+            return Ok(());
+        };
+        let expiry = self.machine.expiry();
+        // In whole steps, so that the leader recognises a command that still waits in its log.
+        let due = first_transaction_at((self.machine.applied() / retention).saturating_sub(1) * retention);
+        if (due > expiry.horizon || expiry.next.is_some()) && self.gateway.has_space(0) {
+            let horizon = expiry.next.map_or(due, |_| expiry.horizon);
+            let command = Command::Expire { horizon, records: RECORDS.get() as u32 };
+            self.leader.propose(command.encode().map_err(storage::Error::from)?, &mut self.raft);
+        }
+        Ok(())
+    }
+}

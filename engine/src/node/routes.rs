@@ -1,0 +1,78 @@
+//! When a gateway [redirects](super::protocol::ReplyBody::Redirected) a client instead of beginning its transaction.
+
+use super::gateway::Gateway;
+use super::protocol::{ClientId, ReplyBody, Routes};
+use super::session::Execution;
+use super::{Machine, Ready};
+use crate::raft::{Index, Members, NodeId, Raft};
+use crate::sql::{Kind, Statement};
+use crate::storage::Storage;
+
+/// What a gateway knows of the members.
+pub(super) struct Router {
+    id: NodeId,
+    members: Members,
+    /// 0 while the cluster has its first members. Rises with each change that the gateway notices.
+    changes: u64,
+}
+
+impl Router {
+    pub fn new(raft: &Raft) -> Self {
+        Self { id: raft.id(), members: raft.members().clone(), changes: 0 }
+    }
+
+    pub fn follow(&mut self, raft: &Raft) {
+        if raft.has_changed_members() && self.changes == 0 || self.changes > 0 && self.members != *raft.members() {
+            *self = Self { changes: self.changes + 1, ..Self::new(raft) };
+        }
+    }
+
+    /// Whether this node is an observer, and the statement begins a transaction that may write. `read_only` is the default of
+    /// the session.
+    fn refuses(&self, statement: &Statement, read_only: bool) -> bool {
+        let may_write = || match statement.kind() {
+            Kind::Begin { read_only: own, as_of, .. } => !own.unwrap_or(read_only) && as_of.is_none(),
+            _ => !statement.is_read_only(),
+        };
+        self.members.plan.observers.contains(&self.id) && !self.members.has_voter(self.id) && may_write()
+    }
+
+    pub fn redirect(&self, position: Index, must_leave: bool) -> ReplyBody {
+        let voters = &self.members.voters | &self.members.outgoing;
+        let observers = &self.members.plan.observers - &voters;
+        ReplyBody::Redirected(Box::new(Routes { voters, observers, position, must_leave }))
+    }
+}
+
+impl Gateway {
+    /// Returns whether the first statement of a transaction was answered with the routes.
+    pub(super) fn redirect<S: Storage>(
+        &mut self,
+        client: ClientId,
+        execution: &Execution,
+        machine: &Machine<S>,
+        out: &mut Ready,
+    ) -> bool {
+        let is_expired = execution.transaction < machine.expiry().horizon;
+        if self.router.changes == 0 && !is_expired {
+            return false;
+        }
+        let session = self.sessions.get_mut(&client).expect("the caller has found the session");
+        let must_leave = self.router.refuses(execution.statement.statement(), session.state.variables().modes().1);
+        if must_leave {
+            probe!("an observer sent a writer to the voters");
+        } else if execution.retry {
+            // A retry cannot take another number.
+            return false;
+        } else if is_expired {
+            probe!("a client learned of a later position");
+        } else if session.known_changes < self.router.changes {
+            probe!("a client learned of new members");
+        } else {
+            return false;
+        }
+        session.known_changes = self.router.changes;
+        session.reply(client, self.router.redirect(machine.applied(), must_leave), &mut out.replies);
+        true
+    }
+}

@@ -1,0 +1,29 @@
+//! A clean shutdown. Nothing is lost without one, but the others would wait for an election timeout.
+
+use super::{Error, Node};
+use crate::disk::Disk;
+use crate::raft::Role;
+use crate::storage::Storage;
+
+impl<D: Disk, S: Storage> Node<D, S> {
+    /// Hands over the lead, and then [closes](Node::close) the node. Returns whether the node is closed. Until then, the host
+    /// goes on as usual, and calls this again whenever it has sent all messages. That takes at most an election timeout.
+    pub fn shut_down(&mut self) -> Result<bool, Error> {
+        let now = self.gateway.now;
+        let deadline = *self.shutdown.get_or_insert(now + u64::from(self.config.raft.election_ticks));
+        let has_successor = self.raft.members().voters.iter().any(|&id| id != self.config.id);
+        if self.raft.role() == Role::Leader && has_successor && now < deadline {
+            match self.raft.transfer_leadership(None) {
+                Ok(()) => probe!("a leader hands over before it stops"),
+                Err(refused) => tracing::debug!(%refused, "the shutdown waits for a successor"),
+            }
+            return Ok(false);
+        }
+        self.close().map(|()| true)
+    }
+
+    /// Prepares the store for a quick start, before the node is dropped. Nothing is lost without it.
+    pub fn close(&mut self) -> Result<(), Error> {
+        Ok(self.replica().0.write().storage_mut().close()?)
+    }
+}

@@ -1,0 +1,36 @@
+//! Node directories that earlier revisions have written, as the first content of all disks of a cluster.
+//!
+//! A single server wrote them, so each node starts with the same committed log. The programs of these revisions do not run.
+
+use engine::disk::{Disk as _, Error, File as _};
+use scenarios::StorageOptions;
+
+use crate::hardware::disk::SimDisk;
+
+/// Higher than the numbers of all transactions in the files.
+pub const LAST_TRANSACTION: u64 = 10_000_000_000_000;
+/// The table in the files, and how many rows it has.
+pub const TABLE: (&str, usize) = ("planets", 3);
+
+macro_rules! files {
+    ($directory:literal: $($path:literal),*) => {
+        &[$(($path, include_bytes!(concat!("../../../cli/tests/stored/", $directory, "/", $path)))),*]
+    };
+}
+
+pub fn copy(storage: &StorageOptions, disk: &SimDisk) -> Result<(), Error> {
+    let files: &[(&str, &[u8])] = match storage {
+        StorageOptions::Memory => files!("node-1": "raft/log"),
+        StorageOptions::BitCask { .. } => files!("node-1": "raft/log", "store/data"),
+        StorageOptions::BTree { .. } => files!("node-1-btree": "raft/log", "store/data", "store/log.1"),
+    };
+    for (path, bytes) in files {
+        let (directory, _) = path.split_once('/').expect("each file is in a directory");
+        disk.create_dir(directory)?;
+        let file = disk.open(path)?;
+        file.write_at(bytes, 0)?;
+        file.sync()?;
+        disk.sync_dir(directory)?;
+    }
+    disk.sync_dir("")
+}
