@@ -35,17 +35,18 @@ pub struct Keys<'t>(&'t mut dyn Transaction);
 impl<S: Storage> Database<S> {
     /// Reads keys at one moment, while others may change them.
     pub fn view<T>(&self, read: impl FnOnce(&Keys<'_>) -> Result<T>) -> Result<T> {
-        let hold = self.0.hold(None)?;
-        let mut txn = Txn::new(hold.at, Isolation::Snapshot, true);
+        let hold = self.0.snapshots.hold();
+        let mut txn = Txn::new(self.0.snapshots.begin(&hold, None)?, Isolation::Snapshot, true);
         read(&Keys(&mut View::shared(&self.0.store, &mut txn)))
     }
 
     /// Changes keys in a transaction, which commits if `change` succeeds. Transactions take effect as if they ran one after
     /// the other. If another one has changed what `change` has read or written, `change` runs again.
     pub fn update<T>(&self, mut change: impl FnMut(&mut Keys<'_>) -> Result<T>) -> Result<T> {
+        let hold = self.0.snapshots.hold();
         loop {
-            let hold = self.0.hold_end();
-            let mut txn = Txn::new(hold.at, Isolation::Serializable, false);
+            let at = self.0.hold_end(&hold);
+            let mut txn = Txn::new(at, Isolation::Serializable, false);
             let result = change(&mut Keys(&mut self.0.view(&mut txn)));
             let _spill = self.0.spill_guard(&txn);
             let last = if result.is_ok() && txn.has_writes() {
@@ -54,7 +55,7 @@ impl<S: Storage> Database<S> {
                     committed => committed?,
                 }
             } else {
-                hold.at
+                at
             };
             // Also without writes: the result must not rest on commits that a crash can undo.
             self.0.publish(last)?;

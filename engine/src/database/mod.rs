@@ -144,7 +144,7 @@ impl<S: Storage> Database<S> {
 
     /// Adds a function that SQL can call. It must be pure: equal arguments give equal results.
     pub fn add_function(&self, function: &'static Scalar) -> Result<(), sql::Error> {
-        self.0.functions.write().add(function)
+        self.0.add_function(function)
     }
 
     /// The position of the last commit. AS OF SYSTEM TIME accepts it.

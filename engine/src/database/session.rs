@@ -5,7 +5,8 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use super::locks::Patience;
-use super::shared::{Hold, Shared, SpillGuard};
+use super::shared::{Shared, SpillGuard};
+use super::snapshots::Hold;
 use crate::locks::Request;
 use crate::mvcc::{Isolation, Txn, View, space};
 use crate::node::Abort;
@@ -34,8 +35,8 @@ pub struct Session<S: Storage> {
     state: SessionState,
     locker: Locker,
     inputs: Arc<Inputs>,
-    /// Keeps what the open transaction reads.
-    hold: Option<Hold<S>>,
+    /// Keeps what the present transaction reads.
+    hold: Hold,
     spill: Option<SpillGuard<S>>,
 }
 
@@ -45,13 +46,14 @@ impl<S: Storage> Session<S> {
         let seed = [shared.snapshots.latest(), shared.now().unwrap_or(0), number];
         let inputs = Arc::new(Inputs::new(seed, Arc::clone(&shared.blocks)));
         Self {
+            hold: shared.snapshots.hold(),
             shared,
             number,
             transactions: 0,
             state: SessionState::new(variables.with_inputs(Arc::clone(&inputs))),
             inputs,
             locker: Locker::new(number),
-            hold: None,
+
             spill: None,
         }
     }
@@ -133,6 +135,9 @@ impl<S: Storage> Session<S> {
         } else {
             self.state.adopt_settings();
         }
+        if !self.in_transaction() {
+            self.hold.release();
+        }
         if let Some(request) = self.locker.release(self.state.txn(), result.is_ok()) {
             self.shared.locks.tell(self.number, request, self.shared.snapshots.latest());
         }
@@ -180,16 +185,14 @@ impl<S: Storage> Session<S> {
         let (txn, variables) = self.state.parts(prepared.statement())?;
         // Under READ COMMITTED each statement reads the latest commit.
         let moves = txn.moves() || self.locker.lacks_snapshot() && !txn.is_in_the_past();
-        let hold =
-            (moves && txn.snapshot() < self.shared.snapshots.latest()).then(|| self.shared.hold(None)).transpose()?;
-        let latest = hold.as_ref().map_or(txn.snapshot(), |hold| hold.at);
-        if hold.is_some() {
+        let latest = if moves { self.shared.snapshots.latest() } else { txn.snapshot() };
+        if latest > txn.snapshot() {
             if txn.moves()
                 && let Err(conflict) = txn.advance(&self.shared.store.read(), latest)?
             {
                 return Err(Error::from(Abort::from(conflict)).into());
             }
-            self.hold = hold;
+            self.hold.advance(latest);
         }
         self.locker.prepare(txn, prepared.statement(), variables.locking(), latest);
         let result = work(&self.shared, txn, variables);
@@ -200,7 +203,7 @@ impl<S: Storage> Session<S> {
     }
 
     fn read_alone<T>(&mut self, prepared: &Prepared, work: &mut impl Work<S, T>) -> Result<Option<T>> {
-        let (mut txn, _hold) = self.begin(prepared.statement().as_of(), self.state.variables().modes().0, true)?;
+        let mut txn = self.begin(prepared.statement().as_of(), self.state.variables().modes().0, true)?;
         let result = work(&self.shared, &mut txn, self.state.variables());
         lock(&self.shared, &mut self.locker, &mut txn, self.state.variables(), result)
     }
@@ -212,10 +215,9 @@ impl<S: Storage> Session<S> {
         let (shared, variables) = (&self.shared, self.state.variables());
         let mut committing = None;
         loop {
-            let hold = shared.hold_end();
+            let at = shared.hold_end(&self.hold);
             self.transactions += 1;
-            let mut txn =
-                Txn::new(hold.at, variables.modes().0, false).identified(self.number, self.transactions).alone();
+            let mut txn = Txn::new(at, variables.modes().0, false).identified(self.number, self.transactions).alone();
             let result = work(shared, &mut txn, variables);
             let _spill = shared.spill_guard(&txn);
             let result = lock(shared, &mut self.locker, &mut txn, variables, result);
@@ -224,13 +226,13 @@ impl<S: Storage> Session<S> {
                 if shared.locks.is_used() && variables.locking() != Locking::Off {
                     return Ok(None);
                 }
-                if shared.store.read().applied() != hold.at {
+                if shared.head.applied() != at {
                     self.inputs.rewind();
                     continue;
                 }
                 shared.commit(committing, txn)?
             } else {
-                hold.at
+                at
             };
             drop(committing);
             // Also without writes: the result must not rest on commits that a crash can undo.
@@ -241,7 +243,7 @@ impl<S: Storage> Session<S> {
 
     fn alone_with_locks<T>(&mut self, prepared: &Prepared, work: &mut impl Work<S, T>) -> Result<Option<T>> {
         let ((isolation, read_only), as_of) = (self.state.variables().modes(), prepared.statement().as_of());
-        let (mut txn, _hold) = self.begin(as_of, isolation, read_only || as_of.is_some())?;
+        let mut txn = self.begin(as_of, isolation, read_only || as_of.is_some())?;
         let (shared, variables) = (&self.shared, self.state.variables());
         self.locker.prepare_alone(&mut txn, variables.locking() != Locking::Off);
         let result = work(shared, &mut txn, variables);
@@ -263,17 +265,17 @@ impl<S: Storage> Session<S> {
     fn control(&mut self, kind: Kind) -> Result<Output> {
         self.inputs.rewind_effects();
         let step = self.state.step(kind);
-        // However the transaction ends, nobody needs its snapshot or its spilled writes after this.
-        let _guards = (!self.in_transaction()).then(|| (self.hold.take(), self.spill.take()));
+        // However the transaction ends, nobody needs its spilled writes after this.
+        let _spill = (!self.in_transaction()).then(|| self.spill.take());
         Ok(match step? {
             Step::Done(output) => output,
             Step::Begin { isolation, read_only, as_of } => {
-                let (txn, hold) = self.begin(as_of, isolation, read_only)?;
+                let txn = self.begin(as_of, isolation, read_only)?;
                 let began = (txn.snapshot(), self.shared.begins.fetch_add(1, Ordering::Relaxed));
                 self.locker.begin(began, self.state.variables().locking());
                 self.inputs.begin(self.shared.now(), false);
                 self.state.began(txn);
-                self.hold = Some(hold);
+
                 Output::Begin
             }
             Step::Commit(mut txn, variables) => {
@@ -291,16 +293,16 @@ impl<S: Storage> Session<S> {
         })
     }
 
-    fn begin(&mut self, as_of: Option<AsOf>, isolation: Isolation, read_only: bool) -> Result<(Txn, Hold<S>)> {
+    fn begin(&mut self, as_of: Option<AsOf>, isolation: Isolation, read_only: bool) -> Result<Txn> {
         let at = match as_of {
             None => None,
             Some(AsOf::Position(position)) => Some(position),
             Some(past) => Some(self.shared.position_at(past.time(self.shared.now())?)?),
         };
-        let hold = self.shared.hold(at)?;
+        let at = self.shared.snapshots.begin(&self.hold, at)?;
         self.transactions += 1;
-        let txn = Txn::new(hold.at, isolation, read_only).identified(self.number, self.transactions);
-        Ok((if as_of.is_some() { txn.in_the_past() } else { txn }, hold))
+        let txn = Txn::new(at, isolation, read_only).identified(self.number, self.transactions);
+        Ok(if as_of.is_some() { txn.in_the_past() } else { txn })
     }
 }
 

@@ -9,17 +9,17 @@
 //!   then.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use super::DatabaseOptions;
 use super::locks::Locks;
-use super::snapshots::Snapshots;
+use super::snapshots::{Hold, Snapshots};
 use crate::disk;
 use crate::latch::Latch;
-use crate::mvcc::{self, Commit, SpillId, Store, Time, Txn, Version, View};
+use crate::mvcc::{self, Head, SpillId, Store, Time, Txn, Version, View};
 use crate::node::Abort;
 use crate::sql::executor::{Spill, SpillFile};
-use crate::sql::functions::Registry;
+use crate::sql::functions::{Registry, Scalar};
 use crate::sql::sequence::{Blocks, State, Wanted};
 use crate::sql::types::Value;
 use crate::sql::{Environment, Error, Failure, Output, Prepared, Variables, catch_panic};
@@ -37,7 +37,9 @@ knob! {
 pub(super) type CreateTemporary<S> = fn(&S, &AtomicU64) -> std::result::Result<Box<dyn SpillFile>, disk::Error>;
 
 pub(super) struct Shared<S: Storage> {
-    pub store: Latch<Store<S>>,
+    /// Readers write to the latch, so it must not share a cache line with the other fields.
+    pub store: Box<Latch<Store<S>>>,
+    pub head: Head,
     pub snapshots: Snapshots,
     pub locks: Locks,
     pub blocks: Arc<Blocks>,
@@ -48,7 +50,9 @@ pub(super) struct Shared<S: Storage> {
     /// Held by the thread that syncs.
     syncing: Latch<()>,
     /// Statements take a copy, so that functions can be added while they run.
-    pub functions: Latch<Registry>,
+    functions: Latch<Registry>,
+    /// Whether the program has added any. Otherwise statements do not take that latch.
+    has_functions: AtomicBool,
     pub options: DatabaseOptions,
     /// The number of sessions so far.
     pub sessions: AtomicU64,
@@ -86,18 +90,8 @@ impl<S: Storage> Drop for Shared<S> {
 pub(super) struct Committing {
     /// Versions written since the last garbage collection.
     written: u64,
-}
-
-/// Keeps what a snapshot reads until it is dropped.
-pub(super) struct Hold<S: Storage> {
-    shared: Arc<Shared<S>>,
-    pub at: Version,
-}
-
-impl<S: Storage> Drop for Hold<S> {
-    fn drop(&mut self) {
-        self.shared.snapshots.end(self.at);
-    }
+    /// Up to this many, the store need not be asked for its size.
+    not_before: u64,
 }
 
 /// Discards the spilled writes of a transaction when it is dropped.
@@ -125,9 +119,10 @@ impl<S: Storage> Shared<S> {
         let syncs = options.sync && !store.storage().is_volatile();
         let snapshots = Snapshots::new(store.applied(), store.watermark());
         let (committing, syncing, functions, sessions, passed, files) = Default::default();
-        let store = Latch::new(store);
         Ok(Self {
-            store,
+            head: Head::of(&store),
+            store: Box::new(Latch::new(store)),
+            has_functions: false.into(),
             snapshots,
             locks: Locks::default(),
             blocks: Arc::default(),
@@ -147,7 +142,8 @@ impl<S: Storage> Shared<S> {
 
     /// The store as a transaction sees it. After writes, the caller must ask for a [`Shared::spill_guard`].
     pub fn view<'a>(&'a self, txn: &'a mut Txn) -> View<'a, S> {
-        if self.spills { View::spilling(&self.store, txn) } else { View::shared(&self.store, txn) }
+        let view = if self.spills { View::spilling(&self.store, txn) } else { View::shared(&self.store, txn) };
+        view.with_head(&self.head)
     }
 
     /// The guard of a transaction that has spilled. The caller keeps it until the transaction has ended.
@@ -168,16 +164,26 @@ impl<S: Storage> Shared<S> {
         self.options.time.map(|time| time())
     }
 
-    /// Holds a position that is durable, or the latest one.
-    pub fn hold(self: &Arc<Self>, at: Option<Version>) -> Result<Hold<S>> {
-        let at = self.snapshots.begin(at)?;
-        Ok(Hold { shared: Arc::clone(self), at })
+    /// Holds the last commit, which need not be durable.
+    pub fn hold_end(&self, hold: &Hold) -> Version {
+        self.snapshots.begin_at_end(hold, || self.head.applied())
     }
 
-    /// Holds the last commit, which need not be durable.
-    pub fn hold_end(self: &Arc<Self>) -> Hold<S> {
-        let at = self.snapshots.begin_at_end(|| self.store.read().applied());
-        Hold { shared: Arc::clone(self), at }
+    /// Every change of the store that takes a position goes through this.
+    fn advance<T>(&self, change: impl FnOnce(&mut Store<S>) -> T) -> T {
+        let mut store = self.store.write();
+        let result = change(&mut store);
+        self.head.follow(&store);
+        result
+    }
+
+    pub fn add_function(&self, function: &'static Scalar) -> std::result::Result<(), Error> {
+        self.has_functions.store(true, Ordering::Release);
+        self.functions.write().add(function)
+    }
+
+    fn functions(&self) -> Registry {
+        if self.has_functions.load(Ordering::Acquire) { self.functions.read().clone() } else { Registry::default() }
     }
 
     /// The last position whose time is at most `time`, which must not be in the future. Afterwards no commit gets this
@@ -212,8 +218,8 @@ impl<S: Storage> Shared<S> {
         let stored = State::read(wanted.sequence.instance, &self.store.read())?;
         if let Some(block) = self.blocks.plan(wanted, stored, 0)? {
             self.remove_leftovers()?;
-            let position = self.store.read().applied() + 1;
-            block.state.apply(position, &mut self.store.write())?;
+            let position = self.head.applied() + 1;
+            self.advance(|store| block.state.apply(position, store))?;
             self.publish(position)?;
             self.blocks.insert(block);
         }
@@ -222,7 +228,7 @@ impl<S: Storage> Shared<S> {
 
     /// Runs `work` with what statements run in.
     pub fn with_environment<T>(&self, variables: &Variables, work: impl FnOnce(Environment<'_>) -> T) -> T {
-        let functions = self.functions.read().clone();
+        let functions = self.functions();
         let (options, clock) = (variables.options(), self.options.clock);
         let spill = self.temporary.is_some().then_some(self as &dyn Spill);
         work(Environment { functions: &functions, options, variables: Some(variables), spill, clock })
@@ -230,7 +236,7 @@ impl<S: Storage> Shared<S> {
 
     /// Like [`Statement::is_read_only`](crate::sql::Statement::is_read_only). The program's own functions do not write.
     pub fn is_read_only(&self, statement: &crate::sql::Statement) -> bool {
-        statement.is_read_only_with(|name| self.functions.read().is_scalar(name))
+        statement.is_read_only_with(|name| self.functions().is_scalar(name))
     }
 
     pub fn execute(
@@ -256,11 +262,11 @@ impl<S: Storage> Shared<S> {
         };
         // Collect once as many versions were written as about half of the keys there are. So the work stays in
         // proportion to the writes.
-        if committing.written > COLLECT_AFTER.get() as u64
-            && committing.written > self.store.read().storage().status().keys / 2
-            && self.collect(position)?
-        {
-            committing.written = 0;
+        if committing.written > committing.not_before.max(COLLECT_AFTER.get() as u64) {
+            committing.not_before = self.store.read().storage().status().keys / 2;
+            if committing.written > committing.not_before && self.collect(position)? {
+                *committing = Committing::default();
+            }
         }
         Ok(position)
     }
@@ -274,8 +280,7 @@ impl<S: Storage> Shared<S> {
         self.in_steps(|store| store.continue_large(&mut commit))?;
         committing.written += commit.written;
         let now = self.now();
-        let mut store = self.store.write();
-        Ok(store.finish_large(&commit, self.commit_time(now))?)
+        Ok(self.advance(|store| store.finish_large(&commit, self.commit_time(now)))?)
     }
 
     /// The time of a commit. The caller must have locked the store, see [`Shared::position_at`].
@@ -284,21 +289,27 @@ impl<S: Storage> Shared<S> {
     }
 
     fn commit_small(&self, committing: &mut Committing, txn: Txn) -> Result<Version> {
-        let alone = txn.is_alone();
-        let existing = txn.existing();
-        let commit = txn.into_commit();
-        // Others can read during a validation.
-        if !alone {
-            let store = self.store.read();
-            let valid = store.validate(&commit)?.and(store.validate_existing(&existing, commit.snapshot)?);
-            valid.map_err(|conflict| Error::from(Abort::from(conflict)))?;
+        if txn.snapshot() == self.head.applied() {
+            // Nothing has happened since, so nothing can conflict.
+            return self.apply(committing, txn.into_writes());
         }
-        let (Commit { writes, snapshot, .. }, now) = (commit, self.now());
+        assert!(!txn.is_alone(), "somebody has committed during a single statement");
+        // Others can read during a validation.
+        let (existing, commit, store) = (txn.existing(), txn.into_commit(), self.store.read());
+        let valid = store.validate(&commit)?.and(store.validate_existing(&existing, commit.snapshot)?);
+        valid.map_err(|conflict| Error::from(Abort::from(conflict)))?;
+        drop(store);
+        self.apply(committing, commit.writes.into_iter())
+    }
+
+    fn apply(
+        &self,
+        committing: &mut Committing,
+        writes: impl ExactSizeIterator<Item = (Vec<u8>, Option<Vec<u8>>)>,
+    ) -> Result<Version> {
         committing.written += writes.len() as u64;
-        let mut store = self.store.write();
-        assert!(!alone || snapshot == store.applied(), "somebody has committed during a single statement");
-        let position = store.applied() + 1;
-        store.commit_at(self.commit_time(now), position, writes, [])?;
+        let (position, now) = (self.head.applied() + 1, self.now());
+        self.advance(|store| store.commit_at(self.commit_time(now), position, writes, []))?;
         Ok(position)
     }
 
@@ -306,11 +317,10 @@ impl<S: Storage> Shared<S> {
     /// is nothing.
     fn collect(&self, position: Version) -> Result<bool> {
         let watermark = self.snapshots.retire(position.saturating_sub(self.options.history));
-        let mut store = self.store.write();
-        if watermark <= store.watermark() {
+        if watermark <= self.store.read().watermark() {
             return Ok(false);
         }
-        match store.move_watermark(position + 1, watermark) {
+        match self.advance(|store| store.move_watermark(position + 1, watermark)) {
             // The commit before has succeeded. A later one tries this again.
             Err(mvcc::Error::Storage(error)) if error.is_full() => Ok(false),
             result => Ok(result.map(|()| true)?),
@@ -319,8 +329,7 @@ impl<S: Storage> Shared<S> {
 
     /// Lets the next snapshot see all commits so far.
     pub fn publish_all(&self) -> Result<()> {
-        let applied = self.store.read().applied();
-        self.publish(applied)
+        self.publish(self.head.applied())
     }
 
     /// Makes the commits up to a position durable, and then visible to new transactions.

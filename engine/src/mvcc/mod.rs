@@ -31,8 +31,8 @@ pub(crate) use claims::{Known, Mark};
 pub(crate) use overlay::{with_writers, without_writes};
 pub use past::Past;
 pub(crate) use spill::SpillId;
-pub(crate) use store::Export;
 pub use store::Store;
+pub(crate) use store::{Export, Head};
 pub use txn::{Commit, Conflict, Txn};
 pub use view::View;
 
@@ -189,6 +189,15 @@ pub trait Transaction {
     /// equal snapshots read the same, so a caller can reuse what it derived from an earlier one.
     fn snapshot(&self) -> Option<Snapshot> {
         None
+    }
+    /// The snapshot, if the transaction has written only rows. A caller that knows the schema of that snapshot need not read it
+    /// again, but must name its keys to [`Transaction::rely_on`].
+    fn schema(&self) -> Option<Snapshot> {
+        self.snapshot()
+    }
+    /// Has the effects of a [`Read::Schema`] of the key.
+    fn rely_on(&self, key: &[u8]) -> Result<(), Error> {
+        self.read(key, Read::Schema).map(drop)
     }
     /// Whether writes move to the disk when they are many. A statement then saves memory by writing in parts.
     fn can_spill(&self) -> bool {

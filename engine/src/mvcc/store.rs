@@ -5,6 +5,7 @@
 //! step (`garbage`).
 
 mod copy;
+mod head;
 mod large;
 
 use std::borrow::Cow;
@@ -13,6 +14,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 pub(crate) use self::copy::Export;
+pub(crate) use self::head::Head;
 use self::large::Spills;
 use super::garbage::{Sweep, is_garbage};
 use super::layout::{self, APPLIED, SWEPT, VersionKey, VersionRef, WATERMARK, invalid};
@@ -189,7 +191,7 @@ impl<S: Storage> Store<S> {
     }
 
     /// The keys that have changed after a readable position, if they are known without a scan.
-    pub(super) fn keys_since(&self, since: Version) -> Option<impl Iterator<Item = &Vec<u8>>> {
+    pub(super) fn keys_since(&self, since: Version) -> Option<impl Iterator<Item = &[u8]>> {
         (since >= self.watermark && self.recent.covers(since)).then(|| self.recent.keys_since(since))
     }
 
@@ -335,19 +337,18 @@ impl<S: Storage> Store<S> {
         let (count, _) = writes.size_hint();
         // With the time and the applied position.
         let mut batch = Batch { operations: Vec::with_capacity(count + 2) };
-        let mut keys: Vec<Vec<u8>> = Vec::with_capacity(count);
+        self.recent.begin();
         for (key, value) in writes {
-            if keys.last().is_some_and(|previous| *previous >= key) {
+            if !self.recent.add(&key) {
                 return Err(invalid(format!("the writes at position {version} are not in order: {key:02x?}")));
             }
             let storage_key = VersionKey::new(&key, version, value.is_none());
             batch.set(storage_key.into_bytes(), value.unwrap_or_default());
-            keys.push(key);
+            if key.first() != Some(&ROWS) {
+                self.schema = version;
+            }
         }
-        // The keys are in order, so these two tell whether all of them are of rows.
-        if [keys.first(), keys.last()].into_iter().flatten().any(|key| key.first() != Some(&ROWS)) {
-            self.schema = version;
-        }
+        let written = batch.operations.len();
         batch.operations.extend(meta.into_iter().map(|(key, value)| (layout::meta_key(&key), value)));
         if let Some((key, time)) = time {
             batch.set(key, time.to_be_bytes().to_vec());
@@ -355,8 +356,7 @@ impl<S: Storage> Store<S> {
         // In the same batch as the writes, so that a crash cannot separate them.
         batch.set(APPLIED.to_vec(), version.to_be_bytes().to_vec());
         self.storage.apply(batch)?;
-        let written = keys.len();
-        self.recent.push(version, keys);
+        self.recent.commit(version);
         self.applied = version;
         self.keep_sweeping(written)
     }

@@ -167,6 +167,11 @@ impl Txn {
         !self.writes.is_empty() || self.spilled().is_some_and(Spilled::has_writes)
     }
 
+    pub(super) fn has_written_only_rows(&self) -> bool {
+        let ends = [self.writes.first_key_value(), self.writes.last_key_value()];
+        self.spilled().is_none() && ends.into_iter().flatten().all(|(key, _)| super::space::is_data(key))
+    }
+
     /// Turns the transaction into its request to commit.
     pub fn into_commit(self) -> Commit {
         self.record_claimed_reads();
@@ -179,6 +184,12 @@ impl Txn {
             read_ranges = ranges;
         }
         Commit { snapshot: self.snapshot, writes: self.writes.into_iter().collect(), read_keys, read_ranges }
+    }
+
+    /// The writes in the order of their keys, for a commit that needs no validation.
+    #[inline]
+    pub(crate) fn into_writes(self) -> btree_map::IntoIter<Vec<u8>, Change> {
+        self.writes.into_iter()
     }
 
     /// The transaction's own write to a key, if there is one. `Some(None)` is a removal.

@@ -8,8 +8,8 @@ use super::cursor::Pairs;
 use super::past::{Past, PastView};
 use super::reader::Reader;
 use super::{
-    Change, Claims, Cursor, Error, Isolation, Read, RowNumber, Savepoint, Scan, Snapshot, Store, TakePair, Transaction,
-    Txn, read_each,
+    Change, Claims, Cursor, Error, Head, Isolation, Read, RowNumber, Savepoint, Scan, Snapshot, Store, TakePair,
+    Transaction, Txn, read_each,
 };
 use crate::latch::Latch;
 use crate::storage::{KeyRange, Packed, Pair, Report, Storage, is_empty_range};
@@ -25,22 +25,28 @@ pub struct View<'a, S: Storage> {
     txn: &'a mut Txn,
     /// The store, if writes may spill into it.
     spill: Option<&'a Latch<Store<S>>>,
+    head: Option<&'a Head>,
 }
 
 impl<'a, S: Storage> View<'a, S> {
     /// Runs `txn` over a replica's store, which must have applied its snapshot.
     pub fn new(store: &'a Store<S>, txn: &'a mut Txn) -> Self {
-        Self { reader: Reader::new(store, txn.snapshot()), txn, spill: None }
+        Self { reader: Reader::new(store, txn.snapshot()), txn, spill: None, head: None }
     }
 
     /// Like [`View::new`], but others may use the store, and change it.
     pub(crate) fn shared(store: &'a Latch<Store<S>>, txn: &'a mut Txn) -> Self {
-        Self { reader: Reader::shared(store, txn.snapshot()), txn, spill: None }
+        Self { reader: Reader::shared(store, txn.snapshot()), txn, spill: None, head: None }
     }
 
     /// Like [`View::shared`], and many writes spill into the store. See [`Txn::spill_id`] for what the caller owes then.
     pub(crate) fn spilling(store: &'a Latch<Store<S>>, txn: &'a mut Txn) -> Self {
         Self { spill: Some(store), ..Self::shared(store, txn) }
+    }
+
+    /// Saves a use of the store's latch. Garbage collection must keep the snapshot.
+    pub(crate) fn with_head(self, head: &'a Head) -> Self {
+        Self { head: Some(head), ..self }
     }
 
     fn write(&mut self, key: Vec<u8>, value: Change) -> Result<(), Error> {
@@ -118,7 +124,17 @@ impl<S: Storage> Transaction for View<'_, S> {
 
     fn snapshot(&self) -> Option<Snapshot> {
         let is_bare = !self.txn.has_writes() && !self.txn.validates(Read::Schema) && self.txn.claims().is_none();
-        if is_bare { self.reader.with(|store| store.snapshot(self.txn.snapshot())) } else { None }
+        if is_bare { self.schema() } else { None }
+    }
+
+    fn schema(&self) -> Option<Snapshot> {
+        let at = self.txn.has_written_only_rows().then(|| self.txn.snapshot())?;
+        self.head.map(|head| head.snapshot(at)).or_else(|| self.reader.with(|store| store.snapshot(at)))
+    }
+
+    fn rely_on(&self, key: &[u8]) -> Result<(), Error> {
+        self.txn.record_key(key, Read::Schema);
+        Ok(())
     }
 
     fn notes(&self) -> Cow<'_, [Vec<u8>]> {

@@ -165,7 +165,7 @@ impl Plan {
         let (optimized, has_locks) = (environment.options.optimize, binder.has_locks());
         let uses = binder.uses;
         let programs = (!uses.routines.take().is_empty() || matches!(body, Body::Call(..))).then(Arc::default);
-        let (seen, current) = (catalog.into_seen(), Latch::new(txn.snapshot()));
+        let (seen, current) = (catalog.into_seen(), Latch::new(txn.schema()));
         Ok(Self {
             body,
             seen,
@@ -208,10 +208,10 @@ impl Plan {
 
     /// Whether the catalog entries that the plan depends on are unchanged.
     fn is_current(&self, txn: &dyn Transaction) -> Result<bool> {
-        let snapshot = txn.snapshot();
-        if let (Some(snapshot), Some(current)) = (&snapshot, &*self.current.read())
-            && snapshot.has_schema_of(current)
-        {
+        let snapshot = txn.schema();
+        let known = *self.current.read();
+        if snapshot.zip(known).is_some_and(|(snapshot, known)| snapshot.has_schema_of(&known)) {
+            self.seen.iter().try_for_each(|(key, _)| txn.rely_on(key))?;
             return Ok(true);
         }
         let current = is_unchanged(&self.seen, txn)?;
@@ -276,6 +276,13 @@ impl Plan {
     pub(crate) fn streams(&self, txn: &dyn Transaction) -> Result<bool> {
         let streams = !self.has_locks && self.programs.is_none() && matches!(self.body, Body::Query { .. });
         match txn.claims().filter(|_| streams) {
+            // A single row can wait for its locks, which saves a second run.
+            Some(claims)
+                if claims.lacks_locks()
+                    && matches!(&self.body, Body::Query { node, .. } if executor::is_point(node)) =>
+            {
+                return Ok(false);
+            }
             Some(claims) if claims.lacks_locks() => return Err(locking::locks_first().into()),
             Some(mut claims) => claims.attempt.has_streamed = true,
             None => {}

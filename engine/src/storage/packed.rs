@@ -19,6 +19,35 @@ impl Packed {
         self.ends.push(self.bytes.len());
     }
 
+    pub(crate) fn len(&self) -> usize {
+        self.ends.len()
+    }
+
+    fn start(&self, number: usize) -> usize {
+        number.checked_sub(1).map_or(0, |before| self.ends[before])
+    }
+
+    pub(crate) fn get(&self, number: usize) -> &[u8] {
+        &self.bytes[self.start(number)..self.ends[number]]
+    }
+
+    /// Keeps the first `count` keys.
+    pub(crate) fn truncate(&mut self, count: usize) {
+        self.bytes.truncate(self.start(count));
+        self.ends.truncate(count);
+    }
+
+    /// Removes the first `count` keys.
+    pub(crate) fn remove_first(&mut self, count: usize) {
+        let start = self.start(count);
+        self.bytes.drain(..start);
+        self.ends.drain(..count);
+        self.ends.iter_mut().for_each(|end| *end -= start);
+        // After many more keys than usual, the memory is returned.
+        self.bytes.shrink_to(4 * self.bytes.len());
+        self.ends.shrink_to(4 * self.ends.len());
+    }
+
     /// Removes the last key.
     pub fn pop(&mut self) {
         self.ends.pop();

@@ -121,7 +121,7 @@ impl<S: Storage> Store<S> {
         if !self.recent.covers(since) {
             return vec![id.all()];
         }
-        let single = |key: &Vec<u8>| id.range(&(Bound::Included(key.clone()), Bound::Included(key.clone())));
+        let single = |key: &[u8]| id.range(&(Bound::Included(key.to_vec()), Bound::Included(key.to_vec())));
         self.recent.keys_since(since).map(single).collect()
     }
 

@@ -24,6 +24,7 @@ use super::functions::Function;
 use super::locking::await_removal;
 use super::schema::keys::RowKey;
 use super::schema::{Event, Row, Table};
+use super::types::Value;
 use crate::mvcc::{Past, Read, Transaction};
 
 pub(super) use foreign::{has_key, refers, violation};
@@ -234,12 +235,14 @@ pub(super) fn update(update: &Update, writing: &mut Writing<'_>) -> Result<Writt
     // All old keys go before the first new one comes, so several parts need two passes.
     let first_pass = parts.again();
     let has_two_passes = first_pass.is_some();
-    let mut seen = Seen::of(source, writing);
-    for rows in first_pass.into_iter().flatten() {
-        let changes = updates(update, rows?, &mut seen, &mut Vec::new(), writing)?;
-        remove_old(&target.table, &changes, writing.txn)?;
+    if let Some(first_pass) = first_pass {
+        let mut seen = Seen::of(source, writing);
+        for rows in first_pass {
+            let changes = updates(update, rows?, &mut seen, &mut Vec::new(), writing)?;
+            remove_old(&target.table, &changes, writing.txn)?;
+        }
     }
-    seen = Seen::of(source, writing);
+    let mut seen = Seen::of(source, writing);
     let (mut count, mut written) = (0, Vec::new());
     for rows in parts {
         let changes = updates(update, rows?, &mut seen, &mut written, writing)?;
@@ -268,17 +271,17 @@ fn updates(
         if !seen.is_new(&key) {
             continue;
         }
-        let rest = row.split_off(width + 1);
-        row.truncate(width);
-        let mut new = row.clone();
-        let mut rest = rest.into_iter();
+        let mut new: Row = Value::nulls(width).collect();
+        new.iter_mut().zip(&row).for_each(|(new, old)| new.set(old));
+        let mut rest = row[width + 1..].iter();
         for (&column, value) in columns.iter().zip(&mut rest) {
-            new[column] = value;
+            new[column].set(value);
         }
         let new = check_row(target, new, || writing.context())?;
         if returning.is_some() {
-            written.push(new.iter().cloned().chain(rest).collect());
+            written.push(new.iter().chain(rest).cloned().collect());
         }
+        row.truncate(width);
         changes.push(Change { key, old: Some(row), new: Some(new) });
     }
     Ok(changes)

@@ -201,6 +201,13 @@ pub(super) fn apply(
     add_new(table, changes, txn, references)
 }
 
+/// Whether an update leaves a row at its key. Without a primary key, the row number stays whatever changes.
+fn keeps_key(table: &Table, key: &RowKey, old: &Row, new: &Row) -> bool {
+    let is_same =
+        |&column: &usize| matches!((&old[column], &new[column]), (Value::Integer(a), Value::Integer(b)) if a == b);
+    table.primary_key.iter().all(is_same) || RowKey::of(table, new) == *key
+}
+
 /// The first half of [`apply`].
 pub(super) fn remove_old(table: &Table, changes: &[Change], txn: &mut dyn Transaction) -> Result<()> {
     for Change { key, old, new } in changes {
@@ -208,7 +215,7 @@ pub(super) fn remove_old(table: &Table, changes: &[Change], txn: &mut dyn Transa
         // A new primary key moves the row.
         let moved = match new {
             None => true,
-            Some(new) => !table.primary_key.is_empty() && RowKey::of(table, new) != *key,
+            Some(new) => !keeps_key(table, key, old, new),
         };
         for index in &table.indexes {
             let before = table.index_entry(index, old, key);
@@ -242,8 +249,7 @@ pub(super) fn add_new(
             }
             continue;
         };
-        // Without a primary key, the row number stays whatever changes.
-        let stays = old.is_some() && (table.primary_key.is_empty() || RowKey::of(table, &new) == key);
+        let stays = old.as_ref().is_some_and(|old| keeps_key(table, &key, old, &new));
         match (&old, stays) {
             (Some(old), true) => {
                 for index in &table.indexes {

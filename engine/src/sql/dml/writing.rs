@@ -108,10 +108,7 @@ impl<'a> Writing<'a> {
                 Expr::Parameter(position) => self.params.get(*position)?,
                 _ => return None,
             };
-            match given {
-                Value::Integer(n) => value.set_integer(*n),
-                other => value.clone_from(other),
-            }
+            value.set(given);
         }
         claim_table(self.txn, table, Mode::RowExclusive);
         Some(row)

@@ -36,27 +36,6 @@ impl<'a> Way<'a> {
         self.table.key_columns(self.index)
     }
 
-    /// Whether a range selects one row by its whole primary key.
-    pub fn is_row(&self, range: &algebra::KeyRange) -> bool {
-        let columns = self.table.primary_key.len();
-        self.index.is_none() && columns > 0 && range.prefix.len() == columns
-    }
-
-    /// Writes the storage key of the row that the range selects. Returns false if no such row can exist.
-    pub fn row_key_to(&self, key: &mut Vec<u8>, range: &algebra::KeyRange, env: Env<'_>) -> Result<bool, Failure> {
-        key.clear();
-        // Enough for most keys.
-        key.reserve(32);
-        key.extend_from_slice(&self.prefix);
-        for (expr, &column) in range.prefix.iter().zip(&self.table.primary_key) {
-            let column = KeyColumn { column, datatype: self.table.columns[column].datatype, descending: false };
-            if !env.with_value(expr, Tuple::of(&[]), |value| Ok(keys::equal_into(key, value, &column)))? {
-                return Ok(false);
-            }
-        }
-        Ok(true)
-    }
-
     /// The places to read for some ranges: disjoint, in ascending order of their keys.
     pub fn places(&self, ranges: &[algebra::KeyRange], env: Env<'_>) -> Result<Vec<Place>, Failure> {
         let mut places = Vec::with_capacity(ranges.len());

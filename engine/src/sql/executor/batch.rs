@@ -238,6 +238,9 @@ impl Batch {
     /// Appends each row to `rows`.
     pub fn into_rows(mut self, rows: &mut Vec<Row>) {
         rows.reserve(self.rows);
+        if self.rows == 1 && self.values.capacity() == self.width {
+            return rows.push(std::mem::take(&mut self.values));
+        }
         let mut values = std::mem::take(&mut self.values).into_iter();
         for _ in 0..self.rows {
             rows.push(values.by_ref().take(self.width).collect());

@@ -8,7 +8,7 @@ use super::super::error::Failure;
 use super::super::schema::keys;
 use super::super::schema::row::Decoder;
 use super::super::types::Value;
-use super::access::Way;
+
 use super::batch::Batch;
 use super::evaluate::{Env, Tuple};
 use super::{Boxed, Context, Operator, Outer};
@@ -29,14 +29,15 @@ pub(super) fn fits(join: &algebra::Join, ctx: &Context<'_>) -> bool {
     matches!(join.kind, JoinKind::Inner | JoinKind::Left)
         && join.on.is_none()
         && ctx.profile().is_none()
+        && super::is_point(&join.right)
         && matches!(&join.right, Node::Scan(scan) if is_lookup(scan))
 }
 
-/// Whether a scan finds at most one row, by a key that needs no evaluation and so cannot fail.
+/// Whether a scan has one key that needs no evaluation and so cannot fail.
 fn is_lookup(scan: &algebra::Scan) -> bool {
     let [range] = scan.access.ranges.as_slice() else { return false };
     let is_known = |expr: &Expr| matches!(expr, Expr::Outer { level: 1, .. } | Expr::Constant(_));
-    Way::new(&scan.table, scan.access.index).is_row(range) && range.prefix.iter().all(is_known)
+    range.prefix.iter().all(is_known)
 }
 
 impl<'a> LookupJoin<'a> {

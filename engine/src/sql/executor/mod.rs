@@ -36,6 +36,7 @@ mod lock;
 mod lookup_join;
 mod merge_join;
 mod pile;
+mod point;
 mod probe;
 mod row;
 mod scan;
@@ -60,6 +61,7 @@ pub use arithmetic::{binary, comparison, unary};
 pub use batch::Batch;
 use batch::WANTED;
 pub use context::{Clock, Context, Profile, STEPS_PER_MILLISECOND, Settings, Tally};
+pub(super) use point::is_point;
 pub use spill::{DiskSpill, Spill, SpillFile};
 pub(super) use spool::Spool;
 
@@ -184,8 +186,7 @@ pub fn values(rows: &[Vec<Expr>], ctx: &Context<'_>) -> Result<Vec<Row>, Failure
         let mut row: Row = Value::nulls(exprs.len()).collect();
         for (value, expr) in row.iter_mut().zip(exprs) {
             match env.standing(expr, Tuple::of(&[])) {
-                Some(Value::Integer(n)) => value.set_integer(*n),
-                Some(other) => value.clone_from(other),
+                Some(given) => value.set(given),
                 None => *value = env.evaluate(expr, Tuple::of(&[]))?,
             }
         }
@@ -215,6 +216,7 @@ fn build<'a>(node: &'a Node, ctx: &'a Context<'a>, depth: usize) -> Result<Boxed
         Node::Nothing { .. } => Box::new(row::Nothing),
         Node::Values { rows, width } => Box::new(row::Values::new(ctx, rows, *width)),
         Node::Rows { rows, width } => Box::new(row::Known::new(ctx, rows, *width)),
+        Node::Scan(scan) if is_point(node) => Box::new(point::Point::new(ctx, scan)),
         Node::Scan(scan) => Box::new(scan::Scan::new(ctx, scan)?),
         Node::Filter { input, predicate } => {
             let input = probe::Probe::boxed(ctx, input, predicate).map_or_else(|| below(input), Ok)?;

@@ -124,17 +124,12 @@ pub(super) struct Project<'a> {
 
 impl<'a> Project<'a> {
     pub fn new(ctx: &'a Context<'a>, input: Boxed<'a>, exprs: &'a [Expr]) -> Self {
-        let mut used = Vec::new();
         // Moving is safe only if nothing else reads the column: each expression is a bare column or reads none, and the
         // column occurs once.
         let plain = exprs.iter().all(|expr| !reads_columns(expr) || matches!(expr, Expr::Column(_)));
-        for expr in exprs {
-            if let Expr::Column(column) = expr {
-                used.push(*column);
-            }
-        }
+        let uses = |column| exprs.iter().filter(|expr| matches!(expr, Expr::Column(other) if *other == column)).count();
         let moved = exprs.iter().map(|expr| match expr {
-            Expr::Column(column) if plain && used.iter().filter(|other| *other == column).count() == 1 => Some(*column),
+            Expr::Column(column) if plain && uses(*column) == 1 => Some(*column),
             _ => None,
         });
         Self { ctx, input, moved: moved.collect(), exprs, pending: None }
@@ -163,17 +158,17 @@ impl Operator for Project<'_> {
         let mut batch = Batch::with_capacity(self.exprs.len(), end - start);
         let mut texts = 0;
         for position in start..end {
-            batch.try_push_with(|values| {
-                for (expr, moved) in self.exprs.iter().zip(&self.moved) {
-                    let value = match moved {
-                        Some(column) => input.row_mut(position)[*column].take(),
-                        None => env.evaluate(expr, Tuple::of(input.row(position)))?,
-                    };
-                    texts += value.heap_size();
-                    values.push(value);
+            let row = input.row_mut(position);
+            for ((value, expr), moved) in batch.spare().iter_mut().zip(self.exprs).zip(&self.moved) {
+                match (env.standing(expr, Tuple::of(row)), moved) {
+                    (Some(&Value::Integer(n)), _) => value.set_integer(n),
+                    (_, Some(column)) => std::mem::swap(value, &mut row[*column]),
+                    (Some(given), None) => value.clone_from(given),
+                    (None, None) => *value = env.evaluate(expr, Tuple::of(row))?,
                 }
-                Ok::<_, Failure>(())
-            })?;
+                texts += value.heap_size();
+            }
+            batch.keep();
             // Values were moved only out of the rows up to here, so the others can wait for the next call.
             if position + 1 < input.len() && (texts > MAX_TEXTS || position + 1 == end) {
                 self.pending = Some((input, position + 1));

@@ -36,8 +36,6 @@ pub(super) struct Scan<'a> {
     with_key: bool,
     /// The maximum size of the next batch.
     size: usize,
-    /// The memory of the key and the value that were looked up last, for the next lookup.
-    found: (Vec<u8>, Vec<u8>),
 }
 
 enum Source {
@@ -68,29 +66,7 @@ impl<'a> Scan<'a> {
         let row_key = scan.columns.iter().position(|&column| column == scan.table.columns.len());
         let with_key = way.index.is_some() || row_key.is_some();
         let txn = ctx.txn()?;
-        Ok(Self {
-            ctx,
-            txn,
-            plan: scan,
-            way,
-            source,
-            places: None,
-            cursor: None,
-            row_key,
-            with_key,
-            size: FIRST.get(),
-            found: Default::default(),
-        })
-    }
-
-    /// Decodes the row whose key is in `found`. Returns false if it is not there, or if the filter rejects it.
-    fn read_found(&mut self, row: &mut [Value], env: Env<'_>) -> Result<bool, Failure> {
-        let (key, value) = &mut self.found;
-        if !self.txn.read_to(value, key, self.ctx.read())? {
-            return Ok(false);
-        }
-        let Source::Row(stored) = &self.source else { unreachable!("the primary key's way reads the rows") };
-        self.decode(stored, &self.found.1, || self.way.table.parse_row_key(&self.found.0), row, env)
+        Ok(Self { ctx, txn, plan: scan, way, source, places: None, cursor: None, row_key, with_key, size: FIRST.get() })
     }
 
     /// Decodes a key-value pair of the access path, and appends the row unless the filter rejects it.
@@ -295,21 +271,6 @@ impl Operator for Scan<'_> {
     fn next(&mut self, outer: Option<&Outer<'_>>, want: usize) -> Result<Option<Batch>, Failure> {
         let env = Env::new(self.ctx, outer);
         if self.places.is_none() {
-            // The common case, a lookup by the whole primary key, avoids the work for ranges. If the key fails to
-            // evaluate, `Way::places` decides what to do.
-            if let [range] = self.plan.access.ranges.as_slice()
-                && self.way.is_row(range)
-                && let Ok(can_exist) = self.way.row_key_to(&mut self.found.0, range, env)
-            {
-                self.places = Some(Vec::new());
-                self.ctx.step(1)?;
-                let mut batch = Batch::with_capacity(self.plan.columns.len(), 1);
-                if !can_exist || !self.read_found(batch.spare(), env)? {
-                    return Ok(None);
-                }
-                batch.keep();
-                return Ok(Some(batch));
-            }
             // `places` is a stack: the next one is popped from its end.
             let mut places = self.way.places(&self.plan.access.ranges, env)?;
             if !self.plan.reverse {

@@ -68,19 +68,19 @@ impl RowKey {
     /// The key as a text of hexadecimal digits. UPDATE and DELETE scan it as an additional column, to know which row
     /// to write.
     pub fn to_value(&self) -> Value {
-        const DIGITS: &[u8; 16] = b"0123456789abcdef";
-        let digits = self.0.iter().flat_map(|byte| [byte >> 4, byte & 15]);
-        Value::Text(digits.map(|digit| char::from(DIGITS[usize::from(digit)])).collect())
+        let mut short = [0; 22];
+        let Some(digits) = short.get_mut(..2 * self.0.len()) else { return Value::Text(hex::encode(&self.0).into()) };
+        hex::encode_to_slice(&self.0, digits).expect("a byte has two digits");
+        Value::Text(str::from_utf8(digits).expect("digits are ASCII").into())
     }
 
     /// Reverses [`RowKey::to_value`].
     pub fn from_value(value: &Value) -> Result<Self, Error> {
         let invalid = || Error::Key(format!("{value:?} is no row key"));
         let Value::Text(text) = value else { return Err(invalid()) };
-        let digit = |byte: u8| char::from(byte).to_digit(16).map(|digit| digit as u8);
-        let (pairs, rest) = text.as_bytes().as_chunks::<2>();
-        let bytes: Option<Vec<u8>> = pairs.iter().map(|[a, b]| Some(digit(*a)? << 4 | digit(*b)?)).collect();
-        bytes.filter(|_| rest.is_empty()).map(Self).ok_or_else(invalid)
+        let mut bytes = vec![0; text.len() / 2];
+        hex::decode_to_slice(text.as_bytes(), &mut bytes).map_err(|_| invalid())?;
+        Ok(Self(bytes))
     }
 }
 

@@ -309,6 +309,31 @@ impl Decoder {
 }
 
 impl Table {
+    /// Like a [`Decoder`] that puts the columns into `out` in their order. It needs no setup, so it is faster for a single row.
+    pub(in crate::sql) fn decode_columns(
+        &self,
+        bytes: &[u8],
+        columns: &[usize],
+        out: &mut [Value],
+    ) -> Result<(), Error> {
+        let mut rest = bytes;
+        let count = length(&mut rest)?.min(self.columns.len());
+        let first = bytes.len() - rest.len();
+        let (mut at, mut position) = (first, 0);
+        for (&column, value) in columns.iter().zip(out) {
+            if column >= count {
+                *value = self.columns.get(column).map_or(Value::Null, |column| column.missing.clone());
+                continue;
+            }
+            if column < position {
+                (at, position) = (first, 0);
+            }
+            at = decode_to(bytes, (position..column).fold(at, |at, _| after(bytes, at)), value)?;
+            position = column + 1;
+        }
+        Ok(())
+    }
+
     /// Decodes a whole row. Leftover bytes are an error.
     pub fn decode_row(&self, bytes: &[u8]) -> Result<Row, Error> {
         let mut rest = bytes;

@@ -140,6 +140,15 @@ impl Value {
         std::mem::forget(std::mem::replace(self, Self::Integer(n)));
     }
 
+    /// Like `clone_from`, and as fast as [`Value::set_integer`] for an integer.
+    #[inline]
+    pub(crate) fn set(&mut self, other: &Self) {
+        match other {
+            Self::Integer(n) => self.set_integer(*n),
+            other => self.clone_from(other),
+        }
+    }
+
     /// Moves the value out, and leaves NULL.
     pub(crate) fn take(&mut self) -> Self {
         std::mem::replace(self, Self::Null)

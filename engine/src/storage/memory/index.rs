@@ -34,6 +34,12 @@ impl<T> Level<T> {
     /// The last item whose bound is at most `key`.
     #[inline]
     fn find(&self, head: u128, key: &[u8]) -> Option<usize> {
+        // Each commit writes its position to the first leaf, and many append to the last one.
+        match self.heads[..] {
+            [.., last] if last < head => return Some(self.heads.len() - 1),
+            [_, second, ..] if head < second && self.bounds[0].is_empty() => return Some(0),
+            _ => {}
+        }
         let last = self.heads.partition_point(|other| *other <= head).checked_sub(1)?;
         if self.heads[last] < head {
             return Some(last);

@@ -123,7 +123,7 @@ impl Leaf {
     }
 
     /// The position of a key; if it is missing, the position to insert it at.
-    fn find(&self, key: &[u8]) -> Result<usize, usize> {
+    pub(super) fn find(&self, key: &[u8]) -> Result<usize, usize> {
         let position = self.before(key);
         match self.slots.get(position) {
             Some(slot) if self.key(slot) == key => Ok(position),
@@ -264,9 +264,8 @@ impl Leaf {
         }
     }
 
-    /// Removes a key. Returns the length of its value, if there was one.
-    pub fn remove(&mut self, key: &[u8]) -> Option<usize> {
-        let position = self.find(key).ok()?;
+    /// Removes the pair at a position. Returns the length of its value.
+    pub(super) fn remove(&mut self, position: usize) -> usize {
         let slot = self.slots.remove(position);
         self.note.take();
         let (_, value) = self.at(&slot);
@@ -276,7 +275,7 @@ impl Leaf {
             self.common = 0;
         }
         self.tidy();
-        Some(value)
+        value
     }
 
     /// Copies the live pairs to new memory if the garbage outweighs them by more than a leaf.

@@ -91,11 +91,9 @@ impl Memory {
         let Some(place) = self.leaves.find(key) else { return };
         let leaf = &mut self.leaves[place];
         // Look first: a removal of nothing must not copy a leaf that a reader has.
-        if leaf.get(key).is_none() {
-            return;
-        }
+        let Ok(position) = leaf.find(key) else { return };
         let leaf = Arc::make_mut(leaf);
-        let Some(value) = leaf.remove(key) else { return };
+        let value = leaf.remove(position);
         if leaf.live() < LEAF.get() / 4 {
             self.join(place);
         }
