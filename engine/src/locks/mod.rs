@@ -9,25 +9,23 @@
 
 mod deadlock;
 mod index;
+mod key;
 mod mode;
 mod table;
 #[cfg(test)]
 mod tests;
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-pub(crate) use index::Index;
+pub(crate) use index::{FEW, Index};
+pub use key::Key;
 pub use mode::Mode;
 pub use table::Table;
 
 /// A key that begins with this byte stands for a table.
 pub(crate) const TABLE: u8 = 1;
-
-/// Locks, their owners and messages share the bytes of a key.
-pub type Key = Arc<[u8]>;
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Lock {

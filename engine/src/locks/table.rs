@@ -4,7 +4,6 @@
 //! cannot starve a writer. A request gets all its locks at once, so two single statements cannot deadlock.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::Bound;
 
 use super::{Answer, Entry, Index, Lock, Owner, Request, Wanted};
 
@@ -75,7 +74,7 @@ impl Table {
             Request::Keep { keep, locks, session } => has_freed |= self.replace(owner, keep, locks, session),
             Request::List => self.answers.push((owner, Answer::Listed(self.list(now_ms)))),
         }
-        if has_freed {
+        if has_freed && self.has_waiters() {
             self.wake();
         }
     }
@@ -138,6 +137,9 @@ impl Table {
 
     /// The answer to a request. `None` if it has to wait.
     fn decide(&self, owner: Owner, waiter: &Waiter) -> Option<Answer> {
+        if !self.has_waiters() && self.holders().all(|holder| holder == owner) {
+            return Some(Answer::Granted(self.stale_before));
+        }
         let of_others = |(other, lock)| (other != owner).then_some(lock);
         let at_once = &waiter.wanted.at_once;
         let mut busy: Vec<Lock> =
@@ -145,7 +147,7 @@ impl Table {
         if let Some(first) = at_once.first().filter(|_| !busy.is_empty()) {
             probe!("a lock that was wanted at once is in use");
             let most = NEIGHBOURS.get().max(waiter.wanted.known);
-            busy.extend(self.granted.keys_up_to(first, Bound::Unbounded).filter_map(of_others).take(most));
+            busy.extend(self.granted.keys_from(first).filter_map(of_others).take(most));
             return Some(Answer::Busy(busy));
         }
         let is_free = self.holding(owner, &waiter.wanted).next().is_none() && self.ahead(waiter).next().is_none();
@@ -179,14 +181,14 @@ impl Table {
         let held = self.holders.entry(owner).or_default();
         locks.iter().chain(session.iter().flatten()).for_each(|lock| self.granted.insert(owner, lock));
         let of_session = session.map(|session| std::mem::replace(&mut held.session, session)).unwrap_or_default();
-        let mut has_freed = false;
-        for lock in held.transaction.drain(keep.min(held.transaction.len())..).chain(of_session).rev() {
+        let has_freed = keep < held.transaction.len() || !of_session.is_empty();
+        for lock in held.transaction.get(keep..).unwrap_or_default().iter().chain(&of_session).rev() {
             if lock.excludes_writers() {
                 self.stale_before = self.position;
             }
             self.granted.remove(owner, lock);
-            has_freed = true;
         }
+        held.transaction.truncate(keep);
         held.transaction.append(&mut locks);
         if held.transaction.is_empty() && held.session.is_empty() {
             self.holders.remove(&owner);
@@ -196,7 +198,7 @@ impl Table {
 
     pub(super) fn dequeue(&mut self, owner: Owner) -> Option<Wanted> {
         let Waiter { wanted, arrival, .. } = self.waiters.remove(&owner)?;
-        wanted.patient().for_each(|lock| self.queued.remove((arrival, owner), lock.clone()));
+        wanted.patient().for_each(|lock| self.queued.remove((arrival, owner), lock));
         Some(wanted)
     }
 

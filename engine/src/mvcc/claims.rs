@@ -13,7 +13,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::space::{self, OBJECT, SCHEMA};
-use crate::locks::{Entry, Index, Key, Lock, Mode};
+use crate::locks::{Entry, FEW, Index, Key, Lock, Mode};
 use crate::storage::KeyRange;
 
 knob! {
@@ -33,7 +33,7 @@ pub struct Claims {
     locks: Vec<Lock>,
     /// The reads to validate, each as the lock that it would need. With `FOR_KEY_SHARE`, the key only has to exist.
     reads: Vec<Lock>,
-    /// The modes of each key in `locks` and in `reads`, as bits.
+    /// The modes of each key in `locks` and in `reads`, as bits. Empty while there are few.
     keys: BTreeMap<Key, [u8; 2]>,
     /// The ranges in each of the two.
     ranges: [BTreeSet<Lock>; 2],
@@ -199,7 +199,7 @@ impl Claims {
         let key = match start {
             Bound::Included(key) => key[..].into(),
             Bound::Excluded(key) => next(key),
-            Bound::Unbounded => Key::default(),
+            Bound::Unbounded => Key::from([]),
         };
         let end = match end {
             Bound::Included(key) => next(key),
@@ -220,8 +220,7 @@ impl Claims {
         if self.ranges[List::Reads as usize].iter().any(|range| range.covers(key)) {
             return Some(Mode::FOR_SHARE);
         }
-        let modes = self.keys.get(key)?[List::Reads as usize];
-        [Mode::FOR_SHARE, Mode::FOR_KEY_SHARE].into_iter().find(|mode| modes & 1 << *mode as u8 != 0)
+        [Mode::FOR_SHARE, Mode::FOR_KEY_SHARE].into_iter().find(|mode| self.has_key(List::Reads, key, *mode))
     }
 
     fn escalates(&mut self, key: &[u8], mode: Mode) -> bool {
@@ -229,6 +228,7 @@ impl Claims {
         if !space::is_data(key) || !is_forced && self.memory <= MEMORY.get() {
             return false;
         }
+        self.index();
         let all = space::all_data(key, mode);
         let ranges = &self.ranges[List::Locks as usize];
         let is_within = |key: &&Key| all.covers(key);
@@ -244,15 +244,38 @@ impl Claims {
         escalates
     }
 
+    fn has_key(&self, list: List, key: &[u8], mode: Mode) -> bool {
+        if self.keys.is_empty() {
+            let all = [&self.locks, &self.reads][list as usize];
+            return all.iter().any(|lock| lock.mode == mode && lock.end.is_none() && *lock.key == *key);
+        }
+        self.keys.get(key).is_some_and(|modes| modes[list as usize] & 1 << mode as u8 != 0)
+    }
+
+    /// Fills `keys`, unless that has happened.
+    fn index(&mut self) {
+        if !self.keys.is_empty() {
+            return;
+        }
+        for (list, all) in [&self.locks, &self.reads].into_iter().enumerate() {
+            for lock in all.iter().filter(|lock| lock.end.is_none()) {
+                self.keys.entry(Key::clone(&lock.key)).or_default()[list] |= 1 << lock.mode as u8;
+            }
+        }
+    }
+
     fn add_key(&mut self, list: List, key: &[u8], mode: Mode) {
-        let bit = 1 << mode as u8;
-        let key = match self.keys.get_key_value(key) {
-            Some((_, modes)) if modes[list as usize] & bit != 0 => return,
-            Some((key, _)) => Key::clone(key),
-            None => key.into(),
-        };
-        self.keys.entry(Key::clone(&key)).or_default()[list as usize] |= bit;
-        self.push(list, Lock::new(key, mode));
+        if self.has_key(list, key, mode) {
+            return;
+        }
+        let lock = Lock::new(key, mode);
+        if !self.keys.is_empty() {
+            self.keys.entry(Key::clone(&lock.key)).or_default()[list as usize] |= 1 << mode as u8;
+        }
+        self.push(list, lock);
+        if self.locks.len() + self.reads.len() > FEW.get() {
+            self.index();
+        }
     }
 
     fn add_range(&mut self, list: List, lock: Lock) {

@@ -33,7 +33,7 @@ pub(crate) struct Locker {
     held: usize,
     advisory: Vec<Lock>,
     /// `None` unless a statement takes locks.
-    progress: Option<Box<Progress>>,
+    progress: Option<Progress>,
 }
 
 /// A statement over all its runs.
@@ -93,7 +93,7 @@ impl Locker {
     /// Whether the lock table may have anything of this session.
     pub fn is_involved(&self) -> bool {
         let asks = |progress: &Progress| !progress.granted.is_empty() || progress.asked.is_some();
-        self.held > 0 || !self.advisory.is_empty() || self.progress.as_deref().is_some_and(asks)
+        self.held > 0 || !self.advisory.is_empty() || self.progress.as_ref().is_some_and(asks)
     }
 
     /// Whether the present statement takes locks in its next run, whatever the settings are.
@@ -141,7 +141,7 @@ impl Locker {
         };
         let has_stopped = state == Some(SqlState::LOCKS_FIRST);
         let Some(claims) = txn.claims() else {
-            self.progress = has_stopped.then(Box::default);
+            self.progress = has_stopped.then(Progress::default);
             return Ok(if has_stopped { Next::Again } else { Next::Done });
         };
         if !has_stopped && !state.is_none_or(depends_on_commits) {
@@ -156,10 +156,12 @@ impl Locker {
             progress.asked = Some(Vec::new());
             return Ok(Next::Ask(Request::List));
         }
-        let before: BTreeSet<&Lock> = attempt.session.iter().flat_map(|_| &self.advisory).collect();
-        let advisory = attempt.session.iter().flatten().filter(|lock| !before.contains(lock));
-        let locks: Vec<Lock> =
-            claims.locks()[self.held..].iter().chain(advisory).chain(&attempt.momentary).cloned().collect();
+        let mut locks = claims.locks()[self.held..].to_vec();
+        if let Some(session) = &attempt.session {
+            let before: BTreeSet<&Lock> = self.advisory.iter().collect();
+            locks.extend(session.iter().filter(|lock| !before.contains(lock)).cloned());
+        }
+        locks.extend_from_slice(&attempt.momentary);
         if !has_stopped && is_within(&locks, &progress.granted) {
             return Ok(Next::Done);
         }
@@ -222,15 +224,14 @@ impl Locker {
     fn keep(&mut self, txn: Option<&Txn>, has_succeeded: bool) -> Option<Request> {
         let claims = txn.and_then(Txn::claims);
         let all = claims.as_ref().map_or(&[][..], |claims| claims.locks());
-        let (granted, asked, advisory) = self
-            .progress
-            .take()
-            .map(|progress| (progress.granted, progress.asked, progress.advisory))
-            .unwrap_or_default();
+        let advisory = self.progress.as_mut().and_then(|progress| progress.advisory.take());
+        let (granted, has_asked) =
+            self.progress.as_ref().map_or((&[][..], false), |progress| (&progress.granted, progress.asked.is_some()));
         let keep = self.held.min(all.len());
         let locks = if has_succeeded && !granted.is_empty() { &all[keep..] } else { &[] };
         let session = advisory.filter(|advisory| has_succeeded && *advisory != self.advisory);
-        let differs = keep < self.held || locks != granted || asked.is_some() || session.is_some();
+        let differs = keep < self.held || locks != granted || has_asked || session.is_some();
+        self.progress = None;
         self.held = keep + locks.len();
         if let Some(session) = &session {
             self.advisory.clone_from(session);
@@ -330,8 +331,10 @@ fn depends_on_commits(state: SqlState) -> bool {
 }
 
 fn is_within(locks: &[Lock], granted: &[Lock]) -> bool {
-    locks.is_empty() || locks == granted || {
-        let granted: BTreeSet<&Lock> = granted.iter().collect();
-        locks.iter().all(|lock| granted.contains(lock))
-    }
+    locks.is_empty()
+        || locks == granted
+        || !granted.is_empty() && {
+            let granted: BTreeSet<&Lock> = granted.iter().collect();
+            locks.iter().all(|lock| granted.contains(lock))
+        }
 }
