@@ -9,12 +9,14 @@ use super::ast::{Kind, Statement};
 use super::error::{Error, Failure, SqlState};
 use super::output::Output;
 use super::settings::{Setting, Variables};
-use crate::mvcc::{Mark, Savepoint, Txn};
+use crate::mvcc::{self, Isolation, Mark, Savepoint, Txn};
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct Block {
     pub txn: Txn,
     failed: bool,
+    /// Whether a query ran while the transaction was read-only. Its reads cannot be validated.
+    has_unrecorded_reads: bool,
     /// The oldest first, each with the settings at that point. A reused name hides the older savepoint.
     savepoints: Vec<(String, Savepoint, Option<Box<Changed>>, Mark)>,
     /// `None` until the transaction changes a setting.
@@ -32,7 +34,7 @@ struct Changed {
 
 impl Block {
     pub fn new(txn: Txn) -> Self {
-        Self { txn, failed: false, savepoints: Vec::new(), changed: None }
+        Self { txn, failed: false, has_unrecorded_reads: false, savepoints: Vec::new(), changed: None }
     }
 
     /// Records that a statement has failed. From now on only ROLLBACK and ROLLBACK TO are possible; COMMIT rolls back.
@@ -83,6 +85,7 @@ impl Block {
 
     /// The transaction, and the settings in effect.
     pub fn parts<'a>(&'a mut self, session: &'a Variables) -> (&'a mut Txn, &'a Variables) {
+        self.has_unrecorded_reads |= self.txn.is_read_only();
         (&mut self.txn, self.changed.as_ref().map_or(session, |changed| &changed.now))
     }
 
@@ -122,6 +125,11 @@ impl Block {
                 Output::Rollback
             }
             Kind::SetTransaction { read_only, isolation, session: false } => {
+                let validates = isolation.unwrap_or(self.txn.isolation()) == Isolation::Serializable
+                    && !read_only.unwrap_or(self.txn.is_read_only());
+                if validates && self.has_unrecorded_reads {
+                    return Err(mvcc::Error::Running.into());
+                }
                 self.txn.set_modes(isolation, read_only)?;
                 Output::Set
             }

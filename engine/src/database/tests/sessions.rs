@@ -93,3 +93,12 @@ fn garbage_waits_for_open_transactions_only() {
     let Err(Failure::Sql(error)) = writer.execute(&past) else { panic!("the past is still there") };
     assert_eq!(error.state, SqlState::SNAPSHOT_TOO_OLD);
 }
+
+#[test]
+fn reads_of_a_read_only_transaction_do_not_pass_for_serializable_writes() {
+    let mut session = Database::in_memory().session();
+    let (begin, switch) = ("BEGIN ISOLATION LEVEL SERIALIZABLE READ ONLY", "SET TRANSACTION READ WRITE");
+    session.execute(&format!("{begin}; {switch}; CREATE TABLE t (x INT); COMMIT")).unwrap();
+    let failure = session.execute(&format!("{begin}; TABLE t; {switch}")).unwrap_err();
+    assert!(failure.is(SqlState::ACTIVE_TRANSACTION), "{failure}");
+}
