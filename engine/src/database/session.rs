@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering;
 
 use super::locks::Patience;
 use super::shared::{Shared, SpillGuard};
-use super::snapshots::Hold;
+use super::snapshots::{Hold, Release};
 use crate::locks::Request;
 use crate::mvcc::{Isolation, Txn, View, space};
 use crate::node::Abort;
@@ -204,6 +204,7 @@ impl<S: Storage> Session<S> {
 
     fn read_alone<T>(&mut self, prepared: &Prepared, work: &mut impl Work<S, T>) -> Result<Option<T>> {
         let mut txn = self.begin(prepared.statement().as_of(), self.state.variables().modes().0, true)?;
+        let _release = Release(&self.hold);
         let result = work(&self.shared, &mut txn, self.state.variables());
         lock(&self.shared, &mut self.locker, &mut txn, self.state.variables(), result)
     }
@@ -214,6 +215,7 @@ impl<S: Storage> Session<S> {
     fn write_alone<T>(&mut self, work: &mut impl Work<S, T>) -> Result<Option<T>> {
         let (shared, variables) = (&self.shared, self.state.variables());
         let mut committing = None;
+        let _release = Release(&self.hold);
         loop {
             let at = shared.hold_end(&self.hold);
             self.transactions += 1;
@@ -244,6 +246,7 @@ impl<S: Storage> Session<S> {
     fn alone_with_locks<T>(&mut self, prepared: &Prepared, work: &mut impl Work<S, T>) -> Result<Option<T>> {
         let ((isolation, read_only), as_of) = (self.state.variables().modes(), prepared.statement().as_of());
         let mut txn = self.begin(as_of, isolation, read_only || as_of.is_some())?;
+        let _release = Release(&self.hold);
         let (shared, variables) = (&self.shared, self.state.variables());
         self.locker.prepare_alone(&mut txn, variables.locking() != Locking::Off);
         let result = work(shared, &mut txn, variables);

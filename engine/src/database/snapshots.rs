@@ -14,7 +14,7 @@ use crate::mvcc::{Error, Version};
 pub(super) struct Snapshots {
     /// The position that new transactions read: everything up to it is durable. It only grows.
     latest: AtomicU64,
-    /// No position from here on is retired. Whether an earlier one is, only `open` tells.
+    /// No position from here on is retired. For earlier positions, see [`Open::oldest`].
     retiring: AtomicU64,
     open: Latch<Open>,
 }
@@ -43,6 +43,15 @@ impl Hold {
 
     pub fn release(&self) {
         self.advance(Version::MAX);
+    }
+}
+
+/// Releases a hold when it is dropped, also in a panic of the program's own code.
+pub(super) struct Release<'a>(pub &'a Hold);
+
+impl Drop for Release<'_> {
+    fn drop(&mut self) {
+        self.0.release();
     }
 }
 

@@ -16,7 +16,7 @@ knob! {
     KEPT = "mvcc.recent_keys", 1 << 16, at least 0
 }
 
-/// An allocation for each key would be freed long after its use, and so cost each commit several cache misses.
+/// The keys share one buffer. An allocation for each would be freed long after its use, which costs cache misses.
 pub(super) struct Recent {
     /// The position of each commit, and the numbers of its keys, which ascend. The oldest commit comes first.
     commits: VecDeque<(Version, Range<usize>)>,

@@ -48,3 +48,17 @@ fn each_database_has_its_own_schema() {
         assert_eq!((width(&mut narrow, &query), width(&mut wide, &query)), (1, 2));
     }
 }
+
+/// Such a statement does not read the catalog.
+#[test]
+fn the_schema_of_a_kept_plan_is_validated() {
+    let database = Database::in_memory();
+    let (mut writer, mut other) = (database.session(), database.session());
+    writer.execute("CREATE TABLE t (x INTEGER)").unwrap();
+    let insert = writer.prepare("INSERT INTO t VALUES (1)").unwrap();
+    writer.run(&insert, &[]).unwrap();
+    writer.execute("BEGIN").unwrap();
+    writer.run(&insert, &[]).unwrap();
+    other.execute("CREATE INDEX by_x ON t (x)").unwrap();
+    assert!(writer.execute("COMMIT").unwrap_err().is(crate::sql::SqlState::SERIALIZATION_FAILURE));
+}
