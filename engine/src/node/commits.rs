@@ -36,6 +36,11 @@ impl Gateway {
         let session = self.session(client);
         let held = txn.claims().map_or(Ok(()), |claims| session.locker.check_held(claims.locks()));
         let ready = match held {
+            // SET TRANSACTION has made it writable.
+            Ok(()) if session.is_observing && txn.has_writes() => {
+                Err(sql::Error::new(SqlState::READ_ONLY_TRANSACTION, "an observer takes no writes")
+                    .with_hint("connect to a voter"))
+            }
             Ok(()) if !txn.notes.is_empty() => match sql::before_commit(&mut View::new(&machine.store(), &mut txn)) {
                 Ok(()) => Ok(()),
                 Err(sql::Failure::Sql(error)) => Err(error),

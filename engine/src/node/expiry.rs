@@ -26,15 +26,16 @@ pub(super) struct Expiry {
 }
 
 impl<D: Disk, S: Storage> Node<D, S> {
-    /// Lets the outcomes of transactions expire, between `positions` and twice as many log entries after they began. All clients
-    /// must then take their numbers from [`super::protocol::next_transaction`], and all members must run a program that has this call.
+    /// Lets the outcomes of transactions expire, between half of `positions` and twice as many log entries after they began.
+    /// All clients must then take their numbers from [`super::protocol::next_transaction`].
+    /// All members must run a program that has this call.
     pub fn expire_outcomes(&mut self, positions: u64) {
         // The commands of the expiry take positions too.
-        self.outcome_retention = Some(positions.max(16));
+        self.gateway.outcome_retention = Some(positions.max(16));
     }
 
     pub(super) fn propose_expiry(&mut self) -> Result<(), Error> {
-        let Some(retention) = self.outcome_retention.filter(|_| self.raft.role() == Role::Leader) else {
+        let Some(retention) = self.gateway.outcome_retention.filter(|_| self.raft.role() == Role::Leader) else {
             return Ok(());
         };
         let expiry = self.machine.expiry();

@@ -46,6 +46,8 @@ pub(super) struct Gateway {
     statements: Statements,
     pub(super) reads: Reads,
     pub(super) router: Router,
+    /// `None` keeps the records of all clients.
+    pub(super) outcome_retention: Option<u64>,
     pub(super) proposals: Proposals,
     pub(super) sequences: Sequences,
     /// The host's latest report of its clock; `None` if it never reported.
@@ -79,6 +81,7 @@ impl Gateway {
         let (sessions, reads, proposals, times) = Default::default();
         Self {
             idle_check: 0,
+            outcome_retention: None,
             router: Router::new(raft),
             options,
             now,

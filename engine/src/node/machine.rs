@@ -106,7 +106,7 @@ pub struct Machine<S: Storage> {
 }
 
 impl<S: Storage> Machine<S> {
-    /// Continues from the state in `store`.
+    /// Continues from the state in `store`. After an upgrade or an expiry, [`Machine::load`] must follow.
     pub fn new(store: Store<S>, flush_every: u64) -> Self {
         assert!(flush_every > 0, "flush_every must be at least 1");
         let applied = store.applied();
@@ -122,7 +122,7 @@ impl<S: Storage> Machine<S> {
     }
 
     /// Reads the cluster version and the horizon from the store.
-    pub(super) fn load(&mut self) -> Result<(), mvcc::Error> {
+    pub fn load(&mut self) -> Result<(), mvcc::Error> {
         let stored = self.store.read().get_meta(VERSION_KEY)?;
         self.version = stored.and_then(|bytes| bytes.first().copied()).unwrap_or(VERSION);
         let stored = self.store.read().get_meta(EXPIRY_KEY)?.map(|bytes| EXPIRY.deserialize(&bytes));

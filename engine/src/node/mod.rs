@@ -172,8 +172,7 @@ pub struct Node<D: Disk, S: Storage> {
     machine: Machine<S>,
     compaction: Compaction<D>,
     versions: Versions,
-    /// `None` keeps the records of all clients.
-    outcome_retention: Option<u64>,
+
     /// The tick at which a shutdown stops waiting for a successor.
     shutdown: Option<u64>,
     gateway: Gateway,
@@ -219,7 +218,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
         let mut node = Self {
             compaction: Compaction::new(seed),
             versions: Versions::default(),
-            outcome_retention: None,
+
             shutdown: None,
             config,
             disk,

@@ -75,10 +75,10 @@ pub enum ReplyBody {
         /// The log index of its commit, if it committed writes.
         committed: Option<Version>,
     },
-    /// The statement had no effect, and never will.
+    /// The statement had no effect, and never will. With 40003, an earlier attempt may have committed.
     Failed(Error),
-    /// No delivery of this request had an effect. The client notes the routes and repeats the request. If it was no retry, its
-    /// transaction takes a [new number](next_transaction).
+    /// No delivery of this request had an effect. The client notes the routes and repeats the request. Unless an attempt may have
+    /// committed, its transaction takes a [new number](next_transaction).
     ///
     /// This only answers [`Body::Connect`] and the first statement of a transaction. It never comes from a cluster that keeps its
     /// first members, its whole log and all outcomes.

@@ -1,7 +1,7 @@
 //! When a gateway [redirects](super::protocol::ReplyBody::Redirected) a client instead of beginning its transaction.
 
 use super::gateway::Gateway;
-use super::protocol::{ClientId, ReplyBody, Routes};
+use super::protocol::{ClientId, ReplyBody, Routes, first_transaction_at};
 use super::session::Execution;
 use super::{Machine, Ready};
 use crate::raft::{Index, Members, NodeId, Raft};
@@ -34,7 +34,11 @@ impl Router {
             Kind::Begin { read_only: own, as_of, .. } => !own.unwrap_or(read_only) && as_of.is_none(),
             _ => !statement.is_read_only(),
         };
-        self.members.plan.observers.contains(&self.id) && !self.members.has_voter(self.id) && may_write()
+        self.is_observer() && may_write()
+    }
+
+    fn is_observer(&self) -> bool {
+        self.members.plan.observers.contains(&self.id) && !self.members.has_voter(self.id)
     }
 
     pub fn redirect(&self, position: Index, must_leave: bool) -> ReplyBody {
@@ -53,25 +57,29 @@ impl Gateway {
         machine: &Machine<S>,
         out: &mut Ready,
     ) -> bool {
-        let is_expired = execution.transaction < machine.expiry().horizon;
-        if self.router.changes == 0 && !is_expired {
+        if self.router.changes == 0 && self.outcome_retention.is_none() {
             return false;
         }
         let session = self.sessions.get_mut(&client).expect("the caller has found the session");
+        session.is_observing = self.router.is_observer();
+        // A client that was just told the position cannot do better.
+        let was_told = std::mem::take(&mut session.was_redirected);
+        let oldest = self.outcome_retention.map_or(0, |retention| machine.applied().saturating_sub(retention / 2));
+        let is_old = !was_told && execution.transaction < first_transaction_at(oldest);
         let must_leave = self.router.refuses(execution.statement.statement(), session.state.variables().modes().1);
         if must_leave {
             probe!("an observer sent a writer to the voters");
-        } else if execution.retry {
+        } else if execution.retry && execution.statement.statement().kind() == Kind::Query {
             // A retry cannot take another number.
             return false;
-        } else if is_expired {
+        } else if is_old {
             probe!("a client learned of a later position");
         } else if session.known_changes < self.router.changes {
             probe!("a client learned of new members");
         } else {
             return false;
         }
-        session.known_changes = self.router.changes;
+        (session.known_changes, session.was_redirected) = (self.router.changes, !must_leave);
         session.reply(client, self.router.redirect(machine.applied(), must_leave), &mut out.replies);
         true
     }

@@ -25,6 +25,10 @@ pub(super) struct Session {
     pub active: u64,
     /// How many changes of the members the client was told of.
     pub known_changes: u64,
+    /// Whether its last attempt to begin a transaction was redirected.
+    pub was_redirected: bool,
+    /// Whether its transaction began on an observer.
+    pub is_observing: bool,
 }
 
 #[expect(clippy::large_enum_variant, reason = "a box would cost each commit an allocation")]
@@ -75,6 +79,8 @@ impl Session {
             transaction: 0,
             active: now,
             known_changes: 0,
+            was_redirected: false,
+            is_observing: false,
         }
     }
 

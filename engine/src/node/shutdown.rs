@@ -6,11 +6,15 @@ use crate::raft::Role;
 use crate::storage::Storage;
 
 impl<D: Disk, S: Storage> Node<D, S> {
-    /// Hands over the lead, and then [closes](Node::close) the node. Returns whether the node is closed. Until then, the host
-    /// goes on as usual, and calls this again whenever it has sent all messages. That takes at most an election timeout.
+    /// Frees the values of sequences, hands over the lead, and then [closes](Node::close) the node. Returns whether the node is closed.
+    /// Until then, the host goes on as usual, and calls this again whenever it has sent all messages.
+    /// That takes at most an election timeout.
     pub fn shut_down(&mut self) -> Result<bool, Error> {
         let now = self.gateway.now;
-        let deadline = *self.shutdown.get_or_insert(now + u64::from(self.config.raft.election_ticks));
+        let Some(deadline) = self.shutdown else {
+            self.shutdown = Some(now + u64::from(self.config.raft.election_ticks));
+            return self.release_sequences().map(|()| false);
+        };
         let has_successor = self.raft.members().voters.iter().any(|&id| id != self.config.id);
         if self.raft.role() == Role::Leader && has_successor && now < deadline {
             match self.raft.transfer_leadership(None) {

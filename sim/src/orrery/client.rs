@@ -260,7 +260,7 @@ impl SimClient {
             };
             let mut answer = self.attempt(connection, sql, params, *sent).await;
             while let Answer::Redirected { must_leave: false } = answer {
-                assert!(!*sent, "a retry keeps its number");
+                assert!(!*sent || self.state.begun, "of all retries, only BEGIN can take another number");
                 self.next_transaction();
                 answer = self.attempt(connection, sql, params, false).await;
             }

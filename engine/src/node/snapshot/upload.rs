@@ -45,7 +45,10 @@ impl Uploads {
     }
 
     pub fn note(&mut self, request: SnapshotMessage) {
-        self.requests.insert(request.from, request);
+        let is_later = |other: &SnapshotMessage| other.transfer == request.transfer && other.number > request.number;
+        if !self.requests.get(&request.from).is_some_and(is_later) {
+            self.requests.insert(request.from, request);
+        }
     }
 
     pub fn next_request(&mut self) -> Option<SnapshotMessage> {

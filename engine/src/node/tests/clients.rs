@@ -26,6 +26,10 @@ fn a_client_learns_of_members_and_writes_only_on_voters() {
     assert!(routes(clients.ask(0, statement("BEGIN", 5, true))).must_leave);
     clients.execute(0, "BEGIN READ ONLY", 6, true).unwrap();
     assert_eq!(clients.execute(0, "DELETE FROM t", 6, true), Err(SqlState::READ_ONLY_TRANSACTION));
+    for sql in ["BEGIN READ ONLY", "SET TRANSACTION READ WRITE", "INSERT INTO t VALUES (1)"] {
+        clients.execute(0, sql, 7, true).unwrap();
+    }
+    assert_eq!(clients.execute(0, "COMMIT", 7, true), Err(SqlState::READ_ONLY_TRANSACTION));
 
     change(&mut clients.cluster, Plan::of([7]));
     let told = routes(clients.ask(0, Body::Connect));
@@ -46,6 +50,7 @@ fn an_expired_transaction_is_unknown_and_does_not_run_again() {
     clients.cluster.kill(1);
     clients.cluster.replies.clear();
     let mut clients = Clients::of(clients.cluster);
+    clients.cluster.node_mut(1).unwrap().expire_outcomes(16);
     assert_eq!(clients.cluster.node(1).unwrap().machine().records(0, 9).unwrap(), [(2, next_transaction(0, 40))]);
 
     for (sql, begun) in [(INSERT, false), ("COMMIT", true)] {

@@ -86,8 +86,10 @@ fn the_version_rises_with_the_last_node() {
 #[test]
 fn a_shutdown_hands_over_and_does_not_wait_for_ever() {
     let mut cluster = filled(3);
-    assert_eq!(cluster.node_mut(1).unwrap().shut_down(), Ok(false));
-    cluster.tick(1);
+    for _ in 0..2 {
+        assert_eq!(cluster.node_mut(1).unwrap().shut_down(), Ok(false));
+        cluster.tick(1);
+    }
     assert_eq!(cluster.node_mut(1).unwrap().shut_down(), Ok(true));
     cluster.kill(1);
     let successor = cluster.node(2).unwrap().raft().leader().unwrap();
