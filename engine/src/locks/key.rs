@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-const SHORT: usize = 22;
+const SHORT: usize = 15;
 
 /// A short key needs no allocation. The copies of a long one share its bytes.
 #[derive(Clone, PartialEq, Eq)]
@@ -16,18 +16,24 @@ pub struct Key(Bytes);
 
 #[derive(Clone, PartialEq, Eq)]
 enum Bytes {
-    /// The length, and the bytes with zeros after them.
-    Short(u8, [u8; SHORT]),
+    Short(Short),
     Long(Arc<[u8]>),
 }
+
+/// The bytes, zeros, and the length. Copies of unaligned bytes would stall the processor.
+#[derive(Clone, Copy, PartialEq, Eq)]
+#[repr(align(8))]
+struct Short([u8; SHORT + 1]);
 
 impl<T: AsRef<[u8]>> From<T> for Key {
     #[inline]
     fn from(key: T) -> Self {
-        let (key, mut short) = (key.as_ref(), [0; SHORT]);
-        let Some(used) = short.get_mut(..key.len()) else { return Self(Bytes::Long(key.into())) };
-        used.copy_from_slice(key);
-        Self(Bytes::Short(key.len() as u8, short))
+        let key = key.as_ref();
+        if key.len() > SHORT {
+            return Self(Bytes::Long(key.into()));
+        }
+        let bytes = key.iter().rfold(0, |bytes, byte| bytes << 8 | u128::from(*byte));
+        Self(Bytes::Short(Short((bytes | (key.len() as u128) << (8 * SHORT)).to_le_bytes())))
     }
 }
 
@@ -37,7 +43,7 @@ impl Deref for Key {
     #[inline]
     fn deref(&self) -> &[u8] {
         match &self.0 {
-            Bytes::Short(length, bytes) => &bytes[..usize::from(*length)],
+            Bytes::Short(Short(bytes)) => &bytes[..usize::from(bytes[SHORT])],
             Bytes::Long(bytes) => bytes,
         }
     }

@@ -189,7 +189,11 @@ impl Table {
             self.granted.remove(owner, lock);
         }
         held.transaction.truncate(keep);
-        held.transaction.append(&mut locks);
+        if held.transaction.is_empty() {
+            held.transaction = locks;
+        } else {
+            held.transaction.append(&mut locks);
+        }
         if held.transaction.is_empty() && held.session.is_empty() {
             self.holders.remove(&owner);
         }

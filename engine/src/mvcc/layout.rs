@@ -58,6 +58,17 @@ impl VersionKey {
         Self::of_stem(bytes, version, tombstone)
     }
 
+    /// Like [`VersionKey::new`], in the memory of the key if that needs no escapes.
+    #[inline]
+    pub fn in_place(mut key: Vec<u8>, version: Version, tombstone: bool) -> Self {
+        if key.capacity() < key.len() + 3 + SUFFIX || key.contains(&0) {
+            return Self::new(&key, version, tombstone);
+        }
+        key.insert(0, VERSIONED);
+        escape_into(&mut key, &[]);
+        Self::of_stem(key, version, tombstone)
+    }
+
     /// The storage key with this [stem](Self::stem).
     pub fn of_stem(mut bytes: Vec<u8>, version: Version, tombstone: bool) -> Self {
         bytes.extend_from_slice(&version.to_be_bytes());

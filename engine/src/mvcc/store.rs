@@ -342,11 +342,11 @@ impl<S: Storage> Store<S> {
             if !self.recent.add(&key) {
                 return Err(invalid(format!("the writes at position {version} are not in order: {key:02x?}")));
             }
-            let storage_key = VersionKey::new(&key, version, value.is_none());
-            batch.set(storage_key.into_bytes(), value.unwrap_or_default());
             if key.first() != Some(&ROWS) {
                 self.schema = version;
             }
+            let storage_key = VersionKey::in_place(key, version, value.is_none());
+            batch.set(storage_key.into_bytes(), value.unwrap_or_default());
         }
         let written = batch.operations.len();
         batch.operations.extend(meta.into_iter().map(|(key, value)| (layout::meta_key(&key), value)));

@@ -232,8 +232,11 @@ impl Txn {
             claims.wrote(&key, value.is_none());
         }
         self.overflow.buffered += WRITE + 2 * key.len() + value.as_ref().map_or(0, Vec::len);
-        let before = self.writes.insert(key.clone(), value);
-        self.undo.push((key, before));
+        // The key itself goes to the commit, which can use its spare memory.
+        let (_, before) = self.undo.push_mut((key.clone(), None));
+        if let Some(replaced) = self.writes.insert(key, value) {
+            *before = Some(replaced);
+        }
         Ok(())
     }
 

@@ -23,6 +23,9 @@ knob! {
     LARGE = "locks.large_statement", 64, at least 0
 }
 
+/// Most transactions have no more locks.
+const USUAL: usize = 4;
+
 #[derive(Debug, Default)]
 pub(crate) struct Locker {
     session: u64,
@@ -34,6 +37,8 @@ pub(crate) struct Locker {
     advisory: Vec<Lock>,
     /// `None` unless a statement takes locks.
     progress: Option<Progress>,
+    /// An empty list, whose memory the next statement uses.
+    spare: Vec<Lock>,
 }
 
 /// A statement over all its runs.
@@ -156,7 +161,8 @@ impl Locker {
             progress.asked = Some(Vec::new());
             return Ok(Next::Ask(Request::List));
         }
-        let mut locks = claims.locks()[self.held..].to_vec();
+        let mut locks = std::mem::take(&mut self.spare);
+        locks.extend_from_slice(&claims.locks()[self.held..]);
         if let Some(session) = &attempt.session {
             let before: BTreeSet<&Lock> = self.advisory.iter().collect();
             locks.extend(session.iter().filter(|lock| !before.contains(lock)).cloned());
@@ -165,9 +171,12 @@ impl Locker {
         if !has_stopped && is_within(&locks, &progress.granted) {
             return Ok(Next::Done);
         }
-        progress.asked = Some(locks.clone());
+        // The table keeps this list, and adds the locks of later statements.
+        let mut wanted = Vec::with_capacity(locks.len().max(USUAL));
+        wanted.extend_from_slice(&locks);
+        progress.asked = Some(locks);
         let (keep, at_once, began) = (self.held, attempt.at_once.clone(), self.began);
-        Ok(Next::Ask(Request::Acquire(Wanted { keep, locks, at_once, known: progress.busy, began })))
+        Ok(Next::Ask(Request::Acquire(Wanted { keep, locks: wanted, at_once, known: progress.busy, began })))
     }
 
     /// Fails if the table has lost locks of a transaction. Those of plain queries protect no data, and are taken again.
@@ -231,6 +240,12 @@ impl Locker {
         let locks = if has_succeeded && !granted.is_empty() { &all[keep..] } else { &[] };
         let session = advisory.filter(|advisory| has_succeeded && *advisory != self.advisory);
         let differs = keep < self.held || locks != granted || has_asked || session.is_some();
+        if let Some(Progress { granted, .. }) = &mut self.progress
+            && granted.capacity() <= USUAL
+        {
+            granted.clear();
+            self.spare = std::mem::take(granted);
+        }
         self.progress = None;
         self.held = keep + locks.len();
         if let Some(session) = &session {

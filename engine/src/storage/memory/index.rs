@@ -40,7 +40,7 @@ impl<T> Level<T> {
             [_, second, ..] if head < second && self.bounds[0].is_empty() => return Some(0),
             _ => {}
         }
-        let last = self.heads.partition_point(|other| *other <= head).checked_sub(1)?;
+        let last = count_up_to(&self.heads, head).checked_sub(1)?;
         if self.heads[last] < head {
             return Some(last);
         }
@@ -150,6 +150,19 @@ impl GetMut<Place> for Index {
     }
 }
 
+/// The number of heads up to `head`. The compiler gives a binary search of such wide numbers branches, which the processor
+/// guesses wrong. A sum of three comparisons has none.
+#[inline]
+fn count_up_to(heads: &[u128], head: u128) -> usize {
+    let (mut first, mut length) = (0, heads.len());
+    while length >= 4 {
+        let quarter = length / 4;
+        first += quarter * (1..4).map(|nth| usize::from(heads[first + nth * quarter - 1] <= head)).sum::<usize>();
+        length -= 3 * quarter;
+    }
+    first + heads[first..first + length].iter().filter(|other| **other <= head).count()
+}
+
 /// The first 16 bytes of a key as a number with the same order. A shorter key is padded with zeros.
 #[inline]
 fn head(key: &[u8]) -> u128 {
@@ -157,6 +170,19 @@ fn head(key: &[u8]) -> u128 {
         Some(head) => u128::from_be_bytes(*head),
         None => {
             key.iter().fold(0u128, |head, byte| head << 8 | u128::from(*byte)).unbounded_shl(128 - 8 * key.len() as u32)
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn the_search_by_quarters_equals_a_binary_search() {
+        for length in 0..90 {
+            let heads: Vec<u128> = (0..length).map(|n| n * 2 / 3 + 1).collect();
+            for head in 0..=length {
+                assert_eq!(super::count_up_to(&heads, head), heads.partition_point(|other| *other <= head));
+            }
         }
     }
 }

@@ -152,10 +152,17 @@ impl Leaf {
             Ordering::Equal => {
                 // Heads find all but the keys with an equal head. Only these are compared as a whole.
                 let head = head(&key[shared.len()..]);
+                if self.ascending && self.slots.last().is_some_and(|last| last.head < head) {
+                    return self.len();
+                }
                 let from = self.heads_below(head);
                 let alike = self.slots[from..].iter().take_while(|slot| slot.head == head).count();
-                let alike = &self.slots[from..from + alike];
-                from + alike.partition_point(|slot| wanted(compare(self.key(slot), key)))
+                let is_wanted = |slot: &Slot| wanted(compare(self.key(slot), key));
+                // These are mostly the versions of one key, and most searches are for the newest. Each look is a cache miss.
+                match &self.slots[from..from + alike] {
+                    [earlier @ .., last] if !is_wanted(last) => from + earlier.partition_point(is_wanted),
+                    _ => from + alike,
+                }
             }
         }
     }
