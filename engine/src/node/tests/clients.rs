@@ -25,7 +25,7 @@ fn a_client_learns_of_members_and_writes_only_on_voters() {
     assert!(routes(clients.ask(0, statement("DELETE FROM t", 4, false))).must_leave);
     assert!(routes(clients.ask(0, statement("BEGIN", 5, true))).must_leave);
     clients.execute(0, "BEGIN READ ONLY", 6, true).unwrap();
-    assert_eq!(clients.execute(0, "DELETE FROM t", 6, true), Err(SqlState::READ_ONLY_TRANSACTION));
+    assert_eq!(clients.execute(0, "INSERT INTO t VALUES (1)", 6, true), Err(SqlState::READ_ONLY_TRANSACTION));
     for sql in ["BEGIN READ ONLY", "SET TRANSACTION READ WRITE", "INSERT INTO t VALUES (1)"] {
         clients.execute(0, sql, 7, true).unwrap();
     }

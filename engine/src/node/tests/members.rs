@@ -4,7 +4,7 @@ use super::cluster::Cluster;
 use super::repair::{execute, filled};
 use super::snapshots::{compact, digest, pass};
 use crate::node::{Error, NEXT_VERSION, VERSION};
-use crate::raft::{Plan, Refused};
+use crate::raft::{Options, Plan, Refused};
 
 pub(super) fn change(cluster: &mut Cluster, plan: Plan) {
     let leader = cluster.elect();
@@ -95,7 +95,7 @@ fn a_shutdown_hands_over_and_does_not_wait_for_ever() {
     let successor = cluster.node(2).unwrap().raft().leader().unwrap();
     cluster.isolate(successor);
     assert_eq!(cluster.node_mut(successor).unwrap().shut_down(), Ok(false));
-    pass(&mut cluster, 10);
+    pass(&mut cluster, Options::default().election_ticks as usize);
     assert_eq!(cluster.node_mut(successor).unwrap().shut_down(), Ok(true));
 }
 
