@@ -115,7 +115,8 @@ impl Table {
     fn acquire(&mut self, owner: Owner, wanted: Wanted, since_ms: u64) -> bool {
         // A statement that has had its turn keeps it. But it waits without the locks of its earlier runs, because it may have
         // taken those out of order.
-        let overtakes = self.has(owner) && self.replace(owner, wanted.keep, Vec::new(), None);
+        let overtakes = self.holders.get(&owner).is_some_and(|held| held.transaction.len() > wanted.keep)
+            && self.replace(owner, wanted.keep, Vec::new(), None);
         let mut waiter = Waiter { wanted, arrival: self.steps, since_ms, overtakes };
         if let Some(answer) = self.decide(owner, &waiter) {
             self.answer(owner, waiter.wanted, answer);

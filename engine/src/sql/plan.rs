@@ -7,6 +7,7 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use self::body::Body;
+use super::algebra::Node;
 use super::ast::{self, Statement};
 use super::binder::{Binder, Locals};
 use super::catalog::{Catalog, Seen, is_unchanged};
@@ -271,18 +272,17 @@ impl Plan {
         if let Body::Call(invocation, _) = &self.body { &invocation.outputs } else { &[] }
     }
 
+    /// The query, if it only reads one row by its primary key.
+    pub(crate) fn point(&self) -> Option<&Node> {
+        let Body::Query { node, .. } = &self.body else { return None };
+        (!self.has_locks && self.programs.is_none() && executor::is_point(node)).then_some(node)
+    }
+
     /// Whether the rows of a query may leave for the client while it runs. The statement then cannot run again, so it
     /// needs its locks first.
     pub(crate) fn streams(&self, txn: &dyn Transaction) -> Result<bool> {
         let streams = !self.has_locks && self.programs.is_none() && matches!(self.body, Body::Query { .. });
         match txn.claims().filter(|_| streams) {
-            // A single row can wait for its locks, which saves a second run.
-            Some(claims)
-                if claims.lacks_locks()
-                    && matches!(&self.body, Body::Query { node, .. } if executor::is_point(node)) =>
-            {
-                return Ok(false);
-            }
             Some(claims) if claims.lacks_locks() => return Err(locking::locks_first().into()),
             Some(mut claims) => claims.attempt.has_streamed = true,
             None => {}

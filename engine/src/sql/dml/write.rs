@@ -189,14 +189,14 @@ pub(super) fn duplicate(table: &Table, columns: &[usize], row: &Row, name: &str)
     Error::new(SqlState::UNIQUE_VIOLATION, message).into()
 }
 
-/// Applies all changes of a statement to a table, and returns the keys of the rows that remain. Deletes old keys and
+/// Applies all changes of a statement to a table, and returns the key of the last row that remains. Deletes old keys and
 /// entries before inserting any, so that rows may exchange unique values.
 pub(super) fn apply(
     table: &std::sync::Arc<Table>,
     changes: Vec<Change>,
     txn: &mut dyn Transaction,
     references: &mut References,
-) -> Result<Vec<RowKey>> {
+) -> Result<Option<RowKey>> {
     remove_old(table, &changes, txn)?;
     add_new(table, changes, txn, references)
 }
@@ -240,8 +240,8 @@ pub(super) fn add_new(
     changes: Vec<Change>,
     txn: &mut dyn Transaction,
     references: &mut References,
-) -> Result<Vec<RowKey>> {
-    let mut keys = Vec::with_capacity(changes.len());
+) -> Result<Option<RowKey>> {
+    let mut last = None;
     for Change { key, old, new } in changes {
         let Some(new) = new else {
             if let Some(old) = old {
@@ -258,9 +258,9 @@ pub(super) fn add_new(
                     }
                 }
                 txn.set(table.row_key(&key), row::encode(&new))?;
-                keys.push(key);
+                last = Some(key);
             }
-            _ => keys.push(put_row(table, &new, txn)?),
+            _ => last = Some(put_row(table, &new, txn)?),
         }
         match old {
             None => references.inserted(table, &new),
@@ -270,5 +270,5 @@ pub(super) fn add_new(
             }
         }
     }
-    Ok(keys)
+    Ok(last)
 }

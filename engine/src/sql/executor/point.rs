@@ -2,7 +2,7 @@
 
 use super::super::algebra::{self, Node};
 use super::super::error::Failure;
-use super::super::schema::keys::{self, KeyColumn};
+use super::super::schema::keys::{self, KeyColumn, RowKey};
 use super::batch::Batch;
 use super::evaluate::{Env, Tuple};
 use super::scan::Scan;
@@ -17,6 +17,8 @@ pub(super) struct Point<'a> {
     /// The memory of the last lookup, for the next one.
     key: Vec<u8>,
     value: Vec<u8>,
+    /// The length of the table's part of the key.
+    prefix: usize,
 }
 
 /// Whether a plan reads one row by its primary key.
@@ -36,14 +38,15 @@ pub(in crate::sql) fn is_point(node: &Node) -> bool {
 impl<'a> Point<'a> {
     pub fn new(ctx: &'a Context<'a>, plan: &'a algebra::Scan) -> Self {
         // Enough for most keys and rows.
-        Self { ctx, plan, is_done: false, general: None, key: Vec::with_capacity(32), value: Vec::with_capacity(128) }
+        let (mut key, value) = (Vec::with_capacity(32), Vec::with_capacity(64));
+        plan.table.prefix_into(&mut key, None);
+        Self { ctx, plan, is_done: false, general: None, prefix: key.len(), key, value }
     }
 
     /// Returns false if no row can have the key.
     fn encode_key(&mut self, env: Env<'_>) -> Result<bool, Failure> {
         let (table, key) = (&self.plan.table, &mut self.key);
-        key.clear();
-        table.prefix_into(key, None);
+        key.truncate(self.prefix);
         for (expr, &column) in self.plan.access.ranges[0].prefix.iter().zip(&table.primary_key) {
             let column = KeyColumn { column, datatype: table.columns[column].datatype, descending: false };
             if !env.with_value(expr, Tuple::of(&[]), |value| Ok(keys::equal_into(key, value, &column)))? {
@@ -76,7 +79,7 @@ impl Operator for Point<'_> {
         let row = batch.row_mut(0);
         table.decode_columns(&self.value, columns, row)?;
         if let Some(slot) = columns.iter().position(|&column| column == table.columns.len()) {
-            row[slot] = table.parse_row_key(&self.key)?.to_value();
+            row[slot] = RowKey::value_of(&self.key[self.prefix..]);
         }
         Ok(env.holds(filter.as_ref(), Tuple::of(row))?.then_some(batch))
     }

@@ -68,9 +68,13 @@ impl RowKey {
     /// The key as a text of hexadecimal digits. UPDATE and DELETE scan it as an additional column, to know which row
     /// to write.
     pub fn to_value(&self) -> Value {
+        Self::value_of(&self.0)
+    }
+
+    pub(in crate::sql) fn value_of(key: &[u8]) -> Value {
         let mut short = [0; 22];
-        let Some(digits) = short.get_mut(..2 * self.0.len()) else { return Value::Text(hex::encode(&self.0).into()) };
-        hex::encode_to_slice(&self.0, digits).expect("a byte has two digits");
+        let Some(digits) = short.get_mut(..2 * key.len()) else { return Value::Text(hex::encode(key).into()) };
+        hex::encode_to_slice(key, digits).expect("a byte has two digits");
         Value::Text(str::from_utf8(digits).expect("digits are ASCII").into())
     }
 
