@@ -16,11 +16,11 @@ use super::super::locking::claim_table;
 use super::super::plan::Environment;
 use super::super::routine::fail;
 use super::super::schema::{Event, Row, RowKey, Table};
-use super::super::types::Value;
+use super::super::types::{Dialect, Value};
 use super::trigger::Queue;
 use super::{Change, References, Result, apply, check_row};
 use crate::locks::Mode;
-use crate::mvcc::{Past, Read, Savepoint, Transaction};
+use crate::mvcc::{self, Past, Read, Savepoint, Transaction};
 
 pub(in crate::sql) struct Writing<'a> {
     pub txn: &'a mut dyn Transaction,
@@ -117,6 +117,10 @@ impl<'a> Writing<'a> {
     /// Announces writes of one kind. `columns` are those that UPDATE assigns.
     #[inline]
     pub fn begin(&mut self, target: &Target, event: Event, columns: &[usize]) -> Result<()> {
+        // PostgreSQL refuses the statement even if it finds no rows.
+        if self.environment.dialect() == Dialect::Postgres && self.txn.modes().1 {
+            return Err(mvcc::Error::ReadOnly.into());
+        }
         if target.triggers.is_none() && !self.is_interleaved() {
             return Ok(());
         }
@@ -140,7 +144,7 @@ impl<'a> Writing<'a> {
         }
         let old = if self.is_interleaved() { rows[0].clone() } else { rows[0].take() };
         let change = Change { key: key.clone(), old, new: rows[1].clone() };
-        let key = apply(table, vec![change], self.txn, &mut self.references)?.pop().unwrap_or(key);
+        let key = apply(table, vec![change], self.txn, &mut self.references)?.unwrap_or(key);
         self.after_row(table, &rows)?;
         let [old, new] = rows;
         Ok(Some(Change { key, old, new }))
