@@ -39,7 +39,12 @@ pub struct Store<S: Storage> {
     number: u64,
     /// Each [`Export`] has a clone. Garbage collection waits for them.
     exports: Arc<()>,
+    /// The memory of the last batch. It holds only the pair with the applied position, or nothing.
+    spare: Batch,
 }
+
+/// The memory of a batch with room for more operations is not kept.
+const SPARE_OPERATIONS: usize = 64;
 
 /// How many stores the process has opened. Their numbers are only compared with each other, so it does not matter which
 /// thread gets which.
@@ -60,6 +65,7 @@ impl<S: Storage> Store<S> {
             schema: 0,
             number: 0,
             exports,
+            spare: Batch::default(),
         };
         store.load()?;
         Ok(store)
@@ -335,8 +341,12 @@ impl<S: Storage> Store<S> {
         self.undo_unfinished()?;
         let writes = writes.into_iter();
         let (count, _) = writes.size_hint();
+        let mut batch = std::mem::take(&mut self.spare);
+        let (applied_key, applied) = batch.operations.pop().unwrap_or_else(|| (APPLIED.to_vec(), None));
+        let mut applied = applied.unwrap_or_else(|| vec![0; size_of::<Version>()]);
+        applied.copy_from_slice(&version.to_be_bytes());
         // With the time and the applied position.
-        let mut batch = Batch { operations: Vec::with_capacity(count + 2) };
+        batch.operations.reserve(count + 2);
         self.recent.begin();
         for (key, value) in writes {
             if !self.recent.add(&key) {
@@ -354,8 +364,12 @@ impl<S: Storage> Store<S> {
             batch.set(key, time.to_be_bytes().to_vec());
         }
         // In the same batch as the writes, so that a crash cannot separate them.
-        batch.set(APPLIED.to_vec(), version.to_be_bytes().to_vec());
-        self.storage.apply(batch)?;
+        batch.set(applied_key, applied);
+        self.storage.apply_lent(&mut batch)?;
+        if batch.operations.capacity() <= SPARE_OPERATIONS {
+            batch.operations.drain(..batch.operations.len().saturating_sub(1));
+            self.spare = batch;
+        }
         self.recent.commit(version);
         self.applied = version;
         self.keep_sweeping(written)

@@ -92,6 +92,12 @@ macro_rules! any_storage {
                 }
             }
 
+            fn apply_lent(&mut self, batch: &mut Batch) -> Result<(), Error> {
+                match self {
+                    $(Self::$Engine(store) => store.apply_lent(batch),)*
+                }
+            }
+
             fn lend_last(&self, keys: &Packed) -> Option<Vec<Option<Lent<'_>>>> {
                 match self {
                     $(Self::$Engine(store) => store.lend_last(keys),)*

@@ -85,6 +85,11 @@ pub trait Storage {
     /// Applies a batch atomically. Of several operations on a key, the last one counts. Durable after
     /// [`Storage::flush`]. If the disk [is full](Error::is_full), nothing changes, and the store stays usable.
     fn apply(&mut self, batch: Batch) -> Result<(), Error>;
+    /// Like [`Storage::apply`]. A store that copies the pairs may leave the batch as it is, so that the caller can reuse its
+    /// memory. Otherwise the batch is empty afterwards.
+    fn apply_lent(&mut self, batch: &mut Batch) -> Result<(), Error> {
+        self.apply(std::mem::take(batch))
+    }
     /// Continues a compaction that is under way, by a step of bounded size. Returns whether more is left. Each batch does so
     /// too, in proportion to its size, so this only makes a store that gets no batches smaller.
     fn compact_step(&mut self) -> Result<bool, Error> {

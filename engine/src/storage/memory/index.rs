@@ -7,7 +7,7 @@
 use std::ops::{Index as Get, IndexMut as GetMut};
 use std::sync::Arc;
 
-use super::Leaf;
+use super::{Leaf, Packed};
 
 knob! {
     /// A group with more leaves is split.
@@ -20,7 +20,11 @@ pub(super) type Place = (usize, usize);
 /// The bound of a leaf is greater than all keys of the leaf before, and at most its own first key. The first leaf has the
 /// empty key.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Index(Level<Level<Arc<Leaf>>>);
+pub(super) struct Index {
+    groups: Level<Level<Arc<Leaf>>>,
+    /// Where the last new key went. Searches try it first, because new keys often ascend. It may be out of date.
+    hint: Place,
+}
 
 /// Items in the order of their bounds.
 #[derive(Clone, Debug, Default)]
@@ -34,12 +38,6 @@ impl<T> Level<T> {
     /// The last item whose bound is at most `key`.
     #[inline]
     fn find(&self, head: u128, key: &[u8]) -> Option<usize> {
-        // Each commit writes its position to the first leaf, and many append to the last one.
-        match self.heads[..] {
-            [.., last] if last < head => return Some(self.heads.len() - 1),
-            [_, second, ..] if head < second && self.bounds[0].is_empty() => return Some(0),
-            _ => {}
-        }
         let last = count_up_to(&self.heads, head).checked_sub(1)?;
         if self.heads[last] < head {
             return Some(last);
@@ -70,15 +68,50 @@ impl Index {
     #[inline]
     pub fn find(&self, key: &[u8]) -> Option<Place> {
         let head = head(key);
-        let group = self.0.find(head, key)?;
-        Some((group, self.0.items[group].find(head, key)?))
+        // Each commit also writes its position to the first leaf.
+        if let Some(place) = [self.hint, (0, 0)].into_iter().find(|place| self.is_within(*place, head)) {
+            return Some(place);
+        }
+        let group = self.groups.find(head, key)?;
+        Some((group, self.groups.items[group].find(head, key)?))
+    }
+
+    /// Like [`Index::find`] for each key. The keys of a join are of one table, and so mostly in the group of the key before.
+    pub fn find_all(&self, keys: &Packed) -> Vec<Option<Place>> {
+        let (heads, mut group) = (&self.groups.heads, 0);
+        let find = |key| {
+            let head = head(key);
+            if !(*heads.get(group)? < head && heads.get(group + 1).is_none_or(|next| head < *next)) {
+                group = self.groups.find(head, key)?;
+            }
+            Some((group, self.groups.items[group].find(head, key)?))
+        };
+        keys.iter().map(find).collect()
+    }
+
+    /// Notes where a new key went.
+    pub fn expect_more_at(&mut self, place: Place) {
+        self.hint = place;
+    }
+
+    /// Whether a leaf certainly holds all keys with this head.
+    #[inline]
+    fn is_within(&self, (group, position): Place, head: u128) -> bool {
+        let Some([low, rest @ ..]) = self.groups.items.get(group).and_then(|leaves| leaves.heads.get(position..))
+        else {
+            return false;
+        };
+        let high = rest.first().or(self.groups.heads.get(group + 1)).unwrap_or(&u128::MAX);
+        // A longer bound can have the same head, but the first bound is empty. One comparison is easier to predict than two.
+        let low = low.saturating_add(u128::from(group + position > 0));
+        head.wrapping_sub(low) < high.saturating_sub(low)
     }
 
     pub fn next(&self, (group, position): Place) -> Option<Place> {
-        if position + 1 < self.0.items[group].items.len() {
+        if position + 1 < self.groups.items[group].items.len() {
             return Some((group, position + 1));
         }
-        (group + 1 < self.0.items.len()).then_some((group + 1, 0))
+        (group + 1 < self.groups.items.len()).then_some((group + 1, 0))
     }
 
     pub fn previous(&self, (group, position): Place) -> Option<Place> {
@@ -86,17 +119,17 @@ impl Index {
             return Some((group, position - 1));
         }
         let group = group.checked_sub(1)?;
-        Some((group, self.0.items[group].items.len() - 1))
+        Some((group, self.groups.items[group].items.len() - 1))
     }
 
     pub fn last(&self) -> Option<Place> {
-        self.previous((self.0.items.len(), 0))
+        self.previous((self.groups.items.len(), 0))
     }
 
     /// The leaves from one place to another, both included.
     pub fn between(&self, first: Place, last: Place) -> impl DoubleEndedIterator<Item = &Arc<Leaf>> {
         (first.0..=last.0).flat_map(move |group| {
-            let leaves = &self.0.items[group].items;
+            let leaves = &self.groups.items[group].items;
             let start = if group == first.0 { first.1 } else { 0 };
             &leaves[start..if group == last.0 { last.1 + 1 } else { leaves.len() }]
         })
@@ -104,31 +137,31 @@ impl Index {
 
     /// Adds the first leaf, without pairs.
     pub fn begin(&mut self) -> Place {
-        assert!(self.0.items.is_empty(), "the index has a first leaf already");
+        assert!(self.groups.items.is_empty(), "the index has a first leaf already");
         let mut group = Level::default();
         group.insert(0, &[], Arc::default());
-        self.0.insert(0, &[], group);
+        self.groups.insert(0, &[], group);
         (0, 0)
     }
 
     /// Adds a leaf, with its first key as its bound.
     pub fn insert_after(&mut self, (group, position): Place, leaf: Leaf) {
-        let (leaves, leaf) = (&mut self.0.items[group], Arc::new(leaf));
+        let (leaves, leaf) = (&mut self.groups.items[group], Arc::new(leaf));
         leaves.insert(position + 1, leaf.pair(0).0, Arc::clone(&leaf));
         if leaves.items.len() > GROUP.get() {
             let later = leaves.split_off(leaves.items.len() / 2);
-            self.0.insert(group + 1, &later.bounds[0].clone(), later);
+            self.groups.insert(group + 1, &later.bounds[0].clone(), later);
         }
     }
 
     /// Removes a leaf. The first one can go only if it is the last one too.
     pub fn remove(&mut self, (group, position): Place) -> Arc<Leaf> {
-        let leaves = &mut self.0.items[group];
+        let leaves = &mut self.groups.items[group];
         let leaf = leaves.remove(position);
         if leaves.items.is_empty() {
-            self.0.remove(group);
+            self.groups.remove(group);
         } else if position == 0 {
-            (self.0.heads[group], self.0.bounds[group]) = (leaves.heads[0], leaves.bounds[0].clone());
+            (self.groups.heads[group], self.groups.bounds[group]) = (leaves.heads[0], leaves.bounds[0].clone());
         }
         leaf
     }
@@ -139,14 +172,14 @@ impl Get<Place> for Index {
 
     #[inline]
     fn index(&self, (group, position): Place) -> &Arc<Leaf> {
-        &self.0.items[group].items[position]
+        &self.groups.items[group].items[position]
     }
 }
 
 impl GetMut<Place> for Index {
     #[inline]
     fn index_mut(&mut self, (group, position): Place) -> &mut Arc<Leaf> {
-        &mut self.0.items[group].items[position]
+        &mut self.groups.items[group].items[position]
     }
 }
 

@@ -82,7 +82,10 @@ impl Memory {
         if let Some(right) = leaf.split() {
             self.leaves.insert_after(place, right);
         }
-        self.keys += u64::from(old.is_none());
+        if old.is_none() {
+            self.keys += 1;
+            self.leaves.expect_more_at(place);
+        }
         let before = old.map_or(0, |old| key.len() + old);
         self.size = self.size + (key.len() + value.len()) as u64 - before as u64;
     }
@@ -142,7 +145,7 @@ impl Storage for Memory {
 
     fn lend_last(&self, keys: &Packed) -> Option<Vec<Option<Lent<'_>>>> {
         // One level for all keys, then the next: the searches of a short loop overlap in the processor.
-        let places: Vec<Option<Place>> = keys.iter().map(|key| self.leaves.find(key)).collect();
+        let places: Vec<Option<Place>> = self.leaves.find_all(keys);
         let last = |(key, place): (_, Option<Place>)| self.last_in(place?, key).map(|(leaf, at)| leaf.pair(at));
         Some(keys.iter().zip(places).map(last).collect())
     }
@@ -151,10 +154,14 @@ impl Storage for Memory {
         Ok(self.seek(key, reverse).map(|(leaf, position)| (Block::new(leaf, None), position)))
     }
 
-    fn apply(&mut self, batch: Batch) -> Result<(), Error> {
+    fn apply(&mut self, mut batch: Batch) -> Result<(), Error> {
+        self.apply_lent(&mut batch)
+    }
+
+    fn apply_lent(&mut self, batch: &mut Batch) -> Result<(), Error> {
         // The limits of the store on disk apply here too. Otherwise the entries that a replica can apply would depend
         // on its store.
-        check_size(&batch)?;
+        check_size(batch)?;
         for (key, value) in &batch.operations {
             match value {
                 Some(value) => self.set(key, value),
@@ -248,6 +255,9 @@ mod tests {
                     live += leaf.live() as u64;
                 }
                 assert_eq!(live, memory.size);
+                let mut keys = Packed::default();
+                (0..400).for_each(|number| keys.push_with(|bytes| bytes.extend(key(number * 7))));
+                assert!(keys.iter().map(|key| memory.leaves.find(key)).eq(memory.leaves.find_all(&keys)));
                 for number in 0..400 {
                     let key = key(number);
                     assert_eq!(memory.get(&key).unwrap().as_ref(), model.get(&key));
