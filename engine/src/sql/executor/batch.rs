@@ -101,20 +101,30 @@ impl Batch {
     pub(super) fn spare(&mut self) -> &mut [Value] {
         let start = self.rows * self.width;
         if self.values.len() == start {
-            self.values.resize_with(start + self.width, || Value::Null);
+            self.add_spares();
         }
-        &mut self.values[start..]
+        &mut self.values[start..start + self.width]
+    }
+
+    /// Adds half as many spare rows as there are rows, as far as the memory holds them, and at least one.
+    fn add_spares(&mut self) {
+        let room = (self.values.capacity() - self.values.len()).checked_div(self.width).unwrap_or(0);
+        self.values.extend(Value::nulls(room.min(self.rows / 2).max(1) * self.width));
+    }
+
+    /// Removes the spare rows. The batch is complete only after this.
+    pub(super) fn drop_spares(&mut self) {
+        self.values.truncate(self.rows * self.width);
     }
 
     /// Makes the spare row the last one.
     #[inline]
     pub(super) fn keep(&mut self) {
         self.rows += 1;
-        assert_eq!(self.values.len(), self.rows * self.width, "there is no spare row");
+        assert!(self.values.len() >= self.rows * self.width, "there is no spare row");
     }
 
     /// Appends a row whose values `fill` appends. If `fill` fails, the caller must truncate the batch or drop it.
-    ///
     ///
     /// # Panics
     /// If it appends another number of values than there are columns.
@@ -157,10 +167,10 @@ impl Batch {
         }
     }
 
-    /// Keeps some columns, in this order. None may come twice.
+    /// Keeps some columns, in this order. None may come twice. A position beyond the last column gives NULLs.
     pub(super) fn select(mut self, columns: impl ExactSizeIterator<Item = usize>) -> Self {
         let mut out = Self::nulls(columns.len(), self.rows);
-        for (to, from) in columns.enumerate() {
+        for (to, from) in columns.enumerate().filter(|(_, from)| *from < self.width) {
             move_column((&mut self.values, self.width, from), (&mut out.values, out.width, to));
         }
         out
@@ -180,15 +190,6 @@ impl Batch {
         if self.values.capacity() > 2 * self.values.len() {
             self.values.shrink_to_fit();
         }
-    }
-
-    /// Widens each row by columns of NULLs.
-    pub(super) fn widened(mut self, width: usize) -> Self {
-        let mut out = Self::nulls(width, self.rows);
-        for column in 0..self.width {
-            move_column((&mut self.values, self.width, column), (&mut out.values, width, column));
-        }
-        out
     }
 
     pub(super) fn pop(&mut self) {

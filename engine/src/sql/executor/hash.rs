@@ -192,16 +192,21 @@ pub(super) struct Key<'r> {
 impl<'r> Key<'r> {
     #[inline]
     pub fn image(self) -> Image {
-        let hash = hash(self.values, self.columns);
-        let integer = match self.columns {
+        let (hash, integer) = (hash(self.values, self.columns), self.integer());
+        Image { hash, bits: integer.map_or(hash, |n| n as u64), is_integer: integer.is_some() }
+    }
+
+    /// The integer that equals the key, if there is one.
+    #[inline]
+    pub fn integer(self) -> Option<i64> {
+        match self.columns {
             [column] => match &self.values[*column] {
                 Value::Integer(n) => Some(*n),
                 Value::Float(x) => integer(*x),
                 _ => None,
             },
             _ => None,
-        };
-        Image { hash, bits: integer.map_or(hash, |n| n as u64), is_integer: integer.is_some() }
+        }
     }
 
     pub fn iter(self) -> impl Iterator<Item = &'r Value> {
@@ -227,14 +232,17 @@ impl<'r> RowKeys<'r> {
         Key { values: self.rows.row(position), columns: self.columns }
     }
 
+    pub fn iter(self) -> impl Iterator<Item = Key<'r>> {
+        self.rows.iter().map(move |values| Key { values, columns: self.columns })
+    }
+
     pub fn images(self) -> impl Iterator<Item = Image> {
-        self.rows.iter().map(move |values| Key { values, columns: self.columns }.image())
+        self.iter().map(Key::image)
     }
 
     /// The images of the keys in order; `None` for those with a NULL, which equal nothing.
     pub fn comparable_images(self) -> impl Iterator<Item = Option<Image>> {
-        let keys = self.rows.iter().map(move |values| Key { values, columns: self.columns });
-        keys.map(|key| key.is_comparable().then(|| key.image()))
+        self.iter().map(|key| key.is_comparable().then(|| key.image()))
     }
 }
 

@@ -164,8 +164,11 @@ impl Table {
         let find = |(position, image): (usize, Option<Image>)| {
             image.and_then(|image| self.keys.find(image, keys.key(position))).map_or(NONE, |number| number as u32)
         };
-        if self.keys.is_dense() {
-            firsts.extend(keys.comparable_images().enumerate().map(find));
+        if let Some(dense) = self.keys.dense() {
+            firsts.extend(keys.iter().enumerate().map(|(position, key)| match key.integer() {
+                Some(n) => dense.get(n).unwrap_or(NONE),
+                None => find((position, key.is_comparable().then(|| key.image()))),
+            }));
         } else {
             // All hashes first, so that the processor overlaps the cache misses of the lookups.
             let images: Vec<Option<Image>> = keys.comparable_images().collect();
@@ -424,6 +427,10 @@ impl Operator for HashJoin<'_> {
     fn next(&mut self, outer: Option<&Outer<'_>>, want: usize) -> Result<Option<Batch>, Failure> {
         if let Some(right) = self.right.take() {
             self.build(right, outer)?;
+            // Each row of the result then needs a left row of its own, so small batches save nothing.
+            if matches!(&self.state, State::Memory { table, .. } if table.has_single_partners(&self.condition)) {
+                self.left.expect_all();
+            }
         }
         let env = Env::new(self.condition.ctx, outer);
         let shape = self.condition.shape;

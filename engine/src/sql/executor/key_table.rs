@@ -107,8 +107,9 @@ impl KeyTable {
         number
     }
 
-    pub fn is_dense(&self) -> bool {
-        self.dense.is_some()
+    /// The numbers of all keys that are integers, if these lie close together.
+    pub fn dense(&self) -> Option<&Dense> {
+        self.dense.as_ref()
     }
 
     /// Fills an empty table at once, if the keys are distinct integers that lie close together, as those of a primary key

@@ -3,7 +3,7 @@
 //! A [lateral join](super::join::Lateral) does the same, but starts the right side again and takes a batch from it for each
 //! left row. That takes longer than the lookup. Here the store gets the keys of a whole batch at once.
 
-use super::super::algebra::{self, Expr, JoinKind, Node};
+use super::super::algebra::{self, Expr, JoinKind, JoinMethod, Node};
 use super::super::error::Failure;
 use super::super::schema::keys;
 use super::super::schema::row::Decoder;
@@ -18,19 +18,39 @@ pub(super) struct LookupJoin<'a> {
     ctx: &'a Context<'a>,
     left: Boxed<'a>,
     right: &'a algebra::Scan,
-    /// Writes the right row behind the left one.
+    /// The columns of the result, as positions in the joined row.
+    columns: Vec<usize>,
+    /// Writes the right row to its places in the result.
     decoder: Decoder,
+    /// The place of the right row's key in the result.
+    row_key: Option<usize>,
     /// Whether left rows without a partner are returned.
     gives_lone: bool,
 }
 
 /// Whether a lateral join only looks up rows. A profile counts the rows of the right side, which has no operator here.
 pub(super) fn fits(join: &algebra::Join, ctx: &Context<'_>) -> bool {
-    matches!(join.kind, JoinKind::Inner | JoinKind::Left)
+    matches!(join.method, JoinMethod::Lateral)
+        && matches!(join.kind, JoinKind::Inner | JoinKind::Left)
         && join.on.is_none()
         && ctx.profile().is_none()
         && super::is_point(&join.right)
         && matches!(&join.right, Node::Scan(scan) if is_lookup(scan))
+}
+
+/// The columns of a projection that the join can make itself, which saves a copy of each row. A filter needs the whole row.
+pub(super) fn projection(join: &algebra::Join, exprs: &[Expr], ctx: &Context<'_>) -> Option<Vec<usize>> {
+    if !fits(join, ctx) || !matches!(&join.right, Node::Scan(right) if right.filter.is_none()) {
+        return None;
+    }
+    let mut columns = Vec::with_capacity(exprs.len());
+    for expr in exprs {
+        match expr {
+            Expr::Column(column) if !columns.contains(column) => columns.push(*column),
+            _ => return None,
+        }
+    }
+    Some(columns)
 }
 
 /// Whether a scan has one key that needs no evaluation and so cannot fail.
@@ -41,10 +61,15 @@ fn is_lookup(scan: &algebra::Scan) -> bool {
 }
 
 impl<'a> LookupJoin<'a> {
-    pub fn new(ctx: &'a Context<'a>, join: &'a algebra::Join, left: Boxed<'a>) -> Self {
+    /// `columns` are all of the joined row in order, or a [`projection`].
+    pub fn new(ctx: &'a Context<'a>, join: &'a algebra::Join, left: Boxed<'a>, columns: Vec<usize>) -> Self {
         let Node::Scan(right) = &join.right else { unreachable!("the right side is a lookup") };
-        let decoder = Decoder::new(&right.table, right.columns.iter().copied().zip(join.left.width()..));
-        Self { ctx, left, right, decoder, gives_lone: join.kind == JoinKind::Left }
+        let width = join.left.width();
+        let of_right = |(slot, column): (usize, &usize)| Some((right.columns[column.checked_sub(width)?], slot));
+        let places = columns.iter().enumerate().filter_map(of_right);
+        let row_key = places.clone().find(|(column, _)| *column == right.table.columns.len()).map(|(_, slot)| slot);
+        let decoder = Decoder::new(&right.table, places);
+        Self { ctx, left, right, columns, decoder, row_key, gives_lone: join.kind == JoinKind::Left }
     }
 
     /// The keys of the partners that can exist, and the positions of their left rows.
@@ -69,23 +94,23 @@ impl<'a> LookupJoin<'a> {
         (keys, positions)
     }
 
-    /// Writes the partners behind the `left` columns. Tells for each row whether it has one.
-    fn look_up(&self, rows: &mut Batch, left: usize) -> Result<Vec<bool>, Failure> {
-        let (table, (keys, positions)) = (&self.right.table, self.keys(rows));
-        let row_key = self.right.columns.iter().position(|&column| column == table.columns.len());
+    /// Joins left rows with their partners, or with NULLs. Tells for each row whether it has a partner.
+    fn look_up(&self, left: Batch) -> Result<(Batch, Vec<bool>), Failure> {
+        let (table, (keys, positions)) = (&self.right.table, self.keys(&left));
+        let mut rows = left.select(self.columns.iter().copied());
         let (mut found, mut failure) = (vec![false; rows.len()], None);
         self.ctx.txn()?.read_all(&keys, self.ctx.read(), &mut |number, (key, value)| {
             found[positions[number]] = true;
             let row = rows.row_mut(positions[number]);
-            let decoded = self.decoder.decode(value, row).and_then(|()| match row_key {
-                Some(slot) => table.parse_row_key(key).map(|key| row[left + slot] = key.to_value()),
+            let decoded = self.decoder.decode(value, row).and_then(|()| match self.row_key {
+                Some(slot) => table.parse_row_key(key).map(|key| row[slot] = key.to_value()),
                 None => Ok(()),
             });
             if let Err(error) = decoded {
                 failure = Some(error);
             }
         })?;
-        failure.map_or(Ok(found), |error| Err(error.into()))
+        failure.map_or(Ok((rows, found)), |error| Err(error.into()))
     }
 }
 
@@ -94,8 +119,7 @@ impl Operator for LookupJoin<'_> {
         // No left row has more than one partner, so none of these is looked up in vain.
         while let Some(rows) = self.left.next(outer, want)? {
             let left = rows.width();
-            let mut out = rows.widened(left + self.right.columns.len());
-            let mut found = self.look_up(&mut out, left)?;
+            let (mut out, mut found) = self.look_up(rows)?;
             if let Some(filter) = &self.right.filter {
                 for (position, found) in found.iter_mut().enumerate().filter(|(_, found)| **found) {
                     let (row, partner) = out.row_mut(position).split_at_mut(left);

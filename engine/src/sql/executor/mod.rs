@@ -222,6 +222,12 @@ fn build<'a>(node: &'a Node, ctx: &'a Context<'a>, depth: usize) -> Result<Boxed
             let input = probe::Probe::boxed(ctx, input, predicate).map_or_else(|| below(input), Ok)?;
             Box::new(row::Filter::new(ctx, input, predicate))
         }
+        Node::Project { input, exprs }
+            if let Node::Join(join) = &**input
+                && let Some(columns) = lookup_join::projection(join, exprs, ctx) =>
+        {
+            Box::new(lookup_join::LookupJoin::new(ctx, join, below(&join.left)?, columns))
+        }
         Node::Project { input, exprs } => Box::new(row::Project::new(ctx, below(input)?, exprs)),
         Node::Number { input, partition } => Box::new(row::Number::new(ctx, below(input)?, partition, node.width())),
         Node::Window { input, calls } => Surplus::boxed(window::Windows::new(ctx, below(input)?, calls, node.width())),
@@ -232,7 +238,7 @@ fn build<'a>(node: &'a Node, ctx: &'a Context<'a>, depth: usize) -> Result<Boxed
                 Surplus::boxed(join::NestedLoop::new(ctx, join, below(&join.left)?, below(&join.right)?))
             }
             JoinMethod::Lateral if lookup_join::fits(join, ctx) => {
-                Box::new(lookup_join::LookupJoin::new(ctx, join, below(&join.left)?))
+                Box::new(lookup_join::LookupJoin::new(ctx, join, below(&join.left)?, (0..node.width()).collect()))
             }
             JoinMethod::Lateral => Box::new(join::Lateral::new(ctx, join, below(&join.left)?, depth + 1)?),
             JoinMethod::Hash { keys, residual } => Box::new(hash_join::HashJoin::new(

@@ -175,6 +175,7 @@ impl Operator for Project<'_> {
                 break;
             }
         }
+        batch.drop_spares();
         Ok(Some(batch))
     }
 }

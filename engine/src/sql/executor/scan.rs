@@ -286,8 +286,7 @@ impl Operator for Scan<'_> {
         while batch.len() < size && (self.cursor.is_some() || self.advance(&mut batch, env)?) {
             self.read_on(&mut batch, size, env)?;
         }
-        // Drops the place of a rejected row.
-        batch.truncate(batch.len());
+        batch.drop_spares();
         self.size = WANTED.get().min(self.size * 4);
         Ok((!batch.is_empty()).then_some(batch))
     }

@@ -254,6 +254,8 @@ pub struct Decoder {
     missing: Vec<Value>,
     /// Places in the output that get the same value as an earlier one.
     repeated: Vec<(usize, usize)>,
+    /// Whether all wanted columns are integers, and none is wanted twice.
+    has_only_integers: bool,
 }
 
 impl Decoder {
@@ -276,13 +278,47 @@ impl Decoder {
         } else {
             wanted.iter().map(|(column, _)| table.columns[*column].missing.clone()).collect()
         };
-        Self { wanted, missing, repeated }
+        let has_only_integers =
+            repeated.is_empty() && wanted.iter().all(|(column, _)| table.columns[*column].datatype.is_integer());
+        Self { wanted, missing, repeated, has_only_integers }
     }
 
     /// Writes the selected columns of a row to their places in `out`, and leaves the other places as they are.
     #[inline]
     pub fn decode(&self, bytes: &[u8], out: &mut [Value]) -> Result<(), Error> {
-        if self.wanted.is_empty() { Ok(()) } else { self.decode_some(bytes, out) }
+        if self.wanted.is_empty() || self.has_only_integers && self.decode_integers(bytes, out).is_some() {
+            return Ok(());
+        }
+        self.decode_some(bytes, out)
+    }
+
+    /// The commonest case, in a loop that needs no stack. Gives up at a long text, a missing column, or damage.
+    fn decode_integers(&self, bytes: &[u8], out: &mut [Value]) -> Option<()> {
+        let count = usize::from(*bytes.first().filter(|count| **count < 0x80)?);
+        let (mut at, mut position) = (1usize, 0);
+        // Positions cannot overflow: each is compared with the length of the row before it grows by at most 242.
+        let mut next = || {
+            let tag = *bytes.get(at).filter(|tag| **tag != LONG)?;
+            at = at.wrapping_add(1 + usize::from(LENGTHS[usize::from(tag)]));
+            Some((tag, at))
+        };
+        for &(column, slot) in &self.wanted {
+            if column >= count {
+                return None;
+            }
+            for _ in position..column {
+                next()?;
+            }
+            position = column + 1;
+            // Dropping any other value would be a call.
+            let value @ (Value::Null | Value::Integer(_)) = out.get_mut(slot)? else { return None };
+            match next()? {
+                (tag @ INTEGER..FLOAT, end) => value.set_integer(integer(bytes, end, usize::from(tag - INTEGER))?),
+                (NULL, _) => std::mem::forget(value.take()),
+                _ => return None,
+            }
+        }
+        Some(())
     }
 
     fn decode_some(&self, bytes: &[u8], out: &mut [Value]) -> Result<(), Error> {
@@ -421,11 +457,14 @@ mod tests {
             // One beyond the last column stands for what is not in the row.
             let wanted: Vec<usize> = wanted.iter().map(|n| usize::from(*n) % (table.columns.len() + 1)).collect();
             // Nothing is written there, so what was in the output stays.
-            full.push(Value::from("before"));
-            let expected: Vec<Value> = wanted.iter().map(|column| full[*column].clone()).collect();
-            let mut out = vec![Value::from("before"); wanted.len()];
-            decoder(&table, &wanted).decode(&bytes, &mut out).unwrap();
-            assert_eq!(out, expected, "{row:?} {wanted:?}");
+            full.push(Value::Null);
+            for before in [Value::from("before"), Value::Integer(7)] {
+                *full.last_mut().unwrap() = before.clone();
+                let expected: Vec<Value> = wanted.iter().map(|column| full[*column].clone()).collect();
+                let mut out = vec![before; wanted.len()];
+                decoder(&table, &wanted).decode(&bytes, &mut out).unwrap();
+                assert_eq!(out, expected, "{row:?} {wanted:?}");
+            }
         });
     }
 
