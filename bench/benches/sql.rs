@@ -4,8 +4,8 @@
 //! ratio. Both get the same text, choose their own plan, and have every value of every row read. The engine's tables
 //! are multi-versioned and each statement is a transaction, which is not true of SQLite.
 //!
-//! The last lines compare two threads, each with its own session, with one: how much work they do in the same time. This
-//! needs two idle cores, because it counts time and not CPU time.
+//! The last lines compare two threads, each with its own session, with one: how much work they do in the same time, at
+//! the largest size. This needs two idle cores, because it counts time and not CPU time.
 //!
 //! `-- ROWS` sets the largest size, and `-- naive` disables the optimizer. Any other word selects the statements whose
 //! names contain it.
@@ -286,7 +286,7 @@ fn transactions(both: &mut Both, rows: u64, name: &str, begin: &str) -> Result<(
 }
 
 /// Runs a query in one thread, then in two at the same time. Reports how much more work the two do in the same time: 2 is
-/// perfect. The best of several tries counts.
+/// perfect. The best of many short tries counts, because other programs disturb two cores more often than one.
 fn threads(database: &Database<Memory>, name: &str, rows: u64, sql: &str) -> Result<()> {
     let has_key = sql.contains("$1");
     let work = |seed: u64, runs: u64| {
@@ -305,11 +305,11 @@ fn threads(database: &Database<Memory>, name: &str, rows: u64, sql: &str) -> Res
         work(seed, runs).map(|()| now() - start)
     };
     let mut runs = 1;
-    while timed(0, runs)? < ENOUGH {
+    while timed(0, runs)? < ENOUGH / 10.0 {
         runs *= 2;
     }
-    let (mut one, mut two) = (f64::MAX, f64::MAX);
-    for seed in 1..=5 {
+    let (mut one, mut two, begin) = (f64::MAX, f64::MAX, now());
+    for seed in (1..).take_while(|tries| *tries <= 10 || now() < begin + 20.0 * ENOUGH) {
         one = one.min(timed(seed, runs)?);
         let start = now();
         std::thread::scope(|scope| {
@@ -344,7 +344,7 @@ fn main() -> Result<()> {
         if wanted(POINT_INSERT) {
             point_insert(&mut both, rows)?;
         }
-        if wanted(THREADS) && !naive {
+        if wanted(THREADS) && !naive && rows * 10 > most.min(1_000_000) {
             for (name, sql, _) in QUERIES.into_iter().chain([(POINT_SELECT, SELECT, 0)]) {
                 threads(&both.database, name, rows, sql)?;
             }
