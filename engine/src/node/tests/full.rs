@@ -38,10 +38,18 @@ impl Alone {
         alone
     }
 
-    fn ask(&mut self, body: Body) -> ReplyBody {
+    fn send(&mut self, body: Body) {
         self.requests += 1;
         let request = Request { client: 1, connection: self.connection, request: self.requests, body };
         self.node.step(Input::Client(request)).unwrap();
+    }
+
+    fn ask(&mut self, body: Body) -> ReplyBody {
+        self.send(body);
+        self.answer()
+    }
+
+    fn answer(&mut self) -> ReplyBody {
         let mut ready = Ready::default();
         loop {
             let more = self.node.ready(&mut ready).unwrap();
@@ -86,4 +94,19 @@ fn only_writes_fail_until_there_is_space() {
     disk.limit_space(1 << 30);
     client.execute("INSERT INTO t VALUES (2)", false).unwrap();
     assert_eq!(rows(&mut client), 2);
+}
+
+#[test]
+fn a_commit_in_the_log_succeeds_though_the_disk_has_become_full() {
+    let disk = FaultyDisk::default();
+    let mut client = Alone::start(&disk);
+    client.execute("CREATE TABLE t (id INTEGER PRIMARY KEY)", false).unwrap();
+    client.send(statement("INSERT INTO t VALUES (1)", 100, false));
+    let mut ready = Ready::default();
+    client.node.ready(&mut ready).unwrap();
+    assert!(ready.replies.is_empty(), "the commit is not durable yet");
+    disk.limit_space(10_000);
+    client.node.step(Input::Tick).unwrap();
+    let answer = client.answer();
+    assert!(matches!(answer, ReplyBody::Executed { committed: Some(_), .. }), "{answer:?}");
 }

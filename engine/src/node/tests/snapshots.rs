@@ -130,3 +130,28 @@ fn nothing_is_lost_with_the_power() {
         assert_eq!((node.repaired(), node.machine().applied()), (&Repair::Nothing, 7));
     }
 }
+
+#[test]
+fn only_the_latest_request_of_a_turn_gets_a_chunk() {
+    let turn = |cluster: &mut Cluster, id, inputs: Vec<Input>| {
+        let (node, mut ready) = (cluster.node_mut(id).unwrap(), Ready::default());
+        inputs.into_iter().try_for_each(|input| node.step(input)).and_then(|()| node.ready(&mut ready)).unwrap();
+        let of_snapshot = |message| if let Message::Snapshot(message) = message { Some(message) } else { None };
+        ready.messages.into_iter().filter_map(of_snapshot).collect::<Vec<_>>()
+    };
+    let mut cluster = filled(3);
+    cluster.kill(3);
+    compact(&mut cluster);
+    cluster.start(3);
+    while cluster.node(3).unwrap().raft().wanted_snapshot().is_none() {
+        cluster.tick(1);
+    }
+    let request = turn(&mut cluster, 3, vec![Input::Tick]).pop().unwrap();
+    let attempt = |transfer| {
+        let mut request = request.clone();
+        request.transfer = transfer;
+        Input::Peer(Message::Snapshot(request))
+    };
+    let answers = turn(&mut cluster, request.to, (1..=3).map(attempt).collect());
+    assert_eq!(answers.iter().map(|answer| answer.transfer).collect::<Vec<_>>(), [3]);
+}
