@@ -57,7 +57,9 @@ impl Gateway {
         machine: &Machine<S>,
         out: &mut Ready,
     ) -> bool {
-        if self.router.changes == 0 && self.outcome_retention.is_none() {
+        // Another node may have moved the horizon, with another retention.
+        let horizon = machine.expiry().horizon;
+        if self.router.changes == 0 && self.outcome_retention.is_none() && horizon == 0 {
             return false;
         }
         let session = self.sessions.get_mut(&client).expect("the caller has found the session");
@@ -65,7 +67,7 @@ impl Gateway {
         // A client that was just told the position cannot do better.
         let was_told = std::mem::take(&mut session.was_redirected);
         let oldest = self.outcome_retention.map_or(0, |retention| machine.applied().saturating_sub(retention / 2));
-        let is_old = !was_told && execution.transaction < first_transaction_at(oldest);
+        let is_old = !was_told && execution.transaction < first_transaction_at(oldest).max(horizon);
         let must_leave = self.router.refuses(execution.statement.statement(), session.state.variables().modes().1);
         if must_leave {
             probe!("an observer sent a writer to the voters");

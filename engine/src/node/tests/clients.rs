@@ -49,8 +49,8 @@ fn an_expired_transaction_is_unknown_and_does_not_run_again() {
     pass(&mut clients.cluster, 2);
     clients.cluster.kill(1);
     clients.cluster.replies.clear();
+    // The node starts without a retention of its own.
     let mut clients = Clients::of(clients.cluster);
-    clients.cluster.node_mut(1).unwrap().expire_outcomes(16);
     assert_eq!(clients.cluster.node(1).unwrap().machine().records(0, 9).unwrap(), [(2, next_transaction(0, 40))]);
 
     for (sql, begun) in [(INSERT, false), ("COMMIT", true)] {
