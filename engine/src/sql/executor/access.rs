@@ -22,14 +22,12 @@ pub(super) enum Place {
 pub(super) struct Way<'a> {
     pub table: &'a Table,
     pub index: Option<&'a Index>,
-    /// What all storage keys of the path begin with.
-    prefix: Vec<u8>,
 }
 
 impl<'a> Way<'a> {
     pub fn new(table: &'a Table, index: Option<usize>) -> Self {
         let index = index.map(|index| &table.indexes[index]);
-        Self { table, index, prefix: table.prefix(index) }
+        Self { table, index }
     }
 
     pub fn columns(&self) -> Vec<KeyColumn> {
@@ -38,9 +36,15 @@ impl<'a> Way<'a> {
 
     /// The places to read for some ranges: disjoint, in ascending order of their keys.
     pub fn places(&self, ranges: &[algebra::KeyRange], env: Env<'_>) -> Result<Vec<Place>, Failure> {
+        let whole = || vec![Place::Range(self.table.range(self.index))];
+        if let [algebra::KeyRange { prefix, low: Bound::Unbounded, high: Bound::Unbounded }] = ranges
+            && prefix.is_empty()
+        {
+            return Ok(whole());
+        }
         let mut places = Vec::with_capacity(ranges.len());
         let mut equal = Vec::new();
-        let (columns, prefix) = (self.columns(), &self.prefix);
+        let (columns, prefix) = (self.columns(), &self.table.prefix(self.index));
         for range in ranges {
             equal.clear();
             let (low, high) = match values(range, env, &mut equal) {
@@ -48,13 +52,7 @@ impl<'a> Way<'a> {
                 // The optimizer derived the range from the filter. If its bound fails to evaluate, read everything
                 // instead: the filter then raises the error for the first row that gets that far, or never, as a full
                 // scan would.
-                Err(Failure::Sql(_)) => {
-                    let whole = (Bound::Unbounded, Bound::Unbounded);
-                    return Ok(keys::bounded(prefix.clone(), &columns, &[], &whole.0, &whole.1)
-                        .map(Place::Range)
-                        .into_iter()
-                        .collect());
-                }
+                Err(Failure::Sql(_)) => return Ok(whole()),
                 Err(failure) => return Err(failure),
             };
             let unique = self.index.is_none_or(|index| index.unique);

@@ -347,11 +347,13 @@ impl<'a> SortedAggregate<'a> {
         }
     }
 
-    /// Returns the current group, leaving `key` and `groups` empty for the next.
-    fn give(key: &mut Vec<Value>, groups: &mut Groups<'_>, batch: &mut Batch) -> Result<(), Failure> {
+    /// Returns the current group, leaving `groups` empty for the next.
+    fn give(key: &[Value], groups: &mut Groups<'_>, batch: &mut Batch) -> Result<(), Failure> {
         groups.complete()?;
         batch.try_push_with(|values| {
-            values.append(key);
+            let start = values.len();
+            values.extend(Value::nulls(key.len()));
+            values[start..].iter_mut().zip(key).for_each(|(value, key)| value.set(key));
             groups.finish(0, values)
         })?;
         groups.clear();
@@ -373,8 +375,8 @@ impl Operator for SortedAggregate<'_> {
                         self.current = Some(Vec::new());
                         self.groups.add_group();
                     }
-                    if let Some(mut key) = self.current.take() {
-                        Self::give(&mut key, &mut self.groups, &mut batch)?;
+                    if let Some(key) = self.current.take() {
+                        Self::give(&key, &mut self.groups, &mut batch)?;
                     }
                     break;
                 };
@@ -387,7 +389,7 @@ impl Operator for SortedAggregate<'_> {
                 Some(current) if current.iter().zip(key.iter()).all(|(a, b)| same(a, b)) => {}
                 Some(current) => {
                     Self::give(current, &mut self.groups, &mut batch)?;
-                    current.extend(key.iter().cloned());
+                    current.iter_mut().zip(key.iter()).for_each(|(current, key)| current.set(key));
                     self.groups.add_group();
                 }
                 None => {

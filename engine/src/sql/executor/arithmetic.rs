@@ -31,8 +31,12 @@ pub(super) fn or(a: Option<bool>, b: Option<bool>) -> Option<bool> {
 /// Equality for groups, DISTINCT and IS NOT DISTINCT FROM: NULL equals NULL, and NaN equals NaN.
 #[inline]
 pub(super) fn same(a: &Value, b: &Value) -> bool {
+    if let (Value::Integer(a), Value::Integer(b)) = (a, b) { a == b } else { same_other(a, b) }
+}
+
+#[inline(never)]
+fn same_other(a: &Value, b: &Value) -> bool {
     match (a, b) {
-        (Value::Integer(a), Value::Integer(b)) => a == b,
         (Value::Text(a), Value::Text(b)) => a == b,
         (Value::Null, Value::Null) => true,
         (Value::Float(a), Value::Float(b)) => a == b || a.is_nan() && b.is_nan(),

@@ -16,6 +16,8 @@ pub(super) fn key_into(bytes: &mut Vec<u8>, value: &Value, descending: bool, nul
             return;
         }
         Value::Boolean(b) => bytes.push(0x10 + u8::from(*b)),
+        // A float holds such an integer exactly.
+        Value::Integer(n) if n.unsigned_abs() < 1 << 53 => number_into(bytes, *n as f64, 0),
         // The nearest float, then the difference to it. The difference is at most half the distance between two floats
         // of that size, so it fits 16 bits.
         Value::Integer(n) => {
@@ -109,9 +111,7 @@ impl<'a> Prefixes<'a> {
         if let Some(first) = key.first_chunk::<PREFIX>() {
             return u64::from_be_bytes(*first);
         }
-        let mut first = [0; PREFIX];
-        first[..key.len()].copy_from_slice(key);
-        u64::from_be_bytes(first)
+        key.iter().fold(0u64, |first, byte| first << 8 | u64::from(*byte)).unbounded_shl(64 - 8 * key.len() as u32)
     }
 
     /// The bytes after the prefix, to compare if the prefixes are equal.

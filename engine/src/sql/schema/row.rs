@@ -229,7 +229,7 @@ fn decode_to(bytes: &[u8], at: usize, value: &mut Value) -> Result<usize, Error>
 fn decode_any(bytes: &[u8], at: usize, value: &mut Value) -> Result<usize, Error> {
     let mut rest = bytes.get(at..).ok_or_else(early)?;
     let (tag, content) = content(&mut rest)?;
-    *value = match tag {
+    let new = match tag {
         NULL => Value::Null,
         FALSE => Value::Boolean(false),
         TRUE => Value::Boolean(true),
@@ -242,6 +242,7 @@ fn decode_any(bytes: &[u8], at: usize, value: &mut Value) -> Result<usize, Error
             Err(_) => return Err(Error::Value("a text in a row is not UTF-8".into())),
         },
     };
+    value.set_with(|| new);
     Ok(bytes.len() - rest.len())
 }
 
@@ -314,7 +315,7 @@ impl Decoder {
             let value @ (Value::Null | Value::Integer(_)) = out.get_mut(slot)? else { return None };
             match next()? {
                 (tag @ INTEGER..FLOAT, end) => value.set_integer(integer(bytes, end, usize::from(tag - INTEGER))?),
-                (NULL, _) => std::mem::forget(value.take()),
+                (NULL, _) => value.set_with(|| Value::Null),
                 _ => return None,
             }
         }

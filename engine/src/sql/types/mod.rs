@@ -134,10 +134,16 @@ impl Value {
     /// it as a whole, and the processor stalls on that copy until the pieces are written.
     #[inline]
     pub(crate) fn set_integer(&mut self, n: i64) {
+        self.set_with(|| Self::Integer(n));
+    }
+
+    /// Like an assignment, without a call to drop NULL or an integer.
+    #[inline]
+    pub(crate) fn set_with(&mut self, new: impl FnOnce() -> Self) {
         if !matches!(self, Self::Null | Self::Integer(_)) {
             *self = Self::Null;
         }
-        std::mem::forget(std::mem::replace(self, Self::Integer(n)));
+        std::mem::forget(std::mem::replace(self, new()));
     }
 
     /// Like `clone_from`, and as fast as [`Value::set_integer`] for an integer.
@@ -145,7 +151,7 @@ impl Value {
     pub(crate) fn set(&mut self, other: &Self) {
         match other {
             Self::Integer(n) => self.set_integer(*n),
-            other => self.clone_from(other),
+            other => self.set_with(|| other.clone()),
         }
     }
 

@@ -125,8 +125,10 @@ impl Leaf {
     /// The position of a key; if it is missing, the position to insert it at.
     pub(super) fn find(&self, key: &[u8]) -> Result<usize, usize> {
         let position = self.before(key);
+        let head = head(key.get(self.common..).unwrap_or_default());
         match self.slots.get(position) {
-            Some(slot) if self.key(slot) == key => Ok(position),
+            // The head comes first, because a look at the key is a cache miss.
+            Some(slot) if slot.head == head && self.key(slot) == key => Ok(position),
             _ => Err(position),
         }
     }
