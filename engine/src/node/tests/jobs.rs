@@ -72,6 +72,14 @@ fn jobs_answer_as_statements_at_once_do() {
     assert_eq!(play(2), at_once);
 }
 
+#[test]
+fn without_steps_at_once_even_a_plain_insert_is_a_job() {
+    let mut clients = clients(0);
+    clients.execute(0, "CREATE TABLE t (id INTEGER PRIMARY KEY)", 1, false).unwrap();
+    clients.send(0, statement("INSERT INTO t VALUES (1)", 2, false));
+    assert_eq!(clients.cluster.jobs.len(), 1);
+}
+
 /// Each block that the job reads lets another client change all rows, and the node collect garbage.
 #[test]
 fn a_job_reads_its_snapshot_while_its_node_goes_on() {

@@ -99,8 +99,9 @@ impl<'a> Writing<'a> {
     /// Like [`Writing::collect`], for one row of constants and parameters. That is the commonest INSERT, and needs no executor.
     pub(super) fn plain_row(&self, table: &Table, node: &Node) -> Option<Row> {
         let Node::Values { rows, .. } = node else { return None };
-        // Within a routine, each row counts towards the limit on steps.
-        let ([exprs], false) = (&rows[..], self.is_nested) else { return None };
+        // The row is a step. That matters within a routine, and if the statement may take none before it becomes a job.
+        let counts_steps = self.is_nested || self.environment.options.settings.steps == 0;
+        let ([exprs], false) = (&rows[..], counts_steps) else { return None };
         let mut row: Row = Value::nulls(exprs.len()).collect();
         for (value, expr) in row.iter_mut().zip(exprs) {
             let given = match expr {
