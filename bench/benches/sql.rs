@@ -197,10 +197,12 @@ fn compare(both: &mut Both, name: &str, rows: u64, sql: &str) -> Result<()> {
         let given = run(&mut both.session, &query, &[])?;
         let middle = seconds();
         let expected = run_sqlite(&mut statement, [])?;
-        ours = ours.min(middle - start);
-        theirs = theirs.min(seconds() - middle);
+        let end = seconds();
         assert_eq!(given, expected, "{name}");
-        runs += 1;
+        // On a busy virtual machine, the clock of a thread can stand still.
+        if start < middle && middle < end {
+            (ours, theirs, runs) = (ours.min(middle - start), theirs.min(end - middle), runs + 1);
+        }
     }
     report(name, rows, (ours, theirs), (1e3, "ms"));
     Ok(())
