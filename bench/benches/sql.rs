@@ -287,40 +287,37 @@ fn transactions(both: &mut Both, rows: u64, name: &str, begin: &str) -> Result<(
     Ok(())
 }
 
-/// Runs a query in one thread, then in two at the same time. Reports how much more work the two do in the same time: 2 is
-/// perfect. The best of many short tries counts, because other programs disturb two cores more often than one.
-fn threads(database: &Database<Memory>, name: &str, rows: u64, sql: &str) -> Result<()> {
-    let has_key = sql.contains("$1");
-    let work = |seed: u64, runs: u64| {
-        let mut session = database.session();
-        let query = session.prepare(sql)?;
-        let mut numbers = Numbers(seed);
-        for _ in 0..runs {
-            let key = Value::Integer(numbers.below(rows) as i64);
-            run(&mut session, &query, if has_key { std::slice::from_ref(&key) } else { &[] })?;
+/// How often a second a session runs a query, over a short time.
+fn rate(database: &Database<Memory>, rows: u64, sql: &str, seed: u64) -> std::result::Result<f64, Failure> {
+    let (mut session, mut numbers) = (database.session(), Numbers(seed));
+    let (query, params) = (session.prepare(sql)?, usize::from(sql.contains("$1")));
+    let (start, mut runs, mut elapsed) = (time(ClockId::Monotonic), 0, 0.0);
+    while elapsed < ENOUGH {
+        // The clock is read less often as the runs add up.
+        for _ in 0..=runs / 16 {
+            run(&mut session, &query, &[Value::Integer(numbers.below(rows) as i64)][..params])?;
+            runs += 1;
         }
-        Ok::<_, Failure>(())
-    };
-    let now = || time(ClockId::Monotonic);
-    let timed = |seed: u64, runs: u64| {
-        let start = now();
-        work(seed, runs).map(|()| now() - start)
-    };
-    let mut runs = 1;
-    while timed(0, runs)? < ENOUGH / 10.0 {
-        runs *= 2;
+        elapsed = time(ClockId::Monotonic) - start;
     }
-    let (mut one, mut two, begin) = (f64::MAX, f64::MAX, now());
-    for seed in (1..).take_while(|tries| *tries <= 10 || now() < begin + 20.0 * ENOUGH) {
-        one = one.min(timed(seed, runs)?);
-        let start = now();
-        std::thread::scope(|scope| {
-            let other = scope.spawn(|| work(seed + 100, runs));
-            work(seed, runs).and(other.join().expect("a query does not panic"))
-        })?;
-        two = two.min(now() - start);
+    Ok(f64::from(runs) / elapsed)
+}
+
+/// Reports how much more work two threads do than one: 2 is perfect. Two threads on separate databases share nothing, so they
+/// show what the machine allows. The three cases take turns.
+fn threads([database, separate]: [&Database<Memory>; 2], name: &str, rows: u64, sql: &str) -> Result<()> {
+    let (mut one, mut two) = (0.0, [0.0; 2]);
+    for seed in 0..12 {
+        one += rate(database, rows, sql, seed)?;
+        for (sum, second) in two.iter_mut().zip([database, separate]) {
+            *sum += std::thread::scope(|scope| {
+                let other = scope.spawn(|| rate(second, rows, sql, seed + 100));
+                Ok::<_, Failure>(rate(database, rows, sql, seed)? + other.join().expect("a query does not panic")?)
+            })?;
+        }
     }
-    println!("{name:<34} {rows:>9} {:>10.2} times the work of one thread", 2.0 * one / two);
+    let [shared, apart] = two.map(|two| two / one);
+    println!("{name:<34} {rows:>9} {shared:>10.2} times the work of one thread, {apart:.2} on separate databases");
     Ok(())
 }
 
@@ -347,8 +344,9 @@ fn main() -> Result<()> {
             point_insert(&mut both, rows)?;
         }
         if wanted(THREADS) && !naive && rows * 10 > most.min(1_000_000) {
+            let separate = Both::new(rows, options)?.database;
             for (name, sql, _) in QUERIES.into_iter().chain([(POINT_SELECT, SELECT, 0)]) {
-                threads(&both.database, name, rows, sql)?;
+                threads([&both.database, &separate], name, rows, sql)?;
             }
         }
         // Last, because they leave old versions behind.
