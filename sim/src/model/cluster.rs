@@ -115,13 +115,12 @@ impl Cluster {
             let mut offer = |event, peer, is_possible| {
                 actions.extend((is_possible && is_left(event)).then_some(Action::Event(event, id, peer)));
             };
-            for event in [Campaign, Crash, Wipe] {
+            for event in [Campaign, Crash, Read, Wipe] {
                 offer(event, id, true);
             }
             for event in [Heartbeat, Propose, Change] {
                 offer(event, id, leads);
             }
-            offer(Read, id, node.leader().is_some());
             offer(Compact, id, node.commit_index() > node.base_index());
             for peer in self.nodes.iter().filter(|peer| peer.id() != id) {
                 offer(Transfer, peer.id(), leads);
