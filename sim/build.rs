@@ -12,6 +12,11 @@ fn main() {
              RUSTFLAGS=\"--cfg madsim\""
         );
     }
+    // Code without optimisation needs much larger stacks.
+    println!("cargo::rustc-check-cfg=cfg(unoptimised)");
+    if std::env::var_os("OPT_LEVEL").is_some_and(|level| level == "0") {
+        println!("cargo::rustc-cfg=unoptimised");
+    }
     // The revision changes with a commit (the reflog grows) and with a checkout (HEAD changes). Git knows where they are: in a
     // worktree that is not below `.git`.
     for name in ["HEAD", "logs/HEAD"] {

@@ -27,7 +27,7 @@ pub use engine::storage::AnyStorage;
 pub use fate::{DiskFate, End, Fate, MessageFate, MessageKind};
 pub use faults::{Damage, FAULT_RECORD, FAULTS_HEADER, Fault, FaultKind, Later, Partition, Side, Target, When, World};
 pub use judge::{CheckResult, Verdict, judge};
-pub use recorder::{Recorder, Stats, Told};
+pub use recorder::{FailedStatement, Recorder, Stats, Told};
 pub use scenario::{
     ClientProgram, Clock, DiskOptions, EngineOptions, FaultsMode, Latency, Mode, NetworkOptions, Scenario, Step,
 };

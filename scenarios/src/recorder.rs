@@ -8,7 +8,8 @@ use checkers::history::{Micro, Operation, Outcome, Transaction};
 use checkers::linearizability::register::{Op, Ret};
 use checkers::tables::{self, Body};
 use checkers::timestamps::{Resolved, Stamp};
-use engine::sql::{Error, Output};
+use engine::sql::{Error, Output, SqlState};
+use serde::Serialize;
 use std::collections::BTreeMap;
 use std::fmt;
 
@@ -16,6 +17,8 @@ use std::fmt;
 #[derive(Clone, Debug, Default)]
 pub struct Recorder {
     pub(crate) attempts: Vec<Attempt>,
+    /// How many steps of their programs the clients have begun. A step can take several attempts.
+    pub(crate) steps: u64,
     pub(crate) surprises: Vec<Surprise>,
     /// Broken rules of the workload.
     pub(crate) findings: Vec<Finding>,
@@ -112,6 +115,16 @@ pub(crate) struct Script {
     pub(crate) answers: Option<Vec<Result<Output, Error>>>,
 }
 
+/// A statement of a script that was answered with an error.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct FailedStatement {
+    pub client: u64,
+    pub sql: String,
+    pub sqlstate: String,
+    pub error: String,
+}
+
 /// The outcomes of all operations.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Stats {
@@ -134,6 +147,7 @@ impl Recorder {
     /// Adds the record of another client.
     pub fn merge(&mut self, other: Self) {
         self.attempts.extend(other.attempts);
+        self.steps += other.steps;
         self.surprises.extend(other.surprises);
         self.findings.extend(other.findings);
         self.compared += other.compared;
@@ -251,6 +265,28 @@ impl Recorder {
         })
     }
 
+    /// How many steps of their programs the clients have begun.
+    pub fn steps_begun(&self) -> u64 {
+        self.steps
+    }
+
+    /// Returns the statements of scripts that ended in errors. Syntax errors come first, because few are intended.
+    pub fn failed_statements(&self) -> Vec<FailedStatement> {
+        let mut failed = Vec::new();
+        for script in &self.scripts {
+            let answered = script.statements.iter().zip(script.answers.iter().flatten());
+            failed.extend(answered.filter_map(|(sql, answer)| Some((script, sql, answer.as_ref().err()?))));
+        }
+        failed.sort_by_key(|(script, _, error)| (error.state != SqlState::SYNTAX_ERROR, script.at));
+        let failed = failed.into_iter().map(|(script, sql, error)| FailedStatement {
+            client: script.client,
+            sql: sql.clone(),
+            sqlstate: error.state.code().to_owned(),
+            error: error.to_string(),
+        });
+        failed.collect()
+    }
+
     pub fn stats(&self) -> Stats {
         let mut stats = Stats::default();
         for attempt in &self.attempts {
@@ -327,6 +363,15 @@ impl fmt::Display for Finding {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { anomaly: _, client, at, what } = self;
         write!(f, "client {client} at {}.{:03} ms: {what}", at / 1_000_000, at / 1_000 % 1_000)
+    }
+}
+
+impl fmt::Display for FailedStatement {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { client, sql, sqlstate, error } = self;
+        let sql = sql.split_whitespace().collect::<Vec<_>>().join(" ");
+        let kind = if sqlstate == SqlState::SYNTAX_ERROR.code() { "syntax error" } else { "error" };
+        write!(f, "client {client}: {kind} in `{sql}`: {error}")
     }
 }
 

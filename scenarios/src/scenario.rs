@@ -8,7 +8,7 @@ use crate::fate::Fate;
 use crate::faults::Fault;
 use crate::knobs::Knobs;
 use crate::storage::StorageOptions;
-use crate::workloads::{Operation, Workload};
+use crate::workloads::{Operation, Workload, reads_clock};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -219,6 +219,13 @@ impl Scenario {
     /// The workload's name, as in `--scenario`.
     pub fn name(&self) -> &'static str {
         self.workload.kind().name()
+    }
+
+    /// Whether nodes must know the time, for the workload or for a script.
+    pub fn needs_time(&self) -> bool {
+        let mut steps = self.clients.iter().flat_map(|client| &client.steps);
+        self.workload.needs_time()
+            || steps.any(|step| matches!(&step.operation, Operation::Script { statements } if reads_clock(statements)))
     }
 
     /// The number of steps of all clients together.

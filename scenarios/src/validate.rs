@@ -35,7 +35,7 @@ pub const MAX_NODES: u8 = 15;
 pub const MAX_CLIENTS: u32 = 1_024;
 /// Of all clients together.
 pub const MAX_STEPS: usize = 1_000_000;
-const MAX_FAULTS: usize = 10_000;
+pub(crate) const MAX_FAULTS: usize = 10_000;
 const MAX_FATES: usize = 1_000_000;
 const MAX_KEYS: u32 = 100_000;
 /// Each client has a limited number of unique values, see [`Operation`]. Its steps must not use them up.

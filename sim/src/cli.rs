@@ -12,8 +12,8 @@ use crate::explain::inspect::cli::Inspect;
 use crate::logging;
 use crate::model;
 use crate::play::{play, play_twice};
-use crate::run::report;
 use crate::run::trace::Trace;
+use crate::run::{digest, report};
 use crate::search::sweep::cli::{MergeArguments, SweepArguments, run_merge, run_sweep};
 
 /// Simulates a cluster of the Orrery database, injects faults into its disks, network and clocks, and judges its
@@ -29,7 +29,7 @@ struct Cli {
     run: Run,
 }
 
-const AFTER_HELP: &str = "Exit codes: 0 pass, 1 safety, 2 usage, 3 liveness, 4 determinism, 5 vacuous (nothing was tested), \
+const AFTER_HELP: &str = "Exit codes: 0 pass, 1 safety, 2 usage or machine, 3 liveness, 4 determinism, 5 vacuous (nothing was tested), \
 6 a checker gave up, 7 panic.\n\nExamples:\n  sim --seed 1\n  sim --seed 1 --scenario bank --faults none\n  \
 sim sweep --seeds 0..1000\n  sim sweep --seeds 0..1000 --shard 1/4 --out 1.json\n  sim merge *.json\n  sim replay failures/7291.json";
 
@@ -100,7 +100,8 @@ pub(crate) struct Fixed {
 
 #[derive(Args)]
 struct Log {
-    /// Log events with their virtual time and node; repeat it for more detail. `RUST_LOG` overrides it
+    /// Log events with their virtual time and node: -v faults and restarts, -vv also the steps of the engine, -vvv also
+    /// every message. `RUST_LOG` overrides it
     #[arg(short, long, action = clap::ArgAction::Count)]
     verbose: u8,
 }
@@ -199,13 +200,15 @@ fn replay(path: &Path, json: bool, log: &Log) -> anyhow::Result<u8> {
     let report = play(&trace.scenario);
     // The event and the time of a failure can change with the source, so only the signatures are compared.
     let same_verdict = report.outcome.signature() == trace.outcome.signature();
-    let same_digest = report.digest == trace.digest;
+    let incomparable = digest::why_incomparable(trace.digest_version);
+    let same_digest = incomparable.is_none() && report.digest == trace.digest;
     if json {
         let result = serde_json::json!({
             "report": report,
             "trace": { "revision": trace.revision, "outcome": trace.outcome, "digest": trace.digest },
             "same_verdict": same_verdict,
             "same_digest": same_digest,
+            "comparable_digest": incomparable.is_none(),
         });
         print_json(&result)?;
     } else {
@@ -214,7 +217,11 @@ fn replay(path: &Path, json: bool, log: &Log) -> anyhow::Result<u8> {
         print(&format!(
             "verdict: {}; digest: {} (the trace is of revision {})\n",
             if same_verdict { "the same".to_string() } else { format!("was {}", trace.outcome.signature()) },
-            if same_digest { "the same".to_string() } else { format!("was {}", trace.digest) },
+            match incomparable {
+                Some(why) => format!("cannot be compared, because {why}"),
+                None if same_digest => "the same".to_string(),
+                None => format!("was {}", trace.digest),
+            },
             trace.revision
         ))?;
     }

@@ -12,14 +12,14 @@ use std::sync::Once;
 
 use scenarios::{Fate, Recorder, Scenario};
 
-use crate::host::thread_cpu_us;
+use crate::host::{stacks, thread_cpu_us};
 use crate::run::film::Event;
 use crate::run::report::Report;
 use crate::run::verdict::{Finding, Verdict};
 use crate::universe::{self, Played, Watch};
 
-/// In bytes. Enough for the deepest SQL statement in a debug build. Only the used part takes memory.
-const STACK: usize = 256 << 20;
+/// In bytes. The simulator's own frames lie below those of a statement.
+const STACK: usize = stacks::ANY_STATEMENT + stacks::SHALLOW;
 
 thread_local! {
     /// The message and the place of the last panic on this thread, until the run ends.
@@ -43,9 +43,8 @@ pub fn play(scenario: &Scenario) -> Report {
 /// Like [`play()`], but also returns the record of the clients and what `watch` asks for.
 pub fn watch(scenario: &Scenario, watch: Watch) -> (Report, Footage) {
     hook_panics();
-    let thread = std::thread::Builder::new().name("universe".into()).stack_size(STACK);
     std::thread::scope(|scope| {
-        let handle = thread.spawn_scoped(scope, || play_here(scenario, watch)).expect("a thread can be started");
+        let handle = stacks::spawn(scope, "universe", STACK, || play_here(scenario, watch));
         handle.join().expect("panics are caught within the thread")
     })
 }
@@ -94,7 +93,8 @@ fn play_here(scenario: &Scenario, watch: Watch) -> (Report, Footage) {
         // If the engine caught a panic, the run can return normally. The message tells of the panic all the same.
         (_, message) => universe::wreck(message.unwrap_or_else(|| "a panic without a message".into())),
     };
-    let Played { outcome, digest, counts, pace, checks, story, probes, record, film, decisions, states } = played;
+    let Played { outcome, digest, counts, pace, remarks, checks, story, probes, record, film, decisions, states } =
+        played;
     let report = Report {
         seed: scenario.seed,
         scenario: scenario.name().to_string(),
@@ -102,6 +102,7 @@ fn play_here(scenario: &Scenario, watch: Watch) -> (Report, Footage) {
         digest,
         counts,
         pace,
+        remarks,
         checks,
         nodes: scenario.nodes,
         story,
@@ -145,6 +146,7 @@ mod tests {
 
     use super::*;
     use crate::run::pace::Pace;
+    use crate::run::remarks::Remarks;
     use crate::run::report::Counts;
 
     fn report(digest: &str, ok: u64) -> Report {
@@ -155,6 +157,7 @@ mod tests {
             digest: digest.into(),
             counts: Counts { ok, ..Counts::default() },
             pace: Pace::default(),
+            remarks: Remarks::default(),
             checks: Vec::new(),
             nodes: 5,
             story: Vec::new(),

@@ -27,6 +27,9 @@ pub(crate) use region::{Record, Region};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
+/// The most operations that a seed draws. Only [`Overrides::ops`] makes a run longer.
+const MAX_DRAWN_OPERATIONS: u64 = 240;
+
 /// What the caller fixes instead of the seed.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
@@ -129,8 +132,7 @@ impl Scenario {
             restart_us,
             client_timeout_ms,
             patience,
-            // A program is drawn to last about as long as the faults. Waiting for answers takes extra time.
-            safety_us: size.horizon_us + 10_000_000 + size.share(1) as u64 * 100_000,
+            safety_us: size.safety_us(),
             liveness_us: (election_us * 100).clamp(30_000_000, 300_000_000),
             workload: plan.workload,
             conflict_retries,
@@ -160,7 +162,7 @@ pub(crate) struct Size {
     pub(crate) nodes: u8,
     pub(crate) clients: u32,
     operations: usize,
-    /// The time by which all faults that start at a fixed time are over.
+    /// The time that a round of faults takes, and that the pauses of a client fill.
     pub(crate) horizon_us: u64,
     /// Whether leaders change all the time and replicate only a few entries in each message. See `short_reigns.rs`.
     pub(crate) unsettled: bool,
@@ -170,7 +172,7 @@ impl Size {
     fn draw(record: &mut Record<192>, overrides: &Overrides) -> Self {
         let nodes = [5, 3, 4, 7, 9, 2, 1][record.weighted(&[70, 18, 4, 3, 1, 2, 2])];
         let clients = record.range(3, 10) as u32;
-        let operations = record.range(160, 240) as usize;
+        let operations = record.range(160, MAX_DRAWN_OPERATIONS) as usize;
         let horizon_us = record.range(4_000_000, 20_000_000);
         // Overrides replace values that are drawn all the same, so they change nothing else.
         let nodes = overrides.nodes.unwrap_or(nodes).max(1);
@@ -178,6 +180,16 @@ impl Size {
         let clients = overrides.clients.unwrap_or(clients.min(operations as u32)).max(1);
         let unsettled = record.percent(16);
         Self { nodes, clients, operations, horizon_us, unsettled }
+    }
+
+    /// How long the clients may run: their pauses, and the time in which they wait for answers.
+    pub(crate) fn safety_us(&self) -> u64 {
+        self.horizon_us + 10_000_000 + self.share(1) as u64 * 100_000
+    }
+
+    /// Whether the clients have so much to do that they may run far beyond the horizon.
+    pub(crate) fn is_long(&self) -> bool {
+        self.operations as u64 > MAX_DRAWN_OPERATIONS
     }
 
     /// Returns the number of operations of the client with this id.

@@ -116,7 +116,7 @@ fn an_override_shifts_nothing_else() {
         let other = |overrides: Overrides| Scenario::draw(seed, &overrides);
 
         let more = other(Overrides { ops: Some(original.operations() * 2), ..Overrides::default() });
-        assert_eq!(more.faults, original.faults);
+        assert!(original.faults.iter().all(|fault| more.faults.contains(fault)));
         assert_eq!((&more.engine, &more.network, &more.disk), (&original.engine, &original.network, &original.disk));
         assert_eq!((&more.clocks, more.nodes), (&original.clocks, original.nodes));
         // Pauses get shorter, and long runs may have more keys. Apart from that, the longer program begins with the
@@ -152,6 +152,16 @@ fn an_override_shifts_nothing_else() {
         assert_eq!((&fewer.clients, &fewer.network), (&original.clients, &original.network));
         let shared = fewer.clocks.len().min(original.clocks.len());
         assert_eq!(fewer.clocks[..shared], original.clocks[..shared]);
+    }
+}
+
+#[test]
+fn the_faults_of_a_long_run_go_on_until_its_end() {
+    let overrides = Overrides { scenario: Some(WorkloadKind::Register), ops: Some(20_000), ..Overrides::default() };
+    for seed in [1, 2, 3, 4, 5, 11] {
+        let Scenario { faults, safety_us, .. } = Scenario::draw(seed, &overrides);
+        let fifths: BTreeSet<u64> = faults.iter().filter_map(|fault| Some(fault.when.us()? * 5 / safety_us)).collect();
+        assert!((0..5).all(|fifth| fifths.contains(&fifth)), "seed {seed}: {fifths:?}");
     }
 }
 

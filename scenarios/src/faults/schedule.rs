@@ -2,13 +2,21 @@
 //!
 //! Faults that start at a fixed time are over by the horizon: crashed nodes run again, and partitions are healed. Full
 //! faults may take down any number of nodes at the same time, because acknowledged writes must survive that.
+//!
+//! These faults are one *round*, which is all that a run of the usual length has. Nobody knows in advance how long a run with
+//! more operations takes. So it gets round after round, for as long as its clients may run.
 
 use super::{CLASSES, Fault, FaultKind, When};
 use crate::draw::{Record, Region, Size, class};
 use crate::scenario::FaultsMode;
+use crate::validate::MAX_FAULTS;
 
 /// No fault starts at a fixed time before this, so that the cluster can elect a first leader.
 const QUIET_US: u64 = 300_000;
+
+/// About the most draws of all rounds together. A run that would have more has calm times between its rounds, so that
+/// the schedule stays within [`MAX_FAULTS`].
+const MAX_DRAWS: u64 = 1_500;
 
 /// How many bytes the region of faults has before the first fault.
 pub const FAULTS_HEADER: usize = 128;
@@ -71,22 +79,60 @@ pub(crate) fn schedule(region: &mut Region<'_>, size: &Size, mode: FaultsMode) -
     if weights.iter().all(|&weight| weight == 0) {
         return Vec::new();
     }
-    let (mut faults, mut down) = (Vec::new(), Vec::new());
-    if size.unsettled && mode == FaultsMode::Full {
-        let kind = FaultKind::ShortReigns { for_us: size.horizon_us * 3 / 4, messages };
-        faults.push(Fault { when: When::Time { us: QUIET_US }, kind });
-    }
-    for _ in 0..count {
-        let mut record: Record<FAULT_RECORD> = region.record();
-        let class = CLASSES[record.weighted(&weights)];
-        let at_us = record.range(QUIET_US, size.horizon_us * 9 / 10);
-        let for_us = record.scale(30_000, longest_us).min(size.horizon_us - at_us);
-        let node = 1 + record.below(u64::from(size.nodes)) as u8;
-        (class.draw)(&mut Draft { record, node, at_us, for_us, size, mode, down: &mut down, faults: &mut faults });
+    let round = Round { size, mode, weights, count, longest_us, messages };
+    let mut faults = round.draw(region);
+    for start_us in later_starts(size, count) {
+        // Events are counted from the start of the run, so those of a later round would come in the first one.
+        let delayed = |Fault { when, kind }| Some(Fault { when: When::Time { us: start_us + When::us(when)? }, kind });
+        let later: Vec<Fault> = round.draw(region).into_iter().filter_map(delayed).collect();
+        if faults.len() + later.len() <= MAX_FAULTS {
+            faults.extend(later);
+        }
     }
     // The sort is stable, so faults of the same moment stay in the order in which they were drawn.
     faults.sort_by_key(|fault| fault.when);
     faults
+}
+
+/// When the rounds after the first one begin, if each has `count` draws.
+fn later_starts(size: &Size, count: u64) -> impl Iterator<Item = u64> {
+    let end_us = if size.is_long() { size.safety_us() } else { 0 };
+    let period_us = size.horizon_us.max(end_us * count / MAX_DRAWS);
+    (1..).map(move |round| round * period_us).take_while(move |&start_us| start_us < end_us)
+}
+
+/// What all rounds of a schedule have in common.
+struct Round<'a> {
+    size: &'a Size,
+    mode: FaultsMode,
+    /// By class.
+    weights: Vec<u64>,
+    /// How many times a class is drawn, which then adds its faults.
+    count: u64,
+    longest_us: u64,
+    /// After how many messages leaders are cut off, if the run is unsettled.
+    messages: u32,
+}
+
+impl Round<'_> {
+    /// Draws the faults of one round. Their times count from its start.
+    fn draw(&self, region: &mut Region<'_>) -> Vec<Fault> {
+        let Self { size, mode, ref weights, count, longest_us, messages } = *self;
+        let (mut faults, mut down) = (Vec::new(), Vec::new());
+        if size.unsettled && mode == FaultsMode::Full {
+            let kind = FaultKind::ShortReigns { for_us: size.horizon_us * 3 / 4, messages };
+            faults.push(Fault { when: When::Time { us: QUIET_US }, kind });
+        }
+        for _ in 0..count {
+            let mut record: Record<FAULT_RECORD> = region.record();
+            let class = CLASSES[record.weighted(weights)];
+            let at_us = record.range(QUIET_US, size.horizon_us * 9 / 10);
+            let for_us = record.scale(30_000, longest_us).min(size.horizon_us - at_us);
+            let node = 1 + record.below(u64::from(size.nodes)) as u8;
+            (class.draw)(&mut Draft { record, node, at_us, for_us, size, mode, down: &mut down, faults: &mut faults });
+        }
+        faults
+    }
 }
 
 impl Draft<'_> {

@@ -42,6 +42,7 @@ use crate::client::Client;
 use crate::draw::{Choices, DrawnData};
 use crate::judge::{CheckResult, Run};
 use session::{Ended, Session};
+pub(crate) use sql::reads_clock;
 
 pub use append::MicroOperation;
 pub use ddl::{SchemaChange, Way};

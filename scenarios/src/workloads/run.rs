@@ -112,6 +112,7 @@ pub async fn run_client<C: Client>(
     let mut session = Session::new(client, recorder, setup.position);
     for step in &program.steps {
         session.client.sleep(step.think_us).await;
+        session.begin_step();
         // Each attempt is a new operation with new values, so that no value is written twice.
         for attempt in 0..=scenario.conflict_retries {
             let ended = scenario.workload.perform(&mut session, &step.operation, setup.position).await;

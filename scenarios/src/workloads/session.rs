@@ -62,6 +62,11 @@ impl<'a, C: Client> Session<'a, C> {
         self.client.id() as i64 * VALUES_PER_CLIENT + self.values
     }
 
+    /// Counts a step of the client's program.
+    pub(super) fn begin_step(&mut self) {
+        self.recorder.steps += 1;
+    }
+
     /// Begins the record of an operation. Its outcome is *failed* until the client sends something that may commit.
     pub(super) fn invoke(&mut self, name: &'static str) {
         let transaction = Transaction {

@@ -10,7 +10,7 @@ use scenarios::{Scenario, Told};
 use crate::explain::compare::{compare, same_names};
 use crate::explain::html::{self, Edge, Operation};
 use crate::explain::narrate::Account;
-use crate::host::WallClock;
+use crate::host::{WallClock, interrupt};
 use crate::play::{Footage, play, watch};
 use crate::run::film::{Event, What};
 use crate::run::trace::Trace;
@@ -42,6 +42,12 @@ fn page(scenario: &Scenario, replay: &str) -> (String, Verdict) {
         compare(what, &account, &Account::new(&footage.film, told, None))
     });
     let found = account.finding.clone().unwrap_or_else(Finding::nothing);
+    let mut drawn = scenario.summary();
+    let remarks = report.remarks.lines(&report.counts).into_iter();
+    drawn.extend(
+        remarks
+            .map(|(label, text)| (if label.is_empty() { String::new() } else { format!("not done: {label}") }, text)),
+    );
     let page = html::Report {
         title: format!("universe {}: {}", scenario.seed, report.outcome.signature()),
         seed: scenario.seed,
@@ -58,7 +64,7 @@ fn page(scenario: &Scenario, replay: &str) -> (String, Verdict) {
         found_event: found.event,
         found_ns: found.time_us * 1_000,
         found_node: found.node,
-        drawn: scenario.summary(),
+        drawn,
         story: account.story(),
         decisive: account.decisive.clone(),
         nodes: scenario.nodes,
@@ -170,7 +176,7 @@ fn nearest(scenario: &Scenario) -> Option<Passing> {
     let progress = Progress::new(tries.len() as u64, "runs tried to find one that passes", Some(SEARCH));
     let mut found = None;
     for (what, other, without) in tries {
-        if clock.elapsed() > SEARCH {
+        if clock.elapsed() > SEARCH || interrupt::has_come() {
             break;
         }
         progress.advance(1);

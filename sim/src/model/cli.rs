@@ -12,10 +12,13 @@ use stateright::{Checker as _, HasDiscoveries, Model as _};
 use super::rules::{self, Rule};
 use super::{Action, Bounds, COMPLETE, Cluster, SAFE};
 use crate::cli::{print, print_json};
-use crate::host::WallClock;
+use crate::host::{WallClock, interrupt};
 use crate::run::trace::without_mark;
 
 const FORMAT: u32 = 1;
+
+/// The result of the model that a signal has stopped. No model follows it.
+const INTERRUPTED: &str = "gave up: interrupted";
 
 #[derive(Args)]
 pub struct Arguments {
@@ -59,6 +62,7 @@ struct Checked {
 
 pub fn run(arguments: &Arguments) -> anyhow::Result<u8> {
     let models = select(arguments)?;
+    interrupt::listen()?;
     let tell = |text: String| if arguments.json { Ok(()) } else { print(&(text + "\n")) };
     tell(format!("rules: {}\n", rules::ALL.join(", ")))?;
     tell(format!("{:<20} nodes    states depth seconds states/s  result", "model"))?;
@@ -71,7 +75,11 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<u8> {
         if let Some(trace) = trace {
             tell(format!("{}\nreplay: cargo run -p sim -- replay {}", steps.join("\n"), trace.display()))?;
         }
+        let was_interrupted = checked.result == INTERRUPTED;
         all.push(checked);
+        if was_interrupted {
+            break;
+        }
     }
     if arguments.json {
         print_json(&serde_json::json!({ "rules": rules::ALL, "models": all }))?;
@@ -104,12 +112,13 @@ fn check(model: Bounds, arguments: &Arguments) -> anyhow::Result<Checked> {
         .finish_when(HasDiscoveries::AnyFailures)
         .target_state_count(arguments.max_steps)
         .spawn_bfs();
-    for waits in (1..).take_while(|_| !checker.is_done()) {
+    for waits in (1..).take_while(|_| !checker.is_done() && !interrupt::has_come()) {
         std::thread::sleep(Duration::from_millis(10));
         if waits % 1_000 == 0 {
             eprintln!("{}: {} states up to depth {}", model.name, checker.unique_state_count(), checker.max_depth());
         }
     }
+    let was_interrupted = !checker.is_done();
     let (is_done, mut steps, mut trace) = (checker.state_count() < arguments.max_steps, Vec::new(), None);
     let (states, depth, seconds) = (checker.unique_state_count(), checker.max_depth(), clock.elapsed().as_secs_f64());
     let (result, exit_code) = match checker.discovery(SAFE) {
@@ -119,6 +128,7 @@ fn check(model: Bounds, arguments: &Arguments) -> anyhow::Result<Checked> {
             files::write(path, &serde_json::to_vec(&found)?)?;
             (found.play(&mut steps)?.context("the counterexample does not repeat")?, 1)
         }
+        None if was_interrupted => (INTERRUPTED, 6),
         None if !is_done => ("gave up: too many states", 6),
         None if checker.discovery(COMPLETE).is_none() => ("vacuous: no schedule has all events and commits them", 5),
         None => ("all rules hold", 0),

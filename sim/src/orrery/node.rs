@@ -13,7 +13,7 @@ use engine::storage;
 use scenarios::{AnyStorage, EngineOptions, Scenario};
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::running::Running;
+use super::running::{self, Running};
 use super::{Packet, SNAPSHOT, contents, gauges, locks};
 use crate::hardware::disk::SimDisk;
 use crate::hardware::draw::Dice;
@@ -35,6 +35,7 @@ pub struct OrreryNode {
     jobs: Vec<Job>,
     /// Those that have begun. They come after it here, because dropping the node cancels them.
     running: Vec<Running>,
+    stack_bytes: usize,
     /// Decides how long their accesses to the store take.
     paces: Dice,
     client_timeout_ms: u32,
@@ -63,6 +64,7 @@ impl OrreryNode {
             ready: Ready::default(),
             jobs: Vec::new(),
             running: Vec::new(),
+            stack_bytes: running::stack_bytes(scenario),
             lock_steps: Cell::new(0),
             paces: Dice::of([seed, 0, 0, 0]),
             client_timeout_ms: scenario.client_timeout_ms,
@@ -192,6 +194,7 @@ impl Node for OrreryNode {
             self.running.push(Running::start(
                 job,
                 self.node.replica(),
+                self.stack_bytes,
                 now_ns,
                 longest_ns,
                 collects_soon,

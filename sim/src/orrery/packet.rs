@@ -10,6 +10,7 @@ use scenarios::MessageKind;
 
 use super::audit::Rules;
 use super::ledger::Ledger;
+use crate::run::digest;
 use crate::universe::system;
 
 #[derive(Clone, Debug)]
@@ -43,8 +44,8 @@ impl Packet {
         }
     }
 
-    /// A hash that tells most packets of a kind apart. It only covers a few fields, because it is computed for every
-    /// packet.
+    /// A hash for the digest. It covers all that a client asks and is answered. Of the packets between nodes, which are
+    /// far more, it covers a few fields that tell most packets of a kind apart.
     pub fn fingerprint(&self) -> u64 {
         match self {
             Self::Peer(Message::Raft(envelope)) => {
@@ -66,8 +67,8 @@ impl Packet {
             Self::Peer(Message::Locks(message)) => message.fingerprint(),
             Self::Peer(Message::Version { version, .. }) => u64::from(*version),
             Self::Peer(Message::Snapshot(message)) => message.transfer ^ message.number,
-            Self::Request(request) => request.client << 32 ^ request.request,
-            Self::Reply(reply) => reply.client << 32 ^ reply.request,
+            Self::Request(request) => digest::fingerprint(request),
+            Self::Reply(reply) => digest::fingerprint(&**reply),
         }
     }
 

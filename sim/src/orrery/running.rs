@@ -9,10 +9,11 @@ use std::cell::RefCell;
 use corosensei::stack::DefaultStack;
 use corosensei::{Coroutine, CoroutineResult};
 use engine::node::{Done, Job, Replica};
-use scenarios::AnyStorage;
+use scenarios::{AnyStorage, Scenario, WorkloadKind};
 
 use crate::hardware::disk::SimDisk;
 use crate::hardware::draw::{Dice, below};
+use crate::host::stacks;
 
 /// How long an access to the store takes, in nanoseconds. Each statement has one of these. With the longest, a commit
 /// can happen before each access.
@@ -22,12 +23,14 @@ const PACES: [u64; 4] = [50_000, 50_000, 1_000_000, 20_000_000];
 /// collected. That is the worst moment for a reader. This many accesses are candidates.
 const STALLS: u64 = 12;
 
-/// In bytes. Enough for the deepest statement in a debug build. Only the used part takes memory.
-const STACK: usize = 256 << 20;
-
 thread_local! {
     /// The stacks of statements that have ended. A new stack costs more than most statements.
     static STACKS: RefCell<Vec<DefaultStack>> = const { RefCell::new(Vec::new()) };
+}
+
+/// How large the stack of each statement of a universe must be. Only scripts can have statements of any depth.
+pub(super) fn stack_bytes(scenario: &Scenario) -> usize {
+    if scenario.workload.kind() == WorkloadKind::Sql { stacks::ANY_STATEMENT } else { stacks::SHALLOW }
 }
 
 pub(super) struct Running {
@@ -54,13 +57,13 @@ impl Running {
     pub fn start(
         job: Job,
         replica: Replica<AnyStorage<SimDisk>>,
+        stack_bytes: usize,
         now_ns: u64,
         longest_ns: u64,
         collects_soon: bool,
         dice: &mut Dice,
     ) -> Self {
-        let new = || DefaultStack::new(STACK).expect("the machine has address space for a stack");
-        let stack = STACKS.with_borrow_mut(Vec::pop).unwrap_or_else(new);
+        let stack = STACKS.with_borrow_mut(Vec::pop).unwrap_or_else(|| stacks::for_coroutine(stack_bytes));
         let coroutine = Coroutine::with_stack(stack, move |coroutine, ()| job.run(&replica, &|| coroutine.suspend(())));
         let pace_ns = PACES[below(dice, PACES.len() as u64) as usize];
         let stall =

@@ -8,7 +8,28 @@
 //! The digest finds accidental differences. It does not protect against forgery.
 
 use std::fmt;
-use xxhash_rust::xxh3::{xxh3_64, xxh3_128};
+
+use postcard::ser_flavors::Flavor;
+use serde::Serialize;
+use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed, xxh3_128};
+
+/// Says what digests cover. Digests of different versions differ even if the runs are equal. Version 1 left out the
+/// statements of clients and the answers to them.
+pub(crate) const VERSION: u32 = 2;
+
+/// The version of the digest in a file that names none.
+pub(crate) fn first_version() -> u32 {
+    1
+}
+
+/// Says why a digest of this version cannot be compared with one of this program. `None` if it can.
+pub(crate) fn why_incomparable(version: u32) -> Option<&'static str> {
+    match version {
+        VERSION => None,
+        ..VERSION => Some("an older digest leaves out the statements of clients and their answers"),
+        _ => Some("a newer digest covers other events"),
+    }
+}
 
 /// The multipliers and start values are fractional digits of pi, made odd.
 const MULTIPLIER_A: u64 = 0x243f_6a88_85a3_08d3;
@@ -79,6 +100,38 @@ impl Digest {
 impl fmt::Display for Digest {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{:016x}", self.value())
+    }
+}
+
+/// A hash of all fields of a value, as one part of an event. It allocates nothing.
+pub(crate) fn fingerprint(value: &impl Serialize) -> u64 {
+    postcard::serialize_with_flavor(value, Fingerprint(START_A)).expect("what is sent can be encoded")
+}
+
+/// Hashes the bytes of an encoding instead of storing them.
+struct Fingerprint(u64);
+
+impl Flavor for Fingerprint {
+    type Output = u64;
+
+    #[inline]
+    fn try_push(&mut self, byte: u8) -> postcard::Result<()> {
+        self.0 = (self.0.rotate_left(29) ^ u64::from(byte)).wrapping_mul(MULTIPLIER_A);
+        Ok(())
+    }
+
+    #[inline]
+    fn try_extend(&mut self, bytes: &[u8]) -> postcard::Result<()> {
+        // Most pieces are small numbers, which take one byte.
+        if let [byte] = bytes {
+            return self.try_push(*byte);
+        }
+        self.0 = xxh3_64_with_seed(bytes, self.0);
+        Ok(())
+    }
+
+    fn finalize(self) -> postcard::Result<u64> {
+        Ok(self.0)
     }
 }
 

@@ -4,6 +4,7 @@ pub mod digest;
 pub mod film;
 mod migrate;
 pub mod pace;
+pub mod remarks;
 pub mod report;
 pub mod story;
 pub mod trace;

@@ -7,6 +7,7 @@ use scenarios::{FaultKind, Scenario};
 use serde::{Deserialize, Serialize};
 
 use crate::run::pace::Pace;
+use crate::run::remarks::Remarks;
 use crate::run::story::{LEGEND, Moment, lanes};
 use crate::run::verdict::{Finding, Verdict};
 
@@ -25,6 +26,7 @@ pub struct Report {
     /// The same for equal scenarios on every machine.
     pub counts: Counts,
     pub pace: Pace,
+    pub remarks: Remarks,
     /// The checkers, each with the number of its comparisons.
     pub checks: Vec<(String, u64)>,
     /// The number of nodes.
@@ -53,6 +55,12 @@ pub struct Counts {
     pub failed: u64,
     /// Operations that may have had an effect.
     pub unknown: u64,
+    /// Operations of the scenario that no client began.
+    pub operations_not_run: u64,
+    /// Statements of scripts that ended in errors. Their scripts count as `ok`, because an error is an answer.
+    pub failed_statements: u64,
+    /// Scheduled faults whose time or event never came.
+    pub faults_not_fired: u64,
     /// Transactions that certainly committed writes.
     pub committed: u64,
     /// Those of them that ran while a fault was active.
@@ -79,6 +87,9 @@ impl Counts {
             ok,
             failed,
             unknown,
+            operations_not_run,
+            failed_statements,
+            faults_not_fired,
             committed,
             committed_under_fault,
             messages,
@@ -93,6 +104,9 @@ impl Counts {
         self.ok += ok;
         self.failed += failed;
         self.unknown += unknown;
+        self.operations_not_run += operations_not_run;
+        self.failed_statements += failed_statements;
+        self.faults_not_fired += faults_not_fired;
         self.committed += committed;
         self.messages += messages;
         self.leaders += leaders;
@@ -170,6 +184,7 @@ impl Report {
         let checks: Vec<(String, String)> =
             self.checks.iter().map(|(name, n)| (name.clone(), format!("{} comparisons", number(*n)))).collect();
         rows(&mut text, "checked", checks.iter().map(|(label, value)| (label.as_str(), value.as_str())));
+        rows(&mut text, "not done", self.remarks.lines(counts).iter().map(|(label, value)| (*label, value.as_str())));
         if let Some(finding) = self.outcome.finding() {
             text.push_str(&evidence(finding));
         }

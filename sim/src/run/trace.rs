@@ -11,6 +11,7 @@ use scenarios::Scenario;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::run::digest;
 use crate::run::migrate::migrate;
 use crate::run::verdict::{REVISION, Verdict};
 
@@ -29,6 +30,9 @@ pub struct Trace {
     pub outcome: Verdict,
     /// The digest over all events of the run, in hexadecimal.
     pub digest: String,
+    /// What the digest covers. Digests of different versions cannot be compared.
+    #[serde(default = "digest::first_version")]
+    pub digest_version: u32,
     /// Everything that the run depends on.
     pub scenario: Scenario,
 }
@@ -79,7 +83,14 @@ pub(crate) fn without_mark(json: &[u8]) -> &[u8] {
 impl Trace {
     /// A trace of a run of this version.
     pub fn new(scenario: Scenario, digest: String, outcome: Verdict) -> Self {
-        Self { format: FORMAT, revision: REVISION.to_string(), outcome, digest, scenario }
+        Self {
+            format: FORMAT,
+            revision: REVISION.to_string(),
+            outcome,
+            digest,
+            digest_version: digest::VERSION,
+            scenario,
+        }
     }
 
     /// Reads a trace and checks its scenario.

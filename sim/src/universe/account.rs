@@ -8,6 +8,7 @@ use super::phases::{Played, Record};
 use super::system::System;
 use super::{Universe, tasks, translate};
 use crate::hardware::disk;
+use crate::run::remarks::Remarks;
 use crate::run::report::Counts;
 use crate::run::verdict::Verdict;
 
@@ -46,12 +47,20 @@ impl<S: System> Universe<S> {
         ];
         faults.extend(fired.into_iter().filter(|(_, n)| *n > 0).map(|(kind, n)| (kind.to_string(), n)));
         let monitor = self.monitor.borrow();
+        let remarks = Remarks {
+            faults_not_fired: self.faults_not_fired(),
+            faults_ended_us: self.peace.get().map(|ns| ns / 1_000),
+            failed_statements: record.all.failed_statements(),
+        };
         let counts = Counts {
             events: self.digest.borrow().events(),
             virtual_us: tasks::now_ns() / 1_000,
             ok: stats.ok,
             failed: stats.failed,
             unknown: stats.unknown,
+            operations_not_run: self.scenario.operations() as u64 - record.all.steps_begun(),
+            failed_statements: remarks.failed_statements.len() as u64,
+            faults_not_fired: remarks.faults_not_fired.len() as u64,
             committed: stats.commits,
             committed_under_fault: self.committed_under_fault(&record.all),
             messages: counters.delivered,
@@ -69,6 +78,7 @@ impl<S: System> Universe<S> {
             digest,
             counts,
             pace: record.pace,
+            remarks,
             checks: record.checks,
             story: self.story.take(),
             probes: engine::probe::counts(),

@@ -1,6 +1,9 @@
-//! The camera films a run: it keeps each event as data for people. Only runs that were asked for are filmed.
+//! The camera films a run: it keeps each event as data for people. Only runs that were asked for are filmed,
+//! and those with a detailed log, which shows the events as they are filmed.
 
 use std::collections::BTreeMap;
+
+use scenarios::MessageKind;
 
 use super::system::{Input, Output, Role, Status, System, Witness as _};
 use super::{Universe, tasks};
@@ -59,6 +62,29 @@ impl<S: System> Camera<S> {
     }
 }
 
+/// The target of the log's lines about what the nodes do. It is below `engine`, so `RUST_LOG=engine=debug` selects it.
+const STEPS: &str = "engine::steps";
+
+/// Whether the log shows the events of the film.
+pub fn is_logged() -> bool {
+    tracing::enabled!(target: STEPS, tracing::Level::DEBUG)
+}
+
+fn log(node: Option<u8>, what: &What) {
+    let of_client = |kind: &str| [MessageKind::Request, MessageKind::Reply].iter().any(|of| of.to_string() == kind);
+    match what {
+        What::Message { kind, .. } if of_client(kind) => tracing::debug!(target: STEPS, node, "{what}"),
+        What::Message { .. } | What::Arrives { .. } | What::Log { .. } => {
+            tracing::trace!(target: STEPS, node, "{what}")
+        }
+        What::Role { .. } | What::Entry { .. } | What::Applies { .. } | What::Probe { .. } | What::Mistake { .. } => {
+            tracing::debug!(target: STEPS, node, "{what}");
+        }
+        // `Universe::record` logs the rare events.
+        _ => {}
+    }
+}
+
 impl<S: System> Universe<S> {
     pub fn is_filmed(&self) -> bool {
         self.filmed
@@ -67,6 +93,9 @@ impl<S: System> Universe<S> {
     /// Adds an event to the film, if there is one.
     pub fn film(&self, node: Option<u8>, what: What) {
         if let Some(camera) = &mut *self.camera.borrow_mut() {
+            if is_logged() {
+                log(node, &what);
+            }
             if matches!(what, What::Fault { until_ns: Some(_), .. }) {
                 camera.lasting.push(camera.events.len());
             }

@@ -88,7 +88,7 @@ pub struct Slot<P> {
     pub(super) image: Cell<bool>,
     /// Whether it has synced the results of a turn, and not sent its messages yet.
     pub(super) sending: Cell<bool>,
-    /// Whether it believes that it is the leader.
+    /// Whether its process runs, and believes that it is the leader.
     pub(super) leads: Cell<bool>,
     /// Its state after its last turn. `None` before the first one of a process.
     pub(super) status: Cell<Option<Status>>,
@@ -174,7 +174,6 @@ impl<S: System> Universe<S> {
         slot.up.set(true);
         slot.stopping.set(false);
         slot.sending.set(false);
-        slot.leads.set(false);
         slot.status.set(None);
         slot.state.set(None);
         self.film_life(id);
@@ -201,6 +200,7 @@ impl<S: System> Universe<S> {
         };
         self.record(&Occurrence::Stops { node: id, cause, why: death.to_string() });
         slot.up.set(false);
+        self.forget_role(id);
         slot.inbox.borrow_mut().clear();
         match death {
             Death::PowerLoss => {
@@ -252,6 +252,7 @@ impl<S: System> Universe<S> {
                 ("process crash", "the process was killed")
             };
             self.record(&Occurrence::Stops { node: id, cause, why: why.to_string() });
+            self.forget_role(id);
             self.resume(id);
             tasks::kill_all(id);
             self.film_probes(Some(id));
@@ -263,6 +264,13 @@ impl<S: System> Universe<S> {
         } else {
             slot.disk.process_crash();
         }
+    }
+
+    /// The role of a node ends with its process: a dead node neither leads nor campaigns.
+    fn forget_role(&self, id: u8) {
+        self.node(id).leads.set(false);
+        let [role, ..] = &mut self.nature.borrow_mut()[usize::from(id) - 1];
+        *role = 0;
     }
 
     /// Starts a node that is down, unless it is gone for good. If it is up, this only cancels a crash that waits for

@@ -156,6 +156,8 @@ impl<S: System> Universe<S> {
         if watch.decisions {
             network.keep_decisions();
         }
+        // The camera sees what the nodes do, so a detailed log needs it too.
+        let filmed = watch.film || camera::is_logged();
         let universe = Rc::new(Self {
             network: RefCell::new(network),
             system,
@@ -182,10 +184,10 @@ impl<S: System> Universe<S> {
             filled: Cell::new(None),
             states: RefCell::new(watch.states.then(BTreeSet::new)),
             nature: RefCell::new(vec![[0; 4]; usize::from(scenario.nodes)]),
-            filmed: watch.film,
-            timed: scenario.workload.needs_time(),
+            filmed,
+            timed: scenario.needs_time(),
             stamps: RefCell::default(),
-            camera: RefCell::new(watch.film.then(|| Camera::new(scenario.nodes))),
+            camera: RefCell::new(filmed.then(|| Camera::new(scenario.nodes))),
             faults: RefCell::default(),
             scenario,
         });

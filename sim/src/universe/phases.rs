@@ -22,6 +22,7 @@ use super::system::System;
 use super::{Rescued, Universe, Watch, tasks};
 use crate::run::film::{Event, What};
 use crate::run::pace::Pace;
+use crate::run::remarks::Remarks;
 use crate::run::report::Counts;
 use crate::run::story::Moment;
 use crate::run::verdict::{Finding, Verdict};
@@ -44,6 +45,7 @@ pub struct Played {
     pub digest: String,
     pub counts: Counts,
     pub pace: Pace,
+    pub remarks: Remarks,
     /// The checkers, each with the number of its comparisons.
     pub checks: Vec<(String, u64)>,
     pub story: Vec<Moment>,
@@ -74,7 +76,7 @@ pub fn run_on<S: System>(scenario: Rc<Scenario>, watch: Watch) -> Played {
         if recovered {
             universe.come_to_rest(&mut played).await;
         }
-        played.film = universe.camera.take().map(Camera::into_events).unwrap_or_default();
+        played.film = universe.camera.take().filter(|_| watch.film).map(Camera::into_events).unwrap_or_default();
         played
     };
     let runtime = Runtime::with_seed_and_config(seed, madsim::Config::default());
@@ -105,6 +107,7 @@ pub fn wreck_of<S: System>(message: String) -> Played {
         digest: String::new(),
         counts: Counts::default(),
         pace: Pace::default(),
+        remarks: Remarks::default(),
         checks: Vec::new(),
         story: Vec::new(),
         probes: engine::probe::counts(),

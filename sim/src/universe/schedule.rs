@@ -4,7 +4,7 @@ use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
-use scenarios::{FaultKind, When};
+use scenarios::{Fault, FaultKind, When};
 
 use super::record::Occurrence;
 use super::signal::Signal;
@@ -21,11 +21,18 @@ pub struct Timeline<S: System> {
     planned: Cell<u64>,
     /// Wakes the task that runs the actions, because the next one may have changed.
     signal: Signal,
+    /// The times and events at which scheduled faults have happened.
+    fired: RefCell<BTreeSet<When>>,
 }
 
 impl<S: System> Default for Timeline<S> {
     fn default() -> Self {
-        Self { actions: RefCell::default(), planned: Cell::new(0), signal: Signal::default() }
+        Self {
+            actions: RefCell::default(),
+            planned: Cell::new(0),
+            signal: Signal::default(),
+            fired: RefCell::default(),
+        }
     }
 }
 
@@ -48,7 +55,7 @@ impl<S: System> Universe<S> {
             match fault.when {
                 When::Time { us } => {
                     let kind = fault.kind.clone();
-                    self.plan(us * 1_000, move |universe| universe.inject(&kind));
+                    self.plan(us * 1_000, move |universe| universe.fire(When::Time { us }, &kind));
                 }
                 when => self.arm(when, fault.kind.clone()),
             }
@@ -98,7 +105,20 @@ impl<S: System> Universe<S> {
         }
     }
 
-    /// Lets a scheduled fault happen now.
+    /// The time or the event of a scheduled fault has come.
+    pub(super) fn fire(&self, when: When, kind: &FaultKind) {
+        self.timeline.fired.borrow_mut().insert(when);
+        self.inject(kind);
+    }
+
+    /// The scheduled faults that have not happened. A restart is none: it only ends a crash, as the end of the faults does.
+    pub(super) fn faults_not_fired(&self) -> Vec<Fault> {
+        let fired = self.timeline.fired.borrow();
+        let faults = self.scenario.faults.iter().filter(|fault| !matches!(fault.kind, FaultKind::Restart { .. }));
+        faults.filter(|fault| !fired.contains(&fault.when)).cloned().collect()
+    }
+
+    /// Lets a fault happen now.
     pub fn inject(&self, kind: &FaultKind) {
         self.record(&Occurrence::Fault { kind });
         kind.strike(self);

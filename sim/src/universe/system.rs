@@ -67,7 +67,8 @@ pub trait Packet: Clone + fmt::Debug + 'static {
     /// The sender's term. `None` if the packet has none.
     fn term(&self) -> Option<u64>;
 
-    /// A hash for the digest of the run. It need not cover all fields, only tell most packets of a kind apart.
+    /// A hash for the digest of the run. It must cover all that a client asks and is answered. Between nodes, it need
+    /// only tell most packets of a kind apart.
     fn fingerprint(&self) -> u64;
 
     /// Tells the monitor what the packet says, before it is sent. `has_written` says whether the sender has changed its

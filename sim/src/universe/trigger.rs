@@ -42,9 +42,9 @@ impl<S: System> Universe<S> {
         waiting.retain(|(when, kind)| {
             let now = happened(*when);
             if now {
-                let kind = kind.clone();
+                let (when, kind) = (*when, kind.clone());
                 // Not at once: the caller is in the middle of a node's step, and may hold borrows that the fault needs.
-                self.plan(tasks::now_ns(), move |universe| universe.inject(&kind));
+                self.plan(tasks::now_ns(), move |universe| universe.fire(when, &kind));
             }
             !now
         });

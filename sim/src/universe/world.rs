@@ -67,7 +67,7 @@ impl<S: System> World for Universe<S> {
     fn move_clock(&self, node: u8, by_us: i64) {
         self.count(if by_us < 0 { "clock jump back" } else { "clock jump ahead" });
         let slot = self.node(node);
-        if slot.leads.get() && slot.up.get() {
+        if slot.leads.get() {
             engine::probe!("the clock of a leader jumped");
         }
         slot.clock.set(slot.clock.get().jumped(by_us));

@@ -6,6 +6,7 @@
 //! the script has taken effect or never will.
 
 mod draw;
+mod inputs;
 mod judge;
 
 use std::collections::BTreeMap;
@@ -20,6 +21,7 @@ use super::{Definition, Operation, Sql, Tables, several, undeclared};
 use crate::client::{Client, Failure};
 use crate::draw::{Choices, DrawnData};
 use crate::judge::{CheckResult, Run};
+pub(crate) use inputs::reads_clock;
 
 macro_rules! declaration {
     ($($before:tt)*) => { collect! { $($before)* {

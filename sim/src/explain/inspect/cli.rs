@@ -10,6 +10,7 @@ use commands::files;
 
 use crate::cli::{Fixed, print, print_json};
 use crate::explain::{inspect, post_mortem};
+use crate::host::interrupt;
 use crate::run::trace::{self, Trace};
 use crate::search::shrink;
 use crate::search::sweep::cli::seeds;
@@ -120,6 +121,7 @@ impl Inspect {
                 Ok(if same { 0 } else { DIFFERENT })
             }
             Self::Probes { seeds, overrides, json } => {
+                interrupt::listen()?;
                 let counts = inspect::probes(seeds, &overrides.overrides());
                 if json {
                     print_json(&counts)?;
@@ -153,6 +155,7 @@ fn shrink_trace(path: &Path, out: Option<PathBuf>, options: &shrink::Options, js
     if let Some(directory) = &options.steps {
         Trace::check_writable(&directory.join("writable"))?;
     }
+    interrupt::listen()?;
     let shrunk =
         shrink::shrink(&trace.scenario, options).with_context(|| format!("cannot shrink {}", path.display()))?;
     let small = Trace::new(shrunk.scenario.clone(), shrunk.report.digest.clone(), shrunk.report.outcome.clone());

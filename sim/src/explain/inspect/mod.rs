@@ -14,7 +14,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::explain::names::describe;
 use crate::explain::narrate::{Account, Decisive, Sentence, moment};
+use crate::host::interrupt;
 use crate::play::{play, watch};
+use crate::run::digest;
 use crate::run::film::{self, Event};
 use crate::run::report::{self, number};
 use crate::run::trace::Trace;
@@ -33,6 +35,8 @@ struct Header {
     seed: u64,
     revision: String,
     digest: String,
+    #[serde(default = "digest::first_version")]
+    digest_version: u32,
 }
 
 /// Plays a trace and tells what was found, what the trace contains, and what happened. Returns the text and the exit
@@ -103,8 +107,13 @@ fn lines(text: &mut String, lines: impl Iterator<Item = String>) {
 pub fn film(scenario: &Scenario, out: &Path) -> anyhow::Result<u64> {
     Trace::check_writable(out)?;
     let (report, footage) = watch(scenario, FILM);
-    let header =
-        Header { film: film::FORMAT, seed: scenario.seed, revision: REVISION.to_string(), digest: report.digest };
+    let header = Header {
+        film: film::FORMAT,
+        seed: scenario.seed,
+        revision: REVISION.to_string(),
+        digest: report.digest,
+        digest_version: digest::VERSION,
+    };
     let mut text = serde_json::to_string(&header)? + "\n";
     for event in &footage.film {
         text.push_str(&serde_json::to_string(event)?);
@@ -119,6 +128,7 @@ struct Run {
     name: String,
     revision: String,
     digest: String,
+    digest_version: u32,
     events: Vec<Event>,
 }
 
@@ -133,7 +143,13 @@ impl Run {
             let trace = Trace::load(path).context("it is neither a film nor a trace")?;
             let (report, footage) = watch(&trace.scenario, FILM);
             let revision = REVISION.to_string();
-            return Ok(Self { name, revision, digest: report.digest, events: footage.film });
+            return Ok(Self {
+                name,
+                revision,
+                digest: report.digest,
+                digest_version: digest::VERSION,
+                events: footage.film,
+            });
         };
         if header.film != film::FORMAT {
             let (path, format) = (path.display(), header.film);
@@ -148,6 +164,7 @@ impl Run {
             name,
             revision: header.revision,
             digest: header.digest,
+            digest_version: header.digest_version,
             events: events.collect::<anyhow::Result<_>>()?,
         })
     }
@@ -167,6 +184,10 @@ pub fn diff(left: &Path, right: &Path) -> anyhow::Result<(String, bool)> {
     let alike = |a: &Event, b: &Event| if words { a == b } else { a.without_words() == b.without_words() };
     let same = left.events.iter().zip(&right.events).take_while(|(a, b)| alike(a, b)).count();
     if same == left.events.len() && same == right.events.len() {
+        if left.digest_version != right.digest_version {
+            let why = "their digests cover different things, and cannot be compared";
+            return Ok((format!("the same {} events; {why}\n", number(same as u64)), true));
+        }
         // Without texts, the events of two revisions can be equal although their digests differ.
         let digests = if left.digest == right.digest { "equal digests" } else { "but their digests differ" };
         return Ok((format!("the same {} events, {digests}\n", number(same as u64)), left.digest == right.digest));
@@ -177,7 +198,7 @@ pub fn diff(left: &Path, right: &Path) -> anyhow::Result<(String, bool)> {
         text.push_str("  both\n");
         left.events[before..same].iter().for_each(|event| line(&mut text, "    ", event));
     }
-    for Run { name, events, digest, revision: _ } in [&left, &right] {
+    for Run { name, events, digest, .. } in [&left, &right] {
         let after = &events[same..events.len().min(same + CONTEXT)];
         let _ = writeln!(text, "  {name} (digest {digest})");
         if after.is_empty() {
@@ -200,9 +221,12 @@ pub fn probes(seeds: std::ops::Range<u64>, overrides: &Overrides) -> BTreeMap<&'
     // Begin with all probes of the program, so that the result lists those that no run passes.
     let mut counts: BTreeMap<&'static str, u64> = engine::probe::all().into_iter().map(|p| (p.name, 0)).collect();
     let progress = Progress::new(seeds.end.saturating_sub(seeds.start), "universes", None);
-    for seed in seeds {
+    for seed in seeds.take_while(|_| !interrupt::has_come()) {
         add_probes(&mut counts, &play(&Scenario::draw(seed, overrides)).probes);
         progress.advance(1);
+    }
+    if interrupt::has_come() {
+        progress.aside(|| eprintln!("the counts are those of the first {} seeds", progress.done()));
     }
     counts
 }

@@ -37,7 +37,7 @@ use commands::Progress;
 use scenarios::{Recorder, Scenario};
 use serde::Serialize;
 
-use crate::host::WallClock;
+use crate::host::{WallClock, interrupt, stacks};
 use crate::play::{Footage, play, watch};
 use crate::run::report::{Report, number, row, seconds};
 use crate::run::trace::{self, Trace};
@@ -87,7 +87,7 @@ pub struct Shrunk {
     pub steps: u64,
     /// Of all universes.
     pub cpu_us: u64,
-    /// Whether the time limit ended the passes.
+    /// Whether the time limit or a signal ended the passes.
     pub out_of_time: bool,
 }
 
@@ -161,7 +161,7 @@ struct Shrinker<'a> {
 
 impl Shrinker<'_> {
     fn out_of_time(&self) -> bool {
-        self.failure.is_some() || self.clock.elapsed() >= self.options.time_limit
+        self.failure.is_some() || interrupt::has_come() || self.clock.elapsed() >= self.options.time_limit
     }
 
     /// Returns the index of the first candidate that fails in the same way.
@@ -187,7 +187,8 @@ impl Shrinker<'_> {
                 // passes.
                 let played =
                     |candidate: &Scenario| candidate.validate().is_ok().then(|| watch(candidate, Watch::default()));
-                let threads: Vec<_> = batch.iter().map(|candidate| scope.spawn(move || played(candidate))).collect();
+                let threads: Vec<_> =
+                    batch.iter().map(|candidate| stacks::spawn_worker(scope, move || played(candidate))).collect();
                 threads.into_iter().map(|thread| thread.join().expect("panics are caught within")).collect()
             });
             for (report, _) in runs.iter().flatten() {
@@ -269,7 +270,11 @@ impl Shrunk {
         self.before.compare(&self.after, &mut text);
         let mut line = |label: &str, value: String| row(&mut text, &format!("  {label:<11} "), &value);
         line("stability", format!("fails in the same way with {} of {OTHER_DICE} other seeds", self.steadiness));
-        let stopped = if self.out_of_time { "; the time limit came first" } else { "" };
+        let stopped = match (self.out_of_time, interrupt::has_come()) {
+            (false, _) => "",
+            (true, false) => "; the time limit came first",
+            (true, true) => "; it was interrupted",
+        };
         let (played, steps) = (number(self.played), number(self.steps));
         line("effort", format!("{played} universes, {steps} steps, {} of CPU{stopped}", seconds(self.cpu_us)));
         text

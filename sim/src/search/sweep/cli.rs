@@ -13,6 +13,7 @@ use super::results::Error;
 use super::{Options, Results, Shard, Summary, cores, merge, sweep, sweep_guided};
 use crate::cli::{Fixed, print, print_json};
 use crate::explain::post_mortem;
+use crate::host::interrupt;
 use crate::logging;
 use crate::run::trace::Trace;
 use crate::search::shrink;
@@ -29,7 +30,7 @@ pub(crate) struct SweepArguments {
     /// How many universes to play in parallel [default: the number of cores]
     #[arg(long, short, value_parser = clap::value_parser!(u16).range(1..=1024))]
     jobs: Option<u16>,
-    /// Start no universe after this many seconds
+    /// Start no universe after this many seconds. Ctrl-C and SIGTERM end a sweep in the same way
     #[arg(long, value_name = "SECONDS")]
     time_limit: Option<u64>,
     /// Directory for the traces of failures
@@ -137,18 +138,18 @@ pub(crate) fn run_sweep(arguments: SweepArguments) -> anyhow::Result<u8> {
         recheck: if twice { 100 } else { recheck },
         progress: true,
     };
+    interrupt::listen()?;
     let mut summary = if guided { sweep_guided(&options)? } else { sweep(&options)? };
     summary.require_probes = require_probes;
-    explain(&summary, &options, shrink)?;
     // This process sweeps only one shard, so the others are not missing.
     let partial = true;
+    // The files come first: explanations take time, and a scheduler kills soon after its SIGTERM.
     if output.out.is_some() {
-        let results = Results::new(summary)?;
-        output.save(&results)?;
-        output.show(&results.summary, partial)
-    } else {
-        output.show(&summary, partial)
+        output.save(&Results::new(summary.clone())?)?;
     }
+    output.write(&summary, partial)?;
+    explain(&summary, &options, shrink)?;
+    output.show(&summary, partial)
 }
 
 /// Writes the post-mortem of the first failure of each kind. With `shrink`, it shrinks the failure before.
@@ -159,7 +160,7 @@ fn explain(summary: &Summary, options: &Options, shrink: bool) -> anyhow::Result
     for failure in first.take(REPORTS) {
         let mut trace = Trace::load(&failure.trace)?;
         let mut path = failure.trace.clone();
-        if shrink {
+        if shrink && !interrupt::has_come() {
             let shrink_options =
                 shrink::Options { jobs: options.jobs, time_limit: SHRINK, steps: None, progress: options.progress };
             match shrink::shrink(&trace.scenario, &shrink_options) {
@@ -191,6 +192,7 @@ pub(crate) fn run_merge(arguments: MergeArguments) -> anyhow::Result<u8> {
     let mut results = merge(results, mixed_revisions)?.context("there is nothing to merge")?;
     results.unpack(&failures)?;
     output.save(&results)?;
+    output.write(&results.summary, partial)?;
     output.show(&results.summary, partial)
 }
 
@@ -221,8 +223,8 @@ impl Output {
         }
     }
 
-    /// Prints a summary, and writes it in all formats except results. Returns the exit code.
-    fn show(&self, summary: &Summary, partial: bool) -> anyhow::Result<u8> {
+    /// Writes a summary in all formats except results.
+    fn write(&self, summary: &Summary, partial: bool) -> anyhow::Result<()> {
         if let Some(path) = &self.junit {
             let xml = summary.junit(partial).context("cannot write JUnit XML")?;
             files::write(path, xml.as_bytes())?;
@@ -231,6 +233,11 @@ impl Output {
             let text = summary.github_summary(partial);
             files::append(path, text.as_bytes())?;
         }
+        Ok(())
+    }
+
+    /// Prints a summary. Returns the exit code.
+    fn show(&self, summary: &Summary, partial: bool) -> anyhow::Result<u8> {
         if self.json {
             print_json(summary)?;
         } else {

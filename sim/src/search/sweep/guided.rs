@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use scenarios::Scenario;
 
 use super::{Failure, Options, Part, Summary, cores, trace_name};
-use crate::host::WallClock;
+use crate::host::{WallClock, interrupt, stacks};
 use crate::run::report::Report;
 use crate::run::trace::{self, Trace};
 use crate::run::verdict::REVISION;
@@ -36,21 +36,23 @@ pub fn sweep_guided(options: &Options) -> Result<Summary, Error> {
     if let Some(directory) = &options.corpus {
         corpus::load(directory, &mut search)?;
     }
-    while summary.played < total && options.time_limit.is_none_or(|limit| clock.elapsed() < limit) {
+    while summary.played < total && !options.is_over(&clock) {
         let count = BATCH.min((total - summary.played) as usize);
         let inputs: Vec<Input> = (0..count).map(|_| search.next_input()).collect();
         let next = AtomicUsize::new(0);
         let mut results: Vec<(usize, Scenario, Report)> = std::thread::scope(|scope| {
             let play = || {
                 let mut played = Vec::new();
-                loop {
+                // Inputs are taken in order, so a signal only cuts off the end of the batch.
+                while !interrupt::has_come() {
                     let place = next.fetch_add(1, Ordering::Relaxed);
-                    let Some(input) = inputs.get(place) else { return played };
+                    let Some(input) = inputs.get(place) else { break };
                     let (scenario, report) = guided::play(&input.bytes, &options.overrides);
                     played.push((place, scenario, report));
                 }
+                played
             };
-            let threads: Vec<_> = (0..options.jobs).map(|_| scope.spawn(play)).collect();
+            let threads: Vec<_> = (0..options.jobs).map(|_| stacks::spawn_worker(scope, play)).collect();
             threads.into_iter().flat_map(|thread| thread.join().expect("panics are caught within")).collect()
         });
         // The search must learn in the order of the inputs, whichever run ended first.
@@ -81,6 +83,7 @@ pub fn sweep_guided(options: &Options) -> Result<Summary, Error> {
         corpus::save(directory, &search)?;
     }
     summary.skipped = total - summary.played;
+    summary.interrupted = summary.skipped > 0 && interrupt::has_come();
     summary.wall_us = clock.elapsed().as_micros() as u64;
     summary.cores = cores().min(options.jobs) as u64;
     summary.core_us = summary.wall_us * summary.cores;

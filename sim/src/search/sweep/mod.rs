@@ -33,7 +33,7 @@ pub use self::results::Results;
 pub use self::shard::Shard;
 pub use self::statistics::Histogram;
 pub use self::summary::{Failure, Part, Summary};
-use crate::host::WallClock;
+use crate::host::{WallClock, interrupt, stacks};
 use crate::play::{play, play_twice};
 use crate::run::report::Report;
 use crate::run::trace::{self, Trace};
@@ -61,6 +61,11 @@ pub struct Options {
 }
 
 impl Options {
+    /// Whether no more universes may start, because of the time limit or a signal.
+    fn is_over(&self, clock: &WallClock) -> bool {
+        interrupt::has_come() || self.time_limit.is_some_and(|limit| clock.elapsed() >= limit)
+    }
+
     fn progress(&self) -> Progress {
         if !self.progress {
             return Progress::silent();
@@ -94,10 +99,9 @@ fn sweep_by(options: &Options, once: Player, twice: Player) -> Result<Summary, t
         // The workers only play. This thread adds up the reports and saves the traces.
         for _ in 0..*jobs {
             let (sender, next, stop, clock) = (sender.clone(), &next, &stop, &clock);
-            scope.spawn(move || {
+            stacks::spawn_worker(scope, move || {
                 loop {
-                    let late = options.time_limit.is_some_and(|limit| clock.elapsed() >= limit);
-                    if late || stop.load(Ordering::Relaxed) {
+                    if options.is_over(clock) || stop.load(Ordering::Relaxed) {
                         return;
                     }
                     let Some(seed) = shard.seed(seeds, next.fetch_add(1, Ordering::Relaxed)) else { return };
@@ -136,6 +140,7 @@ fn sweep_by(options: &Options, once: Player, twice: Player) -> Result<Summary, t
     drop(progress);
     result?;
     summary.skipped = total - summary.played;
+    summary.interrupted = summary.skipped > 0 && interrupt::has_come();
     summary.wall_us = clock.elapsed().as_micros() as u64;
     summary.cores = cores().min(*jobs) as u64;
     summary.core_us = summary.wall_us * summary.cores;

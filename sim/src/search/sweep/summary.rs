@@ -59,8 +59,11 @@ pub struct Summary {
     pub played: u64,
     /// How many of them were played twice, to test determinism.
     pub twice: u64,
-    /// The number of seeds that were not played because of the time limit.
+    /// The number of seeds that were not played because of the time limit or a signal.
     pub skipped: u64,
+    /// Whether a signal ended a part before its last seed.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub interrupted: bool,
     /// The number of universes by kind of scenario.
     pub scenarios: BTreeMap<String, u64>,
     pub counts: Counts,
@@ -133,6 +136,7 @@ impl Summary {
             played,
             twice,
             skipped,
+            interrupted,
             scenarios,
             counts,
             checks,
@@ -154,6 +158,7 @@ impl Summary {
         self.played += played;
         self.twice += twice;
         self.skipped += skipped;
+        self.interrupted |= interrupted;
         for (scenario, universes) in scenarios {
             *self.scenarios.entry(scenario).or_default() += universes;
         }

@@ -38,7 +38,8 @@ impl Summary {
         row("sweep", self.swept());
         row("universes", format!("{} played, {} failed", number(self.played), number(self.failures.len() as u64)));
         if self.skipped > 0 {
-            row("", format!("{} not played: the time limit came first", number(self.skipped)));
+            let why = if self.interrupted { "the sweep was interrupted" } else { "the time limit came first" };
+            row("", format!("{} not played: {why}", number(self.skipped)));
         }
         for problem in self.problems(partial) {
             row("", problem);
@@ -52,7 +53,13 @@ impl Summary {
             "operations",
             format!("{} ok, {} failed, {} unknown", number(counts.ok), number(counts.failed), number(counts.unknown)),
         );
+        if counts.operations_not_run > 0 {
+            row("", format!("{} did not run, because their universes ended before", number(counts.operations_not_run)));
+        }
         row("faults", faults(&counts.faults));
+        if counts.faults_not_fired > 0 {
+            row("", format!("{} were scheduled and never happened", number(counts.faults_not_fired)));
+        }
         let missing: Vec<&str> = report::countable().filter(|kind| !counts.faults.contains_key(*kind)).collect();
         // If only some kinds of faults are allowed, it is no surprise that others are missing.
         if self.hostile() && !missing.is_empty() {

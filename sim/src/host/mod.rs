@@ -1,6 +1,10 @@
-//! Real time, for reports and time limits. It never influences what happens in a universe.
+//! The machine that plays universes: its time, its stacks and its signals. None of them influences what happens in a
+//! universe.
 
 #![expect(clippy::disallowed_types, clippy::disallowed_methods, reason = "measures real time, outside of any universe")]
+
+pub(crate) mod interrupt;
+pub(crate) mod stacks;
 
 use std::time::{Duration, Instant};
 
