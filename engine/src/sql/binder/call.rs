@@ -134,6 +134,7 @@ impl Binder<'_> {
                 return self.function("substring", args);
             }
             ("octet_length", [Some(DataType::Char(_))]) => args[0].expr = shown(args[0].clone())?,
+            ("quote_literal" | "quote_nullable", [Some(_)]) => cast_first(&mut args, DataType::Text)?,
             ("date", [_]) if !self.functions.is_scalar(name) => return Ok(args.remove(0).cast(DataType::Date)?),
             ("generate_series", _) if !self.is_postgres() && types.contains(&Some(DataType::Float)) => {
                 args = args.into_iter().map(|arg| Ok(arg.cast(DataType::Integer)?)).collect::<Result<_>>()?;

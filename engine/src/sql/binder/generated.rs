@@ -3,11 +3,12 @@
 use super::super::algebra::{Binary, Expr, JoinKind, Node};
 use super::super::ast;
 use super::super::error::{Error, SqlState};
-use super::super::functions::Function;
+use super::super::functions::Volatility;
 use super::super::names::bare;
 use super::super::parse::parse_expression;
 use super::super::schema::{Index, Table};
 use super::super::types::DataType;
+use super::volatility::volatility;
 use super::{Binder, Context, Result, Scope, Typed, typed};
 
 impl Binder<'_> {
@@ -18,32 +19,28 @@ impl Binder<'_> {
         })
     }
 
-    /// Checks an expression whose values will be stored. Returns its type, and the columns that it reads.
+    /// Whether an expression over a row always has the same value for that row. Earlier versions have stored indexes and
+    /// generated columns where it has not.
+    pub fn is_immutable(&self, table: &Table, text: &str) -> Result<bool> {
+        Ok(volatility(&self.over_row(table, text)?.expr, table) == Volatility::Immutable)
+    }
+
+    /// Checks a new expression whose values will be stored. Returns what [`Binder::stored_value`] does.
     pub fn immutable(&self, table: &Table, text: &str) -> Result<(DataType, Vec<usize>)> {
-        let Typed { expr, datatype, .. } = self.over_row(table, text)?;
-        Self::without_query(&expr, "an index or a generated column")?;
-        let (mut changes, mut columns) = (expr.has_effects(), Vec::new());
-        let is_of_session = |name: &str| {
-            matches!(name, "now" | "clock_timestamp" | "statement_timestamp" | "localtimestamp")
-                || name.starts_with("current_")
-        };
-        expr.walk(0, &mut |_, expr| {
-            changes |= matches!(expr, Expr::Call(Function::Routine(called), _) if !called.is_immutable());
-            changes |= matches!(expr, Expr::Call(function, _) if is_of_session(function.name()));
-        });
-        // Such a cast depends on the time zone of the session.
-        expr.walk(0, &mut |_, expr| {
-            if let Expr::Cast(operand, to) = expr
-                && let Expr::Column(column) = **operand
-            {
-                changes |= table.columns[column].datatype.has_zone() != to.has_zone();
-            }
-        });
-        if changes {
+        let found = self.stored_value(table, text)?;
+        if !self.is_immutable(table, text)? {
             return Err(Error::new(SqlState::INVALID_OBJECT_DEFINITION, format!("{text} is not immutable"))
-                .with_hint("it may only depend on its row")
+                .with_hint("it may only depend on its row, and not on the time, the time zone or another setting")
                 .into());
         }
+        Ok(found)
+    }
+
+    /// The type of an expression whose values are stored, and the columns that it reads.
+    pub fn stored_value(&self, table: &Table, text: &str) -> Result<(DataType, Vec<usize>)> {
+        let Typed { expr, datatype, .. } = self.over_row(table, text)?;
+        Self::without_query(&expr, "an index or a generated column")?;
+        let mut columns = Vec::new();
         expr.for_each_column(&mut |column| columns.push(column));
         Ok((datatype.unwrap_or(DataType::Text), columns))
     }
@@ -86,7 +83,8 @@ impl Binder<'_> {
                     scan.table.extras.generated.keys().filter(|&&column| guard(&scan.table, column).is_none())
                 {
                     let mut meaning = self.meaning(&scan.table, column)?;
-                    if is_same_for_all(&meaning, &scan.table) {
+                    let is_computed = !matches!(meaning, Expr::Constant(_) | Expr::Column(_));
+                    if is_computed && volatility(&meaning, &scan.table) == Volatility::Immutable {
                         meaning.map_columns(&mut |column| offset + column);
                         substitute(condition, &meaning, offset + column);
                     }
@@ -138,20 +136,6 @@ fn guard(table: &Table, column: usize) -> Option<usize> {
     let has_it = |index: &&Index| table.columns[column].dropped && index.columns.iter().any(|by| by.column == column);
     let index = table.indexes.iter().find(has_it).filter(|index| table.options(&index.name).is_partial)?;
     index.columns.last().map(|by| by.column)
-}
-
-/// Whether all sessions get the same value, whatever their time zones and other settings are.
-fn is_same_for_all(expr: &Expr, table: &Table) -> bool {
-    let mut is_same = !matches!(expr, Expr::Constant(_) | Expr::Column(_));
-    expr.walk(0, &mut |_, expr| {
-        is_same &= match expr {
-            Expr::Call(function, _) => function.is_plain(),
-            Expr::Column(column) => !table.columns[*column].datatype.has_zone(),
-            Expr::Cast(_, to) => !to.has_zone(),
-            _ => true,
-        }
-    });
-    is_same
 }
 
 fn substitute(expr: &mut Expr, meaning: &Expr, column: usize) {

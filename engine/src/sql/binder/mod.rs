@@ -28,6 +28,7 @@ mod stages;
 mod stored;
 mod trigger;
 mod typed;
+mod volatility;
 mod window;
 
 use std::cell::{Cell, OnceCell};

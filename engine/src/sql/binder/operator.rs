@@ -3,7 +3,7 @@
 use super::super::algebra::{Binary, Expr, Unary};
 use super::super::executor;
 use super::super::explain::symbol;
-use super::super::functions;
+use super::super::functions::{self, Volatility};
 use super::super::types::{DataType, Value};
 use super::call::built_in;
 use super::typed::{adapt, comparable, no_operator, operand_type};
@@ -80,10 +80,11 @@ impl Binder<'_> {
         if !is_text(&a) && !is_text(&b) || types != [None; 2] && functions::scalar("||", &types).is_ok() {
             return self.operator("||", a, b);
         }
-        // One TEXT side is enough. The operator converts the other one, but it does not know the time zone, nor show the
+        // One TEXT side is enough. The operator converts the other one, but it does not know the settings, nor show the
         // mask of a host.
+        let is_stable = |of| Volatility::of_cast(of, DataType::Text) == Volatility::Stable;
         let [a, b] = [a, b].map(|side| {
-            if side.datatype.is_some_and(|of| of.has_zone() || of == DataType::Inet) {
+            if side.datatype.is_some_and(|of| is_stable(of) || of == DataType::Inet) {
                 side.cast(DataType::Text)
             } else {
                 Ok(side)

@@ -5,7 +5,7 @@ use super::super::error::{Error, Failure, SqlState};
 use super::super::explain::symbol;
 use super::super::functions::Caller;
 use super::super::schema::Table;
-use super::super::types::{DataType, Value};
+use super::super::types::{DataType, Element, Value};
 
 type Result<T> = std::result::Result<T, Error>;
 
@@ -63,6 +63,13 @@ impl Typed {
                     // It depends on the session.
                     Err(_) => Expr::Cast(Box::new(Expr::Constant(value)), to),
                 }
+            }
+            // The literals in `ARRAY['a', 'b']::mood[]` are those of the enum.
+            (Expr::Call(function, elements), Some(DataType::Array(Element::Text)))
+                if function.name() == "array" && to.is_array() =>
+            {
+                let cast = |element| Ok(Self::new(element, Some(DataType::Text)).cast(to.element())?.expr);
+                Expr::Call(function, elements.into_iter().map(cast).collect::<Result<_>>()?)
             }
             (expr, None) => expr,
             (expr, Some(from)) if from.casts_to(to) => Expr::Cast(Box::new(expr), to),

@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+pub(in crate::sql) use super::super::functions::Volatility;
 use super::super::types::{DataType, Dialect};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -66,14 +67,6 @@ pub enum Declared {
 pub enum Language {
     Sql,
     PlPgSql,
-}
-
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Volatility {
-    #[default]
-    Volatile,
-    Stable,
-    Immutable,
 }
 
 impl Declared {

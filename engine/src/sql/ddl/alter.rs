@@ -205,7 +205,11 @@ impl Change<'_> {
         }
         for (at, text) in table.extras.generated.clone() {
             if table.columns[at].dropped {
-                table.columns[at].datatype = self.bind(|binder| binder.immutable(table, &text))?.0;
+                // An index of an earlier version need not be immutable, but one that is must stay so.
+                let was_immutable = self.bind(|binder| binder.is_immutable(&before, &text))?;
+                (table.columns[at].datatype, _) = self.bind(|binder| {
+                    if was_immutable { binder.immutable(table, &text) } else { binder.stored_value(table, &text) }
+                })?;
             }
         }
         table

@@ -81,9 +81,10 @@ impl Change<'_> {
     pub(super) fn generate(&self, table: &mut Table, definition: &ast::ColumnDef) -> Result<()> {
         let Some(expr) = &definition.generated else { return Ok(()) };
         let (position, text) = (column(table, &definition.name)?, self.qualify(table, expr)?.1);
+        self.bind(|binder| binder.immutable(table, &text))?;
         table.extras.generated.insert(position, text);
         for (_, text) in table.extras.generated.iter().filter(|(position, _)| !table.columns[**position].dropped) {
-            let (_, reads) = self.bind(|binder| binder.immutable(table, text))?;
+            let (_, reads) = self.bind(|binder| binder.stored_value(table, text))?;
             if table.columns[position].default.is_some()
                 || reads.iter().any(|read| table.extras.generated.contains_key(read))
             {

@@ -42,8 +42,8 @@ pub(super) static FUNCTIONS: &[Scalar] = functions! {
 
     "encode"(bytes: Bytes, format: Text) -> Text = encode(bytes, format)?;
     "decode"(text: Text, format: Text) -> Bytes = decode(text, format)?;
-    "convert_from"(bytes: Bytes, charset: Text) -> Text = convert_from(bytes, charset)?;
-    "convert_to"(text: Text, charset: Text) -> Bytes = convert_to(text, charset)?;
+    "convert_from"(bytes: Bytes, charset: Text) -> Text, stable = convert_from(bytes, charset)?;
+    "convert_to"(text: Text, charset: Text) -> Bytes, stable = convert_to(text, charset)?;
 
     "md5"(text: Text) -> Text = hex::encode(Md5::digest(text));
     "md5"(bytes: Bytes) -> Text = hex::encode(Md5::digest(bytes));

@@ -16,7 +16,8 @@ pub(super) static FUNCTIONS: &[Scalar] = &[
     Scalar::general("format", &[TEXT], Some(ANY), Output::Is(DataType::Text), |args| match args {
         [Value::Text(template), values @ ..] => format(template, values),
         _ => Ok(Value::Null),
-    }),
+    })
+    .stable(),
     Scalar::new("quote_ident", &[TEXT], DataType::Text, |args| match args {
         [Value::Text(name)] => Ok(quote::name(name).into()),
         _ => Err(mismatch("quote_ident", args)),

@@ -19,7 +19,7 @@ pub(super) static FUNCTIONS: &[Scalar] = &[
     Scalar::general("greatest", &[COMMON], Some(COMMON), Output::Common, |args| Ok(extreme(args, Ordering::Greater))),
     Scalar::general("least", &[COMMON], Some(COMMON), Output::Common, |args| Ok(extreme(args, Ordering::Less))),
     Scalar::general("typeof", &[Argument::Any], None, Output::Is(DataType::Text), type_name),
-    Scalar::general("pg_typeof", &[Argument::Any], None, Output::Is(DataType::Text), type_name),
+    Scalar::general("pg_typeof", &[Argument::Any], None, Output::Is(DataType::Text), type_name).stable(),
     Scalar::general("num_nulls", &[Argument::Any], Some(Argument::Any), Output::Is(DataType::Int4), |args| {
         Ok(Value::Integer(args.iter().filter(|value| matches!(value, Value::Null)).count() as i64))
     }),

@@ -30,6 +30,7 @@ mod system;
 mod table;
 mod text;
 mod time;
+mod volatility;
 pub mod window;
 
 use std::fmt;
@@ -51,6 +52,7 @@ pub use registry::{Registry, scalar};
 use table::functions;
 pub use text::MAX_TEXT;
 pub(in crate::sql) use text::check_length;
+pub(in crate::sql) use volatility::Volatility;
 
 /// The implementation of a function.
 pub type Call = fn(&[&Value]) -> Result<Value, Error>;
@@ -79,8 +81,7 @@ pub struct Scalar {
     result: Output,
     /// Whether the result is NULL if any argument is. The function is not called then.
     strict: bool,
-    /// Whether it matters how often the function is called.
-    has_effects: bool,
+    volatility: Volatility,
     code: Code,
 }
 
@@ -125,16 +126,29 @@ impl Scalar {
         result: Output,
         code: Code,
     ) -> Self {
-        Self { name, arguments, rest, result, strict: true, has_effects: false, code }
+        // What the code can reach tells the volatility of most functions. The others declare theirs.
+        let volatility = match code {
+            Code::Plain(_) | Code::Rows(_) => Volatility::Immutable,
+            Code::Catalog(_) | Code::Caller(_) => Volatility::Stable,
+            Code::Session(_) => Volatility::Volatile,
+        };
+        Self { name, arguments, rest, result, strict: true, volatility, code }
     }
 
-    const fn with_effects(mut self) -> Self {
-        self.has_effects = true;
-        self
+    const fn immutable(self) -> Self {
+        Self { volatility: Volatility::Immutable, ..self }
+    }
+
+    const fn stable(self) -> Self {
+        Self { volatility: Volatility::Stable, ..self }
+    }
+
+    const fn volatile(self) -> Self {
+        Self { volatility: Volatility::Volatile, ..self }
     }
 
     /// A function that is NULL if an argument is, and otherwise called with values of the declared types. The name
-    /// must be in lower case.
+    /// must be in lower case. The result may only depend on the arguments: plans and indexes keep it.
     pub const fn new(name: &'static str, arguments: &'static [Argument], result: DataType, call: Call) -> Self {
         Self::of(name, arguments, None, Output::Is(result), Code::Plain(call))
     }
@@ -156,7 +170,7 @@ impl Scalar {
         result: DataType,
         call: fn(&mut Claims, &[&Value]) -> Value,
     ) -> Self {
-        Self::of(name, arguments, None, Output::Is(result), Code::Session(call)).with_effects()
+        Self::of(name, arguments, None, Output::Is(result), Code::Session(call))
     }
 
     /// Calls the function with NULLs too.
@@ -199,8 +213,22 @@ impl Scalar {
         }
     }
 
+    /// The type of the result, for arguments of these types.
+    pub(in crate::sql) fn result_for(&self, types: &[Option<DataType>]) -> Result<DataType, Error> {
+        Ok(match self.result {
+            Output::Is(datatype) => datatype,
+            Output::Common => self.common(types)?,
+            Output::Array => self.common(types)?.array().ok_or_else(|| Error::unsupported("an array of arrays"))?,
+            Output::First => types.first().copied().flatten().unwrap_or(DataType::Text),
+        })
+    }
+
     pub(in crate::sql) fn is_strict(&self) -> bool {
         self.strict
+    }
+
+    pub(in crate::sql) fn volatility(&self) -> Volatility {
+        self.volatility
     }
 
     fn call(&self, listing: Option<&Listing>, args: &[&Value]) -> Result<Value, Error> {
@@ -265,12 +293,7 @@ impl Scalar {
             Some(Argument::Array) => common.array().unwrap_or(common),
             _ => given.unwrap_or(DataType::Text),
         });
-        let result = match self.result {
-            Output::Is(datatype) => datatype,
-            Output::Common => common,
-            Output::Array => common.array().ok_or_else(|| Error::unsupported("an array of arrays"))?,
-            Output::First => types.first().copied().flatten().unwrap_or(DataType::Text),
-        };
+        let result = self.result_for(types)?;
         let function =
             if self.name == "coalesce" || self.name == "ifnull" { Function::Coalesce } else { Function::Scalar(self) };
         Ok(Resolved { function, arguments: arguments.collect(), result })
@@ -336,16 +359,17 @@ impl Function {
         matches!(self, Self::Scalar(Scalar { code: Code::Catalog(_), .. }))
     }
 
-    /// Whether the result depends on nothing but the arguments.
-    pub(in crate::sql) fn is_plain(&self) -> bool {
-        matches!(self, Self::Routine(called) if called.is_immutable())
-            || matches!(self, Self::Coalesce | Self::Scalar(Scalar { code: Code::Plain(_), .. }))
+    pub(in crate::sql) fn volatility(&self) -> Volatility {
+        match self {
+            Self::Coalesce | Self::Window(_) => Volatility::Immutable,
+            Self::Scalar(scalar) | Self::Catalog(scalar, _) => scalar.volatility,
+            Self::Routine(called) => called.routine.attributes.volatility,
+        }
     }
 
     /// Whether it matters how often the function is called.
     pub(in crate::sql) fn has_effects(&self) -> bool {
-        matches!(self, Self::Scalar(Scalar { has_effects: true, .. }))
-            || matches!(self, Self::Routine(called) if called.is_volatile())
+        self.volatility() == Volatility::Volatile
     }
 
     /// Whether a statement that calls the function may have to run again, for locks or for values of a sequence.

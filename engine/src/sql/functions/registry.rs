@@ -35,6 +35,7 @@ static BUILT_IN: &[&[Scalar]] = &[
 /// A program may have added functions with these signatures before they were built in. Its own ones then count.
 static REPLACEABLE: &[&[Scalar]] = &[
     decimal::FUNCTIONS,
+    time::OVERLAPS,
     time::FUNCTIONS,
     regexp::FUNCTIONS,
     bytes::FUNCTIONS,

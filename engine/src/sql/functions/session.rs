@@ -8,24 +8,24 @@ use super::super::types::{Interval, Value};
 use super::{Caller, Scalar, functions};
 
 pub(super) static FUNCTIONS: &[Scalar] = functions! {
-    "random"[caller]() -> Float, with_effects = (caller.inputs()?.random() >> 75) as f64 / (1_u64 << 53) as f64;
-    "gen_random_uuid"[caller]() -> Uuid, with_effects = uuid(caller)?;
-    "uuid_generate_v4"[caller]() -> Uuid, with_effects = uuid(caller)?;
+    "random"[caller]() -> Float, volatile = (caller.inputs()?.random() >> 75) as f64 / (1_u64 << 53) as f64;
+    "gen_random_uuid"[caller]() -> Uuid, volatile = uuid(caller)?;
+    "uuid_generate_v4"[caller]() -> Uuid, volatile = uuid(caller)?;
     "statement_timestamp"[caller]() -> TimestampTz = caller.inputs()?.statement_time()?;
     // The time does not advance while a statement runs.
-    "clock_timestamp"[caller]() -> TimestampTz = caller.inputs()?.statement_time()?;
-    "nextval"[caller](name: Text) -> Integer, with_effects = caller.inputs()?.next_value(to_change(name, caller)?)?;
-    "setval"[caller](name: Text, last: Integer) -> Integer, with_effects =
+    "clock_timestamp"[caller]() -> TimestampTz, volatile = caller.inputs()?.statement_time()?;
+    "nextval"[caller](name: Text) -> Integer, volatile = caller.inputs()?.next_value(to_change(name, caller)?)?;
+    "setval"[caller](name: Text, last: Integer) -> Integer, volatile =
         caller.inputs()?.set_value(to_set(name, caller)?, Position { last, is_used: true })?;
-    "setval"[caller](name: Text, last: Integer, is_used: Boolean) -> Integer, with_effects =
+    "setval"[caller](name: Text, last: Integer, is_used: Boolean) -> Integer, volatile =
         caller.inputs()?.set_value(to_set(name, caller)?, Position { last, is_used })?;
-    "currval"[caller](name: Text) -> Integer, with_effects =
+    "currval"[caller](name: Text) -> Integer, volatile =
         caller.inputs()?.current_value(Some(&caller.catalog()?.sequence(name)?))?;
-    "lastval"[caller]() -> Integer, with_effects = caller.inputs()?.current_value(None)?;
+    "lastval"[caller]() -> Integer, volatile = caller.inputs()?.current_value(None)?;
     "pg_get_serial_sequence"[caller](table: Text, column: Text) -> Text = caller.catalog()?.sequence_of(table, column)?;
     "current_setting"[caller](name: Text) -> Text = setting(caller, name, false)?;
     "current_setting"[caller](name: Text, is_optional: Boolean) -> Text = setting(caller, name, is_optional)?;
-    "set_config"[caller](name: Text, value: Text, local: Boolean) -> Text, with_effects =
+    "set_config"[caller](name: Text, value: Text, local: Boolean) -> Text, volatile =
         set(caller, name, value, local)?;
     "current_schema"[caller]() -> Text = caller.catalog()?.schemas()?.into_iter().next();
     "current_schemas"[caller](with_implicit: Boolean) -> Texts = {
@@ -36,7 +36,8 @@ pub(super) static FUNCTIONS: &[Scalar] = functions! {
     "current_role"[caller]() -> Text = caller.catalog()?.user()?.name;
     "session_user"[caller]() -> Text = caller.catalog()?.session_user()?.name;
     // The binder calls the rest. A name with a space cannot be that of a program's function.
-    "in local time"[caller](value: Common) -> Common = value.shown_in(caller.zone()?);
+    // The value stays the same. Whatever reads its text is stable.
+    "in local time"[caller](value: Common) -> Common, immutable = value.shown_in(caller.zone()?);
     "with digits"(value: Common, precision: Integer, scale: Integer) -> Common =
         value.fit((precision as u16, scale as i16))?;
     "padded"(text: Text, length: Integer) -> Text = super::check_length(length as usize)

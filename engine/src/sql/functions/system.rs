@@ -12,18 +12,18 @@ const ANY: Argument = Argument::Any;
 
 pub(super) static FUNCTIONS: &[Scalar] = &[
     // All schemas that can have these are in the search path.
-    Scalar::new("pg_collation_is_visible", &[INTEGER], DataType::Boolean, yes),
-    Scalar::new("pg_conversion_is_visible", &[INTEGER], DataType::Boolean, yes),
-    Scalar::new("pg_opclass_is_visible", &[INTEGER], DataType::Boolean, yes),
-    Scalar::new("pg_operator_is_visible", &[INTEGER], DataType::Boolean, yes),
-    Scalar::new("pg_opfamily_is_visible", &[INTEGER], DataType::Boolean, yes),
-    Scalar::new("pg_statistics_obj_is_visible", &[INTEGER], DataType::Boolean, yes),
-    Scalar::new("pg_ts_config_is_visible", &[INTEGER], DataType::Boolean, yes),
-    Scalar::new("pg_ts_dict_is_visible", &[INTEGER], DataType::Boolean, yes),
-    Scalar::new("pg_ts_parser_is_visible", &[INTEGER], DataType::Boolean, yes),
-    Scalar::new("pg_ts_template_is_visible", &[INTEGER], DataType::Boolean, yes),
-    Scalar::new("pg_relation_is_publishable", &[ANY], DataType::Boolean, yes),
-    Scalar::new("pg_encoding_to_char", &[INTEGER], DataType::Text, |_| Ok("UTF8".into())),
+    Scalar::new("pg_collation_is_visible", &[INTEGER], DataType::Boolean, yes).stable(),
+    Scalar::new("pg_conversion_is_visible", &[INTEGER], DataType::Boolean, yes).stable(),
+    Scalar::new("pg_opclass_is_visible", &[INTEGER], DataType::Boolean, yes).stable(),
+    Scalar::new("pg_operator_is_visible", &[INTEGER], DataType::Boolean, yes).stable(),
+    Scalar::new("pg_opfamily_is_visible", &[INTEGER], DataType::Boolean, yes).stable(),
+    Scalar::new("pg_statistics_obj_is_visible", &[INTEGER], DataType::Boolean, yes).stable(),
+    Scalar::new("pg_ts_config_is_visible", &[INTEGER], DataType::Boolean, yes).stable(),
+    Scalar::new("pg_ts_dict_is_visible", &[INTEGER], DataType::Boolean, yes).stable(),
+    Scalar::new("pg_ts_parser_is_visible", &[INTEGER], DataType::Boolean, yes).stable(),
+    Scalar::new("pg_ts_template_is_visible", &[INTEGER], DataType::Boolean, yes).stable(),
+    Scalar::new("pg_relation_is_publishable", &[ANY], DataType::Boolean, yes).stable(),
+    Scalar::new("pg_encoding_to_char", &[INTEGER], DataType::Text, |_| Ok("UTF8".into())).stable(),
     Scalar::new("pg_char_to_encoding", &[TEXT], DataType::Int4, |args| {
         Ok(if matches!(args, [Value::Text(name)] if name.replace('-', "").eq_ignore_ascii_case("utf8")) {
             6
@@ -31,27 +31,28 @@ pub(super) static FUNCTIONS: &[Scalar] = &[
             -1
         }
         .into())
-    }),
-    Scalar::new("getdatabaseencoding", &[], DataType::Text, |_| Ok("UTF8".into())),
+    })
+    .stable(),
+    Scalar::new("getdatabaseencoding", &[], DataType::Text, |_| Ok("UTF8".into())).stable(),
     // Features that Orrery lacks, and sizes, which it does not count.
-    Scalar::new("shobj_description", &[INTEGER, TEXT], DataType::Text, none),
-    Scalar::new("pg_database_size", &[ANY], DataType::Integer, none),
-    Scalar::new("pg_indexes_size", &[ANY], DataType::Integer, none),
-    Scalar::new("pg_relation_size", &[ANY], DataType::Integer, none),
-    Scalar::new("pg_table_size", &[ANY], DataType::Integer, none),
-    Scalar::new("pg_tablespace_size", &[ANY], DataType::Integer, none),
-    Scalar::new("pg_total_relation_size", &[ANY], DataType::Integer, none),
+    Scalar::new("shobj_description", &[INTEGER, TEXT], DataType::Text, none).stable(),
+    Scalar::new("pg_database_size", &[ANY], DataType::Integer, none).stable(),
+    Scalar::new("pg_indexes_size", &[ANY], DataType::Integer, none).stable(),
+    Scalar::new("pg_relation_size", &[ANY], DataType::Integer, none).stable(),
+    Scalar::new("pg_table_size", &[ANY], DataType::Integer, none).stable(),
+    Scalar::new("pg_tablespace_size", &[ANY], DataType::Integer, none).stable(),
+    Scalar::new("pg_total_relation_size", &[ANY], DataType::Integer, none).stable(),
     Scalar::new("pg_size_pretty", &[Argument::FLOAT], DataType::Text, size),
-    Scalar::new("pg_get_function_sqlbody", &[INTEGER], DataType::Text, none),
-    Scalar::new("pg_get_partition_constraintdef", &[INTEGER], DataType::Text, none),
-    Scalar::new("pg_get_partkeydef", &[INTEGER], DataType::Text, none),
-    Scalar::new("pg_get_ruledef", &[INTEGER, BOOLEAN], DataType::Text, none),
-    Scalar::new("pg_get_statisticsobjdef_columns", &[INTEGER], DataType::Text, none),
-    Scalar::new("pg_partition_ancestors", &[ANY], DataType::Integer, none),
-    Scalar::new("pg_tablespace_location", &[INTEGER], DataType::Text, |_| Ok("".into())),
-    Scalar::new("pg_is_in_recovery", &[], DataType::Boolean, |_| Ok(false.into())),
-    Scalar::new("current_database", &[], DataType::Text, |_| Ok("orrery".into())),
-    Scalar::new("current_catalog", &[], DataType::Text, |_| Ok("orrery".into())),
+    Scalar::new("pg_get_function_sqlbody", &[INTEGER], DataType::Text, none).stable(),
+    Scalar::new("pg_get_partition_constraintdef", &[INTEGER], DataType::Text, none).stable(),
+    Scalar::new("pg_get_partkeydef", &[INTEGER], DataType::Text, none).stable(),
+    Scalar::new("pg_get_ruledef", &[INTEGER, BOOLEAN], DataType::Text, none).stable(),
+    Scalar::new("pg_get_statisticsobjdef_columns", &[INTEGER], DataType::Text, none).stable(),
+    Scalar::new("pg_partition_ancestors", &[ANY], DataType::Integer, none).stable(),
+    Scalar::new("pg_tablespace_location", &[INTEGER], DataType::Text, |_| Ok("".into())).stable(),
+    Scalar::new("pg_is_in_recovery", &[], DataType::Boolean, |_| Ok(false.into())).stable(),
+    Scalar::new("current_database", &[], DataType::Text, |_| Ok("orrery".into())).stable(),
+    Scalar::new("current_catalog", &[], DataType::Text, |_| Ok("orrery".into())).stable(),
     // `&`, `|` and `#`.
     Scalar::new("int8and", &[INTEGER, INTEGER], DataType::Integer, |args| bits(args, |a, b| a & b)),
     Scalar::new("int8or", &[INTEGER, INTEGER], DataType::Integer, |args| bits(args, |a, b| a | b)),
@@ -59,7 +60,8 @@ pub(super) static FUNCTIONS: &[Scalar] = &[
     // Drivers look for the number of the version behind "PostgreSQL".
     Scalar::general("version", &[], None, Output::Is(DataType::Text), |_| {
         Ok(format!("PostgreSQL {}", super::super::VERSION).into())
-    }),
+    })
+    .stable(),
 ];
 
 #[expect(clippy::unnecessary_wraps, reason = "as all functions")]

@@ -2,7 +2,7 @@
 //!
 //! An expression of constants becomes its value. If its evaluation fails, it stays, and fails only if some row
 //! evaluates it. Conditions lose neutral parts (`x AND TRUE`, `x OR FALSE`), and equalities of one column joined by OR
-//! become an IN.
+//! become an IN. A plan serves all sessions, so the evaluation has none, and a stable function that needs one stays too.
 //!
 //! Most operators and functions are strict: NULL if any operand is. With a literal NULL as an operand they fold to
 //! NULL, and their other operands are never evaluated. So `NULL > a / b` does not fail where b is 0, as in PostgreSQL.
@@ -42,7 +42,7 @@ fn value(expr: &Expr) -> Option<Value> {
     if matches!(expr, Expr::Constant(_) | Expr::Parameter(_) | Expr::Column(_) | Expr::Outer { .. }) {
         return None;
     }
-    let mut constant = true;
+    let mut constant = !matches!(expr, Expr::Call(function, _) if function.has_effects());
     expr.for_each_operand(&mut |operand| constant &= matches!(operand, Expr::Constant(_)));
     if !constant {
         return None;

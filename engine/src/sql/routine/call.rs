@@ -71,10 +71,6 @@ impl Called {
         self.routine.attributes.volatility == Volatility::Volatile
     }
 
-    pub(in crate::sql) fn is_immutable(&self) -> bool {
-        self.routine.attributes.volatility == Volatility::Immutable
-    }
-
     /// The columns of its result, if they have names.
     pub(in crate::sql) fn columns(&self) -> Option<Arc<Shape>> {
         let returns = self.returns.as_ref()?;

@@ -57,7 +57,8 @@ impl Native {
             oid: self.oid, proname: self.name,
             pronamespace: if self.scalar.is_none_or(Scalar::is_built_in) { PG_CATALOG } else { PUBLIC },
             proowner: OWNER, prolang: INTERNAL.0, procost: 1.0, prokind: self.scalar.map_or("a", |_| "f"),
-            proisstrict: self.scalar.is_some_and(Scalar::is_strict), provolatile: "i", proparallel: "s",
+            proisstrict: self.scalar.is_some_and(Scalar::is_strict), proparallel: "s",
+            provolatile: self.scalar.map_or(Volatility::Immutable, Scalar::volatility).letter(),
             pronargs: self.arguments.len() as i64, prorettype: self.result,
             proargtypes: vector(self.arguments.into_iter()), prosrc: self.name,
         }
@@ -93,11 +94,11 @@ fn mode(parameter: &Parameter) -> (&'static str, &'static str) {
     }
 }
 
-fn volatility(routine: &Routine) -> (&'static str, &'static str) {
+fn volatility(routine: &Routine) -> &'static str {
     match routine.attributes.volatility {
-        Volatility::Volatile => ("v", ""),
-        Volatility::Stable => ("s", " STABLE"),
-        Volatility::Immutable => ("i", " IMMUTABLE"),
+        Volatility::Volatile => "",
+        Volatility::Stable => " STABLE",
+        Volatility::Immutable => " IMMUTABLE",
     }
 }
 
@@ -127,7 +128,7 @@ fn row(listing: &Listing, item: &Item, routine: &Routine) -> Known {
         prolang: language(routine).0, procost: 100.0, prorows: if routine.returns_set { 1000.0 } else { 0.0 },
         provariadic: variadic.and_then(|each| types::find(listing, of(&each.datatype))).map_or(0, |of| of.element),
         prokind: if routine.returns.is_some() { "f" } else { "p" }, prosecdef: attributes.is_security_definer,
-        proisstrict: attributes.is_strict, proretset: routine.returns_set, provolatile: volatility(routine).0,
+        proisstrict: attributes.is_strict, proretset: routine.returns_set, provolatile: attributes.volatility.letter(),
         proparallel: "u", pronargs: routine.signature().count() as i64, pronargdefaults: defaults.len() as i64,
         prorettype: routine.returns.as_ref().map_or(of_procedure, of), proargtypes: vector(routine.signature().map(of)),
         proallargtypes: has_modes.then(|| array(all().map(|each| of(&each.datatype)))),
@@ -185,7 +186,7 @@ pub(super) fn definition(reader: Reader<'_>, oid: i64) -> Result<Option<String>>
     lines.extend(result(&reader, oid).map(|result| format!(" RETURNS {result}")));
     lines.push(format!(" LANGUAGE {}", language(routine).1));
     let definer = when(attributes.is_security_definer, " SECURITY DEFINER");
-    lines.push([volatility(routine).1, when(attributes.is_strict, " STRICT"), definer].concat());
+    lines.push([volatility(routine), when(attributes.is_strict, " STRICT"), definer].concat());
     for (name, value) in &attributes.settings {
         let schemas = value.split(',').map(|schema| quote::text(&super::name_parts(schema).1));
         let value = if name == "search_path" { with_commas(schemas) } else { quote::text(value) };

@@ -62,10 +62,10 @@ pub(super) static FUNCTIONS: &[Scalar] = functions! {
     "generate_series" Rows (from: Numeric, to: Numeric, step: Numeric) -> Numeric =
         numbers(from.clone(), to.clone(), step.clone())?;
 
-    "to_char"(x: Numeric, template: Text) -> Text = to_char::of_numeric(x, template)?;
-    "to_char"(n: Integer, template: Text) -> Text = to_char::of_numeric(&n.into(), template)?;
-    "to_char"(x: Float, template: Text) -> Text = to_char::of_float(x, template)?;
-    "to_number"(text: Text, template: Text) -> Numeric = to_number::read(text, template)?;
+    "to_char"(x: Numeric, template: Text) -> Text, stable = to_char::of_numeric(x, template)?;
+    "to_char"(n: Integer, template: Text) -> Text, stable = to_char::of_numeric(&n.into(), template)?;
+    "to_char"(x: Float, template: Text) -> Text, stable = to_char::of_float(x, template)?;
+    "to_number"(text: Text, template: Text) -> Numeric, stable = to_number::read(text, template)?;
 };
 
 fn require(holds: bool, rule: &str) -> Result<(), Error> {

@@ -9,8 +9,8 @@ use crate::sql::error::{Error, SqlState};
 use crate::sql::functions::{Scalar, check_length, functions};
 
 pub static FUNCTIONS: &[Scalar] = functions! {
-    "unaccent"(text: Text) -> Text = unaccent("unaccent", text)?;
-    "unaccent"(dictionary: Text, text: Text) -> Text = unaccent(dictionary, text)?;
+    "unaccent"(text: Text) -> Text, stable = unaccent("unaccent", text)?;
+    "unaccent"(dictionary: Text, text: Text) -> Text, stable = unaccent(dictionary, text)?;
 };
 
 /// Characters for which the canonical decomposition does not do, and their replacements.

@@ -13,8 +13,8 @@ const GREGORIAN_MICROS: i128 = 13_165_977_600_000_000;
 const MULTICAST: u64 = 1 << 40;
 
 pub static FUNCTIONS: &[Scalar] = functions! {
-    "uuid_generate_v1"[caller]() -> Uuid, with_effects = from_time(caller)?;
-    "uuid_generate_v1mc"[caller]() -> Uuid, with_effects = from_time(caller)?;
+    "uuid_generate_v1"[caller]() -> Uuid, volatile = from_time(caller)?;
+    "uuid_generate_v1mc"[caller]() -> Uuid, volatile = from_time(caller)?;
     "uuid_generate_v3"(space: Uuid, name: Text) -> Uuid = uuid(3, &Md5::digest([&space, name.as_bytes()].concat()));
     "uuid_generate_v5"(space: Uuid, name: Text) -> Uuid = uuid(5, &Sha1::digest([&space, name.as_bytes()].concat()));
     "uuid_nil"() -> Uuid = Value::Uuid([0; 16]);

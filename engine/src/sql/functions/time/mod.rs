@@ -10,8 +10,9 @@ mod make;
 mod template;
 mod to_char;
 
-use super::{Scalar, functions};
+use super::{Argument, Output, Scalar, functions, mismatch};
 use crate::sql::error::{Error, SqlState};
+use crate::sql::types::DataType;
 use crate::sql::types::special::TimeTz;
 use crate::sql::types::time::{Timestamp, TimestampTz, Zone};
 use arithmetic::{add, add_days, add_in, add_to_time, age, bin, difference, duration, overlaps, scale, series};
@@ -21,6 +22,31 @@ type Result<T> = std::result::Result<T, Error>;
 fn invalid(message: impl Into<String>) -> Error {
     Error::new(SqlState::INVALID_PARAMETER_VALUE, message)
 }
+
+/// The signatures of OVERLAPS that need no time zone, and so are immutable.
+pub(super) static OVERLAPS: &[Scalar] = {
+    const INSTANT: Argument = Argument::Is(DataType::TimestampTz);
+    const LOCAL: Argument = Argument::Is(DataType::Timestamp);
+    const TIME: Argument = Argument::Is(DataType::Time);
+    const LENGTH: Argument = Argument::Is(DataType::Interval);
+    const fn of(bounds: &'static [Argument]) -> Scalar {
+        Scalar::general("overlaps", bounds, None, Output::Is(DataType::Boolean), |args| match *args {
+            [a, a_end, b, b_end] => Ok(overlaps([a, a_end, b, b_end], &Zone::default())?.into()),
+            _ => Err(mismatch("overlaps", args)),
+        })
+    }
+    &[
+        of(&[INSTANT; 4]),
+        of(&[LOCAL; 4]),
+        of(&[LOCAL, LENGTH, LOCAL, LENGTH]),
+        of(&[LOCAL, LENGTH, LOCAL, LOCAL]),
+        of(&[LOCAL, LOCAL, LOCAL, LENGTH]),
+        of(&[TIME; 4]),
+        of(&[TIME, LENGTH, TIME, LENGTH]),
+        of(&[TIME, LENGTH, TIME, TIME]),
+        of(&[TIME, TIME, TIME, LENGTH]),
+    ]
+};
 
 pub(super) static FUNCTIONS: &[Scalar] = functions! {
     "+"(a: Interval, b: Interval) -> Interval = a.plus(b)?;
@@ -104,7 +130,7 @@ pub(super) static FUNCTIONS: &[Scalar] = functions! {
     "timezone"(offset: Interval, at: Timestamp) -> TimestampTz = at.in_zone(&make::zone(offset)?)?;
     "overlaps"[caller](a: Any, a_end: Any, b: Any, b_end: Any) -> Boolean, with_nulls =
         overlaps([a, a_end, b, b_end], caller.zone()?)?;
-    "generate_series" Rows [caller](start: TimestampTz, stop: TimestampTz, step: Interval) -> TimestampTz =
+    "generate_series" Rows [caller](start: TimestampTz, stop: TimestampTz, step: Interval) -> TimestampTz, stable =
         series(start.micros, stop.micros, step, caller.zone()?.clone())?.map(|at| Ok(TimestampTz::finite(at)?.into()));
     "generate_series" Rows (start: Timestamp, stop: Timestamp, step: Interval) -> Timestamp =
         series(start.0, stop.0, step, Zone::default())?.map(|at| Ok(Timestamp::finite(at)?.into()));
@@ -116,16 +142,16 @@ pub(super) static FUNCTIONS: &[Scalar] = functions! {
     "make_timestamptz"[caller](y: Integer, mon: Integer, d: Integer, h: Integer, min: Integer, s: Float)
         -> TimestampTz = make::timestamp([y, mon, d, h, min], s)?.in_zone(caller.zone()?)?;
     "make_timestamptz"(y: Integer, mon: Integer, d: Integer, h: Integer, min: Integer, s: Float, zone: Text)
-        -> TimestampTz = make::timestamp([y, mon, d, h, min], s)?.in_zone(&Zone::parse_suffix(zone)?)?;
+        -> TimestampTz, stable = make::timestamp([y, mon, d, h, min], s)?.in_zone(&Zone::parse_suffix(zone)?)?;
     "make_interval"(y: Integer, mon: Integer, w: Integer, d: Integer, h: Integer, min: Integer, s: Float) -> Interval =
         make::interval([y, mon, w, d, h, min], s)?;
     "to_timestamp"(seconds: Float) -> TimestampTz = make::from_unix_seconds(seconds)?;
 
     "to_char"[caller](at: TimestampTz, template: Text) -> Text =
         to_char::instant(at.micros, caller.zone()?, template)?;
-    "to_char"(at: Timestamp, template: Text) -> Text = to_char::instant(at.0, &Zone::fixed(0), template)?;
-    "to_char"(interval: Interval, template: Text) -> Text = to_char::interval(interval, template)?;
-    "to_date"(text: Text, template: Text) -> Date = from_char::read(text, template)?.0.date();
+    "to_char"(at: Timestamp, template: Text) -> Text, stable = to_char::instant(at.0, &Zone::fixed(0), template)?;
+    "to_char"(interval: Interval, template: Text) -> Text, stable = to_char::interval(interval, template)?;
+    "to_date"(text: Text, template: Text) -> Date, stable = from_char::read(text, template)?.0.date();
     "to_timestamp"[caller](text: Text, template: Text) -> TimestampTz = match from_char::read(text, template)? {
         (local, Some(zone)) => local.in_zone(&zone)?,
         (local, None) => local.in_zone(caller.zone()?)?,
