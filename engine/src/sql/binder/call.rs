@@ -12,7 +12,7 @@ use super::aggregate::is_aggregate;
 use super::cast::shown;
 use super::expression::Scoped;
 use super::routine::named;
-use super::{Binder, Result, Typed};
+use super::{Binder, Modifiers, Result, Typed};
 
 /// The functions of integers whose result is as wide as their arguments.
 const OF_ANY_WIDTH: [&str; 9] = ["abs", "gcd", "generate_series", "int8and", "int8or", "int8xor", "lcm", "mod", "~"];
@@ -178,6 +178,8 @@ impl Binder<'_> {
             // Numbers of different types compare without a cast, so nullif returns its first argument with its own type.
             return Ok(Typed::new(Expr::Call(function, args.into_iter().map(|arg| arg.expr).collect()), types[0]));
         }
+        let chooses_one = matches!(name, "coalesce" | "greatest" | "least");
+        let modifiers = Modifiers::common(args.iter().map(|arg| &arg.modifiers).filter(|_| chooses_one));
         let has_literal = args.iter().any(|arg| arg.adapts);
         // coalesce and nullif of nothing but NULLs return an untyped NULL.
         let is_null = function == Function::Coalesce && args.iter().all(|arg| arg.datatype.is_none())
@@ -210,7 +212,7 @@ impl Binder<'_> {
         };
         // REAL has values of its own, so a column of that type keeps it in each dialect.
         let result = if self.is_postgres() { result } else { result.widest() };
-        Ok(Typed::new(Expr::Call(function, args), (!is_null).then_some(result)))
+        Ok(Typed { modifiers, ..Typed::new(Expr::Call(function, args), (!is_null).then_some(result)) })
     }
 
     fn resolve(&self, name: &str, types: &[Option<DataType>]) -> std::result::Result<Resolved, Error> {

@@ -9,7 +9,7 @@ use super::super::schema::{Column, Table};
 use super::super::types::{DataType, Value};
 use super::call::built_in;
 use super::expression::Scoped;
-use super::{Binder, Check, MAX_DEPTH, Result, Typed};
+use super::{Binder, Check, MAX_DEPTH, Modifiers, Result, Typed};
 
 fn integer(n: impl Into<i64>) -> Typed {
     Typed::constant(Value::Integer(n.into()))
@@ -94,6 +94,15 @@ impl Binder<'_> {
     #[inline(never)]
     fn cast(&self, written: &ast::Expr, typed: Typed, to: &TypeName) -> Result<Typed> {
         let to = self.column_of(to)?;
+        let modifiers = Modifiers::of_column(&to);
+        // A value of the domain is not checked again. It may be the NULL of an outer join.
+        if to.details.domain.is_some() && typed.modifiers == modifiers {
+            return Ok(typed);
+        }
+        Ok(Typed { modifiers, ..self.convert(written, typed, to)? })
+    }
+
+    fn convert(&self, written: &ast::Expr, typed: Typed, to: Column) -> Result<Typed> {
         let mut typed = self.before_cast(written, typed, to.datatype)?.cast(to.datatype)?;
         if let Some((precision, scale)) = to.details.digits {
             typed = built_in("with digits", [typed, integer(precision), integer(scale)])?;

@@ -12,7 +12,7 @@ use super::super::types::Column;
 use super::from::{From, target};
 use super::query::check_width;
 use super::scope::{Named, Scope};
-use super::typed::{Typed, assign};
+use super::typed::assign;
 use super::{Binder, Context, Result, nearest};
 
 /// The table that a statement writes, with its CHECK constraints.
@@ -179,7 +179,7 @@ impl Binder<'_> {
                 fits(query.columns.len())?;
                 let mut exprs = defaults;
                 for (index, (&position, from)) in positions.iter().zip(&query.columns).enumerate() {
-                    let value = Typed { expr: Expr::Column(index), datatype: from.datatype, adapts: from.adapts };
+                    let value = from.typed(Expr::Column(index));
                     check_generated(&table, position, insert.overrides)?;
                     exprs[position] = assign(value, &table, position)?;
                 }

@@ -9,7 +9,7 @@ use super::aggregate::Aggregates;
 use super::call::built_in;
 use super::scope::{Scope, resolve_outer, table_columns, undefined};
 use super::typed::{adapt, adapt_all, common_type, comparable, no_operator};
-use super::{Binder, Context, Outer, Result, Typed, operator};
+use super::{Binder, Context, Modifiers, Outer, Result, Typed, operator};
 
 /// Binds expressions in one clause of a query: what they can name, and what they may contain.
 #[derive(Clone, Copy)]
@@ -84,7 +84,7 @@ impl Scoped<'_, '_> {
             let message = format!("there is no parameter ${number}: {count} values were given");
             Error::new(SqlState::UNDEFINED_PARAMETER, message)
         })?;
-        Ok(Typed { expr: Expr::Parameter(number - 1), datatype, adapts: datatype == Some(DataType::Text) })
+        Ok(Typed { adapts: datatype == Some(DataType::Text), ..Typed::new(Expr::Parameter(number - 1), datatype) })
     }
 
     #[inline(never)]
@@ -163,9 +163,8 @@ impl Scoped<'_, '_> {
         let [column] = &query.columns[..] else {
             return Err(columns_of_subquery(query.columns.len()).into());
         };
-        let datatype = column.datatype;
         let subquery = Subquery::new(SubqueryKind::Scalar, query.node);
-        Ok(Typed::new(Expr::Subquery(Box::new(subquery)), datatype))
+        Ok(Typed { adapts: false, ..column.typed(Expr::Subquery(Box::new(subquery))) })
     }
 
     #[inline(never)]
@@ -185,7 +184,7 @@ impl Scoped<'_, '_> {
         let (mut operands, mut columns) = (Vec::with_capacity(row.len()), Vec::with_capacity(row.len()));
         for (position, (expr, column)) in row.iter().zip(&query.columns).enumerate() {
             let here = |error: Error| error.at(expr.position());
-            let column = Typed { expr: Expr::Column(position), datatype: column.datatype, adapts: column.adapts };
+            let column = column.typed(Expr::Column(position));
             let (operand, column) = adapt(self.bind(expr)?, column).map_err(here)?;
             comparable(Binary::Equal, &operand, &column).map_err(here)?;
             operands.push(operand.expr);
@@ -209,7 +208,7 @@ impl Scoped<'_, '_> {
         if !matches!(op, Equal | NotEqual | Less | LessOrEqual | Greater | GreaterOrEqual) {
             return Err(Error::unsupported(format!("{} ANY or ALL", symbol(op))).into());
         }
-        let column = Typed { expr: Expr::Column(0), datatype: column.datatype, adapts: column.adapts };
+        let column = column.typed(Expr::Column(0));
         let (operand, column) = adapt(operand, column).map_err(here)?;
         comparable(op, &operand, &column).map_err(here)?;
         // The operand's column was cast, so the subquery must compute the cast.
@@ -299,10 +298,12 @@ impl Scoped<'_, '_> {
         let has_otherwise = otherwise.is_some();
         results.extend(otherwise.map(|otherwise| self.bind(otherwise)).transpose()?);
         let datatype = common_type("CASE", results.iter())?;
+        // Without ELSE, one result is a plain NULL.
+        let modifiers = Modifiers::common(results.iter().map(|result| &result.modifiers).filter(|_| has_otherwise));
         let mut results = cast_all(results, datatype)?;
         let otherwise = if has_otherwise { results.pop().map(Box::new) } else { None };
         let branches = conditions.into_iter().zip(results).collect();
-        Ok(Typed::new(Expr::Case { operand, branches, otherwise }, datatype))
+        Ok(Typed { modifiers, ..Typed::new(Expr::Case { operand, branches, otherwise }, datatype) })
     }
 }
 

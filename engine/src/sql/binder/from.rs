@@ -10,7 +10,7 @@ use super::super::schema::Table;
 use super::super::types::DataType;
 use super::scope::{Named, Scope};
 use super::typed::{Typed, adapt, comparable};
-use super::{Binder, Commons, Context, MAX_VIEWS, Outer, Output, Query, Result};
+use super::{Binder, Commons, Context, MAX_VIEWS, Modifiers, Outer, Output, Query, Result};
 
 /// A plan with the names of its columns.
 pub(super) struct From {
@@ -110,6 +110,7 @@ impl Binder<'_> {
                 name: name.to_string(),
                 datatype: Some(if self.is_postgres() { datatype } else { datatype.widest() }),
                 adapts: false,
+                modifiers: Modifiers::default(),
             };
             let columns: Vec<Output> = table.shape().map(output).collect();
             let node = Node::Rows { rows: Arc::new(rows), width: columns.len() + 1 };
@@ -259,6 +260,7 @@ fn merge(
     let mut exprs: Vec<Expr> = Vec::new();
     for (name, (a, b)) in names.iter().zip(pairs) {
         let datatype = super::typed::common_type("USING", [&a, &b].into_iter())?;
+        let modifiers = Modifiers::common([&a.modifiers, &b.modifiers]);
         // The merged column must not be NULL for a row that only one side has: a RIGHT JOIN takes the right column,
         // and a FULL JOIN takes the first that is not NULL.
         let chosen = match kind {
@@ -279,7 +281,15 @@ fn merge(
             width + exprs.len() - 1
         };
         let (table, merged, adapts) = (String::new(), false, false);
-        columns.push(Named { table, name: name.clone(), datatype: chosen.datatype, adapts, position, merged });
+        columns.push(Named {
+            table,
+            name: name.clone(),
+            datatype: chosen.datatype,
+            adapts,
+            modifiers,
+            position,
+            merged,
+        });
     }
     if !exprs.is_empty() {
         let input = Box::new(std::mem::replace(node, Node::Nothing { width: 0 }));
@@ -365,7 +375,9 @@ fn state_of(sequence: &str) -> Result<Query> {
     ];
     let (columns, row): (Vec<_>, _) = all
         .into_iter()
-        .map(|(name, Typed { expr, datatype, adapts })| (Output { name: name.into(), datatype, adapts }, expr))
+        .map(|(name, Typed { expr, datatype, adapts, modifiers })| {
+            (Output { name: name.into(), datatype, adapts, modifiers }, expr)
+        })
         .unzip();
     Ok(Query { node: Node::Values { rows: vec![row], width: columns.len() }, columns })
 }

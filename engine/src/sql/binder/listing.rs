@@ -3,16 +3,13 @@
 use std::cell::{Cell, OnceCell};
 use std::sync::Arc;
 
-use super::super::algebra::{Expr, Node};
-use super::super::ast::{self, Body, Item};
 use super::super::catalog::{Listing, Mention};
 use super::super::error::Failure;
 use super::super::names::bare;
 use super::super::parse::{parse_expression, parse_query};
 use super::super::schema::{Column, Table};
-use super::super::types::DataType;
 use super::trigger::old_and_new;
-use super::{Binder, Context, Query, Result, Scope, Text};
+use super::{Binder, Context, Output, Result, Scope, Text};
 
 /// What binding tells of a stored text. With an error, it has only the mentions before that.
 #[derive(Default)]
@@ -74,48 +71,13 @@ impl Binder<'_> {
 
     fn returned_by(&self, text: &str, shapes: &[(String, usize)]) -> Result<Vec<Column>> {
         let context = Context { shapes: Some(shapes), ..Context::default() };
-        let query = parse_query(text)?;
-        let Query { node, columns } = self.bind_query(&query, context)?;
-        let cast = |at: usize| match &query.body {
-            Body::Select(select)
-                if let Some(Item::Expr { expr: ast::Expr::Cast(_, to), .. }) = select.items.get(at)
-                    && select.items.len() == node.width() =>
-            {
-                self.column_of(to).ok()
-            }
-            _ => None,
-        };
-        let columns = columns.into_iter().enumerate().map(|(at, output)| {
-            let datatype = output.datatype.unwrap_or(DataType::Text);
-            match cast(at)
-                .as_ref()
-                .or_else(|| origin(&node, at))
-                .filter(|column| column.datatype == datatype && self.is_postgres())
-            {
-                Some(column) => Column { name: output.name, ..column.without_constraints() },
-                None => Column::new(&output.name, datatype),
-            }
-        });
-        Ok(columns.collect())
-    }
-}
-
-/// The column of a table that a plan returns unchanged. A view has its length, its precision and its domain.
-fn origin(mut node: &Node, mut at: usize) -> Option<&Column> {
-    let column = |expr: &Expr| if let Expr::Column(at) = expr { Some(*at) } else { None };
-    loop {
-        (node, at) = match node {
-            Node::Scan(scan) => return scan.table.columns.get(*scan.columns.get(at)?),
-            Node::Project { input, exprs } => (&**input, column(exprs.get(at)?)?),
-            Node::Aggregate(aggregate) => (&aggregate.input, column(aggregate.groups.get(at)?)?),
-            Node::Join(join) => at.checked_sub(join.left.width()).map_or((&join.left, at), |at| (&join.right, at)),
-            Node::Filter { input, .. }
-            | Node::Sort { input, .. }
-            | Node::Window { input, .. }
-            | Node::Expand { input, .. }
-            | Node::Limit { input, .. }
-            | Node::Distinct { input } => (&**input, at),
-            _ => return None,
-        };
+        let columns = self.bind_query(&parse_query(text)?, context)?.columns;
+        // The dialect of the library shows the columns of a view without modifiers.
+        let plain = |column: Column| Column::new(&column.name, column.datatype);
+        Ok(columns
+            .iter()
+            .map(Output::stored)
+            .map(|column| if self.is_postgres() { column } else { plain(column) })
+            .collect())
     }
 }

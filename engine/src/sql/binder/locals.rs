@@ -13,7 +13,7 @@ use super::super::routine::{Place, Precedence, Stack, fail};
 use super::call::built_in;
 use super::expression::Scoped;
 use super::scope::table_columns;
-use super::{Binder, Output, Query, Result, Typed};
+use super::{Binder, Modifiers, Output, Query, Result, Typed};
 
 pub(in crate::sql) struct Locals<'v> {
     variables: &'v Stack,
@@ -47,7 +47,8 @@ impl<'a> Binder<'a> {
             places.push(place);
             places.len() - 1
         });
-        Typed::new(Expr::Parameter(self.stages.count.get() + number), locals.variables.datatype(place).datatype())
+        let (expr, datatype) = (Expr::Parameter(self.stages.count.get() + number), locals.variables.datatype(place));
+        Typed { modifiers: Modifiers::of_type(datatype), ..Typed::new(expr, datatype.datatype()) }
     }
 
     /// `$n` within a routine.

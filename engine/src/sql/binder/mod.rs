@@ -17,6 +17,7 @@ mod listing;
 mod locals;
 mod locks;
 mod merge;
+mod modifiers;
 mod operator;
 mod query;
 mod reference;
@@ -51,6 +52,7 @@ pub(super) use dml::{Check, Delete, Insert, OnConflict, Returning, Target, Updat
 pub(super) use listing::Described;
 pub(super) use locals::Locals;
 pub(super) use merge::{Merge, Merging};
+pub(super) use modifiers::Modifiers;
 pub(super) use routine::Invocation;
 pub(super) use scope::nearest;
 pub(super) use stored::Text;
@@ -107,17 +109,28 @@ pub(super) struct Output {
     pub datatype: Option<DataType>,
     /// Whether all values are text literals, which can still take on another type.
     pub adapts: bool,
+    pub modifiers: Modifiers,
 }
 
 impl From<Column> for Output {
     fn from(Column { name, datatype }: Column) -> Self {
-        Self { name, datatype, adapts: false }
+        Self { name, datatype, adapts: false, modifiers: Modifiers::default() }
     }
 }
 
 impl Output {
     pub fn column(&self) -> Column {
         Column { name: self.name.clone(), datatype: self.datatype }
+    }
+
+    /// The column of a table or view that holds it.
+    pub fn stored(&self) -> super::schema::Column {
+        self.modifiers.column(&self.name, self.datatype.unwrap_or(DataType::Text))
+    }
+
+    /// An expression of its type.
+    fn typed(&self, expr: Expr) -> Typed {
+        Typed { expr, datatype: self.datatype, adapts: self.adapts, modifiers: self.modifiers.clone() }
     }
 }
 

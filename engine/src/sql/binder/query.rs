@@ -8,7 +8,7 @@ use super::expression::cast_all;
 use super::scope::Scope;
 use super::select::project;
 use super::typed::{Typed, common_of, common_type};
-use super::{Binder, Commons, Context, Locks, Output, Query, Result};
+use super::{Binder, Commons, Context, Locks, Modifiers, Output, Query, Result};
 
 impl Binder<'_> {
     pub(super) fn bind_query(&self, query: &ast::Query, context: Context<'_>) -> Result<Query> {
@@ -78,9 +78,9 @@ impl Binder<'_> {
         // The first part alone determines the names and types of the columns.
         let mut first = self.body(first, context)?;
         name_columns(&mut first.columns, common)?;
-        // Later rows need not be literals, so a text literal in the first part fixes the type TEXT.
+        // Later rows need not be literals, so a text literal in the first part fixes the type TEXT. Nor need they have its length.
         for column in &mut first.columns {
-            column.adapts = false;
+            (column.adapts, column.modifiers) = (false, Modifiers::default());
         }
         let commons = Commons { name: &common.name, id, columns: &first.columns, parent: context.commons };
         let step = self.body(step, Context { commons: Some(&commons), ..context })?;
@@ -89,7 +89,7 @@ impl Binder<'_> {
         }
         let mut exprs = Vec::with_capacity(step.columns.len());
         for (position, (column, wanted)) in step.columns.iter().zip(&mut first.columns).enumerate() {
-            let typed = Typed { expr: Expr::Column(position), datatype: column.datatype, adapts: column.adapts };
+            let typed = column.typed(Expr::Column(position));
             match (wanted.datatype, column.datatype) {
                 // The first part has only NULLs here, so the recursive part determines the type.
                 (None, datatype) => wanted.datatype = datatype,
@@ -203,10 +203,11 @@ impl Binder<'_> {
         for (position, values) in columns.into_iter().enumerate() {
             let datatype = common_type("VALUES", values.iter())?;
             let adapts = values.iter().all(|value| value.adapts || value.datatype.is_none()) && datatype.is_some();
+            let modifiers = Modifiers::common(values.iter().map(|value| &value.modifiers));
             for (row, value) in bound.iter_mut().zip(cast_all(values, datatype)?) {
                 row.push(value);
             }
-            outputs.push(Output { name: format!("column{}", position + 1), datatype, adapts });
+            outputs.push(Output { name: format!("column{}", position + 1), datatype, adapts, modifiers });
         }
         Ok(Query { node: Node::Values { rows: bound, width }, columns: outputs })
     }
@@ -246,7 +247,8 @@ fn set(name: &str, operator: SetOperator, all: bool, left: Query, right: Query) 
     for (a, b) in left.columns.iter().zip(&right.columns) {
         let datatype = common_of(name, [(a.datatype, a.adapts), (b.datatype, b.adapts)].into_iter())?;
         let adapts = a.adapts && b.adapts;
-        columns.push(Output { name: a.name.clone(), datatype, adapts });
+        let modifiers = Modifiers::common([&a.modifiers, &b.modifiers]);
+        columns.push(Output { name: a.name.clone(), datatype, adapts, modifiers });
     }
     let side = |side: Query| -> Result<Box<Node>> {
         // NULLs fit any type, so only columns of another type need a projection with casts.
@@ -259,7 +261,7 @@ fn set(name: &str, operator: SetOperator, all: bool, left: Query, right: Query) 
             return Ok(Box::new(side.node));
         }
         let exprs = side.columns.iter().zip(&columns).enumerate().map(|(position, (from, to))| {
-            let typed = Typed { expr: Expr::Column(position), datatype: from.datatype, adapts: from.adapts };
+            let typed = from.typed(Expr::Column(position));
             match to.datatype {
                 Some(to) => Ok(typed.cast(to)?.expr),
                 None => Ok(typed.expr),

@@ -14,10 +14,10 @@ use super::super::functions::Function;
 use super::super::names::ROUTINES;
 use super::super::parse::parse_expression;
 use super::super::routine::{Called, Type, fail};
-use super::super::types::{Column, DataType, Value};
+use super::super::types::{DataType, Value};
 use super::call::built_in;
 use super::expression::Scoped;
-use super::{Binder, Context, Query, Result, Scope, Typed};
+use super::{Binder, Context, Modifiers, Output, Query, Result, Scope, Typed};
 
 /// What a plan needs for its routines.
 #[derive(Default)]
@@ -96,7 +96,8 @@ impl Binder<'_> {
             _ => self.uses.may_write.update(|may| may || called.is_volatile()),
         }
         let datatype = called.returns.as_ref().map_or(Some(DataType::Text), Type::datatype);
-        Ok(Some(Typed::new(Expr::Call(Function::Routine(Arc::new(called)), args), datatype)))
+        let modifiers = called.returns.as_ref().map(Modifiers::of_type).unwrap_or_default();
+        Ok(Some(Typed { modifiers, ..Typed::new(Expr::Call(Function::Routine(Arc::new(called)), args), datatype) }))
     }
 
     /// CALL.
@@ -238,14 +239,17 @@ impl Scoped<'_, '_> {
 }
 
 /// The columns of a routine in FROM, if it names them itself.
-pub(super) fn columns_in_from(call: &Expr) -> Result<Option<Vec<(Column, Expr)>>> {
+pub(super) fn columns_in_from(call: &Expr) -> Result<Option<Vec<(Output, Expr)>>> {
     let Expr::Call(Function::Routine(called), args) = call else { return Ok(None) };
     let Some(shape) = called.columns() else { return Ok(None) };
     // As a source of rows, it runs once for all its columns.
     let rows =
         Expr::Call(Function::Routine(Arc::new(Called { gives_rows: true, ..Called::clone(called) })), args.clone());
     let is_row = matches!(called.returns, Some(Type::Row(_)));
-    let column = |(at, column)| Ok((column, if is_row { field(rows.clone(), at, None)?.expr } else { rows.clone() }));
+    let column = |(at, column)| {
+        let output = Output { modifiers: Modifiers::of_type(&shape.types[at]), ..Output::from(column) };
+        Ok((output, if is_row { field(rows.clone(), at, None)?.expr } else { rows.clone() }))
+    };
     shape.columns().enumerate().map(column).collect::<Result<_>>().map(Some)
 }
 

@@ -6,7 +6,7 @@ use super::super::algebra::{Expr, RowLock};
 use super::super::error::{Error, SqlState};
 use super::super::schema::Table;
 use super::super::types::DataType;
-use super::{Context, Outer, Output, Typed};
+use super::{Context, Modifiers, Outer, Output, Typed};
 
 /// The named columns of a row, in the order of `*`.
 #[derive(Clone, Debug, Default)]
@@ -35,6 +35,7 @@ pub(super) struct Named {
     pub name: String,
     pub datatype: Option<DataType>,
     pub adapts: bool,
+    pub modifiers: Modifiers,
     /// The position in the row.
     pub position: usize,
     /// Whether USING merged it with another column. It is then found only with its table's name, and not part of `*`.
@@ -45,7 +46,20 @@ impl Named {
     /// The column `tableoid` of a system table. It can be named, but is no part of `*`.
     pub fn table_oid(table: &str, position: usize) -> Self {
         let (table, name) = (table.into(), "tableoid".into());
-        Self { table, name, datatype: Some(DataType::Oid), adapts: false, position, merged: true }
+        Self {
+            table,
+            name,
+            datatype: Some(DataType::Oid),
+            adapts: false,
+            modifiers: Modifiers::default(),
+            position,
+            merged: true,
+        }
+    }
+
+    /// An expression of its type.
+    fn typed(&self, expr: Expr) -> Typed {
+        Typed { expr, datatype: self.datatype, adapts: self.adapts, modifiers: self.modifiers.clone() }
     }
 
     fn is_table_oid(&self) -> bool {
@@ -62,6 +76,7 @@ impl Scope {
             name: column.name.clone(),
             datatype: Some(column.datatype),
             adapts: false,
+            modifiers: Modifiers::of_column(column),
             position,
             merged: false,
         });
@@ -77,6 +92,7 @@ impl Scope {
             name: column.name.clone(),
             datatype: column.datatype,
             adapts: false,
+            modifiers: column.modifiers.clone(),
             position,
             merged: false,
         });
@@ -128,11 +144,7 @@ impl Scope {
     }
 
     pub fn resolve(&self, table: Option<&str>, name: &str) -> Result<Option<Typed>, Error> {
-        Ok(self.find(table, name)?.map(|column| Typed {
-            expr: Expr::Column(column.position),
-            datatype: column.datatype,
-            adapts: column.adapts,
-        }))
+        Ok(self.find(table, name)?.map(|column| column.typed(Expr::Column(column.position))))
     }
 }
 
@@ -142,7 +154,7 @@ pub(super) fn resolve_outer(context: Context<'_>, table: Option<&str>, name: &st
     while let Some(Outer { scope, outer: next, .. }) = outer {
         if let Some(column) = scope.find(table, name)? {
             let expr = Expr::Outer { level, column: column.position };
-            return Ok(Some(Typed { expr, datatype: column.datatype, adapts: column.adapts }));
+            return Ok(Some(column.typed(expr)));
         }
         (level, outer) = (level + 1, *next);
     }

@@ -50,10 +50,7 @@ impl Binder<'_> {
         let aliases: Vec<(String, Typed)> = items
             .iter()
             .filter(|item| item.aliased)
-            .map(|Selected { output, expr, .. }| {
-                let typed = Typed { expr: expr.clone(), datatype: output.datatype, adapts: output.adapts };
-                (output.name.clone(), typed)
-            })
+            .map(|Selected { output, expr, .. }| (output.name.clone(), output.typed(expr.clone())))
             .collect();
         let scoped = Scoped { aliases: &aliases, ..scoped };
         let mut groups = Vec::with_capacity(select.group_by.len());
@@ -207,11 +204,11 @@ impl Scoped<'_, '_> {
                     }));
                 }
                 Item::Expr { expr, alias } => {
-                    let Typed { expr: bound, datatype, adapts } = self.bind(expr)?;
+                    let Typed { expr: bound, datatype, adapts, modifiers } = self.bind(expr)?;
                     if alias.as_deref() == Some(ast::IN_FROM)
                         && let Some(columns) = columns_in_from(&bound)?
                     {
-                        let select = |(column, expr)| Selected { output: Output::from(column), expr, aliased: false };
+                        let select = |(output, expr)| Selected { output, expr, aliased: false };
                         selected.extend(columns.into_iter().map(select));
                         continue;
                     }
@@ -219,7 +216,7 @@ impl Scoped<'_, '_> {
                     let adapts = adapts && !matches!(bound, Expr::Parameter(_));
                     let name =
                         alias.clone().unwrap_or_else(|| name_of(expr, datatype.filter(|_| self.binder.is_postgres())));
-                    let output = Output { name, datatype, adapts };
+                    let output = Output { name, datatype, adapts, modifiers };
                     selected.push(Selected { output, expr: bound, aliased: alias.is_some() });
                 }
             }
@@ -240,7 +237,8 @@ impl Scoped<'_, '_> {
 
 /// An output column for a column that `*` stands for.
 fn whole_column(column: &Named, expr: Expr) -> Selected {
-    let output = Output { name: column.name.clone(), datatype: column.datatype, adapts: column.adapts };
+    let Named { name, datatype, adapts, modifiers, .. } = column.clone();
+    let output = Output { name, datatype, adapts, modifiers };
     Selected { output, expr, aliased: false }
 }
 

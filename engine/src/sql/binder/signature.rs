@@ -74,7 +74,9 @@ impl Binder<'_> {
         match self.catalog.object(relation)? {
             Some(Object::Table(table)) => Ok(Shape::of_table(&table)),
             Some(Object::View(view)) => {
-                let types = self.in_definition(|| self.view(&view))?.columns.into_iter().map(|of| of.datatype.into());
+                let types = self.in_definition(|| self.view(&view))?.columns.into_iter();
+                let types =
+                    types.map(|of| if of.datatype.is_some() { (&of.stored()).into() } else { Type::Plain(None) });
                 Ok(Shape::new(view.columns.into_iter().zip(types)))
             }
             _ => fail(SqlState::UNDEFINED_TABLE, format!("there is no table {relation:?}")),

@@ -6,6 +6,7 @@ use super::super::explain::symbol;
 use super::super::functions::Caller;
 use super::super::schema::Table;
 use super::super::types::{DataType, Element, Value};
+use super::Modifiers;
 
 type Result<T> = std::result::Result<T, Error>;
 
@@ -16,11 +17,12 @@ pub(super) struct Typed {
     pub datatype: Option<DataType>,
     /// Whether it is a text literal or text parameter, which adapts to the type that its context asks for.
     pub adapts: bool,
+    pub modifiers: Modifiers,
 }
 
 impl Typed {
     pub fn new(expr: Expr, datatype: Option<DataType>) -> Self {
-        Self { expr, datatype, adapts: false }
+        Self { expr, datatype, adapts: false, modifiers: Modifiers::default() }
     }
 
     pub fn boolean(expr: Expr) -> Self {
@@ -29,7 +31,7 @@ impl Typed {
 
     pub fn constant(value: Value) -> Self {
         let (datatype, adapts) = (value.datatype(), matches!(value, Value::Text(_)));
-        Self { expr: Expr::Constant(value), datatype, adapts }
+        Self { adapts, ..Self::new(Expr::Constant(value), datatype) }
     }
 
     /// The type for the choice of a function. A text literal is untyped, so that it fits any parameter.

@@ -6,7 +6,7 @@
 use super::super::algebra::Node;
 use super::super::ast::SequenceOption::{Cache, Cycle, Increment, Max, Min, Start};
 use super::super::ast::{CreateTable, Like, Name, Rows};
-use super::super::binder::{Binder, Query, column};
+use super::super::binder::{self, Binder, Modifiers, Query, column};
 use super::super::catalog::{Object, View, put_table};
 use super::super::dml::{check_row, put_row};
 use super::super::error::{Error, SqlState};
@@ -116,16 +116,8 @@ impl Change<'_> {
             );
         }
         for (position, output) in outputs.iter().enumerate() {
-            let mut column = Column::new(
-                rows.columns.get(position).unwrap_or(&output.name),
-                output.datatype.unwrap_or(DataType::Text),
-            );
-            match column.datatype.element() {
-                DataType::Record => return Err(Error::unsupported("a column of row values").into()),
-                DataType::Char(length @ 1..) => column.max_length = Some(length.into()),
-                _ => {}
-            }
-            push_column(&mut table, column)?;
+            let name = rows.columns.get(position).unwrap_or(&output.name).clone();
+            push_column(&mut table, Column { name, ..column_for(output)? })?;
         }
         if let Some(text) = &rows.text {
             table.extras.view = Some(Materialized {
@@ -147,21 +139,27 @@ impl Change<'_> {
             Error::new(SqlState::WRONG_OBJECT_TYPE, format!("{:?} is not a materialized view", name.name))
         })?;
         claim_table(self.txn, &table, Mode::Exclusive);
+        let before = table.clone();
+        // A table may have a longer or more precise column by now, whose values must not be cut.
+        for (column, output) in table.columns.iter_mut().zip(self.bind(|binder| binder.view(&view))?.columns) {
+            let now = column_for(&output)?;
+            if Modifiers::of_column(column) != Modifiers::default() && now.datatype == column.datatype {
+                (column.max_length, column.details) = (now.max_length, now.details);
+            }
+        }
         self.clear(table.whole_range())?;
         if with_data {
             self.insert_all(&table, |binder| binder.view(&view))?;
         }
-        let changes = table
-            .extras
-            .view
-            .as_mut()
-            .is_some_and(|view| std::mem::replace(&mut view.is_populated, with_data) != with_data);
-        if changes { put_table(self.txn, table) } else { Ok(()) }
+        table.extras.view.as_mut().expect("it is a materialized view").is_populated = with_data;
+        if table == before { Ok(()) } else { put_table(self.txn, table) }
     }
 
     /// Inserts the rows of a query, and returns their number.
     fn insert_all(&mut self, table: &Table, bind: impl FnOnce(&Binder<'_>) -> Result<Query>) -> Result<usize> {
-        let (target, node, mut count) = (self.target(table)?, self.plan(bind)?, 0);
+        let (mut target, node, mut count) = (self.target(table)?, self.plan(bind)?, 0);
+        // The only checks are those of domains. Their values have passed them, except for the NULLs of outer joins.
+        target.checks.clear();
         let rows = Spool::of(&node, &self.context())?.rows();
         for row in rows {
             let mut values = row?.into_iter();
@@ -182,4 +180,15 @@ impl Change<'_> {
         let node = optimize(bind(&self.binder(&catalog).with_variables(&variables))?.node, &facts);
         facts.into_failure().map_or(Ok(node), Err)
     }
+}
+
+/// The column for an output of a query, with its length, its precision and its domain.
+fn column_for(output: &binder::Output) -> Result<Column> {
+    let mut column = output.stored();
+    match column.datatype.element() {
+        DataType::Record => return Err(Error::unsupported("a column of row values").into()),
+        DataType::Char(length @ 1..) => column.max_length = Some(length.into()),
+        _ => {}
+    }
+    Ok(column)
 }
