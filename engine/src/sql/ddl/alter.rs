@@ -11,11 +11,20 @@ use super::super::dml::{check_row, deferred, put_row, rows_of};
 use super::super::error::{Error, SqlState};
 use super::super::executor;
 use super::super::locking::claim_table;
-use super::super::schema::{Details, IndexColumn, Row, Table};
+use super::super::schema::{Column, Details, IndexColumn, Row, Table};
 use super::super::types::{DataType, Value};
+use super::passes::{self, Pass};
 use super::sequence::identity_column;
 use super::{Change, Result};
 use crate::locks::Mode;
+
+/// The changes of types in one ALTER TABLE.
+struct Conversion {
+    /// The names of the columns, with their new types.
+    columns: Vec<(String, Column)>,
+    /// All rows, with the new values.
+    rows: Vec<Row>,
+}
 
 impl Change<'_> {
     pub(super) fn alter_table(&mut self, alter: &ast::AlterTable) -> Result<()> {
@@ -27,20 +36,36 @@ impl Change<'_> {
         let before = self.meanings(&alter.table.name)?;
         let mut table = self.table(&alter.table)?;
         claim_table(self.txn, &table, Mode::AccessExclusive);
-        // Each operation sees the results of those before it.
-        for operation in &alter.operations {
-            if table.extras.view.is_some()
-                && !matches!(operation, Alteration::RenameColumn { .. } | Alteration::Tune(_))
-            {
-                return Err(Error::unsupported("this change of a materialized view").into());
-            }
-            table = self.table_named(&table.name)?;
-            self.alter(&mut table, operation)?;
-            put_table(self.txn, table.clone())?;
+        let suits_view = |operation| matches!(operation, &Alteration::RenameColumn { .. } | &Alteration::Tune(_));
+        if table.extras.view.is_some() && !alter.operations.iter().all(suits_view) {
+            return Err(Error::unsupported("this change of a materialized view").into());
+        }
+        let mut rest = &alter.operations[..];
+        while !rest.is_empty() {
+            let together;
+            (together, rest) = rest.split_at(passes::together(&table, rest));
+            self.alter_together(&mut table, together)?;
         }
         let cascades =
             alter.operations.iter().any(|operation| matches!(operation, Alteration::DropColumn { cascade: true, .. }));
         self.keep_meanings(&table.name, &before, cascades)
+    }
+
+    /// Runs operations in the order of their [passes](passes). All changes of types read the rows as they were before.
+    fn alter_together(&mut self, table: &mut Table, operations: &[Alteration]) -> Result<()> {
+        let mut conversion = self.convert_rows(table, operations)?;
+        let mut operations: Vec<&Alteration> = operations.iter().collect();
+        operations.sort_by_key(|operation| Pass::of(operation));
+        for operation in operations {
+            if Pass::of(operation) != Pass::Types {
+                self.alter(table, operation)?;
+            } else if let Some(conversion) = conversion.take() {
+                self.set_types(table, conversion)?;
+            }
+            put_table(self.txn, table.clone())?;
+            *table = self.table_named(&table.name)?;
+        }
+        Ok(())
     }
 
     pub(super) fn alter(&mut self, table: &mut Table, operation: &Alteration) -> Result<()> {
@@ -121,9 +146,7 @@ impl Change<'_> {
                 table.columns[position].nullable = *nullable;
                 if *nullable { Ok(()) } else { self.check_rows(table) }
             }
-            Alteration::SetType { column: name, datatype, using } => {
-                self.set_type(table, name, datatype, using.as_ref())
-            }
+            Alteration::SetType { .. } => unreachable!("all types of a statement change together"),
             Alteration::AddIdentity { column: name, identity, options } => {
                 let position = column(table, name)?;
                 self.add_sequence(table, position, Some(*identity), options)?;
@@ -171,45 +194,75 @@ impl Change<'_> {
         Ok(())
     }
 
-    /// Changes the type of a column. `using` computes the new values from the old rows; without it they are converted
-    /// as in an assignment.
-    fn set_type(
-        &mut self,
-        table: &mut Table,
-        name: &str,
-        datatype: &ast::TypeName,
-        using: Option<&ast::Expr>,
-    ) -> Result<()> {
-        let position = column(table, name)?;
-        let new = self.bind(|binder| binder.column_of(datatype))?;
+    /// Computes the new values for all changes of types, each from the old row: with USING, or else as in an assignment.
+    fn convert_rows(&self, table: &Table, operations: &[Alteration]) -> Result<Option<Conversion>> {
+        let (mut after, mut columns, mut values) = (table.clone(), Vec::new(), Vec::new());
+        for operation in operations {
+            let Alteration::SetType { column: name, datatype, using } = operation else { continue };
+            let (position, new) = (column(table, name)?, self.bind(|binder| binder.column_of(datatype))?);
+            if values.iter().any(|(other, _)| *other == position) {
+                return Err(Error::unsupported(format!("changing the type of column {name:?} twice")).into());
+            }
+            after.columns[position].datatype = new.datatype;
+            let own = ast::Expr::Column { table: None, name: name.clone(), position: ast::Position::default() };
+            let using = using.as_ref().unwrap_or(&own);
+            values.push((position, self.bind(|binder| binder.conversion(table, &after, position, using))?));
+            columns.push((name.clone(), new));
+        }
+        if columns.is_empty() {
+            return Ok(None);
+        }
+        let convert = |old: Row| {
+            let (mut new, context) = (old.clone(), self.context());
+            for (position, value) in &values {
+                new[*position] = executor::evaluate(value, &old, &context)?;
+            }
+            Ok(new)
+        };
+        let rows = rows_of(table, &*self.txn)?.map(|row| convert(row?.1)).collect::<Result<_>>()?;
+        Ok(Some(Conversion { columns, rows }))
+    }
+
+    /// Gives a column another type. Returns whether it is in a foreign key.
+    fn set_type(&mut self, table: &mut Table, position: usize, new: Column) -> Result<bool> {
         let foreign = table.foreign_keys.iter().any(|key| key.columns.contains(&position))
             || self.references_to(table)?.iter().any(|(_, key)| key.referenced.contains(&position));
-        if foreign && new.datatype.widest() != table.columns[position].datatype.widest() {
-            let message = format!("column {name:?} of table {:?} is in a foreign key", table.name);
+        let changed = &mut table.columns[position];
+        if foreign && new.datatype.widest() != changed.datatype.widest() {
+            let message = format!("column {:?} of table {:?} is in a foreign key", changed.name, table.name);
             return Err(Error::new(SqlState::DEPENDENT_OBJECTS, message).with_hint("drop that first").into());
         }
-        let before = table.clone();
-        let changed = &mut table.columns[position];
         // All rows are rewritten, so none will be older than the column.
         (changed.datatype, changed.max_length, changed.missing) = (new.datatype, new.max_length, Value::Null);
         changed.details = Details { identity: changed.details.identity, ..new.details };
         if changed.details.identity.is_some() {
             self.alter_owned(table, Some(position), &[ast::SequenceOption::Type(new.datatype)])?;
         }
-        let own = ast::Expr::Column { table: None, name: name.to_string(), position: ast::Position::default() };
-        let using = self.bind(|binder| binder.conversion(&before, table, position, using.unwrap_or(&own)))?;
         // The stored text of the default must also be valid for the new type.
-        if let Some(default) = &before.columns[position].default {
+        if let Some(default) = &table.columns[position].default {
             let default = super::super::parse::parse_expression(default)?;
             self.check_default(table, position, &default)?;
         }
+        Ok(foreign)
+    }
+
+    /// Changes the types of columns, and stores the converted rows. Constraints need to hold only for the finished rows.
+    fn set_types(&mut self, table: &mut Table, Conversion { columns, rows }: Conversion) -> Result<()> {
+        let (before, mut in_foreign_keys) = (table.clone(), Vec::new());
+        for (name, new) in columns {
+            let position = column(table, &name)?;
+            if self.set_type(table, position, new)? {
+                in_foreign_keys.push(position);
+            }
+        }
         for (at, text) in table.extras.generated.clone() {
+            // An expression of an earlier version need not be immutable, but one that is must stay so.
+            let was_immutable = self.bind(|binder| binder.is_immutable(&before, &text))?;
+            let (datatype, _) = self.bind(|binder| {
+                if was_immutable { binder.immutable(table, &text) } else { binder.stored_value(table, &text) }
+            })?;
             if table.columns[at].dropped {
-                // An index of an earlier version need not be immutable, but one that is must stay so.
-                let was_immutable = self.bind(|binder| binder.is_immutable(&before, &text))?;
-                (table.columns[at].datatype, _) = self.bind(|binder| {
-                    if was_immutable { binder.immutable(table, &text) } else { binder.stored_value(table, &text) }
-                })?;
+                table.columns[at].datatype = datatype;
             }
         }
         table
@@ -219,13 +272,11 @@ impl Change<'_> {
             .try_for_each(|trigger| self.bind(|binder| binder.when(table, trigger).map(drop)))?;
         // A deferred violation has values of the old type.
         deferred::check(&[], self.txn)?;
-        self.rewrite(&before, table, |row, context| {
-            executor::evaluate(&using, row, context).map(|value| row[position] = value)
-        })?;
+        self.replace_rows(&before, table, rows)?;
         for index in table.indexes.iter().filter(|index| index.constraint && !index.unique) {
             self.validate(table, &index.name)?;
         }
-        if foreign {
+        for position in in_foreign_keys {
             self.validate_references(table, position)?;
         }
         // The statistics hold values of the old type.
@@ -239,10 +290,14 @@ impl Change<'_> {
         table: &Table,
         change: impl Fn(&mut Row, &executor::Context<'_>) -> Result<()>,
     ) -> Result<()> {
-        let target = self.validated(table)?;
         // The new rows are computed before anything is deleted, since the scan reads the same keys.
         let mut rows: Vec<Row> = rows_of(before, &*self.txn)?.map(|row| Ok(row?.1)).collect::<Result<_>>()?;
         rows.iter_mut().try_for_each(|row| change(row, &self.context()))?;
+        self.replace_rows(before, table, rows)
+    }
+
+    fn replace_rows(&mut self, before: &Table, table: &Table, rows: Vec<Row>) -> Result<()> {
+        let target = self.validated(table)?;
         self.clear(before.whole_range())?;
         for row in rows {
             put_row(table, &check_row(&target, row, || self.context())?, self.txn)?;

@@ -13,6 +13,7 @@ mod drop;
 mod index;
 mod literals;
 mod manage;
+mod passes;
 mod rename;
 mod resolve;
 mod roles;
