@@ -258,11 +258,15 @@ impl Plan {
             let rows = executor::collect(node, &environment.context(&*txn, params))?;
             return Ok(Output::Select { columns: columns.clone(), rows });
         }
-        let mut writing = Writing::new(txn, params, environment);
+        let mut writer;
+        let mut writing = if self.calls_volatile {
+            let reader = &*txn;
+            writer = reader.writer().expect("a statement with a volatile function runs with writers");
+            Writing::watched(reader, &mut *writer, params, environment)
+        } else {
+            Writing::new(txn, params, environment)
+        };
         writing.is_nested = self.is_nested;
-        if self.calls_volatile {
-            writing.interleave();
-        }
         let output = self.body.run(&mut writing)?;
         writing.finish().map(|()| output)
     }

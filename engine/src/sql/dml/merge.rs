@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::super::binder::{Merge, Merging};
 use super::super::error::{Error, SqlState};
-use super::super::schema::{Event, RowKey};
+use super::super::schema::{Event, Row, RowKey};
 use super::super::types::Value;
 use super::{Change, Result, Writing};
 
@@ -20,18 +20,16 @@ pub(in super::super) fn merge(
             writing.begin(target, event, columns)?;
         }
     }
-    let (width, mut seen, mut changes) = (target.table.columns.len(), BTreeSet::new(), Vec::new());
-    for row in writing.collect(&target.table, source)?.rows() {
-        let mut row = row?;
-        let Value::Integer(clause) = row[width + 1] else { continue };
+    let (width, mut seen) = (target.table.columns.len(), BTreeSet::new());
+    let mut change_for = |mut row: Row| -> Result<Option<Change>> {
+        let Value::Integer(clause) = row[width + 1] else { return Ok(None) };
         let new = match clauses[clause as usize] {
             Merging::Insert | Merging::Update => Some(row.split_off(width + 2)),
             Merging::Delete => None,
-            Merging::Nothing => continue,
+            Merging::Nothing => return Ok(None),
         };
         if row[width] == Value::Null {
-            changes.push(Change { key: RowKey::number(&[]), old: None, new });
-            continue;
+            return Ok(Some(Change { key: RowKey::number(&[]), old: None, new }));
         }
         let key = RowKey::from_value(&row[width])?;
         if !seen.insert(key.clone()) {
@@ -39,7 +37,13 @@ pub(in super::super) fn merge(
             return Err(error.with_hint("let at most one row of the source match each row of the table").into());
         }
         row.truncate(width);
-        changes.push(Change { key, old: Some(row), new });
-    }
-    writing.write_all(target, changes)
+        Ok(Some(Change { key, old: Some(row), new }))
+    };
+    writing.with_rows(&target.table, source, |writing, rows| {
+        let changes = rows.filter_map(|row| row.and_then(&mut change_for).transpose());
+        if writing.is_watched() {
+            return changes.map(|change| Ok(u64::from(writing.write(target, change?)?.is_some()))).sum();
+        }
+        writing.write_all(target, changes.collect::<Result<_>>()?)
+    })
 }

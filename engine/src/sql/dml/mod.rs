@@ -1,6 +1,7 @@
 //! INSERT, UPDATE, DELETE and MERGE.
 //!
-//! A statement first reads all rows it affects, so it never sees its own writes. Expressions that run later (RETURNING,
+//! A statement never sees its own writes: it first reads all rows it affects, unless a volatile function watches it
+//! ([`writing`]). Expressions that run later (RETURNING,
 //! and ON CONFLICT DO UPDATE) read the state at the statement's start ([`Past`]). UPDATE removes all old keys and index
 //! entries before it adds new ones, so it may permute the values of a unique key, which PostgreSQL rejects. Foreign
 //! keys are checked last ([`foreign`]). Reads that a constraint depends on are validated at commit under every
@@ -89,41 +90,68 @@ pub(super) struct Written {
     pub rows: Vec<Row>,
 }
 
-impl Written {
-    fn new(
-        count: usize,
-        rows: &[Row],
-        returning: Option<&Returning>,
-        writing: &Writing<'_>,
-        mut start: Option<Past>,
-    ) -> Result<Self> {
-        let Some(Returning { exprs, .. }) = returning else {
-            return Ok(Self { count: count as u64, rows: Vec::new() });
-        };
-        let rows = writing.evaluate(start.as_mut(), |context| {
-            let row = |row: &Row| exprs.iter().map(|expr| executor::evaluate(expr, row, context)).collect();
-            rows.iter().map(row).collect::<Result<_>>()
-        })?;
-        Ok(Self { count: count as u64, rows })
+/// The rows for RETURNING.
+struct Returned<'r> {
+    exprs: Option<&'r [Expr]>,
+    /// The state that its subqueries read.
+    start: Option<Past>,
+    /// Written rows that it has not seen yet.
+    written: Vec<Row>,
+    results: Vec<Row>,
+    /// Whether it has a volatile function, which must see each row before the next one is written.
+    is_eager: bool,
+}
+
+impl<'r> Returned<'r> {
+    /// The statement must not have written a row yet.
+    fn new(returning: Option<&'r Returning>, writing: &Writing<'_>) -> Self {
+        let exprs = returning.map(|returning| &returning.exprs[..]);
+        let is_eager = writing.is_watched() && exprs.is_some_and(|exprs| exprs.iter().any(Expr::has_effects));
+        Self { exprs, start: writing.start_of(returning), written: Vec::new(), results: Vec::new(), is_eager }
+    }
+
+    fn add(&mut self, row: impl FnOnce() -> Row, writing: &Writing<'_>) -> Result<()> {
+        self.written.extend(self.exprs.map(|_| row()));
+        if self.is_eager { self.evaluate(writing) } else { Ok(()) }
+    }
+
+    fn evaluate(&mut self, writing: &Writing<'_>) -> Result<()> {
+        let Some(exprs) = self.exprs else { return Ok(()) };
+        writing.evaluate(self.start.as_mut(), |context| {
+            for row in self.written.drain(..) {
+                let result = exprs.iter().map(|expr| executor::evaluate(expr, &row, context));
+                self.results.push(result.collect::<Result<_>>()?);
+            }
+            Ok(())
+        })
+    }
+
+    fn finish(mut self, count: usize, writing: &Writing<'_>) -> Result<Written> {
+        self.evaluate(writing)?;
+        Ok(Written { count: count as u64, rows: self.results })
     }
 }
 
 pub(super) fn insert(insert: &Insert, writing: &mut Writing<'_>) -> Result<Written> {
-    let Insert { target, source, conflict, returning } = insert;
+    let Insert { target, source, conflict, .. } = insert;
     let update = conflict.as_ref().and_then(|conflict| conflict.update.as_ref());
     writing.begin(target, Event::Insert, &[])?;
     if let Some((set, _)) = update.filter(|_| writing.is_interleaved()) {
         writing.begin(target, Event::Update, &set.iter().map(|(column, _)| *column).collect::<Vec<_>>())?;
     }
-    let mut plain = writing.plain_row(&target.table, source);
-    let mut others = if plain.is_some() { None } else { Some(writing.collect(&target.table, source)?.rows()) };
-    let rows = std::iter::from_fn(|| plain.take().map(Ok).or_else(|| others.as_mut()?.next()));
-    // The source has been read and nothing is written yet: this is the state that later expressions see.
-    let start = writing.start_of(returning.as_ref());
+    match writing.plain_row(&target.table, source) {
+        Some(row) => insert_rows(insert, std::iter::once(Ok(row)), writing),
+        None => writing.with_rows(&target.table, source, |writing, rows| insert_rows(insert, rows, writing)),
+    }
+}
+
+fn insert_rows(insert: &Insert, rows: impl Iterator<Item = Result<Row>>, writing: &mut Writing<'_>) -> Result<Written> {
+    let Insert { target, conflict, returning, .. } = insert;
+    let update = conflict.as_ref().and_then(|conflict| conflict.update.as_ref());
+    // Nothing is written yet: this is the state that later expressions see.
+    let mut returned = Returned::new(returning.as_ref(), writing);
     let mut start_of_update =
         writing.start(update.into_iter().flat_map(|(set, filter)| set.iter().map(|(_, value)| value).chain(filter)));
-    let mut written: Vec<Row> = Vec::new();
-    let keep = returning.is_some();
     let mut count = 0;
     // The rows that this statement inserted or updated under ON CONFLICT DO UPDATE. It may not update one again,
     // because the result would depend on the order of the input.
@@ -157,11 +185,12 @@ pub(super) fn insert(insert: &Insert, writing: &mut Writing<'_>) -> Result<Writt
             })?;
             // One row at a time, because the next one may conflict with this one.
             if new.is_some()
-                && let Some(Change { key, new, .. }) = writing.write(target, Change { key, old: Some(old), new })?
+                && let Some(Change { key, new: Some(new), .. }) =
+                    writing.write(target, Change { key, old: Some(old), new })?
             {
                 touched.insert(key);
                 count += 1;
-                written.extend(new.filter(|_| keep));
+                returned.add(|| new, writing)?;
             }
             continue;
         }
@@ -174,11 +203,9 @@ pub(super) fn insert(insert: &Insert, writing: &mut Writing<'_>) -> Result<Writt
             touched.insert(key);
         }
         count += 1;
-        if keep {
-            written.push(row);
-        }
+        returned.add(|| row, writing)?;
     }
-    Written::new(count, &written, returning.as_ref(), writing, start)
+    returned.finish(count, writing)
 }
 
 /// The existing row that a new one conflicts with, under the keys that ON CONFLICT names (or any, if it names none).
@@ -231,7 +258,7 @@ pub(super) fn update(update: &Update, writing: &mut Writing<'_>) -> Result<Writt
         return row_by_row(target, source, Some(columns), returning.as_ref(), writing);
     }
     let parts = writing.collect(&target.table, source)?;
-    let start = writing.start_of(returning.as_ref());
+    let mut returned = Returned::new(returning.as_ref(), writing);
     // All old keys go before the first new one comes, so several parts need two passes.
     let first_pass = parts.again();
     let has_two_passes = first_pass.is_some();
@@ -243,16 +270,16 @@ pub(super) fn update(update: &Update, writing: &mut Writing<'_>) -> Result<Writt
         }
     }
     let mut seen = Seen::of(source, writing);
-    let (mut count, mut written) = (0, Vec::new());
+    let mut count = 0;
     for rows in parts {
-        let changes = updates(update, rows?, &mut seen, &mut written, writing)?;
+        let changes = updates(update, rows?, &mut seen, &mut returned.written, writing)?;
         count += changes.len();
         if !has_two_passes {
             remove_old(&target.table, &changes, writing.txn)?;
         }
         add_new(&target.table, changes, writing.txn, &mut writing.references)?;
     }
-    Written::new(count, &written, returning.as_ref(), writing, start)
+    returned.finish(count, writing)
 }
 
 /// The changes for some source rows of an UPDATE. Appends to `written` what RETURNING reads.
@@ -296,8 +323,8 @@ pub(super) fn delete(delete: &Delete, writing: &mut Writing<'_>) -> Result<Writt
     }
     let width = target.table.columns.len();
     let parts = writing.collect(&target.table, source)?;
-    let start = writing.start_of(returning.as_ref());
-    let (mut count, mut written) = (0, Vec::new());
+    let mut returned = Returned::new(returning.as_ref(), writing);
+    let mut count = 0;
     let mut seen = Seen::of(source, writing);
     for rows in parts {
         let mut changes = Vec::new();
@@ -307,7 +334,7 @@ pub(super) fn delete(delete: &Delete, writing: &mut Writing<'_>) -> Result<Writt
                 continue;
             }
             if returning.is_some() {
-                written.push(row[..width].iter().chain(&row[width + 1..]).cloned().collect());
+                returned.written.push(row[..width].iter().chain(&row[width + 1..]).cloned().collect());
             }
             row.truncate(width);
             changes.push(Change { key, old: Some(row), new: None });
@@ -315,7 +342,7 @@ pub(super) fn delete(delete: &Delete, writing: &mut Writing<'_>) -> Result<Writt
         count += changes.len();
         apply(&target.table, changes, writing.txn, &mut writing.references)?;
     }
-    Written::new(count, &written, returning.as_ref(), writing, start)
+    returned.finish(count, writing)
 }
 
 /// An interleaved UPDATE of `columns`, or a DELETE.
@@ -327,22 +354,24 @@ fn row_by_row(
     writing: &mut Writing<'_>,
 ) -> Result<Written> {
     let (width, mut seen) = (target.table.columns.len(), Seen::of(source, writing));
-    let (mut count, mut written) = (0, Vec::new());
-    for old in writing.collect(&target.table, source)?.rows() {
-        let mut old = old?;
-        let (key, mut rest) = (RowKey::from_value(&old[width])?, old.split_off(width + 1).into_iter());
-        old.truncate(width);
-        let new = columns.map(|columns| {
-            let mut new = old.clone();
-            columns.iter().zip(&mut rest).for_each(|(&column, value)| new[column] = value);
-            new
-        });
-        if seen.is_new(&key)
-            && let Some(Change { old, new, .. }) = writing.write(target, Change { key, old: Some(old), new })?
-        {
-            count += 1;
-            written.extend(returning.map(|_| new.or(old).into_iter().flatten().chain(rest).collect()));
+    let (mut count, mut returned) = (0, Returned::new(returning, writing));
+    writing.with_rows(&target.table, source, |writing, rows| {
+        for old in rows {
+            let mut old = old?;
+            let (key, mut rest) = (RowKey::from_value(&old[width])?, old.split_off(width + 1).into_iter());
+            old.truncate(width);
+            let new = columns.map(|columns| {
+                let mut new = old.clone();
+                columns.iter().zip(&mut rest).for_each(|(&column, value)| new[column] = value);
+                new
+            });
+            if seen.is_new(&key)
+                && let Some(Change { old, new, .. }) = writing.write(target, Change { key, old: Some(old), new })?
+            {
+                count += 1;
+                returned.add(|| new.or(old).into_iter().flatten().chain(rest).collect(), writing)?;
+            }
         }
-    }
-    Written::new(count, &written, returning, writing, writing.start_of(returning))
+        returned.finish(count, writing)
+    })
 }

@@ -3,6 +3,10 @@
 //! A trigger, a volatile function or another part of a WITH can write between the statement's read of a row and its write. The
 //! statement is then *interleaved*: it writes row by row, and first compares each row with the stored one. It would otherwise
 //! remove the wrong index entries.
+//!
+//! A volatile function also *watches* its statement: it sees the rows that are written so far. Such a statement computes each row
+//! only after it has written the one before, so `VALUES (next_number()), (next_number())` gets two numbers. Its scans still read
+//! the state at its start.
 
 use std::sync::Arc;
 
@@ -24,6 +28,8 @@ use crate::mvcc::{self, Past, Read, Savepoint, Transaction};
 
 pub(in crate::sql) struct Writing<'a> {
     pub txn: &'a mut dyn Transaction,
+    /// If it is watched, a second way into the transaction. Its source reads through that while it writes.
+    reader: Option<&'a dyn Transaction>,
     pub params: std::borrow::Cow<'a, [Value]>,
     pub environment: Environment<'a>,
     /// Whether it belongs to a routine.
@@ -40,8 +46,22 @@ pub(in crate::sql) struct Writing<'a> {
 
 impl<'a> Writing<'a> {
     pub fn new(txn: &'a mut dyn Transaction, params: &'a [Value], environment: Environment<'a>) -> Self {
-        let (is_nested, is_staged, start, tables, references, queue) = Default::default();
-        Self { txn, params: params.into(), environment, is_nested, is_staged, start, tables, references, queue }
+        let (reader, is_nested, is_staged, start, tables, references, queue) = Default::default();
+        Self { txn, reader, params: params.into(), environment, is_nested, is_staged, start, tables, references, queue }
+    }
+
+    /// For a statement that calls a volatile function. `writer` is the [`Transaction::writer`] of `reader`.
+    pub fn watched(
+        reader: &'a dyn Transaction,
+        writer: &'a mut dyn Transaction,
+        params: &'a [Value],
+        environment: Environment<'a>,
+    ) -> Self {
+        Self { reader: Some(reader), start: Some(reader.savepoint()), ..Self::new(writer, params, environment) }
+    }
+
+    pub(super) fn is_watched(&self) -> bool {
+        self.reader.is_some()
     }
 
     pub fn interleave(&mut self) {
@@ -94,6 +114,25 @@ impl<'a> Writing<'a> {
     pub(super) fn collect(&self, table: &Table, node: &Node) -> Result<Spool> {
         claim_table(self.txn, table, Mode::RowExclusive);
         self.read(|context| Spool::of(node, context))
+    }
+
+    /// Lets `write` take the rows for a table one by one. A watched statement computes each row only when it is taken.
+    pub(super) fn with_rows<T>(
+        &mut self,
+        table: &Table,
+        node: &Node,
+        write: impl FnOnce(&mut Self, &mut dyn Iterator<Item = Result<Row>>) -> Result<T>,
+    ) -> Result<T> {
+        let Some((reader, start)) = self.reader.zip(self.start) else {
+            let mut rows = self.collect(table, node)?.rows();
+            return write(self, &mut rows);
+        };
+        claim_table(self.txn, table, Mode::RowExclusive);
+        let (mut start, params, environment) = (Past::at(start), self.params.clone(), self.environment);
+        let past = reader.past(&mut start);
+        let context = environment.context(&*past, &params);
+        let mut rows = executor::open(node, &context)?;
+        write(self, &mut std::iter::from_fn(|| rows.next_row().transpose()))
     }
 
     /// Like [`Writing::collect`], for one row of constants and parameters. That is the commonest INSERT, and needs no executor.

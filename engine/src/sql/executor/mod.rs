@@ -144,6 +144,16 @@ impl Rows<'_> {
         self.operator.next(None, WANTED.get())
     }
 
+    /// The next row. No expression is evaluated for later ones yet.
+    pub(in crate::sql) fn next_row(&mut self) -> Result<Option<Row>, Failure> {
+        let mut rows = Vec::new();
+        if let Some(batch) = self.operator.next(None, 1)? {
+            batch.into_rows(&mut rows);
+        }
+        assert!(rows.len() <= 1, "an operator returns no more rows than are wanted");
+        Ok(rows.pop())
+    }
+
     pub fn width(&self) -> usize {
         self.width
     }
