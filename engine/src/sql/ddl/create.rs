@@ -264,14 +264,13 @@ impl Change<'_> {
                     put_table(self.txn, other)?;
                 }
                 let table_name = parent.name.clone();
-                table.foreign_keys.push(ForeignKey {
-                    name,
-                    columns,
-                    table: table_name,
-                    referenced,
-                    on_delete,
-                    on_update,
-                });
+                let key = ForeignKey { name, columns, table: table_name, referenced, on_delete, on_update };
+                if let Some(column) = table.sets_generated(&key) {
+                    let message = format!("foreign key {:?} cannot set the generated column {column:?}", key.name);
+                    let hint = "use NO ACTION, RESTRICT or ON DELETE CASCADE";
+                    return Err(Error::new(SqlState::SYNTAX_ERROR, message).with_hint(hint).into());
+                }
+                table.foreign_keys.push(key);
             }
         }
         Ok(())

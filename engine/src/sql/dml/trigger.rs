@@ -90,7 +90,12 @@ impl Group {
             ),
         ];
         variables.extend(texts.map(|(name, text)| Variable::new(name, DataType::Text.into(), text.into())));
-        variables.extend(["old", "new"].iter().zip(rows).map(|(name, row)| {
+        let mut rows = rows.clone();
+        // Generated columns are computed after the BEFORE triggers.
+        if let Some(new) = rows[1].as_mut().filter(|_| trigger.is_before) {
+            table.extras.generated.keys().for_each(|&column| new[column] = Value::Null);
+        }
+        variables.extend(["old", "new"].iter().zip(&rows).map(|(name, row)| {
             Variable::new(
                 name,
                 Type::Row(Arc::clone(shape)),
@@ -191,9 +196,12 @@ impl Writing<'_> {
         match reaction {
             Reaction::Call(called) => {
                 let result = called.fire(group.firing(trigger, rows), self.txn, self.environment)?;
-                let places = group.triggers.table.columns.iter().zip(rows[1].iter_mut().flatten());
-                for ((_, place), value) in places.filter(|(column, _)| !column.dropped).zip(result.parts()) {
-                    place.clone_from(value);
+                let table = &group.triggers.table;
+                let places = rows[1].iter_mut().flatten().enumerate().filter(|(at, _)| !table.columns[*at].dropped);
+                for ((at, place), value) in places.zip(result.parts()) {
+                    if !table.extras.generated.contains_key(&at) {
+                        place.clone_from(value);
+                    }
                 }
                 return Ok(!matches!(result, Value::Null));
             }

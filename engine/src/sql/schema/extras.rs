@@ -9,7 +9,7 @@ use std::sync::LazyLock;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Index, Table, Trigger};
+use super::{Action, ForeignKey, Index, Table, Trigger};
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Extras {
@@ -94,6 +94,13 @@ impl Table {
             || self.foreign_keys.iter().any(|key| key.name == name)
             || self.all_indexes().any(|index| index.name == name)
             || super::super::binder::primary_key_name(self) == name
+    }
+
+    /// The generated column that an action of a foreign key would have to set, which no action can.
+    pub(in crate::sql) fn sets_generated(&self, key: &ForeignKey) -> Option<&str> {
+        let sets = key.on_update != Action::Refuse || matches!(key.on_delete, Action::SetNull | Action::SetDefault);
+        let generated = key.columns.iter().find(|column| sets && self.extras.generated.contains_key(column))?;
+        Some(&self.columns[*generated].name)
     }
 
     /// The SQL texts of all expressions over the columns.
