@@ -73,6 +73,11 @@ impl Binder<'_> {
         Ok(all)
     }
 
+    /// Whether the domain of a column is NOT NULL, or rests on one that is.
+    pub fn forbids_null(&self, column: &Column) -> Result<bool> {
+        Ok(self.domains(column)?.iter().any(|domain| !domain.columns[0].nullable))
+    }
+
     /// The constraints of a column's domain, as conditions on the first column of a row.
     pub fn domain_checks(&self, column: &Column) -> Result<Vec<Check>> {
         let mut checks = Vec::new();

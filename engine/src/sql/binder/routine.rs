@@ -130,11 +130,20 @@ impl Binder<'_> {
             return Err(error.with_hint("use CAST").into());
         }
         self.catalog.require(Privilege::Execute, routine.id, &name)?;
-        let args = self.arguments(&routine, &fit, args)?;
+        let (given, args) = (args, self.arguments(&routine, &fit, args)?);
         let outputs = routine.arguments().enumerate().filter(|(_, parameter)| parameter.mode.is_output());
         let outputs =
             outputs.map(|(at, _)| fit.places.iter().position(|&place| place == at).unwrap_or(fit.places.len()));
-        Ok(Some(Invocation { outputs: outputs.collect(), args, called: self.called(&name, routine, fit.element)? }))
+        let outputs = outputs.collect();
+        let mut called = self.called(&name, routine, fit.element)?;
+        for (arg, &place) in given.iter().zip(&fit.places) {
+            if let Some(declared @ Declared::Domain(_)) = called.routine.arguments().nth(place).map(|own| &own.datatype)
+                && arg.modifiers == Modifiers::of_type(&self.actual(declared, None)?)
+            {
+                called.conforming.push(place);
+            }
+        }
+        Ok(Some(Invocation { called, args, outputs }))
     }
 
     fn fit(&self, routine: &Routine, call: &ast::Call, args: &[Typed]) -> Result<Option<Fit>> {

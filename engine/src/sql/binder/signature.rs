@@ -109,6 +109,14 @@ impl Binder<'_> {
         };
         self.uses.routines.borrow_mut().push(routine.id);
         let (name, gives_rows) = (bare(name).into(), routine.returns_set);
-        Ok(Called { name, routine: Arc::new(routine), types, returns, gives_rows, programs: Arc::default() })
+        Ok(Called {
+            name,
+            routine: Arc::new(routine),
+            types,
+            returns,
+            gives_rows,
+            conforming: Vec::new(),
+            programs: Arc::default(),
+        })
     }
 }

@@ -33,11 +33,19 @@ impl Frame<'_> {
         self.environment().options.settings.memory
     }
 
+    /// Like [`Frame::convert`], but NULL passes any domain. A row variable begins with NULLs, and an outer join gives some.
+    pub fn convert_unless_null(&self, value: Value, to: &Type) -> Result<Value> {
+        if matches!(value, Value::Null) { Ok(value) } else { self.convert(value, to) }
+    }
+
     /// Missing fields become NULL, and further ones are dropped.
     fn convert_row(&self, mut row: Row, shape: &Shape) -> Result<Value> {
         row.resize(shape.types.len(), Value::Null);
         Ok(shape.record(
-            row.into_iter().zip(&shape.types).map(|(value, to)| self.convert(value, to)).collect::<Result<_>>()?,
+            row.into_iter()
+                .zip(&shape.types)
+                .map(|(value, to)| self.convert_unless_null(value, to))
+                .collect::<Result<_>>()?,
         ))
     }
 
@@ -48,15 +56,14 @@ impl Frame<'_> {
             return fail(SqlState::STRING_TOO_LONG, format!("the value is too long for type VARCHAR({most})"));
         }
         let value = if let Some(digits) = column.details.digits { value.fit(digits)? } else { value };
-        // A variable begins as NULL, whatever its domain demands.
-        if column.details.domain.is_some() && value != Value::Null {
+        if column.details.domain.is_some() {
             let context = self.environment().context(&*self.txn, &[]);
             for check in self.bind(|binder| binder.domain_checks(column))? {
                 if executor::truth(&check.condition, std::slice::from_ref(&value), &context)? == Some(false) {
-                    return fail(
-                        SqlState::CHECK_VIOLATION,
-                        format!("{value} violates the constraint {:?}", check.name),
-                    );
+                    let is_not_null =
+                        matches!(value, Value::Null) && self.bind(|binder| binder.forbids_null(column))?;
+                    let state = if is_not_null { SqlState::NOT_NULL_VIOLATION } else { SqlState::CHECK_VIOLATION };
+                    return fail(state, format!("{value} violates the constraint {:?}", check.name));
                 }
             }
         }

@@ -28,6 +28,8 @@ pub struct Called {
     pub(in crate::sql) returns: Option<Type>,
     /// Whether the plan takes its results as rows. In FROM, a single result is a row too.
     pub(in crate::sql) gives_rows: bool,
+    /// The positions of the arguments that are known to have the domain of their parameter. They may be the NULL of an outer join.
+    pub(in crate::sql) conforming: Vec<usize>,
     /// For a statement without a [`Run`], such as CREATE INDEX.
     pub(in crate::sql) programs: Arc<Programs>,
 }
@@ -63,7 +65,15 @@ pub(in crate::sql) fn anonymous(body: &str, environment: Environment<'_>) -> Cal
         dialect: environment.dialect(),
         attributes: Attributes::default(),
     });
-    Called { name: "DO".into(), routine, types: Vec::new(), returns: None, gives_rows: false, programs: Arc::default() }
+    Called {
+        name: "DO".into(),
+        routine,
+        types: Vec::new(),
+        returns: None,
+        gives_rows: false,
+        conforming: Vec::new(),
+        programs: Arc::default(),
+    }
 }
 
 impl Called {
@@ -101,6 +111,10 @@ impl Called {
         environment: Environment<'_>,
     ) -> Result<Vec<Value>> {
         if self.routine.attributes.is_strict && args.contains(&Value::Null) {
+            // The arguments must fit their domains, even though the body does not run.
+            if self.types.iter().any(|datatype| matches!(datatype, Type::Limited(_))) {
+                self.in_frame(args, txn, environment, |_| Ok(()))?;
+            }
             return Ok(Value::nulls((!self.routine.returns_set).into()).collect());
         }
         self.in_frame(args, txn, environment, |frame| self.run(frame, Firing::default()))
@@ -152,12 +166,16 @@ impl Called {
 
     #[inline(never)]
     fn pass(&self, args: Row, frame: &mut Frame<'_>) -> Result<()> {
-        let mut args = args.into_iter();
+        let mut args = args.into_iter().enumerate();
         for (parameter, datatype) in self.routine.parameters.iter().zip(&self.types) {
             let is_input = parameter.mode.is_input();
             let given = if is_input || self.routine.returns.is_none() { args.next() } else { None };
             if is_input || self.routine.language == Language::PlPgSql {
-                let value = frame.convert(given.filter(|_| is_input).into(), datatype)?;
+                let value = match given.filter(|_| is_input) {
+                    Some((at, value)) if self.conforming.contains(&at) => frame.convert_unless_null(value, datatype)?,
+                    Some((_, value)) => frame.convert(value, datatype)?,
+                    None => Value::Null,
+                };
                 let variable = Variable::new(&parameter.name, datatype.clone(), value);
                 frame.outputs.extend(parameter.mode.is_output().then_some(frame.variables.len()));
                 frame.variables.push(Variable { label: Some(self.name.clone()), ..variable });
