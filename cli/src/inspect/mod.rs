@@ -11,6 +11,9 @@ use std::process::ExitCode;
 use anyhow::{Context, bail};
 use clap::Args;
 use engine::disk::OsDisk;
+use engine::mvcc::{Isolation, Store, Txn, View};
+use engine::sql::functions::Registry;
+use engine::sql::{Outdated, outdated_objects};
 use engine::storage::{
     BTree, BTreeOptions, BitCask, BitCaskOptions, Engine, KeyRange, Level, PoolUse, Report, Storage, Survey,
 };
@@ -39,6 +42,9 @@ struct Inspection {
     report: Report,
     /// Whether everything was read and is in order.
     checked: bool,
+    /// What a check has found that still works, but could not be created today.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    outdated: Vec<Outdated>,
 }
 
 pub fn run(arguments: &Arguments) -> anyhow::Result<ExitCode> {
@@ -51,7 +57,7 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<ExitCode> {
     };
     let disk = OsDisk::new(directory.clone());
     let checks = *check || svg.is_some();
-    let report = match Engine::of(&disk, dir)? {
+    let (report, outdated) = match Engine::of(&disk, dir)? {
         None => bail!("{} has no data yet", directory.display()),
         Some(Engine::BitCask) => {
             let store = BitCask::open(disk, dir, BitCaskOptions { compact_on_open: false, ..Default::default() })?;
@@ -59,29 +65,36 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<ExitCode> {
                 // Each value has a checksum, which is compared when the value is read.
                 store.scan(ALL).try_for_each(|pair| pair.map(drop))?;
             }
-            Report::of(&store)?
+            (Report::of(&store)?, if *check { outdated_in(store)? } else { Vec::new() })
         }
         Some(Engine::BTree) => {
             let store = BTree::open(disk, dir, BTreeOptions::default())?;
             let report = Report::of(&store)?;
-            if checks { Report { pages: Some(store.survey()?), ..report } } else { report }
+            let report = if checks { Report { pages: Some(store.survey()?), ..report } } else { report };
+            (report, if *check { outdated_in(store)? } else { Vec::new() })
         }
     };
     if let Some(file) = svg {
         let survey = report.pages.as_ref().with_context(|| format!("{} has no tree to draw", directory.display()))?;
         commands::files::write(file, picture::draw(survey).as_bytes())?;
     }
-    let inspection = Inspection { report, checked: checks };
+    let inspection = Inspection { report, checked: checks, outdated };
     let text = if *json { serde_json::to_string(&inspection)? + "\n" } else { inspection.text() };
     io::stdout().write_all(text.as_bytes())?;
     Ok(ExitCode::SUCCESS)
+}
+
+fn outdated_in(storage: impl Storage) -> anyhow::Result<Vec<Outdated>> {
+    let store = Store::new(storage)?;
+    let mut txn = Txn::new(store.applied(), Isolation::default(), true);
+    Ok(outdated_objects(&View::new(&store, &mut txn), &Registry::default())?)
 }
 
 const ALL: KeyRange = (Bound::Unbounded, Bound::Unbounded);
 
 impl Inspection {
     fn text(&self) -> String {
-        let Self { report: Report { engine, keys, size, disk_size, free_disk_size, pages }, checked } = self;
+        let Self { report: Report { engine, keys, size, disk_size, free_disk_size, pages }, checked, outdated } = self;
         let mut text = String::new();
         let mut line = |label: &str, value: String| writeln!(text, "{label:<8} {value}").expect("a string takes it");
         line("engine", (*engine).to_owned());
@@ -101,6 +114,10 @@ impl Inspection {
             if *estimated {
                 line("", "The levels are estimated from a sample. --check counts them.".to_owned());
             }
+        }
+        for Outdated { kind, name, table, reason, remedy, .. } in outdated {
+            line("outdated", format!("{kind} {name:?} of table {table:?}: {reason}"));
+            line("", format!("To do: {remedy}."));
         }
         if *checked {
             line("check", "everything was read, and is in order".to_owned());
