@@ -1,6 +1,6 @@
 //! Passes what clients saw to the checkers that fit the workload.
 
-use crate::recorder::Recorder;
+use crate::recorder::{Recorder, call};
 use crate::scenario::Scenario;
 use crate::workloads::{FinalRead, first_value};
 use checkers::history::{History, Operation};
@@ -62,13 +62,15 @@ pub(crate) struct Run<'a> {
     pub(crate) recorder: &'a Recorder,
     /// The tables after the faults. `None` if they could not be read any more.
     pub(crate) final_read: Option<&'a FinalRead>,
+    /// Whether the nodes knew the time.
+    pub(crate) has_clocks: bool,
     history: History,
 }
 
 /// Judges a run by the [merged](Recorder::merge) records of all clients and by the final content of the tables.
 pub fn judge(scenario: &Scenario, recorder: &Recorder, final_read: Option<&FinalRead>) -> Vec<CheckResult> {
     let history = History { transactions: recorder.history(), timed: true, ..History::default() };
-    let run = Run { recorder, final_read, history };
+    let run = Run { recorder, final_read, has_clocks: scenario.needs_time(), history };
     let workload = scenario.workload.definition();
     let mut results = vec![answers(recorder)];
     results.extend(workload.judge(&run));
@@ -165,8 +167,9 @@ fn suspects(recorder: &Recorder, row: u64, initial: &Register, operations: Vec<O
     }
     let lies = all[seen..].iter().take(SHOWN);
     lies.map(|Operation { client, invoke, input, .. }| {
+        let call = call(row, input, None);
         format!(
-            "all answers would be legal if client {client}'s {input:?}, invoked at {invoke}, had taken effect, \
+            "all answers would be legal if client {client}'s call ({call}), invoked at {invoke}, had taken effect, \
              but the client was told that it failed"
         )
     })

@@ -15,6 +15,7 @@ mod judge;
 pub mod knobs;
 mod recorder;
 mod scenario;
+mod shown;
 mod storage;
 pub mod streams;
 mod summary;

@@ -320,11 +320,11 @@ fn micro(micro: &Micro) -> String {
         Micro::Write { key, value: written } => format!("{key} := {}", value(written)),
         Micro::ReadList { key, elements } => format!("list {key} is {elements:?}"),
         Micro::Append { key, element } => format!("list {key} += {element}"),
-        Micro::ReadRows { predicate, rows } => format!("rows that are {predicate:?}: {rows:?}"),
+        Micro::ReadRows { predicate, rows } => format!("rows that are {predicate}: {rows:?}"),
     }
 }
 
-fn call(row: u64, asked: &Op, answer: Option<&Ret>) -> String {
+pub(crate) fn call(row: u64, asked: &Op, answer: Option<&Ret>) -> String {
     let asked = match (asked, answer) {
         (Op::Read, Some(Ret::Value(Some(value)))) => return format!("{row} is {value}"),
         (Op::Read, Some(Ret::Value(None))) => return format!("{row} is nothing"),

@@ -15,6 +15,7 @@ use super::{Append, Definition, Operation, Tables, key, several, undeclared};
 use crate::client::Client;
 use crate::draw::{Choices, DrawnData};
 use crate::judge::{CheckResult, Run};
+use crate::shown::Shown as _;
 
 macro_rules! declaration {
     ($($before:tt)*) => { collect! { $($before)* {
@@ -161,7 +162,9 @@ impl Definition for Append {
                 let params = element(session, *list);
                 match session.execute_alone(UPDATE, &params).await {
                     Ok(Output::Update { count: 1 }) => Ok(()),
-                    Ok(other) => Err(session.surprise(UPDATE, format!("a change of one row returned {other:?}"))),
+                    Ok(other) => {
+                        Err(session.surprise(UPDATE, format!("a change of one row returned {}", other.shown())))
+                    }
                     Err(stop) => Err(stop),
                 }
             }
@@ -210,7 +213,7 @@ async fn read<C: Client>(session: &mut Session<'_, C>, list: u32) -> Result<(), 
         _ => None,
     };
     let Some(elements) = elements else {
-        return Err(session.surprise(SELECT, format!("not one list: {rows:?}")));
+        return Err(session.surprise(SELECT, format!("not one list: {}", rows.shown())));
     };
     session.note_list(list, elements);
     Ok(())

@@ -11,6 +11,7 @@ use super::{Bank, Definition, Operation, Tables, distinct, key, undeclared};
 use crate::client::Client;
 use crate::draw::{Choices, DrawnData};
 use crate::judge::{CheckResult, Run};
+use crate::shown::Shown as _;
 
 macro_rules! declaration {
     ($($before:tt)*) => { collect! { $($before)* {
@@ -244,7 +245,7 @@ async fn read_all<C: Client>(session: &mut Session<'_, C>, accounts: u32) -> Res
             _ => false,
         };
         if !new {
-            return Err(session.surprise(SELECT_ALL, format!("the row {row:?}, or another with its key")));
+            return Err(session.surprise(SELECT_ALL, format!("the row {}, or another with its key", row.shown())));
         }
     }
     session.note_all(&balances, accounts);

@@ -14,6 +14,7 @@ use super::{Ddl, Definition, Operation, key, rows, undeclared};
 use crate::client::Client;
 use crate::draw::{Choices, DrawnData};
 use crate::judge::{CheckResult, Run};
+use crate::shown::Shown as _;
 
 macro_rules! declaration {
     ($($before:tt)*) => { collect! { $($before)* {
@@ -239,7 +240,7 @@ fn changed<C: Client>(session: &mut Session<'_, C>, sql: &str, done: Result<Outp
     match done {
         Ok(Output::CreateIndex | Output::DropIndex | Output::AlterTable | Output::CreateView | Output::DropView)
         | Err(_) => Ok(()),
-        Ok(other) => Err(session.surprise(sql, format!("a change of the schema returned {other:?}"))),
+        Ok(other) => Err(session.surprise(sql, format!("a change of the schema returned {}", other.shown()))),
     }
 }
 
@@ -258,13 +259,13 @@ async fn through<C: Client>(session: &mut Session<'_, C>, k: u32, value: Option<
     };
     let rows = match session.attempt_to(sql, &[param], accepted).await? {
         Ok(Output::Select { rows, .. }) => rows,
-        Ok(other) => return Err(session.surprise(sql, format!("a query returned {other:?}"))),
+        Ok(other) => return Err(session.surprise(sql, format!("a query returned {}", other.shown()))),
         // The column or the view does not exist in this snapshot.
         Err(_) => return Ok(()),
     };
     let expected: Vec<Vec<Value>> = expected.into_iter().map(|value| vec![Value::Integer(value)]).collect();
     session.compare(rows == expected, "schema-disagrees", || {
-        format!("row {k} holds {value:?}; {sql:?} gave {rows:?}, not {expected:?}")
+        format!("row {k} holds {}; {sql:?} gave {}, not {}", value.shown(), rows.shown(), expected.shown())
     });
     Ok(())
 }

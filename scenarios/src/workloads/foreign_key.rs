@@ -16,6 +16,7 @@ use super::{Definition, ForeignKey, Operation, Tables, first_value, key, undecla
 use crate::client::Client;
 use crate::draw::{Choices, DrawnData};
 use crate::judge::{CheckResult, Run};
+use crate::shown::Shown as _;
 
 macro_rules! declaration {
     ($($before:tt)*) => { collect! { $($before)* {
@@ -234,7 +235,7 @@ impl Definition for ForeignKey {
                         session.forget_writes();
                         Ok(())
                     }
-                    Ok(other) => Err(session.surprise(DELETE_CHILD, format!("a deletion returned {other:?}"))),
+                    Ok(other) => Err(session.surprise(DELETE_CHILD, format!("a deletion returned {}", other.shown()))),
                     Err(stop) => Err(stop),
                 }
             }
@@ -270,7 +271,7 @@ async fn insert<C: Client>(
     session.note_write(row, Some(v));
     match session.attempt_alone(sql, params, REFUSALS).await? {
         Ok(Output::Insert { count: 1 }) => Ok(()),
-        Ok(other) => Err(session.surprise(sql, format!("an insertion of one row returned {other:?}"))),
+        Ok(other) => Err(session.surprise(sql, format!("an insertion of one row returned {}", other.shown()))),
         Err(_) => {
             session.forget_writes();
             Ok(())
@@ -308,7 +309,7 @@ fn finish<C: Client>(
             });
             // If the constraint should have refused, that is on record already.
             if !refused && output != *expected {
-                return Err(session.surprise(what, format!("{output:?}, not {expected:?}")));
+                return Err(session.surprise(what, format!("{}, not {}", output.shown(), expected.shown())));
             }
             Ok(Finish::Commit)
         }
@@ -328,7 +329,7 @@ async fn remove<C: Client>(session: &mut Session<'_, C>, families: &ForeignKey, 
     let mut children = Vec::new();
     for row in session.query(SELECT_CHILDREN_OF, &[key(parent)]).await? {
         let [Value::Integer(child), Value::Integer(v)] = row[..] else {
-            return Err(session.surprise(SELECT_CHILDREN_OF, format!("the row {row:?}")));
+            return Err(session.surprise(SELECT_CHILDREN_OF, format!("the row {}", row.shown())));
         };
         let child = families.parents + child as u32;
         session.note_read(child, Some(v));
@@ -357,7 +358,7 @@ async fn read_all<C: Client>(session: &mut Session<'_, C>, families: &ForeignKey
     let mut all = BTreeMap::new();
     for row in session.query(SELECT_PARENTS, &[]).await? {
         let [Value::Integer(parent), Value::Integer(v)] = row[..] else {
-            return Err(session.surprise(SELECT_PARENTS, format!("the row {row:?}")));
+            return Err(session.surprise(SELECT_PARENTS, format!("the row {}", row.shown())));
         };
         all.insert(parent as u64, v);
     }
@@ -366,10 +367,12 @@ async fn read_all<C: Client>(session: &mut Session<'_, C>, families: &ForeignKey
         let (child, parent, v) = match row[..] {
             [Value::Integer(child), Value::Integer(parent), Value::Integer(v)] => (child, Some(parent), v),
             [Value::Integer(child), Value::Null, Value::Integer(v)] => (child, None, v),
-            _ => return Err(session.surprise(SELECT_CHILDREN, format!("the row {row:?}"))),
+            _ => return Err(session.surprise(SELECT_CHILDREN, format!("the row {}", row.shown()))),
         };
         let orphan = parent.is_some_and(|parent| !all.contains_key(&(parent as u64)));
-        session.compare(!orphan, "orphan", || format!("child {child} has the parent {parent:?}, which does not exist"));
+        session.compare(!orphan, "orphan", || {
+            format!("child {child} has the parent {}, which does not exist", parent.shown())
+        });
         all.insert(u64::from(families.parents) + child as u64, v);
     }
     session.note_all(&all, families.parents + families.children);

@@ -12,6 +12,7 @@ use super::{Definition, Index, Operation, Tables, distinct, key, undeclared};
 use crate::client::Client;
 use crate::draw::{Choices, DrawnData};
 use crate::judge::{CheckResult, Run};
+use crate::shown::Shown as _;
 
 macro_rules! declaration {
     ($($before:tt)*) => { collect! { $($before)* {
@@ -153,7 +154,9 @@ impl Definition for Index {
                 session.note_write(item, Some(v));
                 match session.execute_alone(PUT, &[key(item), key(bucket), Value::Integer(v)]).await {
                     Ok(Output::Insert { count: 1 }) => Ok(()),
-                    Ok(other) => Err(session.surprise(PUT, format!("an insertion of one row returned {other:?}"))),
+                    Ok(other) => {
+                        Err(session.surprise(PUT, format!("an insertion of one row returned {}", other.shown())))
+                    }
                     Err(stop) => Err(stop),
                 }
             }
@@ -165,14 +168,14 @@ impl Definition for Index {
                         session.forget_writes();
                         Ok(())
                     }
-                    Ok(other) => Err(session.surprise(DELETE, format!("a deletion returned {other:?}"))),
+                    Ok(other) => Err(session.surprise(DELETE, format!("a deletion returned {}", other.shown()))),
                     Err(stop) => Err(stop),
                 }
             }
             // The values of the items stay the same, so there is no write to record.
             Operation::MoveItems { from, to } => match session.execute_alone(MOVE, &[key(to), key(from)]).await {
                 Ok(Output::Update { .. }) => Ok(()),
-                Ok(other) => Err(session.surprise(MOVE, format!("a change returned {other:?}"))),
+                Ok(other) => Err(session.surprise(MOVE, format!("a change returned {}", other.shown()))),
                 Err(stop) => Err(stop),
             },
             Operation::ReadBucket { bucket } => {
@@ -184,7 +187,7 @@ impl Definition for Index {
                     if let Some((&id, &v)) = found.first_key_value() {
                         let by_value = session.query_one(BY_VALUE, &[Value::Integer(v)]).await?;
                         session.compare(by_value == Some(id as i64), "index-disagrees", || {
-                            format!("item {id} holds {v}; the index on values finds {by_value:?}")
+                            format!("item {id} holds {v}; the index on values finds {}", by_value.shown())
                         });
                     }
                     note(session, self.items, &all);
@@ -223,7 +226,7 @@ async fn all<C: Client>(session: &mut Session<'_, C>) -> Result<BTreeMap<u64, (i
     let mut all = BTreeMap::new();
     for row in session.query(SELECT, &[]).await? {
         let [Value::Integer(id), Value::Integer(bucket), Value::Integer(v)] = row[..] else {
-            return Err(session.surprise(SELECT, format!("the row {row:?}")));
+            return Err(session.surprise(SELECT, format!("the row {}", row.shown())));
         };
         if all.insert(id as u64, (bucket, v)).is_some() {
             return Err(session.surprise(SELECT, format!("item {id} twice")));
@@ -237,7 +240,7 @@ async fn by_bucket<C: Client>(session: &mut Session<'_, C>, bucket: u32) -> Resu
     let mut found = BTreeMap::new();
     for row in session.query(BY_BUCKET, &[key(bucket)]).await? {
         let [Value::Integer(id), Value::Integer(v)] = row[..] else {
-            return Err(session.surprise(BY_BUCKET, format!("the row {row:?}")));
+            return Err(session.surprise(BY_BUCKET, format!("the row {}", row.shown())));
         };
         if found.insert(id as u64, v).is_some() {
             return Err(session.surprise(BY_BUCKET, format!("item {id} twice")));

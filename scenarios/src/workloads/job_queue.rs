@@ -11,6 +11,7 @@ use super::{Definition, JobQueue, Operation, Tables, undeclared};
 use crate::client::Client;
 use crate::draw::{Choices, DrawnData};
 use crate::judge::{CheckResult, Run};
+use crate::shown::Shown as _;
 
 macro_rules! declaration {
     ($($before:tt)*) => { collect! { $($before)* {
@@ -99,7 +100,7 @@ async fn enqueue<C: Client>(session: &mut Session<'_, C>) -> Result<(), Stop> {
     session.note_write(job as u64, Some(job));
     match session.execute_alone(INSERT, &[Value::Integer(job)]).await? {
         Output::Insert { count: 1 } => Ok(()),
-        other => Err(session.surprise(INSERT, format!("an insertion of one row returned {other:?}"))),
+        other => Err(session.surprise(INSERT, format!("an insertion of one row returned {}", other.shown()))),
     }
 }
 

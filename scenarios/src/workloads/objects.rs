@@ -12,6 +12,7 @@ use super::{Definition, Objects, Operation, Tables, key, rows, undeclared};
 use crate::client::Client;
 use crate::draw::{Choices, DrawnData};
 use crate::judge::{CheckResult, Run};
+use crate::shown::Shown as _;
 
 macro_rules! declaration {
     ($($before:tt)*) => { collect! { $($before)* {
@@ -273,7 +274,9 @@ async fn check<C: Client>(session: &mut Session<'_, C>, only: Option<u32>) -> Re
         let (number, Kind { name, check, .. }) = kind_of(asked);
         if session.query_one(EXISTS, &[key(number)]).await?.is_some() {
             let wrong = session.query_one(check, &[]).await?;
-            session.compare(wrong == Some(0), "schema-disagrees", || format!("for the {name}, {check} gave {wrong:?}"));
+            session.compare(wrong == Some(0), "schema-disagrees", || {
+                format!("for the {name}, {check} gave {}", wrong.shown())
+            });
         } else if asked == last {
             // The error ends the transaction.
             let answer = session.attempt_to(check, &[], &MISSING).await?;

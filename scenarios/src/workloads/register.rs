@@ -10,6 +10,7 @@ use super::{Definition, Operation, Register, Tables, key, undeclared};
 use crate::client::Client;
 use crate::draw::{Choices, DrawnData};
 use crate::judge::{CheckResult, Run};
+use crate::shown::Shown as _;
 
 macro_rules! declaration {
     ($($before:tt)*) => { collect! { $($before)* {
@@ -193,7 +194,7 @@ async fn change<C: Client>(
         None => false,
         Some(Output::Insert { count: 1 }) => true,
         Some(Output::Update { count } | Output::Delete { count }) if count <= 1 => count == 1,
-        Some(other) => return Err(session.surprise(sql, format!("a change of one row returned {other:?}"))),
+        Some(other) => return Err(session.surprise(sql, format!("a change of one row returned {}", other.shown()))),
     };
     if !changed {
         session.record().operations.clear();

@@ -10,6 +10,7 @@ use super::{Definition, Tables, Workload, append, sql};
 use crate::client::{Client, Failure};
 use crate::recorder::Recorder;
 use crate::scenario::{ClientProgram, Scenario};
+use crate::shown::Shown as _;
 
 /// How long a client waits after the first failure, in microseconds. The time doubles with each further failure, up to
 /// the maximum.
@@ -42,6 +43,15 @@ pub struct FinalRead {
     pub lists: BTreeMap<u64, Vec<i64>>,
     /// The rows of each table that scripts have created.
     pub tables: BTreeMap<String, Vec<Vec<Value>>>,
+}
+
+impl FinalRead {
+    /// The values and the lists as rows.
+    fn text(&self) -> String {
+        let values = self.values.iter().map(|(key, value)| format!("({key}, {value})"));
+        let lists = self.lists.iter().map(|(key, elements)| format!("({key}, {elements:?})"));
+        format!("[{}]", values.chain(lists).collect::<Vec<_>>().join(", "))
+    }
 }
 
 /// An answer to the setup or to the final read that no correct database gives.
@@ -86,7 +96,7 @@ pub async fn run_setup<C: Client>(
     let written = everything(insert, read.snapshot, Output::Select { columns: Vec::new(), rows })?;
     // Nothing may be missing or doubled because of the retries.
     if read != written {
-        let reason = format!("{read:?} was read after {written:?} was written");
+        let reason = format!("{} was read after {} was written", read.text(), written.text());
         return Err(SetupError::Answer { sql: select_all, reason });
     }
     let mut session = Session::new(client, recorder, position);
@@ -213,7 +223,7 @@ pub async fn run_write<C: Client>(client: &mut C) -> Result<(), SetupError> {
         match client.execute(UPDATE_PROGRESS, &[]).await {
             Ok(executed) if executed.output == (Output::Update { count: 1 }) => return Ok(()),
             Ok(executed) => {
-                let reason = format!("a change of one row returned {:?}", executed.output);
+                let reason = format!("a change of one row returned {}", executed.output.shown());
                 return Err(SetupError::Answer { sql: UPDATE_PROGRESS.to_owned(), reason });
             }
             Err(failure) => retry(client, UPDATE_PROGRESS, failure, &mut tries).await?,
@@ -259,7 +269,7 @@ async fn read_once<C: Client>(client: &mut C, sql: &str) -> Result<(Option<u64>,
 fn everything(sql: &str, snapshot: Option<u64>, output: Output) -> Result<FinalRead, SetupError> {
     let wrong = |reason| SetupError::Answer { sql: sql.to_owned(), reason };
     let Output::Select { rows, .. } = output else {
-        return Err(wrong(format!("a query returned {output:?}")));
+        return Err(wrong(format!("a query returned {}", output.shown())));
     };
     let mut read = FinalRead { snapshot, values: BTreeMap::new(), lists: BTreeMap::new(), tables: BTreeMap::new() };
     for row in rows {
@@ -273,10 +283,10 @@ fn everything(sql: &str, snapshot: Option<u64>, output: Output) -> Result<FinalR
             _ => None,
         };
         let Some(new) = new else {
-            return Err(wrong(format!("the row {row:?}")));
+            return Err(wrong(format!("the row {}", row.shown())));
         };
         if !new {
-            return Err(wrong(format!("two rows with the key of {row:?}")));
+            return Err(wrong(format!("two rows with the key of {}", row.shown())));
         }
     }
     Ok(read)

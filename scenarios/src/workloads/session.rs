@@ -2,6 +2,7 @@
 
 use crate::client::{Client, Executed, Failure};
 use crate::recorder::{Attempt, Fact, Finding, Recorder, Script, Surprise};
+use crate::shown::Shown as _;
 use checkers::history::{Micro, Outcome, Transaction};
 use checkers::linearizability::register::{Op, Ret};
 use checkers::tables::Body;
@@ -289,7 +290,7 @@ impl<'a, C: Client> Session<'a, C> {
         match rows.as_slice() {
             [] => Ok(None),
             [row] if let [Value::Integer(value)] = row.as_slice() => Ok(Some(*value)),
-            rows => Err(self.surprise(sql, format!("the rows {rows:?}"))),
+            rows => Err(self.surprise(sql, format!("the rows {}", rows.shown()))),
         }
     }
 
@@ -297,7 +298,7 @@ impl<'a, C: Client> Session<'a, C> {
     pub(super) async fn query(&mut self, sql: &str, params: &[Value]) -> Result<Vec<Vec<Value>>, Stop> {
         match self.execute(sql, params).await? {
             Output::Select { rows, .. } => Ok(rows),
-            other => Err(self.surprise(sql, format!("a query returned {other:?}"))),
+            other => Err(self.surprise(sql, format!("a query returned {}", other.shown()))),
         }
     }
 
@@ -305,7 +306,7 @@ impl<'a, C: Client> Session<'a, C> {
     pub(super) async fn change_one(&mut self, sql: &str, params: &[Value]) -> Result<(), Stop> {
         match self.execute(sql, params).await? {
             Output::Insert { count: 1 } | Output::Update { count: 1 } | Output::Delete { count: 1 } => Ok(()),
-            other => Err(self.surprise(sql, format!("a change of one row returned {other:?}"))),
+            other => Err(self.surprise(sql, format!("a change of one row returned {}", other.shown()))),
         }
     }
 

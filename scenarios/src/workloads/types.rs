@@ -15,6 +15,7 @@ use super::{Definition, Operation, Tables, Types, key, undeclared};
 use crate::client::Client;
 use crate::draw::{Choices, DrawnData};
 use crate::judge::{CheckResult, Run};
+use crate::shown::Shown as _;
 
 macro_rules! declaration {
     ($($before:tt)*) => { collect! { $($before)* {
@@ -252,7 +253,7 @@ async fn put<C: Client>(session: &mut Session<'_, C>, sample: u32, alone: bool) 
     {
         return Ok(());
     }
-    Err(session.surprise(&PUT, format!("a write of {v} to sample {sample} returned {output:?}")))
+    Err(session.surprise(&PUT, format!("a write of {v} to sample {sample} returned {}", output.shown())))
 }
 
 async fn delete<C: Client>(session: &mut Session<'_, C>, sample: u32) -> Result<(), Stop> {
@@ -260,7 +261,7 @@ async fn delete<C: Client>(session: &mut Session<'_, C>, sample: u32) -> Result<
     match session.execute_alone(DELETE, &[key(sample)]).await? {
         Output::Delete { count: 1 } => {}
         Output::Delete { count: 0 } => session.forget_writes(),
-        other => return Err(session.surprise(DELETE, format!("a deletion returned {other:?}"))),
+        other => return Err(session.surprise(DELETE, format!("a deletion returned {}", other.shown()))),
     }
     Ok(())
 }
@@ -284,7 +285,7 @@ fn check_row<C: Client>(session: &mut Session<'_, C>, sql: &str, row: &[Value]) 
     let Some(([Integer(id), Integer(v), Integer(ticket), created @ TimestampTz(_), token @ Uuid(_)], typed)) =
         row.split_last_chunk::<{ COLUMNS.len() }>()
     else {
-        return Err(session.surprise(sql, format!("the row {row:?}")));
+        return Err(session.surprise(sql, format!("the row {}", row.shown())));
     };
     for ((name, _, text), value) in COLUMNS.iter().zip(typed) {
         let expected = text(rank(*v));
@@ -313,7 +314,9 @@ async fn check_index<C: Client>(
         let found = session.query(&sql, &[]).await?.concat();
         let within = ranked.iter().filter(|(rank, _)| ranks.contains(rank));
         let expected: Vec<_> = within.map(|&(_, id)| Value::Integer(id)).collect();
-        session.compare(found == expected, "index-disagrees", || format!("{sql} finds {found:?}, not {expected:?}"));
+        session.compare(found == expected, "index-disagrees", || {
+            format!("{sql} finds {}, not {}", found.shown(), expected.shown())
+        });
     }
     Ok(())
 }

@@ -13,6 +13,7 @@ use super::{Definition, Operation, Tables, Unique, distinct, key, undeclared};
 use crate::client::Client;
 use crate::draw::{Choices, DrawnData};
 use crate::judge::{CheckResult, Run};
+use crate::shown::Shown as _;
 
 macro_rules! declaration {
     ($($before:tt)*) => { collect! { $($before)* {
@@ -154,7 +155,7 @@ impl Definition for Unique {
                         }
                         Ok(())
                     }
-                    Ok(other) => Err(session.surprise(DELETE, format!("a deletion returned {other:?}"))),
+                    Ok(other) => Err(session.surprise(DELETE, format!("a deletion returned {}", other.shown()))),
                     Err(stop) => Err(stop),
                 }
             }
@@ -199,7 +200,7 @@ async fn claim<C: Client>(session: &mut Session<'_, C>, name: u32) -> Result<(),
     session.note_write(name, Some(id));
     match session.attempt_alone(INSERT, &[Value::Integer(id), key(name)], TAKEN).await? {
         Ok(Output::Insert { count: 1 }) => Ok(()),
-        Ok(other) => Err(session.surprise(INSERT, format!("an insertion of one row returned {other:?}"))),
+        Ok(other) => Err(session.surprise(INSERT, format!("an insertion of one row returned {}", other.shown()))),
         Err(_) => {
             session.forget_writes();
             Ok(())
@@ -224,7 +225,8 @@ fn finish<C: Client>(
     };
     session.compare(!taken, "duplicate-name", || format!("name {name} was accepted although it had an owner"));
     if output != *expected {
-        return Err(session.surprise(&format!("a change of name {name}"), format!("{output:?}, not {expected:?}")));
+        return Err(session
+            .surprise(&format!("a change of name {name}"), format!("{}, not {}", output.shown(), expected.shown())));
     }
     Ok(Finish::Commit)
 }
@@ -232,11 +234,13 @@ fn finish<C: Client>(
 /// Reads the owner of a name, with the index of the constraint.
 async fn owner<C: Client>(session: &mut Session<'_, C>, name: u32) -> Result<Option<i64>, Stop> {
     let rows = session.query(SELECT, &[key(name)]).await?;
-    session.compare(rows.len() <= 1, "duplicate-name", || format!("name {name} has {} owners: {rows:?}", rows.len()));
+    session.compare(rows.len() <= 1, "duplicate-name", || {
+        format!("name {name} has {} owners: {}", rows.len(), rows.shown())
+    });
     let owner = match rows.first().map(Vec::as_slice) {
         None => None,
         Some([Value::Integer(id)]) => Some(*id),
-        Some(row) => return Err(session.surprise(SELECT, format!("the row {row:?}"))),
+        Some(row) => return Err(session.surprise(SELECT, format!("the row {}", row.shown()))),
     };
     session.note_read(name, owner);
     Ok(owner)
@@ -246,11 +250,11 @@ async fn read_all<C: Client>(session: &mut Session<'_, C>, names: u32) -> Result
     let mut owners = BTreeMap::new();
     for row in session.query(SELECT_ALL, &[]).await? {
         let [Value::Integer(name), Value::Integer(id)] = row[..] else {
-            return Err(session.surprise(SELECT_ALL, format!("the row {row:?}")));
+            return Err(session.surprise(SELECT_ALL, format!("the row {}", row.shown())));
         };
         let earlier = owners.insert(name as u64, id);
         session.compare(earlier.is_none(), "duplicate-name", || {
-            format!("name {name} has the owners {earlier:?} and {id}")
+            format!("name {name} has the owners {} and {id}", earlier.shown())
         });
     }
     session.note_all(&owners, names);

@@ -10,6 +10,7 @@ use super::super::undeclared;
 use super::sql::{REFUSALS, Text, answer, level, refusal};
 use super::{Operation, Start, settle};
 use crate::client::{Client, Failure};
+use crate::shown::Shown as _;
 
 const SHOW: &str = "SHOW transaction_isolation";
 
@@ -88,7 +89,7 @@ async fn choose_level<C: Client>(
         // If the connection was lost since the default was set, the new session has the usual one.
         isolation = match [isolation, Isolation::Snapshot].into_iter().find(|isolation| shows(*isolation)) {
             Some(isolation) => isolation,
-            None => return Err(session.surprise(SHOW, format!("{rows:?} instead of {isolation:?}"))),
+            None => return Err(session.surprise(SHOW, format!("{} instead of {}", rows.shown(), level(isolation)))),
         };
     }
     session.body().isolation = isolation;
@@ -111,7 +112,7 @@ async fn all<C: Client>(
             Err(state) => Answer::Refused(refusal(state)),
             Ok(output) => match answer(action, &output) {
                 Some(answer) => answer,
-                None => return Err(session.surprise(&sql, format!("the answer {output:?}"))),
+                None => return Err(session.surprise(&sql, format!("the answer {}", output.shown()))),
             },
         };
         let Some(snapshot) = session.record().snapshot else {
@@ -130,7 +131,8 @@ async fn commit<C: Client>(session: &mut Session<'_, C>, mark: i64) -> Result<Fi
     let failed = last.is_some_and(|last| matches!(last.answer, Answer::Refused(_)));
     let marked = session.attempt_to(settle::MARK, &[Value::Integer(mark)], &[SqlState::IN_FAILED_TRANSACTION]).await?;
     if marked.is_err() != failed {
-        let what = format!("{marked:?}, although the statement before was {}", if failed { "refused" } else { "not" });
+        let what =
+            format!("{}, although the statement before was {}", marked.shown(), if failed { "refused" } else { "not" });
         return Err(session.surprise(settle::MARK, what));
     }
     if !failed {

@@ -5,9 +5,11 @@
 //! before it continues. The database refuses transactions of a client that are older than its newest one, so after that
 //! the script has taken effect or never will.
 
+mod compare;
 mod draw;
 mod inputs;
 mod judge;
+mod reference;
 
 use std::collections::BTreeMap;
 
@@ -21,6 +23,7 @@ use super::{Definition, Operation, Sql, Tables, several, undeclared};
 use crate::client::{Client, Failure};
 use crate::draw::{Choices, DrawnData};
 use crate::judge::{CheckResult, Run};
+use crate::shown::Shown as _;
 pub(crate) use inputs::reads_clock;
 
 macro_rules! declaration {
@@ -148,7 +151,7 @@ impl Definition for Sql {
     }
 
     fn judge(&self, run: &Run<'_>) -> Vec<CheckResult> {
-        vec![CheckResult::new("sql", judge::check(run.recorder, run.final_read))]
+        vec![CheckResult::new("sql", judge::check(run.recorder, run.final_read, run.has_clocks))]
     }
 }
 
@@ -159,7 +162,9 @@ async fn fence<C: Client>(session: &mut Session<'_, C>) -> Result<(), Stop> {
     loop {
         match session.execute(FENCE, &params).await {
             Ok(Output::Insert { count: 1 }) => return Ok(()),
-            Ok(other) => return Err(session.surprise(FENCE, format!("an insertion of one row returned {other:?}"))),
+            Ok(other) => {
+                return Err(session.surprise(FENCE, format!("an insertion of one row returned {}", other.shown())));
+            }
             Err(Stop::Surprise) => return Err(Stop::Surprise),
             Err(Stop::Failure(Failure::Failed(error))) if !is_expected(&error) => {
                 return Err(Stop::Failure(Failure::Failed(error)));
@@ -235,7 +240,7 @@ async fn read_tables_once<C: Client>(client: &mut C) -> Result<BTreeMap<String, 
     select(client, "BEGIN READ ONLY").await?;
     for row in select(client, SELECT_TABLES).await? {
         let [Value::Text(table)] = row.as_slice() else {
-            let error = Error::new(SqlState::INTERNAL_ERROR, format!("the row {row:?}"));
+            let error = Error::new(SqlState::INTERNAL_ERROR, format!("the row {}", row.shown()));
             return Err((SELECT_TABLES.to_owned(), Failure::Failed(error)));
         };
         if table != FENCES && table != "progress" {
