@@ -2,8 +2,9 @@
 
 #![expect(clippy::disallowed_methods, reason = "tests files of the host")]
 
+use std::io::{BufRead, BufReader};
 use std::path::PathBuf;
-use std::process::{Command, Output};
+use std::process::{Command, Output, Stdio};
 
 fn sim(arguments: &[&str]) -> Output {
     Command::new(env!("CARGO_BIN_EXE_sim")).args(arguments).current_dir(directory()).output().unwrap()
@@ -162,6 +163,68 @@ fn logs_have_the_time_and_the_node() {
     let output = sim(&["--seed", "3", "--ops", "5", "-v"]);
     let log = text(&output.stderr);
     assert!(log.contains("0.000000s  INFO node{id=1 life=1}: engine::node: opened"), "{log}");
+}
+
+#[test]
+fn a_detailed_log_has_the_steps_of_the_engine() {
+    let log = text(&sim(&["--seed", "3", "--ops", "5", "--faults", "none", "-vv"]).stderr);
+    for words in ["is leader in term 1", "applies entry 2", "CREATE TABLE"] {
+        assert!(log.contains(words), "{words}: {log}");
+    }
+}
+
+#[test]
+fn an_older_digest_is_not_compared() {
+    let mut trace: serde_json::Value = serde_json::from_str(&saved_trace("new-digest.json")).unwrap();
+    trace.as_object_mut().unwrap().remove("digest_version").unwrap();
+    let shown = text(&sim(&["replay", &write("old-digest.json", trace.to_string())]).stdout);
+    assert!(shown.contains("verdict: the same; digest: cannot be compared, because an older digest"), "{shown}");
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn a_limit_on_address_space_is_no_verdict() {
+    let with_limit = |kib: u32| {
+        let script = format!("ulimit -v {kib} && exec \"$0\" replay \"$1\"");
+        let trace = concat!(env!("CARGO_MANIFEST_DIR"), "/../traces/many-statements-at-once.json");
+        Command::new("sh").args(["-c", &script, env!("CARGO_BIN_EXE_sim"), trace]).output().unwrap()
+    };
+    assert_eq!(with_limit(1_000_000).status.code(), Some(0));
+    // How much the program itself takes depends on the build. With some of these limits, it does not even start.
+    let outputs: Vec<Output> = (2..30).map(|step| with_limit(step * 10_000)).collect();
+    assert!(outputs.iter().all(|output| !text(&output.stdout).contains("FAIL")));
+    let is_refused = |output: &Output| text(&output.stderr).contains("this machine refuses");
+    assert!(outputs.iter().any(|output| output.status.code() == Some(2) && is_refused(output)));
+}
+
+#[test]
+fn a_signal_ends_a_sweep_like_a_time_limit() {
+    for (signal, kind) in [("-INT", "--shard=1/2"), ("-TERM", "--guided")] {
+        let (out, junit) = (format!("signal{signal}.json"), format!("signal{signal}.xml"));
+        for name in [&out, &junit] {
+            write(name, "");
+        }
+        let mut sweep = Command::new(env!("CARGO_BIN_EXE_sim"))
+            .args(["sweep", "--seeds=0..100000000", "--ops=1", "--clients=1", "--jobs=1", kind])
+            .args(["--out", &out, "--junit", &junit, "--failures", "signalled"])
+            .env("RUST_LOG", "engine=info")
+            .current_dir(directory())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped())
+            .spawn()
+            .unwrap();
+        // The first line of the log tells that a universe runs.
+        let mut log = BufReader::new(sweep.stderr.take().unwrap()).lines();
+        log.next().unwrap().unwrap();
+        let kill = format!("kill {signal} {}", sweep.id());
+        assert!(Command::new("sh").args(["-c", &kill]).status().unwrap().success());
+        log.for_each(drop);
+        let shown = text(&sweep.wait_with_output().unwrap().stdout);
+        assert!(shown.contains("not played: the sweep was interrupted"), "{shown}");
+        let summary = sim::sweep::Results::load(&directory().join(out)).unwrap().summary;
+        assert!(summary.interrupted && summary.played > 0);
+        assert!(std::fs::read_to_string(directory().join(junit)).unwrap().contains("<testsuite"));
+    }
 }
 
 #[test]
