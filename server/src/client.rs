@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use engine::node::protocol::{Body, ClientId, Reply, ReplyBody, Request};
 use engine::sql::types::Value;
-use engine::sql::{self, Kind, Limits, Output, SqlState};
+use engine::sql::{self, Description, Kind, Limits, Output, SqlState};
 
 /// The longest statement that a session can allow with the setting `max_statement_length`.
 const LIMITS: Limits = Limits { length: 64 << 20, depth: 200 };
@@ -18,12 +18,23 @@ pub struct Statement {
     pub kind: Kind,
     /// Whether the statement may write.
     pub writes: bool,
+    /// Whether it has AS OF SYSTEM TIME, and so cannot join an open transaction.
+    pub is_in_the_past: bool,
+    /// The columns that the client expects, if it has prepared the statement.
+    pub description: Option<Arc<Description>>,
 }
 
 impl Statement {
     pub fn parse(sql: &str) -> Result<Self, sql::Error> {
         let statement = sql::parse_within(sql, LIMITS)?;
-        Ok(Self { sql: sql.into(), kind: statement.kind(), writes: !statement.is_read_only() })
+        let (kind, writes) = (statement.kind(), !statement.is_read_only());
+        let is_in_the_past = statement.as_of().is_some() || matches!(kind, Kind::Begin { as_of: Some(_), .. });
+        Ok(Self { sql: sql.into(), kind, writes, is_in_the_past, description: None })
+    }
+
+    /// A statement that only reads, and that the server need not parse.
+    pub fn unparsed(sql: Arc<str>) -> Self {
+        Self { sql, kind: Kind::Query, writes: false, is_in_the_past: false, description: None }
     }
 
     /// Parses a part of what the client has sent, where the place of an error would mislead.

@@ -37,6 +37,12 @@ impl Command {
                 words.eat("PREPARE");
                 Self::Preparation(Preparation::Deallocate(name_or_all(words)?))
             }
+            "unlisten" => {
+                if !words.eat("*") {
+                    words.name()?;
+                }
+                Self::Preparation(Preparation::Unlisten)
+            }
             "discard" if words.eat("ALL") => Self::Preparation(Preparation::DiscardAll),
             "discard" if words.eat("PLANS") => Self::Preparation(Preparation::DiscardPlans),
             // DISCARD ORPHANED TEMP would drop the tables of other clients.

@@ -5,8 +5,8 @@
 
 use std::collections::BTreeMap;
 
-use engine::sql::Kind;
 use engine::sql::types::Value;
+use engine::sql::{Kind, Notice, Setting, Severity};
 use pgwire::messages::PgWireFrontendMessage as Message;
 use pgwire::messages::response::{CommandComplete, EmptyQueryResponse, ReadyForQuery, TransactionStatus};
 use pgwire::messages::startup::ParameterStatus;
@@ -98,7 +98,13 @@ impl<'w> Connection<'w> {
 
     /// Sends the notices of the statements so far.
     fn notify(&mut self) -> Result<(), Failure> {
-        self.session.notices.drain(..).try_for_each(|text| self.wire.put(&Report::error("00000", text).into_notice()))
+        for Notice { severity, text, .. } in self.session.notices.drain(..) {
+            self.wire.put(&match severity {
+                Severity::Warning => Report::error("01000", text).into_warning(),
+                _ => Report::error("00000", text).into_notice(),
+            })?;
+        }
+        Ok(())
     }
 
     /// Tells the client that a statement has succeeded.
@@ -123,18 +129,12 @@ impl<'w> Connection<'w> {
         self.ready().await
     }
 
-    /// Tells the client a new time zone. Drivers need it to show timestamps that they get in binary.
-    async fn report_zone(&mut self) -> Result<(), Failure> {
-        if let Some(zone) = self.session.new_zone().await? {
-            self.wire.put(&ParameterStatus::new("TimeZone".into(), zone))?;
-        }
-        Ok(())
-    }
-
     async fn ready(&mut self) -> Result<(), Failure> {
         self.session.activity.set_busy(false);
-        self.report_zone().await?;
         self.report_encoding()?;
+        for (name, value) in self.session.take_changes() {
+            self.wire.put(&ParameterStatus::new(name.into(), value))?;
+        }
         self.end_portals();
         let status = match self.session.status() {
             Status::Idle => TransactionStatus::Idle,
@@ -194,9 +194,14 @@ impl<'w> Connection<'w> {
         let warning = match statement.kind {
             Kind::Begin { .. } if begun => Some(("25001", "there is already a transaction in progress")),
             Kind::Commit | Kind::Rollback if !begun => Some(("25P01", "there is no transaction in progress")),
+            Kind::Set(Setting { local: true, .. }) | Kind::SetTransaction { session: false, .. }
+                if self.session.status() == Status::Idle =>
+            {
+                Some(("25P01", "the statement has no effect outside of a transaction"))
+            }
             _ => None,
         };
-        if let Some((code, message)) = warning {
+        if let Some((code, message)) = warning.filter(|_| self.session.wants_warnings()) {
             self.wire.put(&Report::error(code, message).into_warning())?;
         }
         Ok(results)

@@ -7,7 +7,7 @@ use engine::database::{DatabaseOptions, Session};
 use engine::disk::OsDisk;
 use engine::node::protocol::{Body, Reply, ReplyBody, Request};
 use engine::sql::types::Value;
-use engine::sql::{Failure, Kind, Output, Setting};
+use engine::sql::{Description, Failure, Kind, Output, Setting};
 use engine::storage::{AnyStorage, Engine};
 
 use crate::failure::Error;
@@ -25,7 +25,12 @@ impl Embedded {
         Ok(Self(session))
     }
 
-    pub fn answer(&mut self, Request { client, request, body, .. }: Request) -> Result<Response, Error> {
+    pub fn answer(
+        &mut self,
+        Request { client, request, body, .. }: Request,
+        description: Option<Arc<Description>>,
+    ) -> Result<Response, Error> {
+        self.0.expect_columns(description);
         let body = match body {
             Body::Connect => ReplyBody::Connected(1),
             Body::Disconnect => ReplyBody::NotConnected,
@@ -36,7 +41,12 @@ impl Embedded {
             },
         };
         let reply = Arc::new(Reply { client, request, body });
-        Ok(Response { reply, notices: self.0.take_notices(), may_have_temporary_tables: true })
+        Ok(Response {
+            reply,
+            notices: self.0.take_full_notices(),
+            reported: self.0.take_reported(),
+            may_have_temporary_tables: true,
+        })
     }
 
     fn execute(&mut self, sql: &str, params: &[Value]) -> Result<Output, Failure> {

@@ -4,10 +4,10 @@
 //! which EXPLAIN (TYPES) tells.
 
 use std::borrow::Cow;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use engine::sql::types::{Column, DataType, Value};
-use engine::sql::{Kind, Output};
+use engine::sql::{Description, Kind, Output};
 use pgwire::messages::PgWireFrontendMessage as Message;
 use pgwire::messages::data::{NoData, ParameterDescription};
 use pgwire::messages::extendedquery::{
@@ -24,6 +24,9 @@ use crate::report::{Report, tag};
 use crate::rows::Results;
 use crate::value::{self, Formats, Parameter};
 
+/// The first columns that a client has seen of a prepared statement. The statement shares them with its portals.
+pub type Known = Arc<OnceLock<Arc<Description>>>;
+
 /// A prepared statement.
 pub struct Prepared {
     text: Arc<str>,
@@ -31,6 +34,7 @@ pub struct Prepared {
     pub params: Vec<Parameter>,
     /// The types of the columns, once the client has asked for them.
     described: Vec<Option<DataType>>,
+    pub known: Known,
 }
 
 /// A statement with its parameters, which may have run.
@@ -38,6 +42,7 @@ pub struct Portal {
     text: Arc<str>,
     command: Command,
     params: Vec<Value>,
+    known: Known,
     pub formats: Formats,
     /// The output, once the statement has run.
     pub results: Option<Results>,
@@ -59,7 +64,17 @@ pub enum Life {
 
 impl Portal {
     pub fn new(text: Arc<str>, command: Command, params: Vec<Value>, formats: Formats) -> Self {
-        Self { text, command, params, formats, results: None, done: false, life: Life::Transaction, length: None }
+        Self {
+            text,
+            command,
+            params,
+            known: Known::default(),
+            formats,
+            results: None,
+            done: false,
+            life: Life::Transaction,
+            length: None,
+        }
     }
 }
 
@@ -117,7 +132,8 @@ impl Connection<'_> {
             return Err(Report::error("42P05", format!("the prepared statement {name:?} exists already")).into());
         }
         let params = oids.iter().map(|&oid| Parameter { oid, is_declared: oid != 0 }).collect();
-        self.statements.insert(name, Prepared { text, command, params, described: Vec::new() });
+        self.statements
+            .insert(name, Prepared { text, command, params, described: Vec::new(), known: Known::default() });
         Ok(())
     }
 
@@ -131,7 +147,7 @@ impl Connection<'_> {
         if (0..bind.parameters.len()).any(|position| formats.is_binary(position) && param(params, position).oid == 0) {
             self.types_of_statement(&name).await?;
         }
-        let Prepared { text, command, params, described } = self.prepared(&name)?;
+        let Prepared { text, command, params, described, known } = self.prepared(&name)?;
         let mut values = Vec::with_capacity(bind.parameters.len());
         for (position, bytes) in bind.parameters.iter().enumerate() {
             values.push(match bytes {
@@ -142,8 +158,9 @@ impl Connection<'_> {
             });
         }
         let formats = Formats { codes: bind.result_column_format_codes, described: described.clone() };
-        let (text, command) = (Arc::clone(text), command.clone());
-        self.portals.insert(portal, Portal::new(text, command, values, formats));
+        let new =
+            Portal { known: Arc::clone(known), ..Portal::new(Arc::clone(text), command.clone(), values, formats) };
+        self.portals.insert(portal, new);
         self.wire.put(&BindComplete::new())
     }
 
@@ -163,7 +180,8 @@ impl Connection<'_> {
     }
 
     async fn describe_portal(&mut self, name: &str) -> Result<(), Failure> {
-        let Portal { text, command, params, formats, results, .. } = self.portal(name)?;
+        let Portal { text, command, params, formats, results, known, .. } = self.portal(name)?;
+        let known = Arc::clone(known);
         let (text, command, params, formats) = (Arc::clone(text), command.clone(), params.clone(), formats.clone());
         if let Some(results) = results {
             let columns = results.columns().map(Cow::into_owned);
@@ -171,8 +189,8 @@ impl Connection<'_> {
         }
         // A query runs now, which saves planning it twice. Nobody notices, as it changes nothing.
         if let Command::Statement(statement @ Statement { kind: Kind::Query, writes: false, .. }) = &command {
-            let results =
-                self.execute(statement, &params, true).await.map_err(|failure| failure.within(&text, &text))?;
+            let started = self.execute_prepared(statement, &known, &params, self.wire.last_execute_follows()).await;
+            let results = started.map_err(|failure| failure.within(&text, &text))?;
             let columns = results.columns().map(Cow::into_owned);
             self.portal(name)?.results = Some(results);
             return self.describe(columns.as_deref(), &formats);
@@ -195,7 +213,12 @@ impl Connection<'_> {
         let samples: Vec<Value> = params.iter().map(|param| param.sample()).collect();
         let mut types = self.types(&command, &samples).await?;
         types.params.resize(types.params.len().max(samples.len()), value::oid_of(None));
-        if let Some(Prepared { params, described, .. }) = self.statements.get_mut(name) {
+        if let Some(Prepared { params, described, known, .. }) = self.statements.get_mut(name) {
+            if let Some(columns) = &types.columns {
+                let bound_as = |at| samples.get(at).and_then(Value::datatype).or(Some(DataType::Text));
+                let new = Description::new((0..types.params.len()).map(bound_as).collect(), columns.clone());
+                known.get_or_init(|| Arc::new(new.clone())).check(&new)?;
+            }
             params.resize(types.params.len(), Parameter::default());
             for (oid, param) in types.params.iter_mut().zip(params) {
                 if param.oid == 0 {
@@ -235,7 +258,7 @@ impl Connection<'_> {
         let Statement { sql: text, kind: Kind::Query, .. } = statement else { return Ok(Types::default()) };
         // On a line of its own, so that the columns in errors stay right.
         let sql = format!("EXPLAIN (TYPES)\n{text}").into();
-        let explain = Statement { sql, kind: Kind::Query, writes: false };
+        let explain = Statement { is_in_the_past: statement.is_in_the_past, ..Statement::unparsed(sql) };
         let answer =
             self.session.run(&explain, params, true).await.map_err(|failure| failure.moved(1).within(text, text))?;
         let Output::Select { rows, .. } = &*answer else { return Ok(Types::default()) };
@@ -250,6 +273,23 @@ impl Connection<'_> {
             }
         }
         Ok(types)
+    }
+
+    /// Runs a prepared statement. It fails without an effect if its columns are no longer those that the client knows.
+    pub async fn execute_prepared(
+        &mut self,
+        statement: &Statement,
+        known: &Known,
+        params: &[Value],
+        last: bool,
+    ) -> Result<Results, Failure> {
+        let statement = Statement { description: known.get().cloned(), ..statement.clone() };
+        let results = self.execute(&statement, params, last).await?;
+        if let Some(columns) = results.columns() {
+            let types = params.iter().map(Value::datatype);
+            known.get_or_init(|| Arc::new(Description::new(types.collect(), columns.into_owned())));
+        }
+        Ok(results)
     }
 
     async fn execute_portal(&mut self, execute: Execute) -> Result<(), Failure> {
@@ -267,7 +307,7 @@ impl Connection<'_> {
 
     /// Runs a portal, or continues to send its rows.
     async fn run_portal(&mut self, portal: &mut Portal, most: usize) -> Result<(), Failure> {
-        let Portal { text, command, params, formats, results, done, .. } = portal;
+        let Portal { text, command, params, known, formats, results, done, .. } = portal;
         if std::mem::replace(done, true) {
             return Err(Report::error("55000", "the portal has run already").into());
         }
@@ -280,7 +320,7 @@ impl Connection<'_> {
             (Command::Preparation(preparation), _) => return self.preparation(preparation).await,
             (Command::Execute(call), results) => results.insert(self.call(call, last).await?),
             (Command::Statement(statement), results) => {
-                let started = self.execute(statement, params, last).await;
+                let started = self.execute_prepared(statement, known, params, last).await;
                 results.insert(started.map_err(|failure| failure.within(text, text))?)
             }
         };

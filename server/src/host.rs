@@ -58,7 +58,9 @@ impl Job {
 /// A reply, and what the node knows about the session besides.
 pub struct Response {
     pub reply: Arc<Reply>,
-    pub notices: Vec<String>,
+    pub notices: Vec<sql::Notice>,
+    /// `None` if no setting has changed.
+    pub reported: Option<sql::Reported>,
     pub may_have_temporary_tables: bool,
 }
 
@@ -120,6 +122,11 @@ impl Host {
         Ok(self.node.step(Input::Client(request))?)
     }
 
+    /// Names the columns that a client expects of its next statement.
+    pub fn expect_columns(&self, client: ClientId, description: Option<Arc<sql::Description>>) {
+        self.node.expect_columns(client, description);
+    }
+
     /// Cancels the job or the lock that a client waits for.
     pub fn cancel(&mut self, client: ClientId) {
         self.node.cancel(client);
@@ -135,9 +142,10 @@ impl Host {
     pub fn turn(&mut self, mut respond: impl FnMut(Response), mut start: impl FnMut(Job)) -> Result<bool, Error> {
         let more = self.node.ready(&mut self.ready)?;
         for reply in self.ready.replies.drain(..) {
-            let notices = self.node.take_notices(reply.client);
+            let notices = self.node.take_full_notices(reply.client);
+            let reported = self.node.take_reported(reply.client);
             let may_have_temporary_tables = self.node.has_temporary_tables(reply.client);
-            respond(Response { reply, notices, may_have_temporary_tables });
+            respond(Response { reply, notices, reported, may_have_temporary_tables });
         }
         for job in self.ready.jobs.drain(..) {
             start(Job { job, replica: self.node.replica() });
@@ -148,7 +156,7 @@ impl Host {
     /// Drops the temporary tables that the sessions of earlier processes have left. No other client may exist yet.
     pub fn drop_orphans(&mut self, mut client: Client) -> Result<(), Error> {
         client.connected(&*self.ask(client.connect())?);
-        let statement = Statement { sql: "DISCARD ORPHANED TEMP".into(), kind: sql::Kind::Query, writes: true };
+        let statement = Statement::parse("DISCARD ORPHANED TEMP").expect("the statement is valid");
         let reply = self.ask(client.execute(&statement, Vec::new()))?;
         // With a full disk, for example, the node must still open.
         if let Err(error) = client.executed(&statement.kind, reply) {

@@ -15,7 +15,7 @@ use std::time::Instant;
 
 use engine::node::Done;
 use engine::node::protocol::{ClientId, Request};
-use engine::sql::Output;
+use engine::sql::{Description, Output};
 use tokio::runtime::Handle;
 use tokio::sync::mpsc::{Receiver, Sender, channel};
 use tokio::sync::oneshot;
@@ -38,6 +38,8 @@ struct Waiter {
     reply: oneshot::Sender<Response>,
     /// Takes the first parts of a large result, if the client can use them.
     parts: Option<Sender<Output>>,
+    /// The columns that the client expects.
+    description: Option<Arc<Description>>,
 }
 
 enum Message {
@@ -78,7 +80,7 @@ impl Hub {
             for message in messages {
                 if let Message::Request { request, reply: Some(waiter) } = message {
                     // A client that is gone needs no reply.
-                    let _ = waiter.reply.send(database.answer(request)?);
+                    let _ = waiter.reply.send(database.answer(request, waiter.description)?);
                 }
             }
             Ok(())
@@ -133,17 +135,21 @@ impl Hub {
     }
 
     /// Returns `None` if the node has stopped.
-    pub async fn ask(&self, request: Request) -> Option<Response> {
+    pub async fn ask(&self, request: Request, description: Option<Arc<Description>>) -> Option<Response> {
         let (reply, answer) = oneshot::channel();
-        let waiter = Waiter { request: request.request, reply, parts: None };
+        let waiter = Waiter { request: request.request, reply, parts: None, description };
         self.send(request, Some(waiter));
         answer.await.ok()
     }
 
     /// Sends a query. The first parts of its result come before its reply, and its job waits while nobody takes them.
-    pub fn ask_in_parts(&self, request: Request) -> (Receiver<Output>, oneshot::Receiver<Response>) {
+    pub fn ask_in_parts(
+        &self,
+        request: Request,
+        description: Option<Arc<Description>>,
+    ) -> (Receiver<Output>, oneshot::Receiver<Response>) {
         let ((sender, parts), (reply, answer)) = (channel(1), oneshot::channel());
-        let waiter = Waiter { request: request.request, reply, parts: Some(sender) };
+        let waiter = Waiter { request: request.request, reply, parts: Some(sender), description };
         self.send(request, Some(waiter));
         (parts, answer)
     }
@@ -228,6 +234,7 @@ fn take(host: &mut Host, message: Message, waiting: &mut BTreeMap<ClientId, Wait
             return Ok(());
         }
     };
+    host.expect_columns(request.client, reply.as_ref().and_then(|waiter| waiter.description.clone()));
     match reply {
         Some(reply) => waiting.insert(request.client, reply),
         // The client has left, perhaps without waiting for its last reply.

@@ -1,4 +1,4 @@
-//! PREPARE, EXECUTE, DEALLOCATE and DISCARD.
+//! PREPARE, EXECUTE, DEALLOCATE, DISCARD and UNLISTEN.
 //!
 //! These statements share their names with the message Parse. A declared type becomes a cast around each use of its
 //! parameter. EXECUTE computes its arguments in a query of their own.
@@ -29,6 +29,7 @@ pub enum Preparation {
     Deallocate(Option<String>),
     DiscardPlans,
     DiscardAll,
+    Unlisten,
 }
 
 /// EXECUTE
@@ -114,6 +115,8 @@ impl Connection<'_> {
             }
             // A session has no plans of its own.
             Preparation::DiscardPlans => "DISCARD PLANS",
+            // There is no LISTEN, so the session listens to nothing. Pools send it all the same.
+            Preparation::Unlisten => "UNLISTEN",
             Preparation::DiscardAll if self.session.has_begun() => {
                 return Err(Report::error("25001", "DISCARD ALL cannot run inside a transaction").into());
             }
@@ -134,7 +137,8 @@ impl Connection<'_> {
             return Err(sql::Error::unsupported("EXECUTE of this kind of statement").into());
         };
         let params = self.arguments(call, last).await.map_err(Failure::without_position)?;
-        self.execute(&statement, &params, last).await.map_err(Failure::without_position)
+        let known = self.prepared(&call.name)?.known.clone();
+        self.execute_prepared(&statement, &known, &params, last).await.map_err(Failure::without_position)
     }
 
     async fn arguments(&mut self, Call { name, arguments }: &Call, last: bool) -> Result<Vec<Value>, Failure> {

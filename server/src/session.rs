@@ -1,7 +1,8 @@
 //! The session of a connection with the node.
 //!
 //! As in PostgreSQL, the statements that a client sends at once are one transaction, unless they contain BEGIN or
-//! COMMIT. The session opens this *implicit* transaction when a statement writes and another one may follow.
+//! COMMIT. The session opens this *implicit* transaction when another statement may follow, and when the rows of a
+//! statement may turn out not to fit the client's encoding. An error then undoes the statement.
 //!
 //! A request to cancel takes effect between statements, and on a statement that runs apart from the node or waits for a
 //! lock. One that the node runs itself is over at once.
@@ -13,7 +14,7 @@ use std::time::Duration;
 
 use engine::node::protocol::ClientId;
 use engine::sql::types::Value;
-use engine::sql::{Kind, Output, Setting};
+use engine::sql::{Kind, Notice, Output, Reported, Setting, Severity};
 use tokio::sync::{Mutex, oneshot};
 
 use crate::client::{Answer, Client, Statement, Status};
@@ -27,6 +28,8 @@ use crate::stream::{Part, Stream};
 
 /// For so long, the work of a client that has left goes on. It may have sent its last statements without waiting.
 const GRACE: Duration = Duration::from_millis(250);
+
+const ENCODING: &str = "client_encoding";
 
 /// What another connection needs to cancel the work of a session.
 #[derive(Default)]
@@ -51,23 +54,32 @@ impl Activity {
     }
 }
 
+/// What an implicit transaction has done so far.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Implicit {
+    /// It can end early without changing the meaning of later statements.
+    HasOnlyRead,
+    /// It may have written, or has set its modes.
+    HasEffects,
+}
+
 pub struct Session {
     hub: Hub,
     client: Client,
-    /// Whether the open transaction is implicit.
-    implicit: bool,
+    /// `None` unless the open transaction is implicit.
+    implicit: Option<Implicit>,
     pub activity: Arc<Activity>,
     /// The reply to a query whose rows are still on their way.
     unanswered: Option<oneshot::Receiver<Response>>,
     /// These rows, as long as somebody wants them.
     stream: Weak<Mutex<Stream>>,
-    /// The time zone that the client knows.
-    zone: String,
+    /// The settings after the last reply.
+    reported: Reported,
+    /// Those of them that the client knows.
+    known: Vec<(&'static str, String)>,
     pub encoding: Encoding,
-    /// Whether a statement of this transaction may have changed these two.
-    has_set: bool,
     /// The notices that the client has yet to get.
-    pub notices: Vec<String>,
+    pub notices: Vec<Notice>,
     may_have_temporary_tables: bool,
     /// Whether the transaction that has just ended has committed.
     outcome: Option<bool>,
@@ -75,25 +87,23 @@ pub struct Session {
 
 impl Session {
     pub async fn connect(hub: Hub) -> Result<Self, Failure> {
-        let client = hub.client();
-        let mut session = Self {
+        let mut client = hub.client();
+        let Response { reply, reported, .. } = hub.ask(client.connect(), None).await.ok_or_else(stopped)?;
+        client.connected(&reply);
+        Ok(Self {
             hub,
             client,
-            implicit: false,
+            implicit: None,
             activity: Arc::default(),
             unanswered: None,
             stream: Weak::new(),
-            zone: String::new(),
+            reported: reported.ok_or_else(stopped)?,
+            known: Vec::new(),
             encoding: Encoding::Utf8,
-            has_set: true,
             notices: Vec::new(),
             may_have_temporary_tables: false,
             outcome: None,
-        };
-        let request = session.client.connect();
-        let Response { reply, .. } = session.hub.ask(request).await.ok_or_else(stopped)?;
-        session.client.connected(&reply);
-        Ok(session)
+        })
     }
 
     /// The client's id, by which the node knows the session.
@@ -107,25 +117,50 @@ impl Session {
 
     /// Whether the client has begun a transaction.
     pub fn has_begun(&self) -> bool {
-        self.status() != Status::Idle && !self.implicit
+        self.status() != Status::Idle && self.implicit.is_none()
     }
 
     /// Runs a statement. `last` says that the client waits for its result before it sends more.
     pub async fn run(&mut self, statement: &Statement, params: &[Value], last: bool) -> Result<Answer, Failure> {
-        self.check_cancelled()?;
+        self.enter(statement, last).await?;
+        if matches!(statement.kind, Kind::Commit | Kind::Rollback) {
+            self.implicit = None;
+        }
+        let answer = self.try_out(statement, params).await?;
         if matches!(statement.kind, Kind::Begin { .. }) {
-            // If an open query fails here, the implicit transaction must stay implicit.
-            self.settle(true).await?;
+            // The client takes the transaction over.
+            self.implicit = None;
         }
-        let alone = self.status() == Status::Idle;
-        if alone && !last && statement.writes && statement.kind == Kind::Query {
-            self.control("BEGIN").await?;
-            self.implicit = true;
-        } else if matches!(statement.kind, Kind::Begin { .. } | Kind::Commit | Kind::Rollback) {
-            // The client takes the transaction over, or has ended it.
-            self.implicit = false;
+        Ok(answer)
+    }
+
+    /// Opens or ends the implicit transaction, as the next statement needs it.
+    async fn enter(&mut self, statement: &Statement, last: bool) -> Result<(), Failure> {
+        self.check_cancelled()?;
+        let may_fail_later = statement.kind == Kind::Query && self.encoding.converts();
+        match statement.kind {
+            _ if statement.is_in_the_past => {
+                if self.implicit == Some(Implicit::HasOnlyRead) && !self.reported.has_local_settings {
+                    self.finish().await?;
+                }
+            }
+            Kind::Savepoint(_) | Kind::Release(_) | Kind::RollbackTo(_) if self.implicit.is_some() => {
+                return Err(Report::error("25P01", "savepoints need a transaction that BEGIN has opened").into());
+            }
+            Kind::Query | Kind::Set(_) | Kind::SetTransaction { .. }
+                if self.status() == Status::Idle && (!last || may_fail_later) =>
+            {
+                self.control("BEGIN").await?;
+                self.implicit = Some(Implicit::HasOnlyRead);
+            }
+            _ => {}
         }
-        self.try_out(statement, params).await
+        if let Some(implicit) = &mut self.implicit
+            && (statement.writes || matches!(statement.kind, Kind::SetTransaction { session: false, .. }))
+        {
+            *implicit = Implicit::HasEffects;
+        }
+        Ok(())
     }
 
     fn check_cancelled(&self) -> Result<(), Failure> {
@@ -165,13 +200,13 @@ impl Session {
 
     /// Like [`Session::run`], but returns as soon as a query has its first rows.
     pub async fn start(&mut self, statement: &Statement, params: &[Value], last: bool) -> Result<Results, Failure> {
-        self.has_set |= may_set(&statement.sql);
         if statement.writes || statement.kind != Kind::Query {
             return Ok(Results::new(Part::Last(self.run(statement, params, last).await?), None));
         }
-        self.check_cancelled()?;
+        self.enter(statement, last).await?;
         self.settle(true).await?;
-        let (mut parts, reply) = self.hub.ask_in_parts(self.client.execute(statement, params.to_vec()));
+        let request = self.client.execute(statement, params.to_vec());
+        let (mut parts, reply) = self.hub.ask_in_parts(request, statement.description.clone());
         self.unanswered = Some(reply);
         let Some(first) = parts.recv().await else { return Ok(Results::new(Part::Last(self.answer().await?), None)) };
         let stream = Arc::new(Mutex::new(Stream::new(parts)));
@@ -187,6 +222,11 @@ impl Session {
 
     fn take(&mut self, kind: &Kind, response: Response) -> Result<Answer, Failure> {
         self.notices.extend(response.notices);
+        if let Some(reported) = response.reported {
+            let encoding = reported.settings.iter().find(|(name, _)| *name == ENCODING);
+            self.encoding = encoding.and_then(|(_, name)| Encoding::parse(name).ok()).unwrap_or(self.encoding);
+            self.reported = reported;
+        }
         // A rollback can bring dropped tables back.
         self.may_have_temporary_tables |= response.may_have_temporary_tables;
         let answer = self.client.executed(kind, response.reply);
@@ -234,46 +274,47 @@ impl Session {
     }
 
     async fn ask(&mut self, statement: &Statement, params: &[Value]) -> Result<Answer, Failure> {
-        let encoding = new_encoding(&statement.kind)?;
+        if let Kind::Set(Setting { name: Some(name), value: Some(value), .. }) = &statement.kind
+            && name == ENCODING
+        {
+            Encoding::parse(value)?;
+        }
         let request = self.client.execute(statement, params.to_vec());
-        let reply = self.hub.ask(request).await.ok_or_else(stopped)?;
-        let answer = self.take(&statement.kind, reply)?;
-        // At once, because dumps set it inside their transaction.
-        self.encoding = encoding.unwrap_or(self.encoding);
-        self.has_set |= matches!(*answer, Output::Set);
-        Ok(answer)
+        let reply = self.hub.ask(request, statement.description.clone()).await.ok_or_else(stopped)?;
+        self.take(&statement.kind, reply)
     }
 
     async fn control(&mut self, sql: &str) -> Result<Answer, Failure> {
         self.try_out(&Statement::parse(sql)?, &[]).await
     }
 
-    /// The time zone, if it has changed. The end of a transaction may undo a SET, so the answer waits for it.
-    /// Brings the encoding up to date too.
-    pub async fn new_zone(&mut self) -> Result<Option<String>, Failure> {
-        if self.status() != Status::Idle || !std::mem::take(&mut self.has_set) {
-            return Ok(None);
+    /// The settings that have changed since the last call, except for [`Session::encoding`].
+    pub fn take_changes(&mut self) -> Vec<(&'static str, String)> {
+        if self.known == self.reported.settings {
+            return Vec::new();
         }
-        self.encoding = Encoding::parse(&self.show("client_encoding").await?).unwrap_or(self.encoding);
-        let zone = self.show("timezone").await?;
-        let known = std::mem::replace(&mut self.zone, zone);
-        Ok((known != self.zone).then(|| self.zone.clone()))
+        let known = std::mem::replace(&mut self.known, self.reported.settings.clone());
+        self.known.iter().filter(|setting| setting.0 != ENCODING && !known.contains(setting)).cloned().collect()
     }
 
-    async fn show(&mut self, setting: &str) -> Result<String, Failure> {
-        let answer = self.control(&format!("SHOW {setting}")).await?;
-        let Output::Select { rows, .. } = &*answer else { unreachable!("SHOW returns a row") };
-        Ok(rows[0][0].to_string())
+    pub fn wants_warnings(&self) -> bool {
+        self.reported.least_severity <= Severity::Warning
     }
 
-    /// Gives up the session's settings, advisory locks and temporary tables.
+    /// Gives up the session's roles, settings, advisory locks and temporary tables.
     pub async fn reset(&mut self) -> Result<(), Failure> {
+        self.control("RESET SESSION AUTHORIZATION").await?;
         self.control("RESET ALL").await?;
         if self.may_have_temporary_tables {
+            if self.status() == Status::Idle {
+                // The connection may be read-only by default.
+                self.control("BEGIN READ WRITE").await?;
+                self.implicit = Some(Implicit::HasEffects);
+            }
             self.control("DISCARD TEMP").await?;
         }
         self.control("SELECT pg_catalog.pg_advisory_unlock_all()").await?;
-        Ok(())
+        self.finish().await
     }
 
     /// Removes what would outlive the session.
@@ -289,7 +330,7 @@ impl Session {
     pub async fn fail(&mut self) -> Result<(), Failure> {
         if self.status() == Status::Open {
             // There is no such savepoint, since its name is empty.
-            let fails = Statement { sql: "ROLLBACK TO \"\"".into(), kind: Kind::Query, writes: false };
+            let fails = Statement::unparsed("ROLLBACK TO \"\"".into());
             match self.try_out(&fails, &[]).await {
                 Err(Failure::Report(_)) | Ok(_) => {}
                 Err(failure) => return Err(failure),
@@ -300,7 +341,7 @@ impl Session {
 
     /// Commits the implicit transaction, or rolls it back if it has failed.
     pub async fn finish(&mut self) -> Result<(), Failure> {
-        if std::mem::take(&mut self.implicit) {
+        if self.implicit.take().is_some() {
             let failed = self.status() == Status::Failed;
             self.control(if failed { "ROLLBACK" } else { "COMMIT" }).await?;
         }
@@ -312,21 +353,6 @@ impl Session {
 impl Drop for Session {
     fn drop(&mut self) {
         self.hub.leave(&self.client);
-    }
-}
-
-/// Whether a statement that is no SET may change settings.
-fn may_set(sql: &str) -> bool {
-    sql.contains("set_config") || sql.contains("SET_CONFIG")
-}
-
-/// The encoding that a statement sets.
-fn new_encoding(kind: &Kind) -> Result<Option<Encoding>, Report> {
-    match kind {
-        Kind::Set(Setting { name, value, .. }) if matches!(name.as_deref(), None | Some("client_encoding")) => {
-            Ok(Some(value.as_deref().map_or(Ok(Encoding::Utf8), Encoding::parse)?))
-        }
-        _ => Ok(None),
     }
 }
 

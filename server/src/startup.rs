@@ -72,49 +72,49 @@ pub async fn introduce(
     settings: &BTreeMap<String, String>,
     (process, key): (i32, i32),
 ) -> Result<(), Failure> {
-    for (name, value) in settings {
+    // A parameter of its own overrides the options.
+    let (with_options, single): (Vec<_>, Vec<_>) = settings.iter().partition(|(name, _)| *name == "options");
+    for (name, value) in with_options.into_iter().chain(single) {
         match name.to_ascii_lowercase().as_str() {
-            // Without passwords, everybody is who they say they are, and there is one database.
-            "user" => set(session, "login", value).await?,
-            "database" => {}
+            // There is one database.
+            "user" | "database" => {}
             "replication" if matches!(value.as_str(), "false" | "off" | "no" | "0") => {}
             "replication" => return Err(Failure::End(Report::error("0A000", "replication is not supported"))),
             "options" => {
                 for (name, value) in options(value)? {
-                    set(session, &name, &value).await?;
+                    set_option(session, &name, &value).await?;
                 }
             }
-            name => set(session, name, value).await?,
+            name => set_option(session, name, value).await?,
         }
     }
+    // Without passwords, everybody is who they say they are. This comes last, because it makes the settings so far the
+    // initial ones, and checks that the user may have the role among them.
+    set(session, "login", settings.get("user").map_or("", String::as_str)).await?;
     wire.put(&Authentication::Ok)?;
     wire.encoding = session.encoding;
-    let given = |name: &str| settings.get(name).cloned().unwrap_or_default();
-    for (name, value) in [
-        ("server_version", engine::sql::VERSION.into()),
-        ("server_encoding", "UTF8".into()),
-        ("client_encoding", wire.encoding.name().into()),
-        ("TimeZone", session.new_zone().await?.unwrap_or_default()),
-        ("application_name", given("application_name")),
-        ("session_authorization", given("user")),
-        ("is_superuser", "on".into()),
-        ("default_transaction_read_only", "off".into()),
-        ("in_hot_standby", "off".into()),
-        ("DateStyle", "ISO, MDY".into()),
-        ("IntervalStyle", "postgres".into()),
-        ("integer_datetimes", "on".into()),
-        ("standard_conforming_strings", "on".into()),
-    ] {
+    let others = [("client_encoding", wire.encoding.name().into()), ("in_hot_standby", "off".into())];
+    for (name, value) in others.into_iter().chain(session.take_changes()) {
         wire.put(&ParameterStatus::new(name.into(), value))?;
     }
     wire.put(&BackendKeyData::new(process, SecretKey::I32(key)))
 }
 
+async fn set_option(session: &mut Session, name: &str, value: &str) -> Result<(), Failure> {
+    if name == "login" {
+        return Err(Failure::End(Report::error("22023", "login cannot be an option: it is the user name")));
+    }
+    set(session, name, value).await
+}
+
 async fn set(session: &mut Session, name: &str, value: &str) -> Result<(), Failure> {
     let sql = format!("SET {} TO {}", quoted(name, "\""), quoted(value, "'"));
-    let set = async { session.run(&Statement::parse(&sql)?, &[], true).await };
+    let set = async {
+        session.run(&Statement::parse(&sql)?, &[], true).await?;
+        session.finish().await
+    };
     match set.await {
-        Ok(_) => Ok(()),
+        Ok(()) => Ok(()),
         // A connection does not start with other settings than its client wants.
         Err(Failure::Report(report)) => Err(Failure::End(report.without_position())),
         Err(failure) => Err(failure),

@@ -77,6 +77,12 @@ impl Wire {
         self.input.first() == Some(&b'S')
     }
 
+    /// Whether the next messages are an Execute and a Sync that have arrived already.
+    pub fn last_execute_follows(&self) -> bool {
+        let [b'E', a, b, c, d, ..] = self.input[..] else { return false };
+        self.input.get((u32::from_be_bytes([a, b, c, d]) as usize).saturating_add(1)) == Some(&b'S')
+    }
+
     pub fn put(&mut self, message: &impl Message) -> Result<(), Failure> {
         let length = self.output.len();
         message.encode(&mut self.output).map_err(|error| {

@@ -418,10 +418,171 @@ fn the_client_learns_of_notices_and_settings() {
         // The two bytes of the letter are two characters now.
         ("SELECT 'ä' || length('ä') AS \"ö\"", "(ö:25:0) \"ä2\" [SELECT 1] Transaction"),
         ("SELECT chr(8364)", "ERROR:22P05 Error"),
-        ("ROLLBACK", "[ROLLBACK] ParameterStatus Idle"),
+        ("ROLLBACK", "ParameterStatus [ROLLBACK] Idle"),
         ("SELECT chr(8364)", "\"€\" [SELECT 1] Idle"),
     ] {
         let told = raw.ask(&messages![query(sql)]);
         assert!(told.ends_with(end), "{sql}: {told}");
+    }
+}
+
+impl Raw {
+    fn with(server: &Running, settings: &[(&str, &str)]) -> Self {
+        let mut raw = Self::open(server);
+        assert!(raw.ask(&startup(settings)).ends_with("Idle"));
+        raw
+    }
+
+    /// The first value of the last row, or the SQLSTATE, or "ok".
+    fn value(&mut self, sql: &str) -> String {
+        let told = self.ask(&messages![query(sql)]);
+        let error = told.split_once("ERROR:").map(|(_, rest)| &rest[..5]);
+        error.or_else(|| told.rsplit('"').nth(1)).unwrap_or("ok").into()
+    }
+
+    /// The settings that the server announces in its answer.
+    fn announced(&mut self, bytes: &[u8]) -> Vec<String> {
+        self.send(bytes);
+        let replies = std::iter::from_fn(|| self.next()).take_while(|reply| !matches!(reply, Reply::ReadyForQuery(_)));
+        let setting = |reply| match reply {
+            Reply::ParameterStatus(status) => Some(format!("{}={}", status.name, status.value)),
+            _ => None,
+        };
+        replies.filter_map(setting).collect()
+    }
+}
+
+#[test]
+fn a_connection_gains_nothing_when_its_role_is_renamed_or_dropped() {
+    let server = Running::start();
+    let (mut owner, _) = Raw::session(&server);
+    owner.value("CREATE TABLE t (a int); CREATE USER guest; CREATE ROLE staff; GRANT staff TO guest");
+    let mut guest = Raw::with(&server, &[("user", "guest")]);
+    assert_eq!(guest.value("SET SESSION AUTHORIZATION staff"), "42501");
+    for change in ["ALTER ROLE guest RENAME TO visitor", "DROP ROLE visitor", "CREATE USER guest SUPERUSER"] {
+        assert_eq!(owner.value(change), "ok");
+        for sql in ["TABLE t", "DROP TABLE t", "SET ROLE postgres", "RESET ALL; TABLE t", "DISCARD ALL; TABLE t"] {
+            assert_eq!(guest.value(sql), "42501", "{sql} after {change}");
+        }
+        assert_eq!(guest.value("SET login = guest"), "22023");
+    }
+    let wants_more = startup(&[("user", "staff"), ("options", "-c role=guest")]);
+    assert_eq!(Raw::open(&server).ask(&wants_more), "FATAL:42501 closed");
+}
+
+#[test]
+fn the_past_is_read_with_the_privileges_of_the_present() {
+    let server = Running::start();
+    let (mut owner, _) = Raw::session(&server);
+    let now = |owner: &mut Raw| {
+        std::thread::sleep(Duration::from_millis(5));
+        let time = owner.value("SELECT now()");
+        std::thread::sleep(Duration::from_millis(5));
+        format!("AS OF SYSTEM TIME '{time}'")
+    };
+    owner.value("CREATE TABLE t (a int); INSERT INTO t VALUES (1); CREATE TABLE open (a int)");
+    owner.value("CREATE FUNCTION peek() RETURNS int STABLE SECURITY DEFINER LANGUAGE sql AS 'SELECT a FROM t'");
+    let before_the_role = now(&mut owner);
+    owner.value("CREATE USER guest; GRANT SELECT ON t, open TO guest");
+    let while_granted = now(&mut owner);
+    let mut guest = Raw::with(&server, &[("user", "guest")]);
+    for (change, wanted) in [("ANALYZE", "1"), ("REVOKE SELECT ON t FROM guest; DROP FUNCTION peek", "42501")] {
+        assert_eq!(owner.value(change), "ok");
+        for past in [&while_granted, &before_the_role] {
+            assert_eq!(guest.value(&format!("SELECT a FROM t {past}")), wanted);
+            assert_eq!(guest.value(&format!("SELECT 2; SELECT a FROM t {past}")), wanted);
+            for sql in ["TABLE t", "SELECT peek()"] {
+                assert_eq!(guest.value(&format!("BEGIN READ ONLY {past}; {sql}")), wanted, "{sql}");
+                guest.value("ROLLBACK");
+            }
+        }
+    }
+    assert_eq!(owner.value(&format!("SET LOCAL ROLE guest; SELECT a FROM t {while_granted}")), "25001");
+    assert_eq!(guest.value(&format!("BEGIN READ ONLY {while_granted}; SET TRANSACTION READ WRITE")), "25001");
+}
+
+#[test]
+fn reset_returns_to_the_settings_of_the_connection() {
+    let server = Running::start();
+    let given = [
+        ("search_path", "tenant", "public"),
+        ("default_transaction_read_only", "on", "off"),
+        ("timezone", "Asia/Tokyo", "UTC"),
+        ("app.tenant", "7", "8"),
+    ];
+    for (name, value, other) in given {
+        let mut raw = Raw::with(&server, &[("user", "ann"), ("options", &format!("-c {name}={value}"))]);
+        for reset in ["RESET ALL", "DISCARD ALL", &format!("RESET {name}"), &format!("SET {name} TO DEFAULT")] {
+            assert_eq!(raw.value(&format!("SET {name} = '{other}'; SHOW {name}")), other);
+            assert_eq!(raw.value("CREATE TEMP TABLE IF NOT EXISTS scratch (a int)"), "ok");
+            assert_eq!(raw.value(reset), "ok");
+            assert_eq!(raw.value(&format!("SHOW {name}")), value, "{reset}");
+        }
+    }
+}
+
+#[test]
+fn changed_settings_are_announced() {
+    let server = Running::start();
+    Raw::session(&server).0.value("CREATE ROLE guest");
+    let mut raw = Raw::open(&server);
+    let at_first = raw.announced(&startup(&[("user", "ann"), ("options", "-c default_transaction_read_only=on")]));
+    for wanted in ["default_transaction_read_only=on", "session_authorization=ann", "is_superuser=on"] {
+        assert!(at_first.contains(&wanted.into()), "{at_first:?}");
+    }
+    for (sql, wanted) in [
+        ("SET application_name = 'x'", "application_name=x"),
+        ("SET application_name = 'y'; SELECT 1 / 0", ""),
+        ("BEGIN; SET LOCAL TIME ZONE 'Asia/Tokyo'", "TimeZone=Asia/Tokyo"),
+        ("COMMIT", "TimeZone=UTC"),
+        ("DO $$ BEGIN SET application_name = 'z'; END $$", "application_name=z"),
+        ("SET SESSION AUTHORIZATION guest", "is_superuser=off session_authorization=guest"),
+        ("DISCARD ALL", "application_name= is_superuser=on session_authorization=ann"),
+    ] {
+        assert_eq!(raw.announced(&messages![query(sql)]).join(" "), wanted, "{sql}");
+    }
+}
+
+#[test]
+fn a_statement_whose_rows_cannot_be_sent_has_no_effect() {
+    let server = Running::start();
+    let mut raw = Raw::with(&server, &[("user", "ann"), ("client_encoding", "LATIN1")]);
+    raw.value("CREATE TABLE t (a text)");
+    let insert = "INSERT INTO t VALUES (chr(8364)) RETURNING a";
+    assert_eq!(raw.value(insert), "22P05");
+    assert_eq!(raw.value(&format!("COPY ({insert}) TO STDOUT")), "22P05");
+    let told = raw.ask(&messages![parse("", insert), bind("", &[], &[]), execute("", 0), Sync::new()]);
+    assert_eq!(told, "ParseComplete BindComplete ERROR:22P05 Idle");
+    assert_eq!(raw.value("SELECT count(*) FROM t"), "0");
+}
+
+#[test]
+fn a_pipeline_is_one_transaction_from_its_first_statement() {
+    let server = Running::start();
+    let (mut raw, _) = Raw::session(&server);
+    let step = |sql| messages![parse("", sql), bind("", &[], &[]), describe(b'P', ""), execute("", 0)];
+    let steps = ["SELECT set_config('app.tenant', '7', true)", "SELECT current_setting('app.tenant') || '!'"].map(step);
+    let told = raw.ask(&[&steps.concat()[..], &messages![Sync::new()]].concat());
+    assert!(told.ends_with("\"7!\" [SELECT 1] Idle"), "{told}");
+}
+
+#[test]
+fn a_prepared_statement_fails_once_its_columns_have_changed() {
+    let server = Running::start();
+    let (mut raw, _) = Raw::session(&server);
+    let (mut other, _) = Raw::session(&server);
+    let run = messages![bind("", &[], &[]), execute("", 0), Sync::new()];
+    let describe = messages![describe(b'S', ""), Sync::new()];
+    for (change, first) in [
+        ("RENAME a TO b", &describe),
+        ("ALTER a TYPE numeric", &describe),
+        ("ADD b int", &run),
+        ("ADD b int", &describe),
+    ] {
+        other.value("DROP TABLE IF EXISTS t; CREATE TABLE t (a int)");
+        raw.ask(&[&messages![parse("", "INSERT INTO t VALUES (1) RETURNING *")][..], first].concat());
+        other.value(&format!("DELETE FROM t; ALTER TABLE t {change}"));
+        assert_eq!(raw.ask(&run), "BindComplete ERROR:0A000 Idle", "{change}");
+        assert_eq!(other.value("SELECT count(*) FROM t"), "0");
     }
 }

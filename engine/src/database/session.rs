@@ -64,7 +64,22 @@ impl<S: Storage> Session<S> {
 
     /// The notices of the last statement.
     pub fn take_notices(&self) -> Vec<String> {
+        self.take_full_notices().iter().map(ToString::to_string).collect()
+    }
+
+    /// Like [`Session::take_notices`], with the levels of the notices.
+    pub fn take_full_notices(&self) -> Vec<sql::Notice> {
         self.inputs.take_notices()
+    }
+
+    /// The settings that a client follows, if any setting has changed since the last call.
+    pub fn take_reported(&mut self) -> Option<sql::Reported> {
+        self.state.take_reported()
+    }
+
+    /// Makes the next statements fail, unless they have the columns that were described to a client.
+    pub fn expect_columns(&self, description: Option<Arc<sql::Description>>) {
+        self.inputs.expect_columns(description);
     }
 
     /// Runs statements that are separated by semicolons, up to the first one that fails. Outside BEGIN and COMMIT, each

@@ -143,6 +143,12 @@ pub struct RowNumber {
     pub transaction: (u64, u64),
 }
 
+/// The latest state of a store, for a transaction that reads the past.
+pub trait Present {
+    /// The pairs in a range, all from one state.
+    fn pairs(&self, range: &KeyRange) -> Result<Vec<Pair>, Error>;
+}
+
 /// A running transaction, as the SQL layer sees it: a consistent snapshot, with the transaction's own writes on top.
 pub trait Transaction {
     fn get(&self, key: &[u8], read: Read) -> Result<Option<Vec<u8>>, Error>;
@@ -218,6 +224,10 @@ pub trait Transaction {
     /// The latest value of a key without versions, if the transaction runs on a store.
     fn meta(&self, _key: &[u8]) -> Result<Option<Vec<u8>>, Error> {
         Ok(None)
+    }
+    /// The latest state, if the transaction reads the past ([`Txn::in_the_past`]).
+    fn present(&self) -> Option<&dyn Present> {
+        None
     }
     /// The isolation level, and whether the transaction is read-only.
     fn modes(&self) -> (Isolation, bool);

@@ -177,6 +177,10 @@ impl Transaction for Handle<'_> {
         self.overlay.base.storage()
     }
 
+    fn present(&self) -> Option<&dyn super::Present> {
+        self.overlay.base.present()
+    }
+
     fn modes(&self) -> (Isolation, bool) {
         self.overlay.base.modes()
     }

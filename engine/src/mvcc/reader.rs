@@ -164,3 +164,9 @@ impl<'a, S: Storage> Reader<'a, S> {
         Ok(Box::new(SnapshotScan::new(self, range)))
     }
 }
+
+impl<S: Storage> super::Present for Reader<'_, S> {
+    fn pairs(&self, range: &KeyRange) -> Result<Vec<storage::Pair>, Error> {
+        self.with(|store| Reader::new(store, store.applied()).scan(range)?.collect())
+    }
+}

@@ -21,6 +21,7 @@ use crate::storage::{Batch, KeyRange, Storage};
 const WRITE: usize = 192;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub struct Txn {
     snapshot: Version,
     isolation: Isolation,
@@ -46,6 +47,9 @@ pub struct Txn {
     /// See [`super::Transaction::notes`].
     #[serde(default)]
     pub(crate) notes: Vec<Vec<u8>>,
+    /// See [`Txn::refuse_writes`].
+    #[serde(default)]
+    refuses_writes: bool,
 }
 
 /// What a transaction needs to grow beyond memory.
@@ -114,6 +118,7 @@ impl Txn {
             overflow,
             claims: None,
             notes: Vec::new(),
+            refuses_writes: false,
         }
     }
 
@@ -160,7 +165,23 @@ impl Txn {
     }
 
     pub fn is_read_only(&self) -> bool {
-        self.read_only
+        self.read_only || self.refuses_writes
+    }
+
+    /// Makes the transaction read-only for now, or ends that. Its reads are still recorded, because it may have written
+    /// before, and may write again after a rollback to a savepoint.
+    pub(crate) fn refuse_writes(&mut self, refuses: bool) {
+        self.refuses_writes = refuses;
+    }
+
+    /// Lets a read-only transaction write. It must not have read rows, because such reads were not recorded.
+    pub(crate) fn allow_writes(&mut self) {
+        (self.read_only, self.refuses_writes) = (false, false);
+    }
+
+    /// Changes the level of a transaction that has not read rows yet.
+    pub(crate) fn set_isolation(&mut self, isolation: Isolation) {
+        self.isolation = isolation;
     }
 
     pub fn has_writes(&self) -> bool {
@@ -225,7 +246,7 @@ impl Txn {
     }
 
     pub(super) fn write(&mut self, key: Vec<u8>, value: Change) -> Result<(), Error> {
-        if self.read_only {
+        if self.is_read_only() {
             return Err(Error::ReadOnly);
         }
         if let Some(mut claims) = self.implicit_claims() {

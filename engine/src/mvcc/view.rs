@@ -174,6 +174,10 @@ impl<S: Storage> Transaction for View<'_, S> {
         self.txn.claims()
     }
 
+    fn present(&self) -> Option<&dyn super::Present> {
+        if self.txn.is_in_the_past() { Some(&self.reader) } else { None }
+    }
+
     fn modes(&self) -> (Isolation, bool) {
         (self.txn.isolation(), self.txn.is_read_only())
     }

@@ -464,6 +464,9 @@ impl Gateway {
         // A subquery may lock rows, which a read-only transaction refuses.
         let read_only = read_only || past.is_some() || !writes && !session.locker.is_needed() && !self.blocks_queries;
         let mut txn = Txn::new(past.unwrap_or(snapshot), isolation, read_only).identified(client, transaction);
+        if past.is_some() {
+            txn = txn.in_the_past();
+        }
         session.locker.prepare_alone(
             &mut txn,
             variables.locking() != Locking::Off && past.is_none() && (writes || self.blocks_queries),

@@ -506,7 +506,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
 
     /// The notices of a client's last statement.
     pub fn take_notices(&self, client: protocol::ClientId) -> Vec<String> {
-        self.gateway.inputs(client).map(crate::sql::inputs::Inputs::take_notices).unwrap_or_default()
+        self.take_full_notices(client).iter().map(ToString::to_string).collect()
     }
 
     /// Whether a client should run DISCARD TEMP before it leaves.

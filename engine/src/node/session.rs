@@ -2,12 +2,15 @@
 
 use std::sync::Arc;
 
+use super::Node;
 use super::job::{Canceller, Done};
 use super::locks::LockWait;
 use super::protocol::{ClientId, Reply, ReplyBody};
+use crate::disk::Disk;
 use crate::mvcc::Time;
 use crate::sql::locking::Locker;
-use crate::sql::{self, Prepared, SessionState, SqlState, Variables, types::Value};
+use crate::sql::{self, Description, Notice, Prepared, Reported, SessionState, SqlState, Variables, types::Value};
+use crate::storage::Storage;
 
 pub(super) struct Session {
     /// The connection's number, which all requests must carry.
@@ -105,5 +108,25 @@ impl Session {
     pub fn fail(&mut self, client: u64, error: sql::Error, replies: &mut Vec<Arc<Reply>>) {
         self.state.fail(error.state == SqlState::INTERNAL_ERROR);
         self.reply(client, ReplyBody::Failed(error), replies);
+    }
+}
+
+/// What a host exchanges with a session besides requests and replies.
+impl<D: Disk, S: Storage> Node<D, S> {
+    /// Like [`Node::take_notices`], with the levels of the notices.
+    pub fn take_full_notices(&self, client: ClientId) -> Vec<Notice> {
+        self.gateway.inputs(client).map(sql::inputs::Inputs::take_notices).unwrap_or_default()
+    }
+
+    /// The settings that a client follows, if any setting has changed since the last call.
+    pub fn take_reported(&mut self, client: ClientId) -> Option<Reported> {
+        self.gateway.sessions.get_mut(&client)?.state.take_reported()
+    }
+
+    /// Makes the next statements of a client fail, unless they have the columns that were described to it.
+    pub fn expect_columns(&self, client: ClientId, description: Option<Arc<Description>>) {
+        if let Some(inputs) = self.gateway.inputs(client) {
+            inputs.expect_columns(description);
+        }
     }
 }

@@ -76,7 +76,10 @@ impl Statement {
 
     /// Whether a transaction keeps its snapshot from this statement on.
     pub(super) fn takes_snapshot(&self) -> bool {
-        !matches!(self.node, Node::LockTables(_) | Node::Show(_) | Node::Types(_))
+        match &self.node {
+            Node::Manage(statement) => !matches!(statement.what, Managed::SetConstraints { .. } | Managed::SetUser(_)),
+            node => !matches!(node, Node::LockTables(_) | Node::Show(_) | Node::Types(_)),
+        }
     }
 
     /// Whether the statement certainly writes nothing. A query that takes locks for its transaction counts as a write.

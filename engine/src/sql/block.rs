@@ -8,19 +8,28 @@
 use super::ast::{Kind, Statement};
 use super::error::{Error, Failure, SqlState};
 use super::output::Output;
-use super::settings::{Setting, Variables};
-use crate::mvcc::{self, Isolation, Mark, Savepoint, Txn};
+use super::settings::Variables;
+use crate::mvcc::{Isolation, Mark, Savepoint, Txn};
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct Block {
     pub txn: Txn,
     failed: bool,
-    /// Whether a query ran while the transaction was read-only. Its reads cannot be validated.
-    has_unrecorded_reads: bool,
-    /// The oldest first, each with the settings at that point. A reused name hides the older savepoint.
-    savepoints: Vec<(String, Savepoint, Option<Box<Changed>>, Mark)>,
+    /// Whether a query has run. The transaction then keeps its level, and stays read-only if it is.
+    has_queried: bool,
+    /// The oldest first. A reused name hides the older savepoint.
+    savepoints: Vec<(String, Saved)>,
     /// `None` until the transaction changes a setting.
     changed: Option<Box<Changed>>,
+}
+
+/// The state of a transaction at a savepoint.
+#[derive(Clone, Debug, PartialEq)]
+struct Saved {
+    writes: Savepoint,
+    locks: Mark,
+    changed: Option<Box<Changed>>,
+    is_read_only: bool,
 }
 
 /// The settings of a session during a transaction that has changed them.
@@ -34,14 +43,14 @@ struct Changed {
 
 impl Block {
     pub fn new(txn: Txn) -> Self {
-        Self { txn, failed: false, has_unrecorded_reads: false, savepoints: Vec::new(), changed: None }
+        Self { txn, failed: false, has_queried: false, savepoints: Vec::new(), changed: None }
     }
 
     /// Records that a statement has failed. From now on only ROLLBACK and ROLLBACK TO are possible; COMMIT rolls back.
     /// The locks since the last savepoint are free at once, so that the victim of a deadlock blocks nobody.
     pub fn fail(&mut self) {
         self.failed = true;
-        self.txn.roll_back_claims(self.savepoints.last().map(|(.., mark)| *mark).unwrap_or_default());
+        self.txn.roll_back_claims(self.savepoints.last().map(|(_, saved)| saved.locks).unwrap_or_default());
     }
 
     /// Records that a statement has panicked, so its partial writes cannot be trusted. Drops the savepoints, which
@@ -70,6 +79,15 @@ impl Block {
         Ok(())
     }
 
+    /// Notes that an ordinary statement runs.
+    pub(super) fn admit(&mut self, statement: &Statement) {
+        self.has_queried |= statement.takes_snapshot();
+    }
+
+    pub(super) fn has_local_settings(&self) -> bool {
+        self.changed.as_ref().is_some_and(|changed| changed.now != changed.after)
+    }
+
     fn check_state(&self) -> Result<(), Error> {
         if self.failed {
             let message = "an earlier statement of the transaction failed: only ROLLBACK is possible";
@@ -85,7 +103,6 @@ impl Block {
 
     /// The transaction, and the settings in effect.
     pub fn parts<'a>(&'a mut self, session: &'a Variables) -> (&'a mut Txn, &'a Variables) {
-        self.has_unrecorded_reads |= self.txn.is_read_only();
         (&mut self.txn, self.changed.as_ref().map_or(session, |changed| &changed.now))
     }
 
@@ -104,12 +121,20 @@ impl Block {
         }
         Ok(match kind {
             Kind::Savepoint(name) => {
-                self.savepoints.push((name, self.txn.savepoint(), self.changed.clone(), self.txn.mark()));
+                let saved = Saved {
+                    writes: self.txn.savepoint(),
+                    locks: self.txn.mark(),
+                    changed: self.changed.clone(),
+                    is_read_only: self.txn.is_read_only(),
+                };
+                self.savepoints.push((name, saved));
                 Output::Savepoint
             }
             // Releasing a savepoint also releases the later ones.
             Kind::Release(name) => {
                 let position = self.find(&name)?;
+                // As in PostgreSQL, READ ONLY ends with the savepoint after which it was set.
+                self.txn.refuse_writes(self.savepoints[position].1.is_read_only);
                 self.savepoints.truncate(position);
                 Output::Release
             }
@@ -117,20 +142,16 @@ impl Block {
                 let position = self.find(&name)?;
                 // The savepoint itself stays, so that the transaction can return to it again.
                 self.savepoints.truncate(position + 1);
-                let (_, savepoint, changed, mark) = &self.savepoints[position];
-                self.txn.rollback_to(*savepoint);
-                self.txn.roll_back_claims(*mark);
-                self.changed.clone_from(changed);
+                let (_, saved) = &self.savepoints[position];
+                self.txn.rollback_to(saved.writes);
+                self.txn.roll_back_claims(saved.locks);
+                self.txn.refuse_writes(saved.is_read_only);
+                self.changed.clone_from(&saved.changed);
                 self.failed = false;
                 Output::Rollback
             }
             Kind::SetTransaction { read_only, isolation, session: false } => {
-                let validates = isolation.unwrap_or(self.txn.isolation()) == Isolation::Serializable
-                    && !read_only.unwrap_or(self.txn.is_read_only());
-                if validates && self.has_unrecorded_reads {
-                    return Err(mvcc::Error::Running.into());
-                }
-                self.txn.set_modes(isolation, read_only)?;
+                self.set_modes(isolation, read_only)?;
                 Output::Set
             }
             Kind::SetTransaction { read_only, isolation, session: true } => {
@@ -141,19 +162,40 @@ impl Block {
                 Output::Set
             }
             Kind::Set(setting) => {
-                self.set(&setting, session)?;
+                self.change(session, setting.local, |variables| variables.set(&setting))?;
                 Output::Set
             }
             Kind::Begin { .. } | Kind::Commit | Kind::Rollback | Kind::Query => unreachable!("it is for its session"),
         })
     }
 
-    fn set(&mut self, setting: &Setting, session: &Variables) -> Result<(), Error> {
-        self.change(session, setting.local, |variables| variables.set(setting))
+    /// SET TRANSACTION. READ ONLY is possible at any time, and other changes only at the start.
+    fn set_modes(&mut self, isolation: Option<Isolation>, read_only: Option<bool>) -> Result<(), Error> {
+        let has_started = self.has_queried || !self.savepoints.is_empty();
+        let too_late = |what: &str| {
+            Error::new(SqlState::ACTIVE_TRANSACTION, format!("{what} must be set before any query or savepoint"))
+        };
+        if let Some(isolation) = isolation.filter(|isolation| *isolation != self.txn.isolation()) {
+            if has_started {
+                return Err(too_late("the isolation level"));
+            }
+            self.txn.set_isolation(isolation);
+        }
+        match read_only.filter(|read_only| *read_only != self.txn.is_read_only()) {
+            None => {}
+            Some(true) => self.txn.refuse_writes(true),
+            Some(false) if self.txn.is_in_the_past() => {
+                let message = "a transaction with AS OF SYSTEM TIME cannot become READ WRITE";
+                return Err(Error::new(SqlState::ACTIVE_TRANSACTION, message));
+            }
+            Some(false) if has_started => return Err(too_late("READ WRITE")),
+            Some(false) => self.txn.allow_writes(),
+        }
+        Ok(())
     }
 
     /// Changes settings for the transaction and, unless `local`, for the session after it.
-    fn change(
+    pub(super) fn change(
         &mut self,
         session: &Variables,
         local: bool,
@@ -172,8 +214,10 @@ impl Block {
     ///
     /// # Panics
     /// If a statement has failed.
-    pub fn into_parts(self) -> (Txn, Option<Variables>) {
+    pub fn into_parts(mut self) -> (Txn, Option<Variables>) {
         assert!(!self.failed, "a transaction with a failed statement is committed");
+        // The commit may have to write, as for ON COMMIT DROP.
+        self.txn.refuse_writes(false);
         (self.txn, self.changed.map(|changed| changed.after))
     }
 

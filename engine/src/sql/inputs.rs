@@ -10,8 +10,10 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use sha2::{Digest, Sha256};
 
 use super::error::{Error, Failure, SqlState};
+use super::notice::Notice;
+use super::prepared::Description;
 use super::sequence::{Blocks, Position, Sequence, Wanted};
-use super::settings::Setting;
+use super::settings::Pending;
 use super::types::TimestampTz;
 use crate::latch::Latch;
 use crate::mvcc::{Time, Transaction};
@@ -29,6 +31,10 @@ pub(crate) struct Inputs {
     draws: Latch<Draws>,
     is_in_transaction: AtomicBool,
     has_temporary: AtomicBool,
+    /// Whether `description` has a value. Most statements then need not take its latch.
+    is_described: AtomicBool,
+    /// The columns that the client expects of the statement.
+    description: Latch<Option<Arc<Description>>>,
 }
 
 #[derive(Debug, Default)]
@@ -43,8 +49,8 @@ struct Draws {
     last: Option<u64>,
     wanted: Option<Wanted>,
     /// What the statement has set, for the session to adopt.
-    settings: Vec<Setting>,
-    notices: Vec<String>,
+    settings: Vec<Pending>,
+    notices: Vec<Notice>,
 }
 
 /// The calls of one sequence.
@@ -78,6 +84,8 @@ impl Inputs {
             draws: Latch::default(),
             is_in_transaction: false.into(),
             has_temporary: false.into(),
+            is_described: false.into(),
+            description: Latch::default(),
         }
     }
 
@@ -137,28 +145,42 @@ impl Inputs {
         self.has_temporary.store(true, Relaxed);
     }
 
-    /// Notices beyond [`MAX_NOTICES`] are dropped. See also [`super::Variables::notice`].
-    pub fn notice(&self, text: impl Into<String>) {
-        self.draw(|draws| draws.notices.extend((draws.notices.len() < MAX_NOTICES).then(|| text.into())));
+    pub fn expect_columns(&self, description: Option<Arc<Description>>) {
+        let was_described = self.is_described.swap(description.is_some(), Relaxed);
+        if was_described || description.is_some() {
+            *self.description.write() = description;
+        }
     }
 
-    pub fn take_notices(&self) -> Vec<String> {
+    #[inline]
+    pub fn description(&self) -> Option<Arc<Description>> {
+        if self.is_described.load(Relaxed) { self.description.read().clone() } else { None }
+    }
+
+    /// Notices beyond [`MAX_NOTICES`] are dropped. See also [`super::Variables::notice`].
+    pub fn notice(&self, notice: Notice) {
+        self.draw(|draws| draws.notices.extend((draws.notices.len() < MAX_NOTICES).then_some(notice)));
+    }
+
+    pub fn take_notices(&self) -> Vec<Notice> {
         self.take(|draws| &mut draws.notices)
     }
 
     /// Changes a setting once the statement has succeeded. The caller has checked it.
-    pub fn set(&self, setting: Setting) {
+    pub fn set(&self, pending: impl Into<Pending>) {
+        let pending: Pending = pending.into();
+        let new = &pending.setting;
         self.draw(|draws| {
-            draws.settings.retain(|old| (&old.name, old.local) != (&setting.name, setting.local));
-            draws.settings.push(setting);
+            draws.settings.retain(|Pending { setting: old, .. }| (&old.name, old.local) != (&new.name, new.local));
+            draws.settings.push(pending.clone());
         });
     }
 
-    pub fn settings(&self) -> Vec<Setting> {
+    pub fn settings(&self) -> Vec<Pending> {
         self.draws.read().settings.clone()
     }
 
-    pub fn take_settings(&self) -> Vec<Setting> {
+    pub fn take_settings(&self) -> Vec<Pending> {
         self.take(|draws| &mut draws.settings)
     }
 

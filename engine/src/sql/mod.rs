@@ -28,6 +28,7 @@ pub mod functions;
 pub(crate) mod inputs;
 pub(crate) mod locking;
 mod names;
+mod notice;
 mod optimizer;
 mod ordered;
 mod outdated;
@@ -52,15 +53,16 @@ pub use catalog::{ColumnStatistics, Statistics, stored_table};
 pub(crate) use dml::deferred::before_commit;
 pub use error::{Error, Failure, SqlState};
 pub use locking::Locking;
+pub use notice::{Notice, Severity};
 pub use outdated::{Outdated, outdated_objects};
 pub use output::{Output, Write};
 pub(crate) use panics::catch_panic;
 pub use parse::{Limits, parse, parse_all, parse_all_within, parse_within};
 pub use parsed::ParsedStatements;
 pub use plan::{Environment, Options, Plan, execute, execute_with};
-pub use prepared::Prepared;
+pub use prepared::{Description, Prepared};
 pub use session::{SessionState, Step};
-pub use settings::{Setting, Variables};
+pub use settings::{Reported, Setting, Variables};
 
 /// The version that clients see. They derive from PostgreSQL's number which of its features they can use.
 pub const VERSION: &str = concat!("15.0 (Orrery ", env!("CARGO_PKG_VERSION"), ")");

@@ -16,18 +16,40 @@ pub const ROUTINES: &str = "\u{1e}";
 pub const EXTENSIONS: &str = "pg_extension";
 const SEPARATOR: char = '\u{1f}';
 
-/// The settings that decide which objects a statement finds and may use. An empty user is not set.
+/// The settings that decide which objects a statement finds and may use.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Lookup {
     pub search_path: String,
-    pub login: String,
-    pub authorization: String,
-    pub role: String,
+    pub login: User,
+    pub authorization: User,
+    pub role: User,
     /// The number of the role that owns the running SECURITY DEFINER routine.
     pub definer: Option<u32>,
 }
 
+/// A role that a setting names.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct User {
+    /// Empty if the setting names no role.
+    pub name: String,
+    /// `None` looks the name up at each use, as for the SET clause of a routine.
+    pub identity: Option<Identity>,
+}
+
+/// The role that a name stood for when it was set. The session keeps this role, whoever gets the name later.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Identity {
+    pub id: u32,
+    /// Only for the setting `is_superuser`. Checks read the role.
+    pub was_superuser: bool,
+}
+
 impl Lookup {
+    /// The user that counts outside of SECURITY DEFINER routines; `None` is the superuser.
+    pub fn user(&self) -> Option<&User> {
+        [&self.role, &self.authorization, &self.login].into_iter().find(|user| !user.name.is_empty())
+    }
+
     /// The schemas of the search path, without the system's own.
     pub fn path(&self) -> Vec<String> {
         let mut is_quoted = false;
@@ -35,7 +57,7 @@ impl Lookup {
             is_quoted ^= c == '"';
             c == ',' && !is_quoted
         });
-        let user = [&self.role, &self.authorization, &self.login].into_iter().find(|user| !user.is_empty());
+        let user = self.user().map(|user| &user.name);
         let schemas = parts
             .map(|part| super::catalog::name_parts(part).1)
             .filter_map(|schema| if schema == "$user" { user.cloned() } else { Some(schema) });

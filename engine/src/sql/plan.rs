@@ -10,7 +10,7 @@ use self::body::Body;
 use super::algebra::Node;
 use super::ast::{self, Statement};
 use super::binder::{Binder, Locals};
-use super::catalog::{Catalog, Seen, is_unchanged};
+use super::catalog::{Catalog, Seen, has_privileges, is_unchanged};
 use super::dml::Writing;
 use super::error::Failure;
 use super::executor::{self, Clock, Rows, Settings, Spill};
@@ -166,7 +166,8 @@ impl Plan {
         let (optimized, has_locks) = (environment.options.optimize, binder.has_locks());
         let uses = binder.uses;
         let programs = (!uses.routines.take().is_empty() || matches!(body, Body::Call(..))).then(Arc::default);
-        let (seen, current) = (catalog.into_seen(), Latch::new(txn.schema()));
+        let seen = catalog.into_seen();
+        let current = Latch::new(txn.schema().filter(|_| txn.present().is_none() || !has_privileges(&seen)));
         Ok(Self {
             body,
             seen,
@@ -209,6 +210,10 @@ impl Plan {
 
     /// Whether the catalog entries that the plan depends on are unchanged.
     fn is_current(&self, txn: &dyn Transaction) -> Result<bool> {
+        // The past is read with the privileges of the present, which the plan may not know.
+        if txn.present().is_some() && has_privileges(&self.seen) {
+            return Ok(false);
+        }
         let snapshot = txn.schema();
         let known = *self.current.read();
         if snapshot.zip(known).is_some_and(|(snapshot, known)| snapshot.has_schema_of(&known)) {

@@ -3,10 +3,12 @@
 use std::sync::Arc;
 
 use super::ast::Statement;
-use super::error::Failure;
+use super::error::{Error, Failure, SqlState};
+use super::inputs::Inputs;
 use super::output::Output;
 use super::plan::{Environment, Plan};
-use super::types::{DataType, Value};
+use super::settings::Variables;
+use super::types::{Column, DataType, Value};
 use crate::latch::Latch;
 use crate::mvcc::Transaction;
 
@@ -16,6 +18,40 @@ use crate::mvcc::Transaction;
 pub struct Prepared {
     statement: Arc<Statement>,
     plan: Latch<Option<Arc<Plan>>>,
+}
+
+/// The columns of a prepared statement as its client knows them. A driver reads all later results by this description, so
+/// the statement must fail once a schema change has given it other columns.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Description {
+    params: Vec<Option<DataType>>,
+    columns: Vec<Column>,
+}
+
+impl Description {
+    /// `params` are the types of the parameters for which the statement has these columns.
+    pub fn new(params: Vec<Option<DataType>>, columns: Vec<Column>) -> Self {
+        Self { params, columns }
+    }
+
+    /// Checks a later description of the same statement. With other parameters it may have other columns.
+    ///
+    /// # Errors
+    /// 0A000 if the columns have changed.
+    pub fn check(&self, later: &Self) -> Result<(), Error> {
+        if self.params != later.params || self.has(&later.columns) {
+            return Ok(());
+        }
+        // Drivers know these words.
+        let error = Error::new(SqlState::FEATURE_NOT_SUPPORTED, "cached plan must not change result type");
+        Err(error.with_hint("the columns of the statement have changed; prepare it again"))
+    }
+
+    fn has(&self, columns: &[Column]) -> bool {
+        let oid = |column: &Column| column.datatype.unwrap_or(DataType::Text).oid();
+        self.columns.len() == columns.len()
+            && self.columns.iter().zip(columns).all(|(known, new)| known.name == new.name && oid(known) == oid(new))
+    }
 }
 
 /// The plan is only a cache.
@@ -39,6 +75,24 @@ impl Prepared {
     /// # Panics
     /// If the statement controls the transaction.
     pub fn plan(
+        &self,
+        params: &[Value],
+        txn: &dyn Transaction,
+        environment: Environment<'_>,
+    ) -> Result<Arc<Plan>, Failure> {
+        let plan = self.current_plan(params, txn, environment)?;
+        if let Some(known) = environment.variables.and_then(Variables::inputs).and_then(Inputs::description)
+            && plan.columns().is_some_and(|columns| !known.has(columns))
+        {
+            // The cause may also be a parameter, such as a NULL, which has no type.
+            let described = Plan::new(&self.statement, &known.params, txn, environment)?;
+            known.check(&Description::new(known.params.clone(), described.columns().unwrap_or_default().to_vec()))?;
+        }
+        Ok(plan)
+    }
+
+    #[inline]
+    fn current_plan(
         &self,
         params: &[Value],
         txn: &dyn Transaction,

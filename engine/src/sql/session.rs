@@ -9,7 +9,7 @@ use super::block::Block;
 use super::error::{Error, Failure, SqlState};
 use super::output::Output;
 use super::panics::catch_panic;
-use super::settings::Variables;
+use super::settings::{Reported, Variables};
 use crate::mvcc::{Isolation, Txn};
 
 #[derive(Clone, Debug)]
@@ -17,6 +17,8 @@ pub struct SessionState {
     /// The settings, without the changes of the open transaction.
     variables: Variables,
     open: Option<Block>,
+    /// What [`SessionState::take_reported`] has seen last: the settings, and whether some were local.
+    reported: Option<Box<(Variables, bool)>>,
 }
 
 /// What the session's owner still has to do for a statement.
@@ -36,12 +38,23 @@ pub enum Step {
 
 impl SessionState {
     pub fn new(variables: Variables) -> Self {
-        Self { variables, open: None }
+        Self { variables, open: None, reported: None }
     }
 
     /// The settings in effect, with the changes of the open transaction.
     pub fn variables(&self) -> &Variables {
         self.open.as_ref().map_or(&self.variables, |open| open.variables(&self.variables))
+    }
+
+    /// The settings that a client follows, if any setting has changed since the last call.
+    pub(crate) fn take_reported(&mut self) -> Option<Reported> {
+        let (variables, has_local) = (self.variables(), self.open.as_ref().is_some_and(Block::has_local_settings));
+        if self.reported.as_deref().is_some_and(|(known, had_local)| known == variables && *had_local == has_local) {
+            return None;
+        }
+        let reported = variables.reported(has_local);
+        self.reported = Some(Box::new((variables.clone(), has_local)));
+        Some(reported)
     }
 
     /// The open transaction.
@@ -68,8 +81,15 @@ impl SessionState {
         }
         Ok(Step::Done(match kind {
             Kind::Query => return Ok(Step::Query),
-            // As in PostgreSQL, BEGIN inside a transaction changes nothing.
-            Kind::Begin { .. } if self.open.is_some() => Output::Begin,
+            // As in PostgreSQL, BEGIN inside a transaction only sets its modes.
+            Kind::Begin { read_only, isolation, as_of } if let Some(open) = &mut self.open => {
+                if as_of.is_some() && !open.txn.is_in_the_past() {
+                    let message = "a transaction is open already, so BEGIN cannot have AS OF SYSTEM TIME";
+                    return Err(Error::new(SqlState::ACTIVE_TRANSACTION, message).with_hint("end it first").into());
+                }
+                open.control(Kind::SetTransaction { read_only, isolation, session: false }, &self.variables)?;
+                Output::Begin
+            }
             Kind::Begin { read_only, isolation, as_of } => {
                 let (usual, usually_read_only) = self.variables.modes();
                 let read_only = read_only.unwrap_or(usually_read_only) || as_of.is_some();
@@ -106,9 +126,18 @@ impl SessionState {
     #[inline]
     pub(crate) fn adopt_settings(&mut self) {
         let Some(inputs) = self.variables.inputs().filter(|inputs| inputs.has_drawn()) else { return };
-        for setting in inputs.take_settings() {
-            if let Err(failure) = self.step(Kind::Set(setting)) {
-                tracing::warn!(%failure, "a setting contradicts another one of its statement");
+        for pending in inputs.take_settings() {
+            self.variables().tell_if_ignored(&pending.setting);
+            let adopted = match &mut self.open {
+                Some(open) => {
+                    open.change(&self.variables, pending.setting.local, |variables| variables.apply(&pending))
+                }
+                // It has ended with the statement's own transaction.
+                None if pending.setting.local => Ok(()),
+                None => self.variables.apply(&pending),
+            };
+            if let Err(error) = adopted {
+                tracing::warn!(%error, "a setting contradicts another one of its statement");
             }
         }
     }
@@ -168,6 +197,7 @@ impl SessionState {
     pub fn parts(&mut self, statement: &Statement) -> Result<(&mut Txn, &Variables), Error> {
         let open = self.open.as_mut().expect("the caller has found the transaction");
         open.check(statement)?;
+        open.admit(statement);
         Ok(open.parts(&self.variables))
     }
 }

@@ -6,12 +6,17 @@
 
 mod definitions;
 mod number;
+mod reported;
 mod texts;
+mod users;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use self::definitions::DEFINITIONS;
+pub use self::reported::Reported;
+pub(crate) use self::users::Pending;
+pub(super) use self::users::UserSetting;
 use super::VERSION;
 use super::ast::Kind;
 use super::binder::nearest;
@@ -271,16 +276,17 @@ impl Variables {
         let Setting { name, value, .. } = setting;
         let Some(name) = name else {
             // As in PostgreSQL, the user stays.
-            let lookup = Arc::new(Lookup { search_path: PUBLIC.into(), ..(*self.values.lookup).clone() });
+            let search_path = initial.lookup.search_path.clone();
+            let lookup = Arc::new(Lookup { search_path, ..(*self.values.lookup).clone() });
             self.values = Values { lookup, ..initial.clone() };
             return Ok(());
         };
         if texts::is_one(name) {
-            self.values.set_text(name, value.as_deref());
-            return Ok(());
+            let initial = initial.texts.as_ref().and_then(|texts| texts.get(name));
+            return self.values.set_text(name, value.as_ref().or(initial).map(String::as_str));
         }
-        if name == "login" && !self.values.lookup.login.is_empty() {
-            return Err(invalid(name, "changed", "connect again, or use SET ROLE"));
+        if let Some(which) = UserSetting::named(name) {
+            return self.set_user(which, value.as_deref(), None);
         }
         let Definition { name, form, .. } = definition(name)?;
         // The accessors need `&mut`, so they read from a copy.
@@ -298,7 +304,7 @@ impl Variables {
                 self.values.dialect = dialect.ok_or_else(|| invalid(name, value, "it must be orrery or postgresql"))?;
             }
             (Form::Zone, Some(value)) if !value.eq_ignore_ascii_case("local") => self.values.zone = Zone::parse(value)?,
-            (Form::Zone, _) => self.values.zone = Zone::default(),
+            (Form::Zone, _) => self.values.zone = initial.zone.clone(),
             (Form::Locking, Some(value)) => {
                 let locking = Locking::ALL.into_iter().find(|locking| locking.name().eq_ignore_ascii_case(value));
                 self.values.locking =
@@ -336,7 +342,7 @@ impl Variables {
         name: &'n str,
         (isolation, read_only): (Isolation, bool),
     ) -> Result<(&'n str, String), Error> {
-        if let Some(value) = self.text(name) {
+        if let Some(value) = self.text(name).or_else(|| self.show_user(name)) {
             return Ok((name, value.into()));
         }
         match name {

@@ -44,7 +44,7 @@ use crate::mvcc::{Isolation, Read, Transaction};
 pub(super) use definitions::Enumeration;
 pub(super) use object::Object;
 pub use object::stored_table;
-pub(super) use privileges::{EVERYBODY, Privilege, Properties, Role};
+pub(super) use privileges::{EVERYBODY, Privilege, Properties, Role, WITHHELD, has_privileges};
 pub(super) use resolve::Mention;
 pub(super) use routine::{Attributes, Declared, Language, Parameter, ParameterMode, Routine, Volatility};
 pub use statistics::{ColumnStatistics, Statistics};

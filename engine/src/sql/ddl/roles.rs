@@ -1,8 +1,8 @@
 //! Roles, owners, GRANT and REVOKE. Only a superuser manages roles, and only an owner grants privileges.
 
 use super::super::ast::{Grant, ObjectKind};
-use super::super::catalog::{Catalog, EVERYBODY, Object, Privilege, Role, next_table};
-use super::super::error::{Error, Failure, SqlState};
+use super::super::catalog::{EVERYBODY, Object, Privilege, Role, WITHHELD, next_table};
+use super::super::error::{Error, SqlState};
 use super::super::functions::Caller;
 use super::super::names;
 use super::super::settings::Setting;
@@ -87,6 +87,10 @@ impl Change<'_> {
             return Ok(());
         }
         let Role { id, name, .. } = self.stored_role(name)?;
+        if [self.session().user()?.id, self.session().session_user()?.id].contains(&id) {
+            let error = Error::new(SqlState::OBJECT_IN_USE, format!("role {name:?} is the user of this session"));
+            return Err(error.with_hint("drop it as another user").into());
+        }
         if self
             .catalog()
             .all_properties(Read::Schema)?
@@ -133,22 +137,12 @@ impl Change<'_> {
     }
 
     pub(super) fn set_user(&self, setting: &Setting) -> Result<()> {
-        let caller = Caller::new(&*self.txn, self.environment.variables);
-        let mut variables = caller.variables()?;
-        variables.set(setting)?;
-        Catalog::of_session(&*self.txn, Some(&variables)).user().map_err(|failure| match failure {
-            Failure::Sql(error) if error.state == SqlState::UNDEFINED_OBJECT => {
-                Error { state: SqlState::INVALID_PARAMETER_VALUE, ..error }.into()
-            }
-            other => other,
-        })?;
-        caller.inputs()?.set(setting.clone());
-        Ok(())
+        Caller::new(&*self.txn, self.environment.variables).set(setting.clone())
     }
 
     /// The sequences of a table's columns change their owner with it.
     pub(super) fn set_owner(&mut self, id: u32, role: &str) -> Result<()> {
-        self.session().assume(self.session().user()?, &self.role(role)?.name)?;
+        self.session().require_member(&self.session().user()?, &self.role(role)?)?;
         let owner = self.keep_role(role)?;
         if owner == self.catalog().properties(id)?.owner {
             return Ok(());
@@ -159,10 +153,19 @@ impl Change<'_> {
             .sequences
             .into_iter()
             .filter(|sequence| sequence.owner.is_some_and(|(table, _)| table == id));
-        sequences
-            .map(|sequence| sequence.id)
-            .chain([id])
-            .try_for_each(|id| self.change_properties(id, |properties| properties.owner = owner))
+        sequences.map(|sequence| sequence.id).chain([id]).try_for_each(|id| {
+            self.change_properties(id, |properties| {
+                // The new owner takes the place of the old one, and keeps what it was granted before.
+                let old = std::mem::replace(&mut properties.owner, owner);
+                if let Some(grants) = &mut properties.grants {
+                    let before = grants.clone();
+                    grants.retain(|&(role, privilege)| match role {
+                        WITHHELD => !before.contains(&(owner, privilege)),
+                        role => role != old && role != owner,
+                    });
+                }
+            })
+        })
     }
 
     pub(super) fn grant(&mut self, grant: &Grant) -> Result<()> {
@@ -185,11 +188,14 @@ impl Change<'_> {
                 let grants = properties
                     .grants
                     .get_or_insert_with(|| usual.into_iter().map(|usual| (EVERYBODY, usual)).collect());
-                for pair in roles.iter().flat_map(|&role| privileges.iter().map(move |&privilege| (role, privilege))) {
-                    if grant.grants {
-                        grants.insert(pair);
-                    } else {
-                        grants.remove(&pair);
+                for (role, &privilege) in roles.iter().flat_map(|&role| privileges.iter().map(move |one| (role, one))) {
+                    grants.remove(&(role, privilege));
+                    // Dumps revoke `public` from the superuser, who does not own it in PostgreSQL.
+                    match (role == properties.owner && (id, role) != (0, 0), grant.grants) {
+                        (true, true) => _ = grants.remove(&(WITHHELD, privilege)),
+                        (true, false) => _ = grants.insert((WITHHELD, privilege)),
+                        (false, true) => _ = grants.insert((role, privilege)),
+                        (false, false) => {}
                     }
                 }
             })?;

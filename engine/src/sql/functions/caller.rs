@@ -3,9 +3,9 @@
 use std::sync::LazyLock;
 
 use super::super::catalog::Catalog;
-use super::super::error::{Error, SqlState};
+use super::super::error::{Error, Failure, SqlState};
 use super::super::inputs::Inputs;
-use super::super::settings::Variables;
+use super::super::settings::{Pending, Setting, Variables};
 use super::super::types::{TimestampTz, Zone};
 use crate::mvcc::Transaction;
 
@@ -48,8 +48,21 @@ impl<'a> Caller<'a> {
             .map(Inputs::settings)
             .unwrap_or_default()
             .iter()
-            .try_for_each(|setting| variables.set(setting))?;
+            .try_for_each(|setting| variables.apply(setting))?;
         Ok(variables)
+    }
+
+    /// Changes a setting once the statement has succeeded. A new user must exist, and the session must be allowed to
+    /// become that user.
+    pub fn set(self, setting: Setting) -> Result<(), Failure> {
+        let (txn, mut variables) = (self.txn()?, self.variables()?);
+        let pending = Pending { identity: Catalog::of_session(txn, Some(&variables)).identify(&setting)?, setting };
+        variables.apply(&pending)?;
+        if pending.identity.is_some() {
+            Catalog::of_session(txn, Some(&variables)).user()?;
+        }
+        self.inputs()?.set(pending);
+        Ok(())
     }
 
     /// `None` if there is no such setting, or no session.

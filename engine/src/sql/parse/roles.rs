@@ -6,7 +6,7 @@ use sqlparser::tokenizer::Token;
 use super::super::ast::{Grant, Managed, ObjectKind};
 use super::super::catalog::Privilege;
 use super::super::error::Error;
-use super::super::settings::Setting;
+use super::super::settings::{Setting, UserSetting};
 use super::manage::{kind, subject};
 use super::words::{expect, is_end, list, one_of, take, text, word};
 use super::{Result, refuse, syntax};
@@ -41,15 +41,20 @@ pub(super) fn role(
 /// What follows SET, if that is a user.
 pub(super) fn set_user(parser: &mut Parser<'_>) -> Result<Option<Managed>> {
     let local = take(parser, "LOCAL");
-    let name = match one_of(parser, &["ROLE", "SESSION ROLE", "SESSION AUTHORIZATION"]) {
-        None => return Ok(None),
-        Some("SESSION AUTHORIZATION") => "session_authorization",
-        Some(_) => "role",
+    let name = if one_of(parser, &["SESSION AUTHORIZATION", "SESSION SESSION AUTHORIZATION"]).is_some() {
+        "session_authorization".into()
+    } else {
+        take(parser, "SESSION");
+        let Token::Word(name) = parser.next_token().token else { return Ok(None) };
+        name.value.to_ascii_lowercase()
     };
+    if UserSetting::named(&name).is_none() || parser.peek_token_ref().token == Token::Period {
+        return Ok(None);
+    }
     _ = take(parser, "TO") || parser.consume_token(&Token::Eq);
     let read = if matches!(parser.peek_token_ref().token, Token::Word(_)) { word } else { text };
-    let value = one_of(parser, &["NONE", "DEFAULT"]).is_none().then(|| read(parser)).transpose()?;
-    Ok(Some(Managed::SetUser(Setting { name: Some(name.into()), value, local })))
+    let value = (!take(parser, "DEFAULT")).then(|| read(parser)).transpose()?;
+    Ok(Some(Managed::SetUser(Setting { name: Some(name), value, local })))
 }
 
 /// What follows GRANT or REVOKE.

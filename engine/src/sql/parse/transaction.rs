@@ -77,6 +77,9 @@ fn setting_name(parser: &mut Parser<'_>) -> Result<String> {
 
 /// Parses the value of a setting: DEFAULT, or a list of words, numbers and strings.
 fn value(parser: &mut Parser<'_>, name: String, local: bool) -> Result<Node> {
+    if matches!(name.as_str(), "transaction_isolation" | "transaction_read_only") {
+        return mode_as_setting(parser, &name);
+    }
     let is_path = name == "search_path";
     let set = |value| Node::Transaction(Kind::Set(Setting { name: Some(name), value, local }));
     if parser.parse_keyword(Keyword::DEFAULT) {
@@ -99,6 +102,22 @@ fn value(parser: &mut Parser<'_>, name: String, local: bool) -> Result<Node> {
             return Ok(set(Some(parts.join(", "))));
         }
     }
+}
+
+/// Parses the value in another spelling of SET TRANSACTION, such as `SET transaction_read_only = on`.
+fn mode_as_setting(parser: &mut Parser<'_>, name: &str) -> Result<Node> {
+    let next = parser.next_token();
+    let value = next.token.to_string().trim_matches(['\'', '"']).to_ascii_lowercase();
+    let (read_only, isolation) = match (name, value.as_str()) {
+        ("transaction_read_only", "on" | "true" | "yes" | "1") => (Some(true), None),
+        ("transaction_read_only", "off" | "false" | "no" | "0") => (Some(false), None),
+        ("transaction_isolation", level) if isolation(level).is_some() => (None, isolation(level)),
+        _ => {
+            let error = Error::new(SqlState::INVALID_PARAMETER_VALUE, format!("{name} cannot be {value:?}"));
+            return Err(error.at(position_of(&next)));
+        }
+    };
+    Ok(Node::Transaction(Kind::SetTransaction { read_only, isolation, session: false }))
 }
 
 /// Parses what follows RESET.

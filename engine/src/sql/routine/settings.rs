@@ -4,7 +4,7 @@
 //! of its statements, so that the next one runs with them.
 
 use super::super::inputs::Inputs;
-use super::super::settings::{Setting, Variables};
+use super::super::settings::{Pending, Setting, Variables};
 use super::Result;
 use super::frame::Frame;
 
@@ -13,10 +13,10 @@ pub(super) struct Changes {
     /// The settings, if they differ from those of the caller.
     pub own: Option<Box<Variables>>,
     /// The pending changes that the frame has seen.
-    pub pending: Vec<Setting>,
+    pub pending: Vec<Pending>,
 }
 
-pub(super) fn pending(variables: Option<&Variables>) -> Vec<Setting> {
+pub(super) fn pending(variables: Option<&Variables>) -> Vec<Pending> {
     variables.and_then(Variables::inputs).map(Inputs::settings).unwrap_or_default()
 }
 
@@ -26,7 +26,7 @@ impl Frame<'_> {
         let pending = pending(self.environment().variables);
         for setting in &pending {
             if !self.changes.pending.contains(setting) {
-                self.settings().set(setting)?;
+                self.settings().apply(setting)?;
             }
         }
         self.changes.pending = pending;
@@ -35,11 +35,14 @@ impl Frame<'_> {
 
     /// Puts the pending changes that `is_meant` selects back to what they were.
     #[inline(never)]
-    pub fn undo_settings(&self, before: &[Setting], is_meant: impl Fn(&Setting) -> bool) {
+    pub fn undo_settings(&self, before: &[Pending], is_meant: impl Fn(&Setting) -> bool) {
         let Some(inputs) = self.environment().variables.and_then(Variables::inputs) else { return };
-        let (kept, new): (Vec<_>, Vec<_>) =
-            inputs.take_settings().into_iter().filter(|own| !is_meant(own)).partition(|own| before.contains(own));
-        for setting in before.iter().filter(|old| is_meant(old) || kept.contains(old)).cloned().chain(new) {
+        let (kept, new): (Vec<_>, Vec<_>) = inputs
+            .take_settings()
+            .into_iter()
+            .filter(|own| !is_meant(&own.setting))
+            .partition(|own| before.contains(own));
+        for setting in before.iter().filter(|old| is_meant(&old.setting) || kept.contains(old)).cloned().chain(new) {
             inputs.set(setting);
         }
     }

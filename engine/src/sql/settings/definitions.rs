@@ -61,7 +61,7 @@ pub(super) const DEFINITIONS: [Definition; 22] = [
     },
     Definition {
         name: "login",
-        form: Form::Text(|values| &mut Arc::make_mut(&mut values.lookup).login),
+        form: Form::Text(|values| &mut Arc::make_mut(&mut values.lookup).login.name),
         about: "The user name that the client has connected with. It can be set once.",
     },
     Definition {
@@ -104,7 +104,7 @@ pub(super) const DEFINITIONS: [Definition; 22] = [
     },
     Definition {
         name: "role",
-        form: Form::Text(|values| &mut Arc::make_mut(&mut values.lookup).role),
+        form: Form::Text(|values| &mut Arc::make_mut(&mut values.lookup).role.name),
         about: "The role of SET ROLE.",
     },
     Definition {
@@ -114,7 +114,7 @@ pub(super) const DEFINITIONS: [Definition; 22] = [
     },
     Definition {
         name: "session_authorization",
-        form: Form::Text(|values| &mut Arc::make_mut(&mut values.lookup).authorization),
+        form: Form::Text(|values| &mut Arc::make_mut(&mut values.lookup).authorization.name),
         about: "The role of SET SESSION AUTHORIZATION.",
     },
     Definition {

@@ -3,7 +3,9 @@
 
 use std::sync::Arc;
 
-use super::{Setting, Values, Variables};
+use super::{Setting, Values, Variables, invalid};
+use crate::sql::error::Error;
+use crate::sql::notice::{Notice, Severity};
 
 /// Names and initial values.
 const HONOURED: [(&str, &str); 4] = [
@@ -77,9 +79,13 @@ pub(super) fn is_one(name: &str) -> bool {
 }
 
 impl Values {
-    pub(super) fn set_text(&mut self, name: &str, value: Option<&str>) {
+    pub(super) fn set_text(&mut self, name: &str, value: Option<&str>) -> Result<(), Error> {
         let value = value.or(initial(&HONOURED, name)).unwrap_or_default();
+        if name == "client_min_messages" && Severity::of_setting(value).is_none() {
+            return Err(invalid(name, value, "it must be debug, log, notice, warning or error"));
+        }
         Arc::make_mut(self.texts.get_or_insert_default()).insert(name.into(), value.into());
+        Ok(())
     }
 }
 
@@ -90,12 +96,19 @@ impl Variables {
         initial(IGNORED, name).or_else(own).or_else(|| initial(&HONOURED, name))
     }
 
-    /// Tells the client something, unless it has asked for warnings and errors only.
-    pub(in crate::sql) fn notice(&self, text: impl Into<String>) {
-        let level = self.text("client_min_messages").unwrap_or_default().to_ascii_lowercase();
-        if let Some(inputs) = self.inputs().filter(|_| !matches!(&*level, "warning" | "error" | "fatal" | "panic")) {
-            inputs.notice(text);
+    pub(super) fn least_severity(&self) -> Severity {
+        self.text("client_min_messages").and_then(Severity::of_setting).expect("SET has checked the value")
+    }
+
+    /// Tells the client something, unless it has asked for more severe notices only.
+    pub(in crate::sql) fn tell(&self, severity: Severity, text: String) {
+        if let Some(inputs) = self.inputs().filter(|_| severity >= self.least_severity()) {
+            inputs.notice(Notice { severity, text });
         }
+    }
+
+    pub(in crate::sql) fn notice(&self, text: impl Into<String>) {
+        self.tell(Severity::Notice, text.into());
     }
 
     pub(in crate::sql) fn tell_if_ignored(&self, Setting { name, value, .. }: &Setting) {

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use super::references::Reference;
 use super::{Item, Kind, Known, Listing, OWNER, Reader, Result, array, oid};
 use crate::sql::binder::column;
-use crate::sql::catalog::{EVERYBODY, Privilege, Role};
+use crate::sql::catalog::{EVERYBODY, Privilege, Role, WITHHELD};
 use crate::sql::error::{Error, Failure, SqlState};
 use crate::sql::types::Value;
 
@@ -66,8 +66,10 @@ impl Listing {
             Kind::Routine(_) => "f",
             Kind::Enum(_) | Kind::Domain(_) | Kind::Extension(_) => "T",
         };
+        let withheld = letters.remove(&WITHHELD).unwrap_or_default();
+        let own = initial(kind)?.0.replace(|letter| withheld.contains(letter), "");
         let (owner, others) = (self.owner(item), letters.iter().map(|(role, letters)| (role_oid(*role), &**letters)));
-        Some(self.entries(owner, [(owner, initial(kind)?.0)].into_iter().chain(others)))
+        Some(self.entries(owner, [(owner, &*own)].into_iter().filter(|_| !own.is_empty()).chain(others)))
     }
 
     /// `acldefault`.
@@ -213,7 +215,8 @@ impl<'a> Question<'a> {
         let catalog = reader.caller.catalog()?;
         let is_open = kind == Reference::Type && (item.properties.grants.is_none() || item.table().is_some());
         let mut has = self.among(if is_open { &["USAGE"] } else { &[] })
-            || catalog.groups(&self.user, true)?.contains(&item.properties.owner);
+            || self.wanted.iter().any(|(_, grants)| *grants)
+                && catalog.groups(&self.user, true)?.contains(&item.properties.owner);
         for privilege in self.wanted.iter().filter_map(|(word, grants)| Privilege::named(word).filter(|_| !grants)) {
             has = has || catalog.permits(&self.user, privilege, item.id)?;
         }
