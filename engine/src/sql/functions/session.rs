@@ -20,7 +20,7 @@ pub(super) static FUNCTIONS: &[Scalar] = functions! {
     "setval"[caller](name: Text, last: Integer, is_used: Boolean) -> Integer, volatile =
         caller.inputs()?.set_value(to_set(name, caller)?, Position { last, is_used })?;
     "currval"[caller](name: Text) -> Integer, volatile =
-        caller.inputs()?.current_value(Some(&caller.catalog()?.sequence(name)?))?;
+        caller.inputs()?.current_value(Some(&to_use(name, &[Privilege::Usage, Privilege::Select], caller)?))?;
     "lastval"[caller]() -> Integer, volatile = caller.inputs()?.current_value(None)?;
     "pg_get_serial_sequence"[caller](table: Text, column: Text) -> Text = caller.catalog()?.sequence_of(table, column)?;
     "current_setting"[caller](name: Text) -> Text = setting(caller, name, false)?;
@@ -63,24 +63,36 @@ fn uuid(caller: Caller<'_>) -> Result<Value, Error> {
     Ok(Value::Uuid(bytes))
 }
 
-fn to_change(name: &str, caller: Caller<'_>) -> Result<Sequence, Failure> {
-    if caller.txn()?.modes().1 {
-        return Err(
-            Error::new(SqlState::READ_ONLY_TRANSACTION, "cannot change a sequence in a read-only transaction").into()
-        );
-    }
+/// A sequence on which the user has one of these privileges.
+fn to_use(name: &str, privileges: &[Privilege], caller: Caller<'_>) -> Result<Sequence, Failure> {
     let catalog = caller.catalog()?;
-    let sequence = catalog.sequence(name)?;
+    let (sequence, user) = (catalog.sequence(name)?, catalog.user()?);
     // Whoever may insert into a table may use the sequences of its columns.
-    if !sequence.owner.map_or(Ok(false), |(table, _)| catalog.permits(&catalog.user()?, Privilege::Insert, table))? {
-        catalog.require(Privilege::Usage, sequence.id, &sequence.name)?;
+    let table = sequence.owner.filter(|_| privileges.contains(&Privilege::Usage));
+    let others = privileges[1..].iter().map(|&privilege| (privilege, sequence.id));
+    for (privilege, id) in others.chain(table.map(|(table, _)| (Privilege::Insert, table))) {
+        if catalog.permits(&user, privilege, id)? {
+            return Ok(sequence);
+        }
     }
-    Ok(sequence)
+    catalog.require(privileges[0], sequence.id, &sequence.name).map(|()| sequence)
+}
+
+fn check_writable(caller: Caller<'_>) -> Result<(), Error> {
+    if caller.txn()?.modes().1 {
+        return Err(Error::new(SqlState::READ_ONLY_TRANSACTION, "cannot change a sequence in a read-only transaction"));
+    }
+    Ok(())
+}
+
+fn to_change(name: &str, caller: Caller<'_>) -> Result<Sequence, Failure> {
+    check_writable(caller)?;
+    to_use(name, &[Privilege::Usage, Privilege::Update], caller)
 }
 
 fn to_set(name: &str, caller: Caller<'_>) -> Result<Sequence, Failure> {
-    let sequence = to_change(name, caller)?;
-    caller.catalog()?.require(Privilege::Update, sequence.id, &sequence.name).map(|()| sequence)
+    check_writable(caller)?;
+    to_use(name, &[Privilege::Update], caller)
 }
 
 fn check_domain(value: &Value, holds: &Value, name: &Value) -> Result<Value, Error> {
@@ -102,9 +114,8 @@ fn setting(caller: Caller<'_>, name: &str, is_optional: bool) -> Result<Option<S
     }
 }
 
-fn set(caller: Caller<'_>, name: &str, value: &str, local: bool) -> Result<Option<String>, Error> {
+fn set(caller: Caller<'_>, name: &str, value: &str, local: bool) -> Result<Option<String>, Failure> {
     let setting = Setting { name: Some(name.to_ascii_lowercase()), value: Some(value.into()), local };
-    caller.variables()?.set(&setting)?;
-    caller.inputs()?.set(setting);
+    caller.set(setting)?;
     Ok(caller.setting(name))
 }
