@@ -113,13 +113,10 @@ impl Binder<'_> {
 
     pub fn insert(&self, insert: &ast::Insert) -> Result<Insert> {
         let updates = insert.conflict.as_ref().is_some_and(|conflict| conflict.update.is_some());
+        let names_key = insert.conflict.as_ref().is_some_and(|conflict| conflict.target != ast::ConflictTarget::Any);
         let table = self.table(
             &insert.table,
-            [
-                (Privilege::Insert, true),
-                (Privilege::Update, updates),
-                (Privilege::Select, updates || insert.returning.is_some()),
-            ],
+            [(Privilege::Insert, true), (Privilege::Update, updates), (Privilege::Select, names_key)],
         )?;
         let mut positions = Vec::with_capacity(insert.columns.len());
         for name in &insert.columns {
@@ -189,7 +186,7 @@ impl Binder<'_> {
         let alias = insert.alias.as_deref().unwrap_or(bare(&table.name));
         let scope = Scope::of_table(&table, alias);
         let conflict = insert.conflict.as_ref().map(|conflict| self.conflict(conflict, &table, alias)).transpose()?;
-        let returning = self.returning(insert.returning.as_deref(), &scope)?;
+        let returning = self.returning(insert.returning.as_deref(), &table, &scope)?;
         Ok(Insert { target: self.written(table)?, source, conflict, returning })
     }
 
@@ -277,62 +274,77 @@ impl Binder<'_> {
     }
 
     pub fn update(&self, update: &ast::Update) -> Result<Update> {
-        let table = self.table(
-            &update.table,
-            [(Privilege::Update, true), (Privilege::Select, update.filter.is_some() || update.returning.is_some())],
-        )?;
+        let table = self.table(&update.table, [(Privilege::Update, true)])?;
         let alias = update.alias.as_deref().unwrap_or(bare(&table.name));
         let width = table.columns.len();
         let (source, (columns, scope)) = self.with(&update.with, update.recursive, Context::default(), &|context| {
             let others = (&update.from[..], update.filter.as_ref());
-            let From { node, scope } = self.joined(target(&table, alias), others, context)?;
+            let From { node, scope } = self.joined(&table, alias, others, context)?;
             let scoped = self.scoped(&scope, context, "UPDATE");
             let (columns, values): (Vec<usize>, Vec<Expr>) =
                 self.assignments(&update.assignments, &table, scoped)?.into_iter().unzip();
+            self.require_select(&table, &values)?;
             // The old row and its key stay in front; the new values go between these and the columns of other tables.
             let (stays, rest) = ((0..=width).map(Expr::Column), (width + 1..node.width()).map(Expr::Column));
             let source = super::select::project(node, stays.chain(values).chain(rest).collect());
             Ok((source, (columns, scope)))
         })?;
-        let returning = self.returning(update.returning.as_deref(), &without_key(scope, width))?;
+        let returning = self.returning(update.returning.as_deref(), &table, &without_key(scope, width))?;
         Ok(Update { target: self.written(table)?, source, columns, returning })
     }
 
     pub fn delete(&self, delete: &ast::Delete) -> Result<Delete> {
-        let table = self.table(
-            &delete.table,
-            [(Privilege::Delete, true), (Privilege::Select, delete.filter.is_some() || delete.returning.is_some())],
-        )?;
+        let table = self.table(&delete.table, [(Privilege::Delete, true)])?;
         let alias = delete.alias.as_deref().unwrap_or(bare(&table.name));
         let (source, scope) = self.with(&delete.with, delete.recursive, Context::default(), &|context| {
             let others = (&delete.using[..], delete.filter.as_ref());
-            let From { node, scope } = self.joined(target(&table, alias), others, context)?;
+            let From { node, scope } = self.joined(&table, alias, others, context)?;
             Ok((node, scope))
         })?;
-        let returning = self.returning(delete.returning.as_deref(), &without_key(scope, table.columns.len()))?;
+        let returning =
+            self.returning(delete.returning.as_deref(), &table, &without_key(scope, table.columns.len()))?;
         Ok(Delete { target: self.written(table)?, source, returning })
     }
 
     /// Joins the written table with those of FROM or USING, and applies the WHERE condition.
     fn joined(
         &self,
-        target: From,
+        table: &Arc<Table>,
+        alias: &str,
         (others, filter): (&[ast::From], Option<&ast::Expr>),
         context: Context<'_>,
     ) -> Result<From> {
-        let mut from = target;
+        let mut from = target(table, alias);
         for other in others {
             from = self.join(from, other, JoinKind::Inner, &ast::JoinCondition::None, context.into())?;
         }
+        // A lateral item of FROM can read the written table too.
+        let mut outer = Vec::new();
+        from.node.walk(0, &mut |depth, expr| match expr {
+            Expr::Outer { level, column } if *level == depth => outer.push(Expr::Column(*column)),
+            _ => {}
+        });
+        self.require_select(table, &outer)?;
         let Some(filter) = filter else { return Ok(from) };
         let mut predicate = self.scoped(&from.scope, context, "WHERE").condition(filter, "WHERE")?;
+        self.require_select(table, [&predicate])?;
         self.use_hidden(&from.node, 0, &mut predicate)?;
         Ok(From { node: Node::Filter { input: Box::new(from.node), predicate }, scope: from.scope })
     }
 
-    fn returning(&self, items: Option<&[ast::Item]>, scope: &Scope) -> Result<Option<Returning>> {
+    /// As in PostgreSQL, a write needs SELECT only if it reads a column of its table. These columns come first in the row.
+    fn require_select<'e>(&self, table: &Table, exprs: impl IntoIterator<Item = &'e Expr>) -> Result<()> {
+        let mut reads = false;
+        for expr in exprs {
+            expr.for_each_column(&mut |column| reads |= column < table.columns.len());
+        }
+        if reads { self.catalog.require(Privilege::Select, table.id, &table.name) } else { Ok(()) }
+    }
+
+    fn returning(&self, items: Option<&[ast::Item]>, table: &Table, scope: &Scope) -> Result<Option<Returning>> {
         let Some(items) = items else { return Ok(None) };
         let (outputs, exprs) = self.scoped(scope, Context::default(), "RETURNING").returning(items)?;
+        self.require_select(table, &exprs)?;
         Ok(Some(Returning { columns: outputs.iter().map(super::Output::column).collect(), exprs }))
     }
 }
