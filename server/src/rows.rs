@@ -119,6 +119,7 @@ impl Results {
         while let Some((columns, rows)) = table(&self.part) {
             for row in rows[self.next..].iter().take(most - sent) {
                 if let Some(formats) = formats {
+                    let row = &*formats.styled(row, session.style());
                     wire.put(&wire.output_encoding().encode_row(formats.encode(&columns, row)?, row, formats)?)?;
                     wire.relieve().await?;
                 }

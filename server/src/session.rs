@@ -13,7 +13,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use engine::node::protocol::ClientId;
-use engine::sql::types::Value;
+use engine::sql::types::{Style, Value};
 use engine::sql::{Kind, Notice, Output, Reported, Setting, Severity};
 use tokio::sync::{Mutex, oneshot};
 
@@ -295,6 +295,10 @@ impl Session {
         }
         let known = std::mem::replace(&mut self.known, self.reported.settings.clone());
         self.known.iter().filter(|setting| setting.0 != ENCODING && !known.contains(setting)).cloned().collect()
+    }
+
+    pub fn style(&self) -> Style {
+        self.reported.style
     }
 
     pub fn wants_warnings(&self) -> bool {

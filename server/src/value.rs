@@ -3,8 +3,10 @@
 //! A parameter whose type the client has not declared reaches the engine as a text, which takes on the type that the
 //! statement needs. So a statement runs with the same types as it was described with.
 
+use std::borrow::Cow;
+
 use bytes::BytesMut;
-use engine::sql::types::{Column, DataType, TimestampTz, Value, Zone};
+use engine::sql::types::{Column, DataType, Style, TimestampTz, Value, Zone};
 use pgwire::messages::data::{DataRow, FieldDescription, RowDescription};
 
 use crate::binary;
@@ -82,13 +84,16 @@ impl Parameter {
     }
 }
 
-/// Whether the meaning of a text depends on the time zone or the clock, which only the node knows.
+/// Whether the meaning of a text depends on the time zone, the style of intervals or the clock, which only the node knows.
 fn needs_session(text: &Value, datatype: DataType) -> Result<bool, Failure> {
     Ok(match (text, datatype) {
         (Value::Text(text), DataType::TimestampTz) => {
             let [utc, other] =
                 [Zone::parse("UTC")?, Zone::parse("UTC+1")?].map(|zone| TimestampTz::parse(text, &zone).ok());
             utc.is_none() || utc != other
+        }
+        (Value::Text(text), _) if datatype.element() == DataType::Interval => {
+            text.trim_start_matches([' ', '@']).starts_with('-') || datatype.is_array() && text.contains('-')
         }
         (_, DataType::Date | DataType::Time | DataType::Timestamp) => text.clone().cast(datatype).is_err(),
         _ => matches!(datatype.element(), DataType::TimestampTz | DataType::TimeTz),
@@ -113,6 +118,17 @@ impl Formats {
             FieldDescription::new(column.name.replace('\0', ""), 0, 0, datatype.oid(), datatype.length(), -1, format)
         });
         RowDescription::new(fields.collect())
+    }
+
+    /// Prepares the values of a row that are sent as texts.
+    pub fn styled<'r>(&self, row: &'r [Value], style: Style) -> Cow<'r, [Value]> {
+        if style == Style::default() {
+            return row.into();
+        }
+        let styled = |(position, value): (usize, &Value)| {
+            if self.is_binary(position) { value.clone() } else { style.apply(value).into_owned() }
+        };
+        row.iter().enumerate().map(styled).collect()
     }
 
     /// Writes a row of a result.

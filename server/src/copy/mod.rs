@@ -19,6 +19,7 @@ use crate::failure::Failure;
 use crate::report::Report;
 use crate::rows::table;
 use crate::session::Session;
+use crate::value::Formats;
 use crate::words::Words;
 pub use statement::Copy;
 use statement::{Direction, Options, Table, joined};
@@ -130,7 +131,7 @@ impl Connection<'_> {
         while let Some((_, rows)) = table(results.output()) {
             for row in rows.iter() {
                 if let Some(format) = &format {
-                    format.write(row, &mut data);
+                    format.write(&Formats::default().styled(row, self.session.style()), &mut data);
                     data = encoding.encode(data)?;
                 } else {
                     binary::write(&columns, row, encoding, &mut data)?;

@@ -135,6 +135,9 @@ impl Binder<'_> {
             }
             ("octet_length", [Some(DataType::Char(_))]) => args[0].expr = shown(args[0].clone())?,
             ("quote_literal" | "quote_nullable", [Some(_)]) => cast_first(&mut args, DataType::Text)?,
+            ("to_hex", [Some(DataType::Int2 | DataType::Int4)]) => {
+                args[0] = built_in("int8and", [args[0].clone(), Typed::constant(i64::from(u32::MAX).into())])?;
+            }
             ("date", [_]) if !self.functions.is_scalar(name) => return Ok(args.remove(0).cast(DataType::Date)?),
             ("generate_series", _) if !self.is_postgres() && types.contains(&Some(DataType::Float)) => {
                 args = args.into_iter().map(|arg| Ok(arg.cast(DataType::Integer)?)).collect::<Result<_>>()?;
@@ -184,10 +187,17 @@ impl Binder<'_> {
         // coalesce and nullif of nothing but NULLs return an untyped NULL.
         let is_null = function == Function::Coalesce && args.iter().all(|arg| arg.datatype.is_none())
             || name == "nullif" && args[0].datatype.is_none();
-        let args = args.into_iter().zip(arguments).enumerate().map(|(position, (arg, to))| match arg.argument() {
+        let args = args.into_iter().zip(&arguments).enumerate().map(|(position, (arg, &to))| match arg.argument() {
             _ if function.takes_any(position) && name != "grouping" => shown(arg),
             Some(DataType::Text) if to.is_array() => Ok(built_in("vector elements", [arg])?.cast(to)?.expr),
             _ => Ok(arg.cast(to)?.expr),
+        });
+        let args = args.zip(&arguments).map(|(arg, &of)| {
+            if function.reads_texts() && of.has_style() {
+                Ok(built_in("as shown", [Typed::new(arg?, Some(of))])?.expr)
+            } else {
+                arg
+            }
         });
         let args = args.collect::<Result<_>>()?;
         self.has_locks.update(|has| has || function.may_wait());

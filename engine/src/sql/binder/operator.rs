@@ -84,7 +84,7 @@ impl Binder<'_> {
         // mask of a host.
         let is_stable = |of| Volatility::of_cast(of, DataType::Text) == Volatility::Stable;
         let [a, b] = [a, b].map(|side| {
-            if side.datatype.is_some_and(|of| is_stable(of) || of == DataType::Inet) {
+            if side.datatype.is_some_and(|of| is_stable(of) || of.has_style() || of == DataType::Inet) {
                 side.cast(DataType::Text)
             } else {
                 Ok(side)

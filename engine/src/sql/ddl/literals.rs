@@ -1,4 +1,4 @@
-//! Literals in stored texts whose meaning could change: a time depends on the time zone, and a label on its enum.
+//! Literals in stored texts whose meaning could change: a time depends on the time zone, an interval on its style, and a label on its enum.
 
 use super::super::binder::Text;
 use super::super::catalog::{Object, put};
@@ -13,9 +13,9 @@ use crate::mvcc::Read;
 type Edit<'e> = &'e dyn Fn(&mut Value, DataType) -> bool;
 
 impl Change<'_> {
-    /// Gives the times in a new text their offsets, and checks its labels. `column` is the one of a default.
+    /// Gives the times in a new text their offsets and its intervals their signs, and checks its labels. `column` is the one of a default.
     pub(super) fn freeze(&self, text: &mut String, kind: Text<'_>, column: Option<usize>) -> Result<()> {
-        self.respell(text, kind, column, &|_, of| of.has_zone())
+        self.respell(text, kind, column, &|_, of| !matches!(of.element(), DataType::Enum(_)))
     }
 
     fn respell(&self, text: &mut String, kind: Text<'_>, column: Option<usize>, edit: Edit<'_>) -> Result<()> {
@@ -29,7 +29,8 @@ impl Change<'_> {
         };
         // Old dumps write the present as `'now'::text::timestamptz`.
         let depends = |(literal, of): &&(Value, DataType)| {
-            matches!(of.element(), DataType::TimestampTz | DataType::Enum(_))
+            matches!(of.element(), DataType::TimestampTz | DataType::Interval | DataType::Enum(_))
+                && (*of != DataType::Interval || literal.clone().cast_for(*of, Caller::PLANNER).is_err())
                 && !(of.has_zone() && *literal == "now".into())
         };
         for (literal, of) in literals.iter().filter(depends) {

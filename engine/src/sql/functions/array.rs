@@ -40,8 +40,8 @@ pub(super) static FUNCTIONS: &[Scalar] = functions! {
     "array_positions"(values: ArrayOrNull, value: Common) -> Int4s, with_nulls =
         values.map(|values| positions(values, value).collect::<Vec<_>>());
     "trim_array"(values: Array, count: Integer) -> Array = trim(values, count)?;
-    "array_to_string"(values: Array, between: Text) -> Text, stable = join(values, between, &Value::Null)?;
-    "array_to_string"(values: ArrayOrNull, between: Any, null: Any) -> Text, with_nulls, stable =
+    "array_to_string"(values: Array, between: Text) -> Text, of_texts = join(values, between, &Value::Null)?;
+    "array_to_string"(values: ArrayOrNull, between: Any, null: Any) -> Text, with_nulls, of_texts =
         values.filter(|_| *between != Value::Null).map(|all| join(all, &between.to_string(), null)).transpose()?;
     "@>"(all: Array, some: Array) -> Boolean = found(some, all).all(|is_found| is_found);
     "<@"(some: Array, all: Array) -> Boolean = found(some, all).all(|is_found| is_found);

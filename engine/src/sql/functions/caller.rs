@@ -6,7 +6,7 @@ use super::super::catalog::Catalog;
 use super::super::error::{Error, Failure, SqlState};
 use super::super::inputs::Inputs;
 use super::super::settings::{Pending, Setting, Variables};
-use super::super::types::{TimestampTz, Zone};
+use super::super::types::{Style, TimestampTz, Zone};
 use crate::mvcc::Transaction;
 
 #[derive(Clone, Copy)]
@@ -78,6 +78,11 @@ impl<'a> Caller<'a> {
     pub fn zone(self) -> Result<&'a Zone, Error> {
         static UTC: LazyLock<Zone> = LazyLock::new(Zone::default);
         self.has_zone.then(|| self.variables.map_or_else(|| &*UTC, Variables::zone)).ok_or_else(no_session)
+    }
+
+    /// It is known wherever the time zone is.
+    pub fn style(self) -> Result<Style, Error> {
+        self.zone().map(|_| self.variables.map(Variables::style).unwrap_or_default())
     }
 
     /// When the transaction began.

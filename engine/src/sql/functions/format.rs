@@ -17,7 +17,7 @@ pub(super) static FUNCTIONS: &[Scalar] = &[
         [Value::Text(template), values @ ..] => format(template, values),
         _ => Ok(Value::Null),
     })
-    .stable(),
+    .of_texts(),
     Scalar::new("quote_ident", &[TEXT], DataType::Text, |args| match args {
         [Value::Text(name)] => Ok(quote::name(name).into()),
         _ => Err(mismatch("quote_ident", args)),

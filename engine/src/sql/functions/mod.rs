@@ -82,6 +82,8 @@ pub struct Scalar {
     /// Whether the result is NULL if any argument is. The function is not called then.
     strict: bool,
     volatility: Volatility,
+    /// Whether it uses the texts of its arguments, which depend on the settings of the session.
+    reads_texts: bool,
     code: Code,
 }
 
@@ -132,7 +134,7 @@ impl Scalar {
             Code::Catalog(_) | Code::Caller(_) => Volatility::Stable,
             Code::Session(_) => Volatility::Volatile,
         };
-        Self { name, arguments, rest, result, strict: true, volatility, code }
+        Self { name, arguments, rest, result, strict: true, volatility, reads_texts: false, code }
     }
 
     const fn immutable(self) -> Self {
@@ -141,6 +143,10 @@ impl Scalar {
 
     const fn stable(self) -> Self {
         Self { volatility: Volatility::Stable, ..self }
+    }
+
+    const fn of_texts(self) -> Self {
+        Self { reads_texts: true, ..self.stable() }
     }
 
     const fn volatile(self) -> Self {
@@ -386,6 +392,11 @@ impl Function {
     /// Whether an argument can have any type, so that the function can only use its text.
     pub(in crate::sql) fn takes_any(&self, position: usize) -> bool {
         matches!(self, Self::Scalar(scalar) if scalar.argument(position) == Some(Argument::Any))
+    }
+
+    /// Whether the arguments must be prepared with [`Value::shown_to`].
+    pub(in crate::sql) fn reads_texts(&self) -> bool {
+        matches!(self, Self::Scalar(scalar) if scalar.reads_texts)
     }
 
     fn is_null_for(&self, args: &[&Value]) -> bool {

@@ -38,6 +38,7 @@ pub(super) static FUNCTIONS: &[Scalar] = functions! {
     // The binder calls the rest. A name with a space cannot be that of a program's function.
     // The value stays the same. Whatever reads its text is stable.
     "in local time"[caller](value: Common) -> Common, immutable = value.shown_in(caller.zone()?);
+    "as shown"[caller](value: Common) -> Common = value.shown_to(caller)?;
     "with digits"(value: Common, precision: Integer, scale: Integer) -> Common =
         value.fit((precision as u16, scale as i16))?;
     "padded"(text: Text, length: Integer) -> Text = super::check_length(length as usize)

@@ -63,13 +63,13 @@ pub(super) static FUNCTIONS: &[Scalar] = &[
         [Value::Text(part), Value::Text(text)] => Ok(position(text, part)),
         _ => Err(mismatch("position", args)),
     }),
-    Scalar::general("concat", &[], Some(Argument::Any), Output::Is(DataType::Text), |args| concat(args, "")).stable(),
+    Scalar::general("concat", &[], Some(Argument::Any), Output::Is(DataType::Text), |args| concat(args, "")).of_texts(),
     Scalar::general("concat_ws", &[TEXT], Some(Argument::Any), Output::Is(DataType::Text), |args| match args {
         [Value::Null, ..] => Ok(Value::Null),
         [Value::Text(separator), rest @ ..] => concat(rest, separator),
         _ => Err(mismatch("concat_ws", args)),
     })
-    .stable(),
+    .of_texts(),
     Scalar::new("repeat", &[TEXT, INTEGER], DataType::Text, |args| match args {
         [Value::Text(text), Value::Integer(n)] => {
             let n = usize::try_from((*n).max(0)).unwrap_or(usize::MAX);

@@ -292,6 +292,10 @@ impl Dialect for Orrery {
                 parser.next_token();
                 return Some(parser.parse_case_expr());
             }
+            // The parser would take the precision for the value, and the text for an alias.
+            Token::Word(ref word) if word.keyword == Keyword::INTERVAL && has_precision_and_text(parser) => {
+                return Some(parse_typed_literal(parser));
+            }
             _ => return None,
         };
         parser.next_token();
@@ -330,6 +334,25 @@ fn is_case(parser: &Parser) -> bool {
     let is_when =
         |nth| matches!(&parser.peek_nth_token_ref(nth).token, Token::Word(word) if word.keyword == Keyword::WHEN);
     is_when(1) || is_when(2)
+}
+
+/// Whether the next word is followed by a precision and a text, as in `INTERVAL(1) '2.38 seconds'`.
+fn has_precision_and_text(parser: &Parser) -> bool {
+    matches!(
+        parser.peek_tokens_ref().map(|token| &token.token),
+        [
+            _,
+            Token::LParen,
+            Token::Number(..),
+            Token::RParen,
+            Token::SingleQuotedString(_) | Token::EscapedStringLiteral(_) | Token::DollarQuotedString(_)
+        ]
+    )
+}
+
+fn parse_typed_literal(parser: &mut Parser) -> Result<ast::Expr, ParserError> {
+    let (data_type, value) = (parser.parse_data_type()?, parser.parse_value()?);
+    Ok(ast::Expr::TypedString(ast::TypedString { data_type, value, uses_odbc_syntax: false }))
 }
 
 /// Parses `OPERATOR(pg_catalog.~)`, the long form of an operator. `psql` writes regular expressions this way.

@@ -127,15 +127,16 @@ fn text(length: Option<ast::CharacterLength>, datatype: fn(u64) -> DataType) -> 
     Ok(TypeName { max_length: Some(length), ..datatype(length).into() })
 }
 
-/// `INTERVAL '1 day'`, or `INTERVAL '1' DAY`. The last field is the unit of a bare number, and smaller units are cut off.
+/// `INTERVAL '1 day'`, or `INTERVAL '1' DAY`. The last field is the unit of a bare number at the end, and smaller units are cut off.
 pub(super) fn interval(interval: ast::Interval) -> Result<Expr> {
     let ast::Interval { value, leading_field, leading_precision, last_field, fractional_seconds_precision } = interval;
     let to = type_name(T::Interval { fields: None, precision: fractional_seconds_precision.or(leading_precision) })?;
     let is_minutes = leading_field == Some(ast::DateTimeField::Minute);
     let Some(unit) = last_field.or(leading_field) else { return Ok(cast(convert(*value)?, to)) };
+    let is_number = |word: &str| word.parse::<f64>().is_ok();
     let is_seconds = unit == ast::DateTimeField::Second;
     let value = match convert(*value)? {
-        Expr::Literal(Value::Text(text)) if text.trim().parse::<f64>().is_ok() => {
+        Expr::Literal(Value::Text(text)) if text.split_whitespace().last().is_some_and(is_number) => {
             Expr::Literal(format!("{text} {unit}").into())
         }
         _ if is_minutes && is_seconds => return Err(Error::unsupported("MINUTE TO SECOND")),

@@ -337,7 +337,7 @@ impl Frame<'_> {
     fn text(&mut self, sql: &Sql) -> Result<Option<String>> {
         Ok(match self.value(sql)? {
             Value::Null => None,
-            value => Some(value.shown_in(self.caller().zone()?).to_string()),
+            value => Some(value.shown_to(self.caller())?.to_string()),
         })
     }
 

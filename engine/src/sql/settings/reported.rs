@@ -2,6 +2,7 @@
 
 use super::Variables;
 use crate::sql::notice::Severity;
+use crate::sql::types::Style;
 
 /// As PostgreSQL spells them.
 const NAMES: &[&str] = &[
@@ -26,6 +27,8 @@ pub struct Reported {
     pub settings: Vec<(&'static str, String)>,
     /// The client wants no notices below this.
     pub least_severity: Severity,
+    /// How the client wants the values that it gets as texts.
+    pub style: Style,
     /// Whether a SET LOCAL is in effect.
     pub has_local_settings: bool,
 }
@@ -34,6 +37,6 @@ impl Variables {
     pub(in crate::sql) fn reported(&self, has_local_settings: bool) -> Reported {
         let value = |name: &str| self.show(&name.to_ascii_lowercase(), self.modes()).expect("the setting exists").1;
         let settings = NAMES.iter().map(|&name| (name, value(name))).collect();
-        Reported { settings, least_severity: self.least_severity(), has_local_settings }
+        Reported { settings, least_severity: self.least_severity(), style: self.style(), has_local_settings }
     }
 }

@@ -1,19 +1,24 @@
 //! Settings whose values are kept as texts: those of applications, which have a dot in their names, and those that drivers
-//! and dumps set for PostgreSQL. Most of the latter have no effect, and a notice says so.
+//! and dumps set for PostgreSQL. Most of the latter have no effect, and a notice says so. A value that would change
+//! results is refused instead.
 
 use std::sync::Arc;
 
 use super::{Setting, Values, Variables, invalid};
 use crate::sql::error::Error;
 use crate::sql::notice::{Notice, Severity};
+use crate::sql::types::time::IntervalStyle;
+use crate::sql::types::{BytesStyle, Style};
 
 /// Names and initial values.
-const HONOURED: [(&str, &str); 4] = [
+const HONOURED: [(&str, &str); 6] = [
     // Only the server converts texts.
     ("client_encoding", "UTF8"),
     ("check_function_bodies", "on"),
     ("client_min_messages", "notice"),
     ("default_text_search_config", "pg_catalog.english"),
+    ("bytea_output", "hex"),
+    ("intervalstyle", "postgres"),
 ];
 
 const ABOUT: [&str; HONOURED.len()] = [
@@ -21,10 +26,11 @@ const ABOUT: [&str; HONOURED.len()] = [
     "Whether CREATE FUNCTION checks the body.",
     "With warning or error, the client gets no notices.",
     "The language of text search, where a call names none.",
+    "How bytes are written: hex or escape.",
+    "How intervals are written: postgres, postgres_verbose, sql_standard or iso_8601.",
 ];
 
 const IGNORED: &[(&str, &str)] = &[
-    ("bytea_output", "hex"),
     ("deadlock_timeout", "0"),
     ("default_table_access_method", "heap"),
     ("default_tablespace", ""),
@@ -43,7 +49,6 @@ const IGNORED: &[(&str, &str)] = &[
     ("escape_string_warning", "off"),
     ("idle_in_transaction_session_timeout", "0"),
     ("idle_session_timeout", "0"),
-    ("intervalstyle", "postgres"),
     ("jit", "off"),
     ("lc_messages", "C"),
     ("lc_monetary", "C"),
@@ -84,12 +89,46 @@ impl Values {
         if name == "client_min_messages" && Severity::of_setting(value).is_none() {
             return Err(invalid(name, value, "it must be debug, log, notice, warning or error"));
         }
-        Arc::make_mut(self.texts.get_or_insert_default()).insert(name.into(), value.into());
+        let value = checked(name, value)?;
+        Arc::make_mut(self.texts.get_or_insert_default()).insert(name.into(), value);
         Ok(())
     }
 }
 
+/// The value as it is kept. RESET gives a setting without an effect the empty text.
+fn checked(name: &str, value: &str) -> Result<String, Error> {
+    let word = value.to_ascii_lowercase();
+    let language = word.split('.').next().unwrap_or_default();
+    let is_supported = match name {
+        "bytea_output" if BytesStyle::named(&word).is_none() => {
+            return Err(invalid(name, value, "it must be hex or escape"));
+        }
+        "intervalstyle" if IntervalStyle::named(&word).is_none() => {
+            return Err(invalid(name, value, "it must be postgres, postgres_verbose, sql_standard or iso_8601"));
+        }
+        "bytea_output" | "intervalstyle" => return Ok(word),
+        "default_with_oids" => matches!(&*word, "" | "false" | "off" | "no" | "0"),
+        "lc_monetary" => matches!(language, "" | "c" | "posix"),
+        "lc_numeric" | "lc_time" => matches!(language, "" | "c" | "posix" | "en_us"),
+        "xmloption" => matches!(&*word, "" | "content"),
+        _ => true,
+    };
+    if is_supported {
+        return Ok(value.into());
+    }
+    let holds = initial(IGNORED, name).unwrap_or_default();
+    Err(Error::unsupported(format!("{name} = {value:?}")).with_hint(format!("it is always {holds:?}")))
+}
+
 impl Variables {
+    pub(in crate::sql) fn style(&self) -> Style {
+        let own = |name: &str| Some(self.values.texts.as_ref()?.get(name)?.as_str());
+        Style {
+            intervals: own("intervalstyle").and_then(IntervalStyle::named).unwrap_or_default(),
+            bytes: own("bytea_output").and_then(BytesStyle::named).unwrap_or_default(),
+        }
+    }
+
     /// A setting without an effect shows its initial value, because that is what holds.
     pub(in crate::sql) fn text(&self, name: &str) -> Option<&str> {
         let own = || Some(self.values.texts.as_ref()?.get(name)?.as_str());

@@ -7,7 +7,7 @@ use super::super::error::{Error, Failure, SqlState};
 use super::super::functions::{self, Caller};
 use super::special::tsquery::Draft;
 use super::special::{Inet, Ltree, Special, TimeTz, TsQuery, TsVector, validate_xml};
-use super::time::round_micros;
+use super::time::{IntervalStyle, round_micros};
 use super::{
     DataType, Date, Interval, Jsonb, Numeric, Record, Time, Timestamp, TimestampTz, Value, Zone, composite, json,
 };
@@ -40,8 +40,8 @@ impl Value {
                 value.cast_for(To::Text, caller)?.cast_for(to, caller)?
             }
             (Self::Boolean(b), To::Text) => if b { "true" } else { "false" }.into(),
-            (value, To::Text) if value.datatype().is_some_and(To::has_zone) => {
-                value.shown_in(caller.zone()?).to_string().into()
+            (value, To::Text) if value.datatype().is_some_and(To::has_style) => {
+                value.shown_to(caller)?.to_string().into()
             }
             (value, To::Text) => value.to_string().into(),
             (Self::Date(date), To::Timestamp | To::TimestampTz) => Self::from(date.midnight()).cast_for(to, caller)?,
@@ -118,6 +118,11 @@ impl Value {
         }
     }
 
+    /// A value whose `Display` is the text that a session gets for this one: see [`Style::apply`](super::Style::apply).
+    pub(in crate::sql) fn shown_to(&self, caller: Caller<'_>) -> Result<Self, Error> {
+        Ok(caller.style()?.apply(&self.shown_in(caller.zone()?)).into_owned())
+    }
+
     /// Rounds to the digits of NUMERIC(precision, scale), or of a time type with a precision.
     pub(in crate::sql) fn fit(&self, (precision, scale): (u16, i16)) -> Result<Self, Error> {
         let round = |micros| round_micros(micros, precision.min(6) as u8);
@@ -185,7 +190,10 @@ fn parse(text: &str, to: DataType, caller: Caller<'_>) -> Result<Value, Failure>
         DataType::Time => Time::parse(word)?.into(),
         DataType::Timestamp => Timestamp::parse(word)?.into(),
         DataType::TimestampTz => TimestampTz::parse(word, caller.zone()?)?.into(),
-        DataType::Interval => Interval::parse(word)?.into(),
+        DataType::Interval => match Interval::parse_standard(word)? {
+            Some(interval) if caller.style()?.intervals == IntervalStyle::SqlStandard => interval.into(),
+            _ => Interval::parse(word)?.into(),
+        },
         DataType::Uuid => {
             let digits =
                 text.strip_prefix('{').and_then(|rest| rest.strip_suffix('}')).unwrap_or(text).replace('-', "");

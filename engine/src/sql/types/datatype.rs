@@ -181,6 +181,11 @@ impl DataType {
         matches!(self.element(), Self::TimestampTz | Self::Record)
     }
 
+    /// Whether the text of a value can depend on the time zone or on the [`Style`](super::Style) of a session.
+    pub(crate) fn has_style(self) -> bool {
+        self.has_zone() || matches!(self.element(), Self::Interval | Self::Bytes)
+    }
+
     /// The cost of the implicit cast to a type, if there is one. A call chooses the signature with the least sum.
     pub(crate) fn cost_to(self, to: Self) -> Option<usize> {
         Some(match (self, to) {

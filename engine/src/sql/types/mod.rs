@@ -7,6 +7,7 @@ mod float;
 pub mod json;
 mod numeric;
 pub mod special;
+mod style;
 pub mod time;
 
 use std::cmp::Ordering;
@@ -21,6 +22,8 @@ pub use datatype::{DataType, Dialect, Element};
 pub use json::Jsonb;
 pub use numeric::Numeric;
 use special::Special;
+pub(in crate::sql) use style::BytesStyle;
+pub use style::Style;
 pub use time::{Date, Interval, Time, Timestamp, TimestampTz, Zone};
 
 /// Rows and the log store a variant as its position in this list, so new variants go to the end.

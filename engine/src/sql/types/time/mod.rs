@@ -5,6 +5,7 @@
 
 pub(in crate::sql) mod calendar;
 mod interval;
+mod interval_style;
 mod parse;
 mod parse_interval;
 pub(in crate::sql) mod scanner;
@@ -21,6 +22,7 @@ use serde::{Deserialize, Serialize};
 use crate::sql::error::{Error, SqlState};
 use calendar::{Civil, Clock, DAY, END_DAY, FIRST_DAY, SECOND, UNIX_EPOCH};
 pub use interval::Interval;
+pub(in crate::sql) use interval_style::IntervalStyle;
 pub(in crate::sql) use zone::Offset;
 pub use zone::Zone;
 

@@ -1,6 +1,6 @@
 //! Reads intervals: with units (`1 day 2 hours ago`), as in standard SQL (`1-2 3 4:05`), or as in ISO 8601 (`P1DT2H`).
 //!
-//! A sign applies only to its own field. The fraction of a unit carries into smaller units.
+//! A sign applies only to its own field, except in the style `sql_standard`. The fraction of a unit carries into smaller units.
 
 use super::calendar::{Clock, DAY, HOUR, MINUTE, SECOND};
 use super::parse::{Parsed, Problem};
@@ -10,7 +10,21 @@ use super::{Interval, Result};
 
 impl Interval {
     pub fn parse(text: &str) -> Result<Self> {
-        let mut sum = Sum::default();
+        Self::read(text, Sum::default())
+    }
+
+    /// How standard SQL reads a text, if it differs: a leading minus applies to all fields, unless another one has a sign.
+    pub(in crate::sql) fn parse_standard(text: &str) -> Result<Option<Self>> {
+        let Some(rest) = text.trim_start_matches([' ', '@']).strip_prefix('-') else { return Ok(None) };
+        if rest.split_whitespace().any(|field| field.starts_with(['+', '-'])) {
+            return Ok(None);
+        }
+        let (own, standard) = (Self::parse(text)?, Self::read(text, Sum { is_negative: true, ..Sum::default() })?);
+        Ok(((own.months, own.days, own.micros) != (standard.months, standard.days, standard.micros))
+            .then_some(standard))
+    }
+
+    fn read(text: &str, mut sum: Sum) -> Result<Self> {
         match text.strip_prefix('P') {
             Some(rest) => sum.read_iso(rest),
             None => sum.read_fields(Scanner(text)),
@@ -47,6 +61,8 @@ struct Sum {
     micros: i128,
     /// A bit for each unit.
     seen: u32,
+    /// Whether all fields are negative, whatever their signs are.
+    is_negative: bool,
 }
 
 impl Sum {
@@ -64,7 +80,10 @@ impl Sum {
     }
 
     fn read_field(&mut self, text: &mut Scanner<'_>) -> Parsed {
-        let amount = Amount::read(text)?;
+        let mut amount = Amount::read(text)?;
+        if self.is_negative {
+            amount.sign = -1;
+        }
         if amount.fraction.is_none() && text.eat(":") {
             return self.add_clock(amount.sign, text.clock(amount.whole));
         }

@@ -1,7 +1,7 @@
 //! Time zones.
 //!
 //! The rules come from the database that is compiled into `jiff`, so no result depends on the machine. Only common
-//! abbreviations are known, and each has one fixed offset.
+//! abbreviations are known. Most have one fixed offset, and a few have had several.
 
 use std::fmt;
 
@@ -24,6 +24,8 @@ enum Rules {
     /// Seconds east of UTC.
     Fixed(i32),
     Changing(TimeZone),
+    /// What the name has meant in a zone, which has other abbreviations too: MSK is not the summer time of Moscow.
+    Abbreviated(TimeZone),
 }
 
 impl Default for Zone {
@@ -46,7 +48,17 @@ impl Zone {
 
     /// A zone as in a literal or AT TIME ZONE: an abbreviation, an IANA name, or a POSIX rule.
     pub(in crate::sql) fn lookup(text: &str) -> Result<Self> {
-        abbreviated_minutes(text).map_or_else(|| Self::named(text), |minutes| Ok(Self::fixed(minutes * 60)))
+        if let Some(minutes) = abbreviated_minutes(text) {
+            return Ok(Self::fixed(minutes * 60));
+        }
+        match &*text.to_ascii_uppercase() {
+            "MSK" => {
+                let rules = TimeZoneDatabase::bundled().get("Europe/Moscow").expect("the database has Moscow");
+                Ok(Self { name: "MSK".into(), rules: Rules::Abbreviated(rules) })
+            }
+            "SGT" => Self::named("Asia/Singapore"),
+            _ => Self::named(text),
+        }
     }
 
     pub(in crate::sql) fn fixed(seconds_east: i32) -> Self {
@@ -93,6 +105,13 @@ impl Zone {
         match &self.rules {
             Rules::Fixed(offset) => *offset,
             Rules::Changing(rules) => rules.to_offset(instant(utc)).seconds(),
+            // The last meaning until then, or else the first one.
+            Rules::Abbreviated(rules) => {
+                let next_second = instant(utc.saturating_add(SECOND));
+                let mut changes = rules.preceding(next_second).chain(rules.following(instant(utc)));
+                let change = changes.find(|change| change.abbreviation() == self.name.as_str());
+                change.expect("the zone has used its abbreviation").offset().seconds()
+            }
         }
     }
 
@@ -100,6 +119,7 @@ impl Zone {
         match &self.rules {
             Rules::Fixed(_) => posix_abbreviation(&mut Scanner(&self.name)).into(),
             Rules::Changing(rules) => rules.to_offset_info(instant(utc)).abbreviation().into(),
+            Rules::Abbreviated(_) => self.name.clone(),
         }
     }
 
@@ -153,12 +173,12 @@ fn abbreviated_minutes(name: &str) -> Option<i32> {
         b"z" | b"zulu" | b"ut" | b"utc" | b"uct" | b"gmt" | b"wet" => 0,
         b"cet" | b"met" | b"mez" | b"bst" | b"wat" => 60,
         b"eet" | b"cest" | b"mest" | b"mesz" | b"sast" | b"ist" => 120,
-        b"eest" | b"msk" | b"eat" | b"idt" => 180,
+        b"eest" | b"eat" | b"idt" => 180,
         b"msd" => 240,
         b"pkt" => 300,
         b"npt" => 345,
         b"ict" => 420,
-        b"awst" | b"hkt" | b"sgt" | b"myt" | b"pht" => 480,
+        b"awst" | b"hkt" | b"myt" | b"pht" => 480,
         b"jst" | b"kst" => 540,
         b"acst" => 570,
         b"aest" => 600,
