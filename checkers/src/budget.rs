@@ -1,7 +1,40 @@
-//! Limits a search by a number of steps, and by a callback that may stop it earlier.
+//! Limits a search by a number of steps, and by a callback that may stop it earlier. Other work is limited
+//! by the callback alone.
 
 /// How many steps pass between two calls of the callback: a few milliseconds.
 const INTERVAL: u64 = 1 << 20;
+
+/// Why something is undecided once the callback has returned true.
+pub(crate) const OUT_OF_TIME: &str = "the time limit was reached";
+
+/// The time is up.
+pub(crate) struct Stopped;
+
+/// Ends work that needs no search when the time is up. The callback is first asked after some milliseconds of work, so
+/// a short history is decided whatever the time limit.
+pub(crate) struct Clock<'a> {
+    /// The steps since the callback last returned false.
+    steps: u64,
+    pub stop: &'a mut dyn FnMut() -> bool,
+}
+
+impl<'a> Clock<'a> {
+    pub fn new(stop: &'a mut dyn FnMut() -> bool) -> Self {
+        Self { steps: 0, stop }
+    }
+
+    /// Announces work of so many steps, of some nanoseconds each. It must not begin if the time is up.
+    pub fn tick(&mut self, steps: u64) -> Result<(), Stopped> {
+        self.steps = self.steps.saturating_add(steps);
+        if self.steps >= INTERVAL {
+            if (self.stop)() {
+                return Err(Stopped);
+            }
+            self.steps = 0;
+        }
+        Ok(())
+    }
+}
 
 pub(super) struct Budget<'a> {
     steps: u64,
@@ -32,7 +65,7 @@ impl<'a> Budget<'a> {
     }
 
     pub fn why(&self) -> &'static str {
-        if self.stopped { "the time limit was reached" } else { "the budget was exhausted" }
+        if self.stopped { OUT_OF_TIME } else { "the budget was exhausted" }
     }
 }
 

@@ -25,6 +25,7 @@ use crate::{Verdict, Violation};
 mod bits;
 mod decide;
 mod evidence;
+mod fifo;
 mod lookahead;
 pub mod minimal;
 mod model;
@@ -33,6 +34,7 @@ pub mod online;
 pub mod partial;
 mod plan;
 mod search;
+mod sources;
 mod space;
 mod table;
 pub mod tester;
@@ -43,6 +45,8 @@ mod window;
 pub use decide::{decide, decide_until};
 pub use model::{Hints, Model, Role};
 pub use models::*;
+pub(crate) use plan::Call;
+pub(crate) use unique::Unique;
 
 /// The order in which the search tries operations.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -114,7 +118,8 @@ pub struct Options {
     pub prunings: Prunings,
     /// Whether the parts that the model declares are checked apart.
     pub split: bool,
-    /// Whether registers with unique writes are decided without a search.
+    /// Whether registers with unique writes, queues with unique elements and reads of unwritten values are decided
+    /// without a long search.
     pub special: bool,
     /// Whether to look for the evidence in [`Illegal`]: the shortest illegal prefix, an order of what came before, and
     /// the states in which such orders end. This costs about as much as the decision, and is cut off if it costs much

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use stateright::semantics::SequentialSpec;
 
 use crate::linearizability::set::{Op, Ret, Set};
-use crate::linearizability::{Hints, Model, Role};
+use crate::linearizability::{Call, Hints, Model, Role, Unique};
 
 /// One object per key, all with the same initial state. Calls without a key share one object.
 #[derive(Clone, Debug, PartialEq, Hash)]
@@ -83,6 +83,16 @@ impl<M: Model + Hints<M>> Hints<Self> for Keyed<M> {
         M::role(op, ret)
     }
 
+    fn shortcut(initial: &Self, calls: &[Call<'_, Self>]) -> Unique {
+        match calls {
+            [first, ..] if calls.iter().all(|call| call.op.0 == first.op.0) => {
+                let calls: Vec<Call<'_, M>> = calls.iter().map(|call| call.of(&call.op.1, call.ret)).collect();
+                M::shortcut(initial.at(first.op.0), &calls)
+            }
+            _ => Unique::Other,
+        }
+    }
+
     fn bytes(state: &Self) -> usize {
         state.changed.values().map(|object| M::bytes(object) + 64).sum::<usize>() + M::bytes(&state.initial)
     }
@@ -127,6 +137,12 @@ impl Hints<Self> for RecordedSet {
 
     fn reach(state: &Self, op: &Op, ret: &Option<Ret>) -> bool {
         ret.as_ref().is_none_or(|ret| Set::reach(&state.0, op, ret))
+    }
+
+    fn shortcut(initial: &Self, calls: &[Call<'_, Self>]) -> Unique {
+        let calls: Vec<Call<'_, Set>> =
+            calls.iter().map(|call| call.of(call.op, call.ret.and_then(Option::as_ref))).collect();
+        Set::shortcut(&initial.0, &calls)
     }
 
     fn bytes(state: &Self) -> usize {

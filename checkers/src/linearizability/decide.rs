@@ -8,8 +8,10 @@ use super::evidence::{self, Refuted};
 use super::model::{Hints, Model};
 use super::plan::{Call, Plan};
 use super::search::{Progress, Resume, Search};
+use super::trial::CALL;
 use super::unique::{self, Unique};
 use super::{Decision, Options, Prunings};
+use crate::budget::{Clock, OUT_OF_TIME};
 use crate::history::Operation;
 
 /// The number of configurations that a part may explore in its first turn. Each later turn has four times as many.
@@ -136,8 +138,12 @@ impl<'a, M: Model + 'a, H: Hints<M> + 'a> Decider<'a, M, H> {
     fn run(mut self, stop: &mut dyn FnMut() -> bool) -> Decision<M> {
         let options = self.options;
         let (mut explored, mut turn) = (0, FIRST_TURN);
+        let mut clock = Clock::new(stop);
         for at in 0..self.parts.len() {
             let part = &self.parts[at];
+            if clock.tick(CALL * part.calls.len() as u64).is_err() {
+                return Decision::Unknown { why: OUT_OF_TIME.to_owned(), explored };
+            }
             let special =
                 if options.special { unique::decide::<M, H>(&part.model, &part.calls) } else { Unique::Other };
             self.stages.push(match special {
@@ -146,8 +152,8 @@ impl<'a, M: Model + 'a, H: Hints<M> + 'a> Decider<'a, M, H> {
                     Stage::Legal(order)
                 }
                 Unique::Illegal(_) => {
-                    let refuted = Refuted { deepest: 0, explored: part.calls.len() as u64, steps: 0 };
-                    let illegal = evidence::illegal::<M, H>(part, &refuted, options, stop);
+                    let refuted = Refuted { deepest: 0, explored: part.calls.len() as u64, steps: 0, suspect: None };
+                    let illegal = evidence::illegal::<M, H>(part, &refuted, options, clock.stop);
                     return Decision::Illegal(Box::new(illegal));
                 }
                 Unique::Other => {
@@ -162,7 +168,33 @@ impl<'a, M: Model + 'a, H: Hints<M> + 'a> Decider<'a, M, H> {
             let (mut open, mut kept) = (false, 0);
             for at in 0..self.parts.len() {
                 let Stage::Open(search) = &mut self.stages[at] else { continue };
+                let part = &self.parts[at];
+                if clock.tick(CALL * part.calls.len() as u64).is_err() {
+                    return Decision::Unknown { why: OUT_OF_TIME.to_owned(), explored };
+                }
                 let before = search.bytes();
+                // Most short histories are decided in their first turn, which is cheaper than a shortcut.
+                match if options.special && turn == 4 * FIRST_TURN {
+                    H::shortcut(&part.model, &part.calls)
+                } else {
+                    Unique::Other
+                } {
+                    Unique::Legal(order) => {
+                        waiting = waiting.saturating_sub(before);
+                        self.stages[at] = Stage::Legal(order);
+                        continue;
+                    }
+                    Unique::Illegal(suspects) => {
+                        // These steps let the search for evidence try some dozens of prefixes.
+                        let steps = 8 * CALL * part.calls.len() as u64;
+                        let refuted =
+                            Refuted { deepest: search.deepest(), explored, steps, suspect: suspects.first().copied() };
+                        return Decision::Illegal(Box::new(evidence::illegal::<M, H>(
+                            part, &refuted, options, clock.stop,
+                        )));
+                    }
+                    Unique::Other => {}
+                }
                 let mut left = turn;
                 let progress = loop {
                     let already = search.explored();
@@ -178,7 +210,7 @@ impl<'a, M: Model + 'a, H: Hints<M> + 'a> Decider<'a, M, H> {
                     } else if (waiting + kept).saturating_sub(before) + search.bytes() > options.bytes {
                         Some(format!("the limit of {} bytes was reached", options.bytes))
                     } else {
-                        stop().then(|| "the time limit was reached".to_owned())
+                        (clock.stop)().then(|| OUT_OF_TIME.to_owned())
                     };
                     if let Some(why) = why {
                         let part = self.parts[at].name.as_ref().map(|name| format!("key {name}: ")).unwrap_or_default();
@@ -192,8 +224,9 @@ impl<'a, M: Model + 'a, H: Hints<M> + 'a> Decider<'a, M, H> {
                 match progress {
                     Progress::Legal => self.stages[at] = Stage::Legal(search.order()),
                     Progress::Illegal => {
-                        let refuted = Refuted { deepest: search.deepest(), explored, steps: search.steps() };
-                        let illegal = evidence::illegal::<M, H>(&self.parts[at], &refuted, options, stop);
+                        let refuted =
+                            Refuted { deepest: search.deepest(), explored, steps: search.steps(), suspect: None };
+                        let illegal = evidence::illegal::<M, H>(&self.parts[at], &refuted, options, clock.stop);
                         return Decision::Illegal(Box::new(illegal));
                     }
                     Progress::More => {

@@ -55,6 +55,8 @@ pub(super) struct Refuted {
     pub(super) explored: u64,
     /// The steps taken in the part without an order.
     pub(super) steps: u64,
+    /// The call that is probably the first without a place, as an index into the history.
+    pub(super) suspect: Option<usize>,
 }
 
 /// Finds the shortest prefix without an order. If the budget is spent or `stop` returns true before, it is the shortest
@@ -80,12 +82,17 @@ pub(super) fn illegal<M: Model, H: Hints<M>>(
     // The whole history is illegal, so its last return is an upper bound. The first guess is where the search stopped.
     let (mut good, mut bad, mut step) = (deepest, returns.len() - 1, 1);
     let (mut guess, mut explained) = (deepest, deepest);
+    // If the prefix with the suspect is illegal, the one before its return is tried next.
+    let suspect = returns.iter().position(|call| Some(call.place) == refuted.suspect);
+    if let Some(suspect) = suspect {
+        guess = suspect.min(bad.saturating_sub(1)).max(good);
+    }
     while good < bad && !budget.is_spent() {
         let calls = prefix(&part.calls, &returns[guess]);
         let found = trial::order::<M, H>(&part.model, &calls, (options, configurations), &mut budget);
         if let Found::Illegal = found {
             bad = guess;
-            guess = good + (bad - good) / 2;
+            guess = if suspect == Some(bad) { bad.saturating_sub(1) } else { good + (bad - good) / 2 };
         } else {
             if let Found::Legal(_) = found {
                 explained = guess + 1;

@@ -5,6 +5,8 @@ use std::hash::Hash;
 
 use stateright::semantics::SequentialSpec;
 
+use super::{Call, Unique};
+
 /// A sequential object: any stateright [`SequentialSpec`] whose states can be kept and compared.
 ///
 /// The search needs only `PartialEq` and `Hash`, since stateright's own models have no `Eq`. Equal values must hash
@@ -88,6 +90,13 @@ pub trait Hints<M: SequentialSpec> {
     fn role(op: &M::Op, ret: Option<&M::Ret>) -> Role {
         let _ = (op, ret);
         Role::Other
+    }
+
+    /// Decides the calls without a search, if the model knows how. Only the models of this crate can declare this.
+    #[doc(hidden)]
+    fn shortcut(initial: &M, calls: &[Call<'_, M>]) -> Unique {
+        let _ = (initial, calls);
+        Unique::Other
     }
 
     /// The approximate size of a state in bytes.

@@ -13,13 +13,13 @@ use super::model::{Hints, Model};
 use super::space::NONE;
 
 /// A borrowed operation. Without `ret` its outcome is unknown, and `complete` means nothing.
-pub(super) struct Call<'a, M: SequentialSpec> {
+pub struct Call<'a, M: SequentialSpec> {
     /// Its index in the caller's history.
     pub(super) place: usize,
     pub(super) invoke: u64,
     pub(super) complete: u64,
-    pub(super) op: &'a M::Op,
-    pub(super) ret: Option<&'a M::Ret>,
+    pub(crate) op: &'a M::Op,
+    pub(crate) ret: Option<&'a M::Ret>,
 }
 
 impl<M: SequentialSpec> Clone for Call<'_, M> {
@@ -36,6 +36,11 @@ impl<'a, M: SequentialSpec> Call<'a, M> {
         // No operation returns before its call. If a history says so, the operation counts as taking no time.
         let complete = operation.complete.map_or(u64::MAX, |time| time.max(operation.invoke));
         Self { place, invoke: operation.invoke, complete, op: &operation.input, ret }
+    }
+
+    /// The same call, as one of a model that `M` wraps.
+    pub(crate) fn of<N: SequentialSpec>(&self, op: &'a N::Op, ret: Option<&'a N::Ret>) -> Call<'a, N> {
+        Call { place: self.place, invoke: self.invoke, complete: self.complete, op, ret }
     }
 
     /// The same call with an unknown outcome.

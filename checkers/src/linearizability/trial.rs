@@ -9,7 +9,7 @@ use super::unique::{self, Unique};
 use crate::budget::Budget;
 
 /// The steps that it takes to prepare one call for a search.
-const CALL: u64 = 32;
+pub(super) const CALL: u64 = 32;
 
 /// The number of steps after which the budget is checked.
 const SLICE: u64 = 1 << 18;
@@ -46,7 +46,11 @@ pub(super) fn order<'a, M: Model + 'a, H: Hints<M> + 'a>(
     if budget.is_spent() {
         return Found::Unknown;
     }
-    match if options.special { unique::decide::<M, H>(model, calls) } else { Unique::Other } {
+    let special = match options.special.then(|| unique::decide::<M, H>(model, calls)) {
+        Some(Unique::Other) => H::shortcut(model, calls),
+        decided => decided.unwrap_or(Unique::Other),
+    };
+    match special {
         Unique::Legal(order) => return Found::Legal(order),
         Unique::Illegal(_) => return Found::Illegal,
         Unique::Other => {}

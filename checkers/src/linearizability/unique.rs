@@ -20,12 +20,14 @@ use std::hash::BuildHasher;
 use super::model::{Hints, Model, Role};
 use super::plan::Call;
 
-pub(super) enum Unique {
-    /// The calls are not those of a register with unique writes.
+/// What is decided without a search.
+pub enum Unique {
+    /// It takes a search.
     Other,
     /// A legal order, as indices into the history.
     Legal(Vec<usize>),
-    /// Calls whose answers contradict each other whatever else happened, as indices into the history.
+    /// Calls that have a part in the contradiction, as indices into the history. In a register with unique writes,
+    /// they contradict each other whatever else happened.
     Illegal(Vec<usize>),
 }
 

@@ -4,6 +4,8 @@ use serde::{Deserialize, Serialize};
 use stateright::semantics::SequentialSpec;
 
 use crate::linearizability::model::{Hints, Role};
+use crate::linearizability::sources::{Access, unwritten};
+use crate::linearizability::{Call, Unique};
 
 /// `CasRegister::default()` holds nothing, which differs from every value.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
@@ -59,6 +61,26 @@ impl SequentialSpec for CasRegister {
 
 impl Hints<Self> for CasRegister {
     type Key = ();
+
+    fn shortcut(initial: &Self, calls: &[Call<'_, Self>]) -> Unique {
+        unwritten(
+            calls,
+            |value| *value == initial.0,
+            |call| {
+                match (call.op, call.ret) {
+                    (Op::Read, Some(Ret::Value(value))) => [Some(Access::Saw(*value)), None],
+                    (Op::Write(value), _) => [None, Some(Access::MayHaveWritten(Some(*value)))],
+                    (Op::CompareAndSet { from, to }, None | Some(Ret::Compared(true))) => [
+                        call.ret.map(|_| Access::Saw(Some(*from))),
+                        (from != to).then_some(Access::MayHaveWritten(Some(*to))),
+                    ],
+                    _ => [None, None],
+                }
+                .into_iter()
+                .flatten()
+            },
+        )
+    }
 
     fn read_only(op: &Op, ret: Option<&Ret>) -> bool {
         match op {

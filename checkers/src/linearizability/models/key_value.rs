@@ -1,12 +1,13 @@
 //! A key-value store of strings with append, as in the labs of MIT's course on distributed systems and in porcupine's
 //! tests.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 use stateright::semantics::SequentialSpec;
 
 use crate::linearizability::model::Hints;
+use crate::linearizability::{Call, Unique};
 
 /// A missing key holds the empty string.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
@@ -92,6 +93,37 @@ impl Hints<Self> for KeyValue {
 
     fn key(op: &Op) -> Option<String> {
         Some(op.key().clone())
+    }
+
+    fn shortcut(initial: &Self, calls: &[Call<'_, Self>]) -> Unique {
+        // By key: the texts that a value can be made of, and from when on.
+        let mut parts: BTreeMap<&str, BTreeMap<&str, u64>> = BTreeMap::new();
+        for call in calls {
+            if let Op::Put { key, value } | Op::Append { key, value } = call.op {
+                let first = parts.entry(key).or_default().entry(value).or_insert(call.invoke);
+                *first = call.invoke.min(*first);
+            }
+        }
+        let lengths: BTreeSet<usize> = parts.values().flat_map(BTreeMap::keys).map(|part| part.len()).collect();
+        let is_unwritten = |call: &&Call<'_, Self>| {
+            let Some(Ret::Value(value)) = call.ret else { return false };
+            let (key, given) = (call.op.key().as_str(), initial.get(call.op.key()));
+            let is_part = |part: &str| {
+                parts.get(key).and_then(|parts| parts.get(part)).is_some_and(|first| *first <= call.complete)
+            };
+            // The lengths of the prefixes of the value that are made of parts.
+            let mut ends = BTreeSet::from([0, if value.starts_with(given) { given.len() } else { 0 }]);
+            while let Some(end) = ends.pop_first() {
+                if end == value.len() {
+                    return false;
+                }
+                let next = lengths.range(1..=value.len() - end).map(|length| end + length);
+                ends.extend(next.filter(|next| value.get(end..*next).is_some_and(is_part)));
+            }
+            true
+        };
+        let first = calls.iter().filter(is_unwritten).min_by_key(|call| call.complete);
+        first.map_or(Unique::Other, |call| Unique::Illegal(vec![call.place]))
     }
 
     fn read_only(op: &Op, _: Option<&Ret>) -> bool {

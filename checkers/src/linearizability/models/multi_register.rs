@@ -6,6 +6,8 @@ use serde::{Deserialize, Serialize};
 use stateright::semantics::SequentialSpec;
 
 use crate::linearizability::model::Hints;
+use crate::linearizability::sources::{Access, unwritten};
+use crate::linearizability::{Call, Unique};
 
 /// A missing register holds nothing.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
@@ -41,6 +43,17 @@ impl SequentialSpec for MultiRegister {
 
 impl Hints<Self> for MultiRegister {
     type Key = ();
+
+    fn shortcut(initial: &Self, calls: &[Call<'_, Self>]) -> Unique {
+        let is_initial = |(register, value): &(&String, Option<i64>)| initial.0.get(*register).copied() == *value;
+        unwritten(calls, is_initial, |call| {
+            let mut seen = call.ret.into_iter().flatten();
+            call.op.iter().filter_map(move |step| match step {
+                Step::Read(register) => seen.next().map(|value| Access::Saw((register, *value))),
+                Step::Write(register, value) => Some(Access::MayHaveWritten((register, Some(*value)))),
+            })
+        })
+    }
 
     fn read_only(op: &Vec<Step>, _: Option<&Vec<Option<i64>>>) -> bool {
         op.iter().all(|step| matches!(step, Step::Read(_)))

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use stateright::semantics::SequentialSpec;
 
 use crate::linearizability::model::Hints;
+use crate::linearizability::{Call, Unique};
 
 /// The front is dequeued first.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
@@ -46,6 +47,10 @@ impl SequentialSpec for Queue {
 
 impl Hints<Self> for Queue {
     type Key = ();
+
+    fn shortcut(initial: &Self, calls: &[Call<'_, Self>]) -> Unique {
+        crate::linearizability::fifo::decide(initial, calls)
+    }
 
     fn read_only(op: &Op, ret: Option<&Ret>) -> bool {
         matches!(op, Op::Dequeue) && ret == Some(&Ret::Dequeued(None))

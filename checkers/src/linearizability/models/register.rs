@@ -4,6 +4,8 @@ use serde::{Deserialize, Serialize};
 use stateright::semantics::SequentialSpec;
 
 use crate::linearizability::model::{Hints, Role};
+use crate::linearizability::sources::{Access, unwritten};
+use crate::linearizability::{Call, Unique};
 
 /// `Register::default()` is an absent row.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
@@ -59,6 +61,21 @@ impl SequentialSpec for Register {
 
 impl Hints<Self> for Register {
     type Key = ();
+
+    fn shortcut(initial: &Self, calls: &[Call<'_, Self>]) -> Unique {
+        unwritten(
+            calls,
+            |value| *value == initial.0,
+            |call| match (call.op, call.ret) {
+                (Op::Read, Some(Ret::Value(value))) => Some(Access::Saw(*value)),
+                (Op::Read, _) | (_, Some(Ret::Changed(false))) => None,
+                (Op::Write(to) | Op::Insert(to) | Op::CompareAndSet { to, .. }, _) => {
+                    Some(Access::MayHaveWritten(Some(*to)))
+                }
+                (Op::Delete, _) => Some(Access::MayHaveWritten(None)),
+            },
+        )
+    }
 
     fn read_only(op: &Op, ret: Option<&Ret>) -> bool {
         match op {

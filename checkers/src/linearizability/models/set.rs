@@ -6,6 +6,8 @@ use serde::{Deserialize, Serialize};
 use stateright::semantics::SequentialSpec;
 
 use crate::linearizability::model::Hints;
+use crate::linearizability::sources::{Access, unwritten};
+use crate::linearizability::{Call, Unique};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Set(pub BTreeSet<i64>);
@@ -53,6 +55,20 @@ impl Hints<Self> for Set {
             Op::Add(element) | Op::Remove(element) | Op::Contains(element) => Some(*element),
             Op::Read => None,
         }
+    }
+
+    fn shortcut(initial: &Self, calls: &[Call<'_, Self>]) -> Unique {
+        unwritten(
+            calls,
+            |element| initial.0.contains(element),
+            |call| match (call.op, call.ret) {
+                (Op::Read, Some(Ret::Elements(elements))) => elements.iter().copied().map(Access::Saw).collect(),
+                (Op::Contains(element) | Op::Remove(element), Some(Ret::Was(true)))
+                | (Op::Add(element), Some(Ret::Was(false))) => vec![Access::Saw(*element)],
+                (Op::Add(element), _) => vec![Access::MayHaveWritten(*element)],
+                _ => Vec::new(),
+            },
+        )
     }
 
     fn read_only(op: &Op, ret: Option<&Ret>) -> bool {
