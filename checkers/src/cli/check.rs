@@ -1,6 +1,7 @@
 //! `checkers check`: judges files, and writes the evidence.
 
 use std::path::Path;
+use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::bail;
@@ -8,9 +9,11 @@ use commands::{Progress, files};
 use serde::Serialize;
 use serde_json::Value;
 
+use super::host::Deadline;
 use super::{BAD, CheckArguments, How, exit_code, host, print, print_json};
+use crate::budget::OUT_OF_TIME;
 use crate::evidence::{self, Answer, PositionsReport, Report, dot, page, svg};
-use crate::formats::{Judged, Objects, Recorded, judge_until, read};
+use crate::formats::{Decided, Judged, Objects, Recorded, judge_until, read};
 use crate::history::{History, HistoryError};
 use crate::linearizability;
 use crate::transactions::{self, Judgement};
@@ -25,8 +28,8 @@ pub(super) struct Checked {
 }
 
 pub(super) enum Judgements {
-    Objects(Objects, Judged),
-    Transactions(History, Judgement),
+    Objects(Arc<Objects>, Judged),
+    Transactions(Arc<History>, Judgement),
 }
 
 /// The part of the JSON output that describes one file.
@@ -74,7 +77,7 @@ pub(super) fn run(arguments: &CheckArguments) -> anyhow::Result<u8> {
     // `None` once a file could not be judged, which outweighs every answer.
     let mut verdict = Some(Answer::Holds);
     let mut results = Vec::new();
-    for file in &arguments.files {
+    for (at, file) in arguments.files.iter().enumerate() {
         let source = file.display().to_string();
         let how = How { explain: true, ..arguments.how.clone() };
         match check(file, &source, &how, &progress) {
@@ -90,6 +93,10 @@ pub(super) fn run(arguments: &CheckArguments) -> anyhow::Result<u8> {
                     })?);
                 } else {
                     progress.aside(|| print(&checked.report.text()))?;
+                }
+                // The end of the process frees a long history much faster.
+                if at + 1 == arguments.files.len() {
+                    std::mem::forget(checked);
                 }
             }
             Err(error) => {
@@ -172,7 +179,7 @@ pub(super) fn check(file: &Path, source: &str, how: &How, progress: &Progress) -
     }
 }
 
-type JudgedObjects = (Objects, Result<Judged, HistoryError>, Duration);
+type JudgedObjects = (Arc<Objects>, Result<Judged, HistoryError>, Duration);
 
 fn judge_objects(
     objects: Objects,
@@ -185,16 +192,17 @@ fn judge_objects(
         options.configurations = budget;
     }
     let (model, explain) = (how.model, how.explain);
-    let mut stop = host::deadline(how.time_limit);
-    host::patiently(progress, move || {
-        // CPU time is measured per thread, so the thread that judges measures itself.
-        let began = host::thread_cpu();
-        let judged = judge_until(&objects, model, initial.as_ref(), &options, explain, &mut stop);
-        (objects, judged, host::thread_cpu().saturating_sub(began))
-    })
+    let (deadline, objects) = (Deadline::after(how.time_limit), Arc::new(objects));
+    let decided = Decided::Unknown { why: OUT_OF_TIME.to_owned() };
+    let undecided = objects.model(model).map(|model| Judged { model, decided, explored: 0 });
+    let shared = Arc::clone(&objects);
+    let (judged, time) = host::within(deadline, progress, undecided, move |hand_in| {
+        hand_in(judge_until(&shared, model, initial.as_ref(), &options, explain, &mut || deadline.has_passed()));
+    })?;
+    Ok((objects, judged, time))
 }
 
-type JudgedTransactions = (History, Judgement, Result<Vec<PositionsReport>, String>, Duration);
+type JudgedTransactions = (Arc<History>, Judgement, Result<Vec<PositionsReport>, String>, Duration);
 
 fn judge_transactions(history: History, how: &How, progress: &Progress) -> anyhow::Result<JudgedTransactions> {
     // Without --level, the history is judged against every level that it can tell about.
@@ -203,14 +211,39 @@ fn judge_transactions(history: History, how: &How, progress: &Progress) -> anyho
     if let Some(budget) = how.budget {
         options.budget = budget;
     }
-    let (asked, explain) = (how.level.clone(), how.explain);
-    let mut stop = host::deadline(how.time_limit);
-    host::patiently(progress, move || {
-        let began = host::thread_cpu();
-        let judgement = transactions::judge_until(&history, &options, &mut stop);
-        let positions = if explain { PositionsReport::of(&history, &asked) } else { Ok(Vec::new()) };
-        (history, judgement, positions, host::thread_cpu().saturating_sub(began))
-    })
+    let (deadline, history) = (Deadline::after(how.time_limit), Arc::new(history));
+    let mut positions = Ok(if how.explain { PositionsReport::out_of_time(&history, &how.level) } else { Vec::new() });
+    let undecided = (Judgement::out_of_time(&options.levels), positions.clone());
+    let (shared, or_serial) = (Arc::clone(&history), how.level.is_empty());
+    let ((judgement, positions), time) = host::within(deadline, progress, undecided, move |hand_in| {
+        // A search may use up all time, so the positions come first. They get half of it, and what the levels leave.
+        judge_positions(&shared, &mut positions, or_serial, deadline.half());
+        let mut listener = |judgement: &Judgement| hand_in((judgement.clone(), positions.clone()));
+        listener(&Judgement::out_of_time(&options.levels));
+        let judgement = transactions::judge_aloud(&shared, &options, &mut || deadline.has_passed(), &mut listener);
+        listener(&judgement);
+        judge_positions(&shared, &mut positions, or_serial, deadline);
+        hand_in((judgement, positions));
+    })?;
+    Ok((history, judgement, positions, time))
+}
+
+/// Judges the positions at those levels for which there was no time so far.
+fn judge_positions(
+    history: &History,
+    positions: &mut Result<Vec<PositionsReport>, String>,
+    or_serial: bool,
+    deadline: Deadline,
+) {
+    let Ok(reports) = positions else { return };
+    let judged =
+        reports.iter_mut().filter(|report| report.message.as_deref() == Some(OUT_OF_TIME)).try_for_each(|report| {
+            *report = PositionsReport::judge(history, report.level, or_serial, &mut || deadline.has_passed())?;
+            Ok(())
+        });
+    if let Err(missing) = judged {
+        *positions = Err(missing);
+    }
 }
 
 /// Writes the requested pictures.

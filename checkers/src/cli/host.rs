@@ -87,33 +87,69 @@ pub(super) fn thread_cpu() -> Duration {
     Duration::new(time.tv_sec as u64, time.tv_nsec as u32)
 }
 
-/// A callback that returns true once `time_limit` seconds have passed since this call; `None` means never.
-pub(super) fn deadline(time_limit: Option<u64>) -> impl FnMut() -> bool + Send + 'static {
-    let began = Instant::now();
-    move || time_limit.is_some_and(|limit| began.elapsed() >= Duration::from_secs(limit))
+/// The CPU time that the process has used.
+fn process_cpu() -> Duration {
+    let time = clock_gettime(ClockId::ProcessCPUTime);
+    Duration::new(time.tv_sec as u64, time.tv_nsec as u32)
 }
 
-/// Runs `work` in a thread of its own, and updates the progress display meanwhile.
-pub(super) fn patiently<T: Send + 'static>(
+/// The end of the time for one file.
+#[derive(Clone, Copy)]
+pub(super) struct Deadline {
+    began: Instant,
+    limit: Option<Duration>,
+}
+
+impl Deadline {
+    /// So many seconds from now; `None` means never.
+    pub(super) fn after(seconds: Option<u64>) -> Self {
+        Self { began: Instant::now(), limit: seconds.map(Duration::from_secs) }
+    }
+
+    /// The deadline after half of the time.
+    pub(super) fn half(self) -> Self {
+        Self { limit: self.limit.map(|limit| limit / 2), ..self }
+    }
+
+    pub(super) fn has_passed(self) -> bool {
+        self.limit.is_some_and(|limit| self.began.elapsed() >= limit)
+    }
+}
+
+/// The CPU time after the deadline in which work may end by itself.
+const GRACE: Duration = Duration::from_millis(250);
+
+/// Runs `work` in a thread of its own, and updates the progress display meanwhile. `work` hands in ever better results,
+/// of which the last one is returned with the CPU time. `result` counts until there is a better one.
+///
+/// The work should end at the deadline. But one pass over a long history, or freeing its memory, can take seconds, so it
+/// is waited for only during [`GRACE`]. After that it is left to end by itself, or with the process.
+pub(super) fn within<T: Send + 'static>(
+    deadline: Deadline,
     progress: &Progress,
-    work: impl FnOnce() -> T + Send + 'static,
-) -> anyhow::Result<T> {
+    mut result: T,
+    work: impl FnOnce(&dyn Fn(T)) + Send + 'static,
+) -> anyhow::Result<(T, Duration)> {
     const STACK: usize = 16 << 20;
+    let began = process_cpu();
     let (sender, receiver) = channel();
-    let worker = move || {
-        // The receiver waits until the work is done, so sending cannot fail.
-        let _ = sender.send(work());
-    };
+    // Sending fails only if the result is too late to be wanted.
+    let worker = move || work(&|better| drop(sender.send(better)));
     let thread = std::thread::Builder::new().stack_size(STACK).spawn(worker).context("cannot start a thread")?;
+    let mut cpu_at_deadline = None;
     loop {
-        match receiver.recv_timeout(Duration::from_millis(100)) {
-            Ok(done) => return Ok(done),
-            Err(RecvTimeoutError::Disconnected) => break,
+        match receiver.recv_timeout(Duration::from_millis(20)) {
+            Ok(better) => result = better,
+            Err(RecvTimeoutError::Disconnected) => {
+                thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
+                break;
+            }
             Err(RecvTimeoutError::Timeout) => progress.advance(0),
         }
+        if deadline.has_passed() && *cpu_at_deadline.get_or_insert_with(process_cpu) + GRACE <= process_cpu() {
+            result = receiver.try_iter().last().unwrap_or(result);
+            break;
+        }
     }
-    match thread.join() {
-        Err(panic) => std::panic::resume_unwind(panic),
-        Ok(()) => bail!("the work ended without a result"),
-    }
+    Ok((result, process_cpu().saturating_sub(began)))
 }

@@ -16,9 +16,8 @@ pub(super) fn models() -> String {
 pub(super) fn levels() -> String {
     let names = names();
     let mut text = String::new();
-    for level in Level::ALL {
-        let weaker: Vec<Level> =
-            Level::ALL.into_iter().filter(|weaker| *weaker != level && level.implies(*weaker)).collect();
+    for level in Level::every() {
+        let weaker: Vec<Level> = Level::every().filter(|weaker| *weaker != level && level.implies(*weaker)).collect();
         let new =
             names.iter().filter(|name| name.violates(level) && !weaker.iter().any(|weaker| name.violates(*weaker)));
         let new: Vec<String> = new.map(|name| name.name()).collect();

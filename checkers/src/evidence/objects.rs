@@ -50,6 +50,9 @@ pub struct StuckReport {
     pub complete: bool,
     /// Calls that contradict each other, whatever the other calls did.
     pub core: Vec<String>,
+    /// Failed calls that would have written what the stuck call saw.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub failed: Vec<String>,
     /// Another initial value that makes the history linearizable.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub initial: Option<Value>,
@@ -114,9 +117,33 @@ fn stuck_report(objects: &Objects, stuck: &Stuck) -> StuckReport {
             .collect(),
         complete: stuck.complete,
         core: stuck.core.iter().map(|place| placed_text(objects, &objects.calls[*place])).collect(),
+        failed: failed_writers(objects, call).take(TOLD).map(|call| placed_text(objects, call)).collect(),
         initial: stuck.initial.clone(),
         minimal: stuck.minimal,
     }
+}
+
+/// The failed calls, invoked before `reader` returned, that would have written what it saw.
+fn failed_writers<'a>(objects: &'a Objects, reader: &'a Call) -> impl Iterator<Item = &'a Call> {
+    let steps = |steps: &'a Value| steps.as_array().into_iter().flatten();
+    let seen = if reader.kind == Kind::Cas { &reader.value[0] } else { &reader.output };
+    let explains = move |call: &Call| match call.kind {
+        Kind::Cas => call.value[1] == *seen,
+        Kind::Txn => call.value.as_array().into_iter().flatten().any(|write| {
+            write[0] == "write"
+                && steps(seen).any(|read| read[0] == "read" && read[1] == write[1] && read[2] == write[2])
+        }),
+        Kind::Append | Kind::Put => {
+            seen.as_str().zip(call.value.as_str()).is_some_and(|(all, part)| all.contains(part))
+        }
+        Kind::Add if reader.kind == Kind::Contains => call.value == reader.value && *seen == true,
+        Kind::Add => steps(seen).any(|element| *element == call.value),
+        Kind::Write | Kind::Enqueue => call.value == *seen,
+        _ => false,
+    };
+    let in_time = |call: &Call| reader.complete.is_none_or(|complete| call.invoke <= complete);
+    let failed = objects.calls.iter().filter(|call| call.outcome == Outcome::Failed && call.key == reader.key);
+    failed.filter(move |call| in_time(call) && explains(call))
 }
 
 fn placed_text(objects: &Objects, call: &Call) -> String {
@@ -162,6 +189,10 @@ impl ObjectsReport {
         if stuck.core.len() > 1 {
             lines.push("these contradict each other, whatever else took effect:".to_owned());
             lines.extend(stuck.core.iter().map(|line| format!("  {line}")));
+        }
+        if !stuck.failed.is_empty() {
+            lines.push("it saw the value of a call that is marked as failed, and so must have no effect:".to_owned());
+            lines.extend(stuck.failed.iter().map(|line| format!("  {line}")));
         }
         if let Some(initial) = &stuck.initial {
             lines.push(format!(

@@ -4,9 +4,17 @@ use serde::Serialize;
 
 use super::{About, Answer, Report};
 use crate::Verdict;
+use crate::budget::OUT_OF_TIME;
 use crate::history::{History, Names, Transaction};
 use crate::transactions::Level;
 use crate::versions::{self, Options};
+
+/// Each level of snapshot isolation, and the serializable level whose snapshots are as recent.
+const SERIAL: [(Level, Level); 3] = [
+    (Level::SnapshotIsolation, Level::Serializable),
+    (Level::StrongSessionSnapshotIsolation, Level::StrongSessionSerializable),
+    (Level::StrongSnapshotIsolation, Level::StrictSerializable),
+];
 
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct PositionsReport {
@@ -46,33 +54,64 @@ impl PositionsReport {
     /// Judges the positions of a history. The result is empty if the database reports none, and an error if some are
     /// missing.
     ///
-    /// Without `asked`, only the levels up to strong snapshot isolation are judged. A database may provide a
-    /// serializable level in another order than that of its commit positions, so these levels must be requested.
+    /// Without `asked`, the levels of snapshot isolation are judged. A database may provide a serializable level in
+    /// another order than that of its commit positions, so these levels must be requested. But a database whose commits
+    /// are a serial order may let blind writers of a key overlap, which snapshot isolation forbids. If that explains all
+    /// observations, the serializable level is reported instead.
     pub fn of(history: &History, asked: &[Level]) -> Result<Vec<Self>, String> {
-        let reports = |one: &Transaction| one.snapshot.is_some() || one.commit.is_some();
-        if history.is_vacuous() || !history.transactions.iter().any(reports) {
-            return Ok(Vec::new());
-        }
-        let snapshots = |level: &Level| {
-            !asked.is_empty()
-                || matches!(level, Level::SnapshotIsolation)
-                || matches!(level, Level::StrongSessionSnapshotIsolation)
-                || (history.timed && matches!(level, Level::StrongSnapshotIsolation))
-        };
-        let levels = if asked.is_empty() { &Level::ALL[..] } else { asked };
-        let mut reports = Vec::new();
-        for level in levels.iter().copied().filter(snapshots) {
-            let Some(options) = Options::of(level) else { continue };
-            let verdict = versions::check(&history.transactions, options);
-            if let Some(violation) = verdict.violation()
-                // A missing position says nothing about the database's correctness.
-                && violation.anomaly.ends_with("-missing")
-            {
-                return Err(violation.message.clone());
-            }
-            reports.push(Self::new(level, &verdict, &history.names));
+        let mut reports = Self::out_of_time(history, asked);
+        for report in &mut reports {
+            *report = Self::judge(history, report.level, asked.is_empty(), &mut || false)?;
         }
         Ok(reports)
+    }
+
+    /// The reports of [`of`](Self::of) if the time is up before any level is judged.
+    pub(crate) fn out_of_time(history: &History, asked: &[Level]) -> Vec<Self> {
+        let reports = |one: &Transaction| one.snapshot.is_some() || one.commit.is_some();
+        if history.is_vacuous() || !history.transactions.iter().any(reports) {
+            return Vec::new();
+        }
+        let snapshots = SERIAL.map(|(snapshot, _)| snapshot);
+        let levels = match asked {
+            [] if history.timed => &snapshots[..],
+            [] => &snapshots[..2],
+            asked => asked,
+        };
+        let verdict = Verdict::GaveUp { reason: OUT_OF_TIME.to_owned(), comparisons: 0 };
+        let levels = levels.iter().filter(|level| Options::of(**level).is_some());
+        levels.map(|level| Self::new(*level, &verdict, &history.names)).collect()
+    }
+
+    /// Judges one level that positions can decide. With `or_serial`, a serial order of commits is accepted as well.
+    pub(crate) fn judge(
+        history: &History,
+        level: Level,
+        or_serial: bool,
+        stop: &mut dyn FnMut() -> bool,
+    ) -> Result<Self, String> {
+        let mut check = |level| {
+            let options = Options::of(level).expect("positions can decide the level");
+            versions::check_until(&history.transactions, options, stop)
+        };
+        let verdict = check(level);
+        if let Some(violation) = verdict.violation() {
+            // A missing position says nothing about the database's correctness.
+            if violation.anomaly.ends_with("-missing") {
+                return Err(violation.message.clone());
+            }
+            // A serial order excuses nothing but the overlap of two writers.
+            if or_serial
+                && violation.anomaly == "lost-update"
+                && let Some(&(_, serial)) = SERIAL.iter().find(|(snapshot, _)| *snapshot == level)
+            {
+                let verdict = check(serial);
+                if verdict.violation().is_none() {
+                    return Ok(Self::new(serial, &verdict, &history.names));
+                }
+            }
+        }
+        Ok(Self::new(level, &verdict, &history.names))
     }
 
     pub(super) fn line(&self) -> String {

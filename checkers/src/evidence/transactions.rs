@@ -17,7 +17,7 @@ pub struct TransactionsReport {
     pub timed: bool,
     /// The levels judged, the weakest first.
     pub levels: Vec<LevelReport>,
-    /// The most severe first.
+    /// Those that violate a judged level first, and among them the most severe.
     pub anomalies: Vec<AnomalyReport>,
     /// The verdicts of the positions that the database reports; empty if it reports none.
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -90,13 +90,16 @@ pub fn report(source: &str, history: &History, judgement: &Judgement) -> Report 
         levels.push(LevelReport { level: *level, verdict, anomaly, reason });
     }
     let id = |place: usize| history.transactions[place].id;
+    // Read uncommitted is named only if it was asked for.
+    let named: Vec<Level> =
+        Level::every().filter(|level| Level::ALL.contains(level) || judgement.findings.contains_key(level)).collect();
     let anomalies = judgement.anomalies.iter().map(|anomaly| AnomalyReport {
         name: anomaly.name.name(),
         message: anomaly.message.clone(),
         evidence: anomaly.evidence.clone(),
         transactions: anomaly.transactions.iter().map(|place| id(*place)).collect(),
         cycle: anomaly.cycle.iter().map(|edge| edge_report(history, edge)).collect(),
-        violates: Level::ALL.into_iter().filter(|level| anomaly.name.violates(*level)).collect(),
+        violates: named.iter().copied().filter(|level| anomaly.name.violates(*level)).collect(),
     });
     let anomalies: Vec<AnomalyReport> = anomalies.collect();
     let verdict = levels.iter().map(|level| level.verdict).max().unwrap_or(Answer::Unknown);
@@ -157,8 +160,13 @@ impl TransactionsReport {
                 lines.extend(wrong.evidence_lines());
             }
         }
-        for anomaly in &self.anomalies {
+        let is_allowed = |anomaly: &AnomalyReport| !self.levels.iter().any(|one| anomaly.violates.contains(&one.level));
+        let first_allowed = self.anomalies.iter().position(is_allowed);
+        for (at, anomaly) in self.anomalies.iter().enumerate() {
             lines.push(String::new());
+            if first_allowed == Some(at) {
+                lines.extend(["the levels above allow what follows:".to_owned(), String::new()]);
+            }
             lines.push(format!("{}: {}", anomaly.name, anomaly.message));
             lines.extend(anomaly.evidence.iter().map(|line| format!("  {line}")));
             // A cycle without other evidence is explained by its edges.

@@ -7,7 +7,7 @@
 //!
 //! | level | sees | commits if |
 //! | --- | --- | --- |
-//! | read committed | the newest commit at every step | always |
+//! | read uncommitted, read committed | the newest commit at every step | always |
 //! | read atomic | a prefix of the commits with all that its client was told, and some later ones | always |
 //! | causal | the commits that have arrived at its site | it has seen the last append to each list that it appends to |
 //! | cursor stability | the newest commit at every step | nothing that it both read and writes has changed |
@@ -275,7 +275,9 @@ impl<'a> Run<'a> {
         // name.
         let Client { name, told, .. } = self.clients[at];
         let view = match self.options.level {
-            Level::ReadCommitted | Level::CursorStability | Level::RepeatableRead => View::Latest,
+            Level::ReadUncommitted | Level::ReadCommitted | Level::CursorStability | Level::RepeatableRead => {
+                View::Latest
+            }
             Level::ReadAtomic => View::Some { upto: old.max(told), now: latest, salt: self.random.any() },
             Level::Causal => self.database.arrived(self.site(at)),
             Level::SnapshotIsolation => View::Upto(old),
@@ -376,7 +378,10 @@ impl<'a> Run<'a> {
             _ => None,
         });
         let own: Vec<i64> = own.collect();
-        let weak = matches!(self.options.level, Level::ReadCommitted | Level::ReadAtomic | Level::Causal);
+        let weak = matches!(
+            self.options.level,
+            Level::ReadUncommitted | Level::ReadCommitted | Level::ReadAtomic | Level::Causal
+        );
         // At these levels, other transactions may append between the elements read here and the transaction's own.
         if weak && !own.is_empty() {
             return;
@@ -434,7 +439,7 @@ impl<'a> Run<'a> {
             })
         };
         match self.options.level {
-            Level::ReadCommitted | Level::ReadAtomic => true,
+            Level::ReadUncommitted | Level::ReadCommitted | Level::ReadAtomic => true,
             Level::Causal => active.writes.iter().all(|write| match write {
                 Write::Row(..) => true,
                 Write::Element(key, _) => list(*key) == 0 || self.database.sees(&active.view, list(*key)),

@@ -135,18 +135,15 @@ impl Name {
         };
         // The weakest levels that forbid it, if neither sessions nor real time take part.
         let weakest: &[Level] = match self {
-            Self::GarbageRead
-            | Self::Internal
-            | Self::FutureRead
-            | Self::DuplicateElements
-            | Self::IncompatibleOrder
-            | Self::DirtyUpdate
-            | Self::G1a
-            | Self::G1b => &[ReadCommitted, CursorStability],
+            Self::GarbageRead | Self::Internal | Self::FutureRead | Self::DuplicateElements => {
+                &[Level::ReadUncommitted]
+            }
+            Self::IncompatibleOrder | Self::DirtyUpdate | Self::G1a | Self::G1b => &[ReadCommitted, CursorStability],
             Self::NonRepeatableRead => &[ReadAtomic, RepeatableRead, SnapshotIsolation],
             Self::LostUpdate => &[RepeatableRead, SnapshotIsolation],
             Self::Cycle { class, predicate, .. } => match (class, predicate) {
-                (Class::G0 | Class::G1c, _) => &[ReadCommitted, CursorStability],
+                (Class::G0, _) => &[Level::ReadUncommitted],
+                (Class::G1c, _) => &[ReadCommitted, CursorStability],
                 (Class::GMonotonic, false) => &[ReadCommitted, RepeatableRead, SnapshotIsolation],
                 (Class::GMonotonic, true) => &[ReadCommitted, SnapshotIsolation],
                 (Class::FracturedRead, false) => &[ReadAtomic, RepeatableRead, SnapshotIsolation],
@@ -184,6 +181,7 @@ impl Name {
     /// [`Level::ReadCommitted`] as well.
     pub(super) fn of_level(level: Level) -> Self {
         let (class, predicate, through) = match level {
+            Level::ReadUncommitted => (Class::G0, false, Through::Data),
             Level::ReadCommitted => (Class::GMonotonic, true, Through::Session),
             Level::ReadAtomic => (Class::FracturedRead, true, Through::Session),
             Level::Causal => (Class::Causality, true, Through::Session),

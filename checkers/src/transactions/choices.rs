@@ -14,8 +14,9 @@ use std::collections::BTreeMap;
 use super::anomaly::{Anomaly, Name};
 use super::facts::{Chosen, Facts, Unseen};
 use super::level::Level;
-use super::levels::{COST, Stop, gravity, steps, told};
+use super::levels::{COST, Watch, gravity, steps, told};
 use super::{Finding, Judgement, Options};
+use crate::budget::Stopped;
 use crate::history::{History, Micro, Outcome};
 
 /// The maximum number of combinations of choices.
@@ -27,26 +28,31 @@ struct Read {
     writes: Vec<u32>,
 }
 
-/// Judges the undecided levels again under each choice of writers, until `stop` returns true.
-pub(super) fn decide(history: &History, options: &Options, stop: Stop<'_>, judgement: &mut Judgement) {
+/// Judges the undecided levels again under each choice of writers, until the time is up.
+pub(super) fn decide(
+    history: &History,
+    options: &Options,
+    watch: &mut Watch<'_>,
+    judgement: &mut Judgement,
+) -> Result<(), Stopped> {
     let is_open = |finding: &Finding| matches!(finding, Finding::Undecided { .. });
     let mut open: Vec<Level> =
         judgement.findings.iter().filter(|(_, finding)| is_open(finding)).map(|(level, _)| *level).collect();
     if open.is_empty() {
-        return;
+        return Ok(());
     }
-    let Some((reads, ways)) = reads(history, options) else { return };
+    let Some((reads, ways)) = reads(history, options) else { return Ok(()) };
     let share = options.budget / ways;
     let mut places = vec![0; reads.len()];
     let mut reasons: BTreeMap<Level, String> = BTreeMap::new();
     let mut fallen = Fallen::new();
     loop {
         let chosen: Chosen = reads.iter().zip(&places).map(|(read, place)| (read.at, read.writes[*place])).collect();
-        if stop() {
-            return;
+        if (watch.clock.stop)() {
+            return Ok(());
         }
         let options = Options { levels: open.clone(), budget: share, ..options.clone() };
-        let one = told(history, &options, Some(&chosen), stop).judgement;
+        let one = told(history, &options, Some(&chosen), watch)?.judgement;
         judgement.comparisons += one.comparisons;
         // A level holds as soon as one choice explains the history.
         for (level, finding) in &one.findings {
@@ -79,6 +85,7 @@ pub(super) fn decide(history: &History, options: &Options, stop: Stop<'_>, judge
     }
     judgement.anomalies.sort_by_key(gravity);
     judgement.point();
+    Ok(())
 }
 
 /// What is violated whichever writers are chosen.
@@ -91,7 +98,7 @@ struct Fallen {
 
 impl Fallen {
     fn new() -> Self {
-        Self { levels: Level::ALL.to_vec(), anomalies: BTreeMap::new() }
+        Self { levels: Level::every().collect(), anomalies: BTreeMap::new() }
     }
 
     /// Takes in the anomalies under one more choice.
@@ -107,7 +114,7 @@ impl Fallen {
     fn anomaly(&self, level: Level, repeated: bool) -> Anomaly {
         let all = || self.anomalies.values().filter(|anomaly| anomaly.name.violates(level));
         let is_sure = |anomaly: &&Anomaly| {
-            let mut violated = Level::ALL.into_iter().filter(|other| anomaly.name.violates(*other));
+            let mut violated = Level::every().filter(|other| anomaly.name.violates(*other));
             violated.all(|other| self.levels.contains(&other))
         };
         let sure = all().filter(is_sure).min_by_key(|anomaly| gravity(anomaly));

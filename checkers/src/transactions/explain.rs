@@ -66,7 +66,7 @@ impl Facts<'_> {
             (WR, Some(object)) => Why::Wr { object, version: self.value_of(version) },
             (RW | THROUGH, Some(place)) => {
                 let mut reads = self.reads_of(from).iter().filter(|read| read.object == object);
-                let seen = reads.next().map_or(NONE, |read| read.version);
+                let seen = reads.find(|read| read.version != version).map_or(NONE, |read| read.version);
                 let shown = self.writes[version as usize].position != NONE || matches!(place, Object::Row(_));
                 Why::Rw { object: place, seen: self.value_of(seen), next: self.value_of(version), shown }
             }
@@ -141,7 +141,24 @@ impl Facts<'_> {
             Some(Edge { from, to, .. }) => format!("{} missed a write of {}", show(*from), show(*to)),
             None => format!("{one} missed {two}"),
         };
+        // How the missed transaction precedes the reader, if that is not by a read of something else.
+        let not_by_reads = match (&first.why, &edges[1..]) {
+            (_, [Edge { why: Why::Session, .. }]) => Some("though its client ran that transaction before"),
+            (_, [Edge { why: Why::Initial, .. }]) => Some("though that transaction made the initial state"),
+            (Why::Rw { object, .. }, [Edge { why: Why::Wr { object: read, .. }, .. }]) if object == read => {
+                Some("though another of its reads shows that write")
+            }
+            _ => None,
+        };
+        let is_overwrite = |edge: &&Edge| matches!(edge.why, Why::Ww { .. });
         let mut message = match class {
+            Class::GMonotonic | Class::FracturedRead if not_by_reads.is_some() => {
+                format!("{missed}, {}", not_by_reads.unwrap_or_default())
+            }
+            Class::G0 if !edges.iter().all(|edge| is_overwrite(&edge)) => {
+                let Edge { from, to, .. } = edges.iter().find(is_overwrite).unwrap_or(first);
+                format!("{} wrote after {}, though it precedes that transaction", show(*to), show(*from))
+            }
             Class::G0 => format!("{} overwrote each other in a cycle", all(false)),
             Class::G1c => format!("{} depend on each other in a cycle", all(false)),
             Class::GMonotonic => format!("{missed}, though it had already seen another write of that transaction"),

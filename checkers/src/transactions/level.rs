@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 pub enum Level {
     /// Reads see final writes of committed transactions, and never an older state than the transaction has already
     /// seen.
-    ReadCommitted,
+    ReadCommitted = 0,
     /// A transaction that sees one write of another sees all of its writes.
     ReadAtomic,
     /// A transaction that sees another one also sees everything that causally precedes it.
@@ -35,10 +35,18 @@ pub enum Level {
     StrongSessionSerializable,
     /// The serial order respects real time.
     StrictSerializable,
+    /// Committed transactions do not overwrite each other in a cycle (Adya's PL-1). Reads may see any write. It is
+    /// declared last so that the others keep their serialized numbers, but sorts first.
+    ReadUncommitted = -1,
 }
 
 impl Level {
-    /// All levels. Of two that can be compared, the weaker one comes first.
+    /// All levels: read uncommitted, and those of [`ALL`](Self::ALL).
+    pub(crate) fn every() -> impl Iterator<Item = Self> {
+        std::iter::once(Self::ReadUncommitted).chain(Self::ALL)
+    }
+
+    /// All levels from read committed on. Of two that can be compared, the weaker one comes first.
     pub const ALL: [Self; 11] = [
         Self::ReadCommitted,
         Self::ReadAtomic,
@@ -56,6 +64,7 @@ impl Level {
     /// Its name in files and on the command line.
     pub fn name(self) -> &'static str {
         match self {
+            Self::ReadUncommitted => "read-uncommitted",
             Self::ReadCommitted => "read-committed",
             Self::ReadAtomic => "read-atomic",
             Self::Causal => "causal",
@@ -77,7 +86,7 @@ impl Level {
             StrictSerializable, StrongSessionSerializable, StrongSessionSnapshotIsolation, StrongSnapshotIsolation,
         };
         let implied: &[Self] = match self {
-            ReadCommitted | CursorStability => &[],
+            Self::ReadUncommitted | ReadCommitted | CursorStability => &[],
             ReadAtomic => &[ReadCommitted],
             Causal => &[ReadAtomic, ReadCommitted],
             RepeatableRead | SnapshotIsolation => &[CursorStability],
@@ -98,7 +107,7 @@ impl Level {
             ],
             StrictSerializable => return true,
         };
-        self == weaker || implied.contains(&weaker)
+        self == weaker || weaker == Self::ReadUncommitted || implied.contains(&weaker)
     }
 }
 
@@ -112,7 +121,7 @@ impl std::str::FromStr for Level {
     type Err = String;
 
     fn from_str(name: &str) -> Result<Self, String> {
-        Self::ALL.into_iter().find(|level| level.name() == name).ok_or_else(|| format!("no consistency level `{name}`"))
+        Self::every().find(|level| level.name() == name).ok_or_else(|| format!("no consistency level `{name}`"))
     }
 }
 

@@ -13,6 +13,7 @@ use super::choices;
 use super::cycles::Shape;
 use super::facts::{Chosen, Facts, NONE, UNSURE, Unseen};
 use super::graph::{DATA, Graph, ITEMS, Labels, SESSION, SESSIONS, View};
+use super::ledger::Ledger;
 use super::level::Level;
 use super::links::Links;
 use super::orders::Orders;
@@ -21,11 +22,12 @@ use super::search::Isolation;
 use super::undetermined::{Answer, Question, answer, open_rows};
 use super::weak::observations;
 use super::words::Words;
-use super::{Finding, Judgement, Options};
+use super::{Finding, Judgement, Options, uncommitted};
+use crate::budget::{Clock, Stopped};
 use crate::history::History;
 
 /// All levels, each before those that it implies.
-const STRONG_FIRST: [Level; 11] = [
+const STRONG_FIRST: [Level; 12] = [
     Level::StrictSerializable,
     Level::StrongSessionSerializable,
     Level::Serializable,
@@ -37,6 +39,7 @@ const STRONG_FIRST: [Level; 11] = [
     Level::Causal,
     Level::ReadAtomic,
     Level::ReadCommitted,
+    Level::ReadUncommitted,
 ];
 
 /// Levels that may need a search, each after those that it implies.
@@ -57,14 +60,41 @@ fn timed(level: Level) -> bool {
     matches!(level, Level::StrongSnapshotIsolation | Level::StrictSerializable)
 }
 
-/// See [`super::judge`].
-pub(super) fn judge(history: &History, options: &Options, stop: Stop<'_>) -> Judgement {
-    let Told { mut judgement, ambiguous, .. } = told(history, options, None, stop);
-    if ambiguous {
-        choices::decide(history, options, stop, &mut judgement);
-    }
-    judgement
+/// Like [`super::judge_until`], and tells `listener` what is certain so far whenever that changes.
+pub(crate) fn judge(
+    history: &History,
+    options: &Options,
+    stop: &mut dyn FnMut() -> bool,
+    listener: &mut dyn FnMut(&Judgement),
+) -> Judgement {
+    let (clock, ledger) = (Clock::new(stop), Ledger::new(&options.levels, listener));
+    let mut watch = Watch { clock, ledger, pass: PASS * steps(history) };
+    let judged = told(history, options, None, &mut watch).and_then(|Told { mut judgement, ambiguous, .. }| {
+        if ambiguous {
+            choices::decide(history, options, &mut watch, &mut judgement)?;
+        }
+        Ok(judgement)
+    });
+    judged.unwrap_or_else(|Stopped| watch.ledger.into_judgement())
 }
+
+/// The time, and what was decided within it.
+pub(super) struct Watch<'a> {
+    pub(super) clock: Clock<'a>,
+    ledger: Ledger<'a>,
+    /// The steps of one pass over the history.
+    pass: u64,
+}
+
+impl Watch<'_> {
+    /// Announces one pass over the history.
+    fn pass(&mut self) -> Result<(), Stopped> {
+        self.clock.tick(self.pass)
+    }
+}
+
+/// The steps that one pass takes for each step of the history.
+const PASS: u64 = 8;
 
 /// A judgement under assumptions.
 pub(super) struct Told {
@@ -78,18 +108,23 @@ pub(super) struct Told {
 }
 
 /// Judges a history. `chosen` says who wrote the values that several transactions wrote.
-pub(super) fn told(history: &History, options: &Options, chosen: Option<&Chosen>, stop: Stop<'_>) -> Told {
-    let mut told = settled(history, options, options.positions, chosen, stop);
+pub(super) fn told(
+    history: &History,
+    options: &Options,
+    chosen: Option<&Chosen>,
+    watch: &mut Watch<'_>,
+) -> Result<Told, Stopped> {
+    let mut told = settled(history, options, options.positions, chosen, watch)?;
     if told.trusted && told.judgement.findings.values().any(|finding| *finding != Finding::Holds) {
         // The positions may be wrong. A version order that explains the history proves a level wherever it comes from,
         // but a contradiction may be the fault of the positions, so the remaining levels are judged again without them.
         let mut proven = told.judgement.findings;
         proven.retain(|_, finding| *finding == Finding::Holds);
         let levels = options.levels.iter().copied().filter(|level| !proven.contains_key(level)).collect();
-        told = settled(history, &Options { levels, ..options.clone() }, false, chosen, stop);
+        told = settled(history, &Options { levels, ..options.clone() }, false, chosen, watch)?;
         told.judgement.findings.append(&mut proven);
     }
-    told
+    Ok(told)
 }
 
 /// Search steps that are charged per step of the history whenever the whole history is judged once more.
@@ -112,16 +147,13 @@ pub(super) fn gravity(anomaly: &Anomaly) -> (Through, Name, usize) {
     (through, anomaly.name, anomaly.cycle.len())
 }
 
-/// Returns whether the time is up.
-pub(super) type Stop<'a> = &'a mut dyn FnMut() -> bool;
-
-struct Case<'a> {
+struct Case<'a, 'w> {
     facts: Facts<'a>,
     orders: Orders,
     links: Links,
     graph: Graph,
     options: &'a Options,
-    stop: Stop<'a>,
+    watch: &'a mut Watch<'w>,
     /// Whether the graph has no cycle, sessions and real time included.
     clean: bool,
     findings: BTreeMap<Level, Finding>,
@@ -138,13 +170,19 @@ struct Case<'a> {
 }
 
 /// Judges a history under each assumption about the transactions that may or may not have committed.
-fn settled(history: &History, options: &Options, positions: bool, chosen: Option<&Chosen>, stop: Stop<'_>) -> Told {
-    let mut attempt = |unseen| attempt(history, options, positions, (unseen, chosen), stop);
-    let without = attempt(Unseen::Absent);
+fn settled(
+    history: &History,
+    options: &Options,
+    positions: bool,
+    chosen: Option<&Chosen>,
+    watch: &mut Watch<'_>,
+) -> Result<Told, Stopped> {
+    let mut attempt = |unseen| attempt(history, options, positions, (unseen, chosen), watch);
+    let without = attempt(Unseen::Absent)?;
     let is_open = without.judgement.findings.values().any(|finding| *finding != Finding::Holds);
-    let Some(hidden) = without.hidden.filter(|_| is_open) else { return without };
-    let with = attempt(Unseen::Present).judgement;
-    let mut judgement = attempt(Unseen::Silent).judgement;
+    let Some(hidden) = without.hidden.filter(|_| is_open) else { return Ok(without) };
+    let with = attempt(Unseen::Present)?.judgement;
+    let mut judgement = attempt(Unseen::Silent)?.judgement;
     // One assumption that explains the history is enough for a level to hold. `Silent` binds the least, so what it
     // violates is violated under every assumption.
     for (level, finding) in &mut judgement.findings {
@@ -155,7 +193,7 @@ fn settled(history: &History, options: &Options, positions: bool, chosen: Option
             *finding = Finding::Undecided { reason };
         }
     }
-    Told { judgement, ..without }
+    Ok(Told { judgement, ..without })
 }
 
 /// Judges a history under one assumption.
@@ -164,11 +202,21 @@ fn attempt(
     options: &Options,
     positions: bool,
     (unseen, chosen): (Unseen, Option<&Chosen>),
-    stop: Stop<'_>,
-) -> Told {
+    watch: &mut Watch<'_>,
+) -> Result<Told, Stopped> {
+    watch.pass()?;
     let mut facts = Facts::new(history, options.shown, unseen, chosen);
+    // What is wrong with the reads of certain commits is wrong under every assumption.
+    if unseen == Unseen::Absent && chosen.is_none() {
+        watch.ledger.anomalies(&facts.found.anomalies);
+    }
+    watch.pass()?;
     let orders = facts.order(positions);
-    let mut links = Links::new(&mut facts);
+    let binds_least = unseen == Unseen::Silent || unseen == Unseen::Absent && facts.hidden.is_none();
+    let refutes = binds_least && chosen.is_none() && !orders.trusted;
+    watch.pass()?;
+    let mut links = Links::new(&mut facts, &mut watch.clock)?;
+    watch.pass()?;
     let all = std::mem::take(&mut links.all);
     let graph = Graph::new(links.nodes, &all);
     drop(all);
@@ -178,7 +226,7 @@ fn attempt(
         links,
         graph,
         options,
-        stop,
+        watch,
         clean: false,
         findings: BTreeMap::new(),
         answers: BTreeMap::new(),
@@ -187,34 +235,48 @@ fn attempt(
         explained: BTreeMap::new(),
         attempts: options.budget / COST / steps(history),
     };
-    case.search();
+    case.search()?;
     // A strong level that holds settles all weaker ones.
     for level in STRONG_FIRST {
         if options.levels.contains(&level) {
-            let finding = case.find(level);
+            if refutes {
+                case.watch.ledger.anomalies(&case.facts.found.anomalies);
+            }
+            let finding = case.find(level)?;
+            // One assumption that explains the history proves a level, unless it leaves reads out.
+            if finding == Finding::Holds && unseen != Unseen::Silent {
+                case.watch.ledger.holds(level);
+            }
             case.findings.insert(level, finding);
         }
+    }
+    if refutes {
+        case.watch.ledger.anomalies(&case.facts.found.anomalies);
     }
     let (trusted, hidden) = (case.orders.trusted, case.facts.hidden);
     let facts = &case.facts;
     let ambiguous = (0_u32..).zip(&facts.versions).any(|(object, versions)| versions.ambiguous && facts.is_row(object));
-    Told { judgement: case.done(), trusted, hidden, ambiguous }
+    Ok(Told { judgement: case.done(), trusted, hidden, ambiguous })
 }
 
-impl Case<'_> {
+impl Case<'_, '_> {
     /// Finds the smallest cycles of the graph, if it has any.
-    fn search(&mut self) {
+    fn search(&mut self) -> Result<(), Stopped> {
+        self.watch.pass()?;
         let historic = self.facts.history.transactions.iter().any(|transaction| transaction.historic);
         // Historic transactions are ordered at their commits only, which only the view of events tells apart.
         self.clean = !(self.late(DATA | SESSION, false) || historic && self.late(DATA | SESSIONS, true));
         if self.clean {
-            return;
+            return Ok(());
         }
+        self.watch.pass()?;
         let components = self.view(DATA | SESSIONS, false).components();
-        self.facts.smallest_cycles(&self.graph, &components);
+        self.facts.smallest_cycles(&self.graph, &components, &mut self.watch.clock)?;
         if self.facts.history.timed {
+            self.watch.pass()?;
             self.facts.smallest_cycles_in_time(&self.graph);
         }
+        Ok(())
     }
 
     fn view(&self, labels: Labels, events: bool) -> View<'_> {
@@ -235,19 +297,21 @@ impl Case<'_> {
     }
 
     /// Decides one level. The anomaly of a violation is a placeholder that `Judgement::point` replaces.
-    fn find(&mut self, level: Level) -> Finding {
+    fn find(&mut self, level: Level) -> Result<Finding, Stopped> {
         if self.violated(level) {
-            return Finding::Violated { anomaly: 0 };
+            return Ok(Finding::Violated { anomaly: 0 });
         }
         if self.findings.iter().any(|(other, finding)| *finding == Finding::Holds && other.implies(level)) {
-            return Finding::Holds;
+            return Ok(Finding::Holds);
         }
         if let Some(gap) = &self.facts.gap {
-            return Finding::Undecided { reason: gap.clone() };
+            return Ok(Finding::Undecided { reason: gap.clone() });
         }
+        self.watch.pass()?;
         let (labels, shape, timed) = match level {
-            Level::ReadCommitted | Level::ReadAtomic | Level::Causal => return self.weak(level),
-            Level::CursorStability => return self.cursor_stability(),
+            Level::ReadCommitted | Level::ReadAtomic | Level::Causal => return Ok(self.weak(level)),
+            Level::CursorStability => return Ok(self.cursor_stability()),
+            Level::ReadUncommitted => return self.read_uncommitted(),
             Level::RepeatableRead => (ITEMS, Shape::Any, false),
             Level::SnapshotIsolation => (DATA, Shape::Snapshot, false),
             Level::StrongSessionSnapshotIsolation => (DATA | SESSIONS, Shape::Snapshot, false),
@@ -262,28 +326,36 @@ impl Case<'_> {
             if cyclic || timed && self.late(labels, events) {
                 self.facts.some_cycle(&self.graph, shape, labels, timed && !cyclic);
                 assert!(self.violated(level), "a cycle of the view of {level} violates it");
-                return Finding::Violated { anomaly: 0 };
+                return Ok(Finding::Violated { anomaly: 0 });
             }
         }
         // Without times, only a history of a single client tells what real time would.
         if timed && !self.facts.history.timed && !self.one_client() {
-            return Finding::Undecided { reason: "the history has no times".to_owned() };
+            return Ok(Finding::Undecided { reason: "the history has no times".to_owned() });
         }
         if level == Level::RepeatableRead {
             if !self.open() {
-                return Finding::Holds;
+                return Ok(Finding::Holds);
             }
             // Without predicate reads, repeatable read is the same as serializability. With them, a violation of
             // serializability may rest on predicate reads alone and says nothing here.
-            return match self.ask(Level::Serializable) {
+            return Ok(match self.ask(Level::Serializable)? {
                 Finding::Violated { .. } if !self.violated(level) => {
                     let reason = "it is not known in which order rows were overwritten";
                     Finding::Undecided { reason: reason.to_owned() }
                 }
                 finding => finding,
-            };
+            });
         }
         self.ask(level)
+    }
+
+    fn read_uncommitted(&mut self) -> Result<Finding, Stopped> {
+        let Some(anomaly) = uncommitted::violation(&self.facts, &mut self.watch.clock)? else {
+            return Ok(Finding::Holds);
+        };
+        self.facts.found.anomalies.push(anomaly);
+        Ok(Finding::Violated { anomaly: 0 })
     }
 
     /// Whether all transactions are of one client, so that real time adds nothing to session order.
@@ -300,16 +372,19 @@ impl Case<'_> {
 
     /// Decides a level by search. If it is violated, the anomaly of the weakest violated level is recorded, since that
     /// says the most.
-    fn ask(&mut self, level: Level) -> Finding {
+    fn ask(&mut self, level: Level) -> Result<Finding, Stopped> {
+        self.watch.pass()?;
         if self.open() && !self.violated(Level::Causal) && !self.is_possible_within(level, self.short()) {
             // Saturation is cheaper than a long search, and what violates a weak level violates most stronger ones.
+            self.watch.pass()?;
             self.saturate(Level::Causal);
             if self.violated(level) {
-                return Finding::Violated { anomaly: 0 };
+                return Ok(Finding::Violated { anomaly: 0 });
             }
         }
+        self.watch.pass()?;
         let mut unknown = match self.answer(level) {
-            Answer::Possible => return Finding::Holds,
+            Answer::Possible => return Ok(Finding::Holds),
             Answer::Impossible(_) => None,
             Answer::Unknown(reason) => Some(reason.clone()),
         };
@@ -319,6 +394,9 @@ impl Case<'_> {
             if timed(weaker) && !self.facts.history.timed {
                 continue;
             }
+            if !self.answers.contains_key(&weaker) {
+                self.watch.pass()?;
+            }
             match self.answer(weaker) {
                 Answer::Possible => {}
                 Answer::Impossible(anomaly) => {
@@ -326,13 +404,13 @@ impl Case<'_> {
                     if self.facts.found.wanted(anomaly.name) {
                         self.facts.found.anomalies.push(anomaly);
                     }
-                    return Finding::Violated { anomaly: 0 };
+                    return Ok(Finding::Violated { anomaly: 0 });
                 }
                 Answer::Unknown(reason) => unknown = Some(reason.clone()),
             }
         }
         let reason = unknown.unwrap_or_else(|| "the search was cut off".to_owned());
-        Finding::Undecided { reason }
+        Ok(Finding::Undecided { reason })
     }
 
     /// Whether a search of at most `budget` steps finds an order. The answer is kept unless more steps may change it.
@@ -369,7 +447,7 @@ impl Case<'_> {
         };
         let timed = timed(level) && self.facts.history.timed;
         let question = Question { isolation, labels, timed, through };
-        answer(&self.facts, &self.links, &self.graph, question, (budget, &mut *self.stop))
+        answer(&self.facts, &self.links, &self.graph, question, (budget, &mut *self.watch.clock.stop))
     }
 
     /// Whether the observations are possible under a level that saturation decides. Weaker levels are tested first.
@@ -398,7 +476,7 @@ impl Case<'_> {
                 // Attempts that one level does not use are left for the next.
                 let share = self.attempts / (WEAK.len() - at) as u64;
                 let mut left = share;
-                let answer = explained(&mut self.facts, told, weak, (&mut left, &mut *self.stop));
+                let answer = explained(&mut self.facts, told, weak, (&mut left, &mut *self.watch.clock.stop));
                 self.attempts -= share - left;
                 self.explained.insert(weaker, answer);
             }

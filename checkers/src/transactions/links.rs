@@ -18,6 +18,7 @@ use rustc_hash::FxBuildHasher;
 use super::anomaly::{Name, Object};
 use super::facts::{Facts, NONE, Read, UNSURE, Write};
 use super::graph::{INITIAL, Labels, Link, RW, RW_PREDICATE, SESSION, SESSION_COMMIT, THROUGH, WR, WR_PREDICATE, WW};
+use crate::budget::{Clock, Stopped};
 use crate::history::{Micro, Outcome, Predicate};
 
 /// A read that several versions explain.
@@ -42,15 +43,15 @@ pub(super) struct Links {
 
 impl Links {
     /// Infers all links from the facts and from session order.
-    pub(super) fn new(facts: &mut Facts) -> Self {
+    pub(super) fn new(facts: &mut Facts, clock: &mut Clock<'_>) -> Result<Self, Stopped> {
         let nodes = facts.history.transactions.len();
         let all = Vec::with_capacity(2 * facts.reads.len() + facts.writes.len() + nodes);
         let mut links = Self { all, nodes, doubts: Vec::new(), predicates: !facts.predicates.is_empty() };
         links.versions(facts);
         links.reads(facts);
-        links.predicates(facts);
+        links.predicates(facts, clock)?;
         links.sessions(facts);
-        links
+        Ok(links)
     }
 
     fn push(&mut self, from: u32, to: u32, label: Labels, object: u32, version: u32) {
@@ -189,9 +190,9 @@ impl Links {
     }
 
     /// Adds what follows from rows that are missing in the answers to predicate reads.
-    fn predicates(&mut self, facts: &mut Facts) {
+    fn predicates(&mut self, facts: &mut Facts, clock: &mut Clock<'_>) -> Result<(), Stopped> {
         if facts.predicates.is_empty() {
-            return;
+            return Ok(());
         }
         let rows: Vec<u32> = (0_u32..)
             .zip(&facts.objects)
@@ -203,6 +204,8 @@ impl Links {
         let mut answered = vec![NONE; facts.objects.len()];
         let mut own: Vec<(u32, u32)> = vec![(NONE, NONE); facts.objects.len()];
         for at in 0..facts.predicates.len() {
+            // A predicate read may have missed every version of every row.
+            clock.tick((rows.len() + facts.writes.len()) as u64)?;
             let (reader, place) = facts.predicates[at];
             let transaction = facts.transaction(reader);
             let Micro::ReadRows { predicate, rows: answer } = &transaction.operations[place as usize] else {
@@ -230,6 +233,7 @@ impl Links {
                 }
             }
         }
+        Ok(())
     }
 
     /// Adds what follows from one row that is missing in the answer to a predicate read.
@@ -285,7 +289,8 @@ impl Links {
             return;
         }
         let (initial, fitting) = facts.candidates(reader, object, |value| !predicate.matches(value));
-        let versions = fitting.into_iter().filter(|write| order.contains(write)).collect();
+        let versions =
+            fitting.into_iter().filter(|write| (facts.writes[*write as usize].position as usize) < end).collect();
         self.doubts.push(Doubt { reader, object, initial, versions });
     }
 

@@ -12,6 +12,7 @@ mod cycles;
 mod explain;
 mod facts;
 mod graph;
+mod ledger;
 mod level;
 mod levels;
 mod links;
@@ -19,6 +20,7 @@ mod observe;
 mod orders;
 pub mod saturation;
 pub mod search;
+mod uncommitted;
 mod undetermined;
 mod weak;
 mod witness;
@@ -31,6 +33,7 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
+use crate::budget::OUT_OF_TIME;
 use crate::history::History;
 use crate::{Verdict, Violation};
 
@@ -54,7 +57,7 @@ pub enum Finding {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Judgement {
-    /// The gravest anomaly comes first.
+    /// Those that violate a requested level come first, and among them the gravest.
     pub anomalies: Vec<Anomaly>,
     /// One finding for each requested level.
     pub findings: BTreeMap<Level, Finding>,
@@ -63,8 +66,16 @@ pub struct Judgement {
 }
 
 impl Judgement {
-    /// Marks each level that an anomaly violates, and points it to the first such anomaly.
+    /// The judgement if the time is up before anything is decided.
+    pub(crate) fn out_of_time(levels: &[Level]) -> Self {
+        let undecided = |level: &Level| (*level, Finding::Undecided { reason: OUT_OF_TIME.to_owned() });
+        Self { findings: levels.iter().map(undecided).collect(), ..Self::default() }
+    }
+
+    /// Moves the anomalies that all requested levels allow to the end. Marks each level that an anomaly violates, and
+    /// points it to the first such anomaly.
     fn point(&mut self) {
+        self.anomalies.sort_by_key(|anomaly| !self.findings.keys().any(|level| anomaly.name.violates(*level)));
         for (level, finding) in &mut self.findings {
             match self.anomalies.iter().position(|anomaly| anomaly.name.violates(*level)) {
                 Some(anomaly) => {
@@ -133,11 +144,14 @@ pub fn judge(history: &History, options: &Options) -> Judgement {
     judge_until(history, options, &mut || false)
 }
 
-/// Like [`judge`], but gives up the search for a version order soon after `stop` returns true. `stop` is called between
-/// slices of some milliseconds. Levels that need no search are decided anyway.
+/// Like [`judge`], but gives up after `stop` returns true, and keeps what was decided until then. `stop` is called
+/// between passes over the history, and between slices of a search. In a short history, levels that need no search are
+/// decided anyway.
 pub fn judge_until(history: &History, options: &Options, stop: &mut dyn FnMut() -> bool) -> Judgement {
-    levels::judge(history, options, stop)
+    judge_aloud(history, options, stop, &mut |_| {})
 }
+
+pub(crate) use levels::judge as judge_aloud;
 
 #[cfg(test)]
 mod tests;

@@ -264,7 +264,7 @@ impl<'a> Observer<'_, 'a> {
                     }
                     appended.reverse();
                     let appended = facts.words.elements(&appended);
-                    let message = format!("{who} appended {appended} to {list} and did not read it");
+                    let message = format!("{who} appended {appended} to {list} and did not read it at the end");
                     (message, vec![facts.words.shows(reader, place as usize)])
                 });
                 return;

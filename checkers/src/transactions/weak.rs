@@ -14,6 +14,9 @@ use super::saturation::{Observations, Place, Saturated, Seen, Step, Weak, satura
 use super::search::{Arc, Kind};
 use crate::history::{Micro, Outcome};
 
+/// The maximum number of reads that the message of an anomaly names.
+const READS: usize = 3;
+
 /// The input of saturation.
 pub(super) fn observations(facts: &Facts, graph: &Graph) -> Observations {
     let transactions = &facts.history.transactions;
@@ -154,16 +157,34 @@ impl Facts<'_> {
     pub(super) fn contradiction(&self, told: &Observations, steps: &[Step], name: Name) -> Anomaly {
         let edges: Vec<Edge> = steps.iter().filter_map(|step| self.edge_of(told, &step.arc)).collect();
         let mut anomaly = self.cycle(name, edges);
+        // What the readers saw, if the cycle rests on orders that their reads force.
+        let mut reads = Vec::new();
         for Step { arc, inferred } in steps {
             let Some((reader, because)) = inferred else { continue };
+            if !anomaly.transactions.contains(&(*reader as usize)) {
+                anomaly.transactions.push(*reader as usize);
+            }
             let [one, two, reader] = [arc.from, arc.to, *reader].map(|at| self.words.transaction(at));
             let object = self.words.object(self.objects[arc.tag as usize]);
             let mut known: Vec<String> =
                 because.iter().filter_map(|arc| self.edge_of(told, arc)).map(|edge| self.sentence(&edge)).collect();
+            let visible = match because.as_slice() {
+                [Arc { kind: Kind::Wr, .. }] => "saw",
+                path if path.iter().all(|arc| arc.kind == Kind::Session) => "ran after",
+                _ => "depends on",
+            };
             known.push(format!(
-                "so {one} wrote {object} before {two}, since {reader} saw {one} and read {two}'s {object}"
+                "so {one} wrote {object} before {two}, since {reader} {visible} {one} and read {two}'s {object}"
             ));
             anomaly.evidence.extend(known);
+            reads.push(format!("{reader} {visible} {one} but read {two}'s {object}"));
+        }
+        if !reads.is_empty() {
+            if reads.len() > READS {
+                let more = reads.split_off(READS).len();
+                reads.push(format!("{more} more like these"));
+            }
+            anomaly.message = format!("{}; no order of the writes explains that", reads.join(", and "));
         }
         anomaly
     }

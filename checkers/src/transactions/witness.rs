@@ -10,6 +10,7 @@ use super::anomaly::{Edge, Why};
 use super::cycles::{Search, Shape};
 use super::facts::{Facts, NONE};
 use super::graph::{Components, DATA, Graph, ITEMS, Labels, Link, SESSIONS};
+use crate::budget::{Clock, Stopped};
 
 const SHAPES: [Shape; 5] = [Shape::Overwrites, Shape::Dependencies, Shape::Single, Shape::Nonadjacent, Shape::Adjacent];
 
@@ -25,7 +26,12 @@ const TIMED: [Labels; 2] = [ITEMS | SESSIONS, DATA | SESSIONS];
 impl Facts<'_> {
     /// Records the smallest cycles without real time. `components` are those of the view of all links between
     /// transactions.
-    pub(super) fn smallest_cycles(&mut self, graph: &Graph, components: &Components) {
+    pub(super) fn smallest_cycles(
+        &mut self,
+        graph: &Graph,
+        components: &Components,
+        clock: &mut Clock<'_>,
+    ) -> Result<(), Stopped> {
         let mut local = vec![NONE; graph.nodes()];
         let mut from = 0;
         while from < components.order.len() {
@@ -37,9 +43,12 @@ impl Facts<'_> {
             let members = &components.order[from..from + size];
             from += size;
             if size > 1 {
+                // Each class of cycles is searched from every member.
+                clock.tick((size * size * SHAPES.len() * LABELS.len()) as u64)?;
                 self.in_component(graph, members, &mut local);
             }
         }
+        Ok(())
     }
 
     fn in_component(&mut self, graph: &Graph, members: &[u32], local: &mut [u32]) {

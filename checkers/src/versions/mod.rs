@@ -47,6 +47,7 @@ use std::ops::Deref;
 use hashbrown::HashMap;
 use rustc_hash::FxBuildHasher;
 
+use crate::budget::{Clock, OUT_OF_TIME, Stopped};
 use crate::history::{Outcome, Transaction};
 use crate::transactions::Level;
 use crate::{Verdict, Violation};
@@ -277,12 +278,20 @@ impl<T: Deref<Target = Transaction> + Clone> Checker<T> {
     }
 
     /// Judges everything that was held back, and returns the verdict.
-    pub fn finish(mut self) -> Verdict {
+    pub fn finish(self) -> Verdict {
+        self.finish_until(&mut Clock::new(&mut || false))
+    }
+
+    fn finish_until(mut self, clock: &mut Clock<'_>) -> Verdict {
         self.rest = std::mem::take(&mut self.waiting).into_vec();
         self.rest.sort_unstable();
         while self.violation.is_none()
             && let Some(event) = self.rest.pop()
         {
+            if let Err(Stopped) = clock.tick(STEPS) {
+                self.gave_up = Some(OUT_OF_TIME.to_owned());
+                break;
+            }
             self.replay(event);
         }
         match (self.violation, self.gave_up) {
@@ -434,6 +443,18 @@ impl<T: Deref<Target = Transaction> + Clone> Checker<T> {
 /// Acknowledged transactions must report their snapshot, and writers their commit position as well. At serial levels,
 /// writers need only the latter.
 pub fn check(transactions: &[Transaction], options: Options) -> Verdict {
+    check_until(transactions, options, &mut || false)
+}
+
+/// The steps, of some nanoseconds each, that it takes to judge a snapshot or a commit.
+const STEPS: u64 = 200;
+
+/// Like [`check`], but gives up soon after `stop` returns true.
+pub(crate) fn check_until(transactions: &[Transaction], options: Options, stop: &mut dyn FnMut() -> bool) -> Verdict {
+    let mut clock = Clock::new(stop);
+    if let Err(Stopped) = clock.tick(STEPS * transactions.len() as u64) {
+        return Verdict::GaveUp { reason: OUT_OF_TIME.to_owned(), comparisons: 0 };
+    }
     let mut order: Vec<&Transaction> = transactions.iter().collect();
     order.sort_by_key(|transaction| {
         (!transaction.initial, transaction.complete.unwrap_or(u64::MAX), transaction.invoke)
@@ -442,5 +463,5 @@ pub fn check(transactions: &[Transaction], options: Options) -> Verdict {
     for transaction in order {
         checker.push(transaction);
     }
-    checker.finish()
+    checker.finish_until(&mut clock)
 }

@@ -103,6 +103,7 @@ pub fn is_possible(history: &History, level: Level) -> Option<bool> {
                 None
             }
         }
+        Level::ReadUncommitted => unreachable!("only the levels of `Level::ALL` are defined here"),
         Level::ReadCommitted => Some(tried(history, |committed| axioms::holds(committed, axioms::Visible::Read))),
         Level::ReadAtomic => Some(tried(history, |committed| axioms::holds(committed, axioms::Visible::Directly))),
         Level::Causal => Some(tried(history, |committed| axioms::holds(committed, axioms::Visible::Causally))),

@@ -235,10 +235,12 @@ impl Graph {
 
     /// The number of open choices.
     pub fn open(&self) -> usize {
-        let pairs = self
-            .objects
-            .iter()
-            .map(|object| (0..object.all.len()).map(|chain| object.open(chain).count()).sum::<usize>() / 2);
+        // There may be a billion open pairs, so the ordered ones are counted, a word at a time.
+        let pairs = self.objects.iter().map(|Chains { all, after, before, .. }| {
+            let words = after.bits.iter().zip(&before.bits);
+            let ordered: usize = words.map(|(after, before)| (after | before).count_ones() as usize).sum();
+            (all.len() * (all.len() - 1)).saturating_sub(ordered) / 2
+        });
         pairs.sum::<usize>() + self.sights.iter().filter(|sight| sight.seen.is_none()).count()
     }
 

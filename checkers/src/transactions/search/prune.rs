@@ -160,6 +160,10 @@ pub(super) fn prune(graph: &mut Graph, decided: &mut Vec<Decided>, budget: &mut 
         for (node, at) in order.iter().zip(0..) {
             rank[*node as usize] = at;
         }
+        // A round looks at all open pairs before it spends anything.
+        if budget.is_spent() && graph.open() > 0 {
+            return Pruned::Spent;
+        }
         let given = graph.edges.len();
         let found = round(graph, &adjacency, (&order, &rank), &mut fresh, budget);
         let changed = fresh.iter().any(|fresh| !fresh.is_empty()) || !found.is_empty();
