@@ -226,7 +226,9 @@ pub fn probes(seeds: std::ops::Range<u64>, overrides: &Overrides) -> BTreeMap<&'
         progress.advance(1);
     }
     if interrupt::has_come() {
-        progress.aside(|| eprintln!("the counts are those of the first {} seeds", progress.done()));
+        // The bar is locked while something is printed beside it.
+        let played = progress.done();
+        progress.aside(|| eprintln!("the counts are those of the first {played} seeds"));
     }
     counts
 }
