@@ -174,7 +174,13 @@ fn key_range(KeyRange { prefix, low, high }: &KeyRange, columns: &[usize], scan:
     let mut parts: Vec<String> = prefix
         .iter()
         .enumerate()
-        .map(|(position, value)| format!("{} = {}", name(position), show(value, &[])))
+        .map(|(position, value)| {
+            if *value == KeyRange::IS_NULL {
+                format!("{} IS NULL", name(position))
+            } else {
+                format!("{} = {}", name(position), show(value, &[]))
+            }
+        })
         .collect();
     let next = name(prefix.len());
     match low {

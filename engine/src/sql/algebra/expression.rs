@@ -99,7 +99,7 @@ pub enum Binary {
 
 impl Binary {
     /// The operator of the same comparison with its operands swapped: `a < b` is `b > a`.
-    fn mirrored(self) -> Self {
+    pub(in crate::sql) fn mirrored(self) -> Self {
         match self {
             Self::Less => Self::Greater,
             Self::LessOrEqual => Self::GreaterOrEqual,
@@ -131,7 +131,7 @@ pub enum Is {
     False,
     /// Like `Null`, but for a condition.
     Unknown,
-    /// For a FLOAT. The only test that gives NULL for NULL.
+    /// For a number. The only test that gives NULL for NULL.
     Nan,
 }
 

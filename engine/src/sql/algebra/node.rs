@@ -3,7 +3,7 @@
 use std::ops::Bound;
 use std::sync::Arc;
 
-use super::super::functions::AggregateFunction;
+use super::super::functions::{AggregateFunction, Function};
 use super::super::schema::Table;
 use super::super::types::Value;
 use super::Expr;
@@ -278,6 +278,14 @@ impl Access {
 }
 
 impl KeyRange {
+    /// Stands for IS NULL in a prefix, where any other NULL matches nothing. It evaluates to NULL, and no statement has it.
+    pub(in crate::sql) const IS_NULL: Expr = Expr::Call(Function::Coalesce, Vec::new());
+
+    /// Whether the prefix has [`KeyRange::IS_NULL`]. A unique index can then have any number of entries in the range.
+    pub(in crate::sql) fn finds_nulls(&self) -> bool {
+        self.prefix.contains(&Self::IS_NULL)
+    }
+
     pub fn all() -> Self {
         Self { prefix: Vec::new(), low: Bound::Unbounded, high: Bound::Unbounded }
     }

@@ -55,11 +55,17 @@ impl<'a> Way<'a> {
                 Err(Failure::Sql(_)) => return Ok(whole()),
                 Err(failure) => return Err(failure),
             };
-            let unique = self.index.is_none_or(|index| index.unique);
+            let unique = self.index.is_none_or(|index| index.unique) && !range.finds_nulls();
             let mut add = |equal: &[Value]| {
+                let is_unmatched = |(at, value): (usize, &Value)| {
+                    matches!(value, Value::Null) && range.prefix[at] != algebra::KeyRange::IS_NULL
+                };
+                if equal.iter().enumerate().any(is_unmatched) {
+                    return;
+                }
                 if unique && !columns.is_empty() && equal.len() == columns.len() {
                     places.extend(keys::point(prefix, &columns, equal).map(Place::Key));
-                } else if let Some(range) = keys::bounded(prefix.clone(), &columns, equal, &low, &high) {
+                } else if let Some(range) = keys::bounded_with_nulls(prefix.clone(), &columns, equal, &low, &high) {
                     places.push(Place::Range(range));
                 }
             };

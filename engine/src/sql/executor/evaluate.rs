@@ -238,6 +238,8 @@ impl<'e> Env<'e> {
                     (Is::True, value) => matches!(value, Value::Boolean(true)),
                     (Is::False, value) => matches!(value, Value::Boolean(false)),
                     (Is::Nan, Value::Null) => return Ok(None),
+                    (Is::Nan, Value::Real(x)) => x.is_nan(),
+                    (Is::Nan, Value::Numeric(number)) => number.is_nan(),
                     (Is::Nan, value) => matches!(value, Value::Float(x) if x.is_nan()),
                 };
                 Some(holds != *negated)

@@ -1,12 +1,13 @@
 //! Access path selection: which ranges of the primary key or of an index a scan reads.
 //!
-//! Conditions on the first columns of a key give the ranges: equalities and lists fix a column, then bounds (or bounds
+//! Conditions on the first columns of a key give the ranges: equalities, lists, IS NULL and IS NAN fix a column, then bounds (or bounds
 //! joined by OR) limit the next one. The cheapest path wins; without statistics that is the one that looks most
 //! selective. If an index has all columns that are read, the rows need no lookup.
 
+use std::borrow::Cow;
 use std::ops::Bound;
 
-use super::super::algebra::{Access, Binary, Expr, KeyRange, Scan};
+use super::super::algebra::{Access, Binary, Expr, Is, KeyRange, Scan};
 use super::super::schema::Table;
 use super::super::types::{DataType, Value};
 use super::conjuncts::{all, is_known, parts};
@@ -30,6 +31,13 @@ struct Way {
 /// A lower and an upper bound.
 type Bounds = (Bound<Expr>, Bound<Expr>);
 
+/// One branch of an OR about a column.
+#[derive(Clone)]
+enum Branch {
+    Within(Bounds),
+    Null,
+}
+
 /// What the conditions say about one column.
 #[derive(Default)]
 struct Known {
@@ -39,7 +47,7 @@ struct Known {
     low: Option<Bound<Expr>>,
     high: Option<Bound<Expr>>,
     /// Alternative ranges, from an OR.
-    ranges: Option<Vec<Bounds>>,
+    ranges: Option<Vec<Branch>>,
 }
 
 impl Facts<'_> {
@@ -119,10 +127,11 @@ fn ways(scan: &Scan, conditions: &[Expr]) -> Vec<Way> {
     if conditions.is_empty() {
         return ways;
     }
+    let conditions = &*as_comparisons(scan, conditions);
     for (index, columns, unique) in keys(&scan.table) {
         let mut prefixes: Vec<Vec<Expr>> = vec![Vec::new()];
         let mut implied = Vec::new();
-        let mut ranges: Option<Vec<Bounds>> = None;
+        let mut ranges: Option<Vec<Branch>> = None;
         let mut fixed = 0;
         for &column in &columns {
             let mut known = known(column, scan, conditions);
@@ -147,7 +156,9 @@ fn ways(scan: &Scan, conditions: &[Expr]) -> Vec<Way> {
             ranges = match (known.low, known.high, known.ranges) {
                 (None, None, Some(ranges)) if prefixes.len() * ranges.len() <= MAX_RANGES.get() => Some(ranges),
                 (None, None, _) => None,
-                (low, high, _) => Some(vec![(low.unwrap_or(Bound::Unbounded), high.unwrap_or(Bound::Unbounded))]),
+                (low, high, _) => {
+                    Some(vec![Branch::Within((low.unwrap_or(Bound::Unbounded), high.unwrap_or(Bound::Unbounded)))])
+                }
             };
             break;
         }
@@ -155,19 +166,60 @@ fn ways(scan: &Scan, conditions: &[Expr]) -> Vec<Way> {
         if fixed == 0 && ranges.is_none() {
             continue;
         }
-        let ranges = ranges.unwrap_or_else(|| vec![(Bound::Unbounded, Bound::Unbounded)]);
-        let range = |prefix: &Vec<Expr>, (low, high): &Bounds| KeyRange {
-            prefix: prefix.clone(),
-            low: low.clone(),
-            high: high.clone(),
-        };
+        let ranges = ranges.unwrap_or_else(|| vec![Branch::Within((Bound::Unbounded, Bound::Unbounded))]);
         let ranges: Vec<KeyRange> =
-            prefixes.iter().flat_map(|prefix| ranges.iter().map(move |bounds| range(prefix, bounds))).collect();
-        let single = unique && fixed == columns.len() && ranges.len() == 1;
+            prefixes.iter().flat_map(|prefix| ranges.iter().map(move |branch| key_range(prefix, branch))).collect();
+        let single = unique && fixed == columns.len() && matches!(&ranges[..], [range] if !range.finds_nulls());
         let only = index.is_some_and(|index| is_covered(scan, index));
         ways.push(Way { access: Access { index, ranges, only }, implied, single });
     }
     ways
+}
+
+fn key_range(prefix: &[Expr], branch: &Branch) -> KeyRange {
+    match branch.clone() {
+        Branch::Within((low, high)) => KeyRange { prefix: prefix.to_vec(), low, high },
+        Branch::Null => KeyRange { prefix: [prefix, &[KeyRange::IS_NULL]].concat(), ..KeyRange::all() },
+    }
+}
+
+/// The conditions as plain comparisons of columns, to derive ranges from. `x IS NAN` is `x = 'NaN'`. A REAL column loses
+/// its cast to FLOAT, because keys convert a FLOAT to REAL without rounding errors.
+fn as_comparisons<'c>(scan: &Scan, conditions: &'c [Expr]) -> Cow<'c, [Expr]> {
+    let has_nan = |datatype| matches!(datatype, DataType::Real | DataType::Float | DataType::Numeric);
+    if !scan.table.columns.iter().any(|column| has_nan(column.datatype)) {
+        return conditions.into();
+    }
+    let mut conditions = conditions.to_vec();
+    for condition in &mut conditions {
+        to_comparison(scan, condition);
+    }
+    conditions.into()
+}
+
+fn to_comparison(scan: &Scan, condition: &mut Expr) {
+    let type_of = |expr: &Expr| match expr {
+        Expr::Column(position) => scan.table.columns.get(scan.columns[*position]).map(|column| column.datatype),
+        _ => None,
+    };
+    match condition {
+        Expr::Binary(Binary::And | Binary::Or, a, b) => {
+            to_comparison(scan, a);
+            to_comparison(scan, b);
+        }
+        Expr::Is { expr, what: Is::Nan, negated: false } => {
+            if let Some(nan) = type_of(expr).and_then(|datatype| Value::from("NaN").cast(datatype).ok()) {
+                *condition = Expr::Binary(Binary::Equal, expr.clone(), Box::new(Expr::Constant(nan)));
+            }
+        }
+        _ => condition.for_each_operand_mut(&mut |operand| {
+            if let Expr::Cast(column, DataType::Float) = operand
+                && type_of(column) == Some(DataType::Real)
+            {
+                *operand = (**column).clone();
+            }
+        }),
+    }
 }
 
 /// The array in a condition `column = ANY (array)`.
@@ -192,6 +244,7 @@ fn is_fixed(expr: &Expr) -> bool {
 fn known(column: usize, scan: &Scan, conditions: &[Expr]) -> Known {
     let mut known = Known::default();
     let is_column = |position: usize| scan.columns.get(position) == Some(&column);
+    let is_nullable = !scan.table.primary_key.contains(&column);
     // Only values whose keys compare as the values do.
     let fits = |expr: &Expr| scan.table.columns.get(column).is_some_and(|column| is_value(expr, column.datatype));
     for (nth, condition) in conditions.iter().enumerate() {
@@ -208,6 +261,12 @@ fn known(column: usize, scan: &Scan, conditions: &[Expr]) -> Known {
                 if known.values.is_none() {
                     known.values = Some((list.clone(), list.iter().all(is_known).then_some(nth)));
                 }
+            }
+            // A lookup of one row by its primary key knows no NULLs.
+            Expr::Is { expr, what: Is::Null, negated: false }
+                if matches!(**expr, Expr::Column(column) if is_column(column)) && is_nullable =>
+            {
+                known.values = Some((vec![KeyRange::IS_NULL], Some(nth)));
             }
             Expr::Binary(Binary::Or, ..) => {
                 let mut ranges = Vec::new();
@@ -244,10 +303,10 @@ fn alternatives(
     condition: &Expr,
     is_column: &dyn Fn(usize) -> bool,
     fits: &dyn Fn(&Expr) -> bool,
-    ranges: &mut Vec<Bounds>,
+    ranges: &mut Vec<Branch>,
 ) -> bool {
     let is_of_column = |expr: &Expr| matches!(expr, Expr::Column(column) if is_column(*column));
-    let equal = |value: &Expr| (Bound::Included(value.clone()), Bound::Included(value.clone()));
+    let equal = |value: &Expr| Branch::Within((Bound::Included(value.clone()), Bound::Included(value.clone())));
     match condition {
         Expr::Binary(Binary::Or, a, b) => {
             alternatives(a, is_column, fits, ranges) && alternatives(b, is_column, fits, ranges)
@@ -257,18 +316,22 @@ fn alternatives(
             let both = alternatives(a, is_column, fits, &mut first) && alternatives(b, is_column, fits, &mut second);
             // Only a lower and an upper bound combine into one range.
             match (first.as_slice(), second.as_slice()) {
-                ([(low, Bound::Unbounded)], [(Bound::Unbounded, high)])
-                | ([(Bound::Unbounded, high)], [(low, Bound::Unbounded)])
+                ([Branch::Within((low, Bound::Unbounded))], [Branch::Within((Bound::Unbounded, high))])
+                | ([Branch::Within((Bound::Unbounded, high))], [Branch::Within((low, Bound::Unbounded))])
                     if both =>
                 {
-                    ranges.push((low.clone(), high.clone()));
+                    ranges.push(Branch::Within((low.clone(), high.clone())));
                     true
                 }
                 _ => false,
             }
         }
         Expr::Between { expr, low, high, negated: false } if is_of_column(expr) && fits(low) && fits(high) => {
-            ranges.push((Bound::Included((**low).clone()), Bound::Included((**high).clone())));
+            ranges.push(Branch::Within((Bound::Included((**low).clone()), Bound::Included((**high).clone()))));
+            true
+        }
+        Expr::Is { expr, what: Is::Null, negated: false } if is_of_column(expr) => {
+            ranges.push(Branch::Null);
             true
         }
         Expr::In { expr, list, negated: false } if is_of_column(expr) && list.iter().all(fits) => {
@@ -282,7 +345,7 @@ fn alternatives(
             }
             Some((op, column, value)) if is_column(column) && fits(value) => {
                 let bounds = bounds(op, value);
-                ranges.extend(bounds.clone());
+                ranges.extend(bounds.clone().map(Branch::Within));
                 bounds.is_some()
             }
             _ => false,

@@ -10,7 +10,7 @@ use super::super::algebra::{
     AggregateMethod, Binary, Expr, Is, Join, JoinKind, JoinMethod, KeyRange, Node, Scan, SetOperator, SubqueryKind,
     Unary,
 };
-use super::super::types::Value;
+use super::super::types::{DataType, Value};
 use super::conjuncts::{equal_columns, split};
 use super::facts::{ColumnFacts, Facts, is_unique, origin};
 
@@ -203,17 +203,27 @@ impl Facts<'_> {
     /// `columns` are those of the index, and `unique` says whether they identify a row.
     pub fn share_of_range(&self, scan: &Scan, columns: &[usize], unique: bool, range: &KeyRange) -> (f64, f64) {
         let mut equal = 1.0;
+        // A REAL column is compared with wider numbers, but its statistics hold values of its own type.
+        let key = |column: usize, value: &Expr| match (constant(value)?.clone(), scan.table.columns[column].datatype) {
+            (number, DataType::Real) => number.cast(DataType::Real).ok(),
+            (value, _) => Some(value),
+        };
         for (&column, value) in columns.iter().zip(&range.prefix) {
-            equal *= self.column(&scan.table, column).equal(constant(value));
+            let facts = self.column(&scan.table, column);
+            equal *= if *value == KeyRange::IS_NULL {
+                facts.nulls.max(0.5 / facts.rows)
+            } else {
+                facts.equal(key(column, value).as_ref())
+            };
         }
-        if unique && range.prefix.len() == columns.len() && !columns.is_empty() {
+        if unique && !range.finds_nulls() && range.prefix.len() == columns.len() && !columns.is_empty() {
             equal = 1.0 / self.rows(&scan.table).max(1.0);
         }
         let Some(&next) = columns.get(range.prefix.len()) else { return (equal, 1.0) };
         let end = |bound: &Bound<Expr>, above: bool| match bound {
             Bound::Unbounded => None,
             Bound::Included(value) | Bound::Excluded(value) => {
-                let (below, over) = self.column(&scan.table, next).sides(constant(value));
+                let (below, over) = self.column(&scan.table, next).sides(key(next, value).as_ref());
                 Some(if above { over } else { below })
             }
         };

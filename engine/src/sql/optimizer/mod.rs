@@ -2,7 +2,8 @@
 //!
 //! The binder's plan passes through these steps, each in a module of its own:
 //!
-//! 1. [`fold`]: evaluates constant expressions and simplifies conditions.
+//! 1. [`fold`]: evaluates constant expressions and simplifies conditions. [`factor`] then moves what all branches of an
+//!    OR share in front of it.
 //! 2. [`unnest`]: turns subqueries in filters into semijoins, and inlines common table expressions that are read once.
 //! 3. [`push`]: moves predicates down to the rows they are about, and turns outer joins into inner ones.
 //! 4. [`prune`]: removes columns that nobody reads.
@@ -18,6 +19,7 @@
 mod access;
 mod conjuncts;
 mod estimate;
+mod factor;
 mod facts;
 mod fallible;
 mod fold;
@@ -45,6 +47,7 @@ pub(super) fn optimize(mut node: Node, facts: &Facts<'_>) -> Node {
         return node;
     }
     fold::fold(&mut node);
+    factor::factor(&mut node);
     let node = unnest::unnest(node);
     facts.query(node, None)
 }

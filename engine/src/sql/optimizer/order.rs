@@ -138,7 +138,8 @@ fn order_of_scan(scan: &Scan) -> Order {
     let constant = by[..fixed].iter().filter_map(|&(column, _)| place(column)).collect();
     let nullable = |column: usize| table.columns[column].nullable;
     let mut keys = Vec::new();
-    let unique = scan.access.index.is_none_or(|index| table.indexes[index].unique);
+    let finds_nulls = scan.access.ranges.iter().any(KeyRange::finds_nulls);
+    let unique = scan.access.index.is_none_or(|index| table.indexes[index].unique) && !finds_nulls;
     let mut total = unique && by[fixed..].iter().all(|&(column, _)| !nullable(column));
     // Index entries with equal values are ordered by the primary key of their rows.
     let rest = if total || table.primary_key.is_empty() { &[][..] } else { &table.primary_key[..] };

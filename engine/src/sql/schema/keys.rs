@@ -211,6 +211,17 @@ pub fn equal_into(bytes: &mut Vec<u8>, value: &Value, column: &KeyColumn) -> boo
 /// it is certainly empty. A comparison with NULL selects nothing, so NULLs are outside of any bound. Numbers may be
 /// of another type than the column.
 pub fn bounded(
+    prefix: Vec<u8>,
+    columns: &[KeyColumn],
+    equal: &[Value],
+    low: &Bound<Value>,
+    high: &Bound<Value>,
+) -> Option<KeyRange> {
+    if equal.contains(&Value::Null) { None } else { bounded_with_nulls(prefix, columns, equal, low, high) }
+}
+
+/// Like [`bounded`], but a NULL in `equal` selects the keys that have NULL there.
+pub(in crate::sql) fn bounded_with_nulls(
     mut prefix: Vec<u8>,
     columns: &[KeyColumn],
     equal: &[Value],
@@ -218,7 +229,7 @@ pub fn bounded(
     high: &Bound<Value>,
 ) -> Option<KeyRange> {
     for (value, column) in equal.iter().zip(columns) {
-        let value = exactly(value, column.datatype)?;
+        let value = if matches!(value, Value::Null) { Value::Null } else { exactly(value, column.datatype)? };
         encode_into(&mut prefix, &value, column.descending);
     }
     let Some(column) = columns.get(equal.len()) else { return Some(range_of(&prefix)) };
@@ -287,10 +298,20 @@ fn exactly(value: &Value, datatype: DataType) -> Option<Value> {
         (Value::Integer(n), DataType::Float) => Value::Float(*n as f64),
         // The cast saturates and truncates; the comparison below detects both.
         (Value::Float(x), DataType::Integer) => Value::Integer(*x as i64),
+        (Value::Integer(n), DataType::Real) => Value::real(*n as f32),
+        (Value::Float(x), DataType::Real) => Value::real(*x as f32),
         (value, _) => value.clone(),
     };
-    let equal = is_of(&converted, datatype) && value.compare(&converted).is_some_and(Ordering::is_eq);
+    let equal = is_of(&converted, datatype) && compare_converted(&converted, value).is_some_and(Ordering::is_eq);
     equal.then_some(converted)
+}
+
+/// Compares a value of a column's type with the one that it was converted from.
+fn compare_converted(converted: &Value, original: &Value) -> Option<Ordering> {
+    match (converted, original) {
+        (Value::Real(x), Value::Integer(_) | Value::Float(_)) => Value::float((*x).into()).compare(original),
+        _ => converted.compare(original),
+    }
 }
 
 /// Converts a bound to a column's type so that it admits the same values of that type. `None` if the types do not
@@ -302,11 +323,13 @@ fn fit(bound: &Bound<Value>, datatype: DataType, low: bool) -> Option<Bound<Valu
         // NaN is greater than all integers.
         (Value::Float(x), DataType::Integer) if x.is_nan() => Value::Integer(i64::MAX),
         (Value::Float(x), DataType::Integer) => Value::Integer(*x as i64),
+        (Value::Integer(n), DataType::Real) => Value::real(*n as f32),
+        (Value::Float(x), DataType::Real) => Value::real(*x as f32),
         (value, datatype) if is_of(value, datatype) => value.clone(),
         _ => return None,
     };
     // There is no value of the type between the bound and `near`, so only the side of `near` matters.
-    Some(match (near.compare(value)?, low) {
+    Some(match (compare_converted(&near, value)?, low) {
         (Ordering::Equal, _) => match bound {
             Bound::Included(_) => Bound::Included(near),
             _ => Bound::Excluded(near),
