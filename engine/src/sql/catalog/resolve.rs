@@ -2,9 +2,11 @@
 //!
 //! A lookup reads the key of each schema that it tries, so a new object that hides another one invalidates cached plans.
 
+use std::collections::BTreeSet;
+
 use super::super::ast::{Name, Position};
 use super::super::error::{Error, SqlState};
-use super::super::names::{self, PUBLIC, TEMPORARY};
+use super::super::names::{self, Lookup, PUBLIC, ROUTINES, TEMPORARY};
 use super::super::settings::Variables;
 use super::super::types::Dialect;
 use super::{Catalog, Object, Privilege, Result};
@@ -28,16 +30,41 @@ impl Catalog<'_> {
         bound
     }
 
+    /// Whether names come from a statement of a session, and not from a stored text.
+    pub fn is_of_session(&self) -> bool {
+        self.variables.is_some() && !self.is_in_stored.get()
+    }
+
+    /// The schemas in which tables and types are looked for. The temporary one is first, unless the path has a place for it.
+    pub fn searched(&self) -> Vec<String> {
+        let mut path = self.path();
+        let place = path.iter().position(|schema| schema == TEMPORARY);
+        path.splice(place.map_or(0..0, |place| place..place + 1), self.temporary().filter(|_| self.is_of_session()));
+        path
+    }
+
+    /// A temporary routine is found only with its schema.
+    pub fn searched_for_routines(&self) -> Vec<String> {
+        self.path().into_iter().filter(|schema| schema != TEMPORARY).collect()
+    }
+
+    /// The schemas of the search path, each once. `pg_temp` keeps its place.
     fn path(&self) -> Vec<String> {
-        match self
-            .variables
-            .filter(|_| !self.is_in_stored.get())
-            .map(|variables| (variables.lookup().path(), variables.dialect()))
-        {
-            // Before there were schemas, an empty path found `public`.
-            Some((path, dialect)) if !path.is_empty() || dialect == Dialect::Postgres => path,
-            _ => vec![PUBLIC.into()],
+        let Some(variables) = self.variables.filter(|_| self.is_of_session()) else { return vec![PUBLIC.into()] };
+        let (lookup, mut path) = (variables.lookup(), variables.lookup().path());
+        // Before there were schemas, an empty path found `public`.
+        if path.is_empty() && variables.dialect() != Dialect::Postgres {
+            return vec![PUBLIC.into()];
         }
+        let entries = || lookup.search_path.split(',');
+        if let Some(place) = entries().position(|entry| super::name_parts(entry).1 == TEMPORARY) {
+            let mut before = Lookup::clone(lookup);
+            before.search_path = entries().take(place).collect::<Vec<_>>().join(",");
+            path.insert(before.path().len(), TEMPORARY.into());
+        }
+        let mut seen = BTreeSet::new();
+        path.retain(|schema| seen.insert(schema.clone()));
+        path
     }
 
     /// The schema of the session's temporary tables, if it has any.
@@ -69,9 +96,8 @@ impl Catalog<'_> {
         let schemas = match name.schema.as_deref() {
             Some(TEMPORARY) => self.temporary().into_iter().collect(),
             Some(schema) => vec![schema.into()],
-            None => {
-                self.temporary().filter(|_| !self.is_in_stored.get()).into_iter().chain(self.path()).collect::<Vec<_>>()
-            }
+            None if name.name.ends_with(ROUTINES) => self.searched_for_routines(),
+            None => self.searched(),
         };
         let mut schema = schemas.last().map_or("pg_catalog", String::as_str);
         for earlier in &schemas[..schemas.len().saturating_sub(1)] {
@@ -102,22 +128,32 @@ impl Catalog<'_> {
         }
     }
 
+    /// The schema for new objects: the first of the path that exists, or `pg_temp`.
+    fn default_schema(&self) -> Result<Option<String>> {
+        for schema in self.path() {
+            if schema == TEMPORARY || self.schema(&schema)?.is_some() {
+                return Ok(Some(schema));
+            }
+        }
+        Ok(None)
+    }
+
     /// The full name for a new object.
     pub fn place(&self, name: &Name) -> Result<String> {
-        let schema = match &name.schema {
+        let schema = match name.schema.clone().map_or_else(|| self.default_schema(), |schema| Ok(Some(schema)))? {
             Some(schema) if schema == TEMPORARY => {
                 let inputs = self
                     .variables
                     .and_then(Variables::inputs)
                     .ok_or_else(|| Error::unsupported("TEMPORARY without a session"))?;
                 inputs.use_temporary();
-                return self.resolve(name);
+                return self.resolve(&Name { schema: Some(schema), ..name.clone() });
             }
-            Some(schema) => schema.clone(),
-            None => self.schemas()?.into_iter().next().ok_or_else(|| {
-                Error::new(SqlState::INVALID_SCHEMA_NAME, "no schema of the search path exists")
-                    .with_hint("name a schema, or set search_path")
-            })?,
+            Some(schema) => schema,
+            None => {
+                let error = Error::new(SqlState::INVALID_SCHEMA_NAME, "no schema of the search path exists");
+                return Err(error.with_hint("name a schema, or set search_path").into());
+            }
         };
         self.require(
             Privilege::Create,

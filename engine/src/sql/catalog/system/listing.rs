@@ -162,12 +162,12 @@ impl Listing {
             schemas.entry(item.schema().to_string()).or_insert(item.oid + offset);
         }
         // The catalog may be within a view, whose names do not use the search path.
-        let path = Catalog::of_session(catalog.txn, catalog.variables).schemas()?;
+        let path = Catalog::of_session(catalog.txn, catalog.variables).searched();
         Ok(Self {
             positions: items.iter().map(|item| item.oid).zip(0..).collect(),
             items,
             schemas,
-            path: temporary.iter().cloned().chain(path).collect(),
+            path,
             temporary,
             roles: catalog.roles()?,
             functions: functions.clone(),
