@@ -33,9 +33,10 @@ macro_rules! scripts {
 }
 
 scripts! {
-    aggregates, alter, arrays, conflicts, ctes, dialect, drivers, errors, everyday, executor, expressions, foreign_keys,
-    functions, indexes, insert, joins, many_joins, nan, objects, nested_queries, optimizer, pg_catalog, psql, row_functions, rows,
-    schema, select, sets, settings, spelling, subqueries, time_travel, transactions, types, unique, views,
+    additions, aggregates, alter, arrays, conflicts, ctes, dialect, drivers, errors, everyday, executor, expressions, foreign_keys,
+    functions, index_conditions, indexes, insert, joins, many_joins, nan, objects, nested_queries, optimizer, pg_catalog, psql,
+    row_functions, rows, schema, select, sets, settings, spelling, subqueries, time_travel, transactions, types,
+    unique, views,
 }
 
 /// A database with temporary files and an added function: `collatz(n)` is the number after n in its Collatz sequence.

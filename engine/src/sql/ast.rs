@@ -374,6 +374,11 @@ pub(super) enum Expr {
         name: String,
         position: Position,
     },
+    /// `nan` or `infinity` without quotes: a column if there is one, and else a number.
+    NumberWord {
+        name: String,
+        position: Position,
+    },
     /// `$n`, counted from 1.
     Parameter(usize),
     Unary(Unary, Box<Self>),
@@ -459,7 +464,7 @@ impl Expr {
         let mut expr = self;
         loop {
             expr = match expr {
-                Self::Column { position, .. } => return position.0,
+                Self::Column { position, .. } | Self::NumberWord { position, .. } => return position.0,
                 Self::Call(call) => return call.position.0,
                 Self::Unary(_, expr)
                 | Self::Binary(_, expr, _)

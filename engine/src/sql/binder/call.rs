@@ -9,7 +9,7 @@ use super::super::functions::{self, Function, Resolved};
 use super::super::names::{is_system, qualified};
 use super::super::types::{DataType, Value};
 use super::aggregate::is_aggregate;
-use super::cast::shown;
+use super::cast::{padded, shown};
 use super::expression::Scoped;
 use super::routine::named;
 use super::{Binder, Modifiers, Result, Typed};
@@ -31,6 +31,9 @@ impl Scoped<'_, '_> {
         let name = call.name.as_str();
         if let (ast::FIELD, [row, ast::Expr::Literal(Value::Text(field))]) = (name, &call.args[..]) {
             return self.field_of(row, field);
+        }
+        if let Some(typed) = self.added_call(call)? {
+            return Ok(typed);
         }
         if (is_aggregate(name) || WindowFunction::named(name).is_some())
             && !self.binder.functions.is_scalar(name)
@@ -88,6 +91,9 @@ impl Binder<'_> {
     /// A routine comes before a built-in function if the call has a user's schema, or names its arguments.
     #[inline(never)]
     pub(super) fn any_function(&self, call: &ast::Call, mut args: Vec<Typed>) -> Result<Typed> {
+        if let Some(typed) = self.own_function(call, &args)? {
+            return Ok(typed);
+        }
         let has_names = call.args.iter().any(|arg| named(arg).0.is_some());
         if (has_names || call.schema.as_deref().is_some_and(|schema| !is_system(schema)))
             && let Some(typed) = self.user_function(call, &args)?
@@ -133,6 +139,8 @@ impl Binder<'_> {
                 args[1].adapts = false;
                 return self.function("substring", args);
             }
+            // The operators `~` and SIMILAR TO see the padding, but the function does not. Only a function has a position.
+            ("regexp_like", [_, ..]) if call.position.0.is_none() => args[0] = padded(args[0].clone())?,
             ("octet_length", [Some(DataType::Char(_))]) => args[0].expr = shown(args[0].clone())?,
             ("quote_literal" | "quote_nullable", [Some(_)]) => cast_first(&mut args, DataType::Text)?,
             ("to_hex", [Some(DataType::Int2 | DataType::Int4)]) => {

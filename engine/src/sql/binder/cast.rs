@@ -146,3 +146,11 @@ fn put_value(expr: &mut Expr, value: &Expr) {
         other => other.for_each_operand_mut(&mut |operand| put_value(operand, value)),
     }
 }
+
+/// A CHAR with its padding, as the text that a pattern is matched against. Other values stay as they are.
+pub(super) fn padded(typed: Typed) -> Result<Typed> {
+    match typed.datatype {
+        Some(DataType::Char(length @ 1..)) => built_in("padded", [typed, integer(length)]),
+        _ => Ok(typed),
+    }
+}

@@ -1,13 +1,14 @@
 //! Binds expressions: resolves names to column positions, and checks types.
 
-use super::super::algebra::{Binary, Expr, Is, Quantifier, Subquery, SubqueryKind};
+use super::super::algebra::{Binary, Expr, Is, Quantifier, Subquery, SubqueryKind, Unary};
 use super::super::ast;
 use super::super::error::{Error, SqlState};
 use super::super::explain::symbol;
-use super::super::types::{DataType, Value};
+use super::super::types::DataType;
 use super::aggregate::Aggregates;
 use super::call::built_in;
-use super::scope::{Scope, resolve_outer, table_columns, undefined};
+use super::cast::padded;
+use super::scope::{Scope, resolve_outer, undefined};
 use super::typed::{adapt, adapt_all, common_type, comparable, no_operator};
 use super::{Binder, Context, Modifiers, Outer, Result, Typed, operator};
 
@@ -52,6 +53,7 @@ impl Scoped<'_, '_> {
             ast::Expr::Column { table, name, position } => self
                 .column(table.as_deref(), name)
                 .or_else(|error| self.whole_row(table.as_deref(), name)?.ok_or(error.at(position.0).into())),
+            ast::Expr::NumberWord { name, .. } => self.number_word(expr, name),
             ast::Expr::Unary(op, operand) => self
                 .bind(operand)
                 .and_then(|typed| operator::unary(*op, typed))
@@ -88,26 +90,30 @@ impl Scoped<'_, '_> {
     }
 
     #[inline(never)]
-    fn binary(&self, op: Binary, a: &ast::Expr, b: &ast::Expr) -> Result<Typed> {
+    pub(super) fn binary(&self, op: Binary, a: &ast::Expr, b: &ast::Expr) -> Result<Typed> {
+        if let Some(comparison) = self.compare_constructors(op, a, b)? {
+            return Ok(comparison);
+        }
         self.binder.with_references(op, [a, b], self.bind(a)?, self.bind(b)?).map_err(|error| error.at(a.position()))
     }
 
     #[inline(never)]
-    fn is(&self, operand: &ast::Expr, what: Is, negated: bool) -> Result<Typed> {
+    pub(super) fn is(&self, operand: &ast::Expr, what: Is, negated: bool) -> Result<Typed> {
         let here = |error: Error| error.at(operand.position());
-        if what == Is::Null
-            && let Some(test) = self.is_null_row(operand, negated)?
-        {
-            return Ok(test);
+        if let (Is::Null, Some(fields)) = (what, self.constructor(operand)) {
+            return self.are_null(&fields, negated);
         }
         let typed = self.bind(operand)?;
         let expr = match what {
-            // IS NULL takes any type.
+            // A row is NULL if all its fields are, and NOT NULL if none is. So it may be neither.
+            Is::Null if typed.datatype == Some(DataType::Record) => {
+                return built_in(if negated { "has no nulls" } else { "has only nulls" }, [typed]);
+            }
             Is::Null => typed.expr,
             Is::Nan => {
                 // A text literal such as 'nan' becomes a float.
                 let typed = if typed.adapts { typed.cast(DataType::Float).map_err(here)? } else { typed };
-                if !matches!(typed.datatype, None | Some(DataType::Float)) {
+                if !typed.datatype.is_none_or(DataType::is_number) {
                     return Err(here(no_operator("IS NAN", &[&typed])).into());
                 }
                 typed.expr
@@ -120,6 +126,10 @@ impl Scoped<'_, '_> {
     #[inline(never)]
     fn in_list(&self, operand: &ast::Expr, list: &[ast::Expr], negated: bool) -> Result<Typed> {
         let here = |error: Error| error.at(operand.position());
+        if self.constructor(operand).is_some() {
+            let others = list.iter().map(|other| (Binary::Equal, other));
+            return self.compare_constructor_with_all(operand, others, Binary::Or, negated);
+        }
         let (expr, list) = (self.bind(operand)?, self.bind_all(list)?);
         let expr = match list.first() {
             Some(first) => self.binder.as_operand(Binary::Equal, operand, expr, first)?,
@@ -133,6 +143,10 @@ impl Scoped<'_, '_> {
     #[inline(never)]
     fn between(&self, operand: &ast::Expr, low: &ast::Expr, high: &ast::Expr, negated: bool) -> Result<Typed> {
         let here = |error: Error| error.at(operand.position());
+        if self.constructor(operand).is_some() {
+            let limits = [(Binary::GreaterOrEqual, low), (Binary::LessOrEqual, high)];
+            return self.compare_constructor_with_all(operand, limits, Binary::And, negated);
+        }
         let (expr, limits) = (self.bind(operand)?, vec![self.bind(low)?, self.bind(high)?]);
         let (expr, limits) = adapt_all(Binary::GreaterOrEqual, expr, limits).map_err(here)?;
         let [low, high] = <[Typed; 2]>::try_from(limits).expect("two went in").map(|limit| Box::new(limit.expr));
@@ -153,7 +167,7 @@ impl Scoped<'_, '_> {
         let (escape, insensitive, negated) =
             (*escape, *insensitive || operand.datatype == Some(DataType::CiText), *negated);
         let (expr, pattern) =
-            (Box::new(operand.cast(DataType::Text)?.expr), Box::new(pattern.cast(DataType::Text)?.expr));
+            (Box::new(padded(operand)?.cast(DataType::Text)?.expr), Box::new(pattern.cast(DataType::Text)?.expr));
         Ok(Typed::boolean(Expr::Like { expr, pattern, escape, insensitive, negated }))
     }
 
@@ -175,7 +189,7 @@ impl Scoped<'_, '_> {
 
     #[inline(never)]
     fn row_in(&self, row: &[ast::Expr], query: &ast::Query) -> Result<Typed> {
-        let mut query = self.subquery(query)?;
+        let (row, mut query) = (self.spread(row), self.subquery(query)?);
         if query.columns.len() != row.len() {
             let message =
                 format!("the subquery returns {} columns, but {} are expected", query.columns.len(), row.len());
@@ -200,6 +214,13 @@ impl Scoped<'_, '_> {
     fn quantified(&self, expr: &ast::Expr, op: Binary, quantifier: Quantifier, query: &ast::Query) -> Result<Typed> {
         use Binary::{Equal, Greater, GreaterOrEqual, Less, LessOrEqual, NotEqual};
         let here = |error: Error| error.at(expr.position());
+        if let Some(row) = self.constructor(expr) {
+            match (op, quantifier) {
+                (Equal, Quantifier::Any) => return self.row_in(&row, query),
+                (NotEqual, Quantifier::All) => return operator::unary(Unary::Not, self.row_in(&row, query)?),
+                _ => {}
+            }
+        }
         let operand = self.bind(expr)?;
         let mut query = self.subquery(query)?;
         let [column] = &query.columns[..] else {
@@ -248,36 +269,8 @@ impl Scoped<'_, '_> {
         }
     }
 
-    /// The row value that `t` or `t.*` stands for, if there is such a table.
     #[inline(never)]
-    pub(super) fn whole_row(&self, table: Option<&str>, name: &str) -> Result<Option<Typed>> {
-        let Some(table) = (if name == "*" { table } else { table.is_none().then_some(name) }) else { return Ok(None) };
-        let Ok((level, columns)) = table_columns(self.scope, self.context, table) else {
-            // These are functions only if nothing else has their name.
-            let is_function = matches!(name, "user" | "current_role" | "current_schema") && self.binder.is_postgres();
-            return is_function.then(|| built_in(if name == "user" { "current_user" } else { name }, [])).transpose();
-        };
-        let scope = if level == 0 { self.scope } else { self.context.outer_at(level).expect("it has the table").scope };
-        let mut fields = columns.iter().map(|named| {
-            let column = named.position;
-            Typed::new(if level == 0 { Expr::Column(column) } else { Expr::Outer { level, column } }, named.datatype)
-        });
-        if scope.scalars.iter().any(|scalar| scalar == table) {
-            return Ok(fields.next());
-        }
-        let names = Typed::constant(Value::Array(columns.iter().map(|column| column.name.as_str().into()).collect()));
-        let row = self.binder.function("named row", [names].into_iter().chain(fields.clone()).collect())?;
-        if columns.len() == scope.columns.len() {
-            return Ok(Some(row));
-        }
-        // An outer join has no row where all columns are NULL.
-        let (operand, otherwise) = (Some(Box::new(built_in("num_nonnulls", fields)?.expr)), Some(Box::new(row.expr)));
-        let branches = vec![(Expr::Constant(0.into()), Expr::Constant(Value::Null))];
-        Ok(Some(Typed::new(Expr::Case { operand, branches, otherwise }, row.datatype)))
-    }
-
-    #[inline(never)]
-    fn case(
+    pub(super) fn case(
         &self,
         operand: Option<&ast::Expr>,
         branches: &[(ast::Expr, ast::Expr)],

@@ -139,12 +139,7 @@ impl Binder<'_> {
             }
             Some(Relation::Table(table)) => {
                 let mut scope = Scope::of_table(&table, called);
-                // In a view, columns that were added after its creation stay invisible.
-                if let Some((_, count)) =
-                    context.shapes.and_then(|shapes| shapes.iter().find(|(shape, _)| *shape == table.name))
-                {
-                    scope.columns.retain(|column| column.position < *count);
-                }
+                scope.hide_added(&table.name, context);
                 rename(&mut scope.columns, called, alias)?;
                 if let Some((mode, wait)) = context.locks.of(called) {
                     self.catalog.require(Privilege::Update, table.id, &table.name)?;
@@ -168,7 +163,9 @@ impl Binder<'_> {
                     column.name.clone_from(name);
                     column.adapts = false;
                 }
-                named(query, called, alias)
+                let mut from = named(query, called, alias)?;
+                from.scope.hide_added(&view.name, context);
+                Ok(from)
             }
             None => Err(self.catalog.undefined_table(name, commons(context))?.into()),
         }
@@ -235,8 +232,14 @@ impl Binder<'_> {
                 Some(on) => Expr::Binary(Binary::And, Box::new(on), Box::new(equal)),
             });
         }
-        let mut scope = left.scope;
-        scope.append(right.scope, left_width);
+        let (mut scope, mut right_scope) = (left.scope, right.scope);
+        if matches!(kind, JoinKind::Right | JoinKind::Full) {
+            scope.make_optional();
+        }
+        if matches!(kind, JoinKind::Left | JoinKind::Full) {
+            right_scope.make_optional();
+        }
+        scope.append(right_scope, left_width);
         if let ast::JoinCondition::On(condition) = condition {
             on = Some(self.scoped(&scope, surroundings.plain, "ON").condition(condition, "ON")?);
         }

@@ -32,11 +32,18 @@ impl Binder<'_> {
         let Grouping { mut keys, sets, calls } = grouping;
         // Equal keys count as the first of them.
         let first = |at: usize| keys.iter().position(|key| *key == keys[at]).unwrap_or(at);
-        let sets: Option<Vec<BTreeSet<usize>>> =
+        let mut sets: Option<Vec<BTreeSet<usize>>> =
             sets.map(|sets| sets.into_iter().map(|set| set.into_iter().map(first).collect()).collect());
-        if sets.is_none() {
-            let determined = determined(exprs.iter().map(|expr| &**expr), &keys, scope);
-            keys.extend(determined.into_iter().map(Expr::Column));
+        // Only the keys of all sets determine other columns, which then belong to all sets too.
+        let is_in_all = |at: &usize| sets.iter().flatten().all(|set| set.contains(at));
+        let common: Vec<Expr> = (0..keys.len()).filter(is_in_all).map(|at| keys[at].clone()).collect();
+        for column in determined(exprs.iter().map(|expr| &**expr), &common, scope).into_iter().map(Expr::Column) {
+            if !keys.contains(&column) {
+                for set in sets.iter_mut().flatten() {
+                    set.insert(keys.len());
+                }
+                keys.push(column);
+            }
         }
         for expr in exprs {
             Grouped { groups: &keys, width: input.width(), scope }.replace(expr)?;

@@ -2,7 +2,6 @@
 //!
 //! Views, defaults and other stored texts do not see the variables.
 
-use std::borrow::Cow;
 use std::cell::RefCell;
 use std::sync::Arc;
 
@@ -10,7 +9,6 @@ use super::super::algebra::{Binary, Expr, Node};
 use super::super::ast;
 use super::super::error::{Error, SqlState};
 use super::super::routine::{Place, Precedence, Stack, fail};
-use super::call::built_in;
 use super::expression::Scoped;
 use super::scope::table_columns;
 use super::{Binder, Modifiers, Output, Query, Result, Typed};
@@ -93,33 +91,6 @@ impl Scoped<'_, '_> {
         let field = |name| ast::Expr::Column { table: Some(row.into()), name, position: ast::Position::default() };
         let is_table = table_columns(self.scope, self.context, row).is_ok();
         (!is_table).then(|| shape.names.iter().map(ToString::to_string).map(field).collect())
-    }
-
-    /// Puts the fields of row variables in place of `row.*` in a list.
-    pub(super) fn spread<'l, T>(&self, list: &'l [T]) -> Cow<'l, [T]>
-    where
-        T: Clone + From<ast::Expr>,
-        &'l T: Into<Option<&'l ast::Expr>>,
-    {
-        let spread = |item: &'l T| match item.into() {
-            Some(ast::Expr::Column { table: Some(row), name, .. })
-                if name == "*"
-                    && let Some(fields) = self.fields(row) =>
-            {
-                fields.into_iter().map(T::from).collect()
-            }
-            _ => vec![item.clone()],
-        };
-        if self.binder.locals().is_some() { list.iter().flat_map(spread).collect() } else { Cow::Borrowed(list) }
-    }
-
-    /// IS \[NOT\] NULL of a row variable, which holds if it holds for all fields.
-    #[inline(never)]
-    pub(super) fn is_null_row(&self, operand: &ast::Expr, negated: bool) -> Result<Option<Typed>> {
-        let ast::Expr::Column { table: None, name, .. } = operand else { return Ok(None) };
-        let Some(fields) = self.fields(name) else { return Ok(None) };
-        let others = built_in(if negated { "num_nulls" } else { "num_nonnulls" }, self.bind_all(&fields)?)?;
-        self.binder.binary(Binary::Equal, others, Typed::constant(0.into())).map(Some)
     }
 
     /// Binds a call. `TG_ARGV` is the only array that begins at 0, so its subscripts and bounds are shifted.

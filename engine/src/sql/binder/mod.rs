@@ -5,6 +5,7 @@
 //! how many levels out it is. Types follow PostgreSQL: a text literal or text parameter takes on the type that its
 //! context asks for.
 
+mod additions;
 mod aggregate;
 mod call;
 mod cast;
@@ -22,6 +23,7 @@ mod operator;
 mod query;
 mod reference;
 mod routine;
+mod row;
 mod scope;
 mod select;
 mod signature;

@@ -29,6 +29,10 @@ impl Modifiers {
         all.next().filter(|first| all.all(|other| other == *first)).cloned().unwrap_or_default()
     }
 
+    pub fn has_length(&self) -> bool {
+        self.0.as_ref().is_some_and(|column| column.max_length.is_some())
+    }
+
     /// A column for the values of an expression of this type.
     pub fn column(&self, name: &str, datatype: DataType) -> Column {
         match self.0.as_deref().filter(|column| column.datatype == datatype) {

@@ -189,12 +189,13 @@ impl Binder<'_> {
     fn values(&self, rows: &[Vec<ast::Expr>], context: Context<'_>) -> Result<Query> {
         let scope = Scope::default();
         let scoped = self.scoped(&scope, context, "VALUES");
-        let width = rows.first().map_or(0, Vec::len);
+        let rows: Vec<_> = rows.iter().map(|row| scoped.spread(row)).collect();
+        let width = rows.first().map_or(0, |row| row.len());
         // The values are collected by column, because each column needs a common type before any value can be cast.
         let mut columns: Vec<Vec<Typed>> = (0..width).map(|_| Vec::with_capacity(rows.len())).collect();
-        for row in rows {
-            check_width(rows, row)?;
-            for (column, value) in columns.iter_mut().zip(row) {
+        for row in &rows {
+            check_width(&rows, row)?;
+            for (column, value) in columns.iter_mut().zip(row.iter()) {
                 column.push(scoped.bind(value)?);
             }
         }
@@ -214,8 +215,8 @@ impl Binder<'_> {
 }
 
 /// Fails if a row of VALUES does not have as many values as the first one.
-pub(super) fn check_width<T>(rows: &[Vec<T>], row: &[T]) -> Result<()> {
-    let width = rows.first().map_or(0, Vec::len);
+pub(super) fn check_width<T>(rows: &[impl AsRef<[T]>], row: &[T]) -> Result<()> {
+    let width = rows.first().map_or(0, |first| first.as_ref().len());
     if row.len() == width {
         return Ok(());
     }

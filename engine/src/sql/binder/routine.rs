@@ -1,7 +1,7 @@
 //! Binds calls of the routines that users have created.
 //!
-//! A built-in function that fits comes first, so other statements never look for routines. Among the overloads in the first
-//! schema that has the name, the one with the cheapest conversions wins.
+//! A built-in function that fits comes first, so other statements never look for routines. [`additions`](super::additions) has
+//! the exceptions. Among the overloads in all schemas of the search path, the one with the cheapest conversions wins.
 
 use std::cell::{Cell, RefCell};
 use std::sync::Arc;
@@ -11,7 +11,7 @@ use super::super::ast::{self, IN_FROM, Item, NAMED_ARGUMENT, Name};
 use super::super::catalog::{Declared, Object, ParameterMode, Privilege, Routine};
 use super::super::error::{Error, SqlState};
 use super::super::functions::Function;
-use super::super::names::ROUTINES;
+use super::super::names::{self, ROUTINES};
 use super::super::parse::parse_expression;
 use super::super::routine::{Called, Type, fail};
 use super::super::types::{DataType, Value};
@@ -28,6 +28,8 @@ pub(in crate::sql) struct Uses {
     /// The deepest nesting, and the number of joins. Both take stack while a routine runs.
     pub depth: Cell<usize>,
     pub joins: Cell<usize>,
+    /// Where a name of the user came before one of Orrery's additions.
+    pub spellings: RefCell<Vec<super::additions::Spelling>>,
 }
 
 /// A routine with an argument for each parameter.
@@ -72,7 +74,7 @@ impl Binder<'_> {
         Ok(if let Some(Object::Routines(all)) = self.catalog.object(name)? { all } else { Vec::new() })
     }
 
-    fn routine_name(&self, call: &ast::Call) -> Result<String> {
+    pub(super) fn routine_name(&self, call: &ast::Call) -> Result<String> {
         self.catalog.resolve(&Name {
             schema: call.schema.clone(),
             name: call.name.clone() + ROUTINES,
@@ -80,9 +82,11 @@ impl Binder<'_> {
         })
     }
 
-    /// Whether a call means a routine, though an aggregate has its name. In PostgreSQL, `total` is a free name.
+    /// Whether a call means a routine, though an aggregate has its name.
     pub(super) fn hides_aggregate(&self, call: &ast::Call) -> Result<bool> {
-        let may_hide = call.schema.is_some() || call.name == "total" && self.is_postgres();
+        // A stored text may be older than the spelling `public.total`.
+        let may_hide =
+            call.schema.is_some() || call.name == "total" && self.is_postgres() && !self.catalog.is_of_session();
         Ok(may_hide && !self.routines(&self.routine_name(call)?)?.is_empty())
     }
 
@@ -113,8 +117,24 @@ impl Binder<'_> {
         }
     }
 
+    /// The first schema of the search path that has the cheapest overload. `None` if there is no choice, or nothing fits.
+    fn best_schema(&self, call: &ast::Call, args: &[Typed]) -> Result<Option<String>> {
+        let schemas = self.catalog.searched_for_routines();
+        if call.schema.is_some() || schemas.len() < 2 {
+            return Ok(None);
+        }
+        let mut fits = Vec::new();
+        for schema in &schemas {
+            for routine in self.routines(&names::join(schema, &(call.name.clone() + ROUTINES)))? {
+                fits.extend(self.fit(&routine, call, args)?.map(|fit| (fit.cost, schema)));
+            }
+        }
+        Ok(fits.into_iter().min_by_key(|(cost, _)| *cost).map(|(_, schema)| schema.clone()))
+    }
+
     fn invocation(&self, call: &ast::Call, args: &[Typed]) -> Result<Option<Invocation>> {
-        let (name, mut fits) = (self.routine_name(call)?, Vec::new());
+        let in_schema = self.best_schema(call, args)?.map(|schema| ast::Call { schema: Some(schema), ..call.clone() });
+        let (name, mut fits) = (self.routine_name(in_schema.as_ref().unwrap_or(call))?, Vec::new());
         let all = self.routines(&name)?;
         // A parameter of type `regclass` takes a name, and one of type `oid` a number.
         let named = call.args.iter().zip(args).map(|(written, arg)| self.as_name(written, arg.clone()));

@@ -18,6 +18,10 @@ pub(super) struct Scope {
     pub locks: Vec<(usize, RowLock)>,
     /// The functions in FROM whose name stands for their only column, and not for a row value.
     pub scalars: Vec<String>,
+    /// The tables for which an outer join may have no row.
+    pub optional: Vec<String>,
+    /// In a view: the columns that were added after its creation. Only a whole row has them.
+    pub added: Vec<Named>,
 }
 
 /// A primary key within a joined row.
@@ -99,6 +103,19 @@ impl Scope {
         Self { columns: columns.collect(), ..Self::default() }
     }
 
+    /// Notes that an outer join may have no row for the tables.
+    pub fn make_optional(&mut self) {
+        self.optional = self.columns.iter().map(|column| column.table.clone()).collect();
+        self.optional.dedup();
+    }
+
+    /// Hides the columns that a table or view has got since the view that reads it was created.
+    pub fn hide_added(&mut self, relation: &str, context: Context<'_>) {
+        if let Some((_, count)) = context.shapes.into_iter().flatten().find(|(name, _)| name == relation) {
+            self.added = self.columns.extract_if(.., |column| column.position >= *count).collect();
+        }
+    }
+
     pub fn has_table(&self, table: &str) -> bool {
         self.columns.iter().any(|column| column.table == table)
     }
@@ -113,6 +130,8 @@ impl Scope {
         });
         self.keys.extend(shifted);
         self.scalars.extend(other.scalars);
+        self.optional.extend(other.optional);
+        self.added.extend(other.added.into_iter().map(|column| Named { position: column.position + width, ..column }));
         self.locks.extend(other.locks.into_iter().map(|(position, lock)| (position + width, lock)));
     }
 

@@ -9,6 +9,7 @@ use super::super::algebra::{Binary, Expr, Node, SortKey};
 use super::super::ast::{self, Item};
 use super::super::catalog::type_in_catalog;
 use super::super::error::{Error, SqlState};
+use super::super::functions::Function;
 use super::super::functions::window::WindowFunction;
 use super::super::types::{DataType, Value};
 use super::aggregate::Aggregates;
@@ -55,7 +56,12 @@ impl Binder<'_> {
         let scoped = Scoped { aliases: &aliases, ..scoped };
         let mut groups = Vec::with_capacity(select.group_by.len());
         for group in &select.group_by {
+            let own = scoped.own_column(group);
+            let group = own.as_ref().unwrap_or(group);
             groups.push(group_key(group, scoped, &items)?);
+        }
+        if select.sets.is_some() {
+            mark_constant_keys(select, &mut groups, &mut items);
         }
         let mut having = select
             .having
@@ -87,12 +93,18 @@ impl Binder<'_> {
         if !scope.locks.is_empty() && (groups_rows || is_distinct || node.width() > aggregates.width) {
             context.locks.refuse("groups, DISTINCT or a window function")?;
         }
+        // As in PostgreSQL, DISTINCT ON chooses its rows before functions multiply them, unless it needs their results.
+        let mut choice = firsts.iter().flat_map(|(_, partition, _)| partition).chain(keys.iter().map(|key| &key.expr));
+        let chooses_first = !order_by.is_empty() && !choice.any(returns_rows);
+        let (early, late): (Vec<_>, Vec<_>) =
+            firsts.into_iter().partition(|(function, ..)| chooses_first && *function == WindowFunction::RowNumber);
+        let mut firsts = late;
+        node = keep_first_rows(node, early, &keys)?;
+        let exprs = items.iter_mut().map(|item| &mut item.expr).chain(keys.iter_mut().map(|key| &mut key.expr));
+        let mut exprs: Vec<&mut Expr> =
+            exprs.chain(firsts.iter_mut().flat_map(|(_, partition, _)| partition)).collect();
         node = add_rows(node, &mut exprs);
-        for (function, partition, last) in firsts {
-            let mut predicate =
-                Expr::Binary(Binary::LessOrEqual, Box::new(ranking(function, partition, &keys)), Box::new(last));
-            node = Node::Filter { input: Box::new(add_windows(node, &mut [&mut predicate])?), predicate };
-        }
+        node = keep_first_rows(node, firsts, &keys)?;
         let (outputs, mut exprs): (Vec<Output>, Vec<Expr>) =
             items.into_iter().map(|Selected { output, expr, .. }| (output, expr)).unzip();
         let width = exprs.len();
@@ -160,6 +172,22 @@ fn first_rows(
     Ok(distinct.into_iter().chain(ties.map(|last| (WindowFunction::Rank, Vec::new(), last))).collect())
 }
 
+/// Adds the windows and filters for what [`first_rows`] returned.
+fn keep_first_rows(mut node: Node, firsts: Vec<(WindowFunction, Vec<Expr>, Expr)>, keys: &[SortKey]) -> Result<Node> {
+    for (function, partition, last) in firsts {
+        let mut predicate =
+            Expr::Binary(Binary::LessOrEqual, Box::new(ranking(function, partition, keys)), Box::new(last));
+        node = Node::Filter { input: Box::new(add_windows(node, &mut [&mut predicate])?), predicate };
+    }
+    Ok(node)
+}
+
+fn returns_rows(expr: &Expr) -> bool {
+    let mut found = matches!(expr, Expr::Call(function, _) if function.returns_rows());
+    expr.for_each_operand(&mut |operand| found = found || returns_rows(operand));
+    found
+}
+
 /// Returns the projection above a sort. Expressions with effects move there, so that only the rows within a LIMIT have them.
 fn postpone_effects(exprs: &mut Vec<Expr>, width: usize, keys: &[SortKey]) -> Vec<Expr> {
     let result = |at: usize| {
@@ -204,6 +232,8 @@ impl Scoped<'_, '_> {
                     }));
                 }
                 Item::Expr { expr, alias } => {
+                    let own = self.own_column(expr);
+                    let expr = own.as_ref().unwrap_or(expr);
                     let Typed { expr: bound, datatype, adapts, modifiers } = self.bind(expr)?;
                     if alias.as_deref() == Some(ast::IN_FROM)
                         && let Some(columns) = columns_in_from(&bound)?
@@ -266,6 +296,10 @@ fn name_of(expr: &ast::Expr, datatype: Option<DataType>) -> String {
             {
                 name_of(&call.args[0], datatype)
             }
+            ast::Expr::Call(call) if call.name == "iif" && datatype.is_none() => "case".to_string(),
+            ast::Expr::Call(call) if call.name == "isnan" && (datatype.is_none() || call.position.0.is_none()) => {
+                "?column?".to_string()
+            }
             ast::Expr::Call(call) if call.name.starts_with(|c: char| c.is_alphabetic() || c == '_') => {
                 call.name.clone()
             }
@@ -296,6 +330,28 @@ fn name_of(expr: &ast::Expr, datatype: Option<DataType>) -> String {
     }
 }
 
+/// Wraps the constant results that are keys of grouping sets. They are NULL in the sets that leave them out, unlike equal
+/// constants within other expressions, so they must differ from these.
+fn mark_constant_keys(select: &ast::Select, groups: &mut [Expr], items: &mut [Selected]) {
+    for (written, key) in select.group_by.iter().zip(groups) {
+        if !matches!(key, Expr::Constant(_) | Expr::Parameter(_)) {
+            continue;
+        }
+        let marked = Expr::Call(Function::Coalesce, vec![key.clone()]);
+        for (item, number) in items.iter_mut().zip(1..) {
+            let is_key = match written {
+                ast::Expr::Literal(Value::Integer(n)) => *n == number,
+                ast::Expr::Column { name, .. } => item.output.name == *name,
+                _ => true,
+            };
+            if is_key && item.expr == *key {
+                item.expr = marked.clone();
+            }
+        }
+        *key = marked;
+    }
+}
+
 /// Binds a key of GROUP BY: an ordinal, a column or alias, or an expression.
 fn group_key(group: &ast::Expr, scoped: Scoped<'_, '_>, items: &[Selected]) -> Result<Expr> {
     let key = match group {
@@ -319,6 +375,8 @@ fn group_key(group: &ast::Expr, scoped: Scoped<'_, '_>, items: &[Selected]) -> R
 /// Binds a key of ORDER BY: an ordinal, the name of an output column, or an expression over the input rows.
 fn order_key(order: &ast::Order, scoped: Scoped<'_, '_>, items: &[Selected]) -> Result<SortKey> {
     let ast::Order { expr, descending, nulls_first } = order;
+    let own = scoped.own_column(expr);
+    let expr = own.as_ref().unwrap_or(expr);
     let key = match expr {
         ast::Expr::Literal(Value::Integer(n)) => items[ordinal(*n, items.len(), "ORDER BY")?].expr.clone(),
         ast::Expr::Literal(value) if !matches!(value, Value::Null) => {

@@ -3,6 +3,8 @@
 //! Binding a text tells where it names which object. A new text gets the schemas of its names that way, so that it does not
 //! depend on the search path. A stored text follows a renamed object.
 
+use std::collections::BTreeMap;
+
 use super::super::algebra::Expr;
 use super::super::catalog::Mention;
 use super::super::error::Failure;
@@ -10,6 +12,7 @@ use super::super::parse::{parse_expression, parse_query};
 use super::super::schema::Table;
 use super::super::types::{DataType, Value};
 use super::super::{names, quote};
+use super::additions::Spelling;
 use super::{Binder, Context, Result, Scope};
 
 /// What a text is.
@@ -40,16 +43,23 @@ impl Binder<'_> {
         if let Err(failure @ Failure::Storage(_)) = bound {
             return Err(failure);
         }
-        // From the end, so that the earlier positions stay valid.
-        mentions.sort_by_key(|mention| std::cmp::Reverse(mention.position));
+        mentions.sort_by_key(|mention| mention.position);
         mentions.dedup_by_key(|mention| (mention.position, mention.is_string));
-        let mut text = text.to_string();
+        let mut edits = BTreeMap::new();
+        for Spelling { position, written } in self.uses.spellings.take() {
+            edits.insert((position, false), written);
+        }
         for mention in mentions {
             if let Some(new) = rename(&mention.name)
                 && self.catalog.object(&mention.name)?.is_some()
             {
-                replace(&mut text, &mention, &new);
+                edits.insert((mention.position, mention.is_string), renamed(&mention, &new));
             }
+        }
+        let mut text = text.to_string();
+        // From the end, so that the earlier positions stay valid.
+        for ((position, is_string), written) in edits.into_iter().rev() {
+            replace(&mut text, position, is_string, &written);
         }
         Ok(text)
     }
@@ -86,21 +96,30 @@ impl Binder<'_> {
     }
 }
 
-fn replace(text: &mut String, mention: &Mention, new: &str) {
-    let ((line, column), old) = (mention.position, names::bare(&mention.name));
+/// What a text has in place of a mention, if the object has a new name.
+fn renamed(mention: &Mention, new: &str) -> String {
+    let (old, written) = (names::bare(&mention.name), names::qualified(new));
+    if mention.is_string {
+        quote::text(&written)
+    } else if mention.is_alias && old != names::bare(new) {
+        format!("{written} AS {}", quote::name(old))
+    } else {
+        written
+    }
+}
+
+/// Replaces the name at a position, or the next string.
+fn replace(text: &mut String, (line, column): (u64, u64), is_string: bool, written: &str) {
     let mut start: usize = text.split_inclusive('\n').take(line as usize - 1).map(str::len).sum();
     start += text[start..].chars().take(column as usize - 1).map(char::len_utf8).sum::<usize>();
-    let (mut written, mut mark) = (names::qualified(new), '"');
-    if mention.is_string {
+    if is_string {
         start += text[start..].find('\'').unwrap_or(0);
-        (written, mark) = (quote::text(&written), '\'');
-    } else if mention.is_alias && old != names::bare(new) {
-        written = format!("{written} AS {}", quote::name(old));
     }
+    let mark = if is_string { '\'' } else { '"' };
     let mut is_quoted = false;
     let length = text[start..].find(|c: char| {
         is_quoted ^= c == mark;
         !is_quoted && c != mark && c.is_ascii() && !c.is_ascii_alphanumeric() && !"_$.".contains(c)
     });
-    text.replace_range(start..length.map_or(text.len(), |length| start + length), &written);
+    text.replace_range(start..length.map_or(text.len(), |length| start + length), written);
 }

@@ -39,6 +39,16 @@ impl Typed {
         if self.adapts { None } else { self.datatype }
     }
 
+    fn is_char(&self) -> bool {
+        matches!(self.datatype, Some(DataType::Char(_)))
+    }
+
+    /// Converts a VARCHAR(n) for a comparison with a CHAR, in which the trailing spaces of neither side count.
+    fn beside_char(self) -> Result<Self> {
+        let is_varchar = self.datatype == Some(DataType::Text) && self.modifiers.has_length();
+        if is_varchar { self.cast(DataType::Char(0)) } else { Ok(self) }
+    }
+
     /// Uses the expression as a condition of `clause`; an error if it is not BOOLEAN.
     pub fn condition(self, clause: &str) -> Result<Expr> {
         let typed = if self.adapts { self.cast(DataType::Boolean)? } else { self };
@@ -104,6 +114,7 @@ pub(super) fn operand_type(a: DataType, b: DataType) -> Option<DataType> {
 /// Gives a text literal the type of the other side, as PostgreSQL does with literals of unknown type. Converts other operands
 /// to their common type, if they have one.
 pub(super) fn adapt(a: Typed, b: Typed) -> Result<(Typed, Typed)> {
+    let (a, b) = if a.is_char() || b.is_char() { (a.beside_char()?, b.beside_char()?) } else { (a, b) };
     match (a.datatype, b.datatype) {
         (_, Some(to)) if a.adapts && to != DataType::Text => Ok((a.cast(to)?, b)),
         (Some(to), _) if b.adapts && to != DataType::Text => Ok((a, b.cast(to)?)),
@@ -114,6 +125,11 @@ pub(super) fn adapt(a: Typed, b: Typed) -> Result<(Typed, Typed)> {
 
 /// Makes an expression comparable with several others. Text literals among them take on the type of the rest.
 pub(super) fn adapt_all(op: Binary, expr: Typed, others: Vec<Typed>) -> Result<(Typed, Vec<Typed>)> {
+    let (expr, others) = if expr.is_char() || others.iter().any(Typed::is_char) {
+        (expr.beside_char()?, others.into_iter().map(Typed::beside_char).collect::<Result<_>>()?)
+    } else {
+        (expr, others)
+    };
     let types = std::iter::once(&expr).chain(&others).filter_map(Typed::argument);
     let (first, is_list) = (types.clone().next(), op == Binary::Equal && others.len() > 1);
     let wanted = types.reduce(|a, b| if is_list { a.common(b) } else { operand_type(a, b) }.unwrap_or(a));

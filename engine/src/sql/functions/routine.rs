@@ -1,12 +1,16 @@
 //! Built-in functions that serve routines and triggers.
 
 use super::super::error::{Error, SqlState};
+use super::super::types::Value;
 use super::{Scalar, functions};
 
 pub(super) static FUNCTIONS: &[Scalar] = functions! {
     "pg_trigger_depth"[caller]() -> Int4 = caller.txn().map(|_| i64::from(caller.trigger_depth))?;
     // The binder calls it, and knows the type of the result.
     "field at"(row: Any, position: Integer) -> First = row.parts().get(position as usize).cloned();
+    "has only nulls"(row: Common) -> Boolean, with_nulls = row.parts().iter().all(|field| matches!(field, Value::Null));
+    "has no nulls"(row: Common) -> Boolean, with_nulls =
+        !matches!(row, Value::Null) && !row.parts().iter().any(|field| matches!(field, Value::Null));
     "first bits"(text: Text, count: Integer, is_signed: Boolean) -> Integer = first_bits(text, count, is_signed)?;
 };
 

@@ -123,7 +123,7 @@ impl<'q> Names<'q> {
 
     fn of_expr(&mut self, expr: &'q Expr) {
         match expr {
-            Expr::Literal(_) | Expr::Column { .. } | Expr::Parameter(_) => {}
+            Expr::Literal(_) | Expr::Column { .. } | Expr::NumberWord { .. } | Expr::Parameter(_) => {}
             Expr::Unary(_, expr) | Expr::Is { expr, .. } | Expr::Cast(expr, _) => self.of_expr(expr),
             Expr::Binary(_, left, right) => {
                 self.of_expr(left);
@@ -143,7 +143,8 @@ impl<'q> Names<'q> {
                 branches.chain(ends).for_each(|expr| self.of_expr(expr));
             }
             Expr::Call(call) => {
-                if !call.schema.as_deref().map_or_else(|| is_built_in(&call.name), is_system) {
+                let is_known = || is_built_in(&call.name) || matches!(&*call.name, "iif" | "isnan");
+                if !call.schema.as_deref().map_or_else(is_known, is_system) {
                     self.calls.push(call.name.clone());
                 }
                 let window = call.over.iter().flat_map(|over| over.partition.iter().chain(keys(&over.order_by)));

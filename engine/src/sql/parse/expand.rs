@@ -15,6 +15,7 @@ pub(super) fn field(row: Expr, name: String) -> Result<Expr> {
     match row {
         Expr::Call(ref call)
             if call.name == "row"
+                && !call.args.iter().any(|arg| matches!(arg, Expr::Column { name, .. } if name == "*"))
                 && let Some(field) = place.and_then(|place| call.args.get(place)) =>
         {
             Ok(field.clone())

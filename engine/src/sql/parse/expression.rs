@@ -33,16 +33,12 @@ pub(super) fn convert(expr: ast::Expr) -> Result<Expr> {
     Ok(match expr {
         ast::Expr::Nested(expr) => convert(*expr)?,
         ast::Expr::Value(value) => literal(value.value).map_err(|error| error.at(position(value.span.start)))?,
-        // `NaN` and `Infinity` are literals, as in toydb. In double quotes they are columns.
-        ast::Expr::Identifier(ident) if ident.quote_style.is_none() && ident.value.eq_ignore_ascii_case("nan") => {
-            Expr::Literal(Value::Float(f64::NAN))
-        }
-        ast::Expr::Identifier(ident) if ident.quote_style.is_none() && ident.value.eq_ignore_ascii_case("infinity") => {
-            Expr::Literal(Value::Float(f64::INFINITY))
-        }
         ast::Expr::Identifier(ident) => {
-            let position = place_of(ident.span.start);
-            Expr::Column { table: None, name: name(ident)?, position }
+            let (position, is_quoted) = (place_of(ident.span.start), ident.quote_style.is_some());
+            match name(ident)? {
+                name if !is_quoted && matches!(&*name, "nan" | "infinity") => Expr::NumberWord { name, position },
+                name => Expr::Column { table: None, name, position },
+            }
         }
         ast::Expr::CompoundIdentifier(parts) => match <[ast::Ident; 2]>::try_from(statement::without_schema(parts)) {
             Ok([table, column]) => {
@@ -54,8 +50,6 @@ pub(super) fn convert(expr: ast::Expr) -> Result<Expr> {
                 return Err(Error::unsupported(format!("the qualified name {}", parts.join("."))));
             }
         },
-        ast::Expr::IsNull(expr) if row::is_row(&expr) => row::is_null(row_columns(*expr), false)?,
-        ast::Expr::IsNotNull(expr) if row::is_row(&expr) => row::is_null(row_columns(*expr), true)?,
         ast::Expr::IsNull(expr) => is(*expr, Is::Null, false)?,
         ast::Expr::IsNotNull(expr) => is(*expr, Is::Null, true)?,
         ast::Expr::IsUnknown(expr) => is(*expr, Is::Unknown, false)?,
@@ -64,7 +58,7 @@ pub(super) fn convert(expr: ast::Expr) -> Result<Expr> {
         ast::Expr::IsNotTrue(expr) => is(*expr, Is::True, true)?,
         ast::Expr::IsFalse(expr) => is(*expr, Is::False, false)?,
         ast::Expr::IsNotFalse(expr) => is(*expr, Is::False, true)?,
-        ast::Expr::InList { expr, list, negated } if row::is_row(&expr) => {
+        ast::Expr::InList { expr, list, negated } if row::is_expandable(&expr) && list.iter().all(row::has_columns) => {
             row::in_list(row_columns(*expr), list, negated)?
         }
         ast::Expr::InList { expr, list, negated } => {
@@ -412,23 +406,6 @@ fn call(function: ast::Function) -> Result<Expr> {
     };
     let distinct = matches!(duplicate_treatment, Some(ast::DuplicateTreatment::Distinct));
     let filter = filter.map(|filter| convert(*filter)).transpose()?;
-    let plain = !distinct && order_by.is_empty() && filter.is_none() && over.is_none();
-    // As a CASE, only the chosen argument is evaluated.
-    if name == "iif" && args.len() == 3 && plain {
-        let mut args = args.into_iter();
-        if let (Some(condition), Some(then), Some(otherwise)) = (args.next(), args.next(), args.next()) {
-            let otherwise = Some(Box::new(otherwise));
-            return Ok(Expr::Case { operand: None, branches: vec![(condition, then)], otherwise });
-        }
-        unreachable!("there are three");
-    }
-    if name == "isnan" && !star && plain {
-        let [arg] = <[Expr; 1]>::try_from(args).map_err(|args: Vec<Expr>| {
-            let message = format!("isnan does not take {} arguments", args.len());
-            Error::new(SqlState::UNDEFINED_FUNCTION, message).at(position.0)
-        })?;
-        return Ok(Expr::Is { expr: Box::new(arg), what: Is::Nan, negated: false });
-    }
     Ok(Expr::Call(Box::new(Call {
         schema,
         name,

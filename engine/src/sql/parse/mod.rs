@@ -39,6 +39,7 @@ mod window;
 mod words;
 
 pub(super) use routine::parse_type;
+pub(super) use row::compare_rows;
 pub(super) use transaction::isolation;
 
 use sqlparser::parser::Parser;

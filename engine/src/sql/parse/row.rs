@@ -8,7 +8,7 @@ use std::fmt::{self, Write};
 
 use sqlparser::ast;
 
-use super::super::algebra::{Binary, Is};
+use super::super::algebra::{Binary, Unary};
 use super::super::ast::{Alias, Body, Expr, From, Item, Query, Select};
 use super::super::error::{Error, SqlState};
 use super::super::types::Value;
@@ -75,6 +75,26 @@ pub(super) fn is_row(expr: &ast::Expr) -> bool {
     }
 }
 
+/// Whether it is a row value whose columns are known here. Only the binder knows those of `t.*`.
+pub(super) fn is_expandable(expr: &ast::Expr) -> bool {
+    match expr {
+        ast::Expr::Nested(inner) => is_expandable(inner),
+        ast::Expr::Tuple(columns) => !columns.iter().any(|column| matches!(column, ast::Expr::QualifiedWildcard(..))),
+        other => is_row(other),
+    }
+}
+
+/// Whether [`side`] can split it into columns.
+pub(super) fn has_columns(expr: &ast::Expr) -> bool {
+    is_expandable(expr) || matches!(expr, ast::Expr::Subquery(_))
+}
+
+/// Expands the comparison of two row values by their columns.
+pub(in crate::sql) fn compare_rows(op: Binary, left: Vec<Expr>, right: Vec<Expr>) -> Result<Expr> {
+    let right = same_width(right, left.len())?;
+    compared(op, left, right)
+}
+
 /// Whether a call is `ROW(...)`.
 fn is_row_word(function: &ast::Function) -> bool {
     let is_column = |arg: &ast::FunctionArg| matches!(arg, ast::FunctionArg::Unnamed(ast::FunctionArgExpr::Expr(_)));
@@ -82,10 +102,14 @@ fn is_row_word(function: &ast::Function) -> bool {
     function.name.to_string().eq_ignore_ascii_case("row") && list.args.iter().all(is_column)
 }
 
+fn too_wide(width: usize) -> Error {
+    let message = format!("a row value has {width} columns, at most {MAX_WIDTH} are allowed");
+    Error::new(SqlState::STATEMENT_TOO_COMPLEX, message)
+}
+
 fn converted(columns: Vec<ast::Expr>) -> Result<Vec<Expr>> {
     if columns.len() > MAX_WIDTH {
-        let message = format!("a row value has {} columns, at most {MAX_WIDTH} are allowed", columns.len());
-        return Err(Error::new(SqlState::STATEMENT_TOO_COMPLEX, message));
+        return Err(too_wide(columns.len()));
     }
     columns.into_iter().map(convert).collect()
 }
@@ -115,7 +139,7 @@ fn mismatch() -> Error {
 
 /// Expands a comparison in which at least one side is a row value.
 pub(super) fn compare(op: Binary, left: ast::Expr, right: ast::Expr) -> Result<Expr> {
-    if [&left, &right].iter().any(|side| matches!(side, ast::Expr::Identifier(_) | ast::Expr::CompoundIdentifier(_))) {
+    if !has_columns(&left) || !has_columns(&right) {
         return Ok(binary(op, convert(left)?, convert(right)?));
     }
     let (left, right) = match (columns(left), columns(right)) {
@@ -140,16 +164,27 @@ pub(super) fn compare(op: Binary, left: ast::Expr, right: ast::Expr) -> Result<E
 
 fn compared(op: Binary, left: Vec<Expr>, right: Vec<Expr>) -> Result<Expr> {
     check_size(&(&left, &right), 2, MAX_SIZE)?;
+    // A row within a row is compared as one value. The plus sign keeps the binder from expanding it too.
+    let as_value = |column: Expr| match &column {
+        Expr::Call(call) if call.name == "row" => Expr::Unary(Unary::Plus, Box::new(column)),
+        _ => column,
+    };
+    let [left, right]: [Vec<Expr>; 2] = [left, right].map(|side| side.into_iter().map(as_value).collect());
     let (all, each) = match op {
         Binary::Equal | Binary::Same => (Binary::And, op),
         // `IS DISTINCT FROM` and `<>` hold if they hold for any column.
         Binary::NotEqual | Binary::NotSame => (Binary::Or, op),
+        _ if left.len() > MAX_WIDTH => return Err(too_wide(left.len())),
         Binary::Less | Binary::LessOrEqual => return Ok(ordered(op, Binary::Less, left, right)),
         Binary::Greater | Binary::GreaterOrEqual => return Ok(ordered(op, Binary::Greater, left, right)),
         _ => return Err(Error::unsupported("this operator with row values")),
     };
     let columns = left.into_iter().zip(right).map(|(left, right)| binary(each, left, right));
-    Ok(columns.reduce(|a, b| binary(all, a, b)).unwrap_or(Expr::Literal(Value::Boolean(all == Binary::And))))
+    let columns: Vec<Expr> = columns.collect();
+    if columns.is_empty() {
+        return Ok(Expr::Literal(Value::Boolean(all == Binary::And)));
+    }
+    Ok(super::depth::balanced(columns, |a, b| binary(all, a, b)))
 }
 
 /// Compares rows lexicographically. `last` compares the last columns, and `strict` those before it.
@@ -192,12 +227,6 @@ pub(super) fn in_list(row: Vec<ast::Expr>, list: Vec<ast::Expr>, negated: bool) 
 
 pub(super) fn in_query(row: Vec<ast::Expr>, query: ast::Query, negated: bool) -> Result<Expr> {
     Ok(not(negated, Expr::RowIn { row: converted(row)?, query: Box::new(query::convert(query)?) }))
-}
-
-/// IS \[NOT\] NULL of a row value. As in SQL, it holds if it holds for all columns, so a row may be neither.
-pub(super) fn is_null(row: Vec<ast::Expr>, negated: bool) -> Result<Expr> {
-    let each = converted(row)?.into_iter().map(|expr| Expr::Is { expr: Box::new(expr), what: Is::Null, negated });
-    Ok(each.reduce(|a, b| binary(Binary::And, a, b)).unwrap_or(Expr::Literal(Value::Boolean(true))))
 }
 
 fn binary(op: Binary, a: Expr, b: Expr) -> Expr {
