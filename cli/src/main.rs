@@ -1,8 +1,10 @@
 //! The command line of the database Orrery.
 
 mod convert;
+mod copy;
 mod inspect;
 mod logging;
+mod rescue;
 mod serve;
 mod sql;
 
@@ -41,6 +43,8 @@ enum Command {
     Inspect(inspect::Arguments),
     /// Copy a database to another storage engine
     Convert(convert::Arguments),
+    /// Copy the data of a node whose Raft log or node.json is damaged to a new directory
+    Rescue(rescue::Arguments),
 }
 
 fn main() -> ExitCode {
@@ -52,6 +56,7 @@ fn main() -> ExitCode {
             Command::Sql(arguments) => sql::run(&arguments),
             Command::Inspect(arguments) => inspect::run(&arguments),
             Command::Convert(arguments) => convert::run(&arguments),
+            Command::Rescue(arguments) => rescue::run(&arguments),
         }
     };
     // The deepest statements need more stack than the main thread may have.

@@ -3,6 +3,7 @@
 mod support;
 
 use std::fs;
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
 use support::{orrery, run, text};
@@ -57,4 +58,49 @@ fn damage_is_reported_with_its_place() {
     let error = refused(&["inspect", &data, "--check"]);
     let last = error.lines().last().unwrap();
     assert!(last.starts_with("error: \"store/data\" is corrupt at byte "), "{error}");
+}
+
+#[test]
+fn a_damaged_log_fails_the_check_and_is_rescued() {
+    let place = tempfile::tempdir().unwrap();
+    let [old, new] = ["old", "new"].map(|name| place.path().join(name).to_str().unwrap().to_owned());
+    sql(old.as_ref(), "CREATE TABLE t (id INTEGER PRIMARY KEY)");
+    for id in 0..5 {
+        sql(old.as_ref(), &format!("INSERT INTO t VALUES ({id})"));
+    }
+    let log = place.path().join("old/raft/log");
+    let mut bytes = fs::read(&log).unwrap();
+    let middle = bytes.len() / 2;
+    bytes[middle] ^= 1;
+    fs::write(&log, &bytes).unwrap();
+    for error in [refused(&["inspect", &old, "--check"]), refused(&["sql", &old, "-c", "SELECT 1"])] {
+        assert!(error.contains("\"raft/log\" is corrupt") && error.contains("orrery rescue"), "{error}");
+    }
+    assert!(text(&run(orrery().args(["rescue", &old, &new]), "")).contains("may be missing"));
+    assert_eq!(fs::read(&log).unwrap(), bytes);
+    sql(new.as_ref(), "INSERT INTO t VALUES (5)");
+    assert_eq!(sql(new.as_ref(), "SELECT count(*) FROM t"), "6\n");
+    for directory in [&old, &new] {
+        assert_eq!(fs::metadata(directory).unwrap().permissions().mode() & 0o077, 0);
+    }
+    fs::write(place.path().join("new/node.json"), "{").unwrap();
+    assert!(refused(&["inspect", &new, "--check"]).contains("node.json is damaged"));
+}
+
+#[test]
+fn old_blocks_at_the_end_of_the_log_are_a_torn_tail() {
+    let place = tempfile::tempdir().unwrap();
+    let [removed, data] = ["removed", "data"].map(|name| place.path().join(name));
+    for (directory, rows) in [(&removed, 5), (&data, 1)] {
+        sql(directory, "CREATE TABLE t (id INTEGER PRIMARY KEY)");
+        for id in 0..rows {
+            sql(directory, &format!("INSERT INTO t VALUES ({id})"));
+        }
+    }
+    for name in ["raft/log", "store/log.1"] {
+        let mut bytes = fs::read(data.join(name)).unwrap();
+        bytes.extend(&fs::read(removed.join(name)).unwrap()[bytes.len()..]);
+        fs::write(data.join(name), bytes).unwrap();
+    }
+    assert_eq!(sql(&data, "SELECT count(*) FROM t"), "1\n");
 }

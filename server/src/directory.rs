@@ -10,20 +10,27 @@
 //! `node.json` is written last, so a directory without it was never in use. A directory that holds anything else is
 //! left alone.
 
+use std::num::NonZero;
 use std::path::{Path, PathBuf};
 
-use engine::disk::{self, Disk, ErrorKind, File, OsDisk};
+use engine::disk::{self, DeferringDisk, Disk, ErrorKind, File, OsDisk};
+use engine::node::{self, Rescued};
 use engine::raft::NodeId;
+use engine::storage::Storage;
 use serde::{Deserialize, Serialize};
 
-/// The version of the directory's format. In format 1, the log was never compacted.
-const FORMAT: u64 = 2;
+/// The version of the directory's format. In format 1, the log was never compacted. Up to format 2, it had no salt.
+const FORMAT: u64 = 3;
 const DESCRIPTION: &str = "node.json";
 const LOCK: &str = "lock";
 const LOG: &str = "raft";
-pub(crate) const STORE: &str = "store";
+/// The directory of the store of a node.
+pub const STORE: &str = "store";
 /// The directory of the data in a database that a program embeds.
 const EMBEDDED: &str = "data";
+
+/// What to do if the store may be whole, but the rest of a node is not.
+pub(crate) const RESCUE: &str = "; restore a backup, or save the data with `orrery rescue DIRECTORY NEW-DIRECTORY`";
 
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
@@ -40,7 +47,7 @@ pub enum Error {
         path.display()
     )]
     Format { path: PathBuf, found: u64 },
-    #[error("{} is damaged: {reason}", path.join(DESCRIPTION).display())]
+    #[error("{} is damaged: {reason}{RESCUE}", path.join(DESCRIPTION).display())]
     Damaged { path: PathBuf, reason: serde_json::Error },
     #[error("cannot use {}: {reason}", path.display())]
     Disk { path: PathBuf, reason: disk::Error },
@@ -76,7 +83,7 @@ impl Content {
 #[derive(Serialize, Deserialize)]
 struct Description {
     format: u64,
-    id: NodeId,
+    id: NonZero<NodeId>,
     /// The version of Orrery that created the directory, for people who read the file.
     created_by: String,
 }
@@ -119,17 +126,38 @@ impl Directory {
         // Look before anything is created, so that a wrong path leaves no trace.
         require_node(path)?;
         let disk = OsDisk::create(path).map_err(failed(path))?;
-        let lock = disk.lock(LOCK).map_err(|error| match error.kind {
-            ErrorKind::Locked => Error::InUse(path.into()),
-            _ => failed(path)(error),
-        })?;
+        let lock = lock(path, &disk)?;
         // Another process may have changed it until now.
         let id = match require_node(path)? {
-            Content::Node => read(path, &disk)?,
+            Content::Node => raise_format(path, &disk)?,
             _ => create(path, &disk)?,
         };
         Ok(Self { disk, id, _lock: lock })
     }
+}
+
+/// Fails as a server would that starts on the directory of a node: reads `node.json` and the whole log, opens the store, and
+/// applies the entries that the store lacks. Changes nothing.
+pub fn check_start(path: &Path) -> Result<(), crate::Error> {
+    let disk = DeferringDisk::dry_run(OsDisk::new(path.into()));
+    let _lock = lock(path, &disk)?;
+    crate::host::start(read(path, &disk)?.id.get(), &disk).map(drop)
+}
+
+/// Completes the new directory `to` as a node. `store` is its store, a copy of the one in `from`. It gets what is left of the
+/// log in `from`, which does not change.
+pub fn rescue(from: &Path, to: &Path, store: impl Storage) -> Result<Rescued, crate::Error> {
+    let (source, target) = (OsDisk::new(from.into()), OsDisk::new(to.into()));
+    let rescued = node::rescue(&source, &target, store, crate::host::term_of)?;
+    create(to, &target)?;
+    Ok(rescued)
+}
+
+fn lock<D: Disk>(path: &Path, disk: &D) -> Result<D::Lock, Error> {
+    disk.lock(LOCK).map_err(|error| match error.kind {
+        ErrorKind::Locked => Error::InUse(path.into()),
+        _ => failed(path)(error),
+    })
 }
 
 fn require_node(path: &Path) -> Result<Content, Error> {
@@ -139,8 +167,21 @@ fn require_node(path: &Path) -> Result<Content, Error> {
     }
 }
 
-/// Reads the node's id. Raises an older format, so that an older program does not take a compacted log for a damaged one.
-fn read(path: &Path, disk: &OsDisk) -> Result<NodeId, Error> {
+/// Reads the node's id. Raises an older format, so that an older program does not take a newer log for a damaged one.
+fn raise_format(path: &Path, disk: &OsDisk) -> Result<NodeId, Error> {
+    let description = read(path, disk)?;
+    let id = description.id.get();
+    if description.format == FORMAT {
+        return Ok(id);
+    }
+    match write(path, disk, &Description { format: FORMAT, ..description }) {
+        // The node must start on a full disk. The next start tries again.
+        Err(Error::Disk { reason, .. }) if reason.kind == ErrorKind::NoSpace => Ok(id),
+        written => written,
+    }
+}
+
+fn read(path: &Path, disk: &impl Disk) -> Result<Description, Error> {
     let read = || {
         let file = disk.open(DESCRIPTION)?;
         let mut content = vec![0; file.len()? as usize];
@@ -153,17 +194,20 @@ fn read(path: &Path, disk: &OsDisk) -> Result<NodeId, Error> {
     if !(1..=FORMAT).contains(&format) {
         return Err(Error::Format { path: path.into(), found: format });
     }
-    let description: Description = serde_json::from_slice(&content).map_err(damaged)?;
-    if format < FORMAT { write(path, disk, &Description { format: FORMAT, ..description }) } else { Ok(description.id) }
+    serde_json::from_slice(&content).map_err(damaged)
 }
 
 /// Prepares the directory of the first node of a new cluster, and returns the node's id.
 fn create(path: &Path, disk: &OsDisk) -> Result<NodeId, Error> {
-    engine::node::format(disk).map_err(|error| match error {
+    node::format(disk).map_err(|error| match error {
         engine::storage::Error::Disk(error) => failed(path)(error),
         error => failed(path)(disk::Error::new("create", LOG, ErrorKind::Other(error.to_string()))),
     })?;
-    write(path, disk, &Description { format: FORMAT, id: 1, created_by: env!("CARGO_PKG_VERSION").into() })
+    write(
+        path,
+        disk,
+        &Description { format: FORMAT, id: NonZero::<NodeId>::MIN, created_by: env!("CARGO_PKG_VERSION").into() },
+    )
 }
 
 fn write(path: &Path, disk: &OsDisk, description: &Description) -> Result<NodeId, Error> {
@@ -179,7 +223,7 @@ fn write(path: &Path, disk: &OsDisk, description: &Description) -> Result<NodeId
         disk.sync_dir("")
     };
     write().map_err(failed(path))?;
-    Ok(description.id)
+    Ok(description.id.get())
 }
 
 /// The name of a file until it is complete.
@@ -214,8 +258,8 @@ mod tests {
     #[test]
     fn what_is_not_a_node_is_refused() {
         assert_eq!(
-            refused(&[("node.json", r#"{"format": 3, "id": "one"}"#)]),
-            "DIR has format 3, but this version of Orrery reads formats 1 to 2: use the version that wrote it"
+            refused(&[("node.json", r#"{"format": 4, "id": "one"}"#)]),
+            "DIR has format 4, but this version of Orrery reads formats 1 to 3: use the version that wrote it"
         );
         assert!(refused(&[("node.json", "")]).starts_with("DIR/node.json is damaged: "));
         assert_eq!(

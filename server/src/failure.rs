@@ -44,6 +44,7 @@ fn hint(error: &node::Error) -> &'static str {
         node::Error::Storage(storage::Error::Disk(error)) if error.kind == ErrorKind::NoSpace => {
             "; make room, and start it again: no committed transaction is lost"
         }
+        error if error.is_loss_of_log() => directory::RESCUE,
         _ => "",
     }
 }

@@ -10,11 +10,11 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime};
 
-use engine::disk::OsDisk;
+use engine::disk::{DeferringDisk, OsDisk};
 use engine::mvcc::Isolation;
 use engine::node::protocol::{ClientId, Reply, Request};
 use engine::node::{self, Config, Done, Freshness, GatewayOptions, Input, Node, Ready, Replica};
-use engine::raft::{self, Role};
+use engine::raft::{self, NodeId, Role, Term};
 use engine::sql::types::Dialect;
 use engine::sql::{self, Locking, Output, executor::Settings};
 use engine::storage::{AnyStorage, Engine};
@@ -33,10 +33,16 @@ const STEPS_AT_ONCE: u64 = 5_000;
 /// The storage engine of new nodes.
 const ENGINE: Engine = Engine::BTree;
 
+/// Each term has 2 to the power of this many numbers for transactions.
+const TRANSACTION_BITS: u32 = 40;
+
+type HostDisk = DeferringDisk<OsDisk>;
+type HostNode = Node<HostDisk, AnyStorage<HostDisk>>;
+
 /// A statement that runs apart from the node.
 pub struct Job {
     job: node::Job,
-    replica: Replica<AnyStorage<OsDisk>>,
+    replica: Replica<AnyStorage<HostDisk>>,
 }
 
 impl Job {
@@ -65,7 +71,7 @@ pub struct Response {
 }
 
 pub struct Host {
-    node: Node<OsDisk, AnyStorage<OsDisk>>,
+    node: HostNode,
     ready: Ready,
     next_tick: Instant,
     /// The time that the node was told last, in milliseconds since 1970. It never goes back.
@@ -78,27 +84,14 @@ impl Host {
     /// Opens the node in a directory, and creates one if the directory is missing or empty.
     pub fn open(path: &Path) -> Result<Self, Error> {
         let directory = Directory::open(path)?;
-        let disk = directory.disk.clone();
-        let store = |freshness| match freshness {
-            Freshness::Kept => AnyStorage::open(disk.clone(), STORE, ENGINE),
-            Freshness::Empty => AnyStorage::open_empty(disk.clone(), STORE, ENGINE),
-        };
-        let mut node = Node::open(config(&directory), disk.clone(), crate::random()?, store)?;
-        node.limit_log(LOG_MARGIN);
-        let (ready, next_tick) = (Ready::default(), Instant::now());
-        let mut host = Self { node, ready, next_tick, time: 0, _directory: directory };
-        // Nobody else can vote, so its next election makes it the leader.
-        while host.node.raft().role() != Role::Leader {
-            host.node.step(Input::Tick)?;
-            while host.turn(|_| {}, |_| {})? {}
-        }
-        Ok(host)
+        let node = start(directory.id, &DeferringDisk::new(directory.disk.clone()))?;
+        Ok(Self { node, ready: Ready::default(), next_tick: Instant::now(), time: 0, _directory: directory })
     }
 
     /// A number for transactions that is higher than all that earlier processes have used with this directory: each
     /// process has led in a later term, and uses fewer numbers than it leaves free.
     pub fn first_transaction(&self) -> u64 {
-        self.node.raft().term() << 40
+        self.node.raft().term() << TRANSACTION_BITS
     }
 
     pub fn next_tick(&self) -> Instant {
@@ -201,12 +194,33 @@ impl Drop for Host {
 /// The log is compacted when it has twice this many bytes.
 const LOG_MARGIN: u64 = 4 << 20;
 
-fn config(directory: &Directory) -> Config {
+/// Opens a node, and runs it until it leads and has applied its log.
+pub(crate) fn start(id: NodeId, disk: &HostDisk) -> Result<HostNode, Error> {
+    let store = |freshness| match freshness {
+        Freshness::Kept => AnyStorage::open(disk.clone(), STORE, ENGINE),
+        Freshness::Empty => AnyStorage::open_empty(disk.clone(), STORE, ENGINE),
+    };
+    let mut node = Node::open(config(id), disk.clone(), crate::random()?, store)?;
+    node.limit_log(LOG_MARGIN);
+    // Nobody else can vote, so its next election makes it the leader.
+    while node.raft().role() != Role::Leader {
+        node.step(Input::Tick)?;
+        while node.ready(&mut Ready::default())? {}
+    }
+    Ok(node)
+}
+
+/// The term of the process that has used a number for a transaction, see [`Host::first_transaction`].
+pub(crate) fn term_of(transaction: u64) -> Term {
+    transaction >> TRANSACTION_BITS
+}
+
+fn config(id: NodeId) -> Config {
     let GatewayOptions { statements, most, .. } = GatewayOptions::default();
     // A long statement disturbs nobody, and its client can cancel it.
     let settings = Settings { steps: Settings::UNLIMITED.steps, ..statements.settings };
     Config {
-        id: directory.id,
+        id,
         peers: BTreeSet::new(),
         raft: raft::Options::default(),
         gateway: GatewayOptions {

@@ -10,7 +10,7 @@ use std::process::ExitCode;
 
 use anyhow::{Context, bail};
 use clap::Args;
-use engine::disk::OsDisk;
+use engine::disk::{DeferringDisk, OsDisk};
 use engine::mvcc::{Isolation, Store, Txn, View};
 use engine::sql::functions::Registry;
 use engine::sql::{Outdated, outdated_objects};
@@ -18,14 +18,14 @@ use engine::storage::{
     BTree, BTreeOptions, BitCask, BitCaskOptions, Engine, KeyRange, Level, PoolUse, Report, Storage, Survey,
 };
 use serde::Serialize;
-use server::directory;
+use server::directory::{self, Content};
 
 #[derive(Args)]
-#[command(after_help = "No server may use the database meanwhile.")]
+#[command(after_help = "No server may use the database meanwhile. It stays as it was.")]
 pub struct Arguments {
     /// The directory of a database: of a node, or of a program that embeds one
     directory: PathBuf,
-    /// Read everything, and check it
+    /// Read everything, and check it: the store, and of a node also node.json and the Raft log
     #[arg(long)]
     check: bool,
     /// Draw the tree as an SVG picture. This reads everything too
@@ -52,11 +52,17 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<ExitCode> {
     if let Some(file) = svg {
         commands::files::check_writable(file)?;
     }
-    let Some(dir) = directory::content(directory)?.store() else {
+    let content = directory::content(directory)?;
+    let Some(dir) = content.store() else {
         bail!("{} has no database", directory.display());
     };
-    let disk = OsDisk::new(directory.clone());
     let checks = *check || svg.is_some();
+    if checks && content == Content::Node {
+        directory::check_start(directory)
+            .with_context(|| format!("a server cannot start on {}", directory.display()))?;
+    }
+    // Opening a store recovers it, which must not change its files.
+    let disk = DeferringDisk::dry_run(OsDisk::new(directory.clone()));
     let (report, outdated) = match Engine::of(&disk, dir)? {
         None => bail!("{} has no data yet", directory.display()),
         Some(Engine::BitCask) => {

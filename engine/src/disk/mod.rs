@@ -6,6 +6,7 @@
 //! kernel may have dropped the dirty pages (PostgreSQL's fsyncgate). Only recovery repeats its reads ([`READ_TRIES`]),
 //! because it gives up what it cannot read. Paths are UTF-8, relative to the disk's root, and separated by `/`.
 
+mod deferring;
 #[cfg(test)]
 pub(crate) mod faulty;
 mod memory;
@@ -16,6 +17,7 @@ pub(crate) mod tests;
 
 use std::fmt;
 
+pub use deferring::{DeferringDisk, DeferringFile};
 pub use memory::{MemCounters, MemDisk, MemFile, MemLock};
 #[cfg(unix)]
 pub use os::{OsDisk, OsFile, OsLock};
@@ -47,6 +49,19 @@ pub trait Disk: Clone + 'static {
     }
     /// Takes an exclusive lock on a path. Fails with [`ErrorKind::Locked`] if this or another process holds it already.
     fn lock(&self, path: &str) -> Result<Self::Lock, Error>;
+    /// A random number for the checksums of a new file. After a power loss, a file that grew can show blocks of a removed
+    /// file, and its salt keeps their records from passing for its own. A disk that never shows old blocks can return 0.
+    fn salt(&self) -> u32 {
+        0
+    }
+    /// Whether changes wait in memory for space, as on a [`DeferringDisk`]. They are not durable, even if they were synced.
+    fn is_behind(&self) -> bool {
+        false
+    }
+    /// Performs as many of the changes that [wait](Disk::is_behind) as there is space for.
+    fn catch_up(&self) -> Result<(), Error> {
+        Ok(())
+    }
 }
 
 pub trait File {

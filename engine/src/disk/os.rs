@@ -5,13 +5,16 @@
 //! file, which the operating system releases when the process ends. Some file systems cannot sync directories. On such
 //! a file system the disk logs a warning, and goes on.
 //!
+//! A new root is private to its owner. New files and directories get no permission for others that the root lacks.
+//!
 //! The kernel reads ahead in the background when it is asked to. A write-back is a sync on a thread of its own.
 
 #![expect(clippy::disallowed_types, reason = "this is the one place where the engine's disk meets real files")]
 
-use std::fs::{self, OpenOptions, TryLockError};
+use std::fs::{self, DirBuilder, OpenOptions, Permissions, TryLockError};
+use std::hash::{BuildHasher as _, RandomState};
 use std::io;
-use std::os::unix::fs::FileExt;
+use std::os::unix::fs::{DirBuilderExt as _, FileExt, OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -34,10 +37,10 @@ impl OsDisk {
         Self { root: Arc::new(root), warned: Arc::default() }
     }
 
-    /// Uses a directory as the root. Creates it durably if it is missing.
+    /// Uses a directory as the root. Creates it durably if it is missing. If it is new or empty, only its owner may use it.
     pub fn create(root: &Path) -> Result<Self, Error> {
         let disk = Self::new(root.to_path_buf());
-        let created = create_durably(root, &mut |parent| disk.sync_entries(parent));
+        let created = create_durably(root, &mut |parent| disk.sync_entries(parent)).and_then(|()| make_private(root));
         created.map_err(|error| failed("create", &root.to_string_lossy(), &error))?;
         Ok(disk)
     }
@@ -79,9 +82,16 @@ impl OsDisk {
         if dir.is_empty() { Ok(self.root.to_path_buf()) } else { self.resolve(operation, dir) }
     }
 
+    /// The permissions of a new directory, before the umask.
+    fn mode(&self) -> io::Result<u32> {
+        Ok(fs::metadata(self.root.join("."))?.permissions().mode() & 0o777 | PRIVATE)
+    }
+
     fn open_file(&self, operation: &'static str, path: &str) -> Result<fs::File, Error> {
         let real = self.resolve(operation, path)?;
-        let opened = OpenOptions::new().read(true).write(true).create(true).truncate(false).open(real);
+        let opened = self.mode().and_then(|mode| {
+            OpenOptions::new().read(true).write(true).create(true).truncate(false).mode(mode & 0o666).open(real)
+        });
         opened.map_err(|error| failed(operation, path, &error))
     }
 }
@@ -135,7 +145,8 @@ impl Disk for OsDisk {
 
     fn create_dir(&self, dir: &str) -> Result<(), Error> {
         let real = self.resolve_directory("create directory", dir)?;
-        fs::create_dir_all(real).map_err(|error| failed("create directory", dir, &error))
+        let created = self.mode().and_then(|mode| DirBuilder::new().recursive(true).mode(mode).create(real));
+        created.map_err(|error| failed("create directory", dir, &error))
     }
 
     fn sync_dir(&self, dir: &str) -> Result<(), Error> {
@@ -148,8 +159,16 @@ impl Disk for OsDisk {
     }
 
     fn free_space(&self) -> Result<Option<u64>, Error> {
-        let found = rustix::fs::statvfs(&*self.root).map_err(|error| failed("free space of", "", &error.into()))?;
-        Ok(Some(found.f_bavail.saturating_mul(found.f_frsize)))
+        match rustix::io::retry_on_intr(|| rustix::fs::statvfs(&*self.root)) {
+            // Some network and FUSE file systems report no sizes.
+            Ok(found) if found.f_blocks == 0 || found.f_frsize == 0 => Ok(None),
+            Ok(found) => Ok(Some(found.f_bavail.saturating_mul(found.f_frsize))),
+            // The answer is only advice. If the disk has failed, the next write says so.
+            Err(error) => {
+                tracing::debug!(%error, "the free space of the disk is unknown");
+                Ok(None)
+            }
+        }
     }
 
     fn lock(&self, path: &str) -> Result<OsLock, Error> {
@@ -159,6 +178,10 @@ impl Disk for OsDisk {
             Err(TryLockError::WouldBlock) => Err(Error::new("lock", path, ErrorKind::Locked)),
             Err(TryLockError::Error(error)) => Err(failed("lock", path, &error)),
         }
+    }
+
+    fn salt(&self) -> u32 {
+        RandomState::new().hash_one(0) as u32
     }
 }
 
@@ -233,6 +256,24 @@ pub struct OsLock {
 const EIO: i32 = 5;
 /// `EBADF`. The standard library has no [`io::ErrorKind`] for it either.
 const EBADF: i32 = 9;
+
+/// All permissions for the owner, and none for others.
+const PRIVATE: u32 = 0o700;
+
+/// Closes an empty directory to all but its owner. One that is in use keeps the permissions that its operator has chosen.
+fn make_private(directory: &Path) -> io::Result<()> {
+    let close = || match fs::read_dir(directory)?.next() {
+        None => fs::set_permissions(directory, Permissions::from_mode(PRIVATE)),
+        Some(_) => Ok(()),
+    };
+    match close() {
+        Err(error) if matches!(error.kind(), io::ErrorKind::PermissionDenied | io::ErrorKind::Unsupported) => {
+            tracing::warn!(directory = %directory.display(), %error, "cannot make this directory private");
+            Ok(())
+        }
+        result => result,
+    }
+}
 
 /// Creates a directory and its missing parents. Calls `sync` for each directory that got a new name. Also calls it for
 /// the parent of a directory that exists, because the process that created that one may have ended before it synced.

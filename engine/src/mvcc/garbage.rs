@@ -18,7 +18,7 @@ knob! {
 
 knob! {
     /// How many versions a step of a sweep looks at. An idle node does a step per tick, and has to finish some time.
-    SWEEP_STEP = "mvcc.sweep_step", if cfg!(test) { 4 } else { 4096 }, at least 16
+    pub(super) SWEEP_STEP = "mvcc.sweep_step", if cfg!(test) { 4 } else { 4096 }, at least 16
 }
 
 /// How many versions a sweep looks at for each version that is written meanwhile. So it ends before a quarter of the store is

@@ -16,7 +16,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 pub(crate) use self::copy::Export;
 pub(crate) use self::head::Head;
 use self::large::Spills;
-use super::garbage::{Sweep, is_garbage};
+use super::garbage::{SWEEP_STEP, Sweep, is_garbage};
 use super::layout::{self, APPLIED, SWEPT, VersionKey, VersionRef, WATERMARK, invalid};
 use super::reader::Reader;
 use super::recent::Recent;
@@ -29,6 +29,8 @@ pub struct Store<S: Storage> {
     watermark: Version,
     /// The garbage collection that is under way.
     sweep: Option<Sweep>,
+    /// For how many more steps of garbage collection the disk has space.
+    sweep_steps: u64,
     /// The time of the last commit that had one; 0 before the first.
     time: Time,
     recent: Recent,
@@ -59,6 +61,7 @@ impl<S: Storage> Store<S> {
             applied: 0,
             watermark: 0,
             sweep: None,
+            sweep_steps: u64::MAX,
             time: 0,
             recent,
             spills,
@@ -418,11 +421,23 @@ impl<S: Storage> Store<S> {
         Ok(self.storage.compact_step()? || self.sweep.is_some())
     }
 
+    /// Lets garbage collection use this many bytes of the disk, until the next call. `None` is no limit. Returns how many of
+    /// them it may need.
+    pub(crate) fn limit_collection(&mut self, space: Option<u64>) -> u64 {
+        // A removal is a key of some 32 bytes.
+        let keys = SWEEP_STEP.get().min(self.storage.status().keys as usize).max(1);
+        let step = self.storage.cost().of(keys, 32 * keys);
+        self.sweep_steps = space.map_or(u64::MAX, |space| space / step);
+        if self.sweep.is_some() { space.map_or(0, |_| self.sweep_steps * step) } else { 0 }
+    }
+
     /// Returns false during an export, and if the disk is full: removals take space too. The same step then comes again.
     fn try_sweep(&mut self) -> Result<bool, Error> {
         if Arc::strong_count(&self.exports) > 1 {
             return Ok(false);
         }
+        let Some(steps) = self.sweep_steps.checked_sub(1) else { return Ok(false) };
+        self.sweep_steps = steps;
         match self.sweep_step() {
             Err(Error::Storage(error)) if error.is_full() => Ok(false),
             result => result.map(|_| true),

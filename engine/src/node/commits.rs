@@ -19,9 +19,6 @@ knob! {
     SPARE_SPACE = "node.spare_space", 1 << 20, at least 0
 }
 
-/// How much space each byte of a command takes, at most: once in the log, and again in the store, with longer keys.
-const SPACE_PER_BYTE: u64 = 4;
-
 impl Gateway {
     /// COMMIT of the transaction that the session had open.
     pub(super) fn commit_open<S: Storage>(
@@ -96,6 +93,7 @@ impl Gateway {
         let takes_locks = txn.claims().is_some();
         let (existing, is_attempt) = (txn.existing(), again.is_some());
         let commit = txn.into_commit();
+        let keys = commit.writes.len();
         let command = match self.time {
             time if takes_locks => {
                 Command::CommitLocked { time, client, transaction, output, commit, existing, is_attempt }
@@ -111,7 +109,7 @@ impl Gateway {
             let message = format!("the transaction is too large: {size} bytes, at most {limit}");
             return Err(sql::Error::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message));
         }
-        self.take_space(size)?;
+        self.take_space(keys, size)?;
         self.session(client).waiting = Waiting::Commit { transaction, error: None, variables, again };
         if self.session(client).locker.is_involved() {
             self.proposals.expect((client, transaction), Arc::clone(&command));
@@ -122,23 +120,25 @@ impl Gateway {
         Ok(())
     }
 
-    /// Makes sure that a command of this size fits on the disk, together with those that were proposed in this turn. A node
-    /// cannot go on once its log is full, so this leaves some space.
-    pub(super) fn take_space(&mut self, size: usize) -> Result<(), sql::Error> {
-        if !self.has_space(size) {
+    /// Makes sure that a command of this size, which writes this many keys, can be logged and applied, together with those
+    /// that were proposed in this turn.
+    pub(super) fn take_space(&mut self, keys: usize, size: usize) -> Result<(), sql::Error> {
+        let needed = size as u64 + self.space.cost.of(keys, size);
+        if !self.has_space(needed) {
             probe!("a write was refused because the disk is full");
-            let hint = "the transaction has no effect; free some space, and try again";
+            let mebibytes = (needed + SPARE_SPACE.get() as u64).div_ceil(1 << 20);
+            let hint =
+                format!("the transaction has no effect; it may need {mebibytes} MiB: free some space, and try again");
             return Err(sql::Error::new(SqlState::DISK_FULL, "the disk of this node is full").with_hint(hint));
         }
-        if let Some(space) = &mut self.space {
-            *space -= SPACE_PER_BYTE * size as u64;
-        }
+        self.space.free = self.space.free.map(|free| free - needed);
+        self.space.promised += needed;
         Ok(())
     }
 
-    /// Whether a command of this size fits on the disk, with some space to spare.
-    pub(super) fn has_space(&self, size: usize) -> bool {
-        self.space.is_none_or(|space| space >= SPACE_PER_BYTE * size as u64 + SPARE_SPACE.get() as u64)
+    /// Whether this many bytes fit on the disk, with some space to spare.
+    pub(super) fn has_space(&self, bytes: u64) -> bool {
+        self.space.free.is_none_or(|free| free >= bytes + SPARE_SPACE.get() as u64)
     }
 
     /// Answers that a statement outside a transaction has failed. If this was a retry, an earlier attempt may still be on its

@@ -110,6 +110,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
         }
         let base = self.raft.base_index();
         if base != self.log.base_index() {
+            self.appended = None;
             self.log.rewrite(self.raft.hard_state(), &self.raft.base_at(base), self.raft.persisted_entries())?;
         }
         if is_due {
@@ -134,7 +135,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
         let size = |entries: &[Entry]| entries.iter().map(Entry::size).sum::<usize>();
         let rest = size(self.raft.entries(applied[last].index + 1, self.raft.last_index()));
         // This frees space, so it may use what commits must leave.
-        let fits = self.gateway.space.is_none_or(|space| space >= 2 * rest as u64 + FLUSH_SPACE);
+        let fits = self.gateway.space.free.is_none_or(|space| space >= 2 * rest as u64 + FLUSH_SPACE);
         (size(&applied[..=last]) >= rest && fits).then_some(applied[last].index)
     }
 
@@ -154,6 +155,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
             self.out.messages.extend(request.map(|request| Message::Snapshot(Box::new(request))));
         }
         if let Some(install) = &mut state.install
+            && !self.disk.is_behind()
             && !install.step(&mut self.machine)?
         {
             state.install = None;

@@ -24,6 +24,7 @@ use super::reads::{Reads, Waiter};
 use super::routes::Router;
 use super::sequences::Sequences;
 use super::session::{Execution, Session, Waiting};
+use super::space::Space;
 use super::statements::Statements;
 use super::{Error, GatewayOptions, Ready};
 use crate::locks;
@@ -52,8 +53,7 @@ pub(super) struct Gateway {
     pub(super) sequences: Sequences,
     /// The host's latest report of its clock; `None` if it never reported.
     pub(super) time: Option<Time>,
-    /// How much space the disk has left for commits; `None` if it cannot tell.
-    pub(super) space: Option<u64>,
+    pub(super) space: Space,
     /// Reads of a past that is not final yet.
     times: Times,
     /// The leader as of the last tick, to notice a new one.
@@ -77,7 +77,7 @@ impl Gateway {
         // Connect.
         let next_connection = seed.wrapping_add(1).wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1;
         let statements = Statements::new(options.cached_statements);
-        let (now, time, space, leader) = (0, None, None, None);
+        let (now, time, space, leader) = (0, None, Space::default(), None);
         let (sessions, reads, proposals, times) = Default::default();
         Self {
             idle_check: 0,
@@ -157,11 +157,6 @@ impl Gateway {
     /// Sets the time that commits carry and that AS OF resolves against.
     pub fn tell_time(&mut self, time: Time) {
         self.time = Some(time);
-    }
-
-    /// Sets how much space the disk has left.
-    pub fn tell_space(&mut self, space: Option<u64>) {
-        self.space = space;
     }
 
     /// Releases the requests that wait for a time which the log has now passed.

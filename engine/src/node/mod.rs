@@ -31,11 +31,13 @@ mod proposals;
 pub mod protocol;
 mod reads;
 mod repair;
+mod rescue;
 mod routes;
 mod sequences;
 mod session;
 mod shutdown;
 mod snapshot;
+mod space;
 mod statements;
 #[cfg(test)]
 mod tests;
@@ -51,6 +53,7 @@ pub use observe::Backlog;
 pub use options::GatewayOptions;
 use protocol::{Body, Message, Reply, ReplyBody, Request};
 pub use repair::{Freshness, Repair, format, format_joining};
+pub use rescue::{Rescued, rescue};
 pub use version::{NEXT_VERSION, VERSION};
 
 use crate::buggify::{Buggify, Site};
@@ -149,6 +152,20 @@ pub enum Error {
     TooOld { cluster: u8, supported: u8 },
 }
 
+impl Error {
+    /// Whether the log is damaged, missing or too short. A [`rescue()`] can then still save what the store has.
+    pub fn is_loss_of_log(&self) -> bool {
+        use storage::Error::{Corrupt, NotFormatted, Unreadable};
+        match self {
+            Self::Storage(
+                Corrupt { path, .. } | NotFormatted { path } | Unreadable(crate::disk::Error { path, .. }),
+            ) => crate::disk::parent(path) == repair::DIR,
+            Self::StoreAheadOfLog { .. } | Self::Forgot(_) => true,
+            Self::Storage(_) | Self::TooOld { .. } => false,
+        }
+    }
+}
+
 impl From<crate::disk::Error> for Error {
     fn from(error: crate::disk::Error) -> Self {
         Self::Storage(error.into())
@@ -169,6 +186,7 @@ pub struct Node<D: Disk, S: Storage> {
     disk: D,
     raft: Raft,
     log: Log<D>,
+    appended: space::Appended,
     machine: Machine<S>,
     compaction: Compaction<D>,
     versions: Versions,
@@ -224,6 +242,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
             disk,
             raft,
             log,
+            appended: None,
             machine,
             gateway,
             leader,
@@ -259,7 +278,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
         self.versions.require(self.machine.version())?;
         // Within a turn, the gateway counts what it takes, because nothing is written yet.
         if std::mem::take(&mut self.is_new_turn) {
-            self.gateway.tell_space(self.disk.free_space()?);
+            self.measure_space()?;
         }
         match input {
             Input::Tick => {
@@ -324,8 +343,12 @@ impl<D: Disk, S: Storage> Node<D, S> {
         self.out.asked = self.gateway.start_reads(&mut self.raft).map(|token| self.raft.mark(token));
         self.send_proposals();
         // Sync before messages leave: a vote or an acknowledgement that a crash can undo breaks Raft's promises.
-        if let Some(unpersisted) = self.raft.unpersisted() {
-            let (mut hard_state, entries) = (unpersisted.hard_state, unpersisted.entries);
+        if let Some(unpersisted) = self.raft.unpersisted().filter(|_| !self.awaits_space()) {
+            // What has waited for space is in the log already.
+            let appended = self.appended.take().filter(|&(index, term)| self.raft.term_at(index) == Some(term));
+            let new =
+                unpersisted.entries.partition_point(|entry| appended.is_some_and(|(last, _)| entry.index <= last));
+            let (mut hard_state, entries) = (unpersisted.hard_state, &unpersisted.entries[new..]);
             self.out.hard_state = hard_state;
             if hard_state.is_some() && !entries.is_empty() && self.buggify.fires(Site::SyncHardStateApart) {
                 probe!("a term was durable before the entries that came with it");
@@ -337,23 +360,33 @@ impl<D: Disk, S: Storage> Node<D, S> {
             if let (Some(first), Some(last)) = (unpersisted.entries.first(), unpersisted.entries.last()) {
                 self.out.persisted = Some((first.index, last.index));
             }
-            self.raft.persisted();
+            if self.awaits_space() {
+                self.appended = Some((self.raft.last_index(), self.raft.last_term()));
+                (self.out.hard_state, self.out.persisted) = (None, None);
+            } else {
+                self.raft.persisted();
+            }
+        }
+        if self.awaits_space() {
+            self.raft.stall();
         }
         // A sole voter has just become the leader, and its messages wait for the sync of its first entry.
-        if self.raft.unpersisted().is_none() {
+        if self.raft.unpersisted().is_none() && !self.awaits_space() {
             self.out.messages.extend(self.raft.drain_messages().map(Message::Raft));
         }
         // What became durable may have committed entries, whose replies go out in this turn.
         self.advance()?;
         self.send_proposals();
         self.send_lock_messages();
-        self.machine.maintain()?;
+        if !self.disk.is_behind() {
+            self.machine.maintain()?;
+        }
         self.continue_snapshot()?;
         (self.is_new_turn, self.released) = (true, 0);
         // Swapped, so that the buffers of both are used again.
         std::mem::swap(ready, &mut self.out);
         self.out.clear();
-        Ok(self.raft.unpersisted().is_some() || self.gateway.has_reads_to_start())
+        Ok((self.raft.unpersisted().is_some() && !self.awaits_space()) || self.gateway.has_reads_to_start())
     }
 
     /// Applies the committed entries, and continues the sessions that waited for them.

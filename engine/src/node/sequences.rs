@@ -120,7 +120,7 @@ impl Gateway {
         let instance = wanted.sequence.instance;
         let stored = State::read(instance, &machine.store())?;
         match self
-            .take_space(size_of::<State>())
+            .take_space(1, size_of::<State>())
             .and_then(|()| self.sequences.blocks.plan(&wanted, stored, self.sequences.author))
         {
             Ok(Some(block)) => {
@@ -163,7 +163,7 @@ impl Gateway {
 
     pub(super) fn release_sequences(&mut self) -> Result<(), Error> {
         for state in self.sequences.blocks.release() {
-            if self.take_space(size_of::<State>()).is_ok() {
+            if self.take_space(1, size_of::<State>()).is_ok() {
                 self.proposals.send(encode(state)?);
             }
         }

@@ -302,6 +302,12 @@ impl Raft {
         self.messages.drain(..)
     }
 
+    /// Ends a turn in which the host cannot make the log durable. The messages are lost. A sole voter still confirms reads.
+    pub(crate) fn stall(&mut self) {
+        self.start_round();
+        self.messages.clear();
+    }
+
     /// Takes the confirmed reads: each one's token, and the index that must be applied before reading. To be called
     /// after [`Raft::take_messages`]. A token can come more than once. An answer to a read from before a restart comes
     /// under a token that the host does not know.

@@ -18,8 +18,9 @@
 
 use super::config::Members;
 use super::message::{Entry, HardState, Index, Nonce, Payload};
-use super::record;
+use super::record::{self, Salt};
 use super::recovery::{self, Recovery};
+use super::salvage::{self, Salvaged};
 use crate::disk::{self, Disk, ErrorKind, File};
 use crate::storage::Error;
 
@@ -63,11 +64,15 @@ impl<D: Disk> Place<D> {
         Ok(())
     }
 
-    /// Replaces the log by a new one with this first record, durably. Returns the file and its length.
-    fn begin(&self, first: HardState) -> Result<(D::File, u64), Error> {
-        let mut record = Vec::new();
-        record::encode_hard_state(&mut record, 0, 0, first)?;
-        self.replace(&record)
+    /// Replaces the log by a new one with this first record, durably. Returns the file, its length and its salt.
+    fn begin(&self, first: HardState, base: Option<&Entry>) -> Result<(D::File, u64, Salt), Error> {
+        let (mut record, salt) = (Vec::new(), self.disk.salt());
+        match base {
+            Some(base) => record::encode_compacted(&mut record, salt, first, base)?,
+            None => record::encode_hard_state(&mut record, salt, 0, 0, first)?,
+        }
+        let (file, end) = self.replace(&record)?;
+        Ok((file, end, salt))
     }
 
     fn replace(&self, records: &[u8]) -> Result<(D::File, u64), Error> {
@@ -97,6 +102,7 @@ fn join(dir: &str, name: &str) -> String {
 
 pub struct Log<D: Disk> {
     file: D::File,
+    salt: Salt,
     /// The length of the file, where the next record goes.
     end: u64,
     /// The length that is known to be durable. Each record stores it, so that recovery can tell a torn tail from
@@ -159,9 +165,9 @@ impl<D: Disk> Lost<D> {
     /// amnesia, and must be new.
     pub fn begin(self, nonce: Nonce) -> Result<(Log<D>, Recovered), Error> {
         let hard_state = HardState { recovering: Some(nonce), ..HardState::default() };
-        let (file, end) = self.place.begin(hard_state)?;
+        let (file, end, salt) = self.place.begin(hard_state, None)?;
         let recovered = Recovered { hard_state, entries: Vec::new() };
-        Ok((Log::new(self.place, file, end, &recovered), recovered))
+        Ok((Log::new(self.place, file, end, salt, &recovered), recovered))
     }
 }
 
@@ -170,21 +176,28 @@ impl<D: Disk> Log<D> {
     /// node would forget its promises and still vote. Does nothing if the directory has a log, or one that was set
     /// aside.
     pub fn format(disk: D, dir: &str) -> Result<(), Error> {
-        Self::create(disk, dir, None)
+        Self::format_from(disk, dir, HardState::default(), None)
     }
 
     /// Like [`Log::format`], for a node that joins a running cluster. It starts without a vote, under a new nonce.
     pub fn format_joining(disk: D, dir: &str, nonce: Nonce) -> Result<(), Error> {
-        Self::create(disk, dir, Some(nonce))
+        Self::format_from(disk, dir, HardState { recovering: Some(nonce), ..HardState::default() }, None)
     }
 
-    fn create(disk: D, dir: &str, recovering: Option<Nonce>) -> Result<(), Error> {
+    /// Like [`Log::format`], with this hard state, and compacted up to `base`.
+    pub(crate) fn format_from(disk: D, dir: &str, hard_state: HardState, base: Option<&Entry>) -> Result<(), Error> {
         let place = Place::enter(disk, dir)?;
         if place.has(FILE)? || place.has(DAMAGED)? {
             return place.sync();
         }
-        place.begin(HardState { recovering, ..HardState::default() })?;
+        place.begin(hard_state, base)?;
         Ok(())
+    }
+
+    /// Reads the whole records of a log that may be damaged or missing. Changes nothing.
+    pub(crate) fn salvage(disk: &D, dir: &str) -> Result<Salvaged, Error> {
+        let path = join(dir, FILE);
+        if disk.exists(&path)? { salvage::salvage(&disk.open(&path)?) } else { Ok(Salvaged::default()) }
     }
 
     /// Opens the log in a directory, which is created if it is missing. Fails with [`ErrorKind::Locked`] if the log is
@@ -198,19 +211,20 @@ impl<D: Disk> Log<D> {
         }
         let file = place.disk.open(&path)?;
         match recovery::recover(&file, &path) {
-            Ok(Recovery { recovered, end }) => {
+            Ok(Recovery { recovered, end, salt }) => {
                 // An earlier process may have ended before it synced the names.
                 place.sync()?;
-                Ok(Opened::Whole(Self::new(place, file, end, &recovered), recovered))
+                Ok(Opened::Whole(Self::new(place, file, end, salt, &recovered), recovered))
             }
             Err(error) if error.is_loss() => Ok(Opened::Lost(Lost { place }, error)),
             Err(error) => Err(error),
         }
     }
 
-    fn new(place: Place<D>, file: D::File, end: u64, recovered: &Recovered) -> Self {
+    fn new(place: Place<D>, file: D::File, end: u64, salt: Salt, recovered: &Recovered) -> Self {
         Self {
             file,
+            salt,
             end,
             synced: end,
             hard_state: recovered.hard_state,
@@ -243,7 +257,7 @@ impl<D: Disk> Log<D> {
         // seen.
         if let Some(hard_state) = hard_state {
             assert!(hard_state.term >= self.hard_state.term, "the durable term never decreases");
-            record::encode_hard_state(&mut self.buffer, self.end, self.synced, hard_state)?;
+            record::encode_hard_state(&mut self.buffer, self.salt, self.end, self.synced, hard_state)?;
         }
         if let Some(first) = entries.first() {
             assert!(
@@ -252,7 +266,7 @@ impl<D: Disk> Log<D> {
                 first.index
             );
             assert!(entries.is_sorted_by(|a, b| a.index + 1 == b.index), "entries are contiguous");
-            record::encode_entries(&mut self.buffer, self.end, self.synced, entries)?;
+            record::encode_entries(&mut self.buffer, self.salt, self.end, self.synced, entries)?;
         }
         if self.buffer.is_empty() {
             return Ok(());
@@ -279,19 +293,20 @@ impl<D: Disk> Log<D> {
         self.check()?;
         assert!(hard_state.term >= self.hard_state.term, "the durable term never decreases");
         assert!(entries.first().is_none_or(|first| first.index == base.index + 1), "the entries follow the base");
-        let mut records = Vec::new();
-        record::encode_compacted(&mut records, hard_state, base)?;
+        let (mut records, salt) = (Vec::new(), self.place.disk.salt());
+        record::encode_compacted(&mut records, salt, hard_state, base)?;
         if !entries.is_empty() {
-            record::encode_entries(&mut records, 0, 0, entries)?;
+            record::encode_entries(&mut records, salt, 0, 0, entries)?;
             // All of the file is durable before it gets its name. This record says so: damage is then no torn tail.
             let synced = records.len() as u64;
-            record::encode_hard_state(&mut records, 0, synced, hard_state)?;
+            record::encode_hard_state(&mut records, salt, 0, synced, hard_state)?;
         }
         // After an error, the name can belong to either file.
         self.failed = Some(disk::Error::new("replace", self.place.path(FILE), ErrorKind::Io));
         (self.file, self.end) = self.place.replace(&records)?;
         (self.failed, self.synced, self.hard_state) = (None, self.end, hard_state);
         (self.base_index, self.last_index) = (base.index, base.index + entries.len() as u64);
+        self.salt = salt;
         // One large commit must not keep its memory for ever.
         self.buffer = Vec::new();
         Ok(())

@@ -35,6 +35,7 @@ mod read;
 mod record;
 mod recovery;
 mod replication;
+mod salvage;
 #[cfg(test)]
 mod tests;
 mod timers;

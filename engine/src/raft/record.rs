@@ -4,7 +4,8 @@
 //! magic u32 | length u32 | synced u64 | content CRC u32 | header CRC u32 | content (length bytes)
 //! ```
 //!
-//! All numbers are big-endian. `synced` is the length of the file that was durable when the record was written.
+//! All numbers are big-endian. `synced` is the length of the file that was durable when the record was written. Nothing
+//! comes before the first record, so there the field has the file's [`Salt`] instead.
 //!
 //! The header's checksum also covers the record's position in the file. So bytes that the disk put in the wrong place,
 //! or a copy of a record inside a command, do not pass for a record. The header has a checksum of its own, so it can be
@@ -41,6 +42,17 @@ const PAYLOAD_REINSTATE: u8 = 2;
 const PAYLOAD_MEMBERS: u8 = 3;
 const FORMAT: Format = Format { what: "the members of the cluster", number: 1 };
 
+/// Tells the records of one file from those of removed files, whose blocks can appear in it after a power loss. Each header's
+/// checksum is XORed with it. Logs of the directory formats 1 and 2 have the salt 0.
+pub(super) type Salt = u32;
+
+/// The salt under which the checksum of a header at this position is right.
+pub(super) fn implied_salt(bytes: &[u8], position: u64) -> Salt {
+    let header: &[u8; HEADER] = bytes.first_chunk().expect("the caller has read a header");
+    let stored = header.last_chunk().expect("a header ends in its checksum");
+    if header[0] == FIRST_BYTE { u32::from_be_bytes(*stored) ^ header_checksum(header, position) } else { 0 }
+}
+
 /// A header whose checksum was right.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Header {
@@ -53,7 +65,7 @@ pub(super) struct Header {
 
 impl Header {
     /// Reads the header of a record at a position of the file. `None` if the bytes are not a header.
-    pub fn decode(bytes: &[u8], position: u64) -> Option<Self> {
+    pub fn decode(bytes: &[u8], position: u64, salt: Salt) -> Option<Self> {
         let header: &[u8; HEADER] = bytes.first_chunk()?;
         let (magic, rest) = header.split_first_chunk()?;
         if u32::from_be_bytes(*magic) != MAGIC {
@@ -63,9 +75,9 @@ impl Header {
         let (synced, rest) = rest.split_first_chunk()?;
         let (content_crc, rest) = rest.split_first_chunk()?;
         let (header_crc, _) = rest.split_first_chunk()?;
-        let synced = u64::from_be_bytes(*synced);
+        let synced = u64::from_be_bytes(*synced) ^ if position == 0 { u64::from(salt) } else { 0 };
         // A record never lies inside the durable part that it names, so such a header was not written here.
-        let right = u32::from_be_bytes(*header_crc) == header_checksum(header, position) && synced <= position;
+        let right = u32::from_be_bytes(*header_crc) == header_checksum(header, position) ^ salt && synced <= position;
         right.then_some(Self {
             length: u32::from_be_bytes(*length),
             synced,
@@ -159,11 +171,12 @@ fn take_entry(bytes: &mut &[u8]) -> Option<Entry> {
 /// Appends a record to `buffer`, whose first byte goes to `position` of the file.
 pub(super) fn encode_hard_state(
     buffer: &mut Vec<u8>,
+    salt: Salt,
     position: u64,
     synced: u64,
     hard_state: HardState,
 ) -> Result<(), Error> {
-    encode(buffer, position, synced, |buffer| {
+    encode(buffer, salt, position, synced, |buffer| {
         buffer.push(KIND_HARD_STATE);
         put_hard_state(buffer, hard_state);
     })
@@ -171,8 +184,14 @@ pub(super) fn encode_hard_state(
 
 /// Appends a record to `buffer`, whose first byte goes to `position` of the file. Fails if the entries do not fit into
 /// one record.
-pub(super) fn encode_entries(buffer: &mut Vec<u8>, position: u64, synced: u64, entries: &[Entry]) -> Result<(), Error> {
-    encode(buffer, position, synced, |buffer| {
+pub(super) fn encode_entries(
+    buffer: &mut Vec<u8>,
+    salt: Salt,
+    position: u64,
+    synced: u64,
+    entries: &[Entry],
+) -> Result<(), Error> {
+    encode(buffer, salt, position, synced, |buffer| {
         buffer.push(KIND_ENTRIES);
         for entry in entries {
             put_entry(buffer, entry);
@@ -181,8 +200,13 @@ pub(super) fn encode_entries(buffer: &mut Vec<u8>, position: u64, synced: u64, e
 }
 
 /// Begins `buffer` with the first record of a compacted log.
-pub(super) fn encode_compacted(buffer: &mut Vec<u8>, hard_state: HardState, base: &Entry) -> Result<(), Error> {
-    encode(buffer, 0, 0, |buffer| {
+pub(super) fn encode_compacted(
+    buffer: &mut Vec<u8>,
+    salt: Salt,
+    hard_state: HardState,
+    base: &Entry,
+) -> Result<(), Error> {
+    encode(buffer, salt, 0, 0, |buffer| {
         buffer.push(KIND_COMPACTED);
         put_hard_state(buffer, hard_state);
         put_entry(buffer, base);
@@ -224,6 +248,7 @@ fn put_entry(buffer: &mut Vec<u8>, entry: &Entry) {
 /// Appends a record with any content, and checks its size.
 pub(super) fn encode(
     buffer: &mut Vec<u8>,
+    salt: Salt,
     position: u64,
     synced: u64,
     content: impl FnOnce(&mut Vec<u8>),
@@ -235,11 +260,13 @@ pub(super) fn encode(
     let limit = u32::MAX as usize;
     let length = u32::try_from(content.len());
     let length = length.map_err(|_| Error::TooLarge { what: "log record", size: content.len(), limit })?;
+    let position = position + start as u64;
+    let synced = if position == 0 { u64::from(salt) } else { synced };
     header[0..4].copy_from_slice(&MAGIC.to_be_bytes());
     header[4..8].copy_from_slice(&length.to_be_bytes());
     header[8..16].copy_from_slice(&synced.to_be_bytes());
     header[16..20].copy_from_slice(&crc32fast::hash(content).to_be_bytes());
-    let crc = header_checksum(header, position + start as u64);
+    let crc = header_checksum(header, position) ^ salt;
     header[20..24].copy_from_slice(&crc.to_be_bytes());
     Ok(())
 }

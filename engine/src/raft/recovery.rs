@@ -7,12 +7,14 @@
 //! tail was never acknowledged, and is cut. A log file is created with its first record in it, so a file that does not
 //! begin with one has lost data.
 //!
+//! The holes can show old blocks of a removed log. Their records have another salt, so they count as noise.
+//!
 //! Recovery cannot see two kinds of loss: damage to the last synced records, which no later record calls durable, and a
 //! file that has become shorter. If entries are missing then, the leader that counts on them reveals it.
 
 use super::log::Recovered;
 use super::message::{Entry, HardState, Payload};
-use super::record::{self, Content, HEADER, Header};
+use super::record::{self, Content, HEADER, Header, Salt};
 use crate::disk::{self, File};
 use crate::storage::Error;
 
@@ -30,13 +32,14 @@ pub(super) struct Recovery {
     pub recovered: Recovered,
     /// The length of the file without its torn tail.
     pub end: u64,
+    pub salt: Salt,
 }
 
 /// Reads a file, cuts its torn tail, and makes the rest durable. If the file has lost data ([`Error::is_loss`]), it is
 /// not changed.
 pub(super) fn recover<F: File>(file: &F, path: &str) -> Result<Recovery, Error> {
     let corrupt = |offset, reason| Error::Corrupt { path: path.to_owned(), offset, reason };
-    let mut reader = Reader { file, length: file.len()?, start: 0, buffer: Vec::new() };
+    let mut reader = Reader::new(file)?;
     let mut recovered = Recovered::default();
     let (mut end, mut synced) = (0, 0);
     if reader.length == 0 {
@@ -73,7 +76,7 @@ pub(super) fn recover<F: File>(file: &F, path: &str) -> Result<Recovery, Error> 
         file.set_len(end)?;
     }
     file.sync()?;
-    Ok(Recovery { recovered, end })
+    Ok(Recovery { recovered, end, salt: reader.salt })
 }
 
 /// Applies a record to the contents so far. Fails if it cannot follow them.
@@ -121,17 +124,27 @@ fn replay(recovered: &mut Recovered, content: Content, first: bool) -> Result<()
 }
 
 /// Reads a file through a buffer.
-struct Reader<'a, F> {
+pub(super) struct Reader<'a, F> {
     file: &'a F,
-    length: u64,
+    pub length: u64,
+    pub salt: Salt,
     /// The position in the file of the buffer's first byte.
     start: u64,
     buffer: Vec<u8>,
 }
 
-impl<F: File> Reader<'_, F> {
+impl<'a, F: File> Reader<'a, F> {
+    /// Takes the salt from the first header, which is only valid if it also names that salt.
+    pub fn new(file: &'a F) -> Result<Self, Error> {
+        let mut reader = Self { file, length: file.len()?, salt: 0, start: 0, buffer: Vec::new() };
+        if reader.length >= HEADER as u64 {
+            reader.salt = record::implied_salt(reader.bytes(0, HEADER as u64)?, 0);
+        }
+        Ok(reader)
+    }
+
     /// Bytes of the file, which must lie inside of it.
-    fn bytes(&mut self, position: u64, length: u64) -> Result<&[u8], Error> {
+    pub fn bytes(&mut self, position: u64, length: u64) -> Result<&[u8], Error> {
         let end = position + length;
         assert!(end <= self.length, "reads stay inside the file");
         if position < self.start || end > self.start + self.buffer.len() as u64 {
@@ -144,12 +157,14 @@ impl<F: File> Reader<'_, F> {
     }
 
     /// The record at a position, if it is valid.
-    fn record(&mut self, position: u64) -> Result<Option<(Header, &[u8])>, Error> {
-        let rest = self.length - position;
+    pub fn record(&mut self, position: u64) -> Result<Option<(Header, &[u8])>, Error> {
+        let (rest, salt) = (self.length - position, self.salt);
         if rest < HEADER as u64 {
             return Ok(None);
         }
-        let Some(header) = Header::decode(self.bytes(position, HEADER as u64)?, position) else { return Ok(None) };
+        let Some(header) = Header::decode(self.bytes(position, HEADER as u64)?, position, salt) else {
+            return Ok(None);
+        };
         let length = u64::from(header.length);
         if length > rest - HEADER as u64 {
             return Ok(None);
@@ -161,14 +176,14 @@ impl<F: File> Reader<'_, F> {
     /// Finds the first header behind `bad` which says that more than the bytes before `bad` were durable. Returns its
     /// position, and the durable length that it names.
     fn find_synced_beyond(&mut self, bad: u64) -> Result<Option<(u64, u64)>, Error> {
-        let mut position = bad;
+        let (mut position, salt) = (bad, self.salt);
         while position + HEADER as u64 <= self.length {
             // The overlap comes on top of a chunk. Otherwise a small chunk would advance by single bytes.
             let bytes = self.bytes(position, (chunk() + HEADER as u64 - 1).min(self.length - position))?;
             let starts = bytes.len() - HEADER + 1;
             for offset in (0..starts).filter(|&offset| bytes[offset] == record::FIRST_BYTE) {
                 let at = position + offset as u64;
-                if let Some(header) = Header::decode(&bytes[offset..], at)
+                if let Some(header) = Header::decode(&bytes[offset..], at, salt)
                     && header.synced > bad
                 {
                     return Ok(Some((at, header.synced)));

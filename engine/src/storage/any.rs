@@ -1,8 +1,8 @@
 //! A store whose engine is chosen when it is opened.
 
 use super::{
-    BTree, BTreeOptions, Batch, BitCask, BitCaskOptions, Block, Entry, Error, Flushing, KeyRange, Lent, Memory, Packed,
-    Pair, Status, Storage, Survey,
+    BTree, BTreeOptions, Batch, BitCask, BitCaskOptions, Block, Cost, Entry, Error, Flushing, KeyRange, Lent, Memory,
+    Packed, Pair, Status, Storage, Survey,
 };
 use crate::disk::Disk;
 
@@ -143,6 +143,12 @@ macro_rules! any_storage {
             fn room_to_spill(&self) -> Result<Option<u64>, Error> {
                 match self {
                     $(Self::$Engine(store) => store.room_to_spill(),)*
+                }
+            }
+
+            fn cost(&self) -> Cost {
+                match self {
+                    $(Self::$Engine(store) => store.cost(),)*
                 }
             }
 

@@ -11,6 +11,7 @@ mod any;
 mod bitcask;
 mod block;
 mod btree;
+mod cost;
 mod memory;
 mod packed;
 mod report;
@@ -24,6 +25,7 @@ pub use any::{AnyStorage, Engine};
 pub use bitcask::{BitCask, BitCaskOptions};
 pub use block::Block;
 pub use btree::{BTree, BTreeOptions, Level, PoolUse, Replacement, Survey};
+pub use cost::Cost;
 pub use memory::Memory;
 pub use packed::Packed;
 pub use report::Report;
@@ -110,6 +112,10 @@ pub trait Storage {
         Ok(())
     }
     fn status(&self) -> Status;
+    /// How much disk space the next batch may need.
+    fn cost(&self) -> Cost {
+        Cost::default()
+    }
     /// What the pages are used for, from a sample of bounded size. `None` if the store has no pages.
     fn sample(&self) -> Result<Option<Survey>, Error> {
         Ok(None)

@@ -229,7 +229,7 @@ fn a_record_within_a_payload_is_no_record() {
     let synced = log.size();
     // A valid record for a later position, which says that more is durable than is.
     let mut image = Vec::new();
-    record::encode_hard_state(&mut image, synced + 2_000, synced + 1, HardState { term: 1, ..HardState::default() })
+    record::encode_hard_state(&mut image, 0, synced + 2_000, synced + 1, HardState { term: 1, ..HardState::default() })
         .unwrap();
     log.append(None, &[Entry { index: 2, term: 1, payload: Payload::Command(image.into()) }, entry(3, 1, 600)])
         .unwrap();
@@ -242,14 +242,14 @@ fn a_record_within_a_payload_is_no_record() {
 fn records_that_contradict_each_other_are_corruption() {
     let one = |hard_state: Option<HardState>, entries: &[Entry]| {
         let mut bytes = Vec::new();
-        record::encode_hard_state(&mut bytes, 0, 0, voted(2)).unwrap();
-        record::encode_entries(&mut bytes, 0, 0, &[entry(1, 2, 5)]).unwrap();
+        record::encode_hard_state(&mut bytes, 0, 0, 0, voted(2)).unwrap();
+        record::encode_entries(&mut bytes, 0, 0, 0, &[entry(1, 2, 5)]).unwrap();
         let position = bytes.len() as u64;
         if let Some(hard_state) = hard_state {
-            record::encode_hard_state(&mut bytes, 0, 0, hard_state).unwrap();
+            record::encode_hard_state(&mut bytes, 0, 0, 0, hard_state).unwrap();
         }
         if !entries.is_empty() {
-            record::encode_entries(&mut bytes, 0, 0, entries).unwrap();
+            record::encode_entries(&mut bytes, 0, 0, 0, entries).unwrap();
         }
         match recover(&bytes) {
             Err(Error::Corrupt { offset, reason, .. }) => {
@@ -430,7 +430,7 @@ fn arbitrary_files_do_not_panic() {
         if *valid {
             // Arbitrary contents with valid checksums.
             let mut file = Vec::new();
-            record::encode(&mut file, 0, 0, |content| content.extend_from_slice(noise)).unwrap();
+            record::encode(&mut file, 0, 0, 0, |content| content.extend_from_slice(noise)).unwrap();
             drop(recover(&file));
         } else {
             let mut file = bytes.clone();

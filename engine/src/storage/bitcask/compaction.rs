@@ -44,9 +44,15 @@ impl<F> Compaction<F> {
     }
 }
 
+/// The generation of a new file. Counting alone would repeat that of a compaction that was given up, or of a removed store,
+/// whose blocks can appear in the new file after a power loss.
+fn generation_after(last: u64, disk: &impl Disk) -> u64 {
+    last.wrapping_add(1 + u64::from(disk.salt()))
+}
+
 pub(super) fn create<D: Disk>(disk: &D, paths: &Paths) -> Result<(), Error> {
     let file = disk.open(&paths.next)?;
-    install(disk, paths, &file, FileHeader { generation: 1, base: FILE_HEADER as u64 })?;
+    install(disk, paths, &file, FileHeader { generation: generation_after(0, disk), base: FILE_HEADER as u64 })?;
     Ok(disk.sync_dir(&paths.dir)?)
 }
 
@@ -89,7 +95,7 @@ impl<D: Disk> BitCask<D> {
 
     pub(super) fn begin_compaction(&mut self) -> Result<(), Error> {
         let file = self.disk.open(&self.paths.next)?;
-        let next = Generation::new(self.current.number + 1, self.current.data.next(file));
+        let next = Generation::new(generation_after(self.current.number, &self.disk), self.current.data.next(file));
         self.compaction = Some(Compaction { next, from: Vec::new(), done: 0, begun_at: self.current.end });
         Ok(())
     }

@@ -29,7 +29,7 @@ const REMOVAL: u32 = u32::MAX;
 /// A file's header. It is written last, and is durable before the file gets its name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct FileHeader {
-    /// Counts the store's files, from 1.
+    /// Tells this file from all others.
     pub generation: u64,
     /// The length that was durable when the file got its name.
     pub base: u64,

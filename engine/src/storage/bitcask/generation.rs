@@ -9,7 +9,7 @@ use crate::disk::{ErrorKind, File};
 use crate::storage::{Batch, Error};
 
 pub(super) struct Generation<F> {
-    /// Counts the store's files, from 1.
+    /// Tells this file from all others.
     pub number: u64,
     pub data: Arc<Data<F>>,
     pub keydir: Keydir,

@@ -61,7 +61,7 @@ use self::pool::Pool;
 use self::scan::Scan;
 use self::tree::Cut;
 use super::bitcask::check_size;
-use super::{Batch, Block, Entry, Error, Flushing, KeyRange, Pair, Status, Storage};
+use super::{Batch, Block, Cost, Entry, Error, Flushing, KeyRange, Pair, Status, Storage};
 use crate::disk::{self, Disk, ErrorKind, File as _};
 use crate::latch::Latch;
 
@@ -97,6 +97,7 @@ pub struct BTree<D: Disk> {
     directory: Directory<D>,
     options: BTreeOptions,
     status: Status,
+    page_size: u64,
     /// The last field, so that the store stays locked until it has closed its files.
     _lock: D::Lock,
 }
@@ -147,7 +148,8 @@ impl<D: Disk> BTree<D> {
         let mut pages = Pages::new(file, log, Pool::new(options.replacement, capacity), capacity);
         pages.recover(analysis.open)?;
         let status = status(&mut pages)?;
-        Ok(Self { pages: Latch::new(pages), health, directory, options, status, _lock: lock })
+        let page_size = pages.page_size() as u64;
+        Ok(Self { pages: Latch::new(pages), health, directory, options, status, page_size, _lock: lock })
     }
 
     /// Reads the whole store, checks it, and tells what its pages are used for.
@@ -366,6 +368,12 @@ impl<D: Disk> Storage for BTree<D> {
 
     fn room_to_spill(&self) -> Result<Option<u64>, Error> {
         Ok(Some(self.disk().free_space()?.unwrap_or(u64::MAX)))
+    }
+
+    /// The log gets a changed page twice, to redo and to undo it, and reserves twice as much again for the undo: 6 times its
+    /// size. New bytes also take up to twice their size in the data file. With ample space, the log reserves nothing.
+    fn cost(&self) -> Cost {
+        Cost { per_byte: 8, per_key: 6 * self.page_size, for_all_keys: (6 * self.status.disk_size).min(log::AMPLE) }
     }
 
     fn status(&self) -> Status {

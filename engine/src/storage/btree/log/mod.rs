@@ -21,12 +21,12 @@ use crate::storage::Error;
 pub(super) use self::record::{Builder, Change, Kind, Record};
 pub(super) use self::segment::Analysis;
 
-/// The LSN of the first record of a store. 0 stands for none.
+/// The least LSN of a record. 0 stands for none.
 const FIRST: Lsn = 1;
 
 /// With this many bytes to spare, no space is reserved for an undo, because the zeros would triple what a large batch writes.
 /// If others take all of it during the batch, the undo fails, and is completed when the store is opened again.
-const AMPLE: u64 = 1 << 30;
+pub(super) const AMPLE: u64 = 1 << 30;
 
 knob! {
     /// The free space of the disk is checked each time that the log has grown by this many bytes.
@@ -50,9 +50,10 @@ pub(super) struct Log<D: Disk> {
 }
 
 impl<D: Disk> Log<D> {
-    /// Creates the first log of a store.
+    /// Creates the first log of a store. Its LSNs begin at a random place: otherwise old blocks of a removed store, which can
+    /// appear in the log after a power loss, would have valid records.
     pub fn create(directory: &Directory<D>, number: u64) -> Result<(), Error> {
-        Segment::create(directory, number, FIRST)?;
+        Segment::create(directory, number, FIRST + u64::from(directory.disk().salt()))?;
         Ok(())
     }
 

@@ -1,0 +1,80 @@
+//! Copies the parts of a database to a new directory. The original stays as it was.
+
+use std::fs;
+use std::io;
+use std::ops::Bound;
+use std::path::Path;
+
+use anyhow::{Context, bail};
+use commands::Progress;
+use engine::disk::{DeferringDisk, Disk, OsDisk};
+use engine::storage::{AnyStorage, Batch, Engine, Storage};
+
+/// The data is copied in batches of about this size.
+const BATCH_BYTES: usize = 1 << 20;
+
+/// A store and its copy, both open.
+pub struct Copied {
+    pub new: AnyStorage<OsDisk>,
+    /// Its lock keeps a server away while the other parts are read.
+    _old: AnyStorage<DeferringDisk<OsDisk>>,
+}
+
+/// Creates the directory `to`, and copies the store in the subdirectory `store` of `from` to it, durably. Without an engine,
+/// the copy has that of the original.
+pub fn store(from: &Path, to: &Path, store: &str, engine: Option<Engine>) -> anyhow::Result<Copied> {
+    if to.exists() && fs::read_dir(to).with_context(|| format!("cannot use {}", to.display()))?.next().is_some() {
+        bail!("{} is not empty", to.display());
+    }
+    let source = DeferringDisk::dry_run(OsDisk::new(from.into()));
+    let Some(old_engine) = Engine::of(&source, store)? else { bail!("{} has no data yet", from.display()) };
+    let engine = engine.unwrap_or(old_engine);
+    let old = AnyStorage::open(source, store, old_engine)?;
+    let target = OsDisk::create(to)?;
+    // Until it is complete, the copy has another name. So nobody takes a part of it for the whole.
+    let unfinished = format!("{store}.new");
+    let mut new = AnyStorage::open(target.clone(), &unfinished, engine)?;
+    pairs(&old, &mut new)?;
+    new.close()?;
+    drop(new);
+    fs::rename(to.join(&unfinished), to.join(store)).with_context(|| format!("cannot use {}", to.display()))?;
+    target.sync_dir("")?;
+    Ok(Copied { new: AnyStorage::open(target, store, engine)?, _old: old })
+}
+
+fn pairs(old: &impl Storage, new: &mut impl Storage) -> anyhow::Result<()> {
+    let progress = Progress::new(old.status().keys, "keys", None);
+    let (mut batch, mut size) = (Batch::default(), 0);
+    for pair in old.scan((Bound::Unbounded, Bound::Unbounded)) {
+        let (key, value) = pair?;
+        size += key.len() + value.len();
+        batch.set(key, value);
+        if size >= BATCH_BYTES {
+            progress.advance(batch.operations.len() as u64);
+            new.apply(std::mem::take(&mut batch))?;
+            size = 0;
+        }
+    }
+    new.apply(batch)?;
+    Ok(new.flush()?)
+}
+
+/// Copies the file or directory `name` from one database to the other, durably. The copies get the permissions of new files.
+pub fn files(from: &Path, to: &Path, name: &str) -> anyhow::Result<()> {
+    let (source, target) = (OsDisk::new(from.into()), OsDisk::new(to.into()));
+    if from.join(name).is_dir() {
+        target.create_dir(name)?;
+        for file in source.list(name)? {
+            files(from, to, &format!("{name}/{file}"))?;
+        }
+    } else {
+        target.open(name)?;
+        let copy = || {
+            let mut file = fs::OpenOptions::new().write(true).open(to.join(name))?;
+            io::copy(&mut fs::File::open(from.join(name))?, &mut file)?;
+            file.sync_all()
+        };
+        copy().with_context(|| format!("cannot copy {} to {}", from.join(name).display(), to.display()))?;
+    }
+    Ok(target.sync_dir(name.rsplit_once('/').map_or("", |(parent, _)| parent))?)
+}

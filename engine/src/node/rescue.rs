@@ -1,0 +1,57 @@
+//! Makes a new single node from the store of one whose log is damaged or lost.
+//!
+//! The store has a prefix of the log's entries. The entries after it are applied as far as the old log still has them without
+//! a gap. The new log then begins at that index, as if it had been compacted there.
+
+use std::sync::Arc;
+
+use super::repair::DIR;
+use super::{Error, Machine};
+use crate::disk::Disk;
+use crate::mvcc::{Store, Time};
+use crate::raft::{Base, Entry, HardState, Index, Log, Payload, Term};
+use crate::storage::Storage;
+
+/// What a [`rescue()`] has kept.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Rescued {
+    /// The last entry that the store had.
+    pub stored: Index,
+    /// The last entry that the new node has.
+    pub applied: Index,
+    /// The last entry of which the old log has a trace. If it is higher than `applied`, the entries between are lost.
+    pub logged: Index,
+    /// The time of the last commit that the new node has; 0 if none had a time.
+    pub time: Time,
+}
+
+/// Continues `store`, a copy of the store of the node on `from`, with what is left of that node's log. Writes a new log to the
+/// empty disk `to`. Only reads `from`. The new node is the only voter of a new cluster, and must never meet the old peers.
+///
+/// The new node's term is at least the one that `term_of` returns for each transaction number that the store remembers. A
+/// host that derives these numbers from terms so never uses one again.
+pub fn rescue<D: Disk>(
+    from: &D,
+    to: &impl Disk,
+    store: impl Storage,
+    term_of: impl Fn(u64) -> Term,
+) -> Result<Rescued, Error> {
+    let salvaged = Log::salvage(from, DIR)?;
+    let mut machine = Machine::new(Store::new(store)?, u64::MAX);
+    machine.load()?;
+    let stored = machine.applied();
+    while let Some(entry) = salvaged.entries.get(&(machine.applied() + 1)) {
+        machine.apply(entry)?;
+    }
+    machine.flush()?;
+    machine.replace(|store| store.storage_mut().close())?;
+    let terms = machine.records(0, usize::MAX)?.into_iter().map(|(_, transaction)| term_of(transaction));
+    let term = terms.fold(salvaged.term.max(1), Term::max);
+    let applied = machine.applied();
+    let payload = Payload::Base(Arc::new(Base { members: None, reinstated: [].into() }));
+    let base = (applied > 0).then_some(Entry { index: applied, term, payload });
+    Log::format_from(to.clone(), DIR, HardState { term, ..HardState::default() }, base.as_ref())?;
+    let time = machine.store().time();
+    Ok(Rescued { stored, applied, logged: salvaged.last_index, time })
+}

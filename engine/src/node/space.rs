@@ -1,0 +1,53 @@
+//! What a node does when its disk is full.
+//!
+//! A gateway refuses a commit unless the disk has space to log and apply it, by the store's [`Cost`]. Garbage collection waits
+//! for space too. Others can still take the space, and a node needs some to start. On a
+//! [`DeferringDisk`](crate::disk::DeferringDisk) these changes then wait in memory, and the node promises nothing that
+//! depends on them. On any other disk the node ends.
+
+use super::{Error, Node};
+use crate::disk::Disk;
+use crate::raft::{Index, Payload, Term};
+use crate::storage::{Cost, Storage};
+
+/// The space of a node's disk, as its gateway counts it.
+#[derive(Default)]
+pub(super) struct Space {
+    /// What is left for commits; `None` if the disk cannot tell.
+    pub free: Option<u64>,
+    /// What the commits of this turn will take. They are applied in the next turn at the earliest.
+    pub promised: u64,
+    pub cost: Cost,
+}
+
+/// The last entry that was appended to the log while the disk was behind.
+pub(super) type Appended = Option<(Index, Term)>;
+
+impl<D: Disk, S: Storage> Node<D, S> {
+    /// Finds out what the disk has left, at the start of a turn.
+    pub(super) fn measure_space(&mut self) -> Result<(), Error> {
+        self.disk.catch_up()?;
+        let promised = std::mem::take(&mut self.gateway.space.promised);
+        let promised = if self.gateway.proposals.under_way() > 0 { promised } else { 0 };
+        let free = self.disk.free_space()?.map(|free| free.saturating_sub(promised));
+        // Garbage collection and commits share the space.
+        let for_collection = self.machine.replace(|store| {
+            self.gateway.space.cost = store.storage().cost();
+            store.limit_collection(free.map(|free| free / 2))
+        });
+        self.gateway.space.free = free.map(|free| free - for_collection);
+        Ok(())
+    }
+
+    /// Whether the node has to wait for space before it counts its log as durable.
+    ///
+    /// A node without peers need not wait for its own election. That promises nothing to anybody, and reads depend on it.
+    pub(super) fn awaits_space(&self) -> bool {
+        if !self.disk.is_behind() {
+            return false;
+        }
+        let entries = self.raft.unpersisted().map_or(&[][..], |unpersisted| unpersisted.entries);
+        let has_peers = self.raft.members().others(self.config.id).next().is_some();
+        has_peers || entries.iter().any(|entry| !matches!(entry.payload, Payload::Empty))
+    }
+}
