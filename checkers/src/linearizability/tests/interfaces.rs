@@ -32,9 +32,9 @@ fn hopeless(key: &str, puts: u64) -> Vec<Operation<key_value::Op, key_value::Ret
     (0..puts).map(put).chain([get]).collect()
 }
 
-/// Options without the look-ahead.
+/// Options without the look-ahead and without shortcuts, which see at once that nobody put a value.
 fn blind() -> Options {
-    let mut options = Options::default();
+    let mut options = Options { special: false, ..Options::default() };
     options.prunings.lookahead = false;
     options
 }
