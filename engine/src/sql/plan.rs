@@ -9,7 +9,7 @@ use std::sync::Arc;
 use self::body::Body;
 use super::algebra::Node;
 use super::ast::{self, Statement};
-use super::binder::{Binder, Locals};
+use super::binder::{Binder, Locals, Modifiers};
 use super::catalog::{Catalog, Seen, has_privileges, is_unchanged};
 use super::dml::Writing;
 use super::error::Failure;
@@ -259,7 +259,7 @@ impl Plan {
     }
 
     fn run(&self, params: &[Value], txn: &mut dyn Transaction, environment: Environment<'_>) -> Result<Output> {
-        if let (Body::Query { node, columns }, false) = (&self.body, self.calls_volatile) {
+        if let (Body::Query { node, columns, .. }, false) = (&self.body, self.calls_volatile) {
             let rows = executor::collect(node, &environment.context(&*txn, params))?;
             return Ok(Output::Select { columns: columns.clone(), rows });
         }
@@ -274,6 +274,10 @@ impl Plan {
         writing.is_nested = self.is_nested;
         let output = self.body.run(&mut writing)?;
         writing.finish().map(|()| output)
+    }
+
+    pub(super) fn modifiers(&self) -> &[Modifiers] {
+        self.body.modifiers()
     }
 
     /// For CALL, the argument that each column of the result belongs to.

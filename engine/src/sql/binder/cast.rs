@@ -129,7 +129,11 @@ impl Binder<'_> {
                 .into());
         }
         put_value(&mut holds, &typed.expr);
-        built_in("check domain", [typed, Typed::boolean(holds), Typed::constant(to.details.domain.into())])
+        let forbids_null = Typed::constant(self.forbids_null(&to)?.into());
+        built_in(
+            "check domain",
+            [typed, Typed::boolean(holds), Typed::constant(to.details.domain.into()), forbids_null],
+        )
     }
 }
 

@@ -69,7 +69,7 @@ impl Binder<'_> {
             if trigger.is_before && trigger.is_for_each_row {
                 // Without lengths and domains, because the write checks them.
                 let columns: Vec<_> = Shape::of_table(table).columns().collect();
-                called.returns = Some(Type::Row(Shape::of_result(&columns)));
+                called.returns = Some(Type::Row(Shape::of_result(&columns, &[])));
             }
             Reaction::Call(called)
         };

@@ -54,7 +54,8 @@ pub(super) static FUNCTIONS: &[Scalar] = functions! {
     "last value"[caller](name: Text) -> Integer = position(caller, name)?.last;
     "is called"[caller](name: Text) -> Boolean = position(caller, name)?.is_used;
     "round float"(x: Float) -> Float = x.round_ties_even();
-    "check domain"(value: Common, holds: Any, name: Any) -> Common, with_nulls = check_domain(value, holds, name)?;
+    "check domain"(value: Common, holds: Any, name: Any, forbids_null: Any) -> Common, with_nulls =
+        check_domain(value, holds, name, forbids_null)?;
 };
 
 /// A random UUID: version 4, variant 1.
@@ -96,8 +97,12 @@ fn to_set(name: &str, caller: Caller<'_>) -> Result<Sequence, Failure> {
     to_use(name, &[Privilege::Update], caller)
 }
 
-fn check_domain(value: &Value, holds: &Value, name: &Value) -> Result<Value, Error> {
-    let state = if *value == Value::Null { SqlState::NOT_NULL_VIOLATION } else { SqlState::CHECK_VIOLATION };
+fn check_domain(value: &Value, holds: &Value, name: &Value, forbids_null: &Value) -> Result<Value, Error> {
+    let state = if *value == Value::Null && *forbids_null == Value::Boolean(true) {
+        SqlState::NOT_NULL_VIOLATION
+    } else {
+        SqlState::CHECK_VIOLATION
+    };
     match holds {
         Value::Boolean(false) => Err(Error::new(state, format!("{value} is not a value of the domain \"{name}\""))),
         _ => Ok(value.clone()),

@@ -3,7 +3,9 @@
 use std::sync::Arc;
 
 use super::super::algebra::Node;
-use super::super::binder::{Binder, Delete, Insert, Invocation, Merge, Output as Named, Query, Returning, Update};
+use super::super::binder::{
+    Binder, Delete, Insert, Invocation, Merge, Modifiers, Output as Named, Query, Returning, Update,
+};
 use super::super::catalog::{Catalog, Object};
 use super::super::dml::{self, Writing, Written};
 use super::super::error::Error;
@@ -24,6 +26,8 @@ pub(super) enum Body {
     Query {
         node: Node,
         columns: Vec<Column>,
+        /// Those of the first columns, or of all.
+        modifiers: Vec<Modifiers>,
     },
     Insert(Insert),
     Update(Update),
@@ -52,7 +56,8 @@ impl Body {
             ast::Node::Transaction(kind) => unreachable!("{kind:?} is for the session"),
             ast::Node::Query(query) => {
                 let Query { node, columns } = binder.result(query)?;
-                Self::Query { node: optimized(node), columns: columns.iter().map(Named::column).collect() }
+                let modifiers = columns.iter().map(|column| column.modifiers.clone()).collect();
+                Self::Query { node: optimized(node), columns: columns.iter().map(Named::column).collect(), modifiers }
             }
             ast::Node::Insert(insert) => {
                 let insert = binder.insert(insert)?;
@@ -121,9 +126,18 @@ impl Body {
         }
     }
 
+    /// The modifiers of the first result columns, or of all.
+    pub fn modifiers(&self) -> &[Modifiers] {
+        match self {
+            Self::Query { modifiers, .. } => modifiers,
+            Self::Staged { body, .. } => body.modifiers(),
+            _ => &[],
+        }
+    }
+
     pub fn run(&self, writing: &mut Writing<'_>) -> Result<Output> {
         let (write, Written { count, rows }, returning) = match self {
-            Self::Query { node, columns } => {
+            Self::Query { node, columns, .. } => {
                 let rows = writing.read(|context| executor::collect(node, context))?;
                 return Ok(Output::Select { columns: columns.clone(), rows });
             }
@@ -225,7 +239,7 @@ fn show(what: &str, catalog: &Catalog<'_>, environment: Environment<'_>) -> Resu
         }
     };
     let node = Node::Rows { rows: Arc::new(rows), width: columns.len() };
-    Ok(Body::Query { node, columns })
+    Ok(Body::Query { node, columns, modifiers: Vec::new() })
 }
 
 fn call(

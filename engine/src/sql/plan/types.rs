@@ -48,7 +48,11 @@ pub(super) fn explain(
     let column = |name: &str, datatype| Column { name: name.into(), datatype: Some(datatype) };
     let [kind, name, datatype] = ["kind", "name", "type"].map(|name| column(name, DataType::Text));
     let columns = [kind, name, datatype, column("oid", DataType::Integer)];
-    Ok(Body::Query { node: Node::Rows { rows: Arc::new(rows), width: columns.len() }, columns: columns.to_vec() })
+    Ok(Body::Query {
+        node: Node::Rows { rows: Arc::new(rows), width: columns.len() },
+        columns: columns.to_vec(),
+        modifiers: Vec::new(),
+    })
 }
 
 fn row(kind: &str, name: &str, datatype: Option<DataType>) -> Vec<Value> {

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use super::super::binder::Modifiers;
 use super::super::error::{Error, SqlState};
 use super::super::executor;
 use super::super::schema::{Column, Row};
@@ -36,6 +37,16 @@ impl Frame<'_> {
     /// Like [`Frame::convert`], but NULL passes any domain. A row variable begins with NULLs, and an outer join gives some.
     pub fn convert_unless_null(&self, value: Value, to: &Type) -> Result<Value> {
         if matches!(value, Value::Null) { Ok(value) } else { self.convert(value, to) }
+    }
+
+    /// Checks the NULLs of a query's row against the domains that it goes to, except where the query has these domains itself.
+    fn check_nulls(&self, row: &[Value], from: &Shape, to: &[Type]) -> Result<()> {
+        for ((value, from), to) in row.iter().zip(&from.types).zip(to) {
+            if matches!(value, Value::Null) && Modifiers::of_type(from) != Modifiers::of_type(to) {
+                self.convert(Value::Null, to)?;
+            }
+        }
+        Ok(())
     }
 
     /// Missing fields become NULL, and further ones are dropped.
@@ -76,8 +87,13 @@ impl Frame<'_> {
 
     pub fn assign(&mut self, target: &Target, value: Value) -> Result<()> {
         let place = self.place(target)?;
-        let to = self.variables.datatype(place);
-        let (mut value, is_untyped) = (self.convert(value, to)?, matches!(to, Type::Plain(None) | Type::Record(_)));
+        let value = self.convert(value, self.variables.datatype(place))?;
+        self.store(place, value)
+    }
+
+    /// Assigns a value that is converted already.
+    fn store(&mut self, place: Place, mut value: Value) -> Result<()> {
+        let is_untyped = matches!(self.variables.datatype(place), Type::Plain(None) | Type::Record(_));
         let variable = &mut self.variables[place.slot];
         if let (Some(field), Some(shape)) = (place.field, variable.datatype.shape()) {
             let mut fields = variable.value.parts().to_vec();
@@ -100,12 +116,25 @@ impl Frame<'_> {
 
     /// Assigns a row of a query to a row variable, or to a list of others.
     pub fn assign_row(&mut self, targets: &[Target], shape: &Arc<Shape>, row: Option<Row>) -> Result<()> {
+        let is_found = row.is_some();
         let (place, row) = (self.place(&targets[0])?, row.unwrap_or_else(|| Value::nulls(shape.types.len()).collect()));
         if targets.len() > 1
             || place.field.is_some()
             || self.variables.datatype(place).datatype() != Some(DataType::Record)
         {
-            return self.assign_each(targets, row);
+            let mut values = row.into_iter();
+            return targets.iter().enumerate().try_for_each(|(at, target)| {
+                let (place, value) = (self.place(target)?, Value::from(values.next()));
+                let to = self.variables.datatype(place);
+                let conforms =
+                    shape.types.get(at).is_some_and(|from| Modifiers::of_type(from) == Modifiers::of_type(to));
+                let value =
+                    if is_found && conforms { self.convert_unless_null(value, to) } else { self.convert(value, to) }?;
+                self.store(place, value)
+            });
+        }
+        if let (Type::Row(to), true) = (self.variables.datatype(place), is_found) {
+            self.check_nulls(&row, shape, &to.types)?;
         }
         let value = self.convert(shape.record(row), self.variables.datatype(place))?;
         let variable = &mut self.variables[place.slot];
@@ -124,13 +153,21 @@ impl Frame<'_> {
 
     /// Adds a result.
     pub fn give(&mut self, value: Value) -> Result<()> {
+        if let (Some(to), Value::Null) = (self.returns, &value) {
+            self.convert(Value::Null, to)?;
+        }
+        self.add_result(value)
+    }
+
+    /// Like [`Frame::give`], but NULL passes any domain.
+    fn add_result(&mut self, value: Value) -> Result<()> {
         let Some(to) = self.returns else { return Ok(()) };
         if let (Type::Row(shape), Value::Record(record)) = (to, &value)
             && shape.types.len() != record.values.len()
         {
             return wrong_width(record.values.len(), shape.types.len());
         }
-        let value = self.convert(value, to)?;
+        let value = self.convert_unless_null(value, to)?;
         self.size += size_of::<Value>() + value.heap_size();
         if self.returns_set && self.size > self.memory() {
             let error = Error::new(SqlState::OUT_OF_MEMORY, "the rows of a function need too much memory");
@@ -148,7 +185,7 @@ impl Frame<'_> {
             (1, Some(to))
                 if to.shape().is_none_or(|shape| shape.types != [self.variables[self.outputs[0]].datatype.clone()]) =>
             {
-                self.give(values.remove(0))
+                self.add_result(values.remove(0))
             }
             (1.., Some(Type::Row(shape))) => self.give(shape.record(values)),
             _ => fail(SqlState::SYNTAX_ERROR, "RETURN NEXT needs a value"),
@@ -157,6 +194,13 @@ impl Frame<'_> {
 
     pub fn give_rows(&mut self, outcome: Outcome) -> Result<()> {
         let (shape, rows) = outcome.into_rows()?;
+        if let Some(to) = self.returns {
+            let to = to.shape().map_or(std::slice::from_ref(to), |to| &to.types);
+            // A single row value stands for all fields.
+            if !matches!(shape.types[..], [Type::Record(_)]) {
+                rows.iter().try_for_each(|row| self.check_nulls(row, &shape, to))?;
+            }
+        }
         let is_row = self.returns.and_then(Type::datatype) == Some(DataType::Record);
         match shape.types[..] {
             [Type::Record(_)] => {}
@@ -164,7 +208,7 @@ impl Frame<'_> {
             [_] => {}
             _ => return wrong_width(shape.types.len(), 1),
         }
-        rows.into_iter().flatten().try_for_each(|value| self.give(value))
+        rows.into_iter().flatten().try_for_each(|value| self.add_result(value))
     }
 }
 

@@ -214,7 +214,11 @@ impl<'a> Frame<'a> {
         let plan = Plan::with_locals(statement, &[], Some(&locals), &*self.txn, self.environment())?;
         let typed = |place: Place| (place, self.variables[place.slot].datatype.clone());
         let places = locals.into_places().into_iter().map(typed).collect();
-        Ok(Some(Arc::new(Planned { shape: plan.columns().map(Shape::of_result), plan, places })))
+        Ok(Some(Arc::new(Planned {
+            shape: plan.columns().map(|columns| Shape::of_result(columns, plan.modifiers())),
+            plan,
+            places,
+        })))
     }
 
     /// What follows an explicit lock must see all that its last holder has committed, also in rows that are not locked.

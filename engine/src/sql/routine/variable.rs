@@ -6,6 +6,7 @@
 use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
 
+use super::super::binder::Modifiers;
 use super::super::error::SqlState;
 use super::super::schema::{Column, Row, Table};
 use super::super::types::{self, DataType, Record, SmolStr, Value};
@@ -86,8 +87,11 @@ impl Shape {
         Self::new(table.columns.iter().filter(|column| !column.dropped).map(|column| (&*column.name, column.into())))
     }
 
-    pub fn of_result(columns: &[types::Column]) -> Arc<Self> {
-        Self::new(columns.iter().map(|column| (&*column.name, column.datatype.into())))
+    pub fn of_result(columns: &[types::Column], modifiers: &[Modifiers]) -> Arc<Self> {
+        Self::new(columns.iter().enumerate().map(|(at, column)| match column.datatype.zip(modifiers.get(at)) {
+            Some((datatype, modifiers)) => (&*column.name, (&modifiers.column("", datatype)).into()),
+            None => (&*column.name, column.datatype.into()),
+        }))
     }
 
     fn of_record(record: &Record) -> Arc<Self> {
