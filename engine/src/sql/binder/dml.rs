@@ -6,6 +6,7 @@ use super::super::algebra::{Expr, JoinKind, Node};
 use super::super::ast;
 use super::super::catalog::Privilege;
 use super::super::error::{Error, SqlState};
+use super::super::functions::Function;
 use super::super::names::bare;
 use super::super::schema::{Identity, Table};
 use super::super::types::Column;
@@ -20,6 +21,8 @@ use super::{Binder, Context, Result, nearest};
 pub(in super::super) struct Target {
     pub table: Arc<Table>,
     pub checks: Vec<Check>,
+    /// Whether one of `checks` calls a routine, which may read tables.
+    pub checks_call_routines: bool,
     /// The generated and hidden columns, in the order of their evaluation.
     pub generated: Vec<Set>,
     pub triggers: Option<Arc<super::Triggers>>,
@@ -95,7 +98,12 @@ impl Binder<'_> {
                 checks.push(check);
             }
         }
-        Ok(Target { generated: self.generated(&table)?, table, checks, triggers: None })
+        let mut checks_call_routines = false;
+        for Check { condition, .. } in &checks {
+            condition
+                .walk(0, &mut |_, expr| checks_call_routines |= matches!(expr, Expr::Call(Function::Routine(_), _)));
+        }
+        Ok(Target { generated: self.generated(&table)?, table, checks, checks_call_routines, triggers: None })
     }
 
     /// The bound DEFAULT of a column; NULL if it has none.

@@ -160,7 +160,7 @@ fn insert_rows(insert: &Insert, rows: impl Iterator<Item = Result<Row>>, writing
         let mut rows = [None, Some(row?)];
         let goes_on = target.triggers.is_none() || writing.before_row(&target.table, &mut rows)?;
         let (true, [_, Some(row)]) = (goes_on, rows) else { continue };
-        let row = check_row(target, row, || writing.context())?;
+        let row = writing.check_row(target, row)?;
         if let Some(conflict) = conflict
             && let Some((key, old)) = conflicting(&target.table, conflict, &row, writing.txn)?
         {
@@ -288,7 +288,7 @@ fn updates(
     rows: Vec<Row>,
     seen: &mut Seen,
     written: &mut Vec<Row>,
-    writing: &Writing<'_>,
+    writing: &mut Writing<'_>,
 ) -> Result<Vec<Change>> {
     let Update { target, columns, returning, .. } = update;
     let width = target.table.columns.len();
@@ -304,7 +304,7 @@ fn updates(
         for (&column, value) in columns.iter().zip(&mut rest) {
             new[column].set(value);
         }
-        let new = check_row(target, new, || writing.context())?;
+        let new = writing.check_row(target, new)?;
         if returning.is_some() {
             written.push(new.iter().chain(rest).cloned().collect());
         }

@@ -38,6 +38,8 @@ pub(in crate::sql) struct Writing<'a> {
     pub is_staged: bool,
     /// If it is interleaved, the state that its queries read.
     start: Option<Savepoint>,
+    /// The state that its CHECK constraints read, if one of them calls a routine.
+    start_of_checks: Option<Past>,
     /// The tables of an interleaved statement, whose definitions must not change.
     tables: Vec<Arc<Table>>,
     pub(super) references: References,
@@ -46,8 +48,20 @@ pub(in crate::sql) struct Writing<'a> {
 
 impl<'a> Writing<'a> {
     pub fn new(txn: &'a mut dyn Transaction, params: &'a [Value], environment: Environment<'a>) -> Self {
-        let (reader, is_nested, is_staged, start, tables, references, queue) = Default::default();
-        Self { txn, reader, params: params.into(), environment, is_nested, is_staged, start, tables, references, queue }
+        let (reader, is_nested, is_staged, start, start_of_checks, tables, references, queue) = Default::default();
+        Self {
+            txn,
+            reader,
+            params: params.into(),
+            environment,
+            is_nested,
+            is_staged,
+            start,
+            start_of_checks,
+            tables,
+            references,
+            queue,
+        }
     }
 
     /// For a statement that calls a volatile function. `writer` is the [`Transaction::writer`] of `reader`.
@@ -161,12 +175,25 @@ impl<'a> Writing<'a> {
         if self.environment.dialect() == Dialect::Postgres && self.txn.modes().1 {
             return Err(mvcc::Error::ReadOnly.into());
         }
+        if target.checks_call_routines && self.start_of_checks.is_none() {
+            self.start_of_checks = Some(Past::at(self.start.unwrap_or_else(|| self.txn.savepoint())));
+        }
         if target.triggers.is_none() && !self.is_interleaved() {
             return Ok(());
         }
         self.interleave();
         self.tables.push(Arc::clone(&target.table));
         self.before_statement(target, event, columns)
+    }
+
+    /// [`check_row`], where only a volatile function sees the writes of the statement.
+    #[inline]
+    pub(super) fn check_row(&mut self, target: &Target, row: Row) -> Result<Row> {
+        let Some(start) = self.start_of_checks.as_mut().filter(|_| target.checks_call_routines) else {
+            return check_row(target, row, || self.context());
+        };
+        let past = self.txn.past(start);
+        check_row(target, row, || self.environment.context(&*past, &self.params))
     }
 
     /// Checks and writes one row, with its triggers. Returns the change as it was made, with the new key; `None` if it is skipped.
@@ -176,7 +203,7 @@ impl<'a> Writing<'a> {
         if self.is_staged && !self.is_stored(table, &key, rows[0].as_ref())? || !self.before_row(table, &mut rows)? {
             return Ok(None);
         }
-        rows[1] = rows[1].take().map(|new| check_row(target, new, || self.context())).transpose()?;
+        rows[1] = rows[1].take().map(|new| self.check_row(target, new)).transpose()?;
         if !self.is_stored(table, &key, rows[0].as_ref())? {
             let message =
                 format!("a trigger or function has changed a row of {:?} that its statement changes", table.name);
@@ -196,7 +223,7 @@ impl<'a> Writing<'a> {
             return changes.into_iter().map(|change| Ok(u64::from(self.write(target, change)?.is_some()))).sum();
         }
         for Change { new, .. } in &mut changes {
-            *new = new.take().map(|new| check_row(target, new, || self.context())).transpose()?;
+            *new = new.take().map(|new| self.check_row(target, new)).transpose()?;
         }
         let count = changes.len() as u64;
         apply(&target.table, changes, self.txn, &mut self.references).map(|_| count)
