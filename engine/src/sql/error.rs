@@ -136,6 +136,7 @@ states! {
     DUPLICATE_TABLE = b"42P07";
     /// A position or column is not valid in this clause.
     INVALID_COLUMN_REFERENCE = b"42P10";
+    INVALID_COLUMN_DEFINITION = b"42611";
     /// A recursive query or view has an unsupported form.
     INVALID_RECURSION = b"42P19";
     /// A window function is not allowed here.

@@ -16,7 +16,7 @@ use crate::mvcc::{Read, Transaction};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Outdated {
-    /// `foreign key`, `generated column` or `index`.
+    /// `foreign key`, `generated column`, `index` or `trigger`.
     pub kind: &'static str,
     pub name: String,
     /// With its schema, unless that is `public`.
@@ -68,6 +68,15 @@ fn examine(table: &Table, binder: &Binder<'_>, found: &mut Vec<Outdated>) -> Res
         if let Some(reason) = objection(table, texts, binder)? {
             add("index", &index.name, reason, "drop it, and create it again with immutable expressions");
         }
+    }
+    for trigger in &table.extras.triggers {
+        let reason = match binder.reads_too_early(table, trigger) {
+            Ok(None) => continue,
+            Ok(Some(column)) => format!("WHEN reads the generated column {column:?} of NEW before it is computed"),
+            Err(Failure::Sql(error)) => format!("WHEN may read a generated column of NEW: {}", error.message),
+            Err(failure) => return Err(failure),
+        };
+        add("trigger", &trigger.name, reason, "let WHEN name only columns that are not generated");
     }
     Ok(())
 }

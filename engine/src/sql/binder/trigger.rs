@@ -84,6 +84,21 @@ impl Binder<'_> {
         Self::without_query(&condition, "the condition of a trigger").map(|()| Some(condition))
     }
 
+    /// A generated column of NEW that the condition of a BEFORE trigger reads, although it is not computed yet.
+    pub fn reads_too_early<'t>(&self, table: &'t Table, trigger: &Trigger) -> Result<Option<&'t str>> {
+        let mut found = None;
+        if trigger.is_before
+            && !table.extras.generated.is_empty()
+            && let Some(condition) = self.when(table, trigger)?
+        {
+            condition.for_each_column(&mut |at| {
+                let new = at.checked_sub(table.columns.len());
+                found = found.or(new.filter(|new| table.extras.generated.contains_key(new)));
+            });
+        }
+        Ok(found.map(|at| table.columns[at].name.as_str()))
+    }
+
     pub fn trigger_function(&self, name: &str) -> Result<Routine> {
         match self.routines(name)?.into_iter().find(|routine| routine.signature().next().is_none()) {
             Some(routine) if routine.returns == Some(Declared::Trigger) => Ok(routine),

@@ -203,6 +203,12 @@ impl Change<'_> {
             if values.iter().any(|(other, _)| *other == position) {
                 return Err(Error::unsupported(format!("changing the type of column {name:?} twice")).into());
             }
+            if using.is_some() && table.extras.generated.contains_key(&position) {
+                let message = format!("column {name:?} is generated, so USING cannot give it values");
+                return Err(Error::new(SqlState::INVALID_COLUMN_DEFINITION, message)
+                    .with_hint("leave USING out")
+                    .into());
+            }
             after.columns[position].datatype = new.datatype;
             let own = ast::Expr::Column { table: None, name: name.clone(), position: ast::Position::default() };
             let using = using.as_ref().unwrap_or(&own);

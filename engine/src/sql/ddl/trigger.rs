@@ -81,6 +81,11 @@ impl Change<'_> {
         if trigger.is_for_each_row && has(Event::Truncate) {
             return Err(Error::unsupported("a TRUNCATE trigger for each row").into());
         }
+        if let Some(column) = self.bind(|binder| binder.reads_too_early(table, trigger))? {
+            let message = format!("WHEN of a BEFORE trigger cannot read the generated column {column:?} of NEW");
+            let hint = "name the columns that it is computed from, or use an AFTER trigger";
+            return Err(Error::new(SqlState::INVALID_OBJECT_DEFINITION, message).with_hint(hint).into());
+        }
         let mut reads = [false; 2];
         if let Some(condition) = self.bind(|binder| binder.arm(table, trigger))?.condition {
             condition.for_each_column(&mut |column| reads[column / table.columns.len()] = true);
