@@ -17,20 +17,32 @@ pub fn check(views: &[View], total: i64) -> Verdict {
             let evidence = balances.iter().map(|(account, balance)| format!("account {account}: {balance}")).collect();
             Verdict::Fail(Violation { checker: "bank", anomaly: anomaly.into(), message, evidence, at: None })
         };
-        let mut accounts: Vec<u64> = balances.iter().map(|(account, _)| *account).collect();
-        accounts.sort_unstable();
-        if let Some([account, _]) = accounts.array_windows().find(|[one, other]| one == other) {
+        if let Some(account) = repeated_account(balances) {
             return fail("duplicate-account", format!("T{id} saw account {account} twice"));
         }
-        if let Some((account, balance)) = balances.iter().find(|(_, balance)| *balance < 0) {
+        if let Some((account, balance)) = overdrawn(balances) {
             return fail("negative-balance", format!("T{id} saw {balance} in account {account}"));
         }
-        let sum: i128 = balances.iter().map(|(_, balance)| i128::from(*balance)).sum();
+        let sum = sum(balances);
         if sum != i128::from(total) {
             return fail("wrong-total", format!("T{id} saw a total of {sum} instead of {total}"));
         }
     }
     Verdict::Pass { comparisons: views.iter().map(|(_, balances)| balances.len() as u64 + 1).sum() }
+}
+
+pub(crate) fn repeated_account<A: Ord>(balances: &[(A, i64)]) -> Option<&A> {
+    let mut accounts: Vec<&A> = balances.iter().map(|(account, _)| account).collect();
+    accounts.sort_unstable();
+    accounts.array_windows().find(|[one, other]| one == other).map(|[account, _]| *account)
+}
+
+pub(crate) fn overdrawn<A>(balances: &[(A, i64)]) -> Option<&(A, i64)> {
+    balances.iter().find(|(_, balance)| *balance < 0)
+}
+
+pub(crate) fn sum<A>(balances: &[(A, i64)]) -> i128 {
+    balances.iter().map(|(_, balance)| i128::from(*balance)).sum()
 }
 
 #[cfg(test)]

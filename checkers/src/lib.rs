@@ -23,6 +23,7 @@ pub mod tables;
 pub mod timestamps;
 pub mod transactions;
 pub mod versions;
+pub mod workloads;
 
 use serde::Serialize;
 

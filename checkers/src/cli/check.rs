@@ -10,13 +10,14 @@ use serde::Serialize;
 use serde_json::Value;
 
 use super::host::Deadline;
-use super::{BAD, CheckArguments, How, exit_code, host, print, print_json};
+use super::{BAD, CheckArguments, How, exit_code, host, print, print_json, workload};
 use crate::budget::OUT_OF_TIME;
 use crate::evidence::{self, Answer, PositionsReport, Report, dot, page, svg};
-use crate::formats::{Decided, Judged, Objects, Recorded, judge_until, read};
+use crate::formats::{Decided, Judged, Objects, ReadOptions, Reading, Recorded, judge_until, read_with};
 use crate::history::{History, HistoryError};
 use crate::linearizability;
 use crate::transactions::{self, Judgement};
+use crate::workloads;
 
 pub(super) struct Checked {
     pub report: Report,
@@ -25,6 +26,18 @@ pub(super) struct Checked {
     /// CPU time of judging.
     pub judged: Duration,
     pub about: Judgements,
+    /// What was assumed, and which option changes that.
+    notes: Vec<String>,
+}
+
+/// The result of one file.
+enum Finding {
+    Recorded(Box<Checked>),
+    Workload { report: Box<workloads::Report>, read: Duration, judged: Duration },
+}
+
+fn milliseconds(time: Duration) -> f64 {
+    (time.as_secs_f64() * 1e6).round() / 1e3
 }
 
 pub(super) enum Judgements {
@@ -34,9 +47,11 @@ pub(super) enum Judgements {
 
 /// The part of the JSON output that describes one file.
 #[derive(Serialize)]
-struct FileResult<'a> {
+struct FileResult<'a, R> {
     #[serde(flatten)]
-    report: &'a Report,
+    report: &'a R,
+    #[serde(skip_serializing_if = "<[_]>::is_empty")]
+    notes: &'a [String],
     read_cpu_ms: f64,
     judge_cpu_ms: f64,
 }
@@ -81,18 +96,34 @@ pub(super) fn run(arguments: &CheckArguments) -> anyhow::Result<u8> {
         let source = file.display().to_string();
         let how = How { explain: true, ..arguments.how.clone() };
         match check(file, &source, &how, &progress) {
-            Ok(checked) => {
+            Ok(Finding::Workload { report, read, judged }) => {
+                workload::draw(arguments, &report)?;
+                verdict = verdict.map(|verdict| verdict.max(report.verdict));
+                if arguments.json {
+                    let (read_cpu_ms, judge_cpu_ms) = (milliseconds(read), milliseconds(judged));
+                    results.push(serde_json::to_value(FileResult {
+                        report: &*report,
+                        notes: &[],
+                        read_cpu_ms,
+                        judge_cpu_ms,
+                    })?);
+                } else {
+                    progress.aside(|| print(&report.text()))?;
+                }
+            }
+            Ok(Finding::Recorded(checked)) => {
                 draw(arguments, &checked)?;
                 verdict = verdict.map(|verdict| verdict.max(checked.report.verdict));
                 if arguments.json {
-                    let milliseconds = |time: Duration| (time.as_secs_f64() * 1e6).round() / 1e3;
                     results.push(serde_json::to_value(FileResult {
                         report: &checked.report,
+                        notes: &checked.notes,
                         read_cpu_ms: milliseconds(checked.read),
                         judge_cpu_ms: milliseconds(checked.judged),
                     })?);
                 } else {
-                    progress.aside(|| print(&checked.report.text()))?;
+                    let notes: Vec<String> = checked.notes.iter().map(|note| format!("  note: {note}\n")).collect();
+                    progress.aside(|| print(&(checked.report.text() + &notes.concat())))?;
                 }
                 // The end of the process frees a long history much faster.
                 if at + 1 == arguments.files.len() {
@@ -135,7 +166,17 @@ impl BadLine {
     }
 }
 
-pub(super) fn check(file: &Path, source: &str, how: &How, progress: &Progress) -> anyhow::Result<Checked> {
+/// Judges a history of operations or transactions.
+pub(super) fn check_recorded(file: &Path, source: &str, how: &How, progress: &Progress) -> anyhow::Result<Checked> {
+    match check(file, source, how, progress)? {
+        Finding::Recorded(checked) => Ok(*checked),
+        Finding::Workload { report, .. } => {
+            bail!("{source} is a history of the {} workload: use `check`", report.workload)
+        }
+    }
+}
+
+fn check(file: &Path, source: &str, how: &How, progress: &Progress) -> anyhow::Result<Finding> {
     progress.say(format!("judging {source}"));
     let initial: Option<Value> = match &how.initial {
         Some(json) => match serde_json::from_str(json) {
@@ -147,14 +188,28 @@ pub(super) fn check(file: &Path, source: &str, how: &How, progress: &Progress) -
     let bytes = host::read(file)?;
     let bad = |error: HistoryError| BadLine::new(source, error);
     let began = host::thread_cpu();
-    let recorded = if bytes.is_empty() && how.may_be_empty {
-        Recorded::Objects(Objects::default())
+    let reading = if bytes.is_empty() && how.may_be_empty {
+        Reading::Recorded(Recorded::Objects(Objects::default()), Vec::new())
     } else {
-        read(&bytes, how.format).map_err(bad)?
+        read_with(
+            &bytes,
+            ReadOptions { format: how.format, workload: how.test.workload, strict_nil: how.test.strict_nil },
+        )
+        .map_err(bad)?
     };
     let read = host::thread_cpu().saturating_sub(began);
     // The text may be as large as the history, and judging does not need it.
     drop(bytes);
+    let (recorded, mut notes) = match reading {
+        Reading::Workload(history) => {
+            let (report, judged) = workload::judge(source, &history, initial.as_ref(), how)?;
+            return Ok(Finding::Workload { report: Box::new(report), read, judged });
+        }
+        Reading::Recorded(..) if how.test.needs_workload() => {
+            bail!("--total, --allow and --forbid are for workloads: name that of {source} with --workload")
+        }
+        Reading::Recorded(recorded, notes) => (recorded, notes),
+    };
     match recorded {
         Recorded::Objects(objects) => {
             if !how.level.is_empty() {
@@ -163,7 +218,11 @@ pub(super) fn check(file: &Path, source: &str, how: &How, progress: &Progress) -
             let (objects, judged, time) = judge_objects(objects, initial, how, progress)?;
             let judged = judged.map_err(bad)?;
             let report = evidence::objects(source, &objects, &judged);
-            Ok(Checked { report, read, judged: time, about: Judgements::Objects(objects, judged) })
+            if report.verdict >= Answer::Unknown && how.model.is_none() {
+                notes.extend(workload::weaker(judged.model).map(String::from));
+            }
+            let about = Judgements::Objects(objects, judged);
+            Ok(Finding::Recorded(Box::new(Checked { report, read, judged: time, about, notes })))
         }
         Recorded::Transactions(history) => {
             if how.model.is_some() || how.initial.is_some() || how.no_partition {
@@ -174,7 +233,8 @@ pub(super) fn check(file: &Path, source: &str, how: &How, progress: &Progress) -
             let (history, judgement, positions, time) = judge_transactions(history, how, progress)?;
             let mut report = evidence::transactions(source, &history, &judgement);
             report.add_positions(positions);
-            Ok(Checked { report, read, judged: time, about: Judgements::Transactions(history, judgement) })
+            let about = Judgements::Transactions(history, judgement);
+            Ok(Finding::Recorded(Box::new(Checked { report, read, judged: time, about, notes })))
         }
     }
 }

@@ -9,6 +9,7 @@ mod host;
 mod lists;
 mod stream;
 mod suite;
+mod workload;
 
 use std::io::Write;
 use std::path::PathBuf;
@@ -120,6 +121,8 @@ struct How {
     /// Check all keys as one object
     #[arg(long)]
     no_partition: bool,
+    #[command(flatten)]
+    test: workload::Test,
     /// Whether an empty file is a history without operations, and not an error.
     #[arg(skip)]
     may_be_empty: bool,

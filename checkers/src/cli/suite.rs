@@ -12,7 +12,7 @@ use commands::Progress;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::check::{BadLine, Checked, check};
+use super::check::{BadLine, Checked, check_recorded};
 use super::{How, SuiteArguments, host, print, print_json};
 use crate::evidence::{About, Answer};
 use crate::formats::{ModelName, decode};
@@ -64,7 +64,7 @@ pub(super) fn run(arguments: &SuiteArguments) -> anyhow::Result<u8> {
         let expected = expected(entry).with_context(|| format!("{}: {}", path.display(), entry.file))?;
         let how = how(entry, arguments, &expected).with_context(|| format!("{}: {}", path.display(), entry.file))?;
         summary.files += 1;
-        match check(&file, &entry.file, &how, &progress) {
+        match check_recorded(&file, &entry.file, &how, &progress) {
             Ok(checked) => {
                 let cpu_ms = checked.judged.as_secs_f64() * 1e3;
                 summary.cpu_ms += cpu_ms;
@@ -150,6 +150,7 @@ fn how(entry: &Entry, arguments: &SuiteArguments, expected: &Expected) -> anyhow
         time_limit: arguments.time_limit,
         budget: arguments.budget,
         no_partition: false,
+        test: super::workload::Test::default(),
         // Only object histories name a model. An empty one is valid, as in a test where nothing happened.
         may_be_empty: entry.model.is_some(),
         explain: false,

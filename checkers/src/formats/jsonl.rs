@@ -15,7 +15,7 @@ use super::objects::{Call, Kind, ModelName, Objects, check_call, check_clients};
 use super::scalar::{self, Scalar};
 use super::stream::Announced;
 use super::times::{Clock, Time, whole, whole_or_null};
-use super::{Recorded, jepsen, wrong};
+use super::{ReadOptions, Reading, Recorded, jepsen, wrong};
 use crate::history::{History, HistoryError, Outcome};
 
 #[derive(Clone, Copy, Derive)]
@@ -257,18 +257,18 @@ struct Shape {
 }
 
 /// Reads a history of any kind. The first line decides which.
-pub(super) fn read(text: &str) -> Result<Recorded, HistoryError> {
+pub(super) fn read(text: &str, options: ReadOptions) -> Result<Reading, HistoryError> {
     let Some(first) = Values::new(text).next() else { return wrong(1, "there is no operation in the file") };
     let (line, first) = first?;
     let shape: Shape = parse(first, line)?;
     // An announcement has an id but no session; an operation has neither, and a transaction has both.
     let announces = shape.id.is_some() && shape.session.is_none();
     if shape.ops.is_some() || announces {
-        read_transactions(text).map(Recorded::Transactions)
+        read_transactions(text).map(|history| Reading::Recorded(Recorded::Transactions(history), Vec::new()))
     } else if shape.kind.is_some() || shape.model.is_some() || shape.initial.is_some() {
-        read_objects(text).map(Recorded::Objects)
+        read_objects(text).map(|objects| Reading::Recorded(Recorded::Objects(objects), Vec::new()))
     } else if shape.r#type.is_some() {
-        jepsen::read_json(Values::new(text))
+        jepsen::read_json(Values::new(text), options)
     } else {
         wrong(line, "neither an operation (it would have a field `kind`) nor a transaction (it would have `ops`)")
     }

@@ -20,6 +20,7 @@ mod jsonl;
 mod keyed;
 mod models;
 mod objects;
+mod reading;
 mod scalar;
 mod stream;
 mod text;
@@ -31,11 +32,14 @@ use serde::Serialize;
 
 pub use models::{Decided, Judged, Stuck, judge, judge_until};
 pub use objects::{Call, Kind, ModelName, Objects};
+pub(crate) use reading::key_text;
+pub use reading::{ReadOptions, Reading};
 pub use stream::{Stream, is_blank, is_by_line, values};
 pub use text::decode;
 pub use write_jsonl::event;
 
 use crate::history::{History, HistoryError, Micro};
+use crate::workloads;
 
 /// The JSON schema of a line of a history of transactions.
 pub const TRANSACTIONS_SCHEMA: &str = include_str!("../../schema/transactions.schema.json");
@@ -114,28 +118,52 @@ pub enum Recorded {
 /// # Errors
 /// The first wrong line, with the reason.
 pub fn read(bytes: &[u8], format: Option<Format>) -> Result<Recorded, HistoryError> {
+    match read_with(bytes, ReadOptions { format, ..ReadOptions::default() })? {
+        Reading::Recorded(recorded, _) => Ok(recorded),
+        Reading::Workload(history) => {
+            wrong(1, format!("this is a history of the {} workload, which only `check` reads", history.workload()))
+        }
+    }
+}
+
+/// Like [`read`], but with options, and also for the histories of [`workloads`].
+///
+/// # Errors
+/// The first wrong line, with the reason.
+pub fn read_with(bytes: &[u8], options: ReadOptions) -> Result<Reading, HistoryError> {
     let text = &*decode(bytes)?;
     if text.trim().is_empty() {
         return Err(HistoryError { line: 1, reason: "the file is empty".into() });
     }
-    let Some(format) = format.or_else(|| Format::guess(text)) else {
+    let Some(format) = options.format.or_else(|| Format::guess(text)) else {
         let names: Vec<&str> = Format::ALL.iter().map(|format| format.name()).collect();
         return wrong(1, format!("this looks like none of the known formats ({})", names.join(", ")));
     };
-    let recorded = match format {
-        Format::Jsonl => jsonl::read(text),
-        Format::Edn => jepsen::read(text),
-        Format::JepsenLog => jepsen::read_log(text),
-        Format::EtcdLog => etcd_log::read(text).map(Recorded::Objects),
-        Format::KvLog => jepsen::read_kv_log(text).map(Recorded::Objects),
+    let objects = |objects| Reading::Recorded(Recorded::Objects(objects), Vec::new());
+    let reading = match format {
+        Format::Jsonl => jsonl::read(text, options),
+        Format::Edn => jepsen::read(text, options),
+        Format::JepsenLog => jepsen::read_log(text, options),
+        Format::EtcdLog => etcd_log::read(text).map(objects),
+        Format::KvLog => jepsen::read_kv_log(text).map(objects),
     };
-    let recorded = recorded.map_err(|error| HistoryError { reason: shortened(error.reason), ..error })?;
-    let is_empty = match &recorded {
+    let reading = reading.map_err(|error| HistoryError { reason: shortened(error.reason), ..error })?;
+    let Reading::Recorded(recorded, _) = &reading else { return Ok(reading) };
+    let is_empty = match recorded {
         Recorded::Objects(objects) => objects.calls.is_empty(),
         Recorded::Transactions(history) => history.transactions.is_empty(),
     };
     // An empty history contradicts nothing, but a verdict on it would hide the mistake.
-    if is_empty { wrong(1, "there is no operation in the file") } else { Ok(recorded) }
+    match (recorded, options.workload) {
+        _ if is_empty => wrong(1, "there is no operation in the file"),
+        (_, None) => Ok(reading),
+        (Recorded::Objects(objects), Some(workload)) => {
+            workloads::History::of_objects(workload, objects).map(Reading::Workload)
+        }
+        (Recorded::Transactions(_), Some(workload)) => {
+            wrong(1, format!("these are transactions, not the {workload} workload"))
+        }
+    }
 }
 
 /// Shortens a reason that quotes too much of the file.

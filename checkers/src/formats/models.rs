@@ -168,12 +168,12 @@ struct Shown<M: Model> {
 
 impl Task<'_> {
     fn value(&mut self, value: &Value) -> Result<i64, String> {
-        let scalar = Scalar::of(value.clone())?;
+        let scalar = Scalar::opaque(value.clone())?;
         self.interner.value(&scalar).ok_or_else(|| "null is not allowed here".to_owned())
     }
 
     fn optional(&mut self, value: &Value) -> Result<Option<i64>, String> {
-        Scalar::of(value.clone()).map(|scalar| self.interner.value(&scalar))
+        Scalar::opaque(value.clone()).map(|scalar| self.interner.value(&scalar))
     }
 
     fn values(&mut self, value: &Value) -> Result<Vec<i64>, String> {

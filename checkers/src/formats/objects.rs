@@ -219,6 +219,10 @@ impl Objects {
             Some(model) => model,
             None => self.guess()?,
         };
+        let writes_lists = self.calls.iter().any(|call| match call.kind {
+            Kind::Cas => call.value[1].is_array(),
+            kind => kind == Kind::Write && call.value.is_array(),
+        });
         for call in &self.calls {
             if !model.kinds().contains(&call.kind) {
                 let has: Vec<&str> = model.kinds().iter().map(|kind| kind.name()).collect();
@@ -226,7 +230,7 @@ impl Objects {
                     format!("`{}` is not an operation of a {model}, which has {}", call.kind.name(), has.join(", "));
                 return wrong(call.line, reason);
             }
-            if let Some(reason) = misfit(model, call) {
+            if let Some(reason) = misfit(model, call, writes_lists) {
                 return wrong(call.line, reason);
             }
         }
@@ -250,7 +254,9 @@ impl Objects {
                 }
             }
             // A set that is only read fits the model of a register, but its answers are arrays.
-            (Some(ModelName::Register), _) if self.calls.iter().any(|call| call.output.is_array()) => {
+            (Some(ModelName::Register), _)
+                if !first.contains_key(&Kind::Write) && self.calls.iter().any(|call| call.output.is_array()) =>
+            {
                 Ok(ModelName::Set)
             }
             (Some(model), _) => Ok(model),
@@ -265,12 +271,12 @@ impl Objects {
 }
 
 /// Why the model can neither be called nor answer like this, in any state.
-fn misfit(model: ModelName, call: &Call) -> Option<String> {
+fn misfit(model: ModelName, call: &Call, writes_lists: bool) -> Option<String> {
     let (value, output) = (&call.value, &call.output);
     let answered = call.outcome == Outcome::Ok;
     match (model, call.kind) {
         (ModelName::Register | ModelName::CasRegister, Kind::Read) => {
-            output.is_array().then(|| "a register has one value, but the answer is an array".into())
+            (output.is_array() && !writes_lists).then(|| "a register has one value, but the answer is an array".into())
         }
         (ModelName::Kv, Kind::Put | Kind::Append) => {
             (!value.is_string()).then(|| format!("a kv store has strings, but the value is {value}"))
@@ -355,7 +361,7 @@ pub(super) fn check_call(mut call: Call) -> Result<Call, HistoryError> {
 }
 
 fn scalar(value: &Value) -> Result<(), String> {
-    Scalar::of(value.clone()).map(|_| ())
+    Scalar::opaque(value.clone()).map(|_| ())
 }
 
 /// Checks the steps of a `txn`: `["read", key, value or null]` and `["write", key, value]`.

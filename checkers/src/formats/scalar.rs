@@ -42,6 +42,12 @@ impl Scalar {
         }
     }
 
+    /// Like [`Self::of`], but a list or a map counts as one value too, which can only be compared as a whole.
+    pub(super) fn opaque(mut value: Value) -> Result<Self, String> {
+        value.sort_all_objects();
+        if value.is_array() || value.is_object() { Ok(Self::Other(value)) } else { Self::of(value) }
+    }
+
     pub(super) fn value(self) -> Value {
         match self {
             Self::Null => Value::Null,

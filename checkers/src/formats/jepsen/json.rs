@@ -9,10 +9,10 @@ use serde_json::Value;
 use super::Events;
 use crate::formats::json::{Values, parse};
 use crate::formats::scalar::whole;
-use crate::formats::{Recorded, wrong};
+use crate::formats::{ReadOptions, Reading, wrong};
 use crate::history::HistoryError;
 
-pub(in crate::formats) fn read(values: Values<'_>) -> Result<Recorded, HistoryError> {
+pub(in crate::formats) fn read(values: Values<'_>, options: ReadOptions) -> Result<Reading, HistoryError> {
     let mut events = Events::default();
     for value in values {
         let (line, text) = value?;
@@ -31,11 +31,12 @@ pub(in crate::formats) fn read(values: Values<'_>) -> Result<Recorded, HistoryEr
             Value::Array(steps) if has_steps => Edn::Vector(steps.into_iter().map(named).collect()),
             value => form(value),
         };
-        let others = ["type", "process", "f", "key"].into_iter();
+        let others =
+            ["type", "process", "f", "key", "final?", "seek-to-beginning?", "rebalance-log", "error"].into_iter();
         let others = others.filter_map(|name| Some((Edn::key(name), form(fields.remove(name)?))));
         events.add(Edn::Map(others.chain([(Edn::key("value"), value)]).collect()), line)?;
     }
-    events.recorded()
+    events.reading(options)
 }
 
 /// Converts a value to EDN.

@@ -8,8 +8,8 @@ use std::borrow::Cow;
 use clojure_reader::edn::Edn;
 
 use super::Events;
-use crate::formats::Recorded;
 use crate::formats::edn::{self, Cursor};
+use crate::formats::{ReadOptions, Reading};
 use crate::history::HistoryError;
 
 pub(in crate::formats) fn is_event(line: &str) -> bool {
@@ -28,7 +28,7 @@ fn event_part(line: &str) -> Option<&str> {
     (is_client && rest.trim_start().starts_with(':')).then_some(event)
 }
 
-pub(in crate::formats) fn read(text: &str) -> Result<Recorded, HistoryError> {
+pub(in crate::formats) fn read(text: &str, options: ReadOptions) -> Result<Reading, HistoryError> {
     let mut events = Events::default();
     for (at, line) in text.lines().enumerate() {
         if let Some(part) = event_part(line) {
@@ -40,7 +40,7 @@ pub(in crate::formats) fn read(text: &str) -> Result<Recorded, HistoryError> {
             events.add(event, line)?;
         }
     }
-    events.recorded()
+    events.reading(options)
 }
 
 /// The first four parts of a line as a map. An error message may follow them and is ignored.

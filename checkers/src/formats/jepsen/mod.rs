@@ -11,14 +11,17 @@ mod json;
 mod log;
 mod objects;
 mod transactions;
+mod workloads;
 
 use clojure_reader::edn::Edn;
+use serde_json::Value;
 
 use super::events::{Event, Pair, Phase, pair};
 use super::objects::Objects;
 use super::scalar::Scalar;
-use super::{Recorded, edn, wrong};
+use super::{ReadOptions, Reading, Recorded, edn, key_text, wrong};
 use crate::history::HistoryError;
+use crate::workloads::Marks;
 
 pub(super) use json::read as read_json;
 pub(super) use log::{is_event, read as read_log};
@@ -29,6 +32,7 @@ struct What<'a> {
     f: Option<String>,
     key: Option<Edn<'a>>,
     value: Edn<'a>,
+    marks: Marks,
 }
 
 impl What<'_> {
@@ -39,9 +43,9 @@ impl What<'_> {
 }
 
 /// Reads the history of a Jepsen or Elle test in EDN.
-pub(super) fn read(text: &str) -> Result<Recorded, HistoryError> {
+pub(super) fn read(text: &str, options: ReadOptions) -> Result<Reading, HistoryError> {
     let text = edn::plain(text)?;
-    events(&text)?.recorded()
+    events(&text)?.reading(options)
 }
 
 pub(super) fn read_kv_log(text: &str) -> Result<Objects, HistoryError> {
@@ -58,7 +62,7 @@ pub(super) fn read_kv_log(text: &str) -> Result<Objects, HistoryError> {
     if events.is_empty() {
         return wrong(1, NOBODY);
     }
-    objects::read(pair(events)?)
+    objects::read(pair(events)?, false).map(|(objects, _)| objects)
 }
 
 const NOBODY: &str = "no client runs any operation in this history: only processes with a number are clients";
@@ -120,7 +124,16 @@ impl<'a> Events<'a> {
         };
         let key = take("key");
         let value = take("value").unwrap_or(Edn::Nil);
-        self.events.push(Event { line, process, phase, what: What { f, key, value } });
+        let means_empty =
+            |word: &Edn<'_>| matches!(word, Edn::Key(word) | Edn::Str(word) if word == "empty" || word == "exhausted");
+        let marks = Marks {
+            is_final: take("final?") == Some(Edn::Bool(true)),
+            rewinds: take("seek-to-beginning?") == Some(Edn::Bool(true)),
+            is_rebalanced: take("rebalance-log").as_ref().and_then(sequence).is_some_and(|log| !log.is_empty()),
+            found_empty: phase == Phase::Fail
+                && (means_empty(&value) || take("error").as_ref().is_some_and(means_empty)),
+        };
+        self.events.push(Event { line, process, phase, what: What { f, key, value, marks } });
         Ok(())
     }
 
@@ -153,8 +166,8 @@ impl<'a> Events<'a> {
         Ok(self.events)
     }
 
-    /// Decides whether the events are calls of objects or transactions, and converts them.
-    fn recorded(self) -> Result<Recorded, HistoryError> {
+    /// Decides whether the events are a workload, calls of objects or transactions, and converts them.
+    fn reading(self, options: ReadOptions) -> Result<Reading, HistoryError> {
         let events = self.named()?;
         let Some(first) = events.first() else { return wrong(1, NOBODY) };
         let has = |event: &Event<What<'_>>, names| has_steps(&event.what.value, names);
@@ -164,11 +177,19 @@ impl<'a> Events<'a> {
                 Some(_) => has(event, &["r", "w", "append", "insert", "delete", "rp"]),
             }) || events.iter().all(|event| event.what.f.as_deref() == Some("txn") && !has(event, &["read", "write"]));
         let line = first.line;
+        if let Some(workload) = options.workload.or_else(|| workloads::detect(&events)) {
+            return workloads::read(workload, events).map(Reading::Workload);
+        }
+        let without_notes = |recorded| Reading::Recorded(recorded, Vec::new());
         if events.iter().any(|event| event.phase == Phase::Invoke) {
             let pairs = pair(events)?;
-            if transactional { transactions::read(pairs, true) } else { objects::read(pairs).map(Recorded::Objects) }
+            if transactional {
+                return transactions::read(pairs, true).map(without_notes);
+            }
+            let (objects, notes) = objects::read(pairs, options.strict_nil)?;
+            Ok(Reading::Recorded(Recorded::Objects(objects), notes))
         } else if transactional {
-            transactions::read(events.into_iter().enumerate().map(completion_only).collect(), false)
+            transactions::read(events.into_iter().enumerate().map(completion_only).collect(), false).map(without_notes)
         } else {
             wrong(line, "a history of operations needs invocations, but there are none")
         }
@@ -204,6 +225,22 @@ fn name_of(key: &Edn<'_>) -> Result<Scalar, String> {
         Edn::Nil => Err("a key cannot be nil".into()),
         Edn::Key(name) => Ok(Scalar::Other(name.as_ref().into())),
         key => scalar(key),
+    }
+}
+
+/// Any value. A set becomes a sorted list, and a record or another tagged value loses its tag.
+fn value(form: &Edn<'_>) -> Result<Value, String> {
+    match form {
+        Edn::Vector(elements) | Edn::List(elements) => elements.iter().map(value).collect(),
+        Edn::Set(elements) => elements.iter().map(value).collect(),
+        Edn::Map(entries) => {
+            let entry = |(key, inner)| Ok((key_text(&value(key)?).into_owned(), value(inner)?));
+            let map: serde_json::Map<_, _> = entries.iter().map(entry).collect::<Result<_, String>>()?;
+            if map.len() == entries.len() { Ok(map.into()) } else { Err(format!("two keys of {form} have one name")) }
+        }
+        Edn::Tagged(_, inner) => value(inner),
+        Edn::Symbol(_) | Edn::Char(_) | Edn::Rational(_) => Ok(form.to_string().into()),
+        _ => scalar(form).map(Scalar::value),
     }
 }
 

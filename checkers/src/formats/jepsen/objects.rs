@@ -4,15 +4,17 @@
 use clojure_reader::edn::Edn;
 use serde_json::Value;
 
-use super::{What, name_of, scalar, sequence};
+use super::{What, name_of, sequence};
+use crate::evidence::count;
 use crate::formats::events::{Pair, Phase};
 use crate::formats::intern::Interner;
 use crate::formats::objects::{Call, Kind, Objects, check_call};
-use crate::formats::scalar::Scalar;
 use crate::formats::wrong;
 use crate::history::{HistoryError, Outcome};
 
-pub(super) fn read(pairs: Vec<Pair<What<'_>>>) -> Result<Objects, HistoryError> {
+/// Returns the calls, and notes on what was assumed.
+pub(super) fn read(pairs: Vec<Pair<What<'_>>>, strict_nil: bool) -> Result<(Objects, Vec<String>), HistoryError> {
+    let mut silent_lines = Vec::new();
     let mut interner = Interner::default();
     let mut calls = Vec::with_capacity(pairs.len());
     let independent = pairs.iter().all(|pair| pair.asked.key.is_none() && is_independent(&pair.asked));
@@ -46,10 +48,14 @@ pub(super) fn read(pairs: Vec<Pair<What<'_>>>) -> Result<Objects, HistoryError> 
         if repeats && answered != Edn::Nil && answered != asked {
             return wrong(complete_line, format!("the call of line {line} asked for {asked}, not {answered}"));
         }
-        let values = asked_and_answered(kind, &asked, &answered, outcome);
+        let values = asked_and_answered(kind, &asked, &answered, outcome, strict_nil);
         let (value, output) = values.map_err(|reason| HistoryError { line: complete_line, reason })?;
         // Knossos treats a read of nil from a register as a read without an answer.
-        let silent = kind == Kind::Read && outcome == Outcome::Ok && output.is_null();
+        let silent = !strict_nil && kind == Kind::Read && outcome == Outcome::Ok && output.is_null();
+        let kept_steps = value.as_array().map(Vec::len);
+        if silent || kind == Kind::Txn && kept_steps != sequence(&asked).map(<[_]>::len) {
+            silent_lines.push(complete_line);
+        }
         let key = key.map(|key| name_of(&key)).transpose().map_err(|reason| HistoryError { line, reason })?;
         calls.push(check_call(Call {
             line,
@@ -63,14 +69,39 @@ pub(super) fn read(pairs: Vec<Pair<What<'_>>>) -> Result<Objects, HistoryError> 
             outcome: if silent { Outcome::Unknown } else { outcome },
         })?);
     }
-    Ok(Objects { calls, names: interner.names(), ..Objects::default() })
+    let mut notes = Vec::new();
+    if let Some(first) = silent_lines.iter().min() {
+        notes.push(format!(
+            "set aside {} of nil, the first in line {first}: with --strict-nil, such a read has seen that there is no value",
+            count(silent_lines.len(), "read")
+        ));
+    }
+    let is_pair = |call: &Call| call.value.as_array().is_some_and(|parts| parts.len() == 2);
+    if calls.iter().any(|call| call.key.is_none() && call.kind == Kind::Write && is_pair(call)) {
+        notes.push("pairs are taken for values: with independent keys, each read is invoked with [key nil]".into());
+    }
+    if strict_nil {
+        read_nothing_as_empty(&mut calls);
+    }
+    Ok((Objects { calls, names: interner.names(), ..Objects::default() }, notes))
+}
+
+/// A set that was not found has no elements, and a counter that was not found is 0.
+fn read_nothing_as_empty(calls: &mut [Call]) {
+    if calls.iter().all(|call| call.kind != Kind::Add) {
+        return;
+    }
+    let empty = if calls.iter().any(|call| call.output.is_number()) { 0.into() } else { Value::Array(Vec::new()) };
+    for call in calls.iter_mut().filter(|call| call.outcome == Outcome::Ok && call.output.is_null()) {
+        call.output = empty.clone();
+    }
 }
 
 /// Whether a value may be a key with a value, as `jepsen.independent` writes them.
 fn is_independent(what: &What<'_>) -> bool {
     match (what.f.as_deref(), sequence(&what.value)) {
         // A plain `:cas` has two scalars as well, so its second element must be a list.
-        (Some("cas"), Some([_, values])) => sequence(values).is_some(),
+        (Some("cas"), Some([key, values])) => sequence(values).is_some() && sequence(key).is_none(),
         (Some("cas"), Some([_, _, _])) => true,
         (Some("cas" | "txn"), _) => false,
         (_, Some([key, _])) => sequence(key).is_none(),
@@ -104,19 +135,13 @@ fn asked_and_answered(
     asked: &Edn<'_>,
     answered: &Edn<'_>,
     outcome: Outcome,
+    strict_nil: bool,
 ) -> Result<(Value, Value), String> {
     let ok = outcome == Outcome::Ok;
-    let plain = |edn: &Edn<'_>| scalar(edn).map(Scalar::value);
+    let plain = super::value;
     let said = |output: Value| if ok { output } else { Value::Null };
     match kind {
-        Kind::Read => match answered {
-            Edn::Set(elements) => Ok((Value::Null, elements.iter().map(plain).collect::<Result<_, _>>()?)),
-            answered => match sequence(answered) {
-                Some(elements) => Ok((Value::Null, elements.iter().map(plain).collect::<Result<_, _>>()?)),
-                None => Ok((Value::Null, plain(answered)?)),
-            },
-        },
-        Kind::Get | Kind::Dequeue => Ok((Value::Null, plain(answered)?)),
+        Kind::Read | Kind::Get | Kind::Dequeue => Ok((Value::Null, plain(answered)?)),
         Kind::Acquire | Kind::Release => Ok((Value::Null, said("ok".into()))),
         Kind::Cas => match sequence(asked) {
             Some([from, to]) => Ok((Value::Array(vec![plain(from)?, plain(to)?]), said(true.into()))),
@@ -131,7 +156,7 @@ fn asked_and_answered(
             if asked.len() != answered.len() {
                 return Err(format!("it asks {} steps, but answers {}", asked.len(), answered.len()));
             }
-            let told = asked.into_iter().zip(answered).filter(|step| !silent(step));
+            let told = asked.into_iter().zip(answered).filter(|step| strict_nil || !silent(step));
             let (asked, answered): (Vec<Value>, Vec<Value>) = told.unzip();
             Ok((asked.into(), answered.into()))
         }
@@ -151,7 +176,7 @@ fn steps(value: &Edn<'_>) -> Result<Vec<Value>, String> {
             Ok(Value::Array(vec!["read".into(), name_of(key)?.value(), Value::Null]))
         }
         Some([Edn::Key(name), key, value]) if name == "read" || name == "write" => {
-            Ok(Value::Array(vec![name.as_ref().into(), name_of(key)?.value(), scalar(value)?.value()]))
+            Ok(Value::Array(vec![name.as_ref().into(), name_of(key)?.value(), super::value(value)?]))
         }
         _ => Err(format!("{step} is neither [:read key value] nor [:write key value]")),
     };
