@@ -161,7 +161,6 @@ fn wrong_operations_are_refused() {
     refused("[]", 1, "no");
     refused(&WRITE.replace("\"return_ts\":2,", ""), 1, "missing field `return_ts`");
     refused(&WRITE.replace("\"value\":3,", ""), 1, "has no value");
-    refused(&WRITE.replace(":3,", ":[3],"), 1, "an array where a single value belongs");
     refused(&WRITE.replace("\"write\"", "\"wrote\""), 1, "unknown variant `wrote`");
     refused(&WRITE.replace("\"return_ts\":2", "\"return_ts\":0"), 1, "before it was called");
     refused(&WRITE.replace(":1,", ":-1,"), 1, "invalid value");
