@@ -61,6 +61,9 @@ pub struct Diagnostic {
     pub severity: String,
     pub message: String,
     pub hint: Option<String>,
+    pub detail: Option<String>,
+    /// Where the statement was, such as `COPY t, line 7`.
+    pub context: Option<String>,
     /// The character of the query that has caused it, from 1.
     pub character: Option<usize>,
 }
@@ -205,6 +208,8 @@ fn diagnostic(fields: &[(u8, String)]) -> Diagnostic {
         severity: field(b'S').unwrap_or_default(),
         message: field(b'M').unwrap_or_default(),
         hint: field(b'H'),
+        detail: field(b'D'),
+        context: field(b'W'),
         character: field(b'P').and_then(|number| number.parse().ok()),
     }
 }

@@ -1,6 +1,6 @@
 //! Errors and notices for the client, and the tags of completed statements.
 
-use engine::sql::{self, Output, Write};
+use engine::sql::{self, Field, Output, Write};
 use pgwire::messages::response::{ErrorResponse, NoticeResponse};
 
 use crate::words::Words;
@@ -15,12 +15,39 @@ pub struct Report {
     position: Option<(u64, u64)>,
     /// The character in the text that the client has sent, from 1.
     character: Option<usize>,
+    /// Further fields, each with the letter that names it in the protocol.
+    others: Vec<(u8, String)>,
 }
+
+/// The letters of the protocol for the fields of the engine's errors.
+const LETTERS: [(Field, u8); 7] = [
+    (Field::Detail, b'D'),
+    (Field::Context, b'W'),
+    (Field::Schema, b's'),
+    (Field::Table, b't'),
+    (Field::Column, b'c'),
+    (Field::DataType, b'd'),
+    (Field::Constraint, b'n'),
+];
 
 impl Report {
     /// `code` is an SQLSTATE of PostgreSQL.
     pub fn error(code: &str, message: impl Into<String>) -> Self {
-        Self { code: code.into(), message: message.into(), hint: None, position: None, character: None }
+        Self {
+            code: code.into(),
+            message: message.into(),
+            hint: None,
+            position: None,
+            character: None,
+            others: Vec::new(),
+        }
+    }
+
+    /// Says where the statement was, such as `COPY t, line 7`.
+    #[must_use]
+    pub fn with_context(mut self, context: String) -> Self {
+        self.others.push((b'W', context));
+        self
     }
 
     #[must_use]
@@ -53,10 +80,11 @@ impl Report {
     }
 
     fn fields(self, severity: &str) -> Vec<(u8, String)> {
-        let Self { code, message, hint, character, .. } = self;
+        let Self { code, message, hint, character, others, .. } = self;
         let mut fields = vec![(b'S', severity.into()), (b'V', severity.into()), (b'C', code), (b'M', message)];
         fields.extend(hint.map(|hint| (b'H', hint)));
         fields.extend(character.map(|character| (b'P', character.to_string())));
+        fields.extend(others);
         // The protocol ends a text with a zero byte.
         fields.into_iter().map(|(field, text)| (field, text.replace('\0', ""))).collect()
     }
@@ -80,8 +108,10 @@ impl Report {
 }
 
 impl From<sql::Error> for Report {
-    fn from(sql::Error { state, message, position, hint }: sql::Error) -> Self {
-        Self { code: state.code().into(), message, hint, position, character: None }
+    fn from(error: sql::Error) -> Self {
+        let others = LETTERS.iter().filter_map(|&(field, letter)| Some((letter, error.field(field)?.into()))).collect();
+        let sql::Error { state, message, position, hint, .. } = error;
+        Self { code: state.code().into(), message, hint, position, character: None, others }
     }
 }
 

@@ -110,7 +110,7 @@ impl<W: Write> Shell<W> {
 }
 
 /// An error or a notice as psql shows it, with the line of the statement that has caused it.
-fn describe(Diagnostic { severity, message, hint, character }: &Diagnostic, sql: &str) -> String {
+fn describe(Diagnostic { severity, message, hint, detail, context, character }: &Diagnostic, sql: &str) -> String {
     let mut lines = vec![format!("{severity}:  {message}")];
     if let Some(character) = character {
         let before = sql.chars().take(character.saturating_sub(1));
@@ -121,6 +121,8 @@ fn describe(Diagnostic { severity, message, hint, character }: &Diagnostic, sql:
         lines.push(start + sql.lines().nth(line).unwrap_or_default());
         lines.push(indent + "^");
     }
-    lines.extend(hint.as_ref().map(|hint| format!("HINT:  {hint}")));
+    for (label, text) in [("DETAIL", detail), ("HINT", hint), ("CONTEXT", context)] {
+        lines.extend(text.as_ref().map(|text| format!("{label}:  {text}")));
+    }
     lines.join("\n")
 }

@@ -211,11 +211,60 @@ pub struct Error {
     pub position: Option<(u64, u64)>,
     /// What the user can do about it.
     pub hint: Option<String>,
+    /// What programs read instead of the message, see [`Error::field`].
+    #[serde(default)]
+    pub fields: Fields,
 }
+
+/// A fact about an error that a program can use without parsing the message. For example, a web framework finds the form
+/// field for a duplicate key by [`Field::Constraint`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Field {
+    /// A second sentence in PostgreSQL's words, such as `Key (a)=(1) already exists.`
+    Detail,
+    /// Where the statement was, such as `COPY t, line 7`.
+    Context,
+    Schema,
+    Table,
+    Column,
+    /// The name of a domain.
+    DataType,
+    Constraint,
+}
+
+/// The values of an error's [`Field`]s. They are boxed, because every result in the executor has room for an error.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Fields(Option<Box<[Option<String>; Field::Constraint as usize + 1]>>);
 
 impl Error {
     pub fn new(state: SqlState, message: impl Into<String>) -> Self {
-        Self { state, message: super::names::with_dots(message.into()), position: None, hint: None }
+        let message = super::names::with_dots(message.into());
+        Self { state, message, position: None, hint: None, fields: Fields::default() }
+    }
+
+    /// The value of a field, if the error has it.
+    pub fn field(&self, field: Field) -> Option<&str> {
+        self.fields.0.as_ref()?[field as usize].as_deref()
+    }
+
+    #[must_use]
+    pub(crate) fn with_field(mut self, field: Field, value: impl Into<String>) -> Self {
+        self.fields.0.get_or_insert_default()[field as usize] = Some(value.into());
+        self
+    }
+
+    /// Sets [`Field::Schema`] and another field from the full name of a table or a domain.
+    #[must_use]
+    pub(super) fn with_object(self, field: Field, full_name: &str) -> Self {
+        let (schema, name) = super::names::split(full_name);
+        self.with_field(Field::Schema, schema).with_field(field, name)
+    }
+
+    /// Names the violated constraint and its table.
+    #[must_use]
+    pub(super) fn with_constraint(self, table: &str, constraint: &str) -> Self {
+        self.with_object(Field::Table, table).with_field(Field::Constraint, super::names::bare(constraint))
     }
 
     /// The error for a construct that is not supported.

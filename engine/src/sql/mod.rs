@@ -51,7 +51,7 @@ pub use ast::{Kind, Statement};
 pub use block::Block;
 pub use catalog::{ColumnStatistics, Statistics, stored_table};
 pub(crate) use dml::deferred::before_commit;
-pub use error::{Error, Failure, SqlState};
+pub use error::{Error, Failure, Field, Fields, SqlState};
 pub use locking::Locking;
 pub use notice::{Notice, Severity};
 pub use outdated::{Outdated, outdated_objects};

@@ -11,13 +11,14 @@ use std::sync::Arc;
 use super::super::algebra::{Access, Binary, Expr, KeyRange, Node, Scan};
 use super::super::binder::{Binder, Target};
 use super::super::catalog::Catalog;
-use super::super::error::{Error, Failure, SqlState};
+use super::super::error::{Error, Failure, Field, SqlState};
 use super::super::executor;
 use super::super::locking::claim_table;
+use super::super::names::bare;
 use super::super::schema::keys::{RowKey, encode_into};
 use super::super::schema::{Action, Column, Event, ForeignKey, Identity, Row, Table};
 use super::super::types::Value;
-use super::write::Change;
+use super::write::{Change, key_detail};
 use super::{Writing, deferred};
 use crate::locks::Mode;
 use crate::mvcc::{Read, Transaction};
@@ -343,7 +344,10 @@ fn still_referred_to(parent: &Table, child: &Table, key: &ForeignKey, values: &[
         key.name,
         child.name
     );
-    Error::new(SqlState::FOREIGN_KEY_VIOLATION, message).into()
+    let key_text = key_detail(parent, &key.referenced, &values);
+    let detail = format!("{key_text} is still referenced from table \"{}\".", bare(&child.name));
+    let error = Error::new(SqlState::FOREIGN_KEY_VIOLATION, message).with_constraint(&child.name, &key.name);
+    error.with_field(Field::Detail, detail).into()
 }
 
 /// The error for a reference to a row that does not exist.
@@ -358,7 +362,10 @@ pub(in super::super) fn violation(table: &Table, key: &ForeignKey, values: &[Val
         values.join(", "),
         parent.name
     );
-    Error::new(SqlState::FOREIGN_KEY_VIOLATION, message).into()
+    let key_text = key_detail(table, &key.columns, &values);
+    let detail = format!("{key_text} is not present in table \"{}\".", bare(&parent.name));
+    let error = Error::new(SqlState::FOREIGN_KEY_VIOLATION, message).with_constraint(&table.name, &key.name);
+    error.with_field(Field::Detail, detail).into()
 }
 
 /// Whether a row has these values in its primary key or a unique index. `columns` may be in another order than the

@@ -1,8 +1,11 @@
 //! Writes rows and their index entries, and checks all constraints except foreign keys.
 
 use super::super::binder::{Check, Target, primary_key_name};
-use super::super::error::{Error, Failure, SqlState};
+use super::super::catalog::Privilege;
+use super::super::error::{Error, Failure, Field, SqlState};
 use super::super::executor;
+use super::super::names::bare;
+use super::super::quote;
 use super::super::schema::keys::{RowKey, encode_into};
 use super::super::schema::{Column, Index, Row, Table, row};
 use super::super::types::Value;
@@ -41,38 +44,69 @@ pub(in super::super) fn check_row<'c>(
     mut row: Row,
     context: impl Fn() -> executor::Context<'c>,
 ) -> Result<Row> {
+    match constrain(target, &mut row, &context) {
+        Ok(()) => Ok(row),
+        Err(Failure::Sql(error)) if error.field(Field::Table) == Some(bare(&target.table.name)) => {
+            Err(with_failing_row(error, &target.table, &row, &context())?.into())
+        }
+        Err(failure) => Err(failure),
+    }
+}
+
+/// Shows the row in the error, unless the user may not read the table: an UPDATE would reveal the columns that it keeps.
+fn with_failing_row(error: Error, table: &Table, row: &Row, context: &executor::Context<'_>) -> Result<Error> {
+    /// PostgreSQL shows as many characters of each value.
+    const SHOWN_CHARACTERS: usize = 64;
+    let (catalog, zone) = (context.caller().catalog()?, context.caller().zone()?);
+    if !catalog.permits(&catalog.user()?, Privilege::Select, table.id)? {
+        return Ok(error);
+    }
+    let show = |value: &Value| {
+        let text = if *value == Value::Null { "null".into() } else { value.shown_in(zone).to_string() };
+        match text.char_indices().nth(SHOWN_CHARACTERS) {
+            Some((end, _)) => format!("{}...", &text[..end]),
+            None => text,
+        }
+    };
+    let visible = table.columns.iter().zip(row).filter(|(column, _)| !column.dropped);
+    let values: Vec<String> = visible.map(|(_, value)| show(value)).collect();
+    Ok(error.with_field(Field::Detail, format!("Failing row contains ({}).", values.join(", "))))
+}
+
+#[inline]
+fn constrain<'c>(target: &Target, row: &mut Row, context: &impl Fn() -> executor::Context<'c>) -> Result<()> {
     let table = &target.table;
     let is_plain = target.generated.is_empty();
-    for (position, (column, value)) in table.columns.iter().zip(&mut row).enumerate() {
+    for (position, (column, value)) in table.columns.iter().zip(&mut *row).enumerate() {
         if !matches!(value, Value::Integer(_)) && (is_plain || !table.extras.generated.contains_key(&position)) {
             check_value(table, column, value)?;
         }
     }
     for (position, expr) in &target.generated {
-        row[*position] = executor::evaluate(expr, &row, &context())?;
+        row[*position] = executor::evaluate(expr, row, &context())?;
         check_value(table, &table.columns[*position], &mut row[*position])?;
     }
     for &column in &table.primary_key {
-        check_key(table, column, &row)?;
+        check_key(table, column, row)?;
     }
     for index in &table.indexes {
         for by in &index.columns {
-            check_key(table, by.column, &row)?;
+            check_key(table, by.column, row)?;
         }
     }
     if !target.checks.is_empty() {
         let context = context();
         for Check { name, condition } in &target.checks {
             // As SQL has it, an unknown condition does not violate the constraint.
-            if executor::truth(condition, &row, &context)? == Some(false) {
+            if executor::truth(condition, row, &context)? == Some(false) {
                 let message = format!("a row of table {:?} violates the constraint {name:?}", table.name);
                 let is_of_domain = name.ends_with("_not_null") && !table.checks.iter().any(|own| own.name == *name);
                 let state = if is_of_domain { SqlState::NOT_NULL_VIOLATION } else { SqlState::CHECK_VIOLATION };
-                return Err(Error::new(state, message).into());
+                return Err(Error::new(state, message).with_constraint(&table.name, name).into());
             }
         }
     }
-    Ok(row)
+    Ok(())
 }
 
 #[inline]
@@ -83,7 +117,8 @@ fn check_value(table: &Table, column: &Column, value: &mut Value) -> Result<()> 
                 "null value in column {:?} of table {:?} violates not-null constraint",
                 column.name, table.name
             );
-            return Err(Error::new(SqlState::NOT_NULL_VIOLATION, message).into());
+            let error = Error::new(SqlState::NOT_NULL_VIOLATION, message).with_object(Field::Table, &table.name);
+            return Err(error.with_field(Field::Column, &column.name).into());
         }
         Value::Null | Value::Integer(_) => {}
         Value::Text(text) => check_length(text, column)?,
@@ -181,12 +216,25 @@ pub(super) fn duplicate(table: &Table, columns: &[usize], row: &Row, name: &str)
     let names: Vec<&str> =
         columns.iter().map(|&column| hidden(column).unwrap_or(&table.columns[column].name).as_str()).collect();
     let values: Vec<String> = columns.iter().map(|&column| row[column].to_string()).collect();
+    let detail = format!("{} already exists.", key_detail(table, columns, &values));
     let (names, values) = (names.join(", "), values.join(", "));
     let message = format!(
         "duplicate key value violates unique constraint {name:?} of table {:?}: ({names}) = ({values}) already exists",
         table.name
     );
-    Error::new(SqlState::UNIQUE_VIOLATION, message).into()
+    let error = Error::new(SqlState::UNIQUE_VIOLATION, message).with_constraint(&table.name, name);
+    error.with_field(Field::Detail, detail).into()
+}
+
+/// How the detail of an error about a key begins: `Key (a, b)=(1, 2)`. Frameworks take the columns from it.
+pub(super) fn key_detail(table: &Table, columns: &[usize], values: &[String]) -> String {
+    let name = |&position: &usize| match (table.extras.generated.get(&position), &table.columns[position]) {
+        // The hidden column of an index on an expression.
+        (Some(expression), Column { dropped: true, .. }) => expression.clone(),
+        (_, column) => quote::name(&column.name),
+    };
+    let names: Vec<String> = columns.iter().map(name).collect();
+    format!("Key ({})=({})", names.join(", "), values.join(", "))
 }
 
 /// Applies all changes of a statement to a table, and returns the key of the last row that remains. Deletes old keys and

@@ -136,7 +136,7 @@ impl<'a> Context<'a> {
         self
     }
 
-    pub(super) fn caller(&self) -> Caller<'a> {
+    pub(in crate::sql) fn caller(&self) -> Caller<'a> {
         let mut caller = self.txn.map_or(Caller::PLANNER, |txn| Caller::new(txn, self.variables));
         caller.trigger_depth = self.trigger_depth;
         caller

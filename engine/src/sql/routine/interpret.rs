@@ -3,11 +3,12 @@
 use std::sync::Arc;
 
 use super::super::ast::RoutineType;
-use super::super::error::{Error, Failure, SqlState};
+use super::super::error::{Error, Failure, Field, SqlState};
 use super::super::types::{DataType, Value};
 use super::frame::{Frame, Outcome, Sql};
 use super::program::{
-    Block, Command, Declaration, Destination, Diagnostic, Level, Loop, OPERAND, Over, Raise, Statement, Target,
+    Block, Command, Declaration, Destination, Diagnostic, Level, Loop, OPERAND, Over, Raise, RaiseOption, Statement,
+    Target,
 };
 use super::variable::{Type, Variable};
 use super::{Result, conditions, fail};
@@ -331,6 +332,7 @@ impl Frame<'_> {
             Diagnostic::State => self.caught()?.state.code().into(),
             Diagnostic::Message => self.caught()?.message.as_str().into(),
             Diagnostic::Hint => self.caught()?.hint.as_deref().unwrap_or_default().into(),
+            Diagnostic::Field(field) => self.caught()?.field(field).unwrap_or_default().into(),
         })
     }
 
@@ -347,24 +349,27 @@ impl Frame<'_> {
         for (arg, after) in args.iter().zip(format.iter().skip(1)) {
             message.get_or_insert_default().extend([self.text(arg)?.as_deref().unwrap_or("<NULL>"), after]);
         }
-        let (mut condition, mut hints) = (condition.clone(), Vec::new());
-        for (name, sql) in options {
+        let (mut condition, mut hint, mut fields) = (condition.clone(), None, Vec::new());
+        for (option, sql) in options {
             let Some(text) = self.text(sql)? else {
-                return fail(SqlState::NULL_NOT_ALLOWED, format!("the option {name} of RAISE is NULL"));
+                return fail(SqlState::NULL_NOT_ALLOWED, "an option of RAISE is NULL");
             };
-            match *name {
-                "message" => message = Some(text),
-                "errcode" => condition = Some((conditions::state(&text)?, text)),
-                "hint" => hints.push(text),
-                // An error has no fields for the other options.
-                _ => hints.push(format!("{name}: {text}")),
+            match *option {
+                RaiseOption::Message => message = Some(text),
+                RaiseOption::State => condition = Some((conditions::state(&text)?, text)),
+                RaiseOption::Hint => hint = Some(text),
+                RaiseOption::Field(field) => fields.push((field, text)),
             }
         }
         let (state, name) = condition.unwrap_or_else(|| (SqlState::RAISE_EXCEPTION, "P0001".into()));
-        let (message, hint) = (message.unwrap_or(name), (!hints.is_empty()).then(|| hints.join("; ")));
+        let error = Error { hint, ..Error::new(state, message.unwrap_or(name)) };
+        let error = fields.into_iter().fold(error, |error, (field, text)| error.with_field(field, text));
         match (level, self.environment().variables) {
-            (Level::Exception, _) => return Err(Error { hint, ..Error::new(state, message) }.into()),
-            (Level::Notice, Some(variables)) => variables.notice([vec![message], hints].concat().join("; ")),
+            (Level::Exception, _) => return Err(error.into()),
+            (Level::Notice, Some(variables)) => {
+                let parts = [Some(error.message.as_str()), error.field(Field::Detail), error.hint.as_deref()];
+                variables.notice(parts.into_iter().flatten().collect::<Vec<_>>().join("; "));
+            }
             _ => {}
         }
         Ok(())

@@ -1,14 +1,15 @@
 //! Parses the body of a routine by recursive descent. Each expression becomes the text of a query.
 
 use super::super::ast::Expr;
-use super::super::error::{Error, SqlState};
+use super::super::error::{Error, Field, SqlState};
 use super::super::parse::{parse, parse_expression, parse_type};
 use super::super::types::Value;
 use super::conditions;
 use super::frame::Sql;
 use super::lexer::{Tokens, with_plain_fields};
 use super::program::{
-    Block, Command, Declaration, Destination, Diagnostic, Level, Loop, OPERAND, Over, Program, Raise, Statement, Target,
+    Block, Command, Declaration, Destination, Diagnostic, Level, Loop, OPERAND, Over, Program, Raise, RaiseOption,
+    Statement, Target,
 };
 use super::variable::Precedence;
 
@@ -381,6 +382,12 @@ impl<'t> Parser<'t> {
                 ("RETURNED_SQLSTATE", Diagnostic::State),
                 ("MESSAGE_TEXT", Diagnostic::Message),
                 ("PG_EXCEPTION_HINT", Diagnostic::Hint),
+                ("PG_EXCEPTION_DETAIL", Diagnostic::Field(Field::Detail)),
+                ("SCHEMA_NAME", Diagnostic::Field(Field::Schema)),
+                ("TABLE_NAME", Diagnostic::Field(Field::Table)),
+                ("COLUMN_NAME", Diagnostic::Field(Field::Column)),
+                ("PG_DATATYPE_NAME", Diagnostic::Field(Field::DataType)),
+                ("CONSTRAINT_NAME", Diagnostic::Field(Field::Constraint)),
             ]);
             Ok((target, item.ok_or_else(|| Error::unsupported(format!("GET DIAGNOSTICS of {}", this.tokens.peek())))?))
         });
@@ -422,12 +429,21 @@ impl<'t> Parser<'t> {
         Ok(Statement::Raise(raise))
     }
 
-    fn raise_option(&mut self) -> Result<(&'static str, Sql)> {
-        let names = ["message", "detail", "hint", "errcode", "column", "constraint", "datatype", "table", "schema"];
-        let name =
-            self.one_of(names.map(|name| (name, name))).ok_or_else(|| self.tokens.expected("an option of RAISE"))?;
+    fn raise_option(&mut self) -> Result<(RaiseOption, Sql)> {
+        let option = self.one_of([
+            ("MESSAGE", RaiseOption::Message),
+            ("ERRCODE", RaiseOption::State),
+            ("HINT", RaiseOption::Hint),
+            ("DETAIL", RaiseOption::Field(Field::Detail)),
+            ("SCHEMA", RaiseOption::Field(Field::Schema)),
+            ("TABLE", RaiseOption::Field(Field::Table)),
+            ("COLUMN", RaiseOption::Field(Field::Column)),
+            ("DATATYPE", RaiseOption::Field(Field::DataType)),
+            ("CONSTRAINT", RaiseOption::Field(Field::Constraint)),
+        ]);
+        let option = option.ok_or_else(|| self.tokens.expected("an option of RAISE"))?;
         self.equals()?;
-        Ok((name, self.expression(&[","])?))
+        Ok((option, self.expression(&[","])?))
     }
 }
 

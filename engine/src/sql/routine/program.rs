@@ -1,7 +1,7 @@
 //! The syntax tree of the body of a routine. Its SQL stays text until it runs, because its tables may not exist before.
 
 use super::super::ast::RoutineType;
-use super::super::error::SqlState;
+use super::super::error::{Field, SqlState};
 use super::frame::Sql;
 use super::variable::Precedence;
 
@@ -99,6 +99,16 @@ pub(super) enum Diagnostic {
     State,
     Message,
     Hint,
+    Field(Field),
+}
+
+/// What an option after `RAISE ... USING` sets.
+#[derive(Clone, Copy)]
+pub(super) enum RaiseOption {
+    Message,
+    State,
+    Hint,
+    Field(Field),
 }
 
 #[derive(Default)]
@@ -110,7 +120,7 @@ pub(super) struct Raise {
     pub format: Vec<String>,
     pub args: Vec<Sql>,
     /// USING.
-    pub options: Vec<(&'static str, Sql)>,
+    pub options: Vec<(RaiseOption, Sql)>,
 }
 
 #[derive(Clone, Copy, Default)]
