@@ -2,7 +2,7 @@
 //!
 //! A read includes the additions that were acknowledged before it began. It may include each other addition that began
 //! before the read ended and did not fail. With +5 acknowledged, and +2 and -1 timed out, a read is between 4 and 7. A
-//! read outside of these bounds is stale if leaving out acknowledged additions can explain it, and otherwise unexpected.
+//! read outside of these bounds is stale if leaving out acknowledged additions explains it, and else unexpected.
 //!
 //! An eventual counter may be stale until its final reads. These must be exact: 4, 5, 6 or 7 above, but only 5 or 7
 //! without the -1.

@@ -72,7 +72,7 @@ pub(super) fn read(pairs: Vec<Pair<What<'_>>>, strict_nil: bool) -> Result<(Obje
     let mut notes = Vec::new();
     if let Some(first) = silent_lines.iter().min() {
         notes.push(format!(
-            "set aside {} of nil, the first in line {first}: with --strict-nil, such a read has seen that there is no value",
+            "set aside {} of nil, the first in line {first}: with --strict-nil, such a read has seen no value",
             count(silent_lines.len(), "read")
         ));
     }

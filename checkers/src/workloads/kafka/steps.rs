@@ -1,7 +1,7 @@
 //! Reads the values of the operations on logs.
 //!
-//! `send`, `poll` and `txn` have a list of steps. `[:send key message]` completes as `[:send key [offset message]]`, and
-//! `[:poll]` as `[:poll {key [[offset message] …]}]`. A single step may stand without the list, and without its name.
+//! `send`, `poll` and `txn` have a list of steps. `[:send key message]` completes as `[:send key [offset message]]`,
+//! and `[:poll]` as `[:poll {key [[offset message] …]}]`. A single step may lack the list and its name.
 
 use std::borrow::Cow;
 
