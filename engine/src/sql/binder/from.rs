@@ -155,6 +155,9 @@ impl Binder<'_> {
                     let message = format!("views are nested more than {MAX_VIEWS} levels deep");
                     return Err(Error::new(SqlState::STATEMENT_TOO_COMPLEX, message).into());
                 }
+                if context.locks.of(called).is_some() {
+                    self.catalog.require(Privilege::Update, view.id, &view.name)?;
+                }
                 self.views.set(self.views.get() + 1);
                 let query = self.deeper(|| self.locked_view(&view, context.locks.within(called)));
                 self.views.set(self.views.get() - 1);
