@@ -1,6 +1,7 @@
 //! Node directories that earlier revisions have written, as the first content of all disks of a cluster.
 //!
 //! A single server wrote them, so each node starts with the same committed log. The programs of these revisions do not run.
+//! The files are copies of the samples in `cli/tests/stored`, because a package cannot include files of another one.
 
 use engine::disk::{Disk as _, Error, File as _};
 use scenarios::StorageOptions;
@@ -14,7 +15,7 @@ pub const TABLE: (&str, usize) = ("planets", 3);
 
 macro_rules! files {
     ($directory:literal: $($path:literal),*) => {
-        &[$(($path, include_bytes!(concat!("../../../cli/tests/stored/", $directory, "/", $path)))),*]
+        &[$(($path, include_bytes!(concat!("earlier/", $directory, "/", $path)))),*]
     };
 }
 
