@@ -142,3 +142,73 @@ fn binary_data_comes_back_whatever_its_pieces_are() {
         assert_eq!(copy_out(&client, "COPY t TO STDOUT").await, text);
     });
 }
+
+/// So many rows are several batches.
+fn numbers() -> String {
+    (0..7_000).map(|n| n.to_string() + "\n").collect()
+}
+
+#[test]
+fn an_error_names_its_line() {
+    with_client(async |client, _| {
+        for (options, last, context) in [
+            ("", "none\n", "COPY t, line 7001, column i"),
+            ("", "5\n", "COPY t, line 7001"),
+            ("", "1\t2\n", "COPY t, line 7001"),
+            ("(FORMAT csv, HEADER)", "none\n", "COPY t, line 7001, column i"),
+        ] {
+            let sql = format!("COPY t (i) FROM STDIN {options}");
+            let error = copy_in(&client, &sql, numbers() + last).await.unwrap_err();
+            assert_eq!(error.as_db_error().unwrap().where_(), Some(context), "{sql} {last}");
+        }
+    });
+}
+
+#[test]
+fn a_copy_is_one_statement_for_triggers_and_foreign_keys() {
+    with_client(async |client, _| {
+        let create = "CREATE TABLE loads (n int);
+            CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql AS
+                $$ BEGIN INSERT INTO loads SELECT count(*) FROM added; RETURN NULL; END $$;
+            CREATE TRIGGER note AFTER INSERT ON t REFERENCING NEW TABLE added EXECUTE FUNCTION note();
+            CREATE TABLE tree (id int PRIMARY KEY, root int DEFAULT 6999 REFERENCES tree)";
+        client.batch_execute(create).await.unwrap();
+        assert_eq!(copy_in(&client, "COPY t FROM STDIN", "").await.unwrap(), 0);
+        assert_eq!(copy_in(&client, "COPY t (i) FROM STDIN", numbers()).await.unwrap(), 7_000);
+        assert_eq!(copy_out(&client, "COPY (SELECT n FROM loads ORDER BY n) TO STDOUT").await, "0\n7000\n");
+        assert_eq!(copy_in(&client, "COPY tree (id) FROM STDIN", numbers()).await.unwrap(), 7_000);
+    });
+}
+
+#[test]
+fn a_copy_needs_only_insert_and_does_not_reveal_rows() {
+    with_client(async |client, _| {
+        client.batch_execute("CREATE ROLE feeder; GRANT INSERT ON t TO feeder; SET ROLE feeder").await.unwrap();
+        assert_eq!(copy_in(&client, "COPY t (i) FROM STDIN", "1\n").await.unwrap(), 1);
+        let error = copy_in(&client, "COPY t (s) FROM STDIN", "a\n").await.unwrap_err();
+        let error = error.as_db_error().unwrap();
+        assert_eq!((error.column(), error.detail()), (Some("i"), None));
+    });
+}
+
+#[test]
+fn a_violated_constraint_is_named_in_the_fields_of_its_error() {
+    with_client(async |client, _| {
+        let create = "CREATE SCHEMA s; CREATE TABLE s.c (\"A\" int UNIQUE REFERENCES t, b int CHECK (b > 0));
+            INSERT INTO t VALUES (1); INSERT INTO s.c VALUES (1)";
+        client.batch_execute(create).await.unwrap();
+        let raise = "DO $$ BEGIN RAISE USING SCHEMA = 's', TABLE = 'c', CONSTRAINT = 'own', DETAIL = 'Why.'; END $$";
+        for (sql, constraint, detail) in [
+            ("INSERT INTO s.c VALUES (1)", "c_A_key", "Key (\"A\")=(1) already exists."),
+            ("INSERT INTO s.c VALUES (NULL, 0)", "c_b_check", "Failing row contains (null, 0)."),
+            ("INSERT INTO s.c VALUES (2)", "c_A_fkey", "Key (\"A\")=(2) is not present in table \"t\"."),
+            ("DELETE FROM t", "c_A_fkey", "Key (i)=(1) is still referenced from table \"c\"."),
+            (raise, "own", "Why."),
+        ] {
+            let error = client.batch_execute(sql).await.unwrap_err();
+            let error = error.as_db_error().unwrap();
+            assert_eq!((error.schema(), error.table()), (Some("s"), Some("c")), "{sql}");
+            assert_eq!((error.constraint(), error.detail()), (Some(constraint), Some(detail)), "{sql}");
+        }
+    });
+}

@@ -130,6 +130,11 @@ pub(super) enum Node {
     Update(Box<Update>),
     Delete(Box<Delete>),
     Merge(Box<Merge>),
+    /// COPY FROM PARAMETERS. Without a list of columns, it fills all that are not generated.
+    Load {
+        table: Name,
+        columns: Vec<String>,
+    },
     Define(Box<Definition>),
     Manage(Box<Management>),
     Routine(Box<RoutineChange>),

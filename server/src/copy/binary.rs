@@ -6,7 +6,7 @@ use engine::sql::types::{Column, Value};
 use crate::encoding::Encoding;
 use crate::failure::Failure;
 use crate::report::Report;
-use crate::value::{Formats, Parameter, oid_of};
+use crate::value::{Formats, Parameter};
 
 /// The signature, 32 flags, and the length of an extension.
 pub const HEADER: &[u8] = b"PGCOPY\n\xff\r\n\0\0\0\0\0\0\0\0\0";
@@ -31,8 +31,8 @@ pub struct Reader {
 }
 
 impl Reader {
-    pub fn new(columns: &[Column], encoding: Encoding) -> Self {
-        let types = columns.iter().map(|column| Parameter { oid: oid_of(column.datatype), is_declared: false });
+    pub fn new(oids: &[u32], encoding: Encoding) -> Self {
+        let types = oids.iter().map(|&oid| Parameter { oid, is_declared: false });
         Self { types: types.collect(), encoding, data: BytesMut::new(), has_header: false }
     }
 

@@ -1,14 +1,15 @@
 //! COPY FROM STDIN and COPY TO STDOUT.
 //!
-//! The rows from the client become INSERTs of many rows in one transaction. Their values are texts, which take on the
-//! types of the columns.
+//! This module reads and writes the formats. The rows from the client go to the engine in [batches](batch), all in one
+//! transaction.
 
+mod batch;
 mod binary;
 mod format;
 mod statement;
 
+use engine::sql::Kind;
 use engine::sql::types::{Column, Value};
-use engine::sql::{Kind, Output};
 use pgwire::messages::PgWireFrontendMessage as Message;
 use pgwire::messages::copy::{CopyData, CopyDone, CopyInResponse, CopyOutResponse};
 
@@ -18,14 +19,11 @@ use crate::encoding::Encoding;
 use crate::failure::Failure;
 use crate::report::Report;
 use crate::rows::table;
-use crate::session::Session;
 use crate::value::Formats;
 use crate::words::Words;
+use batch::Batch;
 pub use statement::Copy;
 use statement::{Direction, Options, Table, joined};
-
-/// The most values in one INSERT.
-const MOST: usize = 5_000;
 
 const GENERATED: &str =
     "SELECT attname FROM pg_catalog.pg_attribute WHERE attrelid = $1::regclass AND attgenerated = 's'";
@@ -57,7 +55,7 @@ impl Connection<'_> {
         self.complete(format!("COPY {count}"))
     }
 
-    /// The columns that are copied.
+    /// The columns that COPY TO reads.
     async fn columns(&mut self, Table { name, columns: listed }: &Table) -> Result<Vec<Column>, Failure> {
         let list = if listed.is_empty() { "*".into() } else { joined(listed, ", ") };
         let query = Statement::parse(&format!("SELECT {list} FROM {name} LIMIT 0"))?;
@@ -72,20 +70,16 @@ impl Connection<'_> {
     }
 
     async fn copy_in(&mut self, table: &Table, options: &Options) -> Result<usize, Failure> {
-        let columns = self.columns(table).await?;
-        let (code, mut reader) = match options.format(&columns)? {
+        let mut batch = Batch::new(table, &mut self.session).await?;
+        let (code, mut reader) = match options.format(&batch.names)? {
             Some(format) => {
+                batch.next_line += i64::from(format.header != format::Header::Absent);
                 (0, Reader::Text(format::Reader::new(format), options.encoding.unwrap_or(self.wire.encoding)))
             }
-            None => (1, Reader::Binary(binary::Reader::new(&columns, self.wire.encoding))),
+            None => (1, Reader::Binary(binary::Reader::new(&batch.oids, self.wire.encoding))),
         };
-        let width = columns.len();
+        let width = batch.names.len();
         self.wire.put(&CopyInResponse::new(code, width as i16, vec![code.into(); width]))?;
-        let into = match width {
-            0 => format!("INSERT INTO {} SELECT FROM ", table.name),
-            _ => format!("INSERT INTO {} ({}) OVERRIDING SYSTEM VALUE VALUES ", table.name, names(&columns)),
-        };
-        let mut insertion = Insertion { into, width, ..Insertion::default() };
         loop {
             let end = match self.wire.receive().await? {
                 Some(Message::CopyData(data)) => {
@@ -103,12 +97,11 @@ impl Connection<'_> {
                 Some(Message::Terminate(_)) | None => return Err(Failure::Closed),
                 Some(_) => return Err(Failure::End(Report::error("08P01", "only data can follow COPY FROM STDIN"))),
             };
-            while let Some(row) = reader.next(end)? {
-                insertion.add(row, &mut self.session).await?;
+            while let Some(row) = reader.next(end).map_err(|failure| batch.at_next_line(failure))? {
+                batch.add(row, &mut self.session).await?;
             }
             if end {
-                insertion.flush(&mut self.session).await?;
-                return Ok(insertion.inserted);
+                return batch.finish(&mut self.session).await;
             }
         }
     }
@@ -119,7 +112,7 @@ impl Connection<'_> {
             Some(Statement::parse(query)?).filter(|statement| statement.kind == Kind::Query).ok_or_else(no_rows)?;
         let mut results = self.session.start(&statement, &[], false).await?;
         let columns = results.columns().ok_or_else(no_rows)?.into_owned();
-        let format = options.format(&columns)?;
+        let format = options.format(&columns.iter().map(|column| column.name.clone()).collect::<Vec<_>>())?;
         let encoding = options.encoding.filter(|_| format.is_some()).unwrap_or(self.wire.output_encoding());
         let code = i8::from(format.is_none());
         self.wire.put(&CopyOutResponse::new(code, columns.len() as i16, vec![code.into(); columns.len()]))?;
@@ -175,61 +168,5 @@ impl Reader {
             Self::Text(reader, _) => Ok(reader.next(end)?.map(|row| row.into_iter().map(Value::from).collect())),
             Self::Binary(reader) => reader.next(end),
         }
-    }
-}
-
-/// Collects rows, and inserts many of them at once.
-#[derive(Default)]
-struct Insertion {
-    /// The INSERT without its values.
-    into: String,
-    /// The number of columns.
-    width: usize,
-    values: Vec<Value>,
-    /// The rows that were added.
-    count: usize,
-    /// The rows in `values`.
-    waiting: usize,
-    /// The rows that were written. A trigger can skip some.
-    inserted: usize,
-    /// The last INSERT. It serves all INSERTs of equally many rows.
-    statement: Option<(usize, Statement)>,
-}
-
-impl Insertion {
-    async fn add(&mut self, row: Vec<Value>, session: &mut Session) -> Result<(), Failure> {
-        self.count += 1;
-        if row.len() != self.width {
-            let message = format!("row {} of the data has {} values for {} columns", self.count, row.len(), self.width);
-            return Err(Report::error("22P04", message).into());
-        }
-        self.values.extend(row);
-        self.waiting += 1;
-        if (self.waiting + 1) * self.width.max(1) > MOST { self.flush(session).await } else { Ok(()) }
-    }
-
-    async fn flush(&mut self, session: &mut Session) -> Result<(), Failure> {
-        let (values, rows) = (std::mem::take(&mut self.values), std::mem::take(&mut self.waiting));
-        if rows == 0 {
-            return Ok(());
-        }
-        let statement = match self.statement.take() {
-            Some((length, statement)) if length == rows => statement,
-            _ => Statement::parse(&self.sql(rows))?,
-        };
-        if let Output::Insert { count } = &*session.run(&statement, &values, false).await? {
-            self.inserted += *count as usize;
-        }
-        self.statement = Some((rows, statement));
-        Ok(())
-    }
-
-    fn sql(&self, rows: usize) -> String {
-        if self.width == 0 {
-            return format!("{}pg_catalog.generate_series(1, {rows})", self.into);
-        }
-        let params: Vec<String> = (1..=rows * self.width).map(|number| format!("${number}")).collect();
-        let rows: Vec<String> = params.chunks(self.width).map(|row| format!("({})", row.join(", "))).collect();
-        self.into.clone() + &rows.join(", ")
     }
 }

@@ -1,6 +1,5 @@
-//! Parses COPY, which the engine does not know: the server turns it into other statements.
+//! Parses the client's COPY with its options. The engine gets only the rows, or a query for them.
 
-use engine::sql::types::Column;
 use engine::sql::{Error, SqlState};
 
 use super::format::{Field, Format, Header};
@@ -193,13 +192,13 @@ impl Options {
     }
 
     /// The format for rows of these columns; `None` is the binary one.
-    pub fn format(&self, columns: &[Column]) -> Result<Option<Format>, Report> {
+    pub fn format(&self, columns: &[String]) -> Result<Option<Format>, Report> {
         let lists = [&self.force_quote, &self.force_null, &self.force_not_null];
-        let is_missing = |name: &&String| columns.iter().all(|column| column.name != **name);
+        let is_missing = |name: &&String| !columns.contains(name);
         if let Some(name) = lists.into_iter().flatten().flatten().find(is_missing) {
             return Err(Report::error("42703", format!("an option names the column {name:?}, which is not copied")));
         }
-        let field = |Column { name, .. }: &Column| {
+        let field = |name: &String| {
             let [force_quote, force_null, force_not_null] =
                 lists.map(|list| list.as_ref().is_some_and(|list| list.is_empty() || list.contains(name)));
             Field { name: name.clone(), force_quote, force_null, force_not_null }

@@ -9,6 +9,7 @@
 
 pub(super) mod deferred;
 mod foreign;
+mod load;
 mod merge;
 mod trigger;
 mod write;
@@ -29,6 +30,7 @@ use super::types::Value;
 use crate::mvcc::{Past, Read, Transaction};
 
 pub(super) use foreign::{has_key, refers, violation};
+pub(super) use load::load;
 pub(super) use merge::merge;
 pub(super) use write::{check_row, put_entry, put_row, rows_of};
 pub(super) use writing::Writing;

@@ -17,6 +17,7 @@ mod escape;
 mod expand;
 mod expression;
 mod grouping;
+mod load;
 mod locks;
 mod manage;
 mod merge;

@@ -104,9 +104,13 @@ pub(super) fn statement(parser: &mut Parser<'_>) -> Result<Node> {
         keyword(&parser.peek_token_ref().token),
         Keyword::SELECT | Keyword::INSERT | Keyword::UPDATE | Keyword::DELETE | Keyword::COMMIT
     ) {
-        for parse in
-            [super::manage::statement, super::routine::statement, super::table::statement, super::define::statement]
-        {
+        for parse in [
+            super::load::statement,
+            super::manage::statement,
+            super::routine::statement,
+            super::table::statement,
+            super::define::statement,
+        ] {
             if let Some(node) = super::words::attempt(parser, parse)? {
                 return Ok(node);
             }

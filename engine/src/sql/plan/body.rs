@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::super::algebra::Node;
 use super::super::binder::{
-    Binder, Delete, Insert, Invocation, Merge, Modifiers, Output as Named, Query, Returning, Update,
+    Binder, Delete, Insert, Invocation, Load, Merge, Modifiers, Output as Named, Query, Returning, Update,
 };
 use super::super::catalog::{Catalog, Object};
 use super::super::dml::{self, Writing, Written};
@@ -33,6 +33,7 @@ pub(super) enum Body {
     Update(Update),
     Delete(Delete),
     Merge(Merge),
+    Load(Load),
     /// CALL or DO, with the columns of the output parameters.
     Call(Invocation, Option<Vec<Column>>),
     /// The rows of the stages become the parameters from `first` on.
@@ -75,6 +76,7 @@ impl Body {
                 let merge = binder.merge(merge)?;
                 Self::Merge(Merge { source: optimized(merge.source), ..merge })
             }
+            ast::Node::Load { table, columns } => Self::Load(binder.load(table, columns)?),
             ast::Node::Explain { analyze, statement } => {
                 let body = Box::new(Self::new(statement, binder, facts, environment)?);
                 Self::Explain { analyze: *analyze, body }
@@ -122,7 +124,7 @@ impl Body {
             | Self::Delete(Delete { returning, .. }) => returning.as_ref().map(|returning| &returning.columns[..]),
             Self::Call(_, columns) => columns.as_deref(),
             Self::Staged { body, .. } => body.columns(),
-            Self::Merge(_) | Self::Explain { .. } | Self::Direct(_) => None,
+            Self::Merge(_) | Self::Load(_) | Self::Explain { .. } | Self::Direct(_) => None,
         }
     }
 
@@ -145,6 +147,7 @@ impl Body {
                 return locking::lock_tables(tables, writing.txn, writing.environment.variables, writing.is_nested);
             }
             Self::Direct(node) => return ddl::execute(node, writing.txn, writing.environment),
+            Self::Load(load) => return Ok(Output::Insert { count: dml::load(load, writing)? }),
             Self::Merge(merge) => return Ok(Output::Merge { count: dml::merge(merge, writing)? }),
             Self::Explain { analyze, body } => {
                 return Ok(Output::Explain { text: with_dots(body.explain(*analyze, writing)?) });
@@ -180,7 +183,7 @@ impl Body {
             }
             Self::Delete(delete) => (Some(format!("Delete: {}", delete.target.table.name)), &delete.source),
             Self::Merge(merge) => (Some(format!("Merge: {}", merge.target.table.name)), &merge.source),
-            Self::Call(..) | Self::Staged { .. } | Self::Explain { .. } | Self::Direct(_) => {
+            Self::Load(_) | Self::Call(..) | Self::Staged { .. } | Self::Explain { .. } | Self::Direct(_) => {
                 return Err(Error::unsupported("EXPLAIN of this statement").into());
             }
         };

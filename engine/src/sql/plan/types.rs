@@ -39,6 +39,10 @@ pub(super) fn explain(
         });
         rows.extend(params);
         match (&body, body.columns()) {
+            (Body::Load(load), _) => {
+                let columns = load.columns.iter().map(|&position| &load.target.table.columns[position]);
+                rows.extend(columns.map(|column| row("parameter", &column.name, Some(column.datatype))));
+            }
             (Body::Explain { .. }, _) => rows.push(row("column", "QUERY PLAN", Some(DataType::Text))),
             (_, columns) => {
                 rows.extend(columns.into_iter().flatten().map(|column| row("column", &column.name, column.datatype)));
@@ -87,7 +91,7 @@ impl Body {
         let returning = match self {
             Self::Query { node, .. } | Self::Merge(Merge { source: node, .. }) => return node.walk(0, f),
             Self::Explain { body, .. } => return body.walk(f),
-            Self::Direct(_) => return,
+            Self::Direct(_) | Self::Load(_) => return,
             Self::Call(invocation, _) => return invocation.args.iter().for_each(|arg| arg.walk(0, f)),
             Self::Staged { stages, body, .. } => return stages.iter().chain([&**body]).for_each(|part| part.walk(f)),
             Self::Insert(Insert { source, conflict, returning, .. }) => {
