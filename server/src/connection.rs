@@ -99,10 +99,8 @@ impl<'w> Connection<'w> {
     /// Sends the notices of the statements so far.
     fn notify(&mut self) -> Result<(), Failure> {
         for Notice { severity, text, .. } in self.session.notices.drain(..) {
-            self.wire.put(&match severity {
-                Severity::Warning => Report::error("01000", text).into_warning(),
-                _ => Report::error("00000", text).into_notice(),
-            })?;
+            let code = if severity == Severity::Warning { "01000" } else { "00000" };
+            self.wire.put(&Report::error(code, text).into_notice(severity))?;
         }
         Ok(())
     }
@@ -202,7 +200,7 @@ impl<'w> Connection<'w> {
             _ => None,
         };
         if let Some((code, message)) = warning.filter(|_| self.session.wants_warnings()) {
-            self.wire.put(&Report::error(code, message).into_warning())?;
+            self.wire.put(&Report::error(code, message).into_notice(Severity::Warning))?;
         }
         Ok(results)
     }

@@ -20,7 +20,7 @@ pub struct Report {
 }
 
 /// The letters of the protocol for the fields of the engine's errors.
-const LETTERS: [(Field, u8); 7] = [
+const LETTERS: [(Field, u8); 8] = [
     (Field::Detail, b'D'),
     (Field::Context, b'W'),
     (Field::Schema, b's'),
@@ -28,6 +28,7 @@ const LETTERS: [(Field, u8); 7] = [
     (Field::Column, b'c'),
     (Field::DataType, b'd'),
     (Field::Constraint, b'n'),
+    (Field::Routine, b'R'),
 ];
 
 impl Report {
@@ -98,12 +99,8 @@ impl Report {
         ErrorResponse::new(self.fields("FATAL"))
     }
 
-    pub fn into_notice(self) -> NoticeResponse {
-        NoticeResponse::new(self.fields("NOTICE"))
-    }
-
-    pub fn into_warning(self) -> NoticeResponse {
-        NoticeResponse::new(self.fields("WARNING"))
+    pub fn into_notice(self, severity: sql::Severity) -> NoticeResponse {
+        NoticeResponse::new(self.fields(severity.name()))
     }
 }
 

@@ -413,6 +413,18 @@ fn the_client_learns_of_notices_and_settings() {
     for (sql, end) in [
         ("DO $$ BEGIN RAISE NOTICE 'a'; RAISE 'b'; END $$", "NOTICE:00000 ERROR:P0001 Idle"),
         ("SELECT set_config('TimeZone', 'Asia/Tokyo', false)", "[SELECT 1] ParameterStatus Idle"),
+        (
+            "SET LOCAL client_min_messages = warning; DO $$ BEGIN RAISE WARNING 'a'; RAISE NOTICE 'b'; END $$",
+            "[SET] WARNING:01000 [DO] Idle",
+        ),
+        (
+            "SET LOCAL client_min_messages = error; DO $$ BEGIN RAISE WARNING 'a'; RAISE INFO 'b'; END $$",
+            "[SET] INFO:00000 [DO] Idle",
+        ),
+        (
+            "SET LOCAL client_min_messages = log; DO $$ BEGIN RAISE DEBUG 'a'; RAISE LOG 'b'; END $$",
+            "[SET] LOG:00000 [DO] Idle",
+        ),
         ("SHOW login", "\"ann\" [SELECT 1] Idle"),
         ("BEGIN; SET client_encoding = 'LATIN1'", "ParameterStatus [SET] Transaction"),
         // The two bytes of the letter are two characters now.
@@ -585,4 +597,8 @@ fn a_prepared_statement_fails_once_its_columns_have_changed() {
         assert_eq!(raw.ask(&run), "BindComplete ERROR:0A000 Idle", "{change}");
         assert_eq!(other.value("SELECT count(*) FROM t"), "0");
     }
+    raw.send(&messages![query("PREPARE p AS TABLE t; ALTER TABLE t ADD c int; EXECUTE p")]);
+    let mut replies = std::iter::from_fn(|| raw.next());
+    let error = replies.find_map(|reply| if let Reply::ErrorResponse(error) = reply { Some(error) } else { None });
+    assert!(error.unwrap().fields.contains(&(b'R', "RevalidateCachedQuery".into())));
 }

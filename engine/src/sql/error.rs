@@ -230,6 +230,8 @@ pub enum Field {
     Column,
     /// The name of a domain.
     DataType,
+    /// The function of PostgreSQL that raises the error, where drivers know an error by it.
+    Routine,
     Constraint,
 }
 

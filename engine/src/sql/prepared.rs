@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::ast::Statement;
-use super::error::{Error, Failure, SqlState};
+use super::error::{Error, Failure, Field, SqlState};
 use super::inputs::Inputs;
 use super::output::Output;
 use super::plan::{Environment, Plan};
@@ -44,6 +44,7 @@ impl Description {
         }
         // Drivers know these words.
         let error = Error::new(SqlState::FEATURE_NOT_SUPPORTED, "cached plan must not change result type");
+        let error = error.with_field(Field::Routine, "RevalidateCachedQuery");
         Err(error.with_hint("the columns of the statement have changed; prepare it again"))
     }
 

@@ -366,9 +366,9 @@ impl Frame<'_> {
         let error = fields.into_iter().fold(error, |error, (field, text)| error.with_field(field, text));
         match (level, self.environment().variables) {
             (Level::Exception, _) => return Err(error.into()),
-            (Level::Notice, Some(variables)) => {
+            (Level::Notice(severity), Some(variables)) => {
                 let parts = [Some(error.message.as_str()), error.field(Field::Detail), error.hint.as_deref()];
-                variables.notice(parts.into_iter().flatten().collect::<Vec<_>>().join("; "));
+                variables.tell(*severity, parts.into_iter().flatten().collect::<Vec<_>>().join("; "));
             }
             _ => {}
         }

@@ -2,6 +2,7 @@
 
 use super::super::ast::Expr;
 use super::super::error::{Error, Field, SqlState};
+use super::super::notice::Severity;
 use super::super::parse::{parse, parse_expression, parse_type};
 use super::super::types::Value;
 use super::conditions;
@@ -399,11 +400,11 @@ impl<'t> Parser<'t> {
             return Ok(Statement::RaiseAgain);
         }
         let level = self.one_of([
-            ("DEBUG", Level::Log),
-            ("LOG", Level::Log),
-            ("INFO", Level::Notice),
-            ("NOTICE", Level::Notice),
-            ("WARNING", Level::Notice),
+            ("DEBUG", Level::Notice(Severity::Debug)),
+            ("LOG", Level::Notice(Severity::Log)),
+            ("INFO", Level::Notice(Severity::Info)),
+            ("NOTICE", Level::Notice(Severity::Notice)),
+            ("WARNING", Level::Notice(Severity::Warning)),
             ("EXCEPTION", Level::Exception),
         ]);
         let mut raise = Raise { level: level.unwrap_or_default(), ..Raise::default() };

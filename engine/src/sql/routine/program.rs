@@ -2,6 +2,7 @@
 
 use super::super::ast::RoutineType;
 use super::super::error::{Field, SqlState};
+use super::super::notice::Severity;
 use super::frame::Sql;
 use super::variable::Precedence;
 
@@ -125,9 +126,7 @@ pub(super) struct Raise {
 
 #[derive(Clone, Copy, Default)]
 pub(super) enum Level {
-    /// DEBUG or LOG, which are not for the client.
-    Log,
-    Notice,
+    Notice(Severity),
     #[default]
     Exception,
 }
