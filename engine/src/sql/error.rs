@@ -34,6 +34,8 @@ states! {
     NULL_NOT_ALLOWED = b"22004";
     /// A date, a time or one of their fields is out of range.
     DATETIME_OVERFLOW = b"22008";
+    /// A pattern of SIMILAR TO has more than two escaped double quotes.
+    INVALID_USE_OF_ESCAPE_CHARACTER = b"2200C";
     /// A sequence has no more values.
     SEQUENCE_LIMIT = b"2200H";
     /// The offset of a window frame is negative.

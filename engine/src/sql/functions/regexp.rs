@@ -1,15 +1,13 @@
 //! Functions that find, replace and split by regular expressions, and that split by plain separators.
 //!
-//! `pattern` compiles the expressions. If several alternatives match at one place, the first one wins. In PostgreSQL
-//! the longest one does, so `a|ab` finds less here.
+//! `pattern` compiles the expressions, and finds each match and its groups.
 
+use std::cell::LazyCell;
 use std::iter::from_fn;
 use std::ops::Range;
 use std::sync::Arc;
 
-use regex::{CaptureLocations, Regex};
-
-use super::pattern::{Flags, compiled};
+use super::pattern::{Flags, Groups, Regex, Starts, compiled};
 use super::{Scalar, check_length, functions};
 use crate::sql::error::{Error, SqlState};
 use crate::sql::types::{SmolStr, Value};
@@ -79,13 +77,11 @@ pub(super) static FUNCTIONS: &[Scalar] = functions! {
     "similar_to_escape"(pattern: Text, escape: Text) -> Text = similar(pattern, escape)?;
 };
 
-/// Yields the matches in a text, as ranges of bytes. Unlike in the crate's iterators, an empty match may directly
-/// follow another match.
+/// Yields the matches in a text, as ranges of bytes. An empty match may directly follow another match.
 struct Search<T> {
     text: T,
     regex: Arc<Regex>,
-    /// The groups of the latest match.
-    groups: CaptureLocations,
+    starts: Starts,
     /// Where to go on.
     at: Option<usize>,
 }
@@ -99,7 +95,7 @@ impl<T: AsRef<str>> Iterator for Search<T> {
 
     fn next(&mut self) -> Option<Range<usize>> {
         let text = self.text.as_ref();
-        let found = self.regex.captures_read_at(&mut self.groups, text, self.at.take()?)?.range();
+        let found = self.regex.find(text, &self.starts, self.at.take()?)?;
         let step = if found.is_empty() { text[found.end..].chars().next().map(char::len_utf8) } else { Some(0) };
         self.at = step.map(|step| found.end + step);
         Some(found)
@@ -111,32 +107,37 @@ impl<T: AsRef<str>> Search<T> {
         let skipped = at_least(1, from, "start")? - 1;
         let at = text.as_ref().char_indices().map(|(at, _)| at).chain([text.as_ref().len()]).nth(skipped);
         let regex = compiled(pattern, flags)?;
-        Ok(Self { text, groups: regex.capture_locations(), regex, at })
+        Ok(Self { starts: regex.starts(text.as_ref()), text, regex, at })
     }
 
-    fn group(&self, group: usize) -> Option<&str> {
-        self.groups.get(group).map(|(start, end)| &self.text.as_ref()[start..end])
+    fn groups(&self, found: Range<usize>) -> Groups {
+        self.regex.groups(self.text.as_ref(), found)
+    }
+
+    fn group(&self, groups: &Groups, group: usize) -> Option<&str> {
+        Some(&self.text.as_ref()[groups.get(group)?.clone()?])
     }
 
     /// The whole match stands for the first group if the pattern has none.
     fn first_group(&self) -> usize {
-        usize::from(self.groups.len() > 1)
+        usize::from(self.regex.group_count() > 0)
     }
 
     fn next_groups(&mut self) -> Option<Result<Value, Error>> {
-        self.next()?;
-        Some(array((self.first_group()..self.groups.len()).map(|group| self.group(group).into())))
+        let found = self.next()?;
+        let groups = self.groups(found);
+        Some(array((self.first_group()..groups.len()).map(|group| self.group(&groups, group).into())))
     }
 
-    /// The start and the end of a group in the `n`th match.
-    fn locate(&mut self, n: i64, group: i64) -> Result<Option<(usize, usize)>, Error> {
+    /// The bytes of a group in the `n`th match.
+    fn locate(&mut self, n: i64, group: i64) -> Result<Option<Range<usize>>, Error> {
         let group = if group == 1 { self.first_group() } else { at_least(0, group, "group")? };
         let found = self.nth(at_least(1, n, "number of the match")? - 1);
-        Ok(if found.is_some() && group < self.groups.len() { self.groups.get(group) } else { None })
+        Ok(found.and_then(|found| self.groups(found).get(group)?.clone()))
     }
 
     fn part(mut self, n: i64, group: i64) -> Result<Value, Error> {
-        Ok(self.locate(n, group)?.map(|(start, end)| &self.text.as_ref()[start..end]).into())
+        Ok(self.locate(n, group)?.map(|bytes| &self.text.as_ref()[bytes]).into())
     }
 
     fn place(mut self, n: i64, group: i64, side: i64) -> Result<i64, Error> {
@@ -144,7 +145,7 @@ impl<T: AsRef<str>> Search<T> {
             let message = format!("the end option must be 0 or 1, not {side}");
             return Err(Error::new(SqlState::INVALID_PARAMETER_VALUE, message));
         }
-        let at = self.locate(n, group)?.map(|(start, end)| if side == 0 { start } else { end });
+        let at = self.locate(n, group)?.map(|bytes| if side == 0 { bytes.start } else { bytes.end });
         Ok(at.map_or(0, |at| self.text.as_ref()[..at].chars().count() as i64 + 1))
     }
 
@@ -159,12 +160,13 @@ impl<T: AsRef<str>> Search<T> {
         })
     }
 
-    /// Appends the replacement for the latest match. In it, `\1` is a group and `\&` the whole match.
-    fn expand(&self, mut new: &str, result: &mut String) -> Result<(), Error> {
+    /// Appends the replacement for a match. In it, `\1` is a group and `\&` the whole match.
+    fn expand(&self, found: &Range<usize>, mut new: &str, result: &mut String) -> Result<(), Error> {
+        let groups = LazyCell::new(|| self.groups(found.clone()));
         while let Some((before, after)) = new.split_once('\\') {
             let (meaning, length) = match after.bytes().next() {
-                Some(digit @ b'1'..=b'9') => (self.group((digit - b'0').into()), 1),
-                Some(b'&') => (self.group(0), 1),
+                Some(digit @ b'1'..=b'9') => (self.group(&groups, (digit - b'0').into()), 1),
+                Some(b'&') => (self.group(&groups, 0), 1),
                 other => (Some("\\"), usize::from(other == Some(b'\\'))),
             };
             append(result, before)?;
@@ -220,7 +222,7 @@ fn replace(text: &str, pattern: &str, new: &str, from: i64, n: Option<i64>, flag
         expanded += new.len() / 2;
         check_length(expanded)?;
         append(&mut result, &text[copied..found.start])?;
-        search.expand(new, &mut result)?;
+        search.expand(&found, new, &mut result)?;
         copied = found.end;
         if n > 0 {
             break;
@@ -254,9 +256,8 @@ fn fields(text: &Value, separator: &Value, null: &Value) -> Result<Option<impl I
 
 /// Translates a pattern of SIMILAR TO to a regular expression.
 fn similar(pattern: &str, escape: &str) -> Result<String, Error> {
-    let invalid = |message: &str| Error::new(SqlState::INVALID_ESCAPE_SEQUENCE, message);
     if escape.chars().nth(1).is_some() {
-        return Err(invalid("the escape must be one character, or empty"));
+        return Err(Error::new(SqlState::INVALID_ESCAPE_SEQUENCE, "the escape must be one character, or empty"));
     }
     // Escaped double quotes enclose the only group that captures.
     let mut quotes = ["){1,1}?(", "){1,1}(?:"].into_iter();
@@ -266,7 +267,9 @@ fn similar(pattern: &str, escape: &str) -> Result<String, Error> {
         match (c, depth) {
             _ if escape.starts_with(c) => match chars.next() {
                 Some('"') if depth == 0 => {
-                    regex += quotes.next().ok_or_else(|| invalid("at most two escaped double quotes are allowed"))?;
+                    let message = "at most two escaped double quotes are allowed";
+                    regex +=
+                        quotes.next().ok_or_else(|| Error::new(SqlState::INVALID_USE_OF_ESCAPE_CHARACTER, message))?;
                 }
                 Some(escaped) => regex.extend(['\\', escaped]),
                 None => {}

@@ -1,15 +1,16 @@
 //! The functions of `citext` that ignore case. They call those for TEXT. For all others, a CITEXT converts to TEXT.
 
 use crate::sql::error::{Error, Failure};
+use crate::sql::functions::pattern::literal;
 use crate::sql::functions::{Caller, Scalar, Values, functions, scalar};
 use crate::sql::types::{DataType, Value};
 
 pub static FUNCTIONS: &[Scalar] = functions! {
     "strpos"(text: CiText, part: CiText) -> Int4 = call("strpos", [&text.to_lowercase(), &part.to_lowercase()])?;
     "replace"(text: CiText, old: CiText, new: CiText) -> Text =
-        call("regexp_replace", [text, &regex::escape(old), new, "gi"])?;
+        call("regexp_replace", [text, &literal(old), new, "gi"])?;
     "split_part"(text: CiText, separator: CiText, n: Integer) -> Text = {
-        let parts = call("regexp_split_to_array", [text, &regex::escape(separator), "i"])?;
+        let parts = call("regexp_split_to_array", [text, &literal(separator), "i"])?;
         usize::try_from(n.saturating_sub(1)).ok().and_then(|at| parts.parts().get(at).cloned())
     };
     "translate"(text: CiText, from: CiText, to: Text) -> Text = {
