@@ -132,6 +132,65 @@ fn the_json_keeps_to_its_schema() {
     assert_eq!(result["results"][3]["line"], 2);
 }
 
+/// Checks Jepsen's events of calls that follow each other. Each call has its `:f`, its argument and its answer.
+fn check_calls(directory: &Path, calls: &[(&str, &str, &str)], options: &[&str]) -> (i32, String, String) {
+    let event = |phase, f, value| format!("{{:type :{phase} :process 0 :f :{f} :value {value}}}\n");
+    let events = calls.iter().flat_map(|(f, asked, answer)| [event("invoke", f, asked), event("ok", f, answer)]);
+    std::fs::write(directory.join("calls.edn"), events.collect::<String>()).unwrap();
+    ran(directory, &[&["check", "calls.edn"], options].concat())
+}
+
+#[test]
+fn a_read_of_nil_counts_on_request() {
+    let (directory, calls) = (directory("nil"), [("write", "8", "8"), ("read", "nil", "nil")]);
+    let (code, text, _) = check_calls(&directory, &calls, &[]);
+    assert!(code == 0 && text.contains("set aside 1 read of nil") && text.contains("--strict-nil"), "{text}");
+    assert_eq!(check_calls(&directory, &calls, &["--strict-nil"]).0, 1);
+}
+
+#[test]
+fn pairs_get_no_verdict_that_depends_on_a_guess() {
+    let directory = directory("pairs");
+    let after_writes = |calls: &[_], options: &[&str]| {
+        let writes = [("write", "[0 5]", "[0 5]"), ("write", "[1 6]", "[1 6]")];
+        check_calls(&directory, &[&writes, calls].concat(), options)
+    };
+    let read = |answer| ("read", "nil", answer);
+    let (code, _, errors) = after_writes(&[read("[0 5]")], &[]);
+    assert!(code == 2 && errors.contains("--pairs keys"), "{errors}");
+    assert_eq!(after_writes(&[read("[0 5]")], &["--pairs", "keys"]).0, 0);
+    assert_eq!(after_writes(&[read("[0 5]")], &["--pairs", "values"]).0, 1);
+    // Both readings agree.
+    assert_eq!(after_writes(&[read("[1 6]")], &[]).0, 0);
+    assert_eq!(after_writes(&[read("[0 6]")], &[]).0, 1);
+    // The calls show keys, or values.
+    assert_eq!(after_writes(&[read("[0 5]"), ("cas", "[0 [5 7]]", "[0 [5 7]]")], &[]).0, 0);
+    assert_eq!(after_writes(&[read("[0 5]"), read("[2 nil]")], &[]).0, 0);
+    assert_eq!(after_writes(&[read("[0 5]"), ("write", "[1 2 3]", "[1 2 3]")], &[]).0, 1);
+}
+
+#[test]
+fn workloads_are_named_and_keep_to_the_schema() {
+    let directory = directory("workloads");
+    let calls = [("add", "1", "1"), ("read", "nil", "#{}"), ("read", "nil", "#{1}")];
+    let (code, text, _) = check_calls(&directory, &calls, &[]);
+    assert!(code == 1 && text.contains("--workload set"), "{text}");
+    assert_eq!(check_calls(&directory, &calls, &["--workload", "g-set"]).0, 0);
+    assert_eq!(check_calls(&directory, &calls, &["--workload", "set", "--forbid", "stale-read"]).0, 1);
+    for usage in [&["--workload", "heap"][..], &["--workload", "bank"], &["--workload", "set", "--total", "1"]] {
+        assert_eq!(check_calls(&directory, &calls, usage).0, 2, "{usage:?}");
+    }
+    let after = |first| check_calls(&directory, &[&[first], &calls[..]].concat(), &["--workload", "set", "--json"]);
+    assert_eq!(after(("remove", ":a", ":a")).0, 2);
+    assert_eq!(after(("insert", "2", "2")).0, 2);
+    let (code, text, _) = after(("init", "nil", "nil"));
+    let schema: Value = serde_json::from_str(&ran(&directory, &["schema", "result"]).1).unwrap();
+    let result: Value = serde_json::from_str(&text).unwrap();
+    assert!(code == 0 && jsonschema::is_valid(&schema, &result), "{text}");
+    assert_eq!(result["results"][0]["anomalies"][0]["name"], "stale-read");
+    assert!(result["results"][0]["notes"][0].as_str().unwrap().contains(":init in line 1"), "{text}");
+}
+
 #[test]
 fn pictures_are_written_and_histories_are_not_overwritten() {
     let directory = files("pictures");

@@ -73,6 +73,25 @@ fn counters_stay_within_their_bounds() {
 }
 
 #[test]
+fn sets_and_counters_are_known_by_their_other_operations() {
+    check(None, "add 1 > ok 1 | read nil > ok #{} | final-read nil > ok #{1}", "holds stale-read");
+    check(None, "init nil > ok nil | add 1 > ok 1 | read nil > ok []", "violated lost");
+    check(None, "add 2 > ok 2 | read nil > ok 0 | final-read nil > ok 2", "holds stale-read");
+    check(None, "init nil > ok nil | add 2 > ok 2 | read nil > ok 0", "violated stale-read");
+    check(None, "inc nil > ok nil | dec nil > info nil | read nil > ok 2", "violated unexpected");
+    check(None, "inc 2 > ok 2 | read nil > ok 0 | read nil > ok 2 :final? true", "holds stale-read");
+}
+
+#[test]
+fn keys_may_be_named_by_the_answer_alone() {
+    let adds = "add [0 1] > ok [0 1] | add [1 2] > ok [1 2] | read nil > info nil";
+    check(Some("set"), &format!("{adds} | read nil > ok [0 #{{1}}]"), "holds");
+    check(Some("counter"), &format!("{adds} | read nil > ok [1 1]"), "violated stale-read");
+    check(Some("set"), &format!("{adds} | read nil > ok [[0 1] [1 2]]"), "holds");
+    check(None, "enqueue [0 1] > ok [0 1] | drain nil > ok [0 [1]]", "holds");
+}
+
+#[test]
 fn logs_keep_their_order() {
     let sends = "send [[:send 0 1]] > ok [[:send 0 [1 1]]] | send [[:send 0 2]] > ok [[:send 0 [3 2]]] | \
                  send [[:send 0 3]] > ok [[:send 0 [4 3]]] | send [[:send 0 4]] > fail [[:send 0 4]] | crash nil > info nil";
@@ -97,7 +116,7 @@ fn logs_keep_their_order() {
 fn registers_hold_collections_and_may_be_strict_about_nil() {
     for (calls, strict_nil, expected) in [
         ("write {:a 1 :b [2]} > ok nil | read nil > ok {:b [2] :a 1}", false, ("holds", 0)),
-        ("write [1 2] > ok nil | cas [[1 2] [3 4]] > ok nil | read nil > ok [1 2]", false, ("violated", 1)),
+        ("write [1 2] > ok nil | cas [[1 2] [3 4]] > ok nil | read nil > ok [1 2]", false, ("violated", 0)),
         ("write [0 [1 2]] > ok [0 [1 2]] | read [0 nil] > ok [0 [1 2]]", false, ("holds", 0)),
         ("write 8 > ok 8 | read nil > ok nil", false, ("holds", 1)),
         ("write 8 > ok 8 | read nil > ok nil", true, ("violated", 0)),

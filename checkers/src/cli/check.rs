@@ -191,33 +191,46 @@ fn check(file: &Path, source: &str, how: &How, progress: &Progress) -> anyhow::R
     let reading = if bytes.is_empty() && how.may_be_empty {
         Reading::Recorded(Recorded::Objects(Objects::default()), Vec::new())
     } else {
-        read_with(
-            &bytes,
-            ReadOptions { format: how.format, workload: how.test.workload, strict_nil: how.test.strict_nil },
-        )
-        .map_err(bad)?
+        let workload::Test { workload, strict_nil, pairs, .. } = how.test;
+        read_with(&bytes, ReadOptions { format: how.format, workload, strict_nil, pairs }).map_err(bad)?
     };
     let read = host::thread_cpu().saturating_sub(began);
     // The text may be as large as the history, and judging does not need it.
     drop(bytes);
+    // For a history that can be read in two ways: its calls with keys, if they have any.
+    let mut other_reading = None;
     let (recorded, mut notes) = match reading {
         Reading::Workload(history) => {
             let (report, judged) = workload::judge(source, &history, initial.as_ref(), how)?;
             return Ok(Finding::Workload { report: Box::new(report), read, judged });
         }
-        Reading::Recorded(..) if how.test.needs_workload() => {
+        _ if how.test.needs_workload() => {
             bail!("--total, --allow and --forbid are for workloads: name that of {source} with --workload")
         }
         Reading::Recorded(recorded, notes) => (recorded, notes),
+        Reading::Ambiguous { values, keys, notes } => {
+            other_reading = Some(keys);
+            (Recorded::Objects(values), notes)
+        }
     };
     match recorded {
         Recorded::Objects(objects) => {
             if !how.level.is_empty() {
                 bail!("{source} is a history of operations, which are only checked for linearizability: omit --level");
             }
-            let (objects, judged, time) = judge_objects(objects, initial, how, progress)?;
+            let deadline = Deadline::after(how.time_limit);
+            let (objects, judged, time) = judge_objects(objects, initial.clone(), how, deadline, progress)?;
             let judged = judged.map_err(bad)?;
             let report = evidence::objects(source, &objects, &judged);
+            if let Some(keys) = other_reading.filter(|_| report.verdict == Answer::Violated) {
+                let keys = keys.map(|keys| judge_objects(keys, initial, how, deadline, progress)).transpose()?;
+                if !matches!(keys, Some((_, Ok(Judged { decided: Decided::Illegal(..), .. }), _))) {
+                    bail!(
+                        "{source} is not linearizable if its pairs are values, but they may be [key value]: \
+                         add --pairs values or --pairs keys"
+                    );
+                }
+            }
             if report.verdict >= Answer::Unknown && how.model.is_none() {
                 notes.extend(workload::weaker(judged.model).map(String::from));
             }
@@ -245,6 +258,7 @@ fn judge_objects(
     objects: Objects,
     initial: Option<Value>,
     how: &How,
+    deadline: Deadline,
     progress: &Progress,
 ) -> anyhow::Result<JudgedObjects> {
     let mut options = linearizability::Options { split: !how.no_partition, ..linearizability::Options::default() };
@@ -252,7 +266,7 @@ fn judge_objects(
         options.configurations = budget;
     }
     let (model, explain) = (how.model, how.explain);
-    let (deadline, objects) = (Deadline::after(how.time_limit), Arc::new(objects));
+    let objects = Arc::new(objects);
     let decided = Decided::Unknown { why: OUT_OF_TIME.to_owned() };
     let undecided = objects.model(model).map(|model| Judged { model, decided, explored: 0 });
     let shared = Arc::clone(&objects);

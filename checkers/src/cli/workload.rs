@@ -10,7 +10,7 @@ use serde_json::Value;
 use super::check::BadLine;
 use super::host::{self, Deadline};
 use super::{CheckArguments, How};
-use crate::formats::ModelName;
+use crate::formats::{ModelName, Pairs};
 use crate::workloads::{self, Anomaly, History, Options, Report, Workload};
 
 /// What a history of Jepsen or Maelstrom does not say about its test.
@@ -31,6 +31,9 @@ pub(super) struct Test {
     /// Take a read of nil in a Jepsen history for the observation that there is no value
     #[arg(long)]
     pub strict_nil: bool,
+    /// Whether a pair in a Jepsen history is a key with its value, or one value [default: detected from the calls]
+    #[arg(long, value_parser = pairs_named, value_name = "keys|values")]
+    pub pairs: Option<Pairs>,
 }
 
 impl Test {
@@ -43,6 +46,14 @@ impl Test {
 fn workload_named(name: &str) -> Result<Workload, String> {
     let names: Vec<&str> = Workload::ALL.iter().map(|workload| workload.name()).collect();
     Workload::named(name).ok_or_else(|| format!("the workloads are {}", names.join(", ")))
+}
+
+fn pairs_named(name: &str) -> Result<Pairs, String> {
+    match name {
+        "keys" => Ok(Pairs::Keys),
+        "values" => Ok(Pairs::Values),
+        _ => Err("pairs are keys or values".to_owned()),
+    }
 }
 
 fn anomaly_named(name: &str) -> Result<Anomaly, String> {

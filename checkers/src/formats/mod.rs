@@ -33,7 +33,7 @@ use serde::Serialize;
 pub use models::{Decided, Judged, Stuck, judge, judge_until};
 pub use objects::{Call, Kind, ModelName, Objects};
 pub(crate) use reading::key_text;
-pub use reading::{ReadOptions, Reading};
+pub use reading::{Pairs, ReadOptions, Reading};
 pub use stream::{Stream, is_blank, is_by_line, values};
 pub use text::decode;
 pub use write_jsonl::event;
@@ -122,6 +122,9 @@ pub fn read(bytes: &[u8], format: Option<Format>) -> Result<Recorded, HistoryErr
         Reading::Recorded(recorded, _) => Ok(recorded),
         Reading::Workload(history) => {
             wrong(1, format!("this is a history of the {} workload, which only `check` reads", history.workload()))
+        }
+        Reading::Ambiguous { .. } => {
+            wrong(1, "the pairs may be values or [key value]: only `check` reads this history, see its --pairs")
         }
     }
 }

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 use serde_json::Value;
 
-use super::{Format, Recorded};
+use super::{Format, Objects, Recorded};
 use crate::workloads::{History, Workload};
 
 /// How to read a history.
@@ -17,6 +17,18 @@ pub struct ReadOptions {
     pub workload: Option<Workload>,
     /// Whether Jepsen's read of `nil` has seen that there is no value. Otherwise it says nothing.
     pub strict_nil: bool,
+    /// Without it, the calls decide.
+    pub pairs: Option<Pairs>,
+}
+
+/// What a value such as `[1 5]` is in a history of Jepsen.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Pairs {
+    /// The value 5 of the independent key 1.
+    Keys,
+    /// One value.
+    Values,
 }
 
 /// The history in a file.
@@ -26,6 +38,14 @@ pub enum Reading {
     /// Calls of objects or transactions, with notes on what the reader assumed.
     Recorded(Recorded, Vec<String>),
     Workload(History),
+    /// Calls of objects that do not show what their [`Pairs`] are. If they are linearizable as values, they are so with
+    /// keys too.
+    Ambiguous {
+        values: Objects,
+        /// `None` if some call would lack its key.
+        keys: Option<Objects>,
+        notes: Vec<String>,
+    },
 }
 
 /// A value as a key. A keyword, a string and a number with the same name are the same key.

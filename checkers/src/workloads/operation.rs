@@ -13,6 +13,8 @@ pub struct History {
     workload: Workload,
     /// Sorted by key, then by invocation.
     operations: Vec<Operation>,
+    /// What the reader assumed.
+    pub(super) notes: Vec<String>,
 }
 
 /// A call with its completion.
@@ -50,9 +52,9 @@ pub(crate) struct Marks {
 }
 
 impl History {
-    pub(crate) fn new(workload: Workload, mut operations: Vec<Operation>) -> Self {
+    pub(crate) fn new(workload: Workload, mut operations: Vec<Operation>, notes: Vec<String>) -> Self {
         operations.sort_by(|one, other| (&one.key, one.invoke).cmp(&(&other.key, other.invoke)));
-        Self { workload, operations }
+        Self { workload, operations, notes }
     }
 
     /// The calls of objects as a workload.
@@ -73,7 +75,7 @@ impl History {
                 marks: Marks::default(),
             });
         }
-        Ok(Self::new(workload, operations))
+        Ok(Self::new(workload, operations, Vec::new()))
     }
 
     pub fn workload(&self) -> Workload {

@@ -79,7 +79,7 @@ impl Report {
         let mut anomalies: Vec<Found> = findings.anomalies.into_iter().map(found).collect();
         anomalies.sort_by_key(|found| found.allowed);
         let (verdict, outcome) = outcome(workload, &anomalies, findings.compared, is_complete);
-        let mut notes = findings.notes;
+        let mut notes = [history.notes.clone(), findings.notes].concat();
         notes.extend(anomalies.iter().filter(|found| !found.allowed).filter_map(|found| hint(workload, found.name)));
         if !is_complete && verdict == Answer::Violated {
             notes.push("the time limit was reached, so there may be more anomalies".into());

@@ -2,12 +2,13 @@
 //!
 //! Each event has a `:type`, `:process`, `:f` and `:value`. Other fields, such as `:time` and `:error`, are ignored. So
 //! are events whose process is not a number, such as those of the nemesis. With `jepsen.independent`, each value is
-//! `[key value]`; the reader assumes this if all values have that form.
+//! `[key value]`; [`keys`] tells whether they are.
 //!
 //! The meanings are Jepsen's. `:fail` says that a call did not take effect, also for a `:cas`, and a read of `nil` from
 //! a register says nothing. A file without invocations is a history without times.
 
 mod json;
+mod keys;
 mod log;
 mod objects;
 mod transactions;
@@ -19,7 +20,7 @@ use serde_json::Value;
 use super::events::{Event, Pair, Phase, pair};
 use super::objects::Objects;
 use super::scalar::Scalar;
-use super::{ReadOptions, Reading, Recorded, edn, key_text, wrong};
+use super::{Pairs, ReadOptions, Reading, Recorded, edn, key_text, wrong};
 use crate::history::HistoryError;
 use crate::workloads::Marks;
 
@@ -62,7 +63,7 @@ pub(super) fn read_kv_log(text: &str) -> Result<Objects, HistoryError> {
     if events.is_empty() {
         return wrong(1, NOBODY);
     }
-    objects::read(pair(events)?, false).map(|(objects, _)| objects)
+    objects::read(pair(events)?, Pairs::Values, false).map(|(objects, _)| objects)
 }
 
 const NOBODY: &str = "no client runs any operation in this history: only processes with a number are clients";
@@ -178,7 +179,7 @@ impl<'a> Events<'a> {
             }) || events.iter().all(|event| event.what.f.as_deref() == Some("txn") && !has(event, &["read", "write"]));
         let line = first.line;
         if let Some(workload) = options.workload.or_else(|| workloads::detect(&events)) {
-            return workloads::read(workload, events).map(Reading::Workload);
+            return workloads::read(workload, events, options.pairs).map(Reading::Workload);
         }
         let without_notes = |recorded| Reading::Recorded(recorded, Vec::new());
         if events.iter().any(|event| event.phase == Phase::Invoke) {
@@ -186,8 +187,13 @@ impl<'a> Events<'a> {
             if transactional {
                 return transactions::read(pairs, true).map(without_notes);
             }
-            let (objects, notes) = objects::read(pairs, options.strict_nil)?;
-            Ok(Reading::Recorded(Recorded::Objects(objects), notes))
+            let read = |calls, meaning| objects::read(calls, meaning, options.strict_nil);
+            if let Some(meaning) = options.pairs.or_else(|| keys::meaning(&pairs)) {
+                let (objects, notes) = read(pairs, meaning)?;
+                return Ok(Reading::Recorded(Recorded::Objects(objects), notes));
+            }
+            let (values, notes) = read(pairs.clone(), Pairs::Values)?;
+            Ok(Reading::Ambiguous { values, keys: read(pairs, Pairs::Keys).ok().map(|(keys, _)| keys), notes })
         } else if transactional {
             transactions::read(events.into_iter().enumerate().map(completion_only).collect(), false).map(without_notes)
         } else {

@@ -4,20 +4,25 @@
 use clojure_reader::edn::Edn;
 use serde_json::Value;
 
-use super::{What, name_of, sequence};
+use super::{What, keys, name_of, sequence};
 use crate::evidence::count;
 use crate::formats::events::{Pair, Phase};
 use crate::formats::intern::Interner;
 use crate::formats::objects::{Call, Kind, Objects, check_call};
-use crate::formats::wrong;
+use crate::formats::{Pairs, wrong};
 use crate::history::{HistoryError, Outcome};
 
 /// Returns the calls, and notes on what was assumed.
-pub(super) fn read(pairs: Vec<Pair<What<'_>>>, strict_nil: bool) -> Result<(Objects, Vec<String>), HistoryError> {
+pub(super) fn read(
+    pairs: Vec<Pair<What<'_>>>,
+    meaning: Pairs,
+    strict_nil: bool,
+) -> Result<(Objects, Vec<String>), HistoryError> {
+    let independent = meaning == Pairs::Keys;
+    let pairs = if independent { keys::complete(pairs)? } else { pairs };
     let mut silent_lines = Vec::new();
     let mut interner = Interner::default();
     let mut calls = Vec::with_capacity(pairs.len());
-    let independent = pairs.iter().all(|pair| pair.asked.key.is_none() && is_independent(&pair.asked));
     for pair in pairs {
         let line = pair.line;
         let (outcome, complete_line, answered) = match pair.end {
@@ -76,10 +81,6 @@ pub(super) fn read(pairs: Vec<Pair<What<'_>>>, strict_nil: bool) -> Result<(Obje
             count(silent_lines.len(), "read")
         ));
     }
-    let is_pair = |call: &Call| call.value.as_array().is_some_and(|parts| parts.len() == 2);
-    if calls.iter().any(|call| call.key.is_none() && call.kind == Kind::Write && is_pair(call)) {
-        notes.push("pairs are taken for values: with independent keys, each read is invoked with [key nil]".into());
-    }
     if strict_nil {
         read_nothing_as_empty(&mut calls);
     }
@@ -94,18 +95,6 @@ fn read_nothing_as_empty(calls: &mut [Call]) {
     let empty = if calls.iter().any(|call| call.output.is_number()) { 0.into() } else { Value::Array(Vec::new()) };
     for call in calls.iter_mut().filter(|call| call.outcome == Outcome::Ok && call.output.is_null()) {
         call.output = empty.clone();
-    }
-}
-
-/// Whether a value may be a key with a value, as `jepsen.independent` writes them.
-fn is_independent(what: &What<'_>) -> bool {
-    match (what.f.as_deref(), sequence(&what.value)) {
-        // A plain `:cas` has two scalars as well, so its second element must be a list.
-        (Some("cas"), Some([key, values])) => sequence(values).is_some() && sequence(key).is_none(),
-        (Some("cas"), Some([_, _, _])) => true,
-        (Some("cas" | "txn"), _) => false,
-        (_, Some([key, _])) => sequence(key).is_none(),
-        _ => false,
     }
 }
 
