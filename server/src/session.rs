@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use engine::node::protocol::ClientId;
 use engine::sql::types::{Style, Value};
-use engine::sql::{Kind, Notice, Output, Reported, Setting, Severity};
+use engine::sql::{Kind, Notice, Output, Reported, Severity};
 use tokio::sync::{Mutex, oneshot};
 
 use crate::client::{Answer, Client, Statement, Status};
@@ -274,11 +274,6 @@ impl Session {
     }
 
     async fn ask(&mut self, statement: &Statement, params: &[Value]) -> Result<Answer, Failure> {
-        if let Kind::Set(Setting { name: Some(name), value: Some(value), .. }) = &statement.kind
-            && name == ENCODING
-        {
-            Encoding::parse(value)?;
-        }
         let request = self.client.execute(statement, params.to_vec());
         let reply = self.hub.ask(request, statement.description.clone()).await.ok_or_else(stopped)?;
         self.take(&statement.kind, reply)

@@ -158,6 +158,32 @@ fn settings(running: &Running) -> String {
 }
 
 #[test]
+fn an_error_names_the_domain_and_its_constraint() {
+    let running = Running::start();
+    Runtime::new().unwrap().block_on(async {
+        let settings = std::env::var("POSTGRES").unwrap_or_else(|_| settings(&running));
+        let client = connect(&settings).await;
+        let schema = "BEGIN; CREATE SCHEMA shop; CREATE DOMAIN shop.price AS int CONSTRAINT positive CHECK (VALUE > 0);
+            CREATE DOMAIN shop.fee AS shop.price NOT NULL CONSTRAINT even CHECK (VALUE % 2 = 0);
+            CREATE TABLE shop.t (a shop.fee CHECK (a > 0)); SAVEPOINT created";
+        client.batch_execute(schema).await.unwrap();
+        for place in
+            ["SELECT (?)::shop.fee", "INSERT INTO shop.t VALUES (?)", "DO 'DECLARE a shop.fee := ?; BEGIN END'"]
+        {
+            for (value, code, constraint) in
+                [("NULL", "23502", None), ("-1", "23514", Some("positive")), ("1", "23514", Some("even"))]
+            {
+                let error = client.batch_execute(&place.replace('?', value)).await.unwrap_err();
+                let error = error.as_db_error().unwrap();
+                let found = (error.code().code(), error.schema(), error.datatype(), error.constraint(), error.table());
+                assert_eq!(found, (code, Some("shop"), Some("fee"), constraint, None), "{place} with {value}");
+                client.batch_execute("ROLLBACK TO created").await.unwrap();
+            }
+        }
+    });
+}
+
+#[test]
 fn fifty_clients_count_without_an_error() {
     let running = Running::start();
     Runtime::new().unwrap().block_on(async {

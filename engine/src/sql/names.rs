@@ -6,6 +6,8 @@
 use super::quote;
 
 pub const PUBLIC: &str = "public";
+pub const CATALOG: &str = "pg_catalog";
+pub const INFORMATION: &str = "information_schema";
 /// The built-in role that may do everything.
 pub const SUPERUSER: &str = "orrery";
 /// How the schemas of temporary tables begin. Alone, it means that of the session.
@@ -50,7 +52,7 @@ impl Lookup {
         [&self.role, &self.authorization, &self.login].into_iter().find(|user| !user.name.is_empty())
     }
 
-    /// The schemas of the search path, without the system's own.
+    /// The schemas that the search path names.
     pub fn path(&self) -> Vec<String> {
         let mut is_quoted = false;
         let parts = self.search_path.split(|c| {
@@ -61,12 +63,12 @@ impl Lookup {
         let schemas = parts
             .map(|part| super::catalog::name_parts(part).1)
             .filter_map(|schema| if schema == "$user" { user.cloned() } else { Some(schema) });
-        schemas.filter(|schema| !schema.is_empty() && schema != TEMPORARY && !is_system(schema)).collect()
+        schemas.filter(|schema| !schema.is_empty()).collect()
     }
 }
 
 pub fn is_system(schema: &str) -> bool {
-    matches!(schema, "pg_catalog" | "information_schema")
+    matches!(schema, CATALOG | INFORMATION)
 }
 
 /// The full name of an object. A schema is stored as its own object with an empty name.

@@ -328,7 +328,8 @@ impl Variables {
             }
             (Form::Text(get), Some(value)) => get(&mut self.values).clone_from(value),
             (Form::Fixed(choices), Some(value)) => {
-                if !choices.iter().any(|choice| choice.eq_ignore_ascii_case(value)) {
+                let list = value.split(',').map(str::trim).collect::<Vec<_>>().join(", ");
+                if !choices.iter().any(|choice| choice.eq_ignore_ascii_case(&list)) {
                     return Err(invalid(name, value, &format!("the only valid value is {:?}", choices[0])));
                 }
             }

@@ -5,6 +5,7 @@
 
 use super::super::algebra::Is;
 use super::super::ast;
+use super::super::catalog::Declared;
 use super::super::error::{Error, SqlState};
 use super::super::names;
 use super::super::types::{DataType, Value};
@@ -42,6 +43,37 @@ impl Binder<'_> {
         if !(rounds_float || is_added(&call.name)) || !self.may_be_own(call) {
             return Ok(None);
         }
+        self.spelled_routine(call, args)
+    }
+
+    /// Binds a call as a routine of the user that has exactly the types of the arguments. As in PostgreSQL, such a routine
+    /// comes before a built-in function for any type.
+    pub(super) fn exact_overload(&self, call: &ast::Call, args: &[Typed]) -> Result<Option<Typed>> {
+        let is_syntax = matches!(&*call.name, "array" | "greatest" | "least" | "nullif" | "row");
+        if is_syntax || !self.may_be_own(call) {
+            return Ok(None);
+        }
+        let given: Option<Vec<Declared>> = args.iter().map(|arg| arg.argument().map(Declared::Plain)).collect();
+        let Some(given) = given else { return Ok(None) };
+        for schema in self.catalog.searched_for_routines() {
+            let routines = self.routines(&names::join(&schema, &(call.name.clone() + names::ROUTINES)))?;
+            if routines.iter().any(|routine| routine.signature().eq(&given)) {
+                return self.spelled_routine(&ast::Call { schema: Some(schema), ..call.clone() }, args);
+            }
+        }
+        Ok(None)
+    }
+
+    /// The schema in which a name may mean a system table. A stored text has no search path, so it must name that schema.
+    pub(super) fn system_schema<'n>(&self, name: &'n ast::Name) -> Result<Option<&'n str>> {
+        if name.schema.is_some() || !self.catalog.finds_in_information(&name.name)? {
+            return Ok(name.schema.as_deref());
+        }
+        self.spell(name.position, names::qualified(&names::join(names::INFORMATION, &name.name)));
+        Ok(Some(names::INFORMATION))
+    }
+
+    fn spelled_routine(&self, call: &ast::Call, args: &[Typed]) -> Result<Option<Typed>> {
         let typed = self.user_function(call, args)?;
         if typed.is_some() {
             self.spell(call.position, names::qualified(&self.routine_name(call)?));

@@ -6,12 +6,13 @@ use super::super::catalog::type_in_sql;
 use super::super::error::{Error, SqlState};
 use super::super::functions::window::WindowFunction;
 use super::super::functions::{self, Function, Resolved};
-use super::super::names::{is_system, qualified};
+use super::super::names::{TEMPORARY, is_system, qualified};
 use super::super::types::{DataType, Value};
 use super::aggregate::is_aggregate;
 use super::cast::{padded, shown};
 use super::expression::Scoped;
 use super::routine::named;
+use super::select::returns_rows;
 use super::{Binder, Modifiers, Result, Typed};
 
 /// The functions of integers whose result is as wide as their arguments.
@@ -32,6 +33,7 @@ impl Scoped<'_, '_> {
         if let (ast::FIELD, [row, ast::Expr::Literal(Value::Text(field))]) = (name, &call.args[..]) {
             return self.field_of(row, field);
         }
+        self.binder.check_schema(call)?;
         if let Some(typed) = self.added_call(call)? {
             return Ok(typed);
         }
@@ -83,11 +85,36 @@ impl Scoped<'_, '_> {
                 .with_hint("it returns rows, so put it into FROM")
                 .into());
         }
+        if name == "coalesce" {
+            self.binder.check_choice("COALESCE", &typed.expr)?;
+        }
         Ok(typed)
     }
 }
 
 impl Binder<'_> {
+    /// Fails if a call names a schema that does not exist. A stored text may be older than this check.
+    #[inline(never)]
+    fn check_schema(&self, call: &ast::Call) -> Result<()> {
+        match call.schema.as_deref() {
+            Some(schema) if !is_system(schema) && !schema.starts_with(TEMPORARY) && self.catalog.is_of_session() => {
+                self.catalog.must_schema(schema).map(drop)
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Fails if a function that returns rows is part of a choice, because it would run whether it is chosen or not. A stored
+    /// text may be older than this check.
+    #[inline(never)]
+    pub(super) fn check_choice(&self, what: &str, choice: &Expr) -> Result<()> {
+        if self.catalog.is_of_session() && returns_rows(choice) {
+            let error = Error::unsupported(format!("a function that returns rows in {what}"));
+            return Err(error.with_hint("put it into FROM").into());
+        }
+        Ok(())
+    }
+
     /// A routine comes before a built-in function if the call has a user's schema, or names its arguments.
     #[inline(never)]
     pub(super) fn any_function(&self, call: &ast::Call, mut args: Vec<Typed>) -> Result<Typed> {
@@ -141,6 +168,13 @@ impl Binder<'_> {
             }
             // The operators `~` and SIMILAR TO see the padding, but the function does not. Only a function has a position.
             ("regexp_like", [_, ..]) if call.position.0.is_none() => args[0] = padded(args[0].clone())?,
+            // It compares like `=`, and its result has the length of its first argument.
+            ("nullif", [_, _]) if args.iter().any(Typed::is_char) => {
+                let args = args.into_iter().map(|arg| Ok(arg.beside_char()?)).collect::<Result<Vec<_>>>()?;
+                let first = args[0].datatype.filter(|_| args[0].is_char());
+                let typed = self.function(name, args)?;
+                return Ok(Typed { datatype: first.filter(|_| typed.is_char()).or(typed.datatype), ..typed });
+            }
             ("octet_length", [Some(DataType::Char(_))]) => args[0].expr = shown(args[0].clone())?,
             ("quote_literal" | "quote_nullable", [Some(_)]) => cast_first(&mut args, DataType::Text)?,
             ("to_hex", [Some(DataType::Int2 | DataType::Int4)]) => {
@@ -167,6 +201,12 @@ impl Binder<'_> {
         }
         let types: Vec<Option<DataType>> = args.iter().map(Typed::argument).collect();
         match self.functions.scalar(name, &types) {
+            Ok(resolved)
+                if resolved.function.is_polymorphic()
+                    && let Some(typed) = self.exact_overload(call, &args)? =>
+            {
+                Ok(typed)
+            }
             Ok(resolved) => self.resolved(name, resolved, types, args),
             Err(_) => self.user_function(call, &args)?.map_or_else(|| self.function(name, args), Ok),
         }

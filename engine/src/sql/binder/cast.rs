@@ -1,6 +1,6 @@
 //! Binds literals, the names of types, and CAST.
 
-use super::super::algebra::{Binary, Expr, Is};
+use super::super::algebra::{Expr, Is};
 use super::super::ast::{self, BaseType, TypeName};
 use super::super::catalog::Object;
 use super::super::error::{Error, SqlState};
@@ -9,7 +9,7 @@ use super::super::schema::{Column, Table};
 use super::super::types::{DataType, Value};
 use super::call::built_in;
 use super::expression::Scoped;
-use super::{Binder, Check, MAX_DEPTH, Modifiers, Result, Typed};
+use super::{Binder, Check, MAX_DEPTH, Modifiers, Result, Rule, Typed};
 
 fn integer(n: impl Into<i64>) -> Typed {
     Typed::constant(Value::Integer(n.into()))
@@ -78,17 +78,20 @@ impl Binder<'_> {
         Ok(self.domains(column)?.iter().any(|domain| !domain.columns[0].nullable))
     }
 
-    /// The constraints of a column's domain, as conditions on the first column of a row.
+    /// The constraints of a column's domain, as conditions on the first column of a row. They have PostgreSQL's order: NOT
+    /// NULL, and then the checks of each domain by name, beginning with the innermost domain.
     pub fn domain_checks(&self, column: &Column) -> Result<Vec<Check>> {
+        let Some(name) = &column.details.domain else { return Ok(Vec::new()) };
         let mut checks = Vec::new();
-        for domain in self.domains(column)? {
-            if !domain.columns[0].nullable {
-                let condition = Expr::Is { expr: Box::new(Expr::Column(0)), what: Is::Null, negated: true };
-                checks.push(Check { name: format!("{}_not_null", domain.name), condition });
-            }
+        if self.forbids_null(column)? {
+            let condition = Expr::Is { expr: Box::new(Expr::Column(0)), what: Is::Null, negated: true };
+            checks.push(Check { rule: Rule::DomainNotNull { domain: name.clone() }, condition });
+        }
+        for mut domain in self.domains(column)?.into_iter().rev() {
+            domain.checks.sort_by(|a, b| a.name.cmp(&b.name));
             for check in &domain.checks {
                 checks.push(Check {
-                    name: check.name.clone(),
+                    rule: Rule::DomainCheck { domain: name.clone(), name: check.name.clone() },
                     condition: self.check(&domain, &parse_expression(&check.condition)?)?,
                 });
             }
@@ -113,13 +116,15 @@ impl Binder<'_> {
             typed = built_in("with digits", [typed, integer(precision), integer(scale)])?;
         }
         // A CAST to VARCHAR(n) cuts a text that is too long, whereas an assignment fails.
-        if let Some(length) = to.max_length.filter(|_| !to.datatype.is_array()) {
-            typed = built_in("left", [typed, integer(length.try_into().unwrap_or(i64::MAX))])?.cast(to.datatype)?;
+        if let Some(length) = to.max_length {
+            // The cast back to CHAR drops the spaces that the cut has left at the end.
+            let args = [typed.cast(to.datatype.widest())?, integer(length.try_into().unwrap_or(i64::MAX))];
+            typed = built_in(if to.datatype.is_array() { "cut elements" } else { "left" }, args)?.cast(to.datatype)?;
         }
-        let conditions = self.domain_checks(&to)?.into_iter().map(|check| check.condition);
-        let Some(mut holds) = conditions.reduce(|a, b| Expr::Binary(Binary::And, Box::new(a), Box::new(b))) else {
+        let checks = self.domain_checks(&to)?;
+        if checks.is_empty() {
             return Ok(typed);
-        };
+        }
         // The conditions repeat the value. That must neither change it, nor grow with each further cast.
         let mut size = 0;
         typed.expr.walk(0, &mut |_, _| size += 1);
@@ -128,18 +133,31 @@ impl Binder<'_> {
                 .with_hint("use a subquery")
                 .into());
         }
-        put_value(&mut holds, &typed.expr);
+        let mut violated = first_violated(checks);
+        put_value(&mut violated, &typed.expr);
+        let violated = Typed::new(violated, Some(DataType::Text));
         let forbids_null = Typed::constant(self.forbids_null(&to)?.into());
-        built_in(
-            "check domain",
-            [typed, Typed::boolean(holds), Typed::constant(to.details.domain.into()), forbids_null],
-        )
+        built_in("check domain", [typed, violated, Typed::constant(to.details.domain.into()), forbids_null])
     }
 }
 
 impl Scoped<'_, '_> {
     pub(super) fn cast(&self, operand: &ast::Expr, to: &TypeName) -> Result<Typed> {
         self.binder.cast(operand, self.bind(operand)?, to).map_err(|error| error.at(operand.position()))
+    }
+}
+
+/// An expression for the name of the first CHECK of a domain that is false. It is NULL if there is none.
+fn first_violated(checks: Vec<Check>) -> Expr {
+    let branch = |Check { rule, condition }| {
+        let Rule::DomainCheck { name, .. } = rule else { return None };
+        Some((Expr::Is { expr: Box::new(condition), what: Is::False, negated: false }, Expr::Constant(name.into())))
+    };
+    let branches: Vec<_> = checks.into_iter().filter_map(branch).collect();
+    if branches.is_empty() {
+        Expr::Constant(Value::Null)
+    } else {
+        Expr::Case { operand: None, branches, otherwise: None }
     }
 }
 

@@ -14,7 +14,7 @@ use super::from::{From, target};
 use super::query::check_width;
 use super::scope::{Named, Scope};
 use super::typed::assign;
-use super::{Binder, Context, Result, nearest};
+use super::{Binder, Check, Context, Result, Rule, nearest};
 
 /// The table that a statement writes, with its CHECK constraints.
 #[derive(Clone, Debug)]
@@ -26,13 +26,6 @@ pub(in super::super) struct Target {
     /// The generated and hidden columns, in the order of their evaluation.
     pub generated: Vec<Set>,
     pub triggers: Option<Arc<super::Triggers>>,
-}
-
-/// A CHECK constraint. The condition is over the table's columns; a row violates it if the result is false, not NULL.
-#[derive(Clone, Debug)]
-pub(in super::super) struct Check {
-    pub name: String,
-    pub condition: Expr,
 }
 
 /// The RETURNING clause.
@@ -88,15 +81,16 @@ pub(in super::super) struct Delete {
 impl Binder<'_> {
     pub fn target(&self, table: Arc<Table>) -> Result<Target> {
         let mut checks = Vec::with_capacity(table.checks.len());
-        for check in &table.checks {
-            let condition = super::super::parse::parse_expression(&check.condition)?;
-            checks.push(Check { name: check.name.clone(), condition: self.check(&table, &condition)? });
-        }
         for (position, column) in table.columns.iter().enumerate() {
             for mut check in self.domain_checks(column)? {
                 check.condition.map_columns(&mut |_| position);
                 checks.push(check);
             }
+        }
+        for check in &table.checks {
+            let condition = super::super::parse::parse_expression(&check.condition)?;
+            let rule = Rule::TableCheck { table: table.name.clone(), name: check.name.clone() };
+            checks.push(Check { rule, condition: self.check(&table, &condition)? });
         }
         let mut checks_call_routines = false;
         for Check { condition, .. } in &checks {

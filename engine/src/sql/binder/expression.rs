@@ -296,7 +296,9 @@ impl Scoped<'_, '_> {
         let mut results = cast_all(results, datatype)?;
         let otherwise = if has_otherwise { results.pop().map(Box::new) } else { None };
         let branches = conditions.into_iter().zip(results).collect();
-        Ok(Typed { modifiers, ..Typed::new(Expr::Case { operand, branches, otherwise }, datatype) })
+        let case = Expr::Case { operand, branches, otherwise };
+        self.binder.check_choice("CASE", &case)?;
+        Ok(Typed { modifiers, ..Typed::new(case, datatype) })
     }
 }
 

@@ -103,7 +103,7 @@ impl Binder<'_> {
         {
             return named(query, called, alias);
         }
-        if let Some(table) = system_table(name.schema.as_deref(), &name.name) {
+        if let Some(table) = system_table(self.system_schema(name)?, &name.name) {
             self.prepare_listing(table.name)?;
             let rows = table.rows(&*self.listing()?, self.catalog)?;
             let output = |(name, datatype): (&str, DataType)| Output {

@@ -9,6 +9,7 @@ mod additions;
 mod aggregate;
 mod call;
 mod cast;
+mod check;
 mod dml;
 mod expression;
 mod from;
@@ -51,7 +52,8 @@ use super::settings::Variables;
 use super::types::{Column, DataType, Dialect};
 
 pub(super) use aggregate::is_aggregate;
-pub(super) use dml::{Check, Delete, Insert, OnConflict, Returning, Target, Update, column, primary_key_name};
+pub(super) use check::{Check, Rule};
+pub(super) use dml::{Delete, Insert, OnConflict, Returning, Target, Update, column, primary_key_name};
 pub(super) use listing::Described;
 pub(super) use load::Load;
 pub(super) use locals::Locals;

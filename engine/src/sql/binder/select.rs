@@ -182,7 +182,7 @@ fn keep_first_rows(mut node: Node, firsts: Vec<(WindowFunction, Vec<Expr>, Expr)
     Ok(node)
 }
 
-fn returns_rows(expr: &Expr) -> bool {
+pub(super) fn returns_rows(expr: &Expr) -> bool {
     let mut found = matches!(expr, Expr::Call(function, _) if function.returns_rows());
     expr.for_each_operand(&mut |operand| found = found || returns_rows(operand));
     found

@@ -39,12 +39,12 @@ impl Typed {
         if self.adapts { None } else { self.datatype }
     }
 
-    fn is_char(&self) -> bool {
+    pub fn is_char(&self) -> bool {
         matches!(self.datatype, Some(DataType::Char(_)))
     }
 
     /// Converts a VARCHAR(n) for a comparison with a CHAR, in which the trailing spaces of neither side count.
-    fn beside_char(self) -> Result<Self> {
+    pub fn beside_char(self) -> Result<Self> {
         let is_varchar = self.datatype == Some(DataType::Text) && self.modifiers.has_length();
         if is_varchar { self.cast(DataType::Char(0)) } else { Ok(self) }
     }

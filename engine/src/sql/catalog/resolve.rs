@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 
 use super::super::ast::{Name, Position};
 use super::super::error::{Error, SqlState};
-use super::super::names::{self, Lookup, PUBLIC, ROUTINES, TEMPORARY};
+use super::super::names::{self, CATALOG, INFORMATION, PUBLIC, ROUTINES, TEMPORARY};
 use super::super::settings::Variables;
 use super::super::types::Dialect;
 use super::{Catalog, Object, Privilege, Result};
@@ -37,7 +37,11 @@ impl Catalog<'_> {
 
     /// The schemas in which tables and types are looked for. The temporary one is first, unless the path has a place for it.
     pub fn searched(&self) -> Vec<String> {
-        let mut path = self.path();
+        self.with_temporary(self.path())
+    }
+
+    /// Puts the schema of the session's temporary tables in the place of `pg_temp`, or else in front.
+    fn with_temporary(&self, mut path: Vec<String>) -> Vec<String> {
         let place = path.iter().position(|schema| schema == TEMPORARY);
         path.splice(place.map_or(0..0, |place| place..place + 1), self.temporary().filter(|_| self.is_of_session()));
         path
@@ -48,19 +52,20 @@ impl Catalog<'_> {
         self.path().into_iter().filter(|schema| schema != TEMPORARY).collect()
     }
 
-    /// The schemas of the search path, each once. `pg_temp` keeps its place.
+    /// The schemas of the search path that can have objects of users. `pg_temp` keeps its place.
     fn path(&self) -> Vec<String> {
+        self.whole_path().into_iter().filter(|schema| !names::is_system(schema)).collect()
+    }
+
+    /// All schemas of the search path, each once.
+    fn whole_path(&self) -> Vec<String> {
         let Some(variables) = self.variables.filter(|_| self.is_of_session()) else { return vec![PUBLIC.into()] };
-        let (lookup, mut path) = (variables.lookup(), variables.lookup().path());
+        let mut path = variables.lookup().path();
         // Before there were schemas, an empty path found `public`.
-        if path.is_empty() && variables.dialect() != Dialect::Postgres {
+        if variables.dialect() != Dialect::Postgres
+            && path.iter().all(|schema| schema == TEMPORARY || names::is_system(schema))
+        {
             return vec![PUBLIC.into()];
-        }
-        let entries = || lookup.search_path.split(',');
-        if let Some(place) = entries().position(|entry| super::name_parts(entry).1 == TEMPORARY) {
-            let mut before = Lookup::clone(lookup);
-            before.search_path = entries().take(place).collect::<Vec<_>>().join(",");
-            path.insert(before.path().len(), TEMPORARY.into());
         }
         let mut seen = BTreeSet::new();
         path.retain(|schema| seen.insert(schema.clone()));
@@ -78,6 +83,39 @@ impl Catalog<'_> {
             .into_iter()
             .filter_map(|schema| self.schema(&schema).map(|id| id.map(|_| schema)).transpose())
             .collect()
+    }
+
+    /// The result of `current_schemas`. The implicit schemas are searched first, though the path does not name them.
+    pub fn current_schemas(&self, with_implicit: bool) -> Result<Vec<String>> {
+        let mut path = self.whole_path();
+        if with_implicit && !path.iter().any(|schema| schema == CATALOG) {
+            path.insert(0, CATALOG.into());
+        }
+        if with_implicit || path.iter().any(|schema| schema == TEMPORARY) {
+            path = self.with_temporary(path);
+        }
+        let (temporary, mut existing) = (self.temporary(), Vec::new());
+        for schema in path {
+            if names::is_system(&schema) || temporary.as_ref() == Some(&schema) || self.schema(&schema)?.is_some() {
+                existing.push(schema);
+            }
+        }
+        Ok(existing)
+    }
+
+    /// Whether the search path finds a table with this name in `information_schema`, and no object before it.
+    pub fn finds_in_information(&self, name: &str) -> Result<bool> {
+        if super::system::find(Some(INFORMATION), name).is_none() {
+            return Ok(false);
+        }
+        let path = self.with_temporary(self.whole_path());
+        let Some(place) = path.iter().position(|schema| schema == INFORMATION) else { return Ok(false) };
+        for earlier in &path[..place] {
+            if self.object(&names::join(earlier, name))?.is_some() {
+                return Ok(false);
+            }
+        }
+        Ok(true)
     }
 
     /// The number of a schema. `public` is not stored, and has 0.
@@ -99,7 +137,7 @@ impl Catalog<'_> {
             None if name.name.ends_with(ROUTINES) => self.searched_for_routines(),
             None => self.searched(),
         };
-        let mut schema = schemas.last().map_or("pg_catalog", String::as_str);
+        let mut schema = schemas.last().map_or(CATALOG, String::as_str);
         for earlier in &schemas[..schemas.len().saturating_sub(1)] {
             if self.object(&names::join(earlier, &name.name))?.is_some() {
                 schema = earlier;

@@ -182,6 +182,10 @@ impl Change<'_> {
         }
         let (value, column) = (executor::evaluate(&default, &[], &self.context())?, &mut table.columns[position]);
         column.missing = column.details.digits.map_or(Ok(value.clone()), |digits| value.fit(digits))?;
+        if let Some(length) = column.max_length {
+            // A default that is too long stays so, and fails the check of the rows if there are any.
+            column.missing.fit_length(length);
+        }
         Ok(())
     }
 
@@ -344,7 +348,11 @@ impl Change<'_> {
         // PostgreSQL.
         let target = self.target(table)?;
         table.checks.retain(|check| {
-            let condition = &target.checks.iter().find(|other| other.name == check.name).expect("it is of this table");
+            let condition = &target
+                .checks
+                .iter()
+                .find(|other| other.rule.of_table() == Some(&*check.name))
+                .expect("it is of this table");
             let mut uses = false;
             condition.condition.walk(0, &mut |_, expr| uses |= *expr == Expr::Column(position));
             !uses

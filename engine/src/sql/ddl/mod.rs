@@ -211,7 +211,7 @@ impl Change<'_> {
     /// Like [`Change::target`], for rows that are stored already.
     fn validated(&self, table: &Table) -> Result<Target> {
         let mut target = self.target(table)?;
-        target.checks.retain(|check| !table.options(&check.name).is_unvalidated);
+        target.checks.retain(|check| check.rule.of_table().is_none_or(|name| !table.options(name).is_unvalidated));
         Ok(target)
     }
 

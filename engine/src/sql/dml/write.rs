@@ -96,13 +96,10 @@ fn constrain<'c>(target: &Target, row: &mut Row, context: &impl Fn() -> executor
     }
     if !target.checks.is_empty() {
         let context = context();
-        for Check { name, condition } in &target.checks {
+        for Check { rule, condition } in &target.checks {
             // As SQL has it, an unknown condition does not violate the constraint.
             if executor::truth(condition, row, &context)? == Some(false) {
-                let message = format!("a row of table {:?} violates the constraint {name:?}", table.name);
-                let is_of_domain = name.ends_with("_not_null") && !table.checks.iter().any(|own| own.name == *name);
-                let state = if is_of_domain { SqlState::NOT_NULL_VIOLATION } else { SqlState::CHECK_VIOLATION };
-                return Err(Error::new(state, message).with_constraint(&table.name, name).into());
+                return Err(rule.violation().into());
             }
         }
     }
@@ -121,26 +118,19 @@ fn check_value(table: &Table, column: &Column, value: &mut Value) -> Result<()> 
             return Err(error.with_field(Field::Column, &column.name).into());
         }
         Value::Null | Value::Integer(_) => {}
-        Value::Text(text) => check_length(text, column)?,
         // -0 becomes 0, and all NaNs become one, so that values with equal keys are equal.
         Value::Float(x) => *value = Value::float(*x + 0.0),
         Value::Real(x) => *x += 0.0,
         _ if let Some(digits) = column.details.digits => *value = value.fit(digits)?,
-        _ if column.max_length.is_some() => value
-            .parts()
-            .iter()
-            .try_for_each(|part| if let Value::Text(text) = part { check_length(text, column) } else { Ok(()) })?,
-        _ => {}
+        _ => fit_length(value, column)?,
     }
     Ok(())
 }
 
 #[inline]
-fn check_length(text: &str, column: &Column) -> Result<()> {
-    // The byte length bounds the number of characters, so short texts need no count.
+fn fit_length(value: &mut Value, column: &Column) -> Result<()> {
     if let Some(max) = column.max_length
-        && text.len() as u64 > max
-        && text.chars().count() as u64 > max
+        && !value.fit_length(max)
     {
         let message = format!("the value is too long for column {:?} of type VARCHAR({max})", column.name);
         return Err(Error::new(SqlState::STRING_TOO_LONG, message).into());

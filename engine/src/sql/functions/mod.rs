@@ -49,6 +49,7 @@ pub(in crate::sql) use bytes::parse as parse_bytes;
 pub(in crate::sql) use caller::Caller;
 pub(in crate::sql) use registry::is_built_in;
 pub use registry::{Registry, scalar};
+pub(in crate::sql) use search::Config as SearchConfig;
 use table::functions;
 pub use text::MAX_TEXT;
 pub(in crate::sql) use text::check_length;
@@ -358,6 +359,12 @@ impl Function {
     /// Whether the result is NULL if any argument is.
     pub fn is_strict(&self) -> bool {
         matches!(self, Self::Scalar(scalar) | Self::Catalog(scalar, _) if scalar.strict)
+    }
+
+    /// Whether a parameter takes values of several types.
+    pub(in crate::sql) fn is_polymorphic(&self) -> bool {
+        let Self::Scalar(scalar) = self else { return false };
+        scalar.arguments.iter().chain(&scalar.rest).any(|argument| !matches!(argument, Argument::Is(_)))
     }
 
     /// Whether the function needs the system catalog, which [`Function::with`] gives it.

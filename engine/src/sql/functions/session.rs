@@ -1,5 +1,6 @@
 //! Functions whose results come from the session or the catalog: random values, sequences and enums.
 
+use super::super::binder::Rule;
 use super::super::catalog::Privilege;
 use super::super::error::{Error, Failure, SqlState};
 use super::super::sequence::{Position, Sequence};
@@ -27,11 +28,9 @@ pub(super) static FUNCTIONS: &[Scalar] = functions! {
     "current_setting"[caller](name: Text, is_optional: Boolean) -> Text = setting(caller, name, is_optional)?;
     "set_config"[caller](name: Text, value: Text, local: Boolean) -> Text, volatile =
         set(caller, name, value, local)?;
-    "current_schema"[caller]() -> Text = caller.catalog()?.schemas()?.into_iter().next();
-    "current_schemas"[caller](with_implicit: Boolean) -> Texts = {
-        let implicit = with_implicit.then(|| "pg_catalog".to_string());
-        implicit.into_iter().chain(caller.catalog()?.schemas()?).map(Value::from).collect::<Vec<_>>()
-    };
+    "current_schema"[caller]() -> Text = caller.catalog()?.current_schemas(false)?.into_iter().next();
+    "current_schemas"[caller](with_implicit: Boolean) -> Texts =
+        caller.catalog()?.current_schemas(with_implicit)?.into_iter().map(Value::from).collect::<Vec<_>>();
     "current_user"[caller]() -> Text = caller.catalog()?.user()?.name;
     "current_role"[caller]() -> Text = caller.catalog()?.user()?.name;
     "session_user"[caller]() -> Text = caller.catalog()?.session_user()?.name;
@@ -41,6 +40,7 @@ pub(super) static FUNCTIONS: &[Scalar] = functions! {
     "as shown"[caller](value: Common) -> Common = value.shown_to(caller)?;
     "with digits"(value: Common, precision: Integer, scale: Integer) -> Common =
         value.fit((precision as u16, scale as i16))?;
+    "cut elements"(texts: Common, length: Integer) -> Common = texts.cut(length as usize);
     "padded"(text: Text, length: Integer) -> Text = super::check_length(length as usize)
         .map(|()| text.to_string() + &" ".repeat((length as usize).saturating_sub(text.chars().count())))?;
     "grouping"(.._keys: Any) -> Int4, with_nulls =
@@ -54,8 +54,8 @@ pub(super) static FUNCTIONS: &[Scalar] = functions! {
     "last value"[caller](name: Text) -> Integer = position(caller, name)?.last;
     "is called"[caller](name: Text) -> Boolean = position(caller, name)?.is_used;
     "round float"(x: Float) -> Float = x.round_ties_even();
-    "check domain"(value: Common, holds: Any, name: Any, forbids_null: Any) -> Common, with_nulls =
-        check_domain(value, holds, name, forbids_null)?;
+    "check domain"(value: Common, violated: Any, domain: Any, forbids_null: Any) -> Common, with_nulls =
+        check_domain(value, violated, domain, forbids_null)?;
 };
 
 /// A random UUID: version 4, variant 1.
@@ -97,15 +97,12 @@ fn to_set(name: &str, caller: Caller<'_>) -> Result<Sequence, Failure> {
     to_use(name, &[Privilege::Update], caller)
 }
 
-fn check_domain(value: &Value, holds: &Value, name: &Value, forbids_null: &Value) -> Result<Value, Error> {
-    let state = if *value == Value::Null && *forbids_null == Value::Boolean(true) {
-        SqlState::NOT_NULL_VIOLATION
-    } else {
-        SqlState::CHECK_VIOLATION
-    };
-    match holds {
-        Value::Boolean(false) => Err(Error::new(state, format!("{value} is not a value of the domain \"{name}\""))),
-        _ => Ok(value.clone()),
+/// `violated` is the name of the first CHECK that is false, or NULL.
+fn check_domain(value: &Value, violated: &Value, domain: &Value, forbids_null: &Value) -> Result<Value, Error> {
+    match (value, violated, forbids_null) {
+        (Value::Null, _, Value::Boolean(true)) => Err(Rule::DomainNotNull { domain: domain.to_string() }.violation()),
+        (_, Value::Null, _) => Ok(value.clone()),
+        _ => Err(Rule::DomainCheck { domain: domain.to_string(), name: violated.to_string() }.violation()),
     }
 }
 

@@ -109,9 +109,16 @@ fn storage(parser: &mut Parser<'_>) -> Result<()> {
 }
 
 fn parameters(parser: &mut Parser<'_>) -> Result<()> {
-    enclosed(parser, |parser| part(parser, Parser::parse_expr))?
-        .map(drop)
-        .ok_or_else(|| expected("\"(\"", parser.peek_token_ref()))
+    let parameters = enclosed(parser, |parser| part(parser, Parser::parse_expr))?;
+    for parameter in parameters.ok_or_else(|| expected("\"(\"", parser.peek_token_ref()))? {
+        // This parameter would add a column.
+        let text = parameter.to_string().to_ascii_lowercase().replace(['\'', '"'], "");
+        let (name, value) = text.split_once(" = ").unwrap_or((&text, "true"));
+        if name == "oids" && !matches!(value, "false" | "off" | "0") {
+            return Err(Error::unsupported("a table WITH OIDS"));
+        }
+    }
+    Ok(())
 }
 
 fn rows(parser: &mut Parser<'_>, columns: Vec<String>, is_view: bool) -> Result<Rows> {

@@ -60,9 +60,9 @@ impl Frame<'_> {
         ))
     }
 
-    fn limit(&self, value: Value, column: &Column) -> Result<Value> {
-        if let (Value::Text(text), Some(most)) = (&value, column.max_length)
-            && text.chars().count() as u64 > most
+    fn limit(&self, mut value: Value, column: &Column) -> Result<Value> {
+        if let Some(most) = column.max_length
+            && !value.fit_length(most)
         {
             return fail(SqlState::STRING_TOO_LONG, format!("the value is too long for type VARCHAR({most})"));
         }
@@ -71,10 +71,7 @@ impl Frame<'_> {
             let context = self.environment().context(&*self.txn, &[]);
             for check in self.bind(|binder| binder.domain_checks(column))? {
                 if executor::truth(&check.condition, std::slice::from_ref(&value), &context)? == Some(false) {
-                    let is_not_null =
-                        matches!(value, Value::Null) && self.bind(|binder| binder.forbids_null(column))?;
-                    let state = if is_not_null { SqlState::NOT_NULL_VIOLATION } else { SqlState::CHECK_VIOLATION };
-                    return fail(state, format!("{value} violates the constraint {:?}", check.name));
+                    return Err(check.rule.violation().into());
                 }
             }
         }

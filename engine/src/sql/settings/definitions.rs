@@ -19,7 +19,7 @@ pub(super) const DEFINITIONS: [Definition; 22] = [
     },
     Definition {
         name: "datestyle",
-        form: Form::Fixed(&["ISO, MDY", "ISO"]),
+        form: Form::Fixed(&["ISO, MDY", "ISO", "MDY", "MDY, ISO", "ISO, US", "US"]),
         about: "Dates are shown as in ISO 8601, and 1/2/2003 is in January.",
     },
     Definition {

@@ -6,9 +6,10 @@ use std::sync::Arc;
 
 use super::{Setting, Values, Variables, invalid};
 use crate::sql::error::Error;
+use crate::sql::functions::SearchConfig;
 use crate::sql::notice::{Notice, Severity};
 use crate::sql::types::time::IntervalStyle;
-use crate::sql::types::{BytesStyle, Style};
+use crate::sql::types::{BytesStyle, DataType, Style, Value};
 
 /// Names and initial values.
 const HONOURED: [(&str, &str); 6] = [
@@ -31,6 +32,7 @@ const ABOUT: [&str; HONOURED.len()] = [
 ];
 
 const IGNORED: &[(&str, &str)] = &[
+    ("array_nulls", "on"),
     ("deadlock_timeout", "0"),
     ("default_table_access_method", "heap"),
     ("default_tablespace", ""),
@@ -60,11 +62,16 @@ const IGNORED: &[(&str, &str)] = &[
     ("plan_cache_mode", "auto"),
     ("random_page_cost", "4"),
     ("row_security", "off"),
+    ("session_replication_role", "origin"),
     ("synchronize_seqscans", "off"),
     ("synchronous_commit", "on"),
     ("transaction_timeout", "0"),
+    ("transform_null_equals", "off"),
     ("xmloption", "content"),
 ];
+
+/// The names of the encodings that the server converts, in lower case and without punctuation.
+const ENCODINGS: &[&str] = &["utf8", "unicode", "sqlascii", "latin1", "iso88591", "win1252", "windows1252"];
 
 fn initial(list: &[(&str, &'static str)], name: &str) -> Option<&'static str> {
     list.iter().find(|(known, _)| *known == name).map(|(_, value)| *value)
@@ -107,6 +114,18 @@ fn checked(name: &str, value: &str) -> Result<String, Error> {
             return Err(invalid(name, value, "it must be postgres, postgres_verbose, sql_standard or iso_8601"));
         }
         "bytea_output" | "intervalstyle" => return Ok(word),
+        "check_function_bodies" => return Ok(if is_on(name, value)? { "on" } else { "off" }.into()),
+        "client_encoding" if !ENCODINGS.contains(&&*word.replace(|c: char| !c.is_ascii_alphanumeric(), "")) => {
+            return Err(invalid(name, value, "it must be UTF8, LATIN1, WIN1252 or SQL_ASCII"));
+        }
+        "default_text_search_config" => {
+            let config =
+                SearchConfig::named(value).map_err(|_| invalid(name, value, "it must be english or simple"))?;
+            return Ok(format!("pg_catalog.{}", config.name()));
+        }
+        "array_nulls" => value.is_empty() || is_on(name, value)?,
+        "transform_null_equals" => value.is_empty() || !is_on(name, value)?,
+        "session_replication_role" => matches!(&*word, "" | "origin" | "local"),
         "default_with_oids" => matches!(&*word, "" | "false" | "off" | "no" | "0"),
         "lc_monetary" => matches!(language, "" | "c" | "posix"),
         "lc_numeric" | "lc_time" => matches!(language, "" | "c" | "posix" | "en_us"),
@@ -118,6 +137,11 @@ fn checked(name: &str, value: &str) -> Result<String, Error> {
     }
     let holds = initial(IGNORED, name).unwrap_or_default();
     Err(Error::unsupported(format!("{name} = {value:?}")).with_hint(format!("it is always {holds:?}")))
+}
+
+fn is_on(name: &str, value: &str) -> Result<bool, Error> {
+    let truth = Value::from(value).cast(DataType::Boolean).map_err(|_| invalid(name, value, "it must be on or off"))?;
+    Ok(truth == Value::Boolean(true))
 }
 
 impl Variables {

@@ -5,6 +5,7 @@ mod composite;
 mod datatype;
 mod float;
 pub mod json;
+mod length;
 mod numeric;
 pub mod special;
 mod style;

@@ -12,7 +12,7 @@ use crate::sql::error::{Error, SqlState};
 use crate::sql::types::special::tsquery::Draft;
 use crate::sql::types::special::{Connective, Lexeme, Position, TsQuery, TsVector};
 use crate::sql::types::{Jsonb, Value};
-use config::Config;
+pub(in crate::sql) use config::Config;
 use matching::matches;
 use rank::Weights;
 
