@@ -82,7 +82,8 @@ fn set_aside(workload: Workload, calls: &mut Vec<Pair<What<'_>>>) -> Result<Opti
         let has_number = matches!(call.asked.value, Edn::Int(_)) && workload.needs_invocations();
         if IDLE.contains(&name.as_str()) {
             continue;
-        } else if is_foreign || has_number || name.is_empty() {
+        }
+        if is_foreign || has_number || name.is_empty() {
             return wrong(call.line, reason);
         }
         unknown.push((name, call.line));
