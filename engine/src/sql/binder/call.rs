@@ -159,7 +159,7 @@ impl Binder<'_> {
                     ),
                 });
             }
-            ("substr", [_, of])
+            ("substr", [_, of] | [_, of, _])
                 if *of == Some(DataType::Text)
                     || matches!(&args[1].expr, Expr::Constant(Value::Text(text)) if text.trim().parse::<i64>().is_err()) =>
             {

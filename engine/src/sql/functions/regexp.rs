@@ -44,6 +44,8 @@ pub(super) static FUNCTIONS: &[Scalar] = functions! {
         search(text, pattern, from, flags)?.part(n, group)?;
     "substr"(text: Text, pattern: Text) -> Text = search(text, pattern, 1, "")?.part(1, 1)?;
     "substring"(text: Text, pattern: Text) -> Text = search(text, pattern, 1, "")?.part(1, 1)?;
+    "substring"(text: Text, pattern: Text, escape: Text) -> Text =
+        search(text, &similar(pattern, escape)?, 1, "")?.part(1, 1)?;
 
     "regexp_instr"(text: Text, pattern: Text) -> Int4 = search(text, pattern, 1, "")?.place(1, 0, 0)?;
     "regexp_instr"(text: Text, pattern: Text, from: Integer) -> Int4 = search(text, pattern, from, "")?.place(1, 0, 0)?;
