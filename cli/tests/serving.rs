@@ -133,7 +133,14 @@ fn psql_describes_tables() {
 /// A directory of each released format must open for good, with each storage engine.
 #[test]
 fn stored_directories_open() {
-    for (name, engine) in [("node-1", "bitcask"), ("node-1-btree", "btree"), ("node-2", "bitcask")] {
+    let samples = [
+        ("node-1", "bitcask"),
+        ("node-1-btree", "btree"),
+        ("node-2", "bitcask"),
+        ("node-3", "bitcask"),
+        ("node-3-btree", "btree"),
+    ];
+    for (name, engine) in samples {
         let place = tempfile::tempdir().unwrap();
         let stored = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/stored").join(name);
         let copied = Command::new("cp").arg("-r").arg(&stored).arg(place.path()).status().unwrap();
