@@ -4,23 +4,29 @@ use std::collections::BTreeSet;
 
 use super::cluster::open_store;
 use super::panics::statement;
-use super::repair::OnFaulty;
 use crate::disk::faulty::FaultyDisk;
+use crate::disk::{DeferringDisk, Disk};
 use crate::node::protocol::{Body, ReplyBody, Request};
 use crate::node::{self, Config, GatewayOptions, Input, Node, Ready};
 use crate::raft;
 use crate::sql::{Output, SqlState};
+use crate::storage::BitCask;
 
 /// The only node of a cluster, with one client.
-struct Alone {
-    node: OnFaulty,
+struct Alone<D: Disk> {
+    node: Node<D, BitCask<D>>,
     connection: u64,
     requests: u64,
 }
 
-impl Alone {
-    fn start(disk: &FaultyDisk) -> Self {
+impl<D: Disk> Alone<D> {
+    fn start(disk: &D) -> Self {
         node::format(disk).unwrap();
+        Self::open(disk, 0)
+    }
+
+    /// Each life of the node has its own seed and its own numbers of transactions.
+    fn open(disk: &D, earlier_lives: u64) -> Self {
         let config = Config {
             id: 1,
             peers: BTreeSet::new(),
@@ -31,8 +37,8 @@ impl Alone {
             retention: Some(1),
             buggify: 0,
         };
-        let mut alone =
-            Self { node: Node::open(config, disk.clone(), 1, open_store(disk)).unwrap(), connection: 0, requests: 0 };
+        let node = Node::open(config, disk.clone(), earlier_lives + 1, open_store(disk)).unwrap();
+        let mut alone = Self { node, connection: 0, requests: 100 * earlier_lives };
         let ReplyBody::Connected(connection) = alone.ask(Body::Connect) else { panic!("not connected") };
         alone.connection = connection;
         alone
@@ -72,16 +78,46 @@ impl Alone {
     }
 }
 
+fn rows(client: &mut Alone<impl Disk>) -> usize {
+    match client.execute("SELECT id FROM t", false) {
+        Ok(Output::Select { rows, .. }) => rows.len(),
+        other => panic!("{other:?}"),
+    }
+}
+
+#[test]
+fn a_node_starts_on_a_full_disk_and_writes_when_there_is_space() {
+    let disk = FaultyDisk::default();
+    let mut client = Alone::start(&disk);
+    client.execute("CREATE TABLE t (id INTEGER PRIMARY KEY)", false).unwrap();
+    client.execute("INSERT INTO t VALUES (1)", false).unwrap();
+    drop(client);
+    disk.crash(|| false);
+
+    disk.limit_space(0);
+    let deferring = DeferringDisk::new(disk.clone());
+    let mut client = Alone::open(&deferring, 1);
+    assert_eq!(rows(&mut client), 1);
+    assert!(deferring.is_behind(), "the node's election has found no space");
+    assert_eq!(client.execute("INSERT INTO t VALUES (2)", false), Err(SqlState::DISK_FULL));
+    assert_eq!(rows(&mut client), 1);
+
+    disk.limit_space(1 << 30);
+    client.node.step(Input::Tick).unwrap();
+    assert_eq!(rows(&mut client), 1);
+    assert!(!deferring.is_behind());
+    client.execute("INSERT INTO t VALUES (2)", false).unwrap();
+    drop((client, deferring));
+    disk.crash(|| false);
+    assert_eq!(rows(&mut Alone::open(&disk, 2)), 2);
+}
+
 #[test]
 fn only_writes_fail_until_there_is_space() {
     let disk = FaultyDisk::default();
     let mut client = Alone::start(&disk);
     client.execute("CREATE TABLE t (id INTEGER PRIMARY KEY)", false).unwrap();
     client.execute("INSERT INTO t VALUES (1)", false).unwrap();
-    let rows = |client: &mut Alone| match client.execute("SELECT id FROM t", false) {
-        Ok(Output::Select { rows, .. }) => rows.len(),
-        other => panic!("{other:?}"),
-    };
     disk.limit_space(0);
     for round in 0..20 {
         assert_eq!(client.execute("INSERT INTO t VALUES (2)", false), Err(SqlState::DISK_FULL), "{round}");
