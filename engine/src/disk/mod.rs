@@ -12,6 +12,7 @@ pub(crate) mod faulty;
 mod memory;
 #[cfg(unix)]
 mod os;
+mod tail;
 #[cfg(test)]
 pub(crate) mod tests;
 
@@ -21,6 +22,7 @@ pub use deferring::{DeferringDisk, DeferringFile};
 pub use memory::{MemCounters, MemDisk, MemFile, MemLock};
 #[cfg(unix)]
 pub use os::{OsDisk, OsFile, OsLock};
+pub(crate) use tail::{Content, TailCheck};
 
 /// A handle to a file system. Clones are cheap, and share the file system.
 pub trait Disk: Clone + 'static {

@@ -60,7 +60,7 @@ pub(super) struct Header {
     pub length: u32,
     /// The length of the file that was durable when the record was written.
     pub synced: u64,
-    content_crc: u32,
+    pub content_crc: u32,
 }
 
 impl Header {

@@ -15,7 +15,7 @@
 use super::log::Recovered;
 use super::message::{Entry, HardState, Payload};
 use super::record::{self, Content, HEADER, Header, Salt};
-use crate::disk::{self, File};
+use crate::disk::{self, File, TailCheck};
 use crate::storage::Error;
 
 knob! {
@@ -65,18 +65,25 @@ pub(super) fn recover<F: File>(file: &F, path: &str) -> Result<Recovery, Error> 
     }
     // The last records may be in the page cache only, even marked clean if an earlier process saw its sync fail. Writing
     // them again, byte for byte, makes the sync mean them.
+    let salt = reader.salt;
+    let mut tail = TailCheck::new(synced, HEADER, |bytes, position| {
+        let header = Header::decode(bytes, position, salt)?;
+        Some(disk::Content { length: header.length as usize, crc: header.content_crc })
+    });
     while synced < end {
         probe!("the tail of the log was written again before the first sync");
         let bytes = reader.bytes(synced, chunk().min(end - synced))?;
         file.write_at(bytes, synced)?;
+        tail.take(bytes);
         synced += bytes.len() as u64;
     }
+    tail.finish(path)?;
     if end < reader.length {
         probe!("torn record at the tail of the log");
         file.set_len(end)?;
     }
     file.sync()?;
-    Ok(Recovery { recovered, end, salt: reader.salt })
+    Ok(Recovery { recovered, end, salt })
 }
 
 /// Applies a record to the contents so far. Fails if it cannot follow them.

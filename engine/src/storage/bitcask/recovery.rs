@@ -15,7 +15,7 @@
 
 use super::format::{FILE_HEADER, FileHeader, Flaw, RECORD_HEADER, RECORD_MAGIC, RecordHeader, operations};
 use super::keydir::{Entry, Keydir};
-use crate::disk::{self, File};
+use crate::disk::{self, File, TailCheck};
 use crate::storage::Error;
 
 knob! {
@@ -70,11 +70,17 @@ pub(super) fn recover<F: File>(file: &F, path: &str) -> Result<Recovered, Error>
         let reason = format!("{flaw}, but the record at byte {later} says that the first {synced} bytes are durable");
         return Err(corrupt(at, reason));
     }
+    let mut tail = TailCheck::new(synced, RECORD_HEADER, |bytes, position| {
+        let header = RecordHeader::decode(bytes, generation, position).ok()?;
+        Some(disk::Content { length: header.length as usize, crc: header.content_crc })
+    });
     while synced < at {
         let bytes = reader.bytes(synced, chunk().min(at - synced))?.expect("read before");
         file.write_at(bytes, synced)?;
+        tail.take(bytes);
         synced += bytes.len() as u64;
     }
+    tail.finish(path)?;
     Ok(Recovered { keydir, generation, end: at, len })
 }
 

@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use super::record::{
     Builder, FILE_HEADER, Header, Kind, RECORD_HEADER, RECORD_MAGIC, Record, file_header, start as decode_start,
 };
-use crate::disk::{self, Disk, File};
+use crate::disk::{self, Disk, File, TailCheck};
 use crate::storage::Error;
 use crate::storage::btree::directory::Directory;
 use crate::storage::btree::page::Lsn;
@@ -200,12 +200,18 @@ impl<F: File> Segment<F> {
     /// its sync fail, the kernel may have marked the pages clean. So what no record calls durable is written again.
     pub fn keep(&self, analysis: &Analysis) -> Result<(), Error> {
         let mut at = analysis.synced;
+        let mut tail = TailCheck::new(at, RECORD_HEADER, |bytes, lsn| {
+            let header = Header::decode(bytes, self.number, lsn)?;
+            Some(disk::Content { length: header.length, crc: header.content_crc })
+        });
         while at < analysis.end {
             let mut bytes = vec![0; (analysis.end - at).min(CHUNK.get() as u64) as usize];
             disk::read_steadily(&self.file, &mut bytes, self.offset(at)).map_err(Error::from_read)?;
             self.file.write_at(&bytes, self.offset(at))?;
+            tail.take(&bytes);
             at += bytes.len() as u64;
         }
+        tail.finish(&self.path)?;
         if analysis.end < self.len()? {
             self.file.set_len(self.offset(analysis.end))?;
         }
