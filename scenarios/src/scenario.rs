@@ -203,6 +203,16 @@ pub struct DiskOptions {
     pub drop_on_sync_failure_ppm: u32,
     /// How many operations on a disk with unsynced writes meet a power loss.
     pub crash_in_flight_ppm: u32,
+    /// How many files that grew show bytes of a removed file in the sectors that a power loss destroys.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub old_blocks_ppm: u32,
+    /// How many reads find that the page cache has evicted what a failed sync has dropped, and return the older data.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub evict_ppm: u32,
+}
+
+fn is_zero<T: Default + PartialEq>(number: &T) -> bool {
+    *number == T::default()
 }
 
 /// The error of a node's clock.

@@ -122,6 +122,12 @@ impl Scenario {
         if !lost.is_empty() {
             parts.push(format!("a power failure loses {}", lost.join(" and ")));
         }
+        if disk.old_blocks_ppm > 0 && disk.lose_unsynced_ppm > 0 {
+            parts.push("lost sectors can show old blocks".to_owned());
+        }
+        if disk.evict_ppm > 0 && disk.drop_on_sync_failure_ppm > 0 {
+            parts.push("dropped pages can be evicted".to_owned());
+        }
         if disk.tear_ppm > 0 {
             parts.push("a write can survive in part".to_owned());
         }

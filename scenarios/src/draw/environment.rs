@@ -68,6 +68,8 @@ pub(super) fn disk(record: &mut Record<160>, mode: FaultsMode) -> DiskOptions {
         misdirect_read_ppm: rate(record, mode, 500),
         drop_on_sync_failure_ppm: lost(record, mode),
         crash_in_flight_ppm: rate(record, mode, 4_000),
+        old_blocks_ppm: lost(record, mode),
+        evict_ppm: lost(record, mode),
     }
 }
 

@@ -247,6 +247,8 @@ fn everything_is_drawn_in_a_few_hundred_seeds() {
             ("rotten reads", |s| s.disk.rot_read_ppm > 0),
             ("misdirected reads", |s| s.disk.misdirect_read_ppm > 0),
             ("power lost in flight", |s| s.disk.crash_in_flight_ppm > 0),
+            ("old blocks", |s| s.disk.old_blocks_ppm > 0),
+            ("evicted pages", |s| s.disk.evict_ppm > 0),
             ("large sectors", |s| s.disk.sector == 4_096),
             ("one statement kept", |s| s.engine.cached_statements == 1),
             ("storage in memory", |s| s.engine.storage == StorageOptions::Memory),

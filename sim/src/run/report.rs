@@ -215,6 +215,8 @@ pub fn countable() -> impl Iterator<Item = &'static str> {
         "message dropped by a full link",
         "stop on old version",
         "clean stop",
+        "old block shown",
+        "dropped page evicted",
     ])
 }
 

@@ -42,6 +42,8 @@ impl<S: System> Universe<S> {
             ("rotten read", disks.rotten_reads),
             ("misdirected read", disks.misdirected_reads),
             ("pages dropped by a failed sync", disks.dropped_pages),
+            ("dropped page evicted", disks.evicted_pages),
+            ("old block shown", disks.old_blocks),
             ("no space", disks.no_space),
             ("power loss in flight", disks.crashes_in_flight),
         ];

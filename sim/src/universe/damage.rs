@@ -144,10 +144,14 @@ impl<S: System> Universe<S> {
                 // The saved image does not know of this loss.
                 slot.image.set(false);
                 self.count("log given up");
+                // The peers repair the log, so no other check would notice that the node took old blocks for damage.
+                if slot.disk.counters().old_blocks > 0 {
+                    self.check_loss(node, "a node gave up an undamaged log after its disk had shown old blocks");
+                }
             }
             Repair::StoreRebuilt(damage) => {
                 self.count("store rebuilt");
-                self.check_lost_store(node, damage);
+                self.check_loss(node, damage);
             }
             Repair::Nothing => {}
         }
@@ -161,8 +165,8 @@ impl<S: System> Universe<S> {
         silent
     }
 
-    /// A store must recover from crashes by itself. In an embedded database, no other log would repair it.
-    pub(super) fn check_lost_store(&self, node: u8, damage: &str) {
+    /// A store or a log must recover from crashes by itself. An embedded database or a single node has no other copy.
+    pub(super) fn check_loss(&self, node: u8, damage: &str) {
         if !self.explains_damage(node) && self.node(node).disk.counters().eio_reads < u64::from(READ_TRIES) {
             self.report("durability", "corruption", damage.to_owned(), Vec::new(), Some(node));
         }

@@ -163,7 +163,7 @@ impl<S: System> Universe<S> {
             }
             if let Repair::StoreRebuilt(damage) = node.repair() {
                 slot.stateless.set(true);
-                self.check_lost_store(id, &damage);
+                self.check_loss(id, &damage);
             }
             let result = self.monitor.borrow_mut().restored(usize::from(id), node.base().0, status.last);
             return self.judge(result, id);

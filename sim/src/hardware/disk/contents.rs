@@ -285,6 +285,54 @@ impl Contents {
         loss
     }
 
+    /// The bytes by which the file has grown in sectors that the device does not have yet, as one range for each sector.
+    /// Sectors of zeros are left out, because they can be holes, which get no block.
+    pub(super) fn growth(&self) -> Vec<Range<usize>> {
+        let places = self.durable_len().div_ceil(self.sector)..self.cached_sectors();
+        let ranges = places.map(|place| place * self.sector..self.cached.len().min((place + 1) * self.sector));
+        ranges.filter(|range| !is_blank(&self.cached[range.clone()])).collect()
+    }
+
+    /// Right after a power loss, fills the sectors of the [growth](Contents::growth) that did not reach the device with the
+    /// bytes that `old` has there. A shorter `old` is repeated. Returns the number of these sectors.
+    pub(super) fn show_old_blocks(&mut self, growth: &[Range<usize>], old: &[u8]) -> u64 {
+        let mut device = self.image();
+        let mut shown = 0;
+        for range in growth {
+            let place = range.start / self.sector;
+            if is_blank(part(&device.bytes, self.sector, place..place + 1)) {
+                let source = place % old.len().div_ceil(self.sector).max(1);
+                let mut block = part(old, self.sector, source..source + 1).to_vec();
+                block.resize(range.len(), 0);
+                overwrite(&mut device.bytes, range.start, &block);
+                shown += 1;
+            }
+        }
+        self.read_back(device);
+        shown
+    }
+
+    /// Evicts the pages of a range that a failed sync has dropped, so that they show what the device holds: zeros, if its
+    /// file is shorter. Pages with unsynced changes stay. Returns the number of evicted sectors.
+    pub(super) fn evict(&mut self, range: Range<usize>) -> u64 {
+        let Durable::Apart(apart) = &mut self.durable else { return 0 };
+        let mut evicted = 0;
+        for place in sectors(self.sector, range) {
+            if self.journal.touches(self.sector, place) || apart.device.lost.contains(&place) {
+                continue;
+            }
+            let cached = part(&apart.base, self.sector, place..place + 1);
+            let mut durable = part(&apart.device.bytes, self.sector, place..place + 1).to_vec();
+            durable.resize(cached.len(), 0);
+            if durable != cached {
+                overwrite(&mut apart.base, place * self.sector, &durable);
+                overwrite(&mut self.cached, place * self.sector, &durable);
+                evicted += 1;
+            }
+        }
+        evicted
+    }
+
     /// What the device holds.
     pub(super) fn image(&self) -> Image {
         match &self.durable {
@@ -440,6 +488,10 @@ impl Contents {
 fn part(bytes: &[u8], sector: usize, places: Range<usize>) -> &[u8] {
     let len = bytes.len();
     &bytes[len.min(places.start * sector)..len.min(places.end * sector)]
+}
+
+fn is_blank(bytes: &[u8]) -> bool {
+    bytes.iter().all(|&byte| byte == 0)
 }
 
 /// Turns the page cache into the durable data.

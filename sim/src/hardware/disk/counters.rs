@@ -69,4 +69,10 @@ counters! {
     misdirected_writes,
     images_restored,
     wipes,
+    /// Sectors that showed bytes of a removed file after a power loss.
+    #[serde(default)]
+    old_blocks,
+    /// Sectors that a failed sync had dropped, and that the page cache then evicted.
+    #[serde(default)]
+    evicted_pages,
 }

@@ -93,6 +93,11 @@ pub(super) enum Topic {
     Place,
     Amount,
     Bit,
+    /// Whether a file shows old blocks after a power loss, and those of which file.
+    OldBlocks,
+    Salt,
+    /// Whether the page cache has evicted dropped pages before a read.
+    Eviction,
 }
 
 impl Topic {
@@ -115,6 +120,9 @@ impl Topic {
             Self::Place => 52,
             Self::Amount => 53,
             Self::Bit => 54,
+            Self::OldBlocks => 55,
+            Self::Salt => 56,
+            Self::Eviction => 57,
         }
     }
 }

@@ -318,7 +318,7 @@ fn apply(durable: &mut BTreeMap<String, Entry>, change: Change) -> bool {
     true
 }
 
-fn parent(path: &str) -> &str {
+pub(super) fn parent(path: &str) -> &str {
     path.rsplit_once('/').map_or("", |(parent, _)| parent)
 }
 

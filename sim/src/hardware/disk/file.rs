@@ -59,6 +59,9 @@ impl File for SimFile {
                 state.wait_until(arrival_us);
             }
             let range = range(offset, buf.len())?.ok_or(ErrorKind::UnexpectedEof)?;
+            if state.faults && state.draws.chance(Topic::Eviction, ordinal, state.evict_ppm) {
+                state.counters.evicted_pages += contents.evict(range.clone());
+            }
             // Checked before the faults, so a read past the end always fails in the same way.
             let bytes = contents.get(range.clone()).ok_or(ErrorKind::UnexpectedEof)?;
             state.counters.reads += 1;

@@ -46,6 +46,7 @@ impl SimDisk {
         let mut state = self.state.borrow_mut();
         assert!(!state.running, "a disk is replaced while no process runs");
         state.names = Directory::restored(state.sector(), image);
+        state.old_blocks.clear();
         state.recount();
     }
 }

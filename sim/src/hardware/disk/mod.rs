@@ -14,7 +14,8 @@
 //! - Reads, writes and syncs fail with EIO. A failed write has written some of its sectors or none. After a failed
 //!   sync, the data are either still unsynced or dropped. Dropped data are marked as written: reads return the new
 //!   data, and later syncs succeed without writing them. A power loss then brings the old data back, except where
-//!   something was written since.
+//!   something was written since. So does the page cache if it evicts them ([`SimDisk::set_evictions`]).
+//! - After a power loss, a file that grew shows bytes of a removed file ([`SimDisk::set_old_blocks`]).
 //! - A single read returns a flipped bit, or bytes from another place of the file.
 //! - Durable sectors rot or become unreadable, or a synced write turns out to have gone to the wrong place
 //!   ([`Damage`]).
@@ -32,7 +33,7 @@
 //!
 //! Not modelled: sparse files, and allocation that fails only at the sync; failed syncs of directories that drop their
 //! changes; damage to names; sectors that are torn within; a device that acknowledges a sync and does nothing; files
-//! that locks leave behind; links, permissions, and the removal of directories.
+//! that locks leave behind; old blocks that a file has cut off itself; links, permissions, and the removal of directories.
 
 mod background;
 mod contents;
@@ -43,6 +44,7 @@ mod directory;
 mod file;
 mod images;
 mod journal;
+mod old_blocks;
 mod options;
 mod state;
 
@@ -147,6 +149,18 @@ impl SimDisk {
     /// added.
     pub fn set_more_errors(&self, read_ppm: u32, write_ppm: u32, sync_ppm: u32) {
         self.state.borrow_mut().more_errors = [read_ppm, write_ppm, sync_ppm];
+    }
+
+    /// Sets how many of the files that grew show bytes of a removed file after a power loss, in the sectors that the power
+    /// loss has destroyed. In parts per million. While it is 0, removed files are forgotten and [`Disk::salt`] is 0.
+    pub fn set_old_blocks(&self, ppm: u32) {
+        self.state.borrow_mut().old_blocks.ppm = ppm;
+    }
+
+    /// Sets how many reads find that the page cache has evicted what a failed sync has dropped, in parts per million. These
+    /// reads and all later ones return what the device holds.
+    pub fn set_evictions(&self, ppm: u32) {
+        self.state.borrow_mut().evict_ppm = ppm;
     }
 
     /// Adds this time to each operation, until it is set to 0.
@@ -266,7 +280,7 @@ impl Disk for SimDisk {
         self.operate("rename", from, Kind::Name, |state, _| {
             // The replaced file has no name any more, so its space is free.
             if let Some(replaced) = state.names.rename(from, to)? {
-                state.unname(&replaced);
+                state.unname(to, &replaced);
             }
             Ok(())
         })
@@ -275,7 +289,7 @@ impl Disk for SimDisk {
     fn remove(&self, path: &str) -> Result<(), Error> {
         self.operate("remove", path, Kind::Name, |state, _| {
             let file = state.names.remove(path)?;
-            state.unname(&file);
+            state.unname(path, &file);
             Ok(())
         })
     }
@@ -304,6 +318,11 @@ impl Disk for SimDisk {
         let free =
             state.capacity.map(|capacity| capacity.saturating_sub(state.account.sectors) * state.sector() as u64);
         Ok(free)
+    }
+
+    fn salt(&self) -> u32 {
+        let state = &mut *self.state.borrow_mut();
+        state.old_blocks.salt(state.draws)
     }
 
     fn lock(&self, path: &str) -> Result<SimLock, Error> {

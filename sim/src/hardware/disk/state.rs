@@ -7,6 +7,7 @@ use super::decisions::{Decision, Decisions, Draws, KINDS, Kind, Topic};
 use super::directory::{Directory, FileRef};
 use super::images::SavedImage;
 use super::journal::Survival;
+use super::old_blocks::OldBlocks;
 use super::options::{DeviceOptions, DiskOptions};
 use engine::disk::ErrorKind;
 use std::collections::BTreeMap;
@@ -44,6 +45,9 @@ pub(super) struct State {
     pub(super) capacity: Option<u64>,
     /// Whether files remember their last writes, so that one can be misdirected.
     pub(super) remember_writes: bool,
+    pub(super) old_blocks: OldBlocks,
+    /// See [`super::SimDisk::set_evictions`].
+    pub(super) evict_ppm: u32,
     pub(super) saved_image: Option<SavedImage>,
     /// By path: the id of the lock.
     pub(super) locks: BTreeMap<String, u64>,
@@ -98,6 +102,8 @@ impl State {
             account: Account::default(),
             capacity: None,
             remember_writes: false,
+            old_blocks: OldBlocks::default(),
+            evict_ppm: 0,
             saved_image: None,
             locks: BTreeMap::new(),
             next_lock: 0,
@@ -197,7 +203,8 @@ impl State {
     }
 
     /// A file has lost its name. Its space is free at once, and it has nothing left that a power loss could destroy.
-    pub(super) fn unname(&mut self, file: &FileRef) {
+    pub(super) fn unname(&mut self, path: &str, file: &FileRef) {
+        self.old_blocks.free(path, file);
         let contents = &mut *file.borrow_mut();
         let before = contents.account();
         contents.named = false;
@@ -250,10 +257,16 @@ impl State {
         let DiskOptions { keep_unsynced_ppm, tear, keep_directory_ppm, .. } = self.options;
         // Names first: they decide which files are left.
         self.counters.lost_entries += self.names.power_loss(self.draws, ordinal, keep_directory_ppm);
+        self.old_blocks.forget_restored(&self.names);
         for (path, file) in self.names.files() {
             // Each file has its own choices, so changes to other files leave them unchanged.
             let draws = self.draws.of(Topic::FileLoss, ordinal, path);
-            let loss = file.borrow_mut().power_loss(Survival { draws, keep_ppm: keep_unsynced_ppm, tear });
+            let contents = &mut *file.borrow_mut();
+            let growth = self.old_blocks.choose(draws, path).map(|old| (contents.growth(), old));
+            let loss = contents.power_loss(Survival { draws, keep_ppm: keep_unsynced_ppm, tear });
+            if let Some((growth, old)) = growth {
+                self.counters.old_blocks += contents.show_old_blocks(&growth, &old);
+            }
             self.counters.lost_pieces += loss.pieces;
             self.counters.torn_writes += loss.torn;
         }

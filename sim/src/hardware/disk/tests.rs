@@ -10,6 +10,7 @@ mod device_model;
 mod directory_model;
 mod fates;
 mod images;
+mod old_data;
 mod space;
 
 /// A rate of 100 percent, in parts per million.
