@@ -142,6 +142,9 @@ pub struct EngineOptions {
     /// Whether the nodes start with files that an earlier revision of the engine has written.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub earlier_files: bool,
+    /// Whether a node keeps changes in memory while its disk is full, as the server does. A node without peers then goes on.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub waits_for_space: bool,
 }
 
 /// A distribution of latencies: a minimum plus an exponentially distributed part.

@@ -382,6 +382,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
             self.machine.maintain()?;
         }
         self.continue_snapshot()?;
+        self.end_if_behind_peers()?;
         (self.is_new_turn, self.released) = (true, 0);
         // Swapped, so that the buffers of both are used again.
         std::mem::swap(ready, &mut self.out);

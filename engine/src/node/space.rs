@@ -3,10 +3,11 @@
 //! A gateway refuses a commit unless the disk has space to log and apply it, by the store's [`Cost`]. Garbage collection waits
 //! for space too. Others can still take the space, and a node needs some to start. On a
 //! [`DeferringDisk`](crate::disk::DeferringDisk) these changes then wait in memory, and the node promises nothing that
-//! depends on them. On any other disk the node ends.
+//! depends on them. On any other disk the node ends. So does a node with peers: it could neither vote nor ask for a read
+//! index without a durable log, and its clients are better served by the others.
 
 use super::{Error, Node};
-use crate::disk::Disk;
+use crate::disk::{self, Disk, ErrorKind};
 use crate::raft::{Index, Payload, Term};
 use crate::storage::{Cost, Storage};
 
@@ -41,13 +42,21 @@ impl<D: Disk, S: Storage> Node<D, S> {
 
     /// Whether the node has to wait for space before it counts its log as durable.
     ///
-    /// A node without peers need not wait for its own election. That promises nothing to anybody, and reads depend on it.
+    /// It need not wait for its own election. That promises nothing to anybody, and reads depend on it.
     pub(super) fn awaits_space(&self) -> bool {
         if !self.disk.is_behind() {
             return false;
         }
         let entries = self.raft.unpersisted().map_or(&[][..], |unpersisted| unpersisted.entries);
-        let has_peers = self.raft.members().others(self.config.id).next().is_some();
-        has_peers || entries.iter().any(|entry| !matches!(entry.payload, Payload::Empty))
+        entries.iter().any(|entry| !matches!(entry.payload, Payload::Empty))
+    }
+
+    /// Ends a node with peers whose changes wait for space, before the messages of its turn can leave.
+    pub(super) fn end_if_behind_peers(&self) -> Result<(), Error> {
+        let is_alone = || self.config.peers.is_empty() && self.raft.members().others(self.config.id).next().is_none();
+        if self.disk.is_behind() && !is_alone() {
+            return Err(disk::Error::new("write", "the log or the store", ErrorKind::NoSpace).into());
+        }
+        Ok(())
     }
 }

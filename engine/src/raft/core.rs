@@ -302,7 +302,7 @@ impl Raft {
         self.messages.drain(..)
     }
 
-    /// Ends a turn in which the host cannot make the log durable. The messages are lost. A sole voter still confirms reads.
+    /// Ends a turn in which the host cannot make the log durable. No message leaves, but a sole voter still confirms reads.
     pub(crate) fn stall(&mut self) {
         self.start_round();
         self.messages.clear();

@@ -145,6 +145,7 @@ pub(super) fn engine(
         log_margin: None,
         outcome_retention: None,
         earlier_files: false,
+        waits_for_space: false,
     }
 }
 

@@ -114,6 +114,8 @@ impl Scenario {
             .map(|id| plan.program(id, size.share(id), &mut Region::client(input, seed, id)))
             .collect();
         let faults = faults::schedule(&mut region("faults"), &size, faults_mode);
+        let fills_a_disk = faults.iter().any(|fault| matches!(fault.kind, crate::FaultKind::DiskFull { .. }));
+        engine.waits_for_space = options.percent(50) && fills_a_disk;
 
         Self {
             seed,

@@ -3,6 +3,7 @@
 mod audit;
 mod client;
 mod contents;
+mod disk;
 mod earlier;
 mod gauges;
 mod ledger;

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use checkers::Violation;
 use checkers::raft::{HardState, Voters};
-use engine::disk::ErrorKind;
+use engine::disk::{DeferringDisk, ErrorKind};
 use engine::node::{self, Config, Decided, Error, GatewayOptions, Job, Ready};
 use engine::raft::{self, Entry, Members, Payload, Plan};
 use engine::sql::Locking;
@@ -13,6 +13,7 @@ use engine::storage;
 use scenarios::{AnyStorage, EngineOptions, Scenario};
 use xxhash_rust::xxh3::xxh3_64;
 
+use super::disk::NodeDisk;
 use super::running::{self, Running};
 use super::{Packet, SNAPSHOT, contents, gauges, locks};
 use crate::hardware::disk::SimDisk;
@@ -25,7 +26,7 @@ use crate::universe::system::{Gauge, Input, Node, Output, Repair, Role, Status};
 const SHORT_RETENTION: u64 = 20;
 
 pub struct OrreryNode {
-    pub node: node::Node<SimDisk, AnyStorage<SimDisk>>,
+    pub node: node::Node<NodeDisk, AnyStorage<NodeDisk>>,
     pub disk: SimDisk,
     options: EngineOptions,
     /// The output of the last turn, without its messages and replies, which are moved into the universe's output.
@@ -36,6 +37,8 @@ pub struct OrreryNode {
     /// Those that have begun. They come after it here, because dropping the node cancels them.
     running: Vec<Running>,
     stack_bytes: usize,
+    /// Whether the node is like the server: alone, and on a disk that defers changes.
+    survives_full_disk: bool,
     /// Decides how long their accesses to the store take.
     paces: Dice,
     client_timeout_ms: u32,
@@ -48,8 +51,15 @@ pub struct OrreryNode {
 impl OrreryNode {
     pub fn open(scenario: &Scenario, id: u8, seed: u64, disk: &SimDisk) -> Result<Self, Death> {
         let storage = &scenario.engine.storage;
-        let open = |freshness| storage.open(disk.clone(), "store", freshness);
-        let mut node = node::Node::open(config(scenario, id), disk.clone(), seed, open).map_err(death)?;
+        let seen = if scenario.engine.waits_for_space {
+            NodeDisk::Deferring(DeferringDisk::new(disk.clone()))
+        } else {
+            NodeDisk::Direct(disk.clone())
+        };
+        let survives_full_disk = scenario.engine.waits_for_space && scenario.nodes == 1;
+        let open = |freshness| storage.open(seen.clone(), "store", freshness);
+        let mut node = node::Node::open(config(scenario, id), seen.clone(), seed, open)
+            .map_err(|error| death(check_space(error, survives_full_disk)))?;
         if let Some(margin) = scenario.engine.log_margin {
             node.limit_log(margin);
         }
@@ -65,6 +75,7 @@ impl OrreryNode {
             jobs: Vec::new(),
             running: Vec::new(),
             stack_bytes: running::stack_bytes(scenario),
+            survives_full_disk,
             lock_steps: Cell::new(0),
             paces: Dice::of([seed, 0, 0, 0]),
             client_timeout_ms: scenario.client_timeout_ms,
@@ -98,6 +109,13 @@ fn config(scenario: &Scenario, id: u8) -> Config {
         retention: options.retention,
         buggify: scenario.buggify,
     }
+}
+
+/// Fails the run if a full disk ends a node that must survive it.
+fn check_space(error: Error, survives_full_disk: bool) -> Error {
+    let is_full = matches!(&error, Error::Storage(error) if error.is_full());
+    assert!(!(is_full && survives_full_disk), "a node that waits for space has ended on a full disk: {error}");
+    error
 }
 
 /// Why the process ends, in the terms of the universe.
@@ -154,11 +172,12 @@ impl Node for OrreryNode {
         if !self.running.is_empty() {
             engine::probe!("a node took an input while a statement ran");
         }
-        self.node.step(input).map_err(death)
+        self.node.step(input).map_err(|error| death(check_space(error, self.survives_full_disk)))
     }
 
     fn ready(&mut self, output: &mut Output<Packet>) -> Result<bool, Death> {
-        let more = self.node.ready(&mut self.ready).map_err(death)?;
+        let more =
+            self.node.ready(&mut self.ready).map_err(|error| death(check_space(error, self.survives_full_disk)))?;
         self.bases = [self.bases[1], self.node.raft().base_index()];
         // Moved and not copied. The emptied buffers are used again in the next turn.
         let messages = self.ready.messages.drain(..);

@@ -11,7 +11,7 @@ use corosensei::{Coroutine, CoroutineResult};
 use engine::node::{Done, Job, Replica};
 use scenarios::{AnyStorage, Scenario, WorkloadKind};
 
-use crate::hardware::disk::SimDisk;
+use super::disk::NodeDisk;
 use crate::hardware::draw::{Dice, below};
 use crate::host::stacks;
 
@@ -56,7 +56,7 @@ enum Stall {
 impl Running {
     pub fn start(
         job: Job,
-        replica: Replica<AnyStorage<SimDisk>>,
+        replica: Replica<AnyStorage<NodeDisk>>,
         stack_bytes: usize,
         now_ns: u64,
         longest_ns: u64,
