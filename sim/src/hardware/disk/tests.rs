@@ -397,7 +397,9 @@ fn the_same_seed_has_the_same_outcome() {
     assert_ne!(run(1).0, run(2).0);
     let counters = run(1).1;
     let json = serde_json::to_value(counters).expect("serialisable");
-    let silent: Vec<_> = json.as_object().expect("an object").iter().filter(|(_, count)| **count == 0).collect();
+    let mut silent: Vec<_> = json.as_object().expect("an object").iter().filter(|(_, count)| **count == 0).collect();
+    // These two faults are off here. The tests in `old_data.rs` check their exact counts.
+    silent.retain(|(name, _)| !["old_blocks", "evicted_pages"].contains(&name.as_str()));
     assert!(silent.is_empty(), "never happened: {silent:?}");
 
     let mut sum = counters;
