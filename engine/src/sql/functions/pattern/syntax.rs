@@ -259,10 +259,18 @@ impl<'p> Parser<'p> {
         if ["?=", "?!", "?<=", "?<!"].iter().any(|sign| self.rest.starts_with(sign)) {
             return Err("lookahead and lookbehind are not supported".into());
         }
-        let captures = !self.eat("?:");
+        // PostgreSQL has neither `(?i:...)` nor names of groups, but constraints that revision 12b0a83 has stored can.
+        let outer = self.flags;
+        let is_insensitive = self.eat("?i:");
+        self.flags.is_insensitive |= is_insensitive;
+        let captures = !is_insensitive && !self.eat("?:");
+        if captures && (self.eat("?P<") || self.eat("?<")) {
+            self.until(">").ok_or("the name of a group is not closed")?;
+        }
         self.groups += usize::from(captures);
         let number = self.groups;
         let node = self.choice(depth)?;
+        self.flags = outer;
         if !self.eat(")") {
             return Err("a parenthesis is not closed".into());
         }
