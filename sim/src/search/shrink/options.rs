@@ -22,7 +22,7 @@ pub(super) const RATES: [fn(&mut Scenario) -> &mut u32; 11] = [
 ];
 
 /// Each of these makes one option plain.
-const PLAIN: [fn(&mut Scenario); 22] = [
+const PLAIN: [fn(&mut Scenario); 23] = [
     |s| s.engine.locks = s.workload.locks().unwrap_or(false),
     |s| s.buggify = 0,
     |s| s.knobs.clear(),
@@ -48,6 +48,7 @@ const PLAIN: [fn(&mut Scenario); 22] = [
     |s| s.engine.earlier_files = false,
     |s| s.disk.old_blocks_ppm = 0,
     |s| s.disk.evict_ppm = 0,
+    |s| s.engine.waits_for_space = false,
 ];
 
 /// If an option cannot be plain, its extreme is simpler than a random value, and takes fewer operations to matter.
