@@ -51,7 +51,7 @@ impl<'w> Connection<'w> {
     }
 
     async fn converse(&mut self) -> Result<(), Failure> {
-        self.ready().await?;
+        self.ready()?;
         let (mut skipping, mut idle) = (false, true);
         while let Some(message) = self.wire.receive().await? {
             if std::mem::take(&mut idle) {
@@ -124,10 +124,10 @@ impl<'w> Connection<'w> {
     async fn finish(&mut self) -> Result<(), Failure> {
         let result = self.session.finish().await;
         self.report(result).await?;
-        self.ready().await
+        self.ready()
     }
 
-    async fn ready(&mut self) -> Result<(), Failure> {
+    fn ready(&mut self) -> Result<(), Failure> {
         self.session.activity.set_busy(false);
         self.report_encoding()?;
         for (name, value) in self.session.take_changes() {

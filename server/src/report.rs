@@ -10,12 +10,11 @@ use crate::words::Words;
 pub struct Report {
     code: String,
     message: String,
-    hint: Option<String>,
     /// Line and column in the statement, both from 1.
     position: Option<(u64, u64)>,
     /// The character in the text that the client has sent, from 1.
     character: Option<usize>,
-    /// Further fields, each with the letter that names it in the protocol.
+    /// Further fields, such as the hint, each with the letter that names it in the protocol.
     others: Vec<(u8, String)>,
 }
 
@@ -34,14 +33,7 @@ const LETTERS: [(Field, u8); 8] = [
 impl Report {
     /// `code` is an SQLSTATE of PostgreSQL.
     pub fn error(code: &str, message: impl Into<String>) -> Self {
-        Self {
-            code: code.into(),
-            message: message.into(),
-            hint: None,
-            position: None,
-            character: None,
-            others: Vec::new(),
-        }
+        Self { code: code.into(), message: message.into(), position: None, character: None, others: Vec::new() }
     }
 
     /// Says where the statement was, such as `COPY t, line 7`.
@@ -53,7 +45,7 @@ impl Report {
 
     #[must_use]
     pub fn with_hint(mut self, hint: &str) -> Self {
-        self.hint = Some(hint.into());
+        self.others.push((b'H', hint.into()));
         self
     }
 
@@ -81,9 +73,8 @@ impl Report {
     }
 
     fn fields(self, severity: &str) -> Vec<(u8, String)> {
-        let Self { code, message, hint, character, others, .. } = self;
+        let Self { code, message, character, others, .. } = self;
         let mut fields = vec![(b'S', severity.into()), (b'V', severity.into()), (b'C', code), (b'M', message)];
-        fields.extend(hint.map(|hint| (b'H', hint)));
         fields.extend(character.map(|character| (b'P', character.to_string())));
         fields.extend(others);
         // The protocol ends a text with a zero byte.
@@ -108,7 +99,8 @@ impl From<sql::Error> for Report {
     fn from(error: sql::Error) -> Self {
         let others = LETTERS.iter().filter_map(|&(field, letter)| Some((letter, error.field(field)?.into()))).collect();
         let sql::Error { state, message, position, hint, .. } = error;
-        Self { code: state.code().into(), message, hint, position, character: None, others }
+        let report = Self { code: state.code().into(), message, position, character: None, others };
+        if let Some(hint) = hint { report.with_hint(&hint) } else { report }
     }
 }
 

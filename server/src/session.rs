@@ -140,7 +140,8 @@ impl Session {
         let may_fail_later = statement.kind == Kind::Query && self.encoding.converts();
         match statement.kind {
             _ if statement.is_in_the_past => {
-                if self.implicit == Some(Implicit::HasOnlyRead) && !self.reported.has_local_settings {
+                let can_end = self.implicit == Some(Implicit::HasOnlyRead) && !self.reported.has_local_settings;
+                if can_end {
                     self.finish().await?;
                 }
             }

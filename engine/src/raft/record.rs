@@ -43,7 +43,7 @@ const PAYLOAD_MEMBERS: u8 = 3;
 const FORMAT: Format = Format { what: "the members of the cluster", number: 1 };
 
 /// Tells the records of one file from those of removed files, whose blocks can appear in it after a power loss. Each header's
-/// checksum is XORed with it. Logs of the directory formats 1 and 2 have the salt 0.
+/// checksum is combined with it by XOR. Logs of the directory formats 1 and 2 have the salt 0.
 pub(super) type Salt = u32;
 
 /// The salt under which the checksum of a header at this position is right.

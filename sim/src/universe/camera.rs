@@ -75,7 +75,7 @@ fn log(node: Option<u8>, what: &What) {
     match what {
         What::Message { kind, .. } if of_client(kind) => tracing::debug!(target: STEPS, node, "{what}"),
         What::Message { .. } | What::Arrives { .. } | What::Log { .. } => {
-            tracing::trace!(target: STEPS, node, "{what}")
+            tracing::trace!(target: STEPS, node, "{what}");
         }
         What::Role { .. } | What::Entry { .. } | What::Applies { .. } | What::Probe { .. } | What::Mistake { .. } => {
             tracing::debug!(target: STEPS, node, "{what}");

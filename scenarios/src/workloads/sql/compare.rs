@@ -90,6 +90,7 @@ fn sorted(rows: &[Vec<Value>], columns: &[usize]) -> Vec<Vec<Option<String>>> {
 mod tests {
     use super::*;
 
+    #[expect(clippy::unnecessary_wraps, reason = "an answer can be an error")]
     fn answer(rows: &[[i64; 3]]) -> Answer {
         let rows = rows.iter().map(|row| row.map(Value::Integer).to_vec()).collect();
         Ok(Output::Select { columns: Vec::new(), rows })
