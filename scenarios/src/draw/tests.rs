@@ -113,7 +113,12 @@ fn a_changed_byte_changes_one_component() {
 fn an_override_shifts_nothing_else() {
     for seed in 0..50 {
         let original = draw(seed);
-        let other = |overrides: Overrides| Scenario::draw(seed, &overrides);
+        let other = |overrides: Overrides| {
+            let mut other = Scenario::draw(seed, &overrides);
+            // Only runs with a full disk have this option, so it follows the faults.
+            other.engine.waits_for_space = original.engine.waits_for_space;
+            other
+        };
 
         let more = other(Overrides { ops: Some(original.operations() * 2), ..Overrides::default() });
         assert!(original.faults.iter().all(|fault| more.faults.contains(fault)));
