@@ -12,8 +12,12 @@ struct Library(TempDir);
 
 impl Library {
     fn copy() -> Self {
+        Self::copy_of("library-12b0a83")
+    }
+
+    fn copy_of(name: &str) -> Self {
         let place = tempfile::tempdir().unwrap();
-        let stored = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/stored/library-12b0a83/.");
+        let stored = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("tests/stored/{name}/."));
         assert!(Command::new("cp").arg("-r").arg(stored).arg(place.path()).status().unwrap().success());
         Self(place)
     }
@@ -96,4 +100,21 @@ fn a_check_names_outdated_objects_until_they_are_gone() {
             .run("DROP INDEX lib.one_a_day, lib.mornings; ALTER TABLE lib.books DROP hour, DROP CONSTRAINT in_rack"),
     );
     assert!(!library.check(&[]).contains("outdated"));
+}
+
+#[test]
+fn a_check_names_expressions_whose_results_have_been_corrected() {
+    let library = Library::copy_of("corrected-12b0a83");
+    library.gives("SELECT one()", "1");
+    library
+        .refuses("CREATE FUNCTION two() RETURNS int LANGUAGE sql SET xmloption = document AS 'SELECT 2'", "xmloption");
+    let names = || -> Vec<String> {
+        let json: serde_json::Value = serde_json::from_str(&library.check(&["--json"])).unwrap();
+        let objects = json["outdated"].as_array().into_iter().flatten();
+        objects.map(|object| object["name"].as_str().unwrap().to_owned()).collect()
+    };
+    assert_eq!(names(), ["letters", "prefix", "by_prefix"]);
+    text(&library.run("ALTER TABLE t DROP CONSTRAINT letters; UPDATE t SET a = a"));
+    assert!(names().is_empty());
+    library.gives("SELECT prefix FROM t WHERE substring(a FROM 'a|ab') = 'ab'", "ab");
 }

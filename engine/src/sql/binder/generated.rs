@@ -51,7 +51,7 @@ impl Binder<'_> {
         text.map_or(Ok(Expr::Column(column)), |text| Ok(self.over_row(table, text)?.expr))
     }
 
-    pub(super) fn generated(&self, table: &Table) -> Result<Vec<(usize, Expr)>> {
+    pub fn generated(&self, table: &Table) -> Result<Vec<(usize, Expr)>> {
         let when = |condition, then| Expr::Case { operand: None, branches: vec![(condition, then)], otherwise: None };
         let bind = |(&column, text): (&usize, &String)| {
             let value = typed::assign(self.over_row(table, text)?, table, column)?;

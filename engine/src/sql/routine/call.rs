@@ -192,7 +192,11 @@ impl Called {
             (self.returns.as_ref(), *returns_set, self.is_volatile());
         let dialect = (*dialect != frame.environment().dialect()).then(|| ("dialect".into(), dialect.name().into()));
         for (name, value) in dialect.into_iter().chain(attributes.settings.iter().cloned()) {
-            frame.settings().set(&Setting { name: Some(name), value: Some(value), local: true })?;
+            match frame.settings().set(&Setting { name: Some(name), value: Some(value), local: true }) {
+                // CREATE FUNCTION refuses such a value, but revision 12b0a83 stored it, and ran the routine without it.
+                Err(error) if error.state == SqlState::FEATURE_NOT_SUPPORTED => {}
+                result => result?,
+            }
         }
         if attributes.is_security_definer {
             let owner = Catalog::new(&*frame.txn).properties(*id)?.owner;
