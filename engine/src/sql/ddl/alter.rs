@@ -51,7 +51,7 @@ impl Change<'_> {
         self.keep_meanings(&table.name, &before, cascades)
     }
 
-    /// Runs operations in the order of their [passes](passes). All changes of types read the rows as they were before.
+    /// Runs operations in the order of their [passes]. All changes of types read the rows as they were before.
     fn alter_together(&mut self, table: &mut Table, operations: &[Alteration]) -> Result<()> {
         let mut conversion = self.convert_rows(table, operations)?;
         let mut operations: Vec<&Alteration> = operations.iter().collect();
