@@ -61,6 +61,7 @@ impl Session<'_> {
         let twin = self.twin.run(&statement, &[]);
         self.failed = answer.state().is_some();
         let error = match control {
+            Begin if failed => Some("25P02"),
             Begin | Commit | Rollback => None,
             _ if !open => Some("25P01"),
             Savepoint(_) | Release(_) if failed => Some("25P02"),
