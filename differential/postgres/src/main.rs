@@ -1,6 +1,6 @@
 //! The command `differential-postgres`: sends the same random SQL to Orrery and PostgreSQL, and compares the answers.
 //!
-//! It is a client of both, and starts neither. See `docs/differential.md`.
+//! It is a client of both, and starts neither. See `docs/internals/differential.md`.
 
 mod answer;
 mod grammar;
