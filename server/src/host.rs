@@ -202,12 +202,14 @@ pub(crate) fn start(id: NodeId, disk: &HostDisk) -> Result<HostNode, Error> {
     };
     let mut node = Node::open(config(id), disk.clone(), crate::random()?, store)?;
     node.limit_log(LOG_MARGIN);
-    // Nobody else can vote, so its next election makes it the leader.
-    while node.raft().role() != Role::Leader {
-        node.step(Input::Tick)?;
+    // Nobody else can vote, so the node leads at once, or as soon as it has installed a snapshot that it had begun with.
+    loop {
         while node.ready(&mut Ready::default())? {}
+        if node.raft().role() == Role::Leader {
+            return Ok(node);
+        }
+        node.step(Input::Tick)?;
     }
-    Ok(node)
 }
 
 /// The term of the process that has used a number for a transaction, see [`Host::first_transaction`].

@@ -56,6 +56,10 @@ pub trait Disk: Clone + 'static {
     fn salt(&self) -> u32 {
         0
     }
+    /// Whether this disk can ever be [behind](Disk::is_behind).
+    fn can_fall_behind(&self) -> bool {
+        false
+    }
     /// Whether changes wait in memory for space, as on a [`DeferringDisk`]. They are not durable, even if they were synced.
     fn is_behind(&self) -> bool {
         false

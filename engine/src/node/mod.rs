@@ -254,6 +254,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
             out,
         };
         node.resume_install()?;
+        node.lead_without_space();
         Ok(node)
     }
 

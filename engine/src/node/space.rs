@@ -40,9 +40,22 @@ impl<D: Disk, S: Storage> Node<D, S> {
         Ok(())
     }
 
+    /// Elects a node without peers as it opens, if its disk can keep that election waiting for space.
+    /// Each start then arrives at the same term and entry until they are stored, so they are as good as durable.
+    pub(super) fn lead_without_space(&mut self) {
+        if self.disk.can_fall_behind() && self.is_alone() {
+            self.raft.lead_alone();
+        }
+    }
+
+    fn is_alone(&self) -> bool {
+        self.config.peers.is_empty() && self.raft.members().others(self.config.id).next().is_none()
+    }
+
     /// Whether the node has to wait for space before it counts its log as durable.
     ///
-    /// It need not wait for its own election. That promises nothing to anybody, and reads depend on it.
+    /// Reads depend on the node's election, so it does not wait for the term and the empty entry of that. No crash can take
+    /// them away, see [`Node::lead_without_space`].
     pub(super) fn awaits_space(&self) -> bool {
         if !self.disk.is_behind() {
             return false;
@@ -53,8 +66,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
 
     /// Ends a node with peers whose changes wait for space, before the messages of its turn can leave.
     pub(super) fn end_if_behind_peers(&self) -> Result<(), Error> {
-        let is_alone = || self.config.peers.is_empty() && self.raft.members().others(self.config.id).next().is_none();
-        if self.disk.is_behind() && !is_alone() {
+        if self.disk.is_behind() && !self.is_alone() {
             return Err(disk::Error::new("write", "the log or the store", ErrorKind::NoSpace).into());
         }
         Ok(())

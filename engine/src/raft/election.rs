@@ -69,6 +69,27 @@ impl Raft {
         self.send_to_others(self.term(), &message);
     }
 
+    /// Lets a node that has just started lead at once, if it is the only member. The term and the empty entry that it must
+    /// then store depend on its log alone. So if a crash loses them, the next start arrives at the same ones:
+    ///
+    /// | the log has, at the start        | the node leads | and appends       |
+    /// | -------------------------------- | -------------- | ----------------- |
+    /// | entry 7 of term 2, a vote in 2   | term 3         | entry 8 of term 3 |
+    /// | entry 7 of term 2, its vote in 3 | term 3         | entry 8 of term 3 |
+    pub(crate) fn lead_alone(&mut self) {
+        assert_eq!(self.config.others(self.id).count(), 0, "the other members have a say");
+        assert_eq!(self.unpersisted(), None, "the node has just started");
+        if !self.may_lead() {
+            return;
+        }
+        // Without a durable entry of that term, the node has told nobody of it.
+        let has_unused_term = self.vote() == Some(self.id) && self.log.last_term() < self.term();
+        if !has_unused_term {
+            self.set_hard_state(HardState { term: self.term() + 1, vote: Some(self.id), ..self.hard_state });
+        }
+        self.become_leader();
+    }
+
     /// Takes the lead of the term. Committing its first entry, which is empty, also commits what earlier leaders left.
     fn become_leader(&mut self) {
         assert_eq!(self.vote(), Some(self.id), "a leader has voted for itself");

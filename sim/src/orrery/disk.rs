@@ -56,6 +56,7 @@ impl Disk for NodeDisk {
         fn sync_dir(dir: &str) -> Result<(), Error>;
         fn free_space() -> Result<Option<u64>, Error>;
         fn salt() -> u32;
+        fn can_fall_behind() -> bool;
         fn is_behind() -> bool;
         fn catch_up() -> Result<(), Error>;
     }

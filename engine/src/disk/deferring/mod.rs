@@ -260,6 +260,10 @@ impl<D: Disk> Disk for DeferringDisk<D> {
         self.disk.salt()
     }
 
+    fn can_fall_behind(&self) -> bool {
+        !self.state.read().is_dry_run
+    }
+
     fn is_behind(&self) -> bool {
         !self.state.read().queue.is_empty()
     }

@@ -19,6 +19,20 @@ struct Alone<D: Disk> {
     requests: u64,
 }
 
+fn open<D: Disk>(disk: &D, earlier_lives: u64) -> Node<D, BitCask<D>> {
+    let config = Config {
+        id: 1,
+        peers: BTreeSet::new(),
+        raft: raft::Options::default(),
+        gateway: GatewayOptions::default(),
+        flush_every: 4,
+        // A collection is always due.
+        retention: Some(1),
+        buggify: 0,
+    };
+    Node::open(config, disk.clone(), earlier_lives + 1, open_store(disk)).unwrap()
+}
+
 impl<D: Disk> Alone<D> {
     fn start(disk: &D) -> Self {
         node::format(disk).unwrap();
@@ -27,17 +41,7 @@ impl<D: Disk> Alone<D> {
 
     /// Each life of the node has its own seed and its own numbers of transactions.
     fn open(disk: &D, earlier_lives: u64) -> Self {
-        let config = Config {
-            id: 1,
-            peers: BTreeSet::new(),
-            raft: raft::Options::default(),
-            gateway: GatewayOptions::default(),
-            flush_every: 4,
-            // A collection is always due.
-            retention: Some(1),
-            buggify: 0,
-        };
-        let node = Node::open(config, disk.clone(), earlier_lives + 1, open_store(disk)).unwrap();
+        let node = open(disk, earlier_lives);
         let mut alone = Self { node, connection: 0, requests: 100 * earlier_lives };
         let ReplyBody::Connected(connection) = alone.ask(Body::Connect) else { panic!("not connected") };
         alone.connection = connection;
@@ -110,6 +114,27 @@ fn a_node_starts_on_a_full_disk_and_writes_when_there_is_space() {
     drop((client, deferring));
     disk.crash(|| false);
     assert_eq!(rows(&mut Alone::open(&disk, 2)), 2);
+}
+
+#[test]
+fn a_crash_takes_no_election_away_that_waits_for_space() {
+    // The space decides what a crash leaves of the election: nothing, the vote, or both the vote and the entry.
+    let mut stored = BTreeSet::new();
+    for space in 0..100 {
+        let disk = FaultyDisk::default();
+        Alone::start(&disk).execute("CREATE TABLE t (id INTEGER PRIMARY KEY)", false).unwrap();
+        disk.limit_space(space);
+        let mut client = Alone::open(&DeferringDisk::new(disk.clone()), 1);
+        assert_eq!(rows(&mut client), 0);
+        let (index, term) = (client.node.raft().commit_index(), client.node.raft().term());
+        drop(client);
+        disk.crash(|| false);
+
+        let node = open(&DeferringDisk::new(disk.clone()), 2);
+        assert_eq!(node.raft().term_at(index), Some(term), "with {space} bytes");
+        stored.insert(node.raft().last_index() > index);
+    }
+    assert_eq!(stored.len(), 2, "some elections have found space, and some have not");
 }
 
 #[test]
