@@ -1,35 +1,37 @@
 //! Orrery's database engine: storage, MVCC transactions, Raft and SQL as one deterministic state machine.
 //!
 //! The engine does no I/O of its own. Time, messages, a [`disk::Disk`] and a seed come in; messages and replies go out.
-//! A host, such as the simulator or a server, moves bytes and time. Each module depends only on those above it in this
-//! list.
+//! A host, such as the simulator or a server, moves bytes and time.
+//!
+//! Each layer is a crate, so the compiler ensures that a layer knows only those below it. This crate joins the layers to
+//! a [`node`] of a cluster and to an embedded [`Database`], and re-exports them:
+//!
+//! | Crate | Modules | Depends on |
+//! |---|---|---|
+//! | `engine-base` | [`disk`], [`mod@probe`], [`mod@knob`], [`buggify`] | |
+//! | `engine-storage` | [`storage`], [`encoding`] | base |
+//! | `engine-raft` | [`raft`] | base, storage |
+//! | `engine-mvcc` | [`mvcc`], [`locks`] | base, storage |
+//! | `engine-sql` | [`sql`] | base, storage, mvcc |
+//!
+//! Items that are hidden from the documentation are public only because another layer needs them. They can change at any
+//! time.
+
+#[macro_use]
+extern crate engine_base;
 
 #[cfg(test)]
 #[macro_use]
 mod golden;
 
-#[macro_use]
-pub mod probe;
-
-#[macro_use]
-pub mod knob;
-
-mod latch;
-mod mix;
-
-pub mod buggify;
-pub mod disk;
-pub mod encoding;
-pub mod storage;
-
-pub mod locks;
-pub mod mvcc;
-pub mod raft;
-
-pub mod sql;
-
+pub mod database;
 pub mod node;
 
-pub mod database;
-
 pub use database::Database;
+#[doc(inline)]
+pub use {
+    engine_base::{buggify, disk, knob, probe},
+    engine_mvcc::{self as mvcc, locks},
+    engine_raft as raft, engine_sql as sql,
+    engine_storage::{self as storage, encoding},
+};

@@ -11,9 +11,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::{self, Thread};
 use std::time::{Duration, Instant};
 
-use crate::latch::Latch;
 use crate::locks::{Answer, Owner, Request, Table};
 use crate::mvcc::space;
+use engine_base::latch::Latch;
 
 #[derive(Default)]
 pub(super) struct Locks {

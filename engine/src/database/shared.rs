@@ -15,7 +15,6 @@ use super::DatabaseOptions;
 use super::locks::Locks;
 use super::snapshots::{Hold, Snapshots};
 use crate::disk;
-use crate::latch::Latch;
 use crate::mvcc::{self, Head, SpillId, Store, Time, Txn, Version, View};
 use crate::node::Abort;
 use crate::sql::executor::{Spill, SpillFile};
@@ -24,6 +23,7 @@ use crate::sql::sequence::{Blocks, State, Wanted};
 use crate::sql::types::Value;
 use crate::sql::{Environment, Error, Failure, Output, Prepared, Variables, catch_panic};
 use crate::storage::Storage;
+use engine_base::latch::Latch;
 
 type Result<T> = std::result::Result<T, Failure>;
 

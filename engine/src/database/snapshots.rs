@@ -7,8 +7,8 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use crate::latch::Latch;
 use crate::mvcc::{Error, Version};
+use engine_base::latch::Latch;
 
 #[derive(Debug)]
 pub(super) struct Snapshots {

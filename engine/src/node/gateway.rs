@@ -28,13 +28,13 @@ use super::space::Space;
 use super::statements::Statements;
 use super::{Error, GatewayOptions, Ready};
 use crate::locks;
-use crate::mix::splitmix64;
 use crate::mvcc::{Time, Txn, Version};
 use crate::raft::{Index, NodeId, Raft};
 use crate::sql::inputs::Inputs;
 use crate::sql::types::Value;
 use crate::sql::{self, Failure, Kind, Locking, Output, ParsedStatements, SqlState, Step};
 use crate::storage::Storage;
+use engine_base::mix::splitmix64;
 
 pub(super) struct Gateway {
     pub(super) options: GatewayOptions,

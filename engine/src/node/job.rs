@@ -21,7 +21,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use super::protocol::ClientId;
-use crate::latch::Latch;
 use crate::mvcc::{Store, Transaction, Txn, View};
 use crate::sql::executor::{Rows, STEPS_PER_MILLISECOND};
 use crate::sql::functions::Registry;
@@ -29,6 +28,7 @@ use crate::sql::locking::locks_first;
 use crate::sql::types::{Column, Value};
 use crate::sql::{Block, Environment, Failure, Options, Output, Prepared, SqlState, Variables, catch_panic};
 use crate::storage::Storage;
+use engine_base::latch::Latch;
 
 knob! {
     /// How many bytes of rows are a part of a result.

@@ -16,11 +16,11 @@ use super::job::Replica;
 use super::protocol::ClientId;
 use super::version::{NEXT_VERSION, VERSION};
 use crate::encoding::value::Format;
-use crate::latch::Latch;
 use crate::mvcc::{self, Commit, Conflict, Store, Time, Version};
 use crate::raft::{Entry, Index, Payload};
 use crate::sql::Output;
 use crate::storage::{self, Storage};
+use engine_base::latch::Latch;
 
 const RECORD: Format = Format { what: "the record of a client", number: 1 };
 /// From [`NEXT_VERSION`] on: the record, and the index of its entry.

@@ -7,10 +7,10 @@ use shuttle::thread;
 
 use super::*;
 use crate::knob;
-use crate::latch::schedule;
 use crate::sql::types::Value;
 use crate::sql::{Output, SqlState};
 use crate::storage::{Batch, Error, Flushing, KeyRange, Pair, Status};
+use engine_base::latch::schedule;
 
 /// A store that knows how much of it is durable. Others go on while it syncs.
 struct Slow {

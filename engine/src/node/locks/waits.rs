@@ -18,10 +18,10 @@ use super::super::session::Waiting;
 use super::super::{Error, Ready};
 use super::{Answered, Call, Link};
 use crate::locks::Request;
-use crate::mix::splitmix64;
 use crate::raft::Raft;
 use crate::sql::{self, locking};
 use crate::storage::Storage;
+use engine_base::mix::splitmix64;
 
 /// A statement that has run, and waits for the lock table.
 pub(in crate::node) struct LockWait {

@@ -2,8 +2,8 @@
 
 use super::{Content, FILE, RATE, SnapshotMessage};
 use crate::disk::{self, Disk, File as _};
-use crate::mix::splitmix64;
 use crate::raft::{Entry, Index, NodeId, Options, Raft, Term};
+use engine_base::mix::splitmix64;
 
 pub(in crate::node) struct Download<D: Disk> {
     file: D::File,

@@ -1,0 +1,91 @@
+//! Checks the tail of a log while recovery writes it again.
+//!
+//! After a failed sync, the last records of a log can be in the page cache only, and marked clean. Recovery replays them,
+//! and then reads and writes them again, so that its sync covers them. But the kernel can evict clean pages between the two
+//! reads. The second one then returns what the device has, and recovery would make that durable instead of the records
+//! that it has replayed. So the bytes that are written again must still be whole records.
+
+use super::{Error, ErrorKind};
+
+/// What a valid header says about the content of its record.
+pub struct Content {
+    pub length: usize,
+    pub crc: u32,
+}
+
+/// Takes the bytes of a tail in pieces of any size, and keeps those that are not a whole record yet.
+pub struct TailCheck<D> {
+    header_length: usize,
+    decode: D,
+    /// The position of the first byte of `pending`.
+    position: u64,
+    pending: Vec<u8>,
+}
+
+impl<D: Fn(&[u8], u64) -> Option<Content>> TailCheck<D> {
+    /// Begins at the position of a record. `decode` gets a header and its position.
+    pub fn new(position: u64, header_length: usize, decode: D) -> Self {
+        Self { header_length, decode, position, pending: Vec::new() }
+    }
+
+    pub fn take(&mut self, bytes: &[u8]) {
+        self.pending.extend_from_slice(bytes);
+        let mut checked = 0;
+        while let Some(length) = self.record_length(&self.pending[checked..]) {
+            checked += length;
+            self.position += length as u64;
+        }
+        self.pending.drain(..checked);
+    }
+
+    /// Fails unless all bytes were whole records. The next recovery then finds a torn tail, and cuts it.
+    pub fn finish(self, path: &str) -> Result<(), Error> {
+        if self.pending.is_empty() {
+            return Ok(());
+        }
+        let reason = "its last records changed while they were read, as after a failed sync; start again";
+        Err(Error::new("recover", path, ErrorKind::Other(reason.to_owned())))
+    }
+
+    /// The length of the record with which the bytes begin, if it is whole and valid.
+    fn record_length(&self, bytes: &[u8]) -> Option<usize> {
+        let (header, rest) = bytes.split_at_checked(self.header_length)?;
+        let Content { length, crc } = (self.decode)(header, self.position)?;
+        (crc32fast::hash(rest.get(..length)?) == crc).then_some(self.header_length + length)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Content, TailCheck};
+
+    /// A record whose header has its position, and the length and the checksum of its content.
+    fn record(position: u8, content: &[u8]) -> Vec<u8> {
+        let length = u8::try_from(content.len()).unwrap();
+        [&[position, length][..], &crc32fast::hash(content).to_be_bytes(), content].concat()
+    }
+
+    fn is_whole(bytes: &[u8], piece: usize) -> bool {
+        let mut tail = TailCheck::new(10, 6, |header: &[u8], position| {
+            let crc = u32::from_be_bytes(*header.last_chunk()?);
+            (u64::from(header[0]) == position).then_some(Content { length: usize::from(header[1]), crc })
+        });
+        for bytes in bytes.chunks(piece) {
+            tail.take(bytes);
+        }
+        tail.finish("log").is_ok()
+    }
+
+    #[test]
+    fn only_unchanged_records_pass_in_pieces_of_any_size() {
+        let bytes = [record(10, b"first"), record(21, b"second")].concat();
+        for piece in 1..=bytes.len() {
+            assert!(is_whole(&bytes, piece));
+            for place in 0..bytes.len() {
+                let mut changed = bytes.clone();
+                changed[place] ^= 1;
+                assert!(!is_whole(&changed, piece), "byte {place}");
+            }
+        }
+    }
+}

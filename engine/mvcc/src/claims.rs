@@ -1,0 +1,306 @@
+//! The locks that a transaction needs, and the validated reads that these locks protect.
+//!
+//! A statement does not wait while it runs. It *claims* locks here, and its session acquires them afterwards. Each write and
+//! each read that the commit validates claims a lock. So the commit of a transaction that has its locks cannot conflict with
+//! another such transaction. The exception is a read of rows under SERIALIZABLE, which takes no lock.
+//!
+//! A rollback to a savepoint releases locks, so it also removes their reads: those only protected the writes that it undoes.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Bound;
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use super::space::{self, OBJECT, SCHEMA};
+use crate::locks::{Entry, FEW, Index, Key, Lock, Mode};
+use engine_storage::KeyRange;
+
+knob! {
+    /// A transaction whose locks take more bytes escalates: in a table where it has many, it locks all rows.
+    MEMORY = "locks.memory", 16 << 20, at least 0
+}
+
+/// The memory of a lock besides its key, here and in the lock table, roughly.
+const LOCK: usize = 256;
+
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[expect(clippy::unsafe_derive_deserialize, reason = "a probe only places a static in a section")]
+pub struct Claims {
+    /// Whether reads and writes claim locks. Otherwise the transaction only has advisory ones.
+    #[doc(hidden)]
+    pub implicit: bool,
+    /// In the order of the claims.
+    locks: Vec<Lock>,
+    /// The reads to validate, each as the lock that it would need. With `FOR_KEY_SHARE`, the key only has to exist.
+    reads: Vec<Lock>,
+    /// The modes of each key in `locks` and in `reads`, as bits. Empty while there are few.
+    keys: BTreeMap<Key, [u8; 2]>,
+    /// The ranges in each of the two.
+    ranges: [BTreeSet<Lock>; 2],
+    memory: usize,
+    #[serde(skip)]
+    #[doc(hidden)]
+    pub attempt: Attempt,
+}
+
+#[derive(Clone, Copy)]
+enum List {
+    Locks,
+    Reads,
+}
+
+/// A point in the claims to roll back to.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Mark {
+    pub locks: usize,
+    reads: usize,
+}
+
+/// One run of a statement.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Attempt {
+    pub known: Known,
+    pub start: Mark,
+    /// The locks for which the statement does not wait.
+    pub at_once: BTreeSet<Lock>,
+    /// The locks that end with the statement.
+    pub momentary: Vec<Lock>,
+    /// The advisory locks of the session, if the statement has changed them.
+    pub session: Option<Vec<Lock>>,
+    /// Whether the statement asks for explicit locks.
+    pub is_explicit: bool,
+    /// After how many grants of locks the statement runs again if anybody has committed meanwhile.
+    pub refreshes: usize,
+    pub wants_listing: bool,
+    /// Whether rows have left for the client, so that the statement cannot run again.
+    pub has_streamed: bool,
+}
+
+/// What the session tells a statement, much of it from the earlier runs of the statement.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Known {
+    pub session: u64,
+    /// Whether the statement is a transaction of its own.
+    pub is_alone: bool,
+    /// The advisory locks of the session, each as often as it was taken.
+    pub advisory: Vec<Lock>,
+    pub was_granted: bool,
+    /// Whether each lock on a row covers all rows of its table.
+    pub escalates: bool,
+    /// Locks of others.
+    pub busy: Option<Arc<Index<()>>>,
+    /// The rows that the statement had chosen before it waited. It does not choose others.
+    pub chosen: Option<Arc<BTreeSet<Vec<u8>>>>,
+    pub listing: Option<Arc<[Entry]>>,
+}
+
+impl Claims {
+    #[doc(hidden)]
+    pub fn locks(&self) -> &[Lock] {
+        &self.locks
+    }
+
+    pub(super) fn reads(&self) -> &[Lock] {
+        &self.reads
+    }
+
+    #[doc(hidden)]
+    pub fn mark(&self) -> Mark {
+        Mark { locks: self.locks.len(), reads: self.reads.len() }
+    }
+
+    #[doc(hidden)]
+    pub fn roll_back(&mut self, mark: Mark) {
+        for (list, all, keep) in
+            [(List::Locks, &mut self.locks, mark.locks), (List::Reads, &mut self.reads, mark.reads)]
+        {
+            for lock in all.drain(keep.min(all.len())..) {
+                self.memory -= LOCK + lock.key.len();
+                if lock.end.is_some() {
+                    self.ranges[list as usize].remove(&lock);
+                } else if let Some(modes) = self.keys.get_mut(&lock.key) {
+                    modes[list as usize] &= !(1 << lock.mode as u8);
+                    if *modes == [0; 2] {
+                        self.keys.remove(&lock.key);
+                    }
+                }
+            }
+        }
+    }
+
+    /// Begins a run of a statement.
+    #[doc(hidden)]
+    pub fn begin(&mut self, known: Known) {
+        self.attempt = Attempt { known, start: self.mark(), ..Attempt::default() };
+    }
+
+    /// Undoes the present run.
+    #[doc(hidden)]
+    pub fn begin_again(&mut self) {
+        self.roll_back(self.attempt.start);
+        let known = std::mem::take(&mut self.attempt.known);
+        self.begin(known);
+    }
+
+    /// Whether the statement has claimed locks, and has not got any yet.
+    #[doc(hidden)]
+    pub fn lacks_locks(&self) -> bool {
+        !self.attempt.known.was_granted && self.locks.len() > self.attempt.start.locks
+    }
+
+    /// Claims a lock to wait for.
+    #[doc(hidden)]
+    pub fn claim(&mut self, key: &[u8], mode: Mode) {
+        if !self.escalates(key, mode) {
+            self.add_key(List::Locks, key, mode);
+        }
+    }
+
+    /// Claims a lock without waiting. Returns false if an earlier run has found it in use.
+    #[doc(hidden)]
+    pub fn try_claim(&mut self, key: &[u8], mode: Mode) -> bool {
+        let is_free = self.want_at_once(Lock::new(key, mode));
+        if is_free {
+            self.add_key(List::Locks, key, mode);
+        }
+        is_free
+    }
+
+    /// Like [`Claims::try_claim`], for a lock that the caller keeps elsewhere.
+    #[doc(hidden)]
+    pub fn want_at_once(&mut self, lock: Lock) -> bool {
+        let is_free = self.attempt.known.busy.as_ref().is_none_or(|busy| busy.conflicts(&lock).next().is_none());
+        if is_free {
+            self.attempt.at_once.insert(lock);
+        }
+        is_free
+    }
+
+    /// Lets the commit validate a key that is locked in a mode.
+    #[doc(hidden)]
+    pub fn validate(&mut self, key: &[u8], mode: Mode) {
+        self.add_key(List::Reads, key, mode.min(Mode::FOR_SHARE));
+    }
+
+    pub(super) fn wrote(&mut self, key: &[u8], is_removal: bool) {
+        if space::is_data(key) {
+            return self.claim(key, if is_removal { Mode::FOR_UPDATE } else { Mode::FOR_NO_KEY_UPDATE });
+        }
+        self.claim(key, Mode::AccessExclusive);
+        if key.first() == Some(&OBJECT) {
+            self.claim(&[SCHEMA], Mode::AccessExclusive);
+        }
+    }
+
+    /// A read of the schema or for a constraint. Statistics need no lock, because each plan gives the same rows.
+    pub(super) fn read(&mut self, key: &[u8], is_validated: bool) {
+        match key.first() {
+            Some(&OBJECT) => self.claim(key, Mode::AccessShare),
+            _ if space::is_data(key) => self.claim(key, Mode::FOR_SHARE),
+            _ => return,
+        }
+        if is_validated {
+            self.validate(key, Mode::FOR_SHARE);
+        }
+    }
+
+    /// Like [`Claims::read`]. The lock on [`SCHEMA`] protects a range of the catalog.
+    pub(super) fn read_range(&mut self, (start, end): &KeyRange) {
+        let next = |key: &[u8]| Key::from([key, &[0]].concat());
+        let key = match start {
+            Bound::Included(key) => key[..].into(),
+            Bound::Excluded(key) => next(key),
+            Bound::Unbounded => Key::from([]),
+        };
+        let end = match end {
+            Bound::Included(key) => next(key),
+            Bound::Excluded(key) => key[..].into(),
+            Bound::Unbounded => Key::from([u8::MAX]),
+        };
+        if key < end {
+            let lock = Lock { key, end: Some(end), mode: Mode::FOR_SHARE };
+            if space::is_data(&lock.key) && !self.escalates(&lock.key, lock.mode) {
+                self.add_range(List::Locks, lock.clone());
+            }
+            self.add_range(List::Reads, lock);
+        }
+    }
+
+    /// How the commit validates a key, if it does.
+    pub(super) fn read_mode(&self, key: &[u8]) -> Option<Mode> {
+        if self.ranges[List::Reads as usize].iter().any(|range| range.covers(key)) {
+            return Some(Mode::FOR_SHARE);
+        }
+        [Mode::FOR_SHARE, Mode::FOR_KEY_SHARE].into_iter().find(|mode| self.has_key(List::Reads, key, *mode))
+    }
+
+    fn escalates(&mut self, key: &[u8], mode: Mode) -> bool {
+        let is_forced = self.attempt.known.escalates;
+        if !space::is_data(key) || !is_forced && self.memory <= MEMORY.get() {
+            return false;
+        }
+        self.index();
+        let all = space::all_data(key, mode);
+        let ranges = &self.ranges[List::Locks as usize];
+        let is_within = |key: &&Key| all.covers(key);
+        let keys = self.keys.range::<Key, _>(&all.key..).map(|(key, _)| key).take_while(is_within);
+        let escalates = is_forced || ranges.contains(&all) || {
+            let many = MEMORY.get() / LOCK / 64;
+            keys.chain(ranges.range(&all..).map(|range| &range.key).take_while(is_within)).take(many).count() == many
+        };
+        if escalates {
+            probe!("a lock was escalated to all rows of its table");
+            self.add_range(List::Locks, all);
+        }
+        escalates
+    }
+
+    fn has_key(&self, list: List, key: &[u8], mode: Mode) -> bool {
+        if self.keys.is_empty() {
+            let all = [&self.locks, &self.reads][list as usize];
+            return all.iter().any(|lock| lock.mode == mode && lock.end.is_none() && *lock.key == *key);
+        }
+        self.keys.get(key).is_some_and(|modes| modes[list as usize] & 1 << mode as u8 != 0)
+    }
+
+    /// Fills `keys`, unless that has happened.
+    fn index(&mut self) {
+        if !self.keys.is_empty() {
+            return;
+        }
+        for (list, all) in [&self.locks, &self.reads].into_iter().enumerate() {
+            for lock in all.iter().filter(|lock| lock.end.is_none()) {
+                self.keys.entry(Key::clone(&lock.key)).or_default()[list] |= 1 << lock.mode as u8;
+            }
+        }
+    }
+
+    fn add_key(&mut self, list: List, key: &[u8], mode: Mode) {
+        if self.has_key(list, key, mode) {
+            return;
+        }
+        let lock = Lock::new(key, mode);
+        if !self.keys.is_empty() {
+            self.keys.entry(Key::clone(&lock.key)).or_default()[list as usize] |= 1 << mode as u8;
+        }
+        self.push(list, lock);
+        if self.locks.len() + self.reads.len() > FEW.get() {
+            self.index();
+        }
+    }
+
+    fn add_range(&mut self, list: List, lock: Lock) {
+        if self.ranges[list as usize].insert(lock.clone()) {
+            self.push(list, lock);
+        }
+    }
+
+    fn push(&mut self, list: List, lock: Lock) {
+        self.memory += LOCK + lock.key.len();
+        match list {
+            List::Locks => self.locks.push(lock),
+            List::Reads => self.reads.push(lock),
+        }
+    }
+}

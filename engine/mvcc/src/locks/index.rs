@@ -1,0 +1,81 @@
+//! Locks by key, each with its owner, to find those that conflict with another lock.
+//!
+//! The first few locks and all ranges are a plain list, so each search reads all of them. Only constraints and escalation make ranges.
+
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
+use std::ops::Bound;
+
+use super::{Key, Lock, Mode};
+
+knob! {
+    /// Up to this many locks, a search in a list is faster than the upkeep of a tree.
+    pub(crate) FEW = "locks.unindexed", 24, at least 0
+}
+
+/// An owner can have the same lock several times.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Index<O> {
+    keys: BTreeMap<Key, Vec<(O, Mode)>>,
+    listed: Vec<(O, Lock)>,
+}
+
+impl<O> Default for Index<O> {
+    fn default() -> Self {
+        Self { keys: BTreeMap::new(), listed: Vec::new() }
+    }
+}
+
+impl<O: Copy + Eq> Index<O> {
+    pub fn insert(&mut self, owner: O, lock: &Lock) {
+        match lock.end {
+            None if self.listed.len() >= FEW.get() => {
+                self.keys.entry(Key::clone(&lock.key)).or_default().push((owner, lock.mode));
+            }
+            _ => self.listed.push((owner, lock.clone())),
+        }
+    }
+
+    pub fn remove(&mut self, owner: O, lock: &Lock) {
+        if let Some(position) = self.listed.iter().rposition(|other| other.0 == owner && other.1 == *lock) {
+            return drop(self.listed.swap_remove(position));
+        }
+        let Entry::Occupied(mut entry) = self.keys.entry(lock.key.clone()) else {
+            unreachable!("the lock was inserted")
+        };
+        remove_one(entry.get_mut(), &(owner, lock.mode));
+        if entry.get().is_empty() {
+            entry.remove();
+        }
+    }
+
+    /// The locks that conflict with a lock, whoever owns them.
+    pub fn conflicts<'a>(&'a self, lock: &'a Lock) -> impl Iterator<Item = (O, Lock)> + 'a {
+        let end = lock.end.as_deref().map_or(Bound::Included(&*lock.key), Bound::Excluded);
+        let listed = self.listed.iter().filter(|(_, other)| other.conflicts_with(lock));
+        self.indexed(lock, end).chain(listed.cloned())
+    }
+
+    /// The locks on single keys from that of `lock` on whose modes conflict with its mode.
+    pub fn keys_from<'a>(&'a self, lock: &'a Lock) -> impl Iterator<Item = (O, Lock)> + 'a {
+        let is_wanted =
+            |other: &Lock| other.end.is_none() && other.key >= lock.key && other.mode.conflicts_with(lock.mode);
+        self.listed
+            .iter()
+            .filter(move |(_, other)| is_wanted(other))
+            .cloned()
+            .chain(self.indexed(lock, Bound::Unbounded))
+    }
+
+    fn indexed<'a>(&'a self, lock: &'a Lock, end: Bound<&[u8]>) -> impl Iterator<Item = (O, Lock)> + use<'a, O> {
+        self.keys.range::<[u8], _>((Bound::Included(&*lock.key), end)).flat_map(move |(key, owners)| {
+            let conflicting = owners.iter().filter(|(_, mode)| mode.conflicts_with(lock.mode));
+            conflicting.map(|(owner, mode)| (*owner, Lock::new(Key::clone(key), *mode)))
+        })
+    }
+}
+
+fn remove_one<T: PartialEq>(all: &mut Vec<T>, one: &T) {
+    let position = all.iter().rposition(|other| other == one).expect("the lock was inserted");
+    all.swap_remove(position);
+}

@@ -1,0 +1,172 @@
+//! Reads a store at a snapshot, while others may change it.
+//!
+//! A reader asks the store for a block of neighbouring versions, which it then owns, and continues with the next one from a
+//! key. It holds no lock in between. Others may commit meanwhile, split what was one block, or collect garbage. None of
+//! this changes what the snapshot sees, as long as the snapshot is above the watermark. The store checks that for each
+//! block.
+
+use std::borrow::Cow;
+use std::sync::atomic::AtomicBool;
+
+use super::cursor::Visible;
+use super::layout::{self, VersionKey, VersionRef};
+use super::scan::SnapshotScan;
+use super::spill::SpilledScan;
+use super::view::Merge;
+use super::{Change, Cursor, Error, Scan, Store, TakePair, Txn, Version};
+use engine_base::latch::Latch;
+use engine_storage::{self as storage, Block, KeyRange, Packed, Storage};
+
+/// A store at a snapshot.
+pub(super) struct Reader<'a, S: Storage> {
+    store: Source<'a, S>,
+    pub at: Version,
+    /// What is called before each block, and the flag that cancels the statement.
+    interrupts: Option<(&'a dyn Fn(), &'a AtomicBool)>,
+}
+
+enum Source<'a, S: Storage> {
+    /// Nobody changes the store meanwhile.
+    Still(&'a Store<S>),
+    Shared(&'a Latch<Store<S>>),
+}
+
+impl<S: Storage> Clone for Source<'_, S> {
+    fn clone(&self) -> Self {
+        *self
+    }
+}
+
+impl<S: Storage> Copy for Source<'_, S> {}
+
+impl<S: Storage> Clone for Reader<'_, S> {
+    fn clone(&self) -> Self {
+        *self
+    }
+}
+
+impl<S: Storage> Copy for Reader<'_, S> {}
+
+impl<'a, S: Storage> Reader<'a, S> {
+    pub fn new(store: &'a Store<S>, at: Version) -> Self {
+        Self { store: Source::Still(store), at, interrupts: None }
+    }
+
+    pub fn shared(store: &'a Latch<Store<S>>, at: Version) -> Self {
+        Self { store: Source::Shared(store), at, interrupts: None }
+    }
+
+    pub fn interrupted(self, pause: &'a dyn Fn(), cancelled: &'a AtomicBool) -> Self {
+        Self { interrupts: Some((pause, cancelled)), ..self }
+    }
+
+    pub fn cancelled(self) -> Option<&'a AtomicBool> {
+        self.interrupts.map(|(_, cancelled)| cancelled)
+    }
+
+    /// Uses the store for a moment.
+    pub fn with<T>(self, work: impl FnOnce(&Store<S>) -> T) -> T {
+        match self.store {
+            Source::Still(store) => work(store),
+            Source::Shared(store) => work(&store.read()),
+        }
+    }
+
+    /// Finds a version by its storage key, as [`Storage::find`] does.
+    pub fn find(self, key: &[u8], reverse: bool) -> Result<Option<(Block, usize)>, Error> {
+        self.look(|storage| storage.find(key, reverse))
+    }
+
+    fn look<T>(self, look: impl FnOnce(&S) -> Result<T, storage::Error>) -> Result<T, Error> {
+        if let Some((pause, _)) = self.interrupts {
+            pause();
+        }
+        self.with(|store| {
+            store.check_readable(self.at)?;
+            Ok(look(store.storage())?)
+        })
+    }
+
+    /// Finds the version of a key that the snapshot sees.
+    pub fn visible(self, key: &VersionKey) -> Result<Option<(Block, usize)>, Error> {
+        let Some((block, position)) = self.look(|storage| storage.find_last(key.as_bytes()))? else { return Ok(None) };
+        let found = block.key(position);
+        let is_there = key.is_of_same_key(found) && !VersionRef::parse(found)?.is_tombstone();
+        Ok(is_there.then_some((block, position)))
+    }
+
+    /// Reads a key. Borrows a value that is in memory, if nobody can change it meanwhile.
+    pub fn get(self, key: &[u8]) -> Result<Option<Cow<'a, [u8]>>, Error> {
+        if let Source::Still(store) = self.store {
+            return store.snapshot_read(key, self.at);
+        }
+        let mut value = Vec::new();
+        Ok(self.get_to(&mut value, key)?.then_some(Cow::Owned(value)))
+    }
+
+    /// Replaces `value` with the value of a key. Returns false if the key is not there.
+    pub fn get_to(self, value: &mut Vec<u8>, key: &[u8]) -> Result<bool, Error> {
+        if let Source::Still(store) = self.store {
+            let found = store.snapshot_read(key, self.at)?;
+            value.clear();
+            value.extend_from_slice(found.as_deref().unwrap_or_default());
+            return Ok(found.is_some());
+        }
+        // The value's memory holds the storage key first, so that a lookup allocates nothing.
+        let key = VersionKey::new_in(std::mem::take(value), key, self.at, false);
+        let found = self.visible(&key)?;
+        *value = key.into_bytes();
+        value.clear();
+        if let Some((block, position)) = &found {
+            value.extend_from_slice(&block.value(*position)?);
+        }
+        Ok(found.is_some())
+    }
+
+    /// Reads many keys under one lock. Returns false, and reads nothing, if the store is not in memory.
+    pub fn lend_all(self, keys: &Packed, take: TakePair<'_>) -> Result<bool, Error> {
+        let mut wanted = Packed::with_capacity(keys.iter().len());
+        keys.iter().for_each(|key| wanted.push_with(|bytes| layout::version_into(bytes, key, self.at)));
+        self.look(|storage| {
+            let Some(found) = storage.lend_last(&wanted) else { return Ok(false) };
+            for (number, ((key, wanted), found)) in keys.iter().zip(wanted.iter()).zip(found).enumerate() {
+                if let Some((_, value)) = found.filter(|(found, _)| layout::is_value_for(found, wanted)) {
+                    take(number, (key, value));
+                }
+            }
+            Ok(true)
+        })
+    }
+
+    /// A transaction's last spilled write to a key, up to a savepoint.
+    #[inline]
+    pub fn spilled(self, txn: &Txn, key: &[u8], up_to: usize) -> Result<Option<Change>, Error> {
+        let Some(spilled) = txn.spilled() else { return Ok(None) };
+        self.with(|store| spilled.get(store.storage(), key, up_to))
+    }
+
+    /// Like [`Reader::scan`], with a transaction's spilled writes up to a savepoint on top.
+    pub fn scan_with_spilled(self, txn: &'a Txn, range: &KeyRange, up_to: usize) -> Result<Scan<'a>, Error> {
+        let stored = self.scan(range)?;
+        let Some(spilled) = txn.spilled() else { return Ok(stored) };
+        Ok(Box::new(Merge::new(stored, SpilledScan::new(self, spilled, range, up_to))))
+    }
+
+    /// Reads a range in one direction.
+    pub fn cursor(self, range: &KeyRange, reverse: bool) -> Result<Box<dyn Cursor + 'a>, Error> {
+        self.with(|store| store.check_readable(self.at))?;
+        Ok(Box::new(Visible::new(self, range, reverse)))
+    }
+
+    /// Reads a range in both directions.
+    pub fn scan(self, range: &KeyRange) -> Result<Scan<'a>, Error> {
+        self.with(|store| store.check_readable(self.at))?;
+        Ok(Box::new(SnapshotScan::new(self, range)))
+    }
+}
+
+impl<S: Storage> super::Present for Reader<'_, S> {
+    fn pairs(&self, range: &KeyRange) -> Result<Vec<storage::Pair>, Error> {
+        self.with(|store| Reader::new(store, store.applied()).scan(range)?.collect())
+    }
+}

@@ -1,0 +1,119 @@
+//! The keys of the latest commits, to validate what a transaction has read without reading all of it again.
+//!
+//! A transaction that has read a whole table may commit only if nobody has changed the table since. A few commits came
+//! since, and the table can have millions of rows. So the store looks for changes among the keys of these commits. They are
+//! in memory only: after a restart, or if the snapshot is older than what is kept, the store scans the range. Both ways
+//! find the same change, so replicas decide alike whatever they remember.
+
+use std::collections::VecDeque;
+use std::ops::{Bound, Range};
+
+use super::Version;
+use engine_storage::{KeyRange, Packed};
+
+knob! {
+    /// How many keys are kept, unless a single commit has more.
+    KEPT = "mvcc.recent_keys", 1 << 16, at least 0
+}
+
+/// The keys share one buffer. An allocation for each would be freed long after its use, which costs cache misses.
+pub(super) struct Recent {
+    /// The position of each commit, and the numbers of its keys, which ascend. The oldest commit comes first.
+    commits: VecDeque<(Version, Range<usize>)>,
+    /// Begins with keys that are forgotten, and ends with those of a commit that is under way.
+    keys: Packed,
+    /// All commits after this position are here.
+    since: Version,
+}
+
+impl Recent {
+    /// Knows nothing before the position `applied`.
+    pub fn new(applied: Version) -> Self {
+        Self { commits: VecDeque::new(), keys: Packed::default(), since: applied }
+    }
+
+    fn end(&self) -> usize {
+        self.commits.back().map_or(0, |(_, keys)| keys.end)
+    }
+
+    /// Begins a commit, and drops the keys of one that has failed.
+    pub fn begin(&mut self) {
+        self.keys.truncate(self.end());
+    }
+
+    /// Adds a key to the commit under way. Returns whether it is greater than the key before.
+    pub fn add(&mut self, key: &[u8]) -> bool {
+        let ascends = self.keys.len() == self.end() || self.keys.get(self.keys.len() - 1) < key;
+        self.keys.push_with(|bytes| bytes.extend_from_slice(key));
+        ascends
+    }
+
+    /// Ends the commit under way, and forgets the oldest ones if there are too many keys.
+    pub fn commit(&mut self, position: Version) {
+        let (start, end, most) = (self.end(), self.keys.len(), KEPT.get());
+        if start == end {
+            return;
+        }
+        while let Some((forgotten, _)) = self.commits.pop_front_if(|(_, keys)| end - keys.start > most) {
+            self.since = forgotten;
+        }
+        self.commits.push_back((position, start..end));
+        let first = self.commits[0].1.start;
+        if first > end / 2 {
+            self.keys.remove_first(first);
+            self.commits.iter_mut().for_each(|(_, keys)| *keys = keys.start - first..keys.end - first);
+        }
+    }
+
+    /// The first of these keys that is not `before`.
+    fn search(&self, keys: &Range<usize>, before: impl Fn(&[u8]) -> bool) -> Option<&[u8]> {
+        let Range { mut start, mut end } = *keys;
+        while start < end {
+            let middle = start.midpoint(end);
+            if before(self.keys.get(middle)) { start = middle + 1 } else { end = middle }
+        }
+        (start < keys.end).then(|| self.keys.get(start))
+    }
+
+    /// Whether all changes after a position are known.
+    pub fn covers(&self, position: Version) -> bool {
+        position >= self.since
+    }
+
+    /// The keys that have changed after a position.
+    pub fn keys_since(&self, position: Version) -> impl Iterator<Item = &[u8]> {
+        assert!(self.covers(position), "changes after {position} are forgotten");
+        self.commits
+            .iter()
+            .rev()
+            .take_while(move |(commit, _)| *commit > position)
+            .flat_map(|(_, keys)| keys.clone())
+            .map(|number| self.keys.get(number))
+    }
+
+    /// The first key of a range that has changed after a position, and the first position at which it has.
+    pub fn change_since(&self, range: &KeyRange, position: Version) -> Option<(&[u8], Version)> {
+        assert!(self.covers(position), "changes after {position} are forgotten");
+        let (start, end) = range;
+        let after = self.commits.partition_point(|(commit, _)| *commit <= position);
+        let mut first: Option<(&[u8], Version)> = None;
+        for (commit, keys) in self.commits.range(after..) {
+            let before = |key: &[u8]| match start {
+                Bound::Unbounded => false,
+                Bound::Included(start) => *key < **start,
+                Bound::Excluded(start) => *key <= **start,
+            };
+            let Some(key) = self.search(keys, before) else { continue };
+            let is_within = match end {
+                Bound::Unbounded => true,
+                Bound::Included(end) => *key <= **end,
+                Bound::Excluded(end) => *key < **end,
+            };
+            // Of equal keys, the earlier commit counts.
+            if is_within && first.is_none_or(|(first, _)| key < first) {
+                first = Some((key, *commit));
+            }
+        }
+        first
+    }
+}

@@ -1,0 +1,243 @@
+//! Commits and discards transactions whose writes have [spilled](crate::spill), in steps of bounded size.
+//!
+//! 1. A marker in the transaction's key space names the next position.
+//! 2. The writes are copied to versions at that position. No snapshot sees them, because the position is not applied.
+//! 3. One small batch applies the position. That is the commit.
+//! 4. The key space is discarded.
+//!
+//! After a crash or a full disk before step 3, the marker tells which versions to remove. That happens before another
+//! commit takes the position. Others can read between any two steps, but they must not commit between steps 1 and 3.
+
+use std::ops::Bound;
+
+use super::Store;
+use crate::layout::VersionKey;
+use crate::reader::Reader;
+use crate::recent::Recent;
+use crate::spill::{CHUNK, SpillId, Spilled, Use};
+use crate::{Conflict, Error, Time, Txn, Version};
+use engine_base::disk::{self, ErrorKind};
+use engine_storage::encoding::keycode::prefix_range;
+use engine_storage::{self as storage, Batch, KeyRange, Storage};
+
+knob! {
+    /// A large transaction leaves this many bytes of the disk free, because discarding it needs space for the log.
+    RESERVE = "mvcc.spill_reserve", 64 << 20, at least 0
+}
+
+#[derive(Default)]
+pub(super) struct Spills {
+    next: SpillId,
+    /// The key spaces of transactions that have ended.
+    ended: Vec<SpillId>,
+    /// The transaction that has versions beyond the applied position, and its writes whose versions are not removed yet.
+    unfinished: Option<(SpillId, KeyRange)>,
+}
+
+impl Spills {
+    /// Finds what an earlier process has left.
+    pub fn find(storage: &impl Storage, applied: Version) -> Result<Self, Error> {
+        let mut spills = Self::default();
+        while let Some(key) = storage.scan_keys((Bound::Included(spills.next.prefix()), Bound::Unbounded)).next() {
+            let id = SpillId::of(&key?)?;
+            if storage.get(&id.prefix())? == Some(marker(applied + 1)) {
+                spills.unfinished = Some((id, id.all()));
+            }
+            spills.ended.push(id);
+            spills.next = SpillId(id.0 + 1);
+        }
+        Ok(spills)
+    }
+}
+
+fn marker(position: Version) -> Vec<u8> {
+    position.to_be_bytes().to_vec()
+}
+
+/// A commit between steps 1 and 3.
+pub struct LargeCommit {
+    spilled: Spilled,
+    position: Version,
+    rest: KeyRange,
+    /// How many versions it has written.
+    pub written: u64,
+}
+
+impl<S: Storage> Store<S> {
+    /// Moves the writes that a transaction has in memory into the store. If that fails, the transaction stays as it was.
+    #[doc(hidden)]
+    pub fn spill(&mut self, txn: &mut Txn) -> Result<(), Error> {
+        // The writes take the space of leftovers first.
+        for _ in 0..=txn.buffered() / CHUNK.get() {
+            if !self.discard_step(None)? {
+                break;
+            }
+        }
+        self.check_room()?;
+        let id = txn.spill_id().unwrap_or(self.spills.next);
+        self.spills.next = SpillId(self.spills.next.0.max(id.0 + 1));
+        self.storage.apply(txn.spill_batch(id))?;
+        txn.note_spilled(id);
+        Ok(())
+    }
+
+    fn check_room(&self) -> Result<(), storage::Error> {
+        // With enough free pages, only the log grows. So the pages of a transaction that has filled the disk can be used.
+        let reserve = RESERVE.get() as u64;
+        let needed = if self.storage.status().garbage_disk_size() < reserve { reserve } else { reserve / 4 };
+        match self.storage.room_to_spill()? {
+            Some(room) if room < needed => {
+                Err(disk::Error::new("write a large transaction to", "data", ErrorKind::NoSpace).into())
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// No version is later than this, except for those of an unfinished commit.
+    pub(super) fn last_committed(&self) -> Version {
+        if self.spills.unfinished.is_some() { self.applied } else { Version::MAX }
+    }
+
+    /// Like [`Store::validate`], for the spilled part of a transaction. It holds no lock between two chunks.
+    pub(crate) fn validate_spilled(reader: Reader<'_, S>, spilled: &Spilled) -> Result<Result<(), Conflict>, Error> {
+        for mut rest in reader.with(|store| store.ranges_to_validate(spilled.id, reader.at)) {
+            while let Some(uses) = reader.with(|store| store.next_uses(spilled, &mut rest))? {
+                for Use { key, change, was_read } in uses {
+                    match reader.with(|store| store.latest_version(&key))?.filter(|&version| version > reader.at) {
+                        Some(version) if change.is_some() => return Ok(Err(Conflict::Write { key, version })),
+                        Some(version) if was_read => return Ok(Err(Conflict::Read { key, version })),
+                        _ => {}
+                    }
+                }
+            }
+        }
+        Ok(Ok(()))
+    }
+
+    /// Other transactions have mostly changed far fewer keys than a large one, so only those are looked up if they are known.
+    fn ranges_to_validate(&self, id: SpillId, since: Version) -> Vec<KeyRange> {
+        if !self.recent.covers(since) {
+            return vec![id.all()];
+        }
+        let single = |key: &[u8]| id.range(&(Bound::Included(key.to_vec()), Bound::Included(key.to_vec())));
+        self.recent.keys_since(since).map(single).collect()
+    }
+
+    fn next_uses(&self, spilled: &Spilled, rest: &mut KeyRange) -> Result<Option<Vec<Use>>, Error> {
+        let uses = spilled.take(&self.storage, rest, false, None, CHUNK.get())?;
+        Ok((!uses.is_empty()).then_some(uses))
+    }
+
+    /// Step 1, for a transaction that is validated.
+    #[doc(hidden)]
+    pub fn begin_large(&mut self, mut txn: Txn) -> Result<LargeCommit, Error> {
+        self.undo_unfinished()?;
+        self.spill(&mut txn)?;
+        let spilled = txn.spilled().expect("it has spilled just now").clone();
+        let (id, position) = (spilled.id, self.applied + 1);
+        self.storage.apply(Batch { operations: vec![(id.prefix(), Some(marker(position)))] })?;
+        self.spills.unfinished = Some((id, id.all()));
+        Ok(LargeCommit { spilled, position, rest: id.all(), written: 0 })
+    }
+
+    /// Continues step 2. Returns whether to call this again. After an error, the commit must be dropped.
+    #[doc(hidden)]
+    pub fn continue_large(&mut self, commit: &mut LargeCommit) -> Result<bool, Error> {
+        let Some(uses) = self.next_uses(&commit.spilled, &mut commit.rest)? else { return Ok(false) };
+        self.check_room()?;
+        let mut batch = Batch::default();
+        for Use { key, change, .. } in uses {
+            let Some(value) = change else { continue };
+            batch.set(VersionKey::new(&key, commit.position, value.is_none()).into_bytes(), value.unwrap_or_default());
+        }
+        let written = batch.operations.len();
+        self.storage.apply(batch)?;
+        commit.written += written as u64;
+        self.keep_sweeping(written)?;
+        Ok(true)
+    }
+
+    /// Step 3.
+    #[doc(hidden)]
+    pub fn finish_large(&mut self, commit: &LargeCommit, time: Option<Time>) -> Result<Version, Error> {
+        let (id, position) = (commit.spilled.id, commit.position);
+        let unfinished = self.spills.unfinished.take();
+        assert_eq!(unfinished, Some((id, id.all())), "somebody has committed during a large commit");
+        let result = self.commit_at(time, position, [], []);
+        if self.applied == position {
+            // The keys are too many to remember, and some may be of the schema.
+            (self.recent, self.schema) = (Recent::new(position), position);
+        } else {
+            self.spills.unfinished = unfinished;
+        }
+        result.map(|()| position)
+    }
+
+    /// Notes that a transaction has ended, with or without a commit.
+    #[doc(hidden)]
+    pub fn end_spill(&mut self, id: SpillId) {
+        self.spills.ended.push(id);
+    }
+
+    /// Whether a transaction that has ended has left something to discard.
+    #[doc(hidden)]
+    pub fn has_leftovers(&self) -> bool {
+        !self.spills.ended.is_empty()
+    }
+
+    /// Continues step 4 for one transaction that has ended, or for any. Returns whether it has made progress. On a full
+    /// disk it makes none.
+    #[doc(hidden)]
+    pub fn discard_step(&mut self, only: Option<SpillId>) -> Result<bool, Error> {
+        let Some(&id) = self.spills.ended.iter().find(|&&id| only.is_none_or(|only| id == only)) else {
+            return Ok(false);
+        };
+        let is_unfinished = self.spills.unfinished.as_ref().is_some_and(|(unfinished, _)| *unfinished == id);
+        match if is_unfinished { self.undo_step() } else { self.remove_step(id).map(|()| true) } {
+            Err(Error::Storage(error)) if error.is_full() => Ok(false),
+            result => result,
+        }
+    }
+
+    fn remove_step(&mut self, id: SpillId) -> Result<(), Error> {
+        let (mut batch, mut size) = (Batch::default(), 0);
+        for pair in self.storage.scan(prefix_range(&id.prefix())) {
+            let (key, value) = pair?;
+            size += key.len() + value.len();
+            batch.delete(key);
+            if size >= CHUNK.get() {
+                break;
+            }
+        }
+        if batch.is_empty() {
+            self.spills.ended.retain(|ended| *ended != id);
+        }
+        Ok(self.storage.apply(batch)?)
+    }
+
+    /// Frees the next position for another commit.
+    pub(super) fn undo_unfinished(&mut self) -> Result<(), Error> {
+        while self.undo_step()? {}
+        Ok(())
+    }
+
+    /// Removes some versions of an unfinished commit, and its marker after the last one. Returns false if there is none.
+    #[doc(hidden)]
+    pub fn undo_step(&mut self) -> Result<bool, Error> {
+        let Some((id, mut rest)) = self.spills.unfinished.clone() else { return Ok(false) };
+        let uses = self.next_uses(&Spilled::new(id), &mut rest)?;
+        let mut batch = Batch::default();
+        for Use { key, .. } in uses.iter().flatten() {
+            // After a crash nobody knows which writes were rolled back, so the version can be of either kind.
+            for tombstone in [true, false] {
+                batch.delete(VersionKey::new(key, self.applied + 1, tombstone).into_bytes());
+            }
+        }
+        if uses.is_none() {
+            batch.delete(id.prefix());
+        }
+        self.storage.apply(batch)?;
+        self.spills.unfinished = uses.map(|_| (id, rest));
+        Ok(true)
+    }
+}

@@ -1,0 +1,401 @@
+//! A transaction's own state: its snapshot, its buffered writes, and the reads that its commit validates.
+//!
+//! The state is plain data. It can be stored or sent, and continued over any replica that has applied its snapshot. Only
+//! an embedded database lets writes [spill](super::spill), which ties the transaction to its store.
+
+mod locking;
+
+use std::cell::RefCell;
+use std::collections::{BTreeMap, btree_map};
+
+use serde::{Deserialize, Serialize};
+
+use super::reader::Reader;
+use super::reads::Reads;
+use super::spill::{SpillId, Spilled};
+use super::{Change, Claims, Error, Isolation, Read, RowNumber, Savepoint, Store, Version};
+use engine_base::latch::Latch;
+use engine_storage::{Batch, KeyRange, Storage};
+
+/// The memory of a buffered write besides its key and value, roughly.
+const WRITE: usize = 192;
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent")]
+pub struct Txn {
+    snapshot: Version,
+    isolation: Isolation,
+    read_only: bool,
+    writes: BTreeMap<Vec<u8>, Change>,
+    /// For each write, what `writes` held at the key before: an earlier write of this transaction, or nothing.
+    undo: Vec<(Vec<u8>, Option<Change>)>,
+    reads: RefCell<Reads>,
+    /// The client, and the client's number of the transaction.
+    identity: (u64, u64),
+    /// The number of row numbers given out.
+    rows: u64,
+    /// See [`Txn::alone`]. Not serialised: others may commit before a stored transaction continues.
+    #[serde(skip)]
+    alone: bool,
+    /// See [`Txn::in_the_past`].
+    past: bool,
+    #[serde(skip)]
+    overflow: Overflow,
+    /// `None` if the transaction takes no locks.
+    #[serde(default)]
+    claims: Option<Box<RefCell<Claims>>>,
+    /// See [`super::Transaction::notes`].
+    #[serde(default)]
+    #[doc(hidden)]
+    pub notes: Vec<Vec<u8>>,
+    /// See [`Txn::refuse_writes`].
+    #[serde(default)]
+    refuses_writes: bool,
+}
+
+/// What a transaction needs to grow beyond memory.
+#[derive(Clone, Debug, Default)]
+struct Overflow {
+    /// The memory of the writes since the last spill, roughly.
+    buffered: usize,
+    /// The writes before those in memory.
+    spilled: Option<Box<Spilled>>,
+}
+
+/// The estimate of memory does not count, because it is not serialised.
+impl PartialEq for Overflow {
+    fn eq(&self, other: &Self) -> bool {
+        self.spilled == other.spilled
+    }
+}
+
+/// A transaction's request to commit.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Commit {
+    pub snapshot: Version,
+    /// The writes in ascending order of their keys, each key once. `None` removes a key.
+    pub writes: Vec<(Vec<u8>, Option<Vec<u8>>)>,
+    /// Keys that must not have changed since the snapshot.
+    pub read_keys: Vec<Vec<u8>>,
+    /// Ranges that must not have changed since the snapshot.
+    pub read_ranges: Vec<KeyRange>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Conflict {
+    /// A key that the transaction wrote has a newer version.
+    Write {
+        key: Vec<u8>,
+        /// The version that another transaction committed.
+        version: Version,
+    },
+    /// A key or range that the transaction read under validation has a newer version.
+    Read {
+        /// The key. For a range, the first key found that has changed.
+        key: Vec<u8>,
+        version: Version,
+    },
+    /// The snapshot is below the watermark, so conflicts can no longer be ruled out.
+    TooOld {
+        /// The oldest readable position.
+        watermark: Version,
+    },
+}
+
+impl Txn {
+    pub fn new(snapshot: Version, isolation: Isolation, read_only: bool) -> Self {
+        let (writes, undo, reads, identity, rows, alone, past, overflow) = Default::default();
+        Self {
+            snapshot,
+            isolation,
+            read_only,
+            writes,
+            undo,
+            reads,
+            identity,
+            rows,
+            alone,
+            past,
+            overflow,
+            claims: None,
+            notes: Vec::new(),
+            refuses_writes: false,
+        }
+    }
+
+    /// Sets the transaction's identity: its client, and the client's number of it. Transactions at the same snapshot
+    /// must have different identities, unless at most one of them can commit. Row numbers depend on it.
+    #[must_use]
+    pub fn identified(self, client: u64, number: u64) -> Self {
+        Self { identity: (client, number), ..self }
+    }
+
+    /// Declares that nobody else commits before this transaction does, as for a single statement in an embedded
+    /// database. Its reads are then not recorded for validation. The caller must make sure that the store is still at
+    /// the snapshot when the transaction commits.
+    #[must_use]
+    pub fn alone(self) -> Self {
+        Self { alone: true, ..self }
+    }
+
+    pub fn is_alone(&self) -> bool {
+        self.alone
+    }
+
+    /// Declares that the transaction reads the past. It keeps its snapshot at every isolation level.
+    #[must_use]
+    pub fn in_the_past(self) -> Self {
+        Self { past: true, ..self }
+    }
+
+    #[doc(hidden)]
+    pub fn is_in_the_past(&self) -> bool {
+        self.past
+    }
+
+    /// Whether each statement reads a new snapshot.
+    pub fn moves(&self) -> bool {
+        self.isolation == Isolation::ReadCommitted && !self.past
+    }
+
+    pub fn snapshot(&self) -> Version {
+        self.snapshot
+    }
+
+    pub fn isolation(&self) -> Isolation {
+        self.isolation
+    }
+
+    pub fn is_read_only(&self) -> bool {
+        self.read_only || self.refuses_writes
+    }
+
+    /// Makes the transaction read-only for now, or ends that. Its reads are still recorded, because it may have written
+    /// before, and may write again after a rollback to a savepoint.
+    #[doc(hidden)]
+    pub fn refuse_writes(&mut self, refuses: bool) {
+        self.refuses_writes = refuses;
+    }
+
+    /// Lets a read-only transaction write. It must not have read rows, because such reads were not recorded.
+    #[doc(hidden)]
+    pub fn allow_writes(&mut self) {
+        (self.read_only, self.refuses_writes) = (false, false);
+    }
+
+    /// Changes the level of a transaction that has not read rows yet.
+    #[doc(hidden)]
+    pub fn set_isolation(&mut self, isolation: Isolation) {
+        self.isolation = isolation;
+    }
+
+    pub fn has_writes(&self) -> bool {
+        !self.writes.is_empty() || self.spilled().is_some_and(Spilled::has_writes)
+    }
+
+    pub(super) fn has_written_only_rows(&self) -> bool {
+        let ends = [self.writes.first_key_value(), self.writes.last_key_value()];
+        self.spilled().is_none() && ends.into_iter().flatten().all(|(key, _)| super::space::is_data(key))
+    }
+
+    /// Turns the transaction into its request to commit.
+    pub fn into_commit(self) -> Commit {
+        self.record_claimed_reads();
+        let (mut read_keys, mut read_ranges) = (Vec::new(), Vec::new());
+        let reads = self.reads.into_inner();
+        if !reads.is_empty() {
+            let (keys, ranges) = reads.into_parts();
+            // A written key is validated as a write.
+            read_keys.extend(keys.into_iter().filter(|key| !self.writes.contains_key(key)));
+            read_ranges = ranges;
+        }
+        Commit { snapshot: self.snapshot, writes: self.writes.into_iter().collect(), read_keys, read_ranges }
+    }
+
+    /// The writes in the order of their keys, for a commit that needs no validation.
+    #[inline]
+    #[doc(hidden)]
+    pub fn into_writes(self) -> btree_map::IntoIter<Vec<u8>, Change> {
+        self.writes.into_iter()
+    }
+
+    /// The transaction's own write to a key, if there is one. `Some(None)` is a removal.
+    pub(super) fn own(&self, key: &[u8]) -> Option<&Change> {
+        self.writes.get(key)
+    }
+
+    /// The transaction's own writes in a range, whose start must not be after its end.
+    pub(super) fn own_in(&self, (start, end): &KeyRange) -> btree_map::Range<'_, Vec<u8>, Change> {
+        self.writes.range::<Vec<u8>, _>((start.as_ref(), end.as_ref()))
+    }
+
+    /// What each write has replaced, in the order of the writes.
+    pub(super) fn undo(&self) -> &[(Vec<u8>, Option<Change>)] {
+        &self.undo
+    }
+
+    pub(super) fn record_key(&self, key: &[u8], read: Read) {
+        if !self.claims_key(key, read) && self.validates(read) {
+            self.reads.borrow_mut().add_key(key);
+        }
+    }
+
+    pub(super) fn record_range(&self, range: &KeyRange, read: Read) {
+        if self.validates(read) && !self.claims_range(range, read) {
+            self.reads.borrow_mut().add_range(range);
+        }
+    }
+
+    /// Whether the commit validates reads of this kind.
+    pub(super) fn validates(&self, read: Read) -> bool {
+        !self.read_only && !self.alone && (read != Read::Data || self.isolation == Isolation::Serializable)
+    }
+
+    pub(super) fn write(&mut self, key: Vec<u8>, value: Change) -> Result<(), Error> {
+        if self.is_read_only() {
+            return Err(Error::ReadOnly);
+        }
+        if let Some(mut claims) = self.implicit_claims() {
+            claims.wrote(&key, value.is_none());
+        }
+        self.overflow.buffered += WRITE + 2 * key.len() + value.as_ref().map_or(0, Vec::len);
+        // The key itself goes to the commit, which can use its spare memory.
+        let (_, before) = self.undo.push_mut((key.clone(), None));
+        if let Some(replaced) = self.writes.insert(key, value) {
+            *before = Some(replaced);
+        }
+        Ok(())
+    }
+
+    /// See [`super::Transaction::fresh_row`]. A rollback does not free numbers.
+    pub(super) fn fresh_row(&mut self) -> RowNumber {
+        let count = self.rows;
+        self.rows += 1;
+        RowNumber { snapshot: self.snapshot, count, transaction: self.identity }
+    }
+
+    /// Changes the modes. Fails once the transaction has written, or read under validation.
+    pub fn set_modes(&mut self, isolation: Option<Isolation>, read_only: Option<bool>) -> Result<(), Error> {
+        if self.needs_validation() {
+            return Err(Error::Running);
+        }
+        self.isolation = isolation.unwrap_or(self.isolation);
+        self.read_only = read_only.unwrap_or(self.read_only);
+        Ok(())
+    }
+
+    /// Moves a READ COMMITTED transaction to a later snapshot. What it has written, or read under validation, must not
+    /// have changed in between, because its commit will only check for changes after the new snapshot.
+    pub fn advance<S: Storage>(&mut self, store: &Store<S>, to: Version) -> Result<Result<(), Conflict>, Error> {
+        assert!(self.moves(), "the transaction has one snapshot");
+        if to <= self.snapshot {
+            return Ok(Ok(()));
+        }
+        if self.needs_validation()
+            && let Err(conflict) = self.validate(store)?
+        {
+            return Ok(Err(conflict));
+        }
+        self.snapshot = to;
+        Ok(Ok(()))
+    }
+
+    fn needs_validation(&self) -> bool {
+        self.has_writes()
+            || !self.reads.borrow().is_empty()
+            || self.spilled().is_some()
+            || self.claims().is_some_and(|claims| !claims.reads().is_empty())
+    }
+
+    /// Decides whether the transaction could commit now, see [`Store::validate`].
+    #[doc(hidden)]
+    pub fn validate<S: Storage>(&self, store: &Store<S>) -> Result<Result<(), Conflict>, Error> {
+        self.validate_by(Reader::new(store, self.snapshot))
+    }
+
+    /// Like [`Txn::validate`], while others use the store. Nobody may commit meanwhile.
+    #[doc(hidden)]
+    pub fn validate_shared<S: Storage>(&self, store: &Latch<Store<S>>) -> Result<Result<(), Conflict>, Error> {
+        self.validate_by(Reader::shared(store, self.snapshot))
+    }
+
+    fn validate_by<S: Storage>(&self, reader: Reader<'_, S>) -> Result<Result<(), Conflict>, Error> {
+        if self.claims.is_some() && reader.with(|store| self.is_untouched(store))? {
+            return Ok(Ok(()));
+        }
+        if let Err(conflict) = reader.with(|store| store.validate_existing(&self.existing(), self.snapshot))? {
+            return Ok(Err(conflict));
+        }
+        let commit = self.clone().into_commit();
+        match (reader.with(|store| store.validate(&commit))?, self.spilled()) {
+            (Ok(()), Some(spilled)) => Store::validate_spilled(reader, spilled),
+            (result, _) => Ok(result),
+        }
+    }
+
+    /// See [`super::Transaction::savepoint`].
+    pub fn savepoint(&self) -> Savepoint {
+        Savepoint(self.spilled_count() + self.undo.len(), self.notes.len())
+    }
+
+    /// Undoes all writes since the savepoint, the latest first.
+    pub fn rollback_to(&mut self, savepoint: Savepoint) {
+        assert!(savepoint.0 <= self.savepoint().0, "the savepoint is not of an earlier state of this transaction");
+        if let Some(spilled) = self.overflow.spilled.as_mut().filter(|spilled| savepoint.0 < spilled.count) {
+            spilled.roll_back(savepoint.0);
+        }
+        self.notes.truncate(savepoint.1);
+        let kept = savepoint.0.saturating_sub(self.spilled_count());
+        for (key, before) in self.undo.drain(kept..).rev() {
+            match before {
+                Some(value) => self.writes.insert(key, value),
+                None => self.writes.remove(&key),
+            };
+        }
+    }
+}
+
+/// Writes that move to the store.
+impl Txn {
+    pub(super) fn buffered(&self) -> usize {
+        self.overflow.buffered
+    }
+
+    pub(super) fn spilled(&self) -> Option<&Spilled> {
+        self.overflow.spilled.as_deref()
+    }
+
+    /// How many writes came before the first one of [`Txn::undo`].
+    pub(super) fn spilled_count(&self) -> usize {
+        self.spilled().map_or(0, |spilled| spilled.count)
+    }
+
+    /// The key space that the store has to discard when the transaction has ended.
+    #[doc(hidden)]
+    pub fn spill_id(&self) -> Option<SpillId> {
+        self.spilled().map(|spilled| spilled.id)
+    }
+
+    /// All writes and read keys in memory, as a spill stores them. A savepoint may need a write that was replaced since.
+    pub(super) fn spill_batch(&self, id: SpillId) -> Batch {
+        let read = &self.reads.borrow().keys;
+        let only_read = read.iter().filter(|key| !self.writes.contains_key(*key));
+        let mut replaced: BTreeMap<&[u8], &Change> = BTreeMap::new();
+        let writes = self.undo.iter().enumerate().rev().map(|(number, (key, before))| {
+            let change = replaced.remove(&key[..]).unwrap_or_else(|| &self.writes[key]);
+            replaced.extend(before.as_ref().map(|before| (&key[..], before)));
+            id.pair(key, self.spilled_count() + number + 1, Some(change), read.contains(key))
+        });
+        let pairs = writes.chain(only_read.map(|key| id.pair(key, 0, None, true)));
+        Batch { operations: pairs.map(|(key, value)| (key, Some(value))).collect() }
+    }
+
+    /// Frees the memory of what [`Txn::spill_batch`] has returned.
+    pub(super) fn note_spilled(&mut self, id: SpillId) {
+        self.overflow.spilled.get_or_insert_with(|| Box::new(Spilled::new(id))).count += self.undo.len();
+        self.overflow.buffered = 0;
+        self.writes.clear();
+        self.undo.clear();
+        self.reads.get_mut().keys.clear();
+    }
+}

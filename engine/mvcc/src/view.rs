@@ -1,0 +1,293 @@
+//! A transaction over a store, as the SQL layer uses it.
+
+use std::borrow::Cow;
+use std::cell::RefMut;
+use std::sync::atomic::AtomicBool;
+
+use super::cursor::Pairs;
+use super::past::{Past, PastView};
+use super::reader::Reader;
+use super::{
+    Change, Claims, Cursor, Error, Head, Isolation, Read, RowNumber, Savepoint, Scan, Snapshot, Store, TakePair,
+    Transaction, Txn, read_each,
+};
+use engine_base::latch::Latch;
+use engine_storage::{KeyRange, Packed, Pair, Report, Storage, is_empty_range};
+
+knob! {
+    /// A transaction that can spill does so when its writes take more memory than this.
+    BUFFER = "mvcc.write_buffer", 16 << 20, at least 0
+}
+
+/// A store at the transaction's snapshot, with the transaction's own writes on top.
+pub struct View<'a, S: Storage> {
+    reader: Reader<'a, S>,
+    txn: &'a mut Txn,
+    /// The store, if writes may spill into it.
+    spill: Option<&'a Latch<Store<S>>>,
+    head: Option<&'a Head>,
+}
+
+impl<'a, S: Storage> View<'a, S> {
+    /// Runs `txn` over a replica's store, which must have applied its snapshot.
+    pub fn new(store: &'a Store<S>, txn: &'a mut Txn) -> Self {
+        Self { reader: Reader::new(store, txn.snapshot()), txn, spill: None, head: None }
+    }
+
+    /// Like [`View::new`], but others may use the store, and change it.
+    #[doc(hidden)]
+    pub fn shared(store: &'a Latch<Store<S>>, txn: &'a mut Txn) -> Self {
+        Self { reader: Reader::shared(store, txn.snapshot()), txn, spill: None, head: None }
+    }
+
+    /// Like [`View::shared`], and many writes spill into the store. See [`Txn::spill_id`] for what the caller owes then.
+    #[doc(hidden)]
+    pub fn spilling(store: &'a Latch<Store<S>>, txn: &'a mut Txn) -> Self {
+        Self { spill: Some(store), ..Self::shared(store, txn) }
+    }
+
+    /// Saves a use of the store's latch. Garbage collection must keep the snapshot.
+    #[doc(hidden)]
+    pub fn with_head(self, head: &'a Head) -> Self {
+        Self { head: Some(head), ..self }
+    }
+
+    fn write(&mut self, key: Vec<u8>, value: Change) -> Result<(), Error> {
+        if let Some(store) = self.spill
+            && self.txn.buffered() > BUFFER.get()
+        {
+            store.write().spill(self.txn)?;
+        }
+        self.txn.write(key, value)
+    }
+
+    /// Calls `pause` before each block that is read. Setting `cancelled` ends the statement at its next step.
+    #[doc(hidden)]
+    pub fn interrupted(self, pause: &'a dyn Fn(), cancelled: &'a AtomicBool) -> Self {
+        Self { reader: self.reader.interrupted(pause, cancelled), ..self }
+    }
+}
+
+impl<S: Storage> Transaction for View<'_, S> {
+    fn get(&self, key: &[u8], read: Read) -> Result<Option<Vec<u8>>, Error> {
+        Ok(self.read(key, read)?.map(Cow::into_owned))
+    }
+
+    fn read(&self, key: &[u8], read: Read) -> Result<Option<Cow<'_, [u8]>>, Error> {
+        // The transaction's own write tells nothing about the store, so there is no read to validate.
+        if let Some(value) = self.txn.own(key) {
+            return Ok(value.as_deref().map(Cow::Borrowed));
+        }
+        if let Some(value) = self.reader.spilled(self.txn, key, usize::MAX)? {
+            return Ok(value.map(Cow::Owned));
+        }
+        self.txn.record_key(key, read);
+        self.reader.get(key)
+    }
+
+    fn read_to(&self, value: &mut Vec<u8>, key: &[u8], read: Read) -> Result<bool, Error> {
+        if let Some(own) = self.txn.own(key) {
+            value.clear();
+            value.extend_from_slice(own.as_deref().unwrap_or_default());
+            return Ok(own.is_some());
+        }
+        if let Some(own) = self.reader.spilled(self.txn, key, usize::MAX)? {
+            let is_there = own.is_some();
+            *value = own.unwrap_or_default();
+            return Ok(is_there);
+        }
+        self.txn.record_key(key, read);
+        self.reader.get_to(value, key)
+    }
+
+    fn read_all(&self, keys: &Packed, read: Read, take: TakePair<'_>) -> Result<(), Error> {
+        if self.txn.has_writes() || self.txn.validates(read) || !self.reader.lend_all(keys, take)? {
+            return read_each(self, keys, read, take);
+        }
+        Ok(())
+    }
+
+    fn scan(&self, range: KeyRange, read: Read) -> Result<Scan<'_>, Error> {
+        self.txn.record_range(&range, read);
+        if !self.txn.has_writes() || is_empty_range(&range) {
+            return self.reader.scan(&range);
+        }
+        let own = self.txn.own_in(&range).map(|(key, change)| Ok((key.clone(), change.clone())));
+        let stored = self.reader.scan_with_spilled(self.txn, &range, usize::MAX)?;
+        Ok(Box::new(Merge::new(stored, own)))
+    }
+
+    fn cursor(&self, range: KeyRange, reverse: bool, read: Read) -> Result<Box<dyn Cursor + '_>, Error> {
+        // Without own writes in the range, the store can lend its pairs.
+        if is_empty_range(&range) || self.txn.spilled().is_none() && self.txn.own_in(&range).next().is_none() {
+            self.txn.record_range(&range, read);
+            return self.reader.cursor(&range, reverse);
+        }
+        Ok(Box::new(Pairs::new(self.scan(range, read)?, reverse)))
+    }
+
+    fn snapshot(&self) -> Option<Snapshot> {
+        let is_bare = !self.txn.has_writes() && !self.txn.validates(Read::Schema) && self.txn.claims().is_none();
+        if is_bare { self.schema() } else { None }
+    }
+
+    fn schema(&self) -> Option<Snapshot> {
+        let at = self.txn.has_written_only_rows().then(|| self.txn.snapshot())?;
+        self.head.map(|head| head.snapshot(at)).or_else(|| self.reader.with(|store| store.snapshot(at)))
+    }
+
+    fn rely_on(&self, key: &[u8]) -> Result<(), Error> {
+        self.txn.record_key(key, Read::Schema);
+        Ok(())
+    }
+
+    fn notes(&self) -> Cow<'_, [Vec<u8>]> {
+        Cow::Borrowed(&self.txn.notes)
+    }
+
+    fn note(&mut self, note: Vec<u8>) -> bool {
+        self.txn.notes.push(note);
+        true
+    }
+
+    fn meta(&self, key: &[u8]) -> Result<Option<Vec<u8>>, Error> {
+        self.reader.with(|store| store.get_meta(key))
+    }
+
+    fn can_spill(&self) -> bool {
+        self.spill.is_some()
+    }
+
+    fn storage(&self) -> Result<Option<Report>, Error> {
+        Ok(Some(self.reader.with(|store| Report::of(store.storage()))?))
+    }
+
+    fn exists(&self, key: &[u8]) -> Result<bool, Error> {
+        if self.txn.implicit_claims().is_none() || self.txn.own(key).is_some() {
+            return Ok(self.read(key, Read::Constraint)?.is_some());
+        }
+        if let Some(own) = self.reader.spilled(self.txn, key, usize::MAX)? {
+            return Ok(own.is_some());
+        }
+        let exists = self.reader.get(key)?.is_some();
+        self.txn.record_existence(key, exists);
+        Ok(exists)
+    }
+
+    fn claims(&self) -> Option<RefMut<'_, Claims>> {
+        self.txn.claims()
+    }
+
+    fn present(&self) -> Option<&dyn super::Present> {
+        if self.txn.is_in_the_past() { Some(&self.reader) } else { None }
+    }
+
+    fn modes(&self) -> (Isolation, bool) {
+        (self.txn.isolation(), self.txn.is_read_only())
+    }
+
+    fn set(&mut self, key: Vec<u8>, value: Vec<u8>) -> Result<(), Error> {
+        self.write(key, Some(value))
+    }
+
+    fn delete(&mut self, key: Vec<u8>) -> Result<(), Error> {
+        self.write(key, None)
+    }
+
+    fn savepoint(&self) -> Savepoint {
+        self.txn.savepoint()
+    }
+
+    fn rollback_to(&mut self, savepoint: Savepoint) {
+        self.txn.rollback_to(savepoint);
+    }
+
+    fn past<'a>(&'a self, past: &'a mut Past) -> Box<dyn Transaction + 'a> {
+        Box::new(PastView::new(self.reader, self.txn, past))
+    }
+
+    fn cancelled(&self) -> Option<&AtomicBool> {
+        self.reader.cancelled()
+    }
+
+    fn fresh_row(&mut self) -> RowNumber {
+        self.txn.fresh_row()
+    }
+}
+
+pub(super) type Own = (Vec<u8>, Change);
+
+/// Merges a transaction's own writes with stored pairs, from both ends. An own write hides the stored pair of its key.
+pub(super) struct Merge<'a, O> {
+    stored: Scan<'a>,
+    own: O,
+    /// What each end has taken from either side and not returned yet. When a side is used up, the other end's goes
+    /// next.
+    stored_front: Option<Pair>,
+    stored_back: Option<Pair>,
+    own_front: Option<Own>,
+    own_back: Option<Own>,
+}
+
+impl<'a, O: DoubleEndedIterator<Item = Result<Own, Error>>> Merge<'a, O> {
+    pub fn new(stored: Scan<'a>, own: O) -> Self {
+        Self { stored, own, stored_front: None, stored_back: None, own_front: None, own_back: None }
+    }
+
+    fn try_next(&mut self) -> Result<Option<Pair>, Error> {
+        loop {
+            if self.stored_front.is_none() {
+                self.stored_front = self.stored.next().transpose()?.or_else(|| self.stored_back.take());
+            }
+            if self.own_front.is_none() {
+                self.own_front = self.own.next().transpose()?.or_else(|| self.own_back.take());
+            }
+            let Some((key, _)) = &self.own_front else { return Ok(self.stored_front.take()) };
+            // The smaller key comes first. An own write hides the stored pair of its key.
+            match &self.stored_front {
+                Some((stored, _)) if stored < key => return Ok(self.stored_front.take()),
+                Some((stored, _)) if stored == key => self.stored_front = None,
+                _ => {}
+            }
+            // A removal gives no pair, so go on with the next key.
+            if let Some((key, Some(value))) = self.own_front.take() {
+                return Ok(Some((key, value)));
+            }
+        }
+    }
+
+    fn try_next_back(&mut self) -> Result<Option<Pair>, Error> {
+        loop {
+            if self.stored_back.is_none() {
+                self.stored_back = self.stored.next_back().transpose()?.or_else(|| self.stored_front.take());
+            }
+            if self.own_back.is_none() {
+                self.own_back = self.own.next_back().transpose()?.or_else(|| self.own_front.take());
+            }
+            let Some((key, _)) = &self.own_back else { return Ok(self.stored_back.take()) };
+            // As in `try_next`, but the larger key comes first.
+            match &self.stored_back {
+                Some((stored, _)) if stored > key => return Ok(self.stored_back.take()),
+                Some((stored, _)) if stored == key => self.stored_back = None,
+                _ => {}
+            }
+            if let Some((key, Some(value))) = self.own_back.take() {
+                return Ok(Some((key, value)));
+            }
+        }
+    }
+}
+
+impl<O: DoubleEndedIterator<Item = Result<Own, Error>>> Iterator for Merge<'_, O> {
+    type Item = Result<Pair, Error>;
+
+    fn next(&mut self) -> Option<Self::Item> {
+        self.try_next().transpose()
+    }
+}
+
+impl<O: DoubleEndedIterator<Item = Result<Own, Error>>> DoubleEndedIterator for Merge<'_, O> {
+    fn next_back(&mut self) -> Option<Self::Item> {
+        self.try_next_back().transpose()
+    }
+}

@@ -1,0 +1,177 @@
+//! Scalar expressions over a row. Names are resolved and types are checked.
+
+use super::Node;
+use crate::functions::Function;
+use crate::types::{DataType, Value};
+
+/// A bound expression. It holds no state, so one plan serves any number of executions.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Expr {
+    Constant(Value),
+    /// A statement parameter, counted from 0. Each execution supplies the value; the plan has fixed its type.
+    Parameter(usize),
+    /// A column of the current row, by position.
+    Column(usize),
+    /// A column of a row of an enclosing query (a correlated reference).
+    Outer {
+        /// How many queries outwards, from 1: the query directly around this one.
+        level: usize,
+        column: usize,
+    },
+    Unary(Unary, Box<Self>),
+    Binary(Binary, Box<Self>, Box<Self>),
+    /// `IS [NOT] …`. The result is never NULL, except for `NULL IS NAN`.
+    Is {
+        expr: Box<Self>,
+        what: Is,
+        negated: bool,
+    },
+    /// `[NOT] IN (list)`. The list may be empty, which SQL itself does not allow: it contains nothing, not even NULL.
+    In {
+        expr: Box<Self>,
+        list: Vec<Self>,
+        negated: bool,
+    },
+    /// `[NOT] BETWEEN`, both bounds included.
+    Between {
+        expr: Box<Self>,
+        low: Box<Self>,
+        high: Box<Self>,
+        negated: bool,
+    },
+    /// `[NOT] LIKE` and `[NOT] ILIKE`.
+    Like {
+        expr: Box<Self>,
+        pattern: Box<Self>,
+        /// The character that makes the next one literal. The binder sets a backslash unless the query says otherwise;
+        /// `None` (`ESCAPE ''`) turns escaping off.
+        escape: Option<char>,
+        /// ILIKE: ignores case.
+        insensitive: bool,
+        negated: bool,
+    },
+    /// CASE. With an operand, each branch holds a value to compare it with; without one, a condition.
+    Case {
+        operand: Option<Box<Self>>,
+        /// Pairs of WHEN and THEN.
+        branches: Vec<(Self, Self)>,
+        /// ELSE; without it the result is NULL.
+        otherwise: Option<Box<Self>>,
+    },
+    Cast(Box<Self>, DataType),
+    Call(Function, Vec<Self>),
+    Subquery(Box<Subquery>),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Unary {
+    Plus,
+    Minus,
+    Not,
+    /// Postfix `!`.
+    Factorial,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Binary {
+    Add,
+    Subtract,
+    Multiply,
+    Divide,
+    Remainder,
+    /// `^`
+    Power,
+    /// `||`
+    Concat,
+    Equal,
+    NotEqual,
+    Less,
+    LessOrEqual,
+    Greater,
+    GreaterOrEqual,
+    /// `IS NOT DISTINCT FROM`: like `=`, but NULL equals NULL and the result is never NULL.
+    Same,
+    /// `IS DISTINCT FROM`: the negation of `Same`.
+    NotSame,
+    And,
+    Or,
+}
+
+impl Binary {
+    /// The operator of the same comparison with its operands swapped: `a < b` is `b > a`.
+    pub(crate) fn mirrored(self) -> Self {
+        match self {
+            Self::Less => Self::Greater,
+            Self::LessOrEqual => Self::GreaterOrEqual,
+            Self::Greater => Self::Less,
+            Self::GreaterOrEqual => Self::LessOrEqual,
+            op => op,
+        }
+    }
+}
+
+impl Expr {
+    /// The parts of a binary operation between a column and something other than a bare column, turned so that the column
+    /// is on the left.
+    pub fn as_comparison(&self) -> Option<(Binary, usize, &Self)> {
+        let Self::Binary(op, a, b) = self else { return None };
+        match (&**a, &**b) {
+            (Self::Column(column), other) if !matches!(other, Self::Column(_)) => Some((*op, *column, other)),
+            (other, Self::Column(column)) if !matches!(other, Self::Column(_)) => Some((op.mirrored(), *column, other)),
+            _ => None,
+        }
+    }
+}
+
+/// The right side of an `IS` test.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Is {
+    Null,
+    True,
+    False,
+    /// Like `Null`, but for a condition.
+    Unknown,
+    /// For a number. The only test that gives NULL for NULL.
+    Nan,
+}
+
+/// A subquery with the way its rows become one value.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Subquery {
+    pub kind: SubqueryKind,
+    /// The query. Inside it, `Outer { level: 1, .. }` is a column of the row that this expression is evaluated over.
+    pub plan: Node,
+    /// The outer columns that the query reads, as (level, column), sorted and without duplicates. Level 1 is the row
+    /// that the expression is evaluated over. If this is empty, the subquery is uncorrelated: it runs at most once per
+    /// execution.
+    pub outer: Vec<(usize, usize)>,
+}
+
+/// How a subquery's rows become one value.
+#[derive(Clone, Debug, PartialEq)]
+pub enum SubqueryKind {
+    /// The value of the only row, which has one column. No row gives NULL; several rows are an error (21000).
+    Scalar,
+    Exists,
+    /// `IN (query)` with a row value on the left, as wide as the query's rows. The result is unknown if only NULLs
+    /// prevent a match.
+    In {
+        /// The row value on the left.
+        row: Vec<Expr>,
+    },
+    /// A comparison with ANY or ALL of the rows, which have one column. IN is equivalent to `= ANY`, NOT IN to `<>
+    /// ALL`.
+    Quantified {
+        expr: Expr,
+        op: Binary,
+        quantifier: Quantifier,
+    },
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Quantifier {
+    /// True for at least one row.
+    Any,
+    /// True for every row, so also for none.
+    All,
+}

@@ -1,0 +1,505 @@
+//! The syntax tree of statements. Names are not resolved yet, and types are not known.
+
+mod ddl;
+mod manage;
+mod routine;
+
+pub(super) use ddl::*;
+pub(super) use manage::*;
+pub(super) use routine::*;
+
+use super::algebra::{Binary, Is, JoinKind, Quantifier, SetOperator, Unary, Wait};
+use super::as_of::AsOf;
+use super::functions::window::Frame;
+use super::settings::Setting;
+use super::types::Value;
+use engine_mvcc::Isolation;
+use engine_mvcc::locks::Mode;
+
+/// A parsed statement. It depends on nothing but its text, so it can be cached and executed repeatedly.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Statement {
+    pub(super) node: Node,
+    /// AS OF SYSTEM TIME of a query; `None` reads the present.
+    pub(super) as_of: Option<AsOf>,
+    /// Whether its text asks for a lock that ends with the transaction, or changes a sequence.
+    pub(super) has_effects: bool,
+    /// The functions of a query that are not built in, and so may write.
+    pub(super) calls: Vec<String>,
+}
+
+/// How a session handles a statement.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Kind {
+    /// Begins a transaction.
+    Begin {
+        /// `None` uses the session's default.
+        read_only: Option<bool>,
+        /// `None` uses the session's default.
+        isolation: Option<Isolation>,
+        /// The point in the past that the transaction reads; `None` reads the present.
+        as_of: Option<AsOf>,
+    },
+    Commit,
+    Rollback,
+    Savepoint(String),
+    Release(String),
+    RollbackTo(String),
+    /// SET TRANSACTION, or SET SESSION CHARACTERISTICS AS TRANSACTION.
+    SetTransaction {
+        /// `None` leaves the mode as it is.
+        read_only: Option<bool>,
+        /// `None` leaves the level as it is.
+        isolation: Option<Isolation>,
+        /// Whether it applies to later transactions of the session, and not to the current one.
+        session: bool,
+    },
+    /// SET or RESET of a setting.
+    Set(Setting),
+    /// Any other statement. It runs in the open transaction, or in one of its own.
+    Query,
+}
+
+impl Statement {
+    /// How the session must handle the statement.
+    pub fn kind(&self) -> Kind {
+        match &self.node {
+            Node::Transaction(kind) => kind.clone(),
+            _ => Kind::Query,
+        }
+    }
+
+    /// The point in the past that the query reads; `None` reads the present, or what its transaction reads.
+    pub fn as_of(&self) -> Option<AsOf> {
+        self.as_of
+    }
+
+    /// Whether a transaction keeps its snapshot from this statement on.
+    pub(super) fn takes_snapshot(&self) -> bool {
+        match &self.node {
+            Node::Manage(statement) => !matches!(statement.what, Managed::SetConstraints { .. } | Managed::SetUser(_)),
+            node => !matches!(node, Node::LockTables(_) | Node::Show(_) | Node::Types(_)),
+        }
+    }
+
+    /// Whether the statement certainly writes nothing. A query that takes locks for its transaction counts as a write.
+    /// So does one that calls a function that is not built in.
+    pub fn is_read_only(&self) -> bool {
+        self.is_read_only_with(|_| false)
+    }
+
+    #[doc(hidden)]
+    pub fn is_read_only_with(&self, is_known: impl Fn(&str) -> bool) -> bool {
+        match &self.node {
+            _ if !self.calls.iter().all(|name| is_known(name)) => false,
+            Node::Query(_) => !self.has_effects,
+            Node::Transaction(_) | Node::Show(_) | Node::Types(_) => true,
+            Node::Manage(statement) => matches!(statement.what, Managed::SetConstraints { .. } | Managed::SetUser(_)),
+            // EXPLAIN ANALYZE executes its statement.
+            Node::Explain { analyze, statement } => !analyze || matches!(**statement, Node::Query(_)),
+            _ => false,
+        }
+    }
+}
+
+/// Line and column in a statement, both from 1; `None` if unknown. All positions are equal, so that comparing syntax
+/// ignores them.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Position(pub Option<(u64, u64)>);
+
+impl PartialEq for Position {
+    fn eq(&self, _: &Self) -> bool {
+        true
+    }
+}
+
+/// The name of an object.
+#[derive(Clone, Debug, PartialEq)]
+#[expect(clippy::struct_field_names, reason = "it is the name within the schema")]
+pub(super) struct Name {
+    /// `None` leaves the choice to the search path.
+    pub schema: Option<String>,
+    pub name: String,
+    pub position: Position,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub(super) enum Node {
+    Transaction(Kind),
+    Query(Box<Query>),
+    Insert(Box<Insert>),
+    Update(Box<Update>),
+    Delete(Box<Delete>),
+    Merge(Box<Merge>),
+    /// COPY FROM PARAMETERS. Without a list of columns, it fills all that are not generated.
+    Load {
+        table: Name,
+        columns: Vec<String>,
+    },
+    Define(Box<Definition>),
+    Manage(Box<Management>),
+    Routine(Box<RoutineChange>),
+    Call(Box<Call>),
+    Do(String),
+    /// A statement after a WITH that writes.
+    Staged(Vec<Stage>, Box<Self>),
+    Truncate(Truncate),
+    LockTables(LockTables),
+    CreateTable(CreateTable),
+    CreateIndex(CreateIndex),
+    CreateView(CreateView),
+    Drop(Drop),
+    AlterTable(AlterTable),
+    Explain {
+        analyze: bool,
+        statement: Box<Self>,
+    },
+    /// EXPLAIN (TYPES) of any statement.
+    Types(Box<Self>),
+    /// ANALYZE of these tables; of all if the list is empty.
+    Analyze(Vec<Name>),
+    /// SHOW of a setting, of ALL or of TABLES.
+    Show(String),
+}
+
+/// A query with its common tables, ORDER BY and LIMIT.
+#[derive(Clone, Debug, PartialEq)]
+pub(super) struct Query {
+    pub recursive: bool,
+    pub with: Vec<Common>,
+    pub body: Body,
+    pub order_by: Vec<Order>,
+    pub limit: Option<Expr>,
+    pub offset: Option<Expr>,
+    /// Whether the peers of the last row within `limit` come too.
+    pub with_ties: bool,
+    pub locks: Vec<LockRows>,
+}
+
+/// FOR UPDATE and the like.
+#[derive(Clone, Debug, PartialEq)]
+pub(super) struct LockRows {
+    pub mode: Mode,
+    /// The items of FROM that it applies to; all if the list is empty.
+    pub of: Vec<String>,
+    pub wait: Wait,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub(super) struct LockTables {
+    pub tables: Vec<Name>,
+    pub mode: Mode,
+    pub waits: bool,
+}
+
+/// A common table of WITH.
+#[derive(Clone, Debug, PartialEq)]
+pub(super) struct Common {
+    pub name: String,
+    pub columns: Vec<String>,
+    pub query: Query,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub(super) enum Body {
+    Select(Box<Select>),
+    Values(Vec<Vec<Expr>>),
+    Query(Box<Query>),
+    Set { operator: SetOperator, all: bool, left: Box<Self>, right: Box<Self> },
+}
+
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(super) struct Select {
+    pub distinct: bool,
+    pub distinct_on: Vec<Expr>,
+    pub items: Vec<Item>,
+    /// The items between commas; they are cross joined.
+    pub from: Vec<From>,
+    pub filter: Option<Expr>,
+    pub group_by: Vec<Expr>,
+    /// The grouping sets, as positions in `group_by`. `None` is one set of all.
+    pub sets: Option<Vec<Vec<usize>>>,
+    pub having: Option<Expr>,
+    pub windows: Vec<(String, Window)>,
+}
+
+/// An item of FROM.
+#[derive(Clone, Debug, PartialEq)]
+pub(super) enum From {
+    Table { name: Name, alias: Option<Alias> },
+    Query { query: Box<Query>, lateral: bool, alias: Option<Alias> },
+    Join { left: Box<Self>, right: Box<Self>, kind: JoinKind, condition: JoinCondition },
+}
+
+impl From {
+    /// Whether it contains a LATERAL query, which can name earlier items.
+    pub fn is_lateral(&self) -> bool {
+        match self {
+            Self::Table { .. } => false,
+            Self::Query { lateral, .. } => *lateral,
+            Self::Join { left, right, .. } => left.is_lateral() || right.is_lateral(),
+        }
+    }
+}
+
+/// The alias of a table, perhaps with new names for its columns.
+#[derive(Clone, Debug, PartialEq)]
+pub(super) struct Alias {
+    pub name: String,
+    pub columns: Vec<String>,
+    /// Whether `columns` must name all columns of the table. If there is only one, the alias also stands for it.
+    pub whole: bool,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub(super) enum JoinCondition {
+    None,
+    On(Expr),
+    Using(Vec<String>),
+    Natural,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub(super) enum Item {
+    /// `*` or `t.*`.
+    All {
+        table: Option<String>,
+    },
+    Expr {
+        expr: Expr,
+        alias: Option<String>,
+    },
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub(super) struct Order {
+    pub expr: Expr,
+    pub descending: bool,
+    pub nulls_first: bool,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub(super) struct Insert {
+    pub table: Name,
+    pub alias: Option<String>,
+    pub columns: Vec<String>,
+    /// OVERRIDING SYSTEM VALUE.
+    pub overrides: bool,
+    pub source: Source,
+    pub conflict: Option<Conflict>,
+    pub returning: Option<Vec<Item>>,
+}
+
+/// The rows of an INSERT.
+#[derive(Clone, Debug, PartialEq)]
+#[expect(clippy::large_enum_variant, reason = "one for each INSERT")]
+pub(super) enum Source {
+    /// DEFAULT VALUES.
+    Default,
+    /// VALUES, where `None` stands for DEFAULT.
+    Values(Vec<Vec<Option<Expr>>>),
+    Query(Query),
+}
+
+/// ON CONFLICT.
+#[derive(Clone, Debug, PartialEq)]
+pub(super) struct Conflict {
+    pub target: ConflictTarget,
+    /// DO UPDATE: the assignments, and the WHERE condition. `None` is DO NOTHING.
+    pub update: Option<(Vec<Assignment>, Option<Expr>)>,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub(super) enum ConflictTarget {
+    Any,
+    Columns(Vec<String>),
+    Constraint(String),
+    /// The keys of an index over expressions, and the condition of a partial one.
+    Expressions(Vec<Expr>, Option<Expr>),
+}
+
+/// A column and its new value, where `None` stands for DEFAULT.
+pub(super) type Assignment = (String, Option<Expr>);
+
+#[derive(Clone, Debug, PartialEq)]
+pub(super) struct Update {
+    pub recursive: bool,
+    pub with: Vec<Common>,
+    pub table: Name,
+    pub alias: Option<String>,
+    pub assignments: Vec<Assignment>,
+    pub from: Vec<From>,
+    pub filter: Option<Expr>,
+    pub returning: Option<Vec<Item>>,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub(super) struct Delete {
+    pub recursive: bool,
+    pub with: Vec<Common>,
+    pub table: Name,
+    pub alias: Option<String>,
+    pub using: Vec<From>,
+    pub filter: Option<Expr>,
+    pub returning: Option<Vec<Item>>,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub(super) struct Merge {
+    pub recursive: bool,
+    pub with: Vec<Common>,
+    pub table: Name,
+    pub alias: Option<String>,
+    pub source: From,
+    pub on: Expr,
+    pub clauses: Vec<When>,
+}
+
+/// WHEN \[NOT\] MATCHED.
+#[derive(Clone, Debug, PartialEq)]
+pub(super) struct When {
+    pub is_matched: bool,
+    pub condition: Option<Expr>,
+    pub action: MergeAction,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub(super) enum MergeAction {
+    Insert { columns: Vec<String>, values: Vec<Option<Expr>> },
+    Update(Vec<Assignment>),
+    Delete,
+    Nothing,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub(super) enum Expr {
+    Literal(Value),
+    /// A column, perhaps qualified with its table. The name `*` stands for the whole row.
+    Column {
+        table: Option<String>,
+        name: String,
+        position: Position,
+    },
+    /// `nan` or `infinity` without quotes: a column if there is one, and else a number.
+    NumberWord {
+        name: String,
+        position: Position,
+    },
+    /// `$n`, counted from 1.
+    Parameter(usize),
+    Unary(Unary, Box<Self>),
+    Binary(Binary, Box<Self>, Box<Self>),
+    /// IS NULL, IS TRUE and so on.
+    Is {
+        expr: Box<Self>,
+        what: Is,
+        negated: bool,
+    },
+    In {
+        expr: Box<Self>,
+        list: Vec<Self>,
+        negated: bool,
+    },
+    Between {
+        expr: Box<Self>,
+        low: Box<Self>,
+        high: Box<Self>,
+        negated: bool,
+    },
+    Like {
+        expr: Box<Self>,
+        pattern: Box<Self>,
+        escape: Option<char>,
+        insensitive: bool,
+        negated: bool,
+    },
+    Case {
+        operand: Option<Box<Self>>,
+        branches: Vec<(Self, Self)>,
+        otherwise: Option<Box<Self>>,
+    },
+    Cast(Box<Self>, Box<TypeName>),
+    Call(Box<Call>),
+    Scalar(Box<Query>),
+    Exists(Box<Query>),
+    /// `(a, b) IN (SELECT ...)`
+    RowIn {
+        row: Vec<Self>,
+        query: Box<Query>,
+    },
+    Quantified {
+        expr: Box<Self>,
+        op: Binary,
+        quantifier: Quantifier,
+        query: Box<Query>,
+    },
+}
+
+/// A call of a function or an aggregate.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(super) struct Call {
+    pub schema: Option<String>,
+    pub name: String,
+    pub args: Vec<Expr>,
+    /// Whether the argument is `*`, as in `COUNT(*)`.
+    pub star: bool,
+    pub distinct: bool,
+    /// ORDER BY behind the arguments of an aggregate.
+    pub order_by: Vec<Order>,
+    /// Whether `order_by` is that of WITHIN GROUP.
+    pub within_group: bool,
+    pub filter: Option<Expr>,
+    pub over: Option<Window>,
+    pub position: Position,
+}
+
+/// OVER: the rows among which a window function counts.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(super) struct Window {
+    /// The window of the clause WINDOW that this one extends.
+    pub base: Option<String>,
+    pub partition: Vec<Expr>,
+    pub order_by: Vec<Order>,
+    /// With the offsets of its edges.
+    pub frame: Option<(Frame, [Option<Expr>; 2])>,
+}
+
+impl Expr {
+    /// The position of the expression, for errors: that of its first part with a known one.
+    pub fn position(&self) -> Option<(u64, u64)> {
+        let mut expr = self;
+        loop {
+            expr = match expr {
+                Self::Column { position, .. } | Self::NumberWord { position, .. } => return position.0,
+                Self::Call(call) => return call.position.0,
+                Self::Unary(_, expr)
+                | Self::Binary(_, expr, _)
+                | Self::Is { expr, .. }
+                | Self::In { expr, .. }
+                | Self::Between { expr, .. }
+                | Self::Like { expr, .. }
+                | Self::Cast(expr, _)
+                | Self::Quantified { expr, .. } => expr,
+                Self::Case { operand: Some(expr), .. } => expr,
+                Self::RowIn { row, .. } => row.first()?,
+                Self::Case { branches, .. } => match branches.first() {
+                    Some((condition, _)) => condition,
+                    None => return None,
+                },
+                Self::Literal(_) | Self::Parameter(_) | Self::Scalar(_) | Self::Exists(_) => return None,
+            };
+        }
+    }
+}
+
+impl Name {
+    pub fn new(name: &str) -> Self {
+        Self { schema: None, name: name.into(), position: Position::default() }
+    }
+
+    /// Reads a name from a string, as for `regclass`.
+    pub fn parse(text: &str) -> Self {
+        let (schema, name) = super::catalog::name_parts(text);
+        Self { schema, name, position: Position::default() }
+    }
+}

@@ -1,0 +1,288 @@
+//! Binds calls of scalar functions.
+
+use super::aggregate::is_aggregate;
+use super::cast::{padded, shown};
+use super::expression::Scoped;
+use super::routine::named;
+use super::select::returns_rows;
+use super::{Binder, Modifiers, Result, Typed};
+use crate::algebra::Expr;
+use crate::ast;
+use crate::catalog::type_in_sql;
+use crate::error::{Error, SqlState};
+use crate::functions::window::WindowFunction;
+use crate::functions::{self, Function, Resolved};
+use crate::names::{TEMPORARY, is_system, qualified};
+use crate::types::{DataType, Value};
+
+/// The functions of integers whose result is as wide as their arguments.
+const OF_ANY_WIDTH: [&str; 9] = ["abs", "gcd", "generate_series", "int8and", "int8or", "int8xor", "lcm", "mod", "~"];
+
+/// A call that the binder makes up.
+pub(super) fn built_in(name: &str, args: impl IntoIterator<Item = Typed>) -> Result<Typed> {
+    let args: Vec<Typed> = args.into_iter().collect();
+    let resolved = functions::scalar(name, &args.iter().map(Typed::argument).collect::<Vec<_>>())?;
+    let args = args.into_iter().zip(resolved.arguments).map(|(arg, to)| Ok(arg.cast(to)?.expr));
+    Ok(Typed::new(Expr::Call(resolved.function, args.collect::<Result<_>>()?), Some(resolved.result)))
+}
+
+impl Scoped<'_, '_> {
+    #[inline(never)]
+    pub(super) fn call(&self, call: &ast::Call) -> Result<Typed> {
+        let name = call.name.as_str();
+        if let (ast::FIELD, [row, ast::Expr::Literal(Value::Text(field))]) = (name, &call.args[..]) {
+            return self.field_of(row, field);
+        }
+        self.binder.check_schema(call)?;
+        if let Some(typed) = self.added_call(call)? {
+            return Ok(typed);
+        }
+        if (is_aggregate(name) || WindowFunction::named(name).is_some())
+            && !self.binder.functions.is_scalar(name)
+            && !self.binder.hides_aggregate(call)?
+        {
+            return self.aggregate(call);
+        }
+        let clauses = [
+            (call.star, "*"),
+            (call.distinct, "DISTINCT"),
+            (!call.order_by.is_empty(), "ORDER BY"),
+            (call.filter.is_some(), "FILTER"),
+            (call.over.is_some(), "OVER"),
+        ];
+        if let Some((_, what)) = clauses.iter().find(|(is_there, _)| *is_there) {
+            let message = format!("{what} is specified, but {name} is not an aggregate function");
+            return Err(Error::new(SqlState::WRONG_OBJECT_TYPE, message).into());
+        }
+        let args = if name == "row" { self.spread(&call.args) } else { call.args[..].into() };
+        // A sequence is found by its name, so `::regclass` need not list the catalog.
+        let args = args.iter().map(|arg| match named(arg).1 {
+            ast::Expr::Call(cast)
+                if cast.name == "regclass"
+                    && cast.args.len() == 1
+                    && matches!(name, "nextval" | "setval" | "currval") =>
+            {
+                self.bind(&cast.args[0])
+            }
+            arg => self.bind(arg),
+        });
+        let mut args: Vec<Typed> = args.collect::<Result<_>>()?;
+        // A default must find its sequence under any search path.
+        if let ("nextval" | "setval" | "currval", [Typed { expr: Expr::Constant(Value::Text(text)), .. }, ..]) =
+            (name, &mut args[..])
+        {
+            *text = qualified(
+                &self.binder.catalog.resolve(&ast::Name { position: call.position, ..ast::Name::parse(text) })?,
+            )
+            .into();
+            self.binder.catalog.amend(|mention| mention.is_string = true);
+        }
+        let typed = self.call_with_bounds(call, args)?;
+        if matches!(&typed.expr, Expr::Call(function, _) if function.returns_rows())
+            && !matches!(self.clause, "SELECT" | "GROUP BY" | "ORDER BY")
+        {
+            return Err(Error::unsupported(format!("{name} in {}", self.clause))
+                .with_hint("it returns rows, so put it into FROM")
+                .into());
+        }
+        if name == "coalesce" {
+            self.binder.check_choice("COALESCE", &typed.expr)?;
+        }
+        Ok(typed)
+    }
+}
+
+impl Binder<'_> {
+    /// Fails if a call names a schema that does not exist. A stored text may be older than this check.
+    #[inline(never)]
+    fn check_schema(&self, call: &ast::Call) -> Result<()> {
+        match call.schema.as_deref() {
+            Some(schema) if !is_system(schema) && !schema.starts_with(TEMPORARY) && self.catalog.is_of_session() => {
+                self.catalog.must_schema(schema).map(drop)
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Fails if a function that returns rows is part of a choice, because it would run whether it is chosen or not. A stored
+    /// text may be older than this check.
+    #[inline(never)]
+    pub(super) fn check_choice(&self, what: &str, choice: &Expr) -> Result<()> {
+        if self.catalog.is_of_session() && returns_rows(choice) {
+            let error = Error::unsupported(format!("a function that returns rows in {what}"));
+            return Err(error.with_hint("put it into FROM").into());
+        }
+        Ok(())
+    }
+
+    /// A routine comes before a built-in function if the call has a user's schema, or names its arguments.
+    #[inline(never)]
+    pub(super) fn any_function(&self, call: &ast::Call, mut args: Vec<Typed>) -> Result<Typed> {
+        if let Some(typed) = self.own_function(call, &args)? {
+            return Ok(typed);
+        }
+        let has_names = call.args.iter().any(|arg| named(arg).0.is_some());
+        if (has_names || call.schema.as_deref().is_some_and(|schema| !is_system(schema)))
+            && let Some(typed) = self.user_function(call, &args)?
+        {
+            return Ok(typed);
+        }
+        if has_names {
+            let message = format!("there is no function {} with these names and types of parameters", call.name);
+            return Err(Error::new(SqlState::UNDEFINED_FUNCTION, message).into());
+        }
+        self.call(self.as_arguments(call, &mut args)?, call, args)
+    }
+
+    /// Handles the calls that depend on more than the values of their arguments, or on the dialect.
+    #[inline(never)]
+    fn call(&self, name: &str, call: &ast::Call, mut args: Vec<Typed>) -> Result<Typed> {
+        let types: Vec<Option<DataType>> = args.iter().map(Typed::argument).collect();
+        let are_integers = types.iter().all(|of| of.is_some_and(DataType::is_integer));
+        let cast_first = |args: &mut [Typed], to| args[0].clone().cast(to).map(|cast| args[0] = cast);
+        match (name, &types[..]) {
+            ("<<" | ">>", [Some(of @ (DataType::Int2 | DataType::Int4)), _]) => {
+                args.extend([name == "<<", *of == DataType::Int2].map(|flag| Typed::constant(flag.into())));
+                return Ok(Typed::new(built_in("narrow shift", args)?.expr, Some(*of)));
+            }
+            ("array_element", [Some(DataType::Jsonb), _]) => return self.call("->", call, args),
+            (_, [_, _]) if !name.starts_with(|c: char| c.is_alphabetic() || c == '_') && !name.ends_with("ANY") => {
+                return self.operator(name, args.remove(0), args.remove(0));
+            }
+            ("enum_range" | "enum_first" | "enum_last", [Some(of @ DataType::Enum(id))]) => {
+                let mut values = self.catalog.enumeration(*id)?.labels.into_iter().map(Value::Enum);
+                return Ok(match name {
+                    "enum_range" => Typed::new(Expr::Constant(Value::Array(values.collect())), of.array()),
+                    _ => Typed::new(
+                        Expr::Constant(if name == "enum_first" { values.next() } else { values.next_back() }.into()),
+                        Some(*of),
+                    ),
+                });
+            }
+            ("substr", [_, of] | [_, of, _])
+                if *of == Some(DataType::Text)
+                    || matches!(&args[1].expr, Expr::Constant(Value::Text(text)) if text.trim().parse::<i64>().is_err()) =>
+            {
+                args[1].adapts = false;
+                return self.function("substring", args);
+            }
+            // The operators `~` and SIMILAR TO see the padding, but the function does not. Only a function has a position.
+            ("regexp_like", [_, ..]) if call.position.0.is_none() => args[0] = padded(args[0].clone())?,
+            // It compares like `=`, and its result has the length of its first argument.
+            ("nullif", [_, _]) if args.iter().any(Typed::is_char) => {
+                let args = args.into_iter().map(|arg| Ok(arg.beside_char()?)).collect::<Result<Vec<_>>>()?;
+                let first = args[0].datatype.filter(|_| args[0].is_char());
+                let typed = self.function(name, args)?;
+                return Ok(Typed { datatype: first.filter(|_| typed.is_char()).or(typed.datatype), ..typed });
+            }
+            ("octet_length", [Some(DataType::Char(_))]) => args[0].expr = shown(args[0].clone())?,
+            ("quote_literal" | "quote_nullable", [Some(_)]) => cast_first(&mut args, DataType::Text)?,
+            ("to_hex", [Some(DataType::Int2 | DataType::Int4)]) => {
+                args[0] = built_in("int8and", [args[0].clone(), Typed::constant(i64::from(u32::MAX).into())])?;
+            }
+            ("date", [_]) if !self.functions.is_scalar(name) => return Ok(args.remove(0).cast(DataType::Date)?),
+            ("generate_series", _) if !self.is_postgres() && types.contains(&Some(DataType::Float)) => {
+                args = args.into_iter().map(|arg| Ok(arg.cast(DataType::Integer)?)).collect::<Result<_>>()?;
+            }
+            _ if !self.is_postgres() => {}
+            ("pg_typeof", [of]) => {
+                return built_in(
+                    "second value",
+                    [args.remove(0), Typed::constant(type_in_sql(*of, self.catalog)?.into())],
+                );
+            }
+            ("round" | "trunc" | "log" | "div", [_, _]) if are_integers => cast_first(&mut args, DataType::Numeric)?,
+            ("ceil" | "ceiling" | "floor" | "trunc" | "sign", [_]) if are_integers => {
+                cast_first(&mut args, DataType::Float)?;
+            }
+            ("round", [of]) if *of != Some(DataType::Numeric) => return built_in("round float", args),
+            ("abs", [Some(DataType::Real)]) => return Ok(self.function(name, args)?.cast(DataType::Real)?),
+            _ => {}
+        }
+        let types: Vec<Option<DataType>> = args.iter().map(Typed::argument).collect();
+        match self.functions.scalar(name, &types) {
+            Ok(resolved)
+                if resolved.function.is_polymorphic()
+                    && let Some(typed) = self.exact_overload(call, &args)? =>
+            {
+                Ok(typed)
+            }
+            Ok(resolved) => self.resolved(name, resolved, types, args),
+            Err(_) => self.user_function(call, &args)?.map_or_else(|| self.function(name, args), Ok),
+        }
+    }
+
+    pub(super) fn function(&self, name: &str, args: Vec<Typed>) -> Result<Typed> {
+        let types: Vec<Option<DataType>> = args.iter().map(Typed::argument).collect();
+        self.resolved(name, self.resolve(name, &types)?, types, args)
+    }
+
+    fn resolved(
+        &self,
+        name: &str,
+        resolved: Resolved,
+        types: Vec<Option<DataType>>,
+        args: Vec<Typed>,
+    ) -> Result<Typed> {
+        let Resolved { mut function, arguments, result } = resolved;
+        if name == "nullif" && types.iter().all(|of| of.is_some_and(|of| of.is_integer() || of == DataType::Float)) {
+            // Numbers of different types compare without a cast, so nullif returns its first argument with its own type.
+            return Ok(Typed::new(Expr::Call(function, args.into_iter().map(|arg| arg.expr).collect()), types[0]));
+        }
+        let chooses_one = matches!(name, "coalesce" | "greatest" | "least");
+        let modifiers = Modifiers::common(args.iter().map(|arg| &arg.modifiers).filter(|_| chooses_one));
+        let has_literal = args.iter().any(|arg| arg.adapts);
+        // coalesce and nullif of nothing but NULLs return an untyped NULL.
+        let is_null = function == Function::Coalesce && args.iter().all(|arg| arg.datatype.is_none())
+            || name == "nullif" && args[0].datatype.is_none();
+        let args = args.into_iter().zip(&arguments).enumerate().map(|(position, (arg, &to))| match arg.argument() {
+            _ if function.takes_any(position) && name != "grouping" => shown(arg),
+            Some(DataType::Text) if to.is_array() => Ok(built_in("vector elements", [arg])?.cast(to)?.expr),
+            _ => Ok(arg.cast(to)?.expr),
+        });
+        let args = args.zip(&arguments).map(|(arg, &of)| {
+            if function.reads_texts() && of.has_style() {
+                Ok(built_in("as shown", [Typed::new(arg?, Some(of))])?.expr)
+            } else {
+                arg
+            }
+        });
+        let args = args.collect::<Result<_>>()?;
+        self.has_locks.update(|has| has || function.may_wait());
+        if function.reads_catalog() {
+            self.prepare_listing(function.name())?;
+            function = function.with(self.listing()?);
+        }
+        if result == DataType::Integer
+            && OF_ANY_WIDTH.contains(&name)
+            && let Some(width) = types.into_iter().flatten().reduce(|a, b| a.common(b).unwrap_or(a))
+        {
+            return Ok(if function.returns_rows() { Typed::new } else { Typed::checked }(
+                Expr::Call(function, args),
+                Some(width),
+            ));
+        }
+        // A literal is not padded to the length of a CHAR beside it.
+        let result = if matches!(result, DataType::Char(_)) && has_literal && name == "coalesce" {
+            DataType::Char(0)
+        } else {
+            result
+        };
+        // REAL has values of its own, so a column of that type keeps it in each dialect.
+        let result = if self.is_postgres() { result } else { result.widest() };
+        Ok(Typed { modifiers, ..Typed::new(Expr::Call(function, args), (!is_null).then_some(result)) })
+    }
+
+    fn resolve(&self, name: &str, types: &[Option<DataType>]) -> std::result::Result<Resolved, Error> {
+        self.functions.scalar(name, types).map_err(|error| {
+            // An error with a hint found the function, but not for these types. Otherwise the name may be misspelled.
+            if error.hint.is_some() || error.state != SqlState::UNDEFINED_FUNCTION {
+                return error;
+            }
+            match super::nearest(name, self.functions.names()) {
+                Some(nearest) => error.with_hint(format!("did you mean {nearest:?}?")),
+                None => error,
+            }
+        })
+    }
+}

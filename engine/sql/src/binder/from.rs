@@ -1,0 +1,388 @@
+//! Binds FROM: tables, views, common tables, subqueries, and joins of them.
+
+use std::sync::Arc;
+
+use super::scope::{Named, Scope};
+use super::typed::{Typed, adapt, comparable};
+use super::{Binder, Commons, Context, MAX_VIEWS, Modifiers, Outer, Output, Query, Result};
+use crate::algebra::{Binary, Expr, Is, Join, JoinKind, JoinMethod, Node, RowLock, Scan};
+use crate::ast;
+use crate::catalog::{Object, Privilege, Relation, system_table};
+use crate::error::{Error, SqlState};
+use crate::schema::Table;
+use crate::types::DataType;
+
+/// A plan with the names of its columns.
+pub(super) struct From {
+    pub node: Node,
+    pub scope: Scope,
+}
+
+/// The contexts within an item of FROM: `lateral` for its LATERAL subqueries, which can also name the items to their
+/// left, and `plain` for the rest. Both have equally many outer rows, so that levels mean the same in both.
+#[derive(Clone, Copy)]
+pub(super) struct Surroundings<'c> {
+    plain: Context<'c>,
+    lateral: Context<'c>,
+}
+
+impl<'c> std::convert::From<Context<'c>> for Surroundings<'c> {
+    fn from(context: Context<'c>) -> Self {
+        Self { plain: context, lateral: context }
+    }
+}
+
+impl Binder<'_> {
+    /// Binds the list of FROM. Its items are cross joined.
+    pub(super) fn from(&self, from: &[ast::From], context: Context<'_>) -> Result<From> {
+        let mut bound: Option<From> = None;
+        for item in from {
+            bound = Some(match bound {
+                None => self.one_of_from(item, context.into())?,
+                Some(left) => self.join(left, item, JoinKind::Inner, &ast::JoinCondition::None, context.into())?,
+            });
+        }
+        // SELECT without FROM has one row without columns.
+        Ok(bound.unwrap_or_else(|| From {
+            node: Node::Values { rows: vec![Vec::new()], width: 0 },
+            scope: Scope::default(),
+        }))
+    }
+
+    fn one_of_from(&self, item: &ast::From, surroundings: Surroundings<'_>) -> Result<From> {
+        match item {
+            ast::From::Table { name, alias } => self.relation(name, alias.as_ref(), surroundings.plain),
+            ast::From::Query { query, lateral, alias } => {
+                let context = if *lateral { surroundings.lateral } else { surroundings.plain };
+                let called = alias.as_ref().map_or("", |alias| &alias.name);
+                let bound = self.bind_query(query, Context { locks: context.locks.within(called), ..context })?;
+                let own = alias.as_ref().and_then(|alias| super::routine::alias_in_from(query, &bound, alias));
+                named(bound, called, own.as_ref().or(alias.as_ref()))
+            }
+            ast::From::Join { left: first, right, kind, condition } => self.deeper(|| {
+                let first = self.one_of_from(first, surroundings)?;
+                self.join(first, right, *kind, condition, surroundings)
+            }),
+        }
+    }
+
+    /// Binds the right side of a join. Also returns whether it reads columns of the left side, and must run once for
+    /// each left row.
+    fn right_side(&self, item: &ast::From, left: &Scope, surroundings: Surroundings<'_>) -> Result<(From, bool)> {
+        if !item.is_lateral() {
+            return Ok((self.one_of_from(item, surroundings)?, false));
+        }
+        // Inside the right side, the left row is one level out. Only LATERAL subqueries may name its columns, so the
+        // others get an empty scope at that level.
+        let (nameless, Surroundings { plain, lateral }) = (Scope::default(), surroundings);
+        let hidden = Outer { scope: &nameless, outer: plain.outer, aggregates: None };
+        let seen = Outer { scope: left, outer: lateral.outer, aggregates: None };
+        let plain = Context { outer: Some(&hidden), ..plain };
+        let lateral = Context { outer: Some(&seen), ..lateral };
+        let mut right = self.one_of_from(item, Surroundings { plain, lateral })?;
+        let mut reads = false;
+        right.node.for_each_outer_column(&mut |_| reads = true);
+        if !reads {
+            // It does not depend on the left row, so it runs once, without the additional level.
+            right.node.shift_outer(-1);
+        }
+        Ok((right, reads))
+    }
+
+    /// Resolves a table name: to a common table, a system table, a table or a view, in this order.
+    fn relation(&self, name: &ast::Name, alias: Option<&ast::Alias>, context: Context<'_>) -> Result<From> {
+        let called = alias.map_or(name.name.as_str(), |alias| &alias.name);
+        if name.schema.is_none()
+            && let Some(common) = common(context, &name.name)
+        {
+            let node = Node::Common { id: common.id, width: common.columns.len() };
+            return named(Query { node, columns: common.columns.to_vec() }, called, alias);
+        }
+        if name.schema.is_none()
+            && let Some(query) = self.stage(&name.name)?.or_else(|| self.transition_table(&name.name))
+        {
+            return named(query, called, alias);
+        }
+        if let Some(table) = system_table(self.system_schema(name)?, &name.name) {
+            self.prepare_listing(table.name)?;
+            let rows = table.rows(&*self.listing()?, self.catalog)?;
+            let output = |(name, datatype): (&str, DataType)| Output {
+                name: name.to_string(),
+                datatype: Some(if self.is_postgres() { datatype } else { datatype.widest() }),
+                adapts: false,
+                modifiers: Modifiers::default(),
+            };
+            let columns: Vec<Output> = table.shape().map(output).collect();
+            let node = Node::Rows { rows: Arc::new(rows), width: columns.len() + 1 };
+            let mut from = named(Query { node, columns }, called, alias)?;
+            from.scope.columns.push(Named::table_oid(called, from.scope.columns.len()));
+            return Ok(from);
+        }
+        let relation = self.catalog.relation(name)?;
+        self.catalog.amend(|mention| mention.is_alias = alias.is_none());
+        if let Some(relation) = &relation {
+            self.catalog.require(Privilege::Select, relation.id(), &name.name)?;
+        }
+        match relation {
+            Some(Relation::Table(table))
+                if self.variables.is_some() && table.extras.view.as_ref().is_some_and(|view| !view.is_populated) =>
+            {
+                let error = Error::new(
+                    SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE,
+                    format!("the materialized view {:?} has not been populated", table.name),
+                );
+                Err(error.with_hint("use REFRESH MATERIALIZED VIEW").into())
+            }
+            None if let Some(Object::Sequence(sequence)) = self.catalog.object(&self.catalog.resolve(name)?)? => {
+                self.catalog.require(Privilege::Select, sequence.id, &name.name)?;
+                named(state_of(&sequence.name)?, called, alias)
+            }
+            Some(Relation::Table(table)) => {
+                let mut scope = Scope::of_table(&table, called);
+                scope.hide_added(&table.name, context);
+                rename(&mut scope.columns, called, alias)?;
+                if let Some((mode, wait)) = context.locks.of(called) {
+                    self.catalog.require(Privilege::Update, table.id, &table.name)?;
+                    self.has_locks.set(true);
+                    let node = target(&table, called).node;
+                    scope.locks.push((table.columns.len(), RowLock { table, mode, wait }));
+                    return Ok(From { node, scope });
+                }
+                Ok(From { node: Node::Scan(Box::new(Scan::all(table, called.to_string()))), scope })
+            }
+            Some(Relation::View(view)) => {
+                if self.views.get() == MAX_VIEWS {
+                    let message = format!("views are nested more than {MAX_VIEWS} levels deep");
+                    return Err(Error::new(SqlState::STATEMENT_TOO_COMPLEX, message).into());
+                }
+                if context.locks.of(called).is_some() {
+                    self.catalog.require(Privilege::Update, view.id, &view.name)?;
+                }
+                self.views.set(self.views.get() + 1);
+                let query = self.deeper(|| self.locked_view(&view, context.locks.within(called)));
+                self.views.set(self.views.get() - 1);
+                let mut query = query?;
+                for (column, name) in query.columns.iter_mut().zip(&view.columns) {
+                    column.name.clone_from(name);
+                    column.adapts = false;
+                }
+                let mut from = named(query, called, alias)?;
+                from.scope.hide_added(&view.name, context);
+                Ok(from)
+            }
+            None => Err(self.catalog.undefined_table(name, commons(context))?.into()),
+        }
+    }
+
+    pub(super) fn join(
+        &self,
+        left: From,
+        right: &ast::From,
+        kind: JoinKind,
+        condition: &ast::JoinCondition,
+        surroundings: Surroundings<'_>,
+    ) -> Result<From> {
+        self.uses.joins.update(|joins| joins + 1);
+        let (right, right_is_lateral) = self.right_side(right, &left.scope, surroundings)?;
+        // Two tables of one name could not be told apart in `table.column`.
+        for column in &right.scope.columns {
+            if !column.table.is_empty() && left.scope.has_table(&column.table) {
+                let error = Error::new(
+                    SqlState::DUPLICATE_ALIAS,
+                    format!("the table name {:?} appears twice in FROM", column.table),
+                );
+                return Err(error.with_hint("give one of them an alias").into());
+            }
+        }
+        // These joins also return right rows without a partner, but a lateral right side has no rows of its own.
+        if right_is_lateral && matches!(kind, JoinKind::Right | JoinKind::Full) {
+            return Err(Error::unsupported("LATERAL on the right of a RIGHT or FULL JOIN").into());
+        }
+        let left_width = left.node.width();
+        // The columns of USING. A NATURAL join is a USING with all columns that both sides have.
+        let shared: Vec<String> = match condition {
+            ast::JoinCondition::None | ast::JoinCondition::On(_) => Vec::new(),
+            ast::JoinCondition::Using(columns) => columns.clone(),
+            ast::JoinCondition::Natural => left
+                .scope
+                .columns
+                .iter()
+                .filter(|column| !column.merged)
+                .filter(|column| right.scope.columns.iter().any(|other| !other.merged && other.name == column.name))
+                .map(|column| column.name.clone())
+                .collect(),
+        };
+        let mut on = None;
+        let mut merged = Vec::with_capacity(shared.len());
+        for name in &shared {
+            let side = |scope: &Scope, side: &str| -> Result<Typed> {
+                Ok(scope.resolve(None, name)?.ok_or_else(|| {
+                    let message = format!("the {side} side of the join has no column {name:?}");
+                    Error::new(SqlState::UNDEFINED_COLUMN, message)
+                })?)
+            };
+            let (a, mut b) = (side(&left.scope, "left")?, side(&right.scope, "right")?);
+            // The right side was resolved within its own row, which follows the left one in the joined row.
+            if let Expr::Column(position) = &mut b.expr {
+                *position += left_width;
+            }
+            merged.push((a.clone(), b.clone()));
+            let (a, b) = adapt(a, b)?;
+            comparable(Binary::Equal, &a, &b)?;
+            let equal = Expr::Binary(Binary::Equal, Box::new(a.expr), Box::new(b.expr));
+            on = Some(match on {
+                None => equal,
+                Some(on) => Expr::Binary(Binary::And, Box::new(on), Box::new(equal)),
+            });
+        }
+        let (mut scope, mut right_scope) = (left.scope, right.scope);
+        if matches!(kind, JoinKind::Right | JoinKind::Full) {
+            scope.make_optional();
+        }
+        if matches!(kind, JoinKind::Left | JoinKind::Full) {
+            right_scope.make_optional();
+        }
+        scope.append(right_scope, left_width);
+        if let ast::JoinCondition::On(condition) = condition {
+            on = Some(self.scoped(&scope, surroundings.plain, "ON").condition(condition, "ON")?);
+        }
+        let method = if right_is_lateral { JoinMethod::Lateral } else { JoinMethod::NestedLoop };
+        let mut node = Node::Join(Box::new(Join { left: left.node, right: right.node, kind, on, method }));
+        merge(&mut node, &mut scope, &shared, merged, kind)?;
+        Ok(From { node, scope })
+    }
+}
+
+/// Replaces each pair of USING columns by a single one, in front of the others as SQL demands for `*`.
+fn merge(
+    node: &mut Node,
+    scope: &mut Scope,
+    names: &[String],
+    pairs: Vec<(Typed, Typed)>,
+    kind: JoinKind,
+) -> Result<()> {
+    let mut columns = Vec::with_capacity(names.len() + scope.columns.len());
+    let width = node.width();
+    let mut exprs: Vec<Expr> = Vec::new();
+    for (name, (a, b)) in names.iter().zip(pairs) {
+        let datatype = super::typed::common_type("USING", [&a, &b].into_iter())?;
+        let modifiers = Modifiers::common([&a.modifiers, &b.modifiers]);
+        // The merged column must not be NULL for a row that only one side has: a RIGHT JOIN takes the right column,
+        // and a FULL JOIN takes the first that is not NULL.
+        let chosen = match kind {
+            JoinKind::Right => b,
+            JoinKind::Full => {
+                let known = Expr::Is { expr: Box::new(a.expr.clone()), what: Is::Null, negated: true };
+                let results = super::expression::cast_all(vec![a, b], datatype)?;
+                let [a, b] = <[Expr; 2]>::try_from(results).expect("two went in");
+                let expr = Expr::Case { operand: None, branches: vec![(known, a)], otherwise: Some(Box::new(b)) };
+                Typed::new(expr, datatype)
+            }
+            _ => a,
+        };
+        let position = if let Expr::Column(position) = chosen.expr {
+            position
+        } else {
+            exprs.push(chosen.expr);
+            width + exprs.len() - 1
+        };
+        let (table, merged, adapts) = (String::new(), false, false);
+        columns.push(Named {
+            table,
+            name: name.clone(),
+            datatype: chosen.datatype,
+            adapts,
+            modifiers,
+            position,
+            merged,
+        });
+    }
+    if !exprs.is_empty() {
+        let input = Box::new(std::mem::replace(node, Node::Nothing { width: 0 }));
+        *node = Node::Project { input, exprs: (0..width).map(Expr::Column).chain(exprs).collect() };
+    }
+    // The original columns remain, but only under their table's name.
+    for column in &mut scope.columns {
+        column.merged |= names.contains(&column.name);
+    }
+    // A merged column of an earlier join that is merged again gives way to the new one.
+    scope.columns.retain(|column| !(column.merged && column.table.is_empty()));
+    columns.append(&mut scope.columns);
+    scope.columns = columns;
+    Ok(())
+}
+
+fn common<'c>(context: Context<'c>, name: &str) -> Option<&'c Commons<'c>> {
+    let mut commons = context.commons;
+    while let Some(common) = commons {
+        if common.name == name {
+            return Some(common);
+        }
+        commons = common.parent;
+    }
+    None
+}
+
+/// The names of all visible common tables.
+fn commons(context: Context<'_>) -> Vec<&str> {
+    let (mut names, mut commons) = (Vec::new(), context.commons);
+    while let Some(common) = commons {
+        names.push(common.name);
+        commons = common.parent;
+    }
+    names
+}
+
+/// Makes a query an item of FROM under the name `called`.
+fn named(query: Query, called: &str, alias: Option<&ast::Alias>) -> Result<From> {
+    let mut scope = Scope::of_query(&query.columns, called);
+    for (named, column) in scope.columns.iter_mut().zip(&query.columns) {
+        named.adapts = column.adapts;
+    }
+    scope
+        .scalars
+        .extend((alias.is_some_and(|alias| alias.whole) && query.columns.len() == 1).then(|| called.to_string()));
+    rename(&mut scope.columns, called, alias)?;
+    Ok(From { node: query.node, scope })
+}
+
+/// Applies the column names of an alias. It may name fewer columns than there are, unless it is `whole`.
+fn rename(columns: &mut [Named], called: &str, alias: Option<&ast::Alias>) -> Result<()> {
+    let names = alias.map_or(&[][..], |alias| &alias.columns);
+    if alias.is_some_and(|alias| alias.whole) && names.len() != columns.len() {
+        let message = format!("the subquery returns {} columns, but {} are expected", columns.len(), names.len());
+        return Err(Error::new(SqlState::SYNTAX_ERROR, message).into());
+    }
+    if names.len() > columns.len() {
+        let message = format!("{called:?} has {} columns, but the alias names {}", columns.len(), names.len());
+        return Err(Error::new(SqlState::INVALID_COLUMN_REFERENCE, message).into());
+    }
+    for (column, name) in columns.iter_mut().zip(names) {
+        column.name.clone_from(name);
+    }
+    Ok(())
+}
+
+/// A scan of the table that a statement writes. Each row has its key as an additional last column, which has no name.
+pub(super) fn target(table: &Arc<Table>, alias: &str) -> From {
+    let mut scan = Scan::all(Arc::clone(table), alias.to_string());
+    scan.columns.push(table.columns.len());
+    From { node: Node::Scan(Box::new(scan)), scope: Scope::of_table(table, alias) }
+}
+
+/// A sequence as a table of one row.
+fn state_of(sequence: &str) -> Result<Query> {
+    let call = |function| super::call::built_in(function, [Typed::constant(crate::names::qualified(sequence).into())]);
+    let all = [
+        ("last_value", call("last value")?),
+        ("log_cnt", Typed::constant(0.into())),
+        ("is_called", call("is called")?),
+    ];
+    let (columns, row): (Vec<_>, _) = all
+        .into_iter()
+        .map(|(name, Typed { expr, datatype, adapts, modifiers })| {
+            (Output { name: name.into(), datatype, adapts, modifiers }, expr)
+        })
+        .unzip();
+    Ok(Query { node: Node::Values { rows: vec![row], width: columns.len() }, columns })
+}

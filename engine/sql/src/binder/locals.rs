@@ -1,0 +1,110 @@
+//! Binds the variables of a routine. Each one that a statement names becomes a parameter of its plan.
+//!
+//! Views, defaults and other stored texts do not see the variables.
+
+use std::cell::RefCell;
+use std::sync::Arc;
+
+use super::expression::Scoped;
+use super::scope::table_columns;
+use super::{Binder, Modifiers, Output, Query, Result, Typed};
+use crate::algebra::{Binary, Expr, Node};
+use crate::ast;
+use crate::error::{Error, SqlState};
+use crate::routine::{Place, Precedence, Stack, fail};
+
+pub(crate) struct Locals<'v> {
+    variables: &'v Stack,
+    places: RefCell<Vec<Place>>,
+}
+
+impl<'v> Locals<'v> {
+    pub fn new(variables: &'v Stack) -> Self {
+        Self { variables, places: RefCell::default() }
+    }
+
+    /// Where the value of each parameter comes from.
+    pub fn into_places(self) -> Vec<Place> {
+        self.places.into_inner()
+    }
+}
+
+impl<'a> Binder<'a> {
+    pub fn with_locals(self, locals: Option<&'a Locals<'a>>) -> Self {
+        self.is_internal.set(locals.is_some());
+        Self { locals, ..self }
+    }
+
+    pub(super) fn locals(&self) -> Option<&'a Locals<'a>> {
+        self.locals.filter(|_| !self.is_in_stored.get())
+    }
+
+    fn variable(&self, locals: &Locals<'_>, place: Place) -> Typed {
+        let mut places = locals.places.borrow_mut();
+        let number = places.iter().position(|known| *known == place).unwrap_or_else(|| {
+            places.push(place);
+            places.len() - 1
+        });
+        let (expr, datatype) = (Expr::Parameter(self.stages.count.get() + number), locals.variables.datatype(place));
+        Typed { modifiers: Modifiers::of_type(datatype), ..Typed::new(expr, datatype.datatype()) }
+    }
+
+    /// `$n` within a routine.
+    pub(super) fn numbered(&self, locals: &Locals<'_>, number: usize) -> Result<Typed> {
+        if number > locals.variables.numbered {
+            return fail(SqlState::UNDEFINED_PARAMETER, format!("there is no parameter ${number}"));
+        }
+        Ok(self.variable(locals, Place { slot: number - 1, field: None }))
+    }
+
+    pub(super) fn transition_table(&self, name: &str) -> Option<Query> {
+        let table = self.locals()?.variables.tables.iter().find(|table| table.name == name)?;
+        self.momentary.set(true);
+        let node = Node::Rows { rows: Arc::clone(&table.rows), width: table.shape.types.len() };
+        Some(Query { node, columns: table.shape.columns().map(Output::from).collect() })
+    }
+}
+
+impl Scoped<'_, '_> {
+    /// A name within a routine, where it can also be a variable.
+    #[inline(never)]
+    pub(super) fn local(&self, locals: &Locals<'_>, table: Option<&str>, name: &str) -> Result<Typed> {
+        let column = self.column(table, name).or_else(|error| self.whole_row(table, name)?.ok_or(error.into()));
+        let place = locals.variables.find(table, name).or_else(|error| column.as_ref().map(|_| None).or(Err(error)))?;
+        let is_alias = table.is_none() && self.aliases.iter().any(|(alias, _)| alias == name);
+        match (place, &column, locals.variables.precedence) {
+            (None, ..) | (_, Ok(_), Precedence::Column) => column,
+            (_, Ok(_), _) if is_alias && self.clause == "GROUP BY" => column,
+            (_, Ok(_), Precedence::None) if !is_alias => {
+                let error = Error::new(SqlState::AMBIGUOUS_COLUMN, format!("{name:?} is both a variable and a column"));
+                Err(error.with_hint("qualify the column, or rename the variable").into())
+            }
+            (_, Err(error), Precedence::None | Precedence::Column) if error.is(SqlState::AMBIGUOUS_COLUMN) => column,
+            (Some(place), ..) => Ok(self.binder.variable(locals, place)),
+        }
+    }
+
+    /// What `row.*` stands for, if that is a row variable.
+    pub(super) fn fields(&self, row: &str) -> Option<Vec<ast::Expr>> {
+        let variables = self.binder.locals()?.variables;
+        let shape = variables[variables.slot(None, row)?].datatype.shape()?;
+        let field = |name| ast::Expr::Column { table: Some(row.into()), name, position: ast::Position::default() };
+        let is_table = table_columns(self.scope, self.context, row).is_ok();
+        (!is_table).then(|| shape.names.iter().map(ToString::to_string).map(field).collect())
+    }
+
+    /// Binds a call. `TG_ARGV` is the only array that begins at 0, so its subscripts and bounds are shifted.
+    pub(super) fn call_with_bounds(&self, call: &ast::Call, mut args: Vec<Typed>) -> Result<Typed> {
+        let is_argv =
+            matches!(&call.args[..], [ast::Expr::Column { table: None, name, .. }, _, ..] if name == "tg_argv");
+        let shift = |op, number| self.binder.binary(op, number, Typed::constant(1.into()));
+        match &*call.name {
+            _ if !is_argv || self.binder.locals().is_none() => {}
+            "array_element" => args[1] = shift(Binary::Add, args[1].clone())?,
+            "array_lower" | "array_upper" => return shift(Binary::Subtract, self.binder.any_function(call, args)?),
+            "array_slice" => return Err(Error::unsupported("a slice of TG_ARGV").into()),
+            _ => {}
+        }
+        self.binder.any_function(call, args)
+    }
+}

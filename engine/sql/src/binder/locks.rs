@@ -1,0 +1,45 @@
+//! Binds FOR UPDATE and the like. Each locked table gets its row's key as a column without a name, and an operator above the
+//! sort locks these keys. A clause also applies within the views and subqueries of its FROM.
+
+use super::Result;
+use super::scope::Scope;
+use crate::algebra::Wait;
+use crate::ast::LockRows;
+use crate::error::{Error, SqlState};
+use engine_mvcc::locks::Mode;
+
+/// The clauses of a query, and what an enclosing query asks of it.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Locks<'c> {
+    pub own: &'c [LockRows],
+    pub inherited: Option<(Mode, Wait)>,
+}
+
+impl Locks<'_> {
+    /// How the item of FROM with this name is locked.
+    pub fn of(self, name: &str) -> Option<(Mode, Wait)> {
+        let own = self.own.iter().filter(|lock| lock.of.is_empty() || lock.of.iter().any(|of| of == name));
+        own.map(|lock| (lock.mode, lock.wait)).chain(self.inherited).reduce(|a, b| (a.0.max(b.0), a.1.max(b.1)))
+    }
+
+    /// The locks within the view or subquery with this name.
+    pub fn within(self, name: &str) -> Locks<'static> {
+        Locks { own: &[], inherited: self.of(name) }
+    }
+
+    /// Fails if there is a clause, because the rows of this construct are no rows of tables.
+    pub fn refuse(self, construct: &str) -> Result<()> {
+        if self.own.is_empty() && self.inherited.is_none() {
+            return Ok(());
+        }
+        let error = Error::unsupported(format!("FOR UPDATE or FOR SHARE with {construct}"));
+        Err(error.with_hint("lock the rows in a subquery").into())
+    }
+
+    pub fn check_names(self, scope: &Scope) -> Result<()> {
+        let Some(name) = self.own.iter().flat_map(|lock| &lock.of).find(|name| !scope.has_table(name)) else {
+            return Ok(());
+        };
+        Err(Error::new(SqlState::UNDEFINED_TABLE, format!("the table {name:?} to lock is not in FROM")).into())
+    }
+}

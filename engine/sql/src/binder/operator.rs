@@ -1,0 +1,127 @@
+//! Binds operators. The executor knows logic, comparisons, and arithmetic on numbers. All other operators are functions.
+
+use super::call::built_in;
+use super::typed::{adapt, comparable, no_operator, operand_type};
+use super::{Binder, Result, Typed};
+use crate::algebra::{Binary, Expr, Unary};
+use crate::executor;
+use crate::explain::symbol;
+use crate::functions::{self, Volatility};
+use crate::types::{DataType, Value};
+
+fn combine(op: Binary, a: Typed, b: Typed) -> Expr {
+    Expr::Binary(op, Box::new(a.expr), Box::new(b.expr))
+}
+
+#[inline(never)]
+pub(super) fn unary(op: Unary, typed: Typed) -> Result<Typed> {
+    let datatype = typed.datatype;
+    Ok(match op {
+        Unary::Not => Typed::boolean(Expr::Unary(op, Box::new(typed.condition("NOT")?))),
+        // As in SQLite, a plus sign takes any type and does nothing.
+        Unary::Plus => Typed::new(typed.expr, datatype),
+        Unary::Minus if datatype == Some(DataType::Interval) => built_in("-", [typed])?,
+        Unary::Minus if datatype.is_none_or(DataType::is_number) => match &typed.expr {
+            // Literals are negated here. The least integer is not: evaluation reports its overflow.
+            Expr::Constant(value)
+                if *value != Value::Null
+                    && let Ok(negated) = executor::unary(op, value) =>
+            {
+                Typed::checked(Expr::Constant(negated), datatype)
+            }
+            _ => Typed::checked(Expr::Unary(op, Box::new(typed.expr)), datatype),
+        },
+        Unary::Factorial if datatype.is_none_or(DataType::is_integer) => {
+            Typed::new(Expr::Unary(op, Box::new(typed.expr)), datatype.map(DataType::widest))
+        }
+        Unary::Minus | Unary::Factorial => {
+            return Err(no_operator(if op == Unary::Minus { "-" } else { "!" }, &[&typed]).into());
+        }
+    })
+}
+
+impl Binder<'_> {
+    #[inline(never)]
+    pub(super) fn binary(&self, op: Binary, a: Typed, b: Typed) -> Result<Typed> {
+        match op {
+            Binary::And | Binary::Or => {
+                let (a, b) = (a.condition(symbol(op))?, b.condition(symbol(op))?);
+                Ok(Typed::boolean(Expr::Binary(op, Box::new(a), Box::new(b))))
+            }
+            Binary::Concat => self.concat(a, b),
+            Binary::Remainder
+                if [&a, &b].iter().all(|side| side.datatype.map(DataType::widest) == Some(DataType::Text)) =>
+            {
+                self.operator("%", a, b)
+            }
+            Binary::Add | Binary::Subtract | Binary::Multiply | Binary::Divide | Binary::Remainder | Binary::Power => {
+                self.arithmetic(op, a, b)
+            }
+            _ => {
+                let (a, b) = adapt(a, b)?;
+                comparable(op, &a, &b)?;
+                Ok(Typed::boolean(combine(op, a, b)))
+            }
+        }
+    }
+
+    fn concat(&self, a: Typed, b: Typed) -> Result<Typed> {
+        let types = [a.argument(), b.argument()];
+        match types.map(|side| side.map(DataType::is_array)) {
+            [Some(true), Some(false)] => return built_in("array_append", [a, b]),
+            [Some(false), Some(true)] => return built_in("array_prepend", [a, b]),
+            [Some(true), _] | [_, Some(true)] => return built_in("array_cat", [a, b]),
+            _ if types.contains(&Some(DataType::Ltree)) => {
+                return built_in("||", [a.cast(DataType::Ltree)?, b.cast(DataType::Ltree)?]);
+            }
+            _ => {}
+        }
+        let is_text = |side: &Typed| side.datatype.is_none_or(|datatype| datatype.cost_to(DataType::Text).is_some());
+        if !is_text(&a) && !is_text(&b) || types != [None; 2] && functions::scalar("||", &types).is_ok() {
+            return self.operator("||", a, b);
+        }
+        // One TEXT side is enough. The operator converts the other one, but it does not know the settings, nor show the
+        // mask of a host.
+        let is_stable = |of| Volatility::of_cast(of, DataType::Text) == Volatility::Stable;
+        let [a, b] = [a, b].map(|side| {
+            if side.datatype.is_some_and(|of| is_stable(of) || of.has_style() || of == DataType::Inet) {
+                side.cast(DataType::Text)
+            } else {
+                Ok(side)
+            }
+        });
+        Ok(Typed::new(combine(Binary::Concat, a?, b?), Some(DataType::Text)))
+    }
+
+    fn arithmetic(&self, op: Binary, a: Typed, b: Typed) -> Result<Typed> {
+        if [&a, &b].iter().any(|side| side.argument().is_some_and(|of| !of.is_number() && !of.is_basic())) {
+            return self.operator(symbol(op), a, b);
+        }
+        let (mut a, b) = adapt(a, b)?;
+        if ![&a, &b].iter().all(|side| side.datatype.is_none_or(DataType::is_number)) {
+            return Err(no_operator(symbol(op), &[&a, &b]).into());
+        }
+        if op == Binary::Power
+            && self.is_postgres()
+            && a.datatype.is_some_and(|of| of != DataType::Numeric && of != DataType::Float)
+        {
+            a = a.cast(DataType::Float)?;
+            return self.arithmetic(op, a, b);
+        }
+        let datatype = a.datatype.zip(b.datatype).map_or(a.datatype.or(b.datatype), |(a, b)| operand_type(a, b));
+        Ok(Typed::checked(combine(op, a, b), datatype))
+    }
+
+    /// An operator that is a function. As in PostgreSQL, an untyped operand first tries the type of the other one.
+    pub(super) fn operator(&self, name: &str, mut a: Typed, mut b: Typed) -> Result<Typed> {
+        let types = [a.argument(), b.argument()];
+        if let [Some(known), None] | [None, Some(known)] = types
+            && functions::scalar(name, &[Some(known); 2]).is_ok_and(|resolved| resolved.arguments == [known; 2])
+        {
+            (a, b) = (a.cast(known)?, b.cast(known)?);
+        } else if functions::scalar(name, &types).is_err() {
+            return Err(no_operator(name, &[&a, &b]).into());
+        }
+        self.function(name, vec![a, b])
+    }
+}

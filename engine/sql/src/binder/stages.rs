@@ -1,0 +1,69 @@
+//! Binds the common tables of a WITH that writes.
+//!
+//! Each is a *stage*, which runs to its end before the next one. Later ones get its rows as a parameter: an array of row values.
+//! These parameters follow those of the client.
+
+use std::cell::{Cell, RefCell};
+
+use super::call::built_in;
+use super::routine::field;
+use super::{Binder, Output, Query, Result, Typed};
+use crate::algebra::{Expr, Node};
+use crate::ast::Stage;
+use crate::error::{Error, SqlState};
+use crate::routine::fail;
+use crate::types::{Column, DataType};
+
+#[derive(Default)]
+pub(super) struct Stages {
+    pub count: Cell<usize>,
+    /// The names and columns of those that are bound.
+    bound: RefCell<Vec<(String, Option<Vec<Column>>)>>,
+}
+
+impl Binder<'_> {
+    /// Lets `plan` bind each stage, which can name those before it.
+    pub fn stages<T>(
+        &self,
+        stages: &[Stage],
+        plan: impl Fn(&Stage) -> Result<T>,
+        columns: fn(&T) -> Option<&[Column]>,
+    ) -> Result<Vec<T>> {
+        if self.stages.count.replace(stages.len()) > 0 {
+            return Err(Error::unsupported("a write in a WITH below the top level").into());
+        }
+        let outer = self.is_internal.replace(true);
+        let bind = |stage| plan(stage).and_then(|planned| self.add_stage(stage, columns(&planned)).map(|()| planned));
+        let planned = stages.iter().map(bind).collect();
+        self.is_internal.set(outer);
+        planned
+    }
+
+    fn add_stage(&self, Stage { name, columns: names, .. }: &Stage, columns: Option<&[Column]>) -> Result<()> {
+        let (mut bound, mut columns) = (self.stages.bound.borrow_mut(), columns.map(<[Column]>::to_vec));
+        if bound.iter().any(|(other, _)| other == name) {
+            return fail(SqlState::DUPLICATE_ALIAS, format!("the common table expression {name:?} is defined twice"));
+        }
+        if names.len() > columns.as_ref().map_or(0, Vec::len) {
+            return fail(SqlState::INVALID_COLUMN_REFERENCE, format!("{name:?} has more names than columns"));
+        }
+        columns.iter_mut().flatten().zip(names).for_each(|(column, name)| column.name.clone_from(name));
+        bound.push((name.clone(), columns));
+        Ok(())
+    }
+
+    /// The rows of the stage with a name, if there is one.
+    pub(super) fn stage(&self, name: &str) -> Result<Option<Query>> {
+        let bound = self.stages.bound.borrow();
+        let Some(at) = bound.iter().position(|(own, _)| own == name && !self.is_in_stored.get()) else {
+            return Ok(None);
+        };
+        let columns =
+            bound[at].1.as_ref().ok_or_else(|| Error::unsupported(format!("reading {name:?} without RETURNING")))?;
+        let rows = built_in("unnest", [Typed::new(Expr::Parameter(self.params.len() + at), DataType::Record.array())])?;
+        let once = Box::new(Node::Values { rows: vec![Vec::new()], width: 0 });
+        let exprs = (0..columns.len()).map(|at| Ok(field(Expr::Column(0), at, None)?.expr)).collect::<Result<_>>()?;
+        let node = Node::Project { input: Box::new(Node::Expand { input: once, calls: vec![rows.expr] }), exprs };
+        Ok(Some(Query { node, columns: columns.iter().cloned().map(Output::from).collect() }))
+    }
+}

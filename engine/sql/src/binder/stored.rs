@@ -1,0 +1,125 @@
+//! Changes the names of objects in the SQL texts that the catalog stores.
+//!
+//! Binding a text tells where it names which object. A new text gets the schemas of its names that way, so that it does not
+//! depend on the search path. A stored text follows a renamed object.
+
+use std::collections::BTreeMap;
+
+use super::additions::Spelling;
+use super::{Binder, Context, Result, Scope};
+use crate::algebra::Expr;
+use crate::catalog::Mention;
+use crate::error::Failure;
+use crate::parse::{parse_expression, parse_query};
+use crate::schema::Table;
+use crate::types::{DataType, Value};
+use crate::{names, quote};
+
+/// What a text is.
+#[derive(Clone, Copy)]
+pub(crate) enum Text<'t> {
+    /// Over the columns of a table.
+    Expression(&'t Table),
+    /// With the shapes of its view.
+    Query(&'t [(String, usize)]),
+}
+
+impl Binder<'_> {
+    /// Writes the full names that `rename` returns in place of the old ones. A text with an error is only changed up to that.
+    pub fn rename_in(&self, text: &str, kind: Text<'_>, rename: &dyn Fn(&str) -> Option<String>) -> Result<String> {
+        self.catalog.mentions.replace(Some(Vec::new()));
+        let bound = match kind {
+            Text::Expression(table) => {
+                let mut scope = Scope::of_table(table, names::bare(&table.name));
+                // The text may be the condition of a trigger.
+                scope.append(super::trigger::old_and_new(table), table.columns.len());
+                self.scoped(&scope, Context::default(), "").bind(&parse_expression(text)?).map(drop)
+            }
+            Text::Query(shapes) => {
+                self.bind_query(&parse_query(text)?, Context { shapes: Some(shapes), ..Context::default() }).map(drop)
+            }
+        };
+        let mut mentions = self.catalog.mentions.take().unwrap_or_default();
+        if let Err(failure @ Failure::Storage(_)) = bound {
+            return Err(failure);
+        }
+        mentions.sort_by_key(|mention| mention.position);
+        mentions.dedup_by_key(|mention| (mention.position, mention.is_string));
+        let mut edits = BTreeMap::new();
+        for Spelling { position, written } in self.uses.spellings.take() {
+            edits.insert((position, false), written);
+        }
+        for mention in mentions {
+            if let Some(new) = rename(&mention.name)
+                && self.catalog.object(&mention.name)?.is_some()
+            {
+                edits.insert((mention.position, mention.is_string), renamed(&mention, &new));
+            }
+        }
+        let mut text = text.to_string();
+        // From the end, so that the earlier positions stay valid.
+        for ((position, is_string), written) in edits.into_iter().rev() {
+            replace(&mut text, position, is_string, &written);
+        }
+        Ok(text)
+    }
+}
+
+impl Binder<'_> {
+    /// The text literals of a text, each with the type that a session casts it to. An expression is assigned to `column`.
+    pub fn literals(&self, text: &str, kind: Text<'_>, column: Option<usize>) -> Result<Vec<(Value, DataType)>> {
+        let (mut all, mut cast) = (Vec::new(), None);
+        let mut visit = |_, expr: &Expr| match expr {
+            Expr::Cast(operand, to) if matches!(**operand, Expr::Constant(Value::Text(_))) => cast = Some(*to),
+            Expr::Constant(literal @ Value::Text(_)) => {
+                all.push((literal.clone(), cast.take().unwrap_or(DataType::Text)));
+            }
+            _ => {}
+        };
+        match kind {
+            Text::Expression(table) => {
+                let mut scope = Scope::of_table(table, names::bare(&table.name));
+                scope.append(super::trigger::old_and_new(table), table.columns.len());
+                let typed = self.scoped(&scope, Context::default(), "").bind(&parse_expression(text)?)?;
+                match column {
+                    Some(column) => super::typed::assign(typed, table, column)?,
+                    None => typed.expr,
+                }
+                .walk(0, &mut visit);
+            }
+            Text::Query(shapes) => self
+                .bind_query(&parse_query(text)?, Context { shapes: Some(shapes), ..Context::default() })?
+                .node
+                .walk(0, &mut visit),
+        }
+        Ok(all)
+    }
+}
+
+/// What a text has in place of a mention, if the object has a new name.
+fn renamed(mention: &Mention, new: &str) -> String {
+    let (old, written) = (names::bare(&mention.name), names::qualified(new));
+    if mention.is_string {
+        quote::text(&written)
+    } else if mention.is_alias && old != names::bare(new) {
+        format!("{written} AS {}", quote::name(old))
+    } else {
+        written
+    }
+}
+
+/// Replaces the name at a position, or the next string.
+fn replace(text: &mut String, (line, column): (u64, u64), is_string: bool, written: &str) {
+    let mut start: usize = text.split_inclusive('\n').take(line as usize - 1).map(str::len).sum();
+    start += text[start..].chars().take(column as usize - 1).map(char::len_utf8).sum::<usize>();
+    if is_string {
+        start += text[start..].find('\'').unwrap_or(0);
+    }
+    let mark = if is_string { '\'' } else { '"' };
+    let mut is_quoted = false;
+    let length = text[start..].find(|c: char| {
+        is_quoted ^= c == mark;
+        !is_quoted && c != mark && c.is_ascii() && !c.is_ascii_alphanumeric() && !"_$.".contains(c)
+    });
+    text.replace_range(start..length.map_or(text.len(), |length| start + length), written);
+}

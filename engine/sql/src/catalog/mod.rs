@@ -1,0 +1,332 @@
+//! The catalog: tables, views, indexes, sequences and types, stored as keys of the versioned store. DDL is therefore as transactional
+//! as DML, and time travel shows the schema of its time.
+//!
+//! | key | value |
+//! |---|---|
+//! | `0` | the number of the next table |
+//! | `1`, [full name](super::names) | an [`Object`] |
+//! | `2`, … | rows and index entries: see [`super::schema::keys`] |
+//! | `3`, table number | the statistics that ANALYZE collected |
+//! | `4`, enum number | its labels |
+//! | `5`, number of an object | its owner, grants and comments |
+//! | `6`, name | a role |
+//!
+//! The objects of a schema share one namespace. Catalog reads are [`Read::Schema`], which every
+//! commit validates, so no statement outruns a schema change. A [`Catalog`] also records what it reads: a cached plan
+//! is valid as long as these keys keep their values.
+
+mod definitions;
+mod object;
+mod privileges;
+mod resolve;
+mod routine;
+mod statistics;
+mod system;
+
+use std::cell::{Cell, RefCell};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use super::ast;
+use super::binder::nearest;
+use super::error::{Error, Failure, SqlState};
+use super::locking;
+use super::schema::{Materialized, Options, Table};
+use super::settings::Variables;
+use super::types::Dialect;
+use engine_mvcc::locks::Entry;
+use engine_mvcc::space::{OBJECT, SCHEMA};
+use engine_mvcc::{Isolation, Read, Transaction};
+use engine_storage::encoding::{keycode, value};
+
+pub(super) use definitions::Enumeration;
+pub(super) use object::Object;
+pub use object::stored_table;
+pub(super) use privileges::{EVERYBODY, Privilege, Properties, Role, WITHHELD, has_privileges};
+pub(super) use resolve::Mention;
+pub(super) use routine::{Attributes, Declared, Language, Parameter, ParameterMode, Routine, Volatility};
+pub use statistics::{ColumnStatistics, Statistics};
+pub use system::{FUNCTIONS, Listing};
+pub(super) use system::{find as system_table, name_parts, oid as oid_of_table, type_in_catalog, type_in_sql};
+
+const NEXT_TABLE: &[u8] = &[SCHEMA];
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(super) struct View {
+    /// Unique among tables and views.
+    pub id: u32,
+    pub name: String,
+    pub columns: Vec<String>,
+    pub query: String,
+    /// The tables and views that the query reads, each with its number of columns when the view was created. `*` in
+    /// the query still stands for these columns only.
+    pub shapes: Vec<(String, usize)>,
+    #[serde(skip)]
+    pub dialect: Dialect,
+}
+
+impl View {
+    /// The definition of a view or of a materialized view.
+    pub fn of(object: &Object) -> Option<Self> {
+        match object {
+            Object::View(view) => Some(view.clone()),
+            Object::Table(Table { id, name, columns, dialect, extras, .. }) => {
+                let Materialized { query, shapes, .. } = extras.view.clone()?;
+                let columns =
+                    columns.iter().filter(|column| !column.dropped).map(|column| column.name.clone()).collect();
+                Some(Self { id: *id, name: name.clone(), columns, query, shapes, dialect: *dialect })
+            }
+            _ => None,
+        }
+    }
+}
+
+/// An object that FROM can read.
+#[derive(Clone, Debug)]
+pub(super) enum Relation {
+    Table(Arc<Table>),
+    View(Arc<View>),
+}
+
+impl Relation {
+    pub fn table(&self) -> Option<&Table> {
+        match self {
+            Self::Table(table) => Some(table),
+            Self::View(_) => None,
+        }
+    }
+
+    pub fn id(&self) -> u32 {
+        match self {
+            Self::Table(table) => table.id,
+            Self::View(view) => view.id,
+        }
+    }
+}
+
+/// The catalog keys that a plan was made from, with their values at that time; `None` for an absent key.
+pub(super) type Seen = Vec<(Vec<u8>, Option<Vec<u8>>)>;
+
+/// The schema as a transaction sees it.
+pub(super) struct Catalog<'a> {
+    txn: &'a dyn Transaction,
+    seen: RefCell<Seen>,
+    relations: RefCell<BTreeMap<String, Relation>>,
+    /// `None` searches `public` only, and may do everything.
+    variables: Option<&'a Variables>,
+    /// Whether names come from a stored text, where they have their schema unless that is `public`.
+    is_in_stored: Cell<bool>,
+    /// The role whose privileges count instead of the session's.
+    deputy: RefCell<Option<Role>>,
+    /// Where a text names objects, while somebody wants to know.
+    pub mentions: RefCell<Option<Vec<Mention>>>,
+}
+
+type Result<T> = std::result::Result<T, Failure>;
+
+impl<'a> Catalog<'a> {
+    pub fn new(txn: &'a dyn Transaction) -> Self {
+        Self::of_session(txn, None)
+    }
+
+    /// With the search path and the user of a session.
+    pub fn of_session(txn: &'a dyn Transaction, variables: Option<&'a Variables>) -> Self {
+        let (seen, relations, is_in_stored, deputy, mentions) = Default::default();
+        Self { txn, seen, relations, variables, is_in_stored, deputy, mentions }
+    }
+
+    /// The isolation level of the transaction, and whether it is read-only.
+    pub fn modes(&self) -> (Isolation, bool) {
+        self.txn.modes()
+    }
+
+    /// The figures of the storage, each with its name.
+    pub(super) fn storage(&self) -> Result<Vec<(String, String)>> {
+        Ok(self.txn.storage()?.map(|report| report.rows()).unwrap_or_default())
+    }
+
+    /// The content of the lock table, if the session has fetched it for this statement.
+    pub fn locks(&self) -> Option<Arc<[Entry]>> {
+        self.txn.claims()?.attempt.known.listing.clone()
+    }
+
+    /// Stops the statement until the session has fetched [`Catalog::locks`].
+    pub fn need_locks(&self) -> Result<()> {
+        let attempt = &mut locking::claims(self.txn)?.attempt;
+        attempt.wants_listing = attempt.known.listing.is_none();
+        if attempt.wants_listing { Err(locking::locks_first().into()) } else { Ok(()) }
+    }
+
+    /// How to read all objects only to show them. No lock protects that, so a transaction with locks does not validate it.
+    pub fn to_show(&self) -> Read {
+        if self.txn.claims().is_some() { Read::Data } else { Read::Schema }
+    }
+
+    /// The keys that have been read, to validate a cached plan later.
+    pub fn into_seen(self) -> Seen {
+        self.seen.into_inner()
+    }
+
+    pub fn object(&self, name: &str) -> Result<Option<Object>> {
+        let key = object_key(name);
+        let bytes = self.txn.get(&key, Read::Schema)?;
+        let object = bytes.as_deref().map(Object::decode).transpose()?;
+        self.remember(key, bytes);
+        Ok(object)
+    }
+
+    /// The statistics of a table; `None` if ANALYZE has not run.
+    pub fn statistics(&self, table: u32) -> Result<Option<Statistics>> {
+        let key = statistics::key(table);
+        let bytes = self.txn.get(&key, Read::Schema)?;
+        let found = Statistics::decode(bytes.as_deref())?;
+        self.remember(key, bytes);
+        Ok(found)
+    }
+
+    fn remember(&self, key: Vec<u8>, bytes: Option<Vec<u8>>) {
+        let mut seen = self.seen.borrow_mut();
+        if !seen.iter().any(|(other, _)| *other == key) {
+            seen.push((key, bytes));
+        }
+    }
+
+    /// The table or view called `name`.
+    pub fn relation(&self, name: &ast::Name) -> Result<Option<Relation>> {
+        self.relation_named(&self.resolve(name)?)
+    }
+
+    fn relation_named(&self, name: &str) -> Result<Option<Relation>> {
+        if let Some(relation) = self.relations.borrow().get(name) {
+            return Ok(Some(relation.clone()));
+        }
+        let relation = match self.object(name)? {
+            Some(Object::Table(table)) => Relation::Table(Arc::new(table)),
+            Some(Object::View(view)) => Relation::View(Arc::new(view)),
+            _ => return Ok(None),
+        };
+        self.relations.borrow_mut().insert(name.into(), relation.clone());
+        Ok(Some(relation))
+    }
+
+    pub fn table(&self, name: &str) -> Result<Option<Arc<Table>>> {
+        Ok(match self.relation_named(name)? {
+            Some(Relation::Table(table)) => Some(table),
+            _ => None,
+        })
+    }
+
+    /// As [`Self::relation`], but anything else than a table is an error.
+    pub fn must_table(&self, name: &ast::Name) -> Result<Arc<Table>> {
+        match self.relation(name)? {
+            Some(Relation::Table(table)) => Ok(table),
+            Some(Relation::View(view)) => {
+                let error = Error::new(SqlState::WRONG_OBJECT_TYPE, format!("{:?} is a view, not a table", view.name));
+                Err(error.at(name.position.0).into())
+            }
+            None => Err(self.undefined_table(name, Vec::new())?.into()),
+        }
+    }
+
+    /// The error for an unknown table. It suggests the most similar name in the catalog and in `others`.
+    pub fn undefined_table(&self, name: &ast::Name, others: Vec<&str>) -> Result<Error> {
+        let schema = name.schema.as_ref().map_or_else(String::new, |schema| format!("{schema}."));
+        let message = format!("there is no table {:?}", format!("{schema}{}", name.name));
+        let error = Error::new(SqlState::UNDEFINED_TABLE, message).at(name.position.0);
+        // The names only serve the hint, so later schema changes must not conflict with this read.
+        let objects = self.objects(Read::Data)?;
+        let names = objects.iter().filter(|(_, object)| matches!(object, Object::Table(_) | Object::View(_)));
+        let names = names.map(|(name, _)| name.as_str()).chain(others);
+        Ok(match nearest(&name.name, names) {
+            Some(nearest) => error.with_hint(format!("did you mean {nearest:?}?")),
+            None => error,
+        })
+    }
+
+    /// The tables and views that have been read so far, with their numbers of columns.
+    pub fn shapes(&self) -> Vec<(String, usize)> {
+        let relations = self.relations.borrow();
+        let shape = |(name, relation): (&String, &Relation)| match relation {
+            Relation::Table(table) => (name.clone(), table.columns.len()),
+            Relation::View(view) => (name.clone(), view.columns.len()),
+        };
+        relations.iter().map(shape).collect()
+    }
+
+    /// All objects, by name. Unlike other reads, this scan is not recorded for cached plans.
+    pub fn objects(&self, read: Read) -> Result<Vec<(String, Object)>> {
+        let range = keycode::prefix_range(&[OBJECT]);
+        let mut objects = Vec::new();
+        for pair in self.txn.scan(range, read)? {
+            let (key, bytes) = pair?;
+            let name = String::from_utf8_lossy(&key[1..]).into_owned();
+            objects.push((name, Object::decode(&bytes)?));
+        }
+        Ok(objects)
+    }
+
+    /// All tables and views, by name.
+    pub fn relations(&self) -> Result<BTreeMap<String, Relation>> {
+        let relations = self.objects(self.to_show())?.into_iter().filter_map(|(name, object)| match object {
+            Object::Table(table) => Some((name, Relation::Table(Arc::new(table)))),
+            Object::View(view) => Some((name, Relation::View(Arc::new(view)))),
+            _ => None,
+        });
+        Ok(relations.collect())
+    }
+
+    /// The views that directly read a table or view.
+    pub fn dependents(&self, name: &str) -> Result<Vec<View>> {
+        let views = self.objects(Read::Schema)?.into_iter().filter_map(|(_, object)| View::of(&object));
+        Ok(views.filter(|view| view.shapes.iter().any(|(shape, _)| shape == name)).collect())
+    }
+}
+
+/// Whether the keys that a plan was made from still have the same values. The transaction validates these reads at
+/// commit.
+pub(super) fn is_unchanged(seen: &Seen, txn: &dyn Transaction) -> Result<bool> {
+    for (key, bytes) in seen {
+        if txn.read(key, Read::Schema)?.as_deref() != bytes.as_deref() {
+            return Ok(false);
+        }
+    }
+    Ok(true)
+}
+
+pub(super) fn put(txn: &mut dyn Transaction, name: &str, object: Object) -> Result<()> {
+    Ok(txn.set(object_key(name), object.encode()?)?)
+}
+
+pub(super) fn put_table(txn: &mut dyn Transaction, mut table: Table) -> Result<()> {
+    let mut options = std::mem::take(&mut table.extras.options);
+    options.retain(|name, options| table.has_part(name) && *options != Options::default());
+    table.extras.options = options;
+    let name = table.name.clone();
+    put(txn, &name, Object::Table(table))
+}
+
+pub(super) fn remove(txn: &mut dyn Transaction, name: &str) -> Result<()> {
+    Ok(txn.delete(object_key(name))?)
+}
+
+/// Allocates the number of a new table or view. Concurrent allocations conflict, so numbers are unique.
+pub(super) fn next_table(txn: &mut dyn Transaction) -> Result<u32> {
+    let id = match txn.get(NEXT_TABLE, Read::Schema)? {
+        Some(bytes) => value::deserialize(&bytes)?,
+        None => 1u32,
+    };
+    let next = id.checked_add(1).ok_or_else(|| {
+        Error::new(SqlState::PROGRAM_LIMIT_EXCEEDED, "the database has run out of numbers for tables")
+    })?;
+    txn.set(NEXT_TABLE.to_vec(), value::serialize(&next)?)?;
+    Ok(id)
+}
+
+pub(super) fn object_key(name: &str) -> Vec<u8> {
+    let mut key = Vec::with_capacity(name.len() + 1);
+    key.push(OBJECT);
+    key.extend_from_slice(name.as_bytes());
+    key
+}

@@ -1,0 +1,354 @@
+//! Roles, and the owners, grants and comments of objects.
+//!
+//! Privileges are checked when a statement is bound. There is no authentication: a client whose user name is no role when it
+//! connects is the superuser. Its statements read none of these keys.
+//!
+//! A session keeps its roles by number, so it follows a role to a new name, and never becomes a new role of the old name. A
+//! dropped role has only the privileges of PUBLIC. A transaction in the past is checked against the present keys.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Bound;
+
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+
+use super::{Catalog, Object, Result, Seen};
+use crate::error::{Error, Failure, SqlState};
+use crate::names::{Identity, SUPERUSER, User};
+use crate::settings::{Setting, UserSetting};
+use engine_mvcc::space::OBJECT;
+use engine_mvcc::{Read, Transaction};
+use engine_storage::Pair;
+use engine_storage::encoding::keycode;
+use engine_storage::encoding::value::Format;
+
+const PROPERTIES: u8 = 5;
+const ROLES: u8 = 6;
+const FORMAT: Format = Format { what: "a role or the properties of an object", number: 1 };
+
+/// The grantee PUBLIC.
+pub const EVERYBODY: u32 = u32::MAX;
+/// Stands for the grantee of the privileges that were revoked from the owner.
+pub const WITHHELD: u32 = u32::MAX - 1;
+
+/// In the order in which PostgreSQL shows them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Privilege {
+    Insert,
+    Select,
+    Update,
+    Delete,
+    Truncate,
+    References,
+    Trigger,
+    Execute,
+    Usage,
+    Create,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Properties {
+    /// The number of a role.
+    pub owner: u32,
+    /// Pairs of a role and its privilege. `None` until the first GRANT or REVOKE: everybody may then use routines, types, and
+    /// the schema `public`.
+    pub grants: Option<BTreeSet<(u32, Privilege)>>,
+    /// By the position of a column; `None` is the object itself.
+    pub comments: BTreeMap<Option<usize>, String>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Role {
+    /// 0 for the built-in superuser.
+    pub id: u32,
+    pub name: String,
+    /// In lower case, such as `login`.
+    pub attributes: BTreeSet<String>,
+    pub member_of: BTreeSet<u32>,
+    /// Whether only a session still has the role.
+    #[serde(skip)]
+    pub is_dropped: bool,
+}
+
+impl Privilege {
+    pub const OF_TABLES: [Self; 7] =
+        [Self::Insert, Self::Select, Self::Update, Self::Delete, Self::Truncate, Self::References, Self::Trigger];
+
+    pub fn named(word: &str) -> Option<Self> {
+        Self::OF_TABLES
+            .into_iter()
+            .chain([Self::Execute, Self::Usage, Self::Create])
+            .find(|known| format!("{known:?}").eq_ignore_ascii_case(word))
+    }
+}
+
+impl Properties {
+    fn key(id: u32) -> Vec<u8> {
+        [&[PROPERTIES][..], &id.to_be_bytes()].concat()
+    }
+
+    pub fn put(&self, id: u32, txn: &mut dyn Transaction) -> Result<()> {
+        Ok(if *self == Self::default() {
+            txn.delete(Self::key(id))
+        } else {
+            txn.set(Self::key(id), FORMAT.serialize(self)?)
+        }?)
+    }
+}
+
+impl Role {
+    pub fn key(name: &str) -> Vec<u8> {
+        [&[ROLES], name.as_bytes()].concat()
+    }
+
+    fn built_in() -> Self {
+        Self { name: SUPERUSER.into(), ..Self::default() }
+    }
+
+    pub fn has(&self, attribute: &str) -> bool {
+        self.id == 0 || self.attributes.contains(attribute)
+    }
+
+    pub fn put(&self, txn: &mut dyn Transaction) -> Result<()> {
+        if self.is_dropped {
+            let message = format!("the role {:?} has been dropped", self.name);
+            return Err(Error::new(SqlState::UNDEFINED_OBJECT, message).with_hint("connect again").into());
+        }
+        Ok(txn.set(Self::key(&self.name), FORMAT.serialize(self)?)?)
+    }
+}
+
+/// Whether a plan depends on roles or privileges.
+pub fn has_privileges(seen: &Seen) -> bool {
+    seen.iter().any(|(key, _)| matches!(key.first(), Some(&(PROPERTIES | ROLES))))
+}
+
+fn denied(message: &str, hint: &str) -> Failure {
+    Error::new(SqlState::INSUFFICIENT_PRIVILEGE, format!("permission denied: {message}")).with_hint(hint).into()
+}
+
+impl Catalog<'_> {
+    fn fetch<T: DeserializeOwned>(&self, key: Vec<u8>) -> Result<Option<T>> {
+        let bytes = match self.txn.present() {
+            None => self.txn.get(&key, Read::Schema)?,
+            Some(present) => {
+                let range = (Bound::Included(key.clone()), Bound::Included(key.clone()));
+                present.pairs(&range)?.pop().map(|(_, bytes)| bytes)
+            }
+        };
+        let found = bytes.as_deref().map(|bytes| FORMAT.deserialize(bytes)).transpose()?;
+        self.remember(key, bytes);
+        Ok(found)
+    }
+
+    pub fn properties(&self, id: u32) -> Result<Properties> {
+        Ok(self.fetch(Properties::key(id))?.unwrap_or_default())
+    }
+
+    /// Those that are stored, by the numbers of their objects.
+    pub fn all_properties(&self, read: Read) -> Result<BTreeMap<u32, Properties>> {
+        let pairs = self.txn.scan(keycode::prefix_range(&[PROPERTIES]), read)?;
+        pairs
+            .map(|pair| {
+                let (key, bytes) = pair?;
+                Ok((key.last_chunk().map_or(0, |id| u32::from_be_bytes(*id)), FORMAT.deserialize(&bytes)?))
+            })
+            .collect()
+    }
+
+    /// All roles at the transaction's time, the built-in one first.
+    pub fn roles(&self) -> Result<Vec<Role>> {
+        let pairs = self.txn.scan(keycode::prefix_range(&[ROLES]), Read::Data)?;
+        self.decode_roles(pairs.collect::<std::result::Result<_, _>>()?)
+    }
+
+    /// Like [`Catalog::roles`], but also in the past those of the present.
+    fn present_roles(&self) -> Result<Vec<Role>> {
+        match self.txn.present() {
+            None => self.roles(),
+            Some(present) => self.decode_roles(present.pairs(&keycode::prefix_range(&[ROLES]))?),
+        }
+    }
+
+    fn decode_roles(&self, pairs: Vec<Pair>) -> Result<Vec<Role>> {
+        let mut roles = vec![Role::built_in()];
+        for (key, bytes) in pairs {
+            roles.push(FORMAT.deserialize(&bytes)?);
+            self.remember(key, Some(bytes));
+        }
+        Ok(roles)
+    }
+
+    /// Dumps name the owner `postgres`, so that is another name of the superuser.
+    pub fn role(&self, name: &str) -> Result<Option<Role>> {
+        if matches!(name, SUPERUSER | "postgres" | "") {
+            Ok(Some(Role::built_in()))
+        } else {
+            self.fetch(Role::key(name))
+        }
+    }
+
+    pub fn must_role(&self, name: &str) -> Result<Role> {
+        let login = self.variables.map(|variables| &variables.lookup().login);
+        let is_superusers = |login: &User| login.name == name && login.identity.is_some_and(|known| known.id == 0);
+        match self.role(name)? {
+            Some(role) => Ok(role),
+            None if login.is_some_and(is_superusers) => Ok(Role::built_in()),
+            None => Err(Error::new(SqlState::UNDEFINED_OBJECT, format!("there is no role {name:?}")).into()),
+        }
+    }
+
+    /// The role with a number, even if it has been dropped. `name` is a name that it had.
+    fn role_numbered(&self, id: u32, name: &str) -> Result<Role> {
+        if id == 0 {
+            return Ok(Role::built_in());
+        }
+        if let Some(role) = self.role(name)?.filter(|role| role.id == id) {
+            return Ok(role);
+        }
+        let renamed = self.present_roles()?.into_iter().find(|role| role.id == id);
+        Ok(renamed.unwrap_or_else(|| Role { id, name: name.into(), is_dropped: true, ..Role::default() }))
+    }
+
+    fn role_of(&self, User { name, identity }: &User) -> Result<Role> {
+        identity.map_or_else(|| self.must_role(name), |identity| self.role_numbered(identity.id, name))
+    }
+
+    /// The role that a setting names, if it is one for a user.
+    pub fn identify(&self, Setting { name, value, .. }: &Setting) -> Result<Option<Identity>> {
+        let Some(which) = name.as_deref().and_then(UserSetting::named) else { return Ok(None) };
+        if self.variables.is_some_and(|variables| variables.lookup().definer.is_some()) {
+            return Err(denied("a SECURITY DEFINER routine cannot change the user", "change it before the call"));
+        }
+        let role = match (which, value.as_deref()) {
+            (_, None) | (UserSetting::Role, Some("none")) => return Ok(None),
+            (UserSetting::Login, Some(name)) => self.role(name)?.unwrap_or_else(Role::built_in),
+            (_, Some(name)) => self.must_role(name).map_err(|failure| match failure {
+                Failure::Sql(error) if error.state == SqlState::UNDEFINED_OBJECT => {
+                    Error { state: SqlState::INVALID_PARAMETER_VALUE, ..error }.into()
+                }
+                other => other,
+            })?,
+        };
+        Ok(Some(Identity { id: role.id, was_superuser: role.has("superuser") }))
+    }
+
+    /// Fails unless a user may act as a role.
+    pub fn require_member(&self, user: &Role, role: &Role) -> Result<()> {
+        if user.has("superuser") || self.groups(user, false)?.contains(&role.id) {
+            return Ok(());
+        }
+        let message = format!("{:?} is no member of the role {:?}", user.name, role.name);
+        Err(denied(&message, "a superuser can GRANT the role"))
+    }
+
+    pub fn session_user(&self) -> Result<Role> {
+        let Some(lookup) = self.variables.map(super::Variables::lookup) else { return Ok(Role::built_in()) };
+        let login = self.role_of(&lookup.login)?;
+        if lookup.authorization.name.is_empty() {
+            return Ok(login);
+        }
+        let user = self.role_of(&lookup.authorization)?;
+        if login.has("superuser") || login.id == user.id {
+            return Ok(user);
+        }
+        Err(denied("SET SESSION AUTHORIZATION needs a superuser", "use SET ROLE"))
+    }
+
+    /// `current_user`.
+    pub fn user(&self) -> Result<Role> {
+        if let Some(deputy) = &*self.deputy.borrow() {
+            return Ok(deputy.clone());
+        }
+        let Some(lookup) = self.variables.map(super::Variables::lookup) else { return Ok(Role::built_in()) };
+        if let Some(id) = lookup.definer {
+            return self.role_numbered(id, "");
+        }
+        let user = self.session_user()?;
+        if lookup.role.name.is_empty() {
+            return Ok(user);
+        }
+        let role = self.role_of(&lookup.role)?;
+        self.require_member(&user, &role).map(|()| role)
+    }
+
+    pub fn is_superuser(&self) -> Result<bool> {
+        Ok(self.user()?.has("superuser"))
+    }
+
+    /// Runs `bind` with the privileges of an object's owner.
+    pub fn as_owner<T>(&self, id: u32, bind: impl FnOnce() -> Result<T>) -> Result<T> {
+        if self.is_superuser()? {
+            return bind();
+        }
+        let owner = self.properties(id)?.owner;
+        let outer = self.deputy.replace(Some(self.role_numbered(owner, "")?));
+        let bound = bind();
+        self.deputy.replace(outer);
+        bound
+    }
+
+    /// A role and those that it is a member of. `inherited` leaves out the ones behind a role with NOINHERIT.
+    pub fn groups(&self, role: &Role, inherited: bool) -> Result<BTreeSet<u32>> {
+        let all = if role.member_of.is_empty() { Vec::new() } else { self.present_roles()? };
+        let (mut groups, mut next) = (BTreeSet::new(), vec![role]);
+        while let Some(role) = next.pop() {
+            if groups.insert(role.id) && (!inherited || role.has("inherit")) {
+                next.extend(all.iter().filter(|group| role.member_of.contains(&group.id)));
+            }
+        }
+        Ok(groups)
+    }
+
+    pub fn permits(&self, user: &Role, privilege: Privilege, id: u32) -> Result<bool> {
+        if user.has("superuser") {
+            return Ok(true);
+        }
+        // A new object would have no owner.
+        if user.is_dropped && privilege == Privilege::Create {
+            return Ok(false);
+        }
+        let (Properties { owner, grants, .. }, groups) = (self.properties(id)?, self.groups(user, true)?);
+        let owns = groups.contains(&owner);
+        let Some(grants) = grants else {
+            let is_usual = (privilege, id) == (Privilege::Usage, 0);
+            return Ok(owns || is_usual || privilege == Privilege::Execute && !self.is_dropped_routine(id)?);
+        };
+        let is_granted = |role: &u32| grants.contains(&(*role, privilege));
+        Ok(owns && !is_granted(&WITHHELD) || groups.iter().chain(&[EVERYBODY]).any(is_granted))
+    }
+
+    /// Whether a routine of the past exists no more. Its owner and its grants have gone with it.
+    fn is_dropped_routine(&self, id: u32) -> Result<bool> {
+        let Some(present) = self.txn.present() else { return Ok(false) };
+        for (_, bytes) in present.pairs(&keycode::prefix_range(&[OBJECT]))? {
+            if matches!(Object::decode(&bytes)?, Object::Routines(all) if all.iter().any(|routine| routine.id == id)) {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    pub fn require(&self, privilege: Privilege, id: u32, name: &str) -> Result<()> {
+        let user = self.user()?;
+        if self.permits(&user, privilege, id)? {
+            return Ok(());
+        }
+        Err(denied(
+            &format!("{:?} lacks {} on {name:?}", user.name, format!("{privilege:?}").to_uppercase()),
+            "the owner can GRANT it",
+        ))
+    }
+
+    pub fn require_owner(&self, id: u32, name: &str) -> Result<()> {
+        let user = self.user()?;
+        if user.has("superuser") || self.groups(&user, true)?.contains(&self.properties(id)?.owner) {
+            return Ok(());
+        }
+        Err(denied(&format!("{:?} does not own {name:?}", user.name), "run the statement as the owner"))
+    }
+
+    pub fn require_superuser(&self, what: &str) -> Result<()> {
+        if self.is_superuser()? { Ok(()) } else { Err(denied(&format!("{what} needs a superuser"), "connect as one")) }
+    }
+}

@@ -1,0 +1,252 @@
+//! The objects of the database, read once for a statement, and found by name or by OID.
+//!
+//! What few statements need is computed on demand. A listing binds no stored text: a [`Reader`] does that.
+
+use std::collections::BTreeMap;
+use std::ops::Deref;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, OnceLock};
+
+use super::comments::Comments;
+use super::{BLOCK, Class, FIRST, INFORMATION, PG_CATALOG, ROW_TYPE, Result, TEMPORARY_SCHEMA, find, keys, oid, types};
+use crate::catalog::{Catalog, Enumeration, Object, Properties, Role, Routine, View};
+use crate::functions::{Caller, Registry};
+use crate::names::{self, EXTENSIONS, ROUTINES, bare};
+use crate::quote;
+use crate::schema::Table;
+use crate::sequence::Sequence;
+use crate::settings::{Shown, Variables};
+use crate::types::Dialect;
+use engine_mvcc::locks::Entry;
+
+/// Everything in the database that the system tables show, as it was when the statement was planned.
+#[derive(Default)]
+pub struct Listing {
+    /// In the order of their names.
+    pub(super) items: Vec<Item>,
+    /// The positions of the items, by their OIDs.
+    positions: BTreeMap<i64, usize>,
+    /// The OIDs of all schemas, also of those that are not stored.
+    pub(super) schemas: BTreeMap<String, i64>,
+    /// The search path, after the temporary schema.
+    path: Vec<String>,
+    pub(super) temporary: Option<String>,
+    pub(super) roles: Vec<Role>,
+    pub(super) functions: Registry,
+    pub(super) settings: Vec<Shown>,
+    pub(super) locks: Arc<[Entry]>,
+    /// Whether the session has PostgreSQL's dialect. Only then do the tables imitate its quirks.
+    pub(super) is_postgres: bool,
+    pub(super) depth: AtomicUsize,
+    /// The OIDs of indexes, by their full names.
+    indexes: OnceLock<BTreeMap<String, i64>>,
+    pub(super) types: OnceLock<BTreeMap<i64, types::Type>>,
+    pub(super) comments: OnceLock<Comments>,
+}
+
+/// An object with a number.
+pub(super) struct Item {
+    pub id: u32,
+    pub oid: i64,
+    /// The full name.
+    pub name: String,
+    pub kind: Kind,
+    /// Of a view or a materialized view.
+    pub view: Option<View>,
+    pub properties: Properties,
+}
+
+pub(super) enum Kind {
+    Table(Table),
+    View,
+    Sequence(Sequence),
+    Enum(Enumeration),
+    Domain(Table),
+    Schema,
+    /// With its schema.
+    Extension(String),
+    Routine(Routine),
+}
+
+/// A listing, with a transaction in which to look up more.
+#[derive(Clone, Copy)]
+pub(super) struct Reader<'a> {
+    pub listing: &'a Listing,
+    pub caller: Caller<'a>,
+}
+
+impl Deref for Reader<'_> {
+    type Target = Listing;
+
+    fn deref(&self) -> &Listing {
+        self.listing
+    }
+}
+
+impl Item {
+    pub fn schema(&self) -> &str {
+        names::split(&self.name).0
+    }
+
+    pub fn bare(&self) -> &str {
+        bare(&self.name)
+    }
+
+    pub fn table(&self) -> Option<&Table> {
+        if let Kind::Table(table) = &self.kind { Some(table) } else { None }
+    }
+
+    pub fn table_or_domain(&self) -> Option<&Table> {
+        if let Kind::Table(table) | Kind::Domain(table) = &self.kind { Some(table) } else { None }
+    }
+
+    pub fn routine(&self) -> Option<&Routine> {
+        if let Kind::Routine(routine) = &self.kind { Some(routine) } else { None }
+    }
+
+    pub fn class(&self) -> Class {
+        match self.kind {
+            Kind::Table(_) | Kind::View | Kind::Sequence(_) => Class::Relation,
+            Kind::Enum(_) | Kind::Domain(_) => Class::Type,
+            Kind::Schema => Class::Schema,
+            Kind::Extension(_) => Class::Extension,
+            Kind::Routine(_) => Class::Routine,
+        }
+    }
+
+    /// The OID of the type that it defines.
+    pub fn type_oid(&self) -> Option<i64> {
+        match self.kind {
+            Kind::Table(_) | Kind::View => Some(self.oid + ROW_TYPE),
+            Kind::Enum(_) | Kind::Domain(_) => Some(self.oid),
+            _ => None,
+        }
+    }
+}
+
+fn items(catalog: &Catalog<'_>) -> Result<Vec<Item>> {
+    let (mut items, mut properties) = (Vec::new(), catalog.all_properties(catalog.to_show())?);
+    for (name, object) in [(String::new(), Object::Schema(0))].into_iter().chain(catalog.objects(catalog.to_show())?) {
+        let mut view = View::of(&object);
+        let mut add = |id, kind| {
+            let properties = properties.remove(&id).unwrap_or_default();
+            items.push(Item { id, oid: oid(id), name: name.clone(), kind, view: view.take(), properties });
+        };
+        match object {
+            Object::Table(table) => add(table.id, Kind::Table(table)),
+            Object::View(view) => add(view.id, Kind::View),
+            Object::Sequence(sequence) => add(sequence.id, Kind::Sequence(sequence)),
+            Object::Enum(id) => add(id, Kind::Enum(catalog.enumeration(id)?)),
+            Object::Domain(domain) => add(domain.id, Kind::Domain(domain)),
+            Object::Schema(id) => add(id, Kind::Schema),
+            Object::Extension(id, schema) => add(id, Kind::Extension(schema)),
+            Object::Routines(all) => all.into_iter().for_each(|routine| add(routine.id, Kind::Routine(routine))),
+            Object::Index(_) => {}
+        }
+    }
+    Ok(items)
+}
+
+impl Listing {
+    pub(crate) fn new(catalog: &Catalog<'_>, functions: &Registry, variables: Option<&Variables>) -> Result<Self> {
+        let (items, temporary) = (items(catalog)?, catalog.temporary());
+        let mut schemas =
+            BTreeMap::from([("pg_catalog".into(), PG_CATALOG), ("information_schema".into(), INFORMATION)]);
+        // A schema comes before its objects. A temporary one is not stored, and borrows an OID from the first of them.
+        for item in items.iter().filter(|item| item.schema() != EXTENSIONS) {
+            let offset = if matches!(item.kind, Kind::Schema) { 0 } else { TEMPORARY_SCHEMA };
+            schemas.entry(item.schema().to_string()).or_insert(item.oid + offset);
+        }
+        // The catalog may be within a view, whose names do not use the search path.
+        let path = Catalog::of_session(catalog.txn, catalog.variables).searched();
+        Ok(Self {
+            positions: items.iter().map(|item| item.oid).zip(0..).collect(),
+            items,
+            schemas,
+            path,
+            temporary,
+            roles: catalog.roles()?,
+            functions: functions.clone(),
+            settings: variables.map_or_else(Vec::new, |variables| variables.listed(catalog.modes())),
+            locks: catalog.locks().unwrap_or_default(),
+            is_postgres: variables.is_some_and(|variables| variables.dialect() == Dialect::Postgres),
+            ..Self::default()
+        })
+    }
+
+    /// Notes how deeply a use is nested in the statement. Stored texts are bound from there on, to bound the recursion.
+    pub(crate) fn use_at(&self, depth: usize) {
+        self.depth.fetch_max(depth, Ordering::Relaxed);
+    }
+
+    /// Tables and materialized views.
+    pub(super) fn tables(&self) -> impl Iterator<Item = &Table> {
+        self.items.iter().filter_map(Item::table)
+    }
+
+    /// The items with a full name. Only routines share one.
+    pub(super) fn all_named(&self, name: &str) -> &[Item] {
+        let rest = &self.items[self.items.partition_point(|item| *item.name < *name)..];
+        &rest[..rest.iter().take_while(|item| item.name == name).count()]
+    }
+
+    pub(super) fn named(&self, name: &str) -> Option<&Item> {
+        self.all_named(name).first()
+    }
+
+    pub(super) fn table(&self, name: &str) -> Option<&Table> {
+        self.named(name)?.table()
+    }
+
+    pub(super) fn index(&self, name: &str) -> Option<i64> {
+        let of_table = |table| keys::keys(table).into_iter().map(|key| (key.full_name(), key.oid));
+        self.indexes.get_or_init(|| self.tables().flat_map(of_table).collect()).get(name).copied()
+    }
+
+    pub(super) fn item(&self, oid: i64) -> Option<&Item> {
+        self.items.get(*self.positions.get(&oid)?)
+    }
+
+    /// The item in whose block an OID is.
+    pub(super) fn around(&self, oid: i64) -> Option<&Item> {
+        if oid < FIRST { None } else { self.item(oid - (oid - FIRST) % BLOCK) }
+    }
+
+    /// The OID of the schema in a full name.
+    pub(super) fn namespace(&self, name: &str) -> i64 {
+        self.schemas.get(names::split(name).0).copied().unwrap_or(PG_CATALOG)
+    }
+
+    pub(super) fn is_in_path(&self, schema: &str) -> bool {
+        schema == "pg_catalog" || self.path.iter().any(|own| own == schema)
+    }
+
+    /// Whether a schema has the temporary tables of another session.
+    pub(super) fn is_of_others(&self, schema: &str) -> bool {
+        schema.starts_with(names::TEMPORARY) && self.temporary.as_deref() != Some(schema)
+    }
+
+    /// The full name of the item or index that a name means.
+    pub(super) fn resolve(&self, schema: Option<&str>, name: &str) -> Option<String> {
+        let within = |schema: &str| {
+            Some(names::join(schema, name)).filter(|full| self.named(full).is_some() || self.index(full).is_some())
+        };
+        match schema {
+            Some(names::TEMPORARY) => within(self.temporary.as_ref()?),
+            Some(schema) => within(schema),
+            None => self.path.iter().find_map(|schema| within(schema)),
+        }
+    }
+
+    /// Whether the search path finds the object with a full name.
+    pub(super) fn is_visible(&self, full: &str) -> bool {
+        let (schema, name) = names::split(full);
+        schema == "pg_catalog" || find(None, name).is_none() && self.resolve(None, name).as_deref() == Some(full)
+    }
+
+    /// A full name as SQL, with its schema if the session needs that.
+    pub(super) fn shown(&self, full: &str) -> String {
+        let is_hidden = full.ends_with(ROUTINES) && self.functions.is_scalar(bare(full));
+        if self.is_visible(full) && !is_hidden { quote::name(bare(full)) } else { names::qualified(full) }
+    }
+}

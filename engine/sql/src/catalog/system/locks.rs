@@ -1,0 +1,57 @@
+//! `pg_locks` and `pg_blocking_pids`: the lock table of the whole cluster.
+
+use std::collections::BTreeSet;
+
+use super::tables::Known;
+use super::{Listing, oid};
+use crate::locking::{advisory, describe};
+use crate::types::Value;
+use engine_mvcc::locks::{Entry, Owner};
+use engine_mvcc::space;
+
+/// A statement waits for all its locks at once. Only those that are in use have a row.
+pub fn rows(listing: &Listing) -> Vec<Known> {
+    let shown = listing.locks.iter().filter(|entry| entry.waited_ms.is_none() || !entry.blockers.is_empty());
+    shown.map(|entry| row(listing, entry)).collect()
+}
+
+fn row(listing: &Listing, Entry { owner, lock, waited_ms, blockers }: &Entry) -> Known {
+    let (table, numbers) = (describe::table_of(lock, listing.tables()), advisory::numbers(&lock.key));
+    let kind = match lock.key.first() {
+        Some(&space::OBJECT) => "relation",
+        Some(&space::ADVISORY) => "advisory",
+        _ if lock.end.is_some() => "range",
+        _ if space::is_data(&lock.key) => "tuple",
+        _ => "object",
+    };
+    let mut row = vec![("locktype", kind.into()), ("database", 1.into())];
+    row.extend(table.map(|table| ("relation", oid(table.id).into())));
+    // PostgreSQL shows one number as its two halves.
+    let parts = match numbers.as_deref() {
+        Some([one]) => Some([one >> 32, *one, 1]),
+        Some([high, low]) => Some([*high, *low, 2]),
+        _ => None,
+    };
+    let parts = parts.into_iter().flatten().map(|part| Value::Integer(part & 0xffff_ffff));
+    row.extend(["classid", "objid", "objsubid"].into_iter().zip(parts));
+    row.extend([
+        ("pid", Value::Integer(owner.session as i64)),
+        ("mode", format!("{:?}Lock", lock.mode).into()),
+        ("granted", waited_ms.is_none().into()),
+        ("target", describe::target(lock, table).into()),
+        ("blocked_by", sessions(blockers.iter())),
+    ]);
+    row.extend(waited_ms.map(|ms| ("waited_ms", Value::Integer(ms as i64))));
+    row
+}
+
+/// The sessions that a session waits for.
+pub fn blocking(listing: &Listing, session: &Value) -> Value {
+    let own = listing.locks.iter().filter(|entry| Value::Integer(entry.owner.session as i64) == *session);
+    sessions(own.flat_map(|entry| &entry.blockers))
+}
+
+fn sessions<'o>(owners: impl Iterator<Item = &'o Owner>) -> Value {
+    let sessions: BTreeSet<u64> = owners.map(|owner| owner.session).collect();
+    Value::Array(sessions.into_iter().map(|session| Value::Integer(session as i64)).collect())
+}

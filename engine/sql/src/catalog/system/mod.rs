@@ -1,0 +1,175 @@
+//! The system tables, `pg_catalog` and `information_schema`, as `psql`, `pg_dump`, drivers and other tools query them.
+//!
+//! They are computed from a [`Listing`] of the database. `tables.txt` has the columns of each table; a row names those
+//! of which something is known, and the others are empty. Tables of features that Orrery lacks have no rows.
+//!
+//! Object identifiers (OIDs) are computed, not stored. Each object owns a block of them, in which its parts have fixed
+//! offsets.
+
+/// What is known of a row. It can extend other such parts, which stand before a semicolon.
+macro_rules! row {
+    ($($column:ident: $value:expr),* $(,)?) => {
+        vec![$((stringify!($column), $crate::types::Value::from($value))),*]
+    };
+    ($($part:expr),+; $($rest:tt)*) => {
+        [$($part,)+ row! { $($rest)* }].into_iter().flatten().collect::<Vec<_>>()
+    };
+}
+
+mod access;
+mod comments;
+mod constraints;
+mod definitions;
+mod dependencies;
+mod extensions;
+mod globals;
+mod information;
+mod keys;
+mod listing;
+mod locks;
+mod lookup;
+mod methods;
+mod references;
+mod relations;
+mod routines;
+mod tables;
+mod texts;
+mod triggers;
+mod types;
+
+use super::{Catalog, Result};
+use crate::functions::Caller;
+use crate::types::{DataType, Value};
+use listing::{Item, Kind, Reader};
+use tables::Known;
+
+pub use listing::Listing;
+pub use lookup::FUNCTIONS;
+pub use references::parts as name_parts;
+pub use tables::SystemTable;
+pub(crate) use types::{type_in_catalog, type_in_sql};
+
+/// The name of the only database.
+const DATABASE: &str = "orrery";
+/// The OID of the built-in superuser.
+const OWNER: i64 = 10;
+
+/// The OIDs of schemas, as in PostgreSQL.
+const PG_CATALOG: i64 = 11;
+const PUBLIC: i64 = 2_200;
+const INFORMATION: i64 = 13_000;
+
+/// The first OID of user objects, as in PostgreSQL.
+const FIRST: i64 = 16_384;
+/// How many OIDs each object has.
+const BLOCK: i64 = 8_192;
+/// Offsets within a block. The constraint of an index has the OID after that of the index, and an array type the one after
+/// that of its elements.
+const KEY: i64 = 1;
+const ROW_TYPE: i64 = 3;
+const RULE: i64 = 5;
+const TEMPORARY_SCHEMA: i64 = 6;
+const INDEXES: i64 = 16;
+const TRIGGERS: i64 = 3_072;
+const DEFAULTS: i64 = 4_096;
+const CHECKS: i64 = 6_144;
+const FOREIGN: i64 = 7_168;
+
+/// The OID of the system table that lists a kind of object.
+#[derive(Clone, Copy)]
+enum Class {
+    Type = 1_247,
+    Routine = 1_255,
+    Relation = 1_259,
+    Default = 2_604,
+    Constraint = 2_606,
+    Schema = 2_615,
+    Rule = 2_618,
+    Trigger = 2_620,
+    Extension = 3_079,
+}
+
+/// Finds a system table. The search path includes `pg_catalog`, so its tables need no schema.
+pub fn find(schema: Option<&str>, name: &str) -> Option<&'static SystemTable> {
+    if schema.is_none() && !name.starts_with("pg_") {
+        return None;
+    }
+    let schema = schema.unwrap_or("pg_catalog");
+    tables::TABLES.iter().find(|table| table.schema == schema && table.name == name)
+}
+
+impl SystemTable {
+    /// The names and types of the columns.
+    pub fn shape(&self) -> impl Iterator<Item = (&'static str, DataType)> {
+        self.columns.iter().map(|column| (column.name, column.of.datatype))
+    }
+
+    /// Each row ends with one more value: `tableoid`.
+    pub(crate) fn rows(&self, listing: &Listing, catalog: &Catalog<'_>) -> Result<Vec<Vec<Value>>> {
+        let reader = Reader { listing, caller: Caller::new(catalog.txn, catalog.variables) };
+        Ok(self.complete(self.known(reader)?))
+    }
+
+    fn known(&self, reader: Reader<'_>) -> Result<Vec<Known>> {
+        let listing = reader.listing;
+        Ok(match self.name {
+            name if self.schema == "information_schema" => information::rows(reader, name)?,
+            "pg_am" => methods::methods(),
+            "pg_attrdef" => relations::defaults(listing),
+            "pg_attribute" => relations::attributes(reader)?,
+            "pg_auth_members" => access::members(listing),
+            "pg_authid" | "pg_roles" => access::roles(listing),
+            "pg_available_extensions" => extensions::available(listing),
+            "pg_class" => relations::classes(reader)?,
+            "pg_constraint" => constraints::rows(reader)?,
+            "pg_depend" => dependencies::rows(reader)?,
+            "pg_description" => comments::rows(listing),
+            "pg_enum" => definitions::labels(listing),
+            "pg_extension" => extensions::installed(listing),
+            "pg_index" => keys::indexes(listing),
+            "pg_indexes" => keys::definitions(reader)?,
+            "pg_language" => routines::languages(),
+            "pg_locks" => locks::rows(listing),
+            "pg_matviews" => relations::materialized_views(reader)?,
+            "pg_opclass" => methods::classes(),
+            "pg_opfamily" => methods::families(),
+            "pg_proc" => routines::rows(listing),
+            "pg_rewrite" => relations::rules(listing),
+            "pg_sequence" => definitions::sequences(listing),
+            "pg_sequences" => definitions::named_sequences(reader)?,
+            "pg_stat_activity" => Vec::from_iter(globals::activity(reader)?),
+            "pg_tables" => relations::tables(listing),
+            "pg_trigger" => triggers::rows(listing),
+            "pg_type" => types::rows(reader)?,
+            "pg_user" => access::users(listing),
+            "pg_views" => relations::views(reader)?,
+            name => globals::rows(listing, name),
+        })
+    }
+}
+
+/// The OID of an object, from its number. Only the schema `public` has the number 0.
+pub(crate) fn oid(id: u32) -> i64 {
+    if id == 0 { PUBLIC } else { FIRST + i64::from(id) * BLOCK }
+}
+
+fn array(values: impl IntoIterator<Item = impl Into<Value>>) -> Value {
+    Value::Array(values.into_iter().map(Into::into).collect())
+}
+
+/// An `int2vector` or an `oidvector`.
+fn vector(numbers: impl Iterator<Item = i64>) -> String {
+    numbers.map(|number| number.to_string()).collect::<Vec<_>>().join(" ")
+}
+
+fn with_commas(texts: impl Iterator<Item = String>) -> String {
+    texts.collect::<Vec<_>>().join(", ")
+}
+
+/// An optional clause of a definition.
+fn when(is_there: bool, words: &str) -> &str {
+    if is_there { words } else { "" }
+}
+
+#[cfg(test)]
+mod tests;

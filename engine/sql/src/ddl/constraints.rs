@@ -1,0 +1,235 @@
+//! Adds, changes and drops the constraints of a table that has rows.
+
+use super::{Change, Result};
+use crate::ast::{self, Constraint, ConstraintDef};
+use crate::binder::primary_key_name;
+use crate::catalog::{Object, put, put_table, remove};
+use crate::dml::{deferred, has_key, refers, rows_of, violation};
+use crate::error::{Error, SqlState};
+use crate::names::beside;
+use crate::schema::{Deferral, Index, Options, Row, Table};
+use crate::types::Value;
+
+pub(super) fn must_have(table: &Table, name: &str) -> Result<()> {
+    if table.has_part(name) {
+        Ok(())
+    } else {
+        Err(Error::new(SqlState::UNDEFINED_OBJECT, format!("table {:?} has no constraint {name:?}", table.name)).into())
+    }
+}
+
+fn values(row: &Row, columns: impl Iterator<Item = usize>) -> Vec<Value> {
+    columns.map(|column| row[column].clone()).collect()
+}
+
+impl Change<'_> {
+    /// Adds a constraint, and checks existing rows.
+    pub(super) fn add(&mut self, table: &mut Table, definition: &ConstraintDef) -> Result<()> {
+        if let Constraint::PrimaryKey(columns) = &definition.constraint {
+            let before = table.clone();
+            // The storage key of every row changes, and with it the entries of all indexes.
+            Self::set_primary_key(table, definition.name.as_deref(), columns, &[])?;
+            return self.rewrite(&before, table, |_, _| Ok(()));
+        }
+        self.add_constraint(table, definition)?;
+        match (&definition.constraint, table.foreign_keys.last()) {
+            _ if definition.options.is_unvalidated => Ok(()),
+            (Constraint::ForeignKey { .. }, Some(key)) => self.validate(table, &key.name),
+            (Constraint::Check(..), _) => self.check_rows(table),
+            _ => Ok(()),
+        }
+    }
+
+    /// Checks a constraint for all rows.
+    pub(super) fn validate(&self, table: &Table, name: &str) -> Result<()> {
+        if let Some(key) = table.foreign_keys.iter().find(|key| key.name == name) {
+            let parent = if key.table == table.name { table.clone() } else { self.table_named(&key.table)? };
+            for row in rows_of(table, &*self.txn)? {
+                let values = values(&row?.1, key.columns.iter().copied());
+                if refers(table, key, &values) && !has_key(&parent, &key.referenced, &values, &*self.txn)? {
+                    return Err(violation(table, key, &values, &parent));
+                }
+            }
+        } else if let Some(index) = table.indexes.iter().find(|index| index.constraint && index.name == name) {
+            for row in rows_of(table, &*self.txn)? {
+                deferred::duplicate(
+                    table,
+                    index,
+                    &values(&row?.1, index.columns.iter().map(|by| by.column)),
+                    &*self.txn,
+                )?
+                .map_or(Ok(()), Err)?;
+            }
+        } else {
+            must_have(table, name)?;
+            self.check_rows(table)?;
+        }
+        Ok(())
+    }
+
+    /// Checks the foreign keys from and to a column whose values have changed.
+    pub(super) fn validate_references(&mut self, table: &Table, column: usize) -> Result<()> {
+        put_table(self.txn, table.clone())?;
+        let own = table
+            .foreign_keys
+            .iter()
+            .filter(|key| key.columns.contains(&column))
+            .map(|key| (table.name.clone(), key.clone()));
+        for (child, key) in
+            self.references_to(table)?.into_iter().filter(|(_, key)| key.referenced.contains(&column)).chain(own)
+        {
+            let child = self.table_named(&child)?;
+            if !child.options(&key.name).is_unvalidated {
+                self.validate(&child, &key.name)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Makes a constraint of a unique index.
+    pub(super) fn adopt_index(&mut self, table: &mut Table, name: &str, index: &str, is_primary: bool) -> Result<()> {
+        let fits = |own: &Index| {
+            own.name == index
+                && own.unique
+                && !own.constraint
+                && own.columns.iter().all(|by| !table.columns[by.column].dropped)
+        };
+        let position = table.indexes.iter().position(fits).ok_or_else(|| {
+            Error::new(
+                SqlState::UNDEFINED_OBJECT,
+                format!("table {:?} has no plain unique index {index:?}", table.name),
+            )
+        })?;
+        let columns = table.indexes[position].columns.iter().map(|by| table.columns[by.column].name.clone()).collect();
+        self.remove_index(table, position)?;
+        let constraint = if is_primary { Constraint::PrimaryKey(columns) } else { Constraint::Unique(columns) };
+        self.add(table, &ConstraintDef { name: Some(name.into()), constraint, options: Options::default() })
+    }
+
+    pub(super) fn set_deferral(table: &mut Table, name: &str, deferral: Deferral) -> Result<()> {
+        must_have(table, name)?;
+        if !table.foreign_keys.iter().any(|key| key.name == name) {
+            return Err(Error::new(SqlState::WRONG_OBJECT_TYPE, format!("{name:?} is not a foreign key")).into());
+        }
+        table.options_mut(name).deferral = deferral;
+        Ok(())
+    }
+
+    /// Renames a constraint or an index.
+    pub(super) fn rename_part(&mut self, table: &mut Table, from: &str, to: &str, is_index: bool) -> Result<()> {
+        must_have(table, from)?;
+        // An index and a foreign key can have the same name.
+        let is_index = is_index || !table.foreign_keys.iter().any(|key| key.name == from);
+        // A deferred violation knows its constraint by name.
+        deferred::check(&[from.into()], self.txn)?;
+        if is_index && table.all_indexes().any(|index| index.name == from) {
+            self.must_be_free(&ast::Name::new(&beside(&table.name, to)))?;
+            remove(self.txn, &beside(&table.name, from))?;
+            put(self.txn, &beside(&table.name, to), Object::Index(table.name.clone()))?;
+        }
+        if table.has_part(to) {
+            return Err(Error::new(
+                SqlState::DUPLICATE_OBJECT,
+                format!("table {:?} already has a constraint {to:?}", table.name),
+            )
+            .into());
+        }
+        if primary_key_name(table) == from {
+            table.key_name = Some(to.into());
+        }
+        *table.options_mut(to) = table.options(from).clone();
+        let indexes = table
+            .indexes
+            .iter_mut()
+            .chain(table.extras.unbuilt.iter_mut().map(|unbuilt| &mut unbuilt.index))
+            .map(|index| &mut index.name);
+        let names = indexes
+            .filter(|_| is_index)
+            .chain(table.checks.iter_mut().map(|check| &mut check.name))
+            .chain(table.foreign_keys.iter_mut().filter(|_| !is_index).map(|key| &mut key.name));
+        names.filter(|name| *name == from).for_each(|name| *name = to.into());
+        Ok(())
+    }
+
+    /// Drops the foreign key `name` of the table `child`: either `child` refers to `table`, or it is `table` itself.
+    /// Changes to `table` are left for the caller to store, and those to other tables are stored here.
+    pub(super) fn drop_foreign_key(&mut self, table: &mut Table, child: &str, name: &str) -> Result<()> {
+        let mut other = if child == table.name { table.clone() } else { self.table_named(child)? };
+        let Some(position) = other.foreign_keys.iter().position(|key| key.name == name) else { return Ok(()) };
+        let key = other.foreign_keys.remove(position);
+        let last = !other.foreign_keys.iter().any(|others| others.table == key.table);
+        if child == table.name {
+            *table = other;
+        } else {
+            put_table(self.txn, other)?;
+        }
+        // `referenced_by` lists tables, not keys, so it changes with the last key only.
+        if last {
+            if key.table == table.name {
+                table.referenced_by.retain(|referring| referring != child);
+            } else {
+                let mut parent = self.table_named(&key.table)?;
+                parent.referenced_by.retain(|referring| referring != child);
+                put_table(self.txn, parent)?;
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn drop_constraint(
+        &mut self,
+        table: &mut Table,
+        name: &str,
+        if_exists: bool,
+        cascade: bool,
+    ) -> Result<()> {
+        if let Some(position) = table.checks.iter().position(|check| check.name == name) {
+            table.checks.remove(position);
+        } else if table.foreign_keys.iter().any(|key| key.name == name) {
+            let child = table.name.clone();
+            self.drop_foreign_key(table, &child, name)?;
+        } else if let Some(position) = table.indexes.iter().position(|index| index.constraint && index.name == name) {
+            if cascade {
+                let columns: Vec<usize> = table.indexes[position].columns.iter().map(|by| by.column).collect();
+                self.drop_references(table, &columns)?;
+            }
+            self.check_referenced(table, position)?;
+            self.remove_index(table, position)?;
+        } else if !table.primary_key.is_empty() && name == primary_key_name(table) {
+            let columns = table.primary_key.clone();
+            if cascade {
+                self.drop_references(table, &columns)?;
+            }
+            if let Some((child, key)) =
+                self.references_to(table)?.into_iter().find(|(_, key)| same(&key.referenced, &columns))
+            {
+                let message = format!("the foreign key {:?} of table {child:?} refers to the primary key", key.name);
+                return Err(Error::new(SqlState::DEPENDENT_OBJECTS, message).with_hint("use CASCADE").into());
+            }
+            // Without a primary key, rows are stored under row numbers.
+            let before = table.clone();
+            table.primary_key.clear();
+            table.key_name = None;
+            self.rewrite(&before, table, |_, _| Ok(()))?;
+        } else if !if_exists {
+            let message = format!("table {:?} has no constraint {name:?}", table.name);
+            return Err(Error::new(SqlState::UNDEFINED_OBJECT, message).into());
+        }
+        Ok(())
+    }
+
+    /// Drops the foreign keys that refer to exactly these columns.
+    pub(super) fn drop_references(&mut self, table: &mut Table, columns: &[usize]) -> Result<()> {
+        for (child, key) in self.references_to(table)? {
+            if same(&key.referenced, columns) {
+                self.drop_foreign_key(table, &child, &key.name)?;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Whether two keys have the same columns, in any order.
+fn same(a: &[usize], b: &[usize]) -> bool {
+    a.len() == b.len() && a.iter().all(|column| b.contains(column))
+}

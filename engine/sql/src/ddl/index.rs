@@ -1,0 +1,252 @@
+//! CREATE INDEX and DROP INDEX, and the indexes of constraints.
+
+use super::create::push_column;
+use super::{Change, Result};
+use crate::ast::{self, Expr};
+use crate::binder::column;
+use crate::catalog::{Object, put, put_table, remove};
+use crate::dml::put_entry;
+use crate::error::{Error, SqlState};
+use crate::locking::claim_table;
+use crate::names::{bare, beside};
+use crate::schema::{Column, Index, IndexColumn, Options, Table, Unbuilt};
+use crate::types::DataType;
+use engine_mvcc::locks::Mode;
+
+impl Change<'_> {
+    pub(super) fn create_index(&mut self, create: &ast::CreateIndex) -> Result<()> {
+        let mut table = self.table(&create.table)?;
+        claim_table(self.txn, &table, Mode::Share);
+        let name = match &create.name {
+            Some(name)
+                if create.if_not_exists
+                    && matches!(self.object(&beside(&table.name, name))?, Some(Object::Index(_))) =>
+            {
+                return Ok(());
+            }
+            Some(name) => name.clone(),
+            None => {
+                let part = |expr: &Expr| match expr {
+                    Expr::Column { name, .. } => name.clone(),
+                    Expr::Call(call) if call.name.starts_with(char::is_alphabetic) => call.name.clone(),
+                    _ => "expr".into(),
+                };
+                let parts: Vec<String> =
+                    create.keys.iter().map(|((expr, _), _)| part(expr)).chain(create.included.clone()).collect();
+                self.free_name_of(&table, &parts.join("_"), "idx")?
+            }
+        };
+        let included = create.included.iter().map(|name| column(&table, name)).collect::<Result<_>>()?;
+        // A foreign key may have the same name, and so shares the options.
+        let Options { deferral, is_unvalidated, matches_fully, restricts, .. } = *table.options(&name);
+        *table.options_mut(&name) =
+            Options { deferral, is_unvalidated, matches_fully, restricts, included, ..create.options.clone() };
+        let condition = create.condition.as_ref().map(|condition| self.qualify(&table, condition)).transpose()?;
+        if let Some((condition, _)) = &condition {
+            self.bind(|binder| binder.check(&table, condition))?;
+        }
+        let condition = condition.map(|(_, text)| text);
+        match create.options.method.as_deref() {
+            None | Some("hash") => self.build_index(&mut table, &name, create, condition.as_deref())?,
+            Some("gin" | "gist" | "spgist" | "brin") if !create.unique => {
+                self.record_index(&mut table, &name, create, condition)?;
+            }
+            Some(method) => return Err(Error::unsupported(format!("this index with the method {method}")).into()),
+        }
+        put_table(self.txn, table)
+    }
+
+    fn build_index(
+        &mut self,
+        table: &mut Table,
+        name: &str,
+        create: &ast::CreateIndex,
+        condition: Option<&str>,
+    ) -> Result<()> {
+        let before = table.clone();
+        let guard = condition.map(|text| self.hide(table, text)).transpose()?;
+        let mut columns: Vec<IndexColumn> = Vec::with_capacity(create.keys.len());
+        for (key, descending) in &create.keys {
+            let column = match &key.0 {
+                Expr::Column { name, .. } => column(table, name)?,
+                _ => self.hide(table, &self.qualify(table, key)?.1)?,
+            };
+            if columns.iter().any(|other| other.column == column) {
+                return Err(Error::new(
+                    SqlState::DUPLICATE_COLUMN,
+                    format!("column {:?} appears twice in the index", table.columns[column].name),
+                )
+                .into());
+            }
+            columns.push(IndexColumn { column, descending: *descending });
+        }
+        columns.extend(guard.map(|column| IndexColumn { column, descending: false }));
+        if table.columns.len() == before.columns.len() {
+            return self.add_index(table, name, columns, create.unique, false);
+        }
+        table.indexes.push(Index { unique: create.unique, ..self.new_index(table, name, columns)? });
+        self.rewrite(table, table, |_, _| Ok(()))
+    }
+
+    /// Adds a hidden column, and returns its position.
+    pub(super) fn hide(&self, table: &mut Table, text: &str) -> Result<usize> {
+        let (datatype, _) = self.bind(|binder| binder.immutable(table, text))?;
+        if datatype.element() == DataType::Record {
+            return Err(Error::unsupported("an index over a row value").into());
+        }
+        let position = push_column(table, Column { dropped: true, ..Column::new("", datatype) })?;
+        table.extras.generated.insert(position, text.into());
+        Ok(position)
+    }
+
+    fn record_index(
+        &mut self,
+        table: &mut Table,
+        name: &str,
+        create: &ast::CreateIndex,
+        condition: Option<String>,
+    ) -> Result<()> {
+        let keys = create.keys.iter().map(|(key, _)| Ok(self.qualify(table, key)?.1)).collect::<Result<Vec<_>>>()?;
+        let mut columns = Vec::new();
+        for text in keys.iter().chain(&condition) {
+            columns.extend(
+                self.bind(|binder| binder.immutable(table, text))?
+                    .1
+                    .into_iter()
+                    .map(|column| IndexColumn { column, descending: false }),
+            );
+        }
+        let index = self.new_index(table, name, columns)?;
+        table.extras.unbuilt.push(Unbuilt { index, keys, condition });
+        self.notice(format!("index {name:?} is recorded but not built: only B-trees speed up queries"));
+        Ok(())
+    }
+
+    /// Takes the name and a number for an index.
+    fn new_index(&mut self, table: &Table, name: &str, columns: Vec<IndexColumn>) -> Result<Index> {
+        let full = beside(&table.name, name);
+        self.must_be_free(&ast::Name::new(&full))?;
+        // The table may not be stored yet, so the check above does not find it.
+        if full == table.name {
+            return Err(Error::new(
+                SqlState::DUPLICATE_TABLE,
+                format!("index {name:?} cannot have the same name as its table"),
+            )
+            .into());
+        }
+        put(self.txn, &full, Object::Index(table.name.clone()))?;
+        // The number of a dropped index may be reused, since its entries were deleted.
+        let id = table.all_indexes().map(|index| index.id + 1).max().unwrap_or(0);
+        Ok(Index { id, name: name.to_string(), columns, unique: false, constraint: false })
+    }
+
+    /// Adds an index, with entries for all existing rows. Fails if it is unique and they are not. The caller stores
+    /// the table.
+    pub(super) fn add_index(
+        &mut self,
+        table: &mut Table,
+        name: &str,
+        columns: Vec<IndexColumn>,
+        unique: bool,
+        constraint: bool,
+    ) -> Result<()> {
+        let index = Index { unique, constraint, ..self.new_index(table, name, columns)? };
+        self.for_each_pair(table.range(None), |txn, (key, row)| {
+            put_entry(table, &index, &table.decode_row(&row)?, &table.parse_row_key(&key)?, txn)
+        })?;
+        table.indexes.push(index);
+        Ok(())
+    }
+
+    /// Removes an index, by its position in [`Table::all_indexes`]. The caller stores the table.
+    pub(super) fn remove_index(&mut self, table: &mut Table, position: usize) -> Result<()> {
+        let index = match position.checked_sub(table.indexes.len()) {
+            None => table.indexes.remove(position),
+            Some(position) => table.extras.unbuilt.remove(position).index,
+        };
+        for by in &index.columns {
+            if table.columns[by.column].dropped {
+                super::alter::retire(table, by.column);
+            }
+        }
+        self.clear(table.range(Some(&index)))?;
+        remove(self.txn, &beside(&table.name, &index.name))
+    }
+
+    pub(super) fn drop_index(&mut self, name: &ast::Name, if_exists: bool, cascade: bool) -> Result<()> {
+        let table = match self.object(&name.name)? {
+            Some(Object::Index(table)) => table,
+            Some(_) => {
+                let message = format!("{:?} is not an index", name.name);
+                return Err(Error::new(SqlState::WRONG_OBJECT_TYPE, message).at(name.position.0).into());
+            }
+            None if if_exists => return Ok(()),
+            None => {
+                let message = format!("there is no index {:?}", name.name);
+                return Err(Error::new(SqlState::UNDEFINED_OBJECT, message).at(name.position.0).into());
+            }
+        };
+        let mut table = self.table_named(&table)?;
+        let position = table.all_indexes().position(|index| index.name == bare(&name.name)).ok_or_else(|| {
+            let message = format!("table {:?} does not have its index {:?}", table.name, name.name);
+            Error::new(SqlState::INTERNAL_ERROR, message)
+        })?;
+        if table.indexes.get(position).is_some_and(|index| index.constraint) {
+            let message = format!("index {:?} belongs to a UNIQUE constraint of table {:?}", name.name, table.name);
+            let error = Error::new(SqlState::DEPENDENT_OBJECTS, message);
+            return Err(error.with_hint("use ALTER TABLE ... DROP CONSTRAINT").into());
+        }
+        if position < table.indexes.len() {
+            match self.check_referenced(&table, position) {
+                Err(failure) if cascade && failure.is(SqlState::DEPENDENT_OBJECTS) => {
+                    let columns: Vec<usize> = table.indexes[position].columns.iter().map(|by| by.column).collect();
+                    self.drop_references(&mut table, &columns)?;
+                }
+                other => other?,
+            }
+        }
+        self.remove_index(&mut table, position)?;
+        put_table(self.txn, table)
+    }
+
+    /// Fails if a foreign key needs this unique index, because no other key of the table has the same columns.
+    pub(super) fn check_referenced(&self, table: &Table, position: usize) -> Result<()> {
+        let columns = |index: &Index| {
+            let mut columns: Vec<usize> = index.columns.iter().map(|by| by.column).collect();
+            columns.sort_unstable();
+            columns
+        };
+        let wanted = columns(&table.indexes[position]);
+        let mut primary = table.primary_key.clone();
+        primary.sort_unstable();
+        let others = table.indexes.iter().enumerate().filter(|(other, index)| *other != position && index.unique);
+        // Another key with the same columns can serve the foreign keys instead.
+        if !table.indexes[position].unique
+            || primary == wanted
+            || others.into_iter().any(|(_, index)| columns(index) == wanted)
+        {
+            return Ok(());
+        }
+        for (child, key) in self.references_to(table)? {
+            let mut referenced = key.referenced;
+            referenced.sort_unstable();
+            if referenced == wanted {
+                let name = &table.indexes[position].name;
+                let message = format!("the foreign key {:?} of table {child:?} needs index {name:?}", key.name);
+                return Err(Error::new(SqlState::DEPENDENT_OBJECTS, message).into());
+            }
+        }
+        Ok(())
+    }
+
+    /// The foreign keys that refer to a table, each with the name of its own table.
+    pub(super) fn references_to(&self, table: &Table) -> Result<Vec<(String, crate::schema::ForeignKey)>> {
+        let mut found = Vec::new();
+        for name in &table.referenced_by {
+            let child = if *name == table.name { table.clone() } else { self.table_named(name)? };
+            let keys = child.foreign_keys.into_iter().filter(|key| key.table == table.name);
+            found.extend(keys.map(|key| (name.clone(), key)));
+        }
+        Ok(found)
+    }
+}

@@ -1,0 +1,83 @@
+//! Literals in stored texts whose meaning could change: a time depends on the time zone, an interval on its style, and a label on its enum.
+
+use super::{Change, Result};
+use crate::binder::Text;
+use crate::catalog::{Object, put};
+use crate::error::{Error, Failure};
+use crate::functions::Caller;
+use crate::quote;
+use crate::types::{DataType, Value};
+use engine_mvcc::Read;
+
+/// Changes the value of a literal, and says whether to write it again.
+type Edit<'e> = &'e dyn Fn(&mut Value, DataType) -> bool;
+
+impl Change<'_> {
+    /// Gives the times in a new text their offsets and its intervals their signs, and checks its labels. `column` is the one of a default.
+    pub(super) fn freeze(&self, text: &mut String, kind: Text<'_>, column: Option<usize>) -> Result<()> {
+        self.respell(text, kind, column, &|_, of| !matches!(of.element(), DataType::Enum(_)))
+    }
+
+    fn respell(&self, text: &mut String, kind: Text<'_>, column: Option<usize>, edit: Edit<'_>) -> Result<()> {
+        if !text.contains('\'') {
+            return Ok(());
+        }
+        let literals = match self.binder(&self.catalog()).literals(text, kind, column) {
+            // The caller reports the error, with its place in the statement.
+            Err(Failure::Sql(_)) => return Ok(()),
+            other => other?,
+        };
+        // Old dumps write the present as `'now'::text::timestamptz`.
+        let depends = |(literal, of): &&(Value, DataType)| {
+            matches!(of.element(), DataType::TimestampTz | DataType::Interval | DataType::Enum(_))
+                && (*of != DataType::Interval || literal.clone().cast_for(*of, Caller::PLANNER).is_err())
+                && !(of.has_zone() && *literal == "now".into())
+        };
+        for (literal, of) in literals.iter().filter(depends) {
+            let mut value = literal.clone().cast_for(*of, Caller::new(&*self.txn, self.environment.variables))?;
+            if !edit(&mut value, *of) {
+                continue;
+            }
+            let [old, new] = [literal, &value].map(|value| quote::text(&value.to_string()));
+            let uses = literals.iter().filter(|(other, _)| other == literal);
+            if old != new && (uses.clone().any(|(_, other)| other != of) || text.matches(&old).count() > uses.count()) {
+                return Err(Error::unsupported(format!("a change of {old} in {text}, where it has several types,"))
+                    .with_hint("spell each use differently")
+                    .into());
+            }
+            *text = text.replace(&old, &new);
+        }
+        Ok(())
+    }
+
+    /// Changes the literals of all stored texts.
+    pub(super) fn respell_all(&mut self, edit: Edit<'_>) -> Result<()> {
+        let objects = self.catalog().objects(Read::Schema)?;
+        let mut changed = Vec::new();
+        for (name, old) in objects {
+            let mut new = old.clone();
+            match (&mut new, &old) {
+                (Object::View(view), _) => self.respell(&mut view.query, Text::Query(&view.shapes), None, edit)?,
+                (Object::Table(table) | Object::Domain(table), Object::Table(old) | Object::Domain(old)) => {
+                    table
+                        .expressions_mut()
+                        .try_for_each(|text| self.respell(text, Text::Expression(old), None, edit))?;
+                    for (at, column) in table.columns.iter_mut().enumerate() {
+                        column
+                            .default
+                            .iter_mut()
+                            .try_for_each(|text| self.respell(text, Text::Expression(old), Some(at), edit))?;
+                    }
+                    table
+                        .extras
+                        .view
+                        .iter_mut()
+                        .try_for_each(|view| self.respell(&mut view.query, Text::Query(&view.shapes), None, edit))?;
+                }
+                _ => {}
+            }
+            changed.extend((new != old).then_some((name, new)));
+        }
+        changed.into_iter().try_for_each(|(name, object)| put(self.txn, &name, object))
+    }
+}

@@ -1,0 +1,264 @@
+//! Schema changes: CREATE, DROP, ALTER and TRUNCATE, and ANALYZE.
+//!
+//! A schema change consists of ordinary writes, so it commits or fails with its transaction. It writes the definition
+//! of the table, which every statement on the table reads with validation. Where it depends on the rows, it reads all
+//! of them with validation. It therefore conflicts with every concurrent transaction on the table, and one of the two
+//! waits, or fails if it takes no locks.
+
+mod alter;
+mod constraints;
+mod copy;
+mod create;
+mod drop;
+mod index;
+mod literals;
+mod manage;
+mod passes;
+mod rename;
+mod resolve;
+mod roles;
+mod routine;
+mod sequence;
+mod trigger;
+mod types;
+mod views;
+
+use std::ops::Bound;
+
+use super::ast::{self, Node};
+use super::binder::{Binder, Target};
+use super::catalog::{Catalog, Object, Properties, Statistics, next_table, remove};
+use super::error::{Error, Failure, SqlState};
+use super::executor::Context;
+use super::functions::Registry;
+use super::names::{bare, beside};
+use super::output::Output;
+use super::plan::{Environment, Options};
+use super::schema::Table;
+use super::types::Dialect;
+use engine_mvcc::{Read, Transaction};
+use engine_storage::{KeyRange, Pair};
+
+knob! {
+    /// How many bytes of rows or index entries a schema change reads at once.
+    PART = "ddl.memory", 8 << 20, at least 0
+}
+
+type Result<T> = std::result::Result<T, Failure>;
+
+pub(super) fn execute(node: &Node, txn: &mut dyn Transaction, environment: Environment<'_>) -> Result<Output> {
+    let mut change = Change { txn, environment };
+    let node = &change.resolve(node.clone())?;
+    match node {
+        Node::Routine(statement) => return change.change_routine(statement),
+        Node::Manage(statement) => return change.manage(statement),
+        Node::CreateTable(create @ ast::CreateTable { rows: Some(rows), .. }) => {
+            return change.create_from(create, rows);
+        }
+        Node::CreateTable(create) => change.create_table(create)?,
+        Node::CreateIndex(create) => change.create_index(create)?,
+        Node::CreateView(create) => change.create_view(create)?,
+        Node::Drop(drop) => change.drop(drop)?,
+        Node::AlterTable(alter) => change.alter_table(alter)?,
+        Node::Define(definition) => change.define(definition)?,
+        Node::Truncate(truncate) => change.truncate(truncate)?,
+        Node::Analyze(tables) => change.analyze(tables)?,
+        other => unreachable!("{other:?} changes no schema"),
+    }
+    Ok(match node {
+        Node::CreateTable(_) => Output::CreateTable,
+        Node::CreateIndex(_) => Output::CreateIndex,
+        Node::CreateView(_) => Output::CreateView,
+        Node::Drop(drop) => match drop.what {
+            ast::ObjectKind::Table => Output::DropTable,
+            ast::ObjectKind::Index => Output::DropIndex,
+            ast::ObjectKind::View => Output::DropView,
+            other => Output::Define { tag: format!("DROP {}", other.words()) },
+        },
+        Node::Define(definition) => Output::Define { tag: definition.tag.into() },
+        Node::AlterTable(_) => Output::AlterTable,
+        Node::Truncate(_) => Output::Truncate,
+        _ => Output::Analyze,
+    })
+}
+
+/// ON COMMIT DROP.
+pub(super) fn drop_at_commit(table: u32, txn: &mut dyn Transaction) -> Result<()> {
+    let (functions, options) = (&Registry::default(), Options::default());
+    let mut change =
+        Change { txn, environment: Environment { functions, options, variables: None, spill: None, clock: None } };
+    change.drop_all(&|_, object| object.id() == Some(table))
+}
+
+/// A schema change within its transaction.
+struct Change<'a> {
+    txn: &'a mut dyn Transaction,
+    environment: Environment<'a>,
+}
+
+impl Change<'_> {
+    /// The catalog with the search path and the user of the session.
+    fn session(&self) -> Catalog<'_> {
+        Catalog::of_session(&*self.txn, self.environment.variables)
+    }
+
+    fn notice(&self, text: String) {
+        if let Some(variables) = self.environment.variables {
+            variables.notice(text);
+        }
+    }
+
+    fn is_postgres(&self) -> bool {
+        self.environment.dialect() == Dialect::Postgres
+    }
+
+    /// The number for a new object, which belongs to the user.
+    fn new_id(&mut self) -> Result<u32> {
+        let (id, owner) = (next_table(self.txn)?, self.session().user()?.id);
+        if owner != 0 {
+            Properties { owner, ..Properties::default() }.put(id, self.txn)?;
+        }
+        Ok(id)
+    }
+
+    /// Removes an object with its properties.
+    fn erase(&mut self, name: &str) -> Result<()> {
+        if let Some(id) = self.object(name)?.as_ref().and_then(Object::id) {
+            self.change_properties(id, |properties| *properties = Properties::default())?;
+        }
+        remove(self.txn, name)
+    }
+
+    fn change_properties(&mut self, id: u32, change: impl FnOnce(&mut Properties)) -> Result<()> {
+        let old = self.catalog().properties(id)?;
+        let mut new = old.clone();
+        change(&mut new);
+        if new == old { Ok(()) } else { new.put(id, self.txn) }
+    }
+
+    /// The catalog for full names.
+    fn catalog(&self) -> Catalog<'_> {
+        Catalog::new(&*self.txn)
+    }
+
+    fn bind<T>(&self, f: impl FnOnce(&Binder<'_>) -> Result<T>) -> Result<T> {
+        let catalog = self.session();
+        f(&self.binder(&catalog))
+    }
+
+    fn binder<'b>(&'b self, catalog: &'b Catalog<'b>) -> Binder<'b> {
+        Binder::new(catalog, self.environment.functions, &[]).with_dialect(self.environment.dialect())
+    }
+
+    fn context(&self) -> Context<'_> {
+        self.environment.context(&*self.txn, &[])
+    }
+
+    /// A copy of the table's definition, to be changed and stored again.
+    fn table(&self, name: &ast::Name) -> Result<Table> {
+        Ok(Table::clone(&*self.catalog().must_table(name)?))
+    }
+
+    fn table_named(&self, name: &str) -> Result<Table> {
+        let name = ast::Name::new(name);
+        self.table(&name)
+    }
+
+    fn object(&self, name: &str) -> Result<Option<Object>> {
+        self.catalog().object(name)
+    }
+
+    /// Fails if an object has the name.
+    fn must_be_free(&self, name: &ast::Name) -> Result<()> {
+        let Some(what) = self.object(&name.name)?.as_ref().map(Object::kind) else { return Ok(()) };
+        let state =
+            if matches!(what, "type" | "domain") { SqlState::DUPLICATE_OBJECT } else { SqlState::DUPLICATE_TABLE };
+        let error = Error::new(state, format!("{what} {:?} already exists", name.name));
+        Err(error.at(name.position.0).into())
+    }
+
+    /// An unused name for an index or constraint: the parts joined by underscores, and a number if that name is
+    /// taken.
+    fn free_name(&self, table: &Table, columns: &[usize], suffix: &str) -> Result<String> {
+        let columns: Vec<&str> = columns.iter().map(|&column| table.columns[column].name.as_str()).collect();
+        self.free_name_of(table, &columns.join("_"), suffix)
+    }
+
+    fn free_name_of(&self, table: &Table, columns: &str, suffix: &str) -> Result<String> {
+        let mut number = 0;
+        loop {
+            let digits = if number == 0 { String::new() } else { number.to_string() };
+            let mut parts = [bare(&table.name), columns, suffix].map(String::from);
+            // Migrations name constraints as PostgreSQL shortens them.
+            while self.is_postgres() && parts.concat().len() + digits.len() + usize::from(!columns.is_empty()) > 62 {
+                parts[usize::from(parts[0].len() <= parts[1].len())].pop();
+            }
+            let parts: Vec<_> = parts.into_iter().filter(|part| !part.is_empty()).collect();
+            // Leaves room for a number within the maximum length of a name.
+            let name = parts.join("_").chars().take(100).collect::<String>() + &digits;
+            if self.object(&beside(&table.name, &name))?.is_none() && !table.has_part(&name) {
+                return Ok(name);
+            }
+            number += 1;
+        }
+    }
+
+    /// The table with its bound CHECK constraints.
+    fn target(&self, table: &Table) -> Result<Target> {
+        self.bind(|binder| binder.target(std::sync::Arc::new(table.clone())))
+    }
+
+    /// Like [`Change::target`], for rows that are stored already.
+    fn validated(&self, table: &Table) -> Result<Target> {
+        let mut target = self.target(table)?;
+        target.checks.retain(|check| check.rule.of_table().is_none_or(|name| !table.options(name).is_unvalidated));
+        Ok(target)
+    }
+
+    /// Deletes all keys in a range.
+    fn clear(&mut self, range: KeyRange) -> Result<()> {
+        self.for_each_pair(range, |txn, (key, _)| Ok(txn.delete(key)?))
+    }
+
+    /// Reads a range in parts, and lets `write` use the transaction in between. It must not add keys to the range.
+    fn for_each_pair(
+        &mut self,
+        (mut start, end): KeyRange,
+        mut write: impl FnMut(&mut dyn Transaction, Pair) -> Result<()>,
+    ) -> Result<()> {
+        let most = PART.get();
+        loop {
+            let (mut pairs, mut size) = (Vec::new(), 0);
+            // Validated at commit, so that a concurrent insert into the range is not missed.
+            for pair in self.txn.scan((start, end.clone()), Read::Constraint)? {
+                let (key, value) = pair?;
+                size += size_of::<Pair>() + key.len() + value.len();
+                pairs.push((key, value));
+                if size > most {
+                    break;
+                }
+            }
+            let last = pairs.last().filter(|_| size > most).map(|(key, _)| key.clone());
+            pairs.into_iter().try_for_each(|pair| write(self.txn, pair))?;
+            let Some(last) = last else { return Ok(()) };
+            start = Bound::Excluded(last);
+        }
+    }
+
+    fn analyze(&mut self, names: &[ast::Name]) -> Result<()> {
+        let tables: Vec<Table> = if names.is_empty() {
+            let objects = self.catalog().objects(self.catalog().to_show())?;
+            let tables = objects.into_iter().filter_map(|(_, object)| match object {
+                Object::Table(table) => Some(table),
+                _ => None,
+            });
+            tables.collect()
+        } else {
+            names.iter().map(|name| self.table(name)).collect::<Result<_>>()?
+        };
+        for table in &tables {
+            Statistics::collect(self.txn, table)?;
+        }
+        Ok(())
+    }
+}

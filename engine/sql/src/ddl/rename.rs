@@ -1,0 +1,130 @@
+//! RENAME TO and SET SCHEMA.
+//!
+//! Objects refer to each other by full names, also in SQL texts. So one pass over the catalog changes a name everywhere. As in
+//! PostgreSQL, the bodies of routines stay as they are.
+
+use super::{Change, Result};
+use crate::ast::Name;
+use crate::binder::{Text, primary_key_name};
+use crate::catalog::{Object, put, remove};
+use crate::dml::deferred;
+use crate::names::{self, bare, beside};
+use crate::schema::Table;
+use crate::types::Dialect;
+use engine_mvcc::Read;
+
+/// The new full name of an object; `None` if it keeps its name.
+type Rename<'r> = &'r dyn Fn(&str) -> Option<String>;
+
+fn apply(rename: Rename<'_>, name: &mut String) {
+    if let Some(new) = rename(name) {
+        *name = new;
+    }
+}
+
+impl Change<'_> {
+    /// The indexes and sequences of a table move to its new schema with it.
+    pub(super) fn move_object(&mut self, from: &str, to: &str) -> Result<()> {
+        let mut parts = Vec::new();
+        if let Some(Object::Table(table)) = self.object(from)?.filter(|_| names::split(from).0 != names::split(to).0) {
+            parts.extend(table.all_indexes().map(|index| beside(from, &index.name)));
+            parts.extend(self.catalog().owned(&table, None)?.into_iter().map(|sequence| sequence.name));
+        }
+        self.rename_all(&|name| {
+            if name == from {
+                Some(to.into())
+            } else {
+                parts.iter().any(|part| part == name).then(|| beside(to, bare(name)))
+            }
+        })
+    }
+
+    pub(super) fn rename_all(&mut self, rename: Rename<'_>) -> Result<()> {
+        // All texts are bound before the first name changes.
+        let mut changed = Vec::new();
+        for (name, old) in self.catalog().objects(Read::Schema)? {
+            // A deferred violation knows its table by name.
+            if let (Object::Table(table), Some(_)) = (&old, rename(&name)) {
+                deferred::check_table(table, self.txn)?;
+            }
+            let new = self.renamed(old.clone(), rename)?;
+            if new != old || rename(&name).is_some() {
+                changed.push((name, new));
+            }
+        }
+        for (mut name, object) in changed.clone() {
+            if let Some(to) = rename(&name) {
+                self.must_be_free(&Name::new(&to))?;
+                remove(self.txn, &std::mem::replace(&mut name, to))?;
+            }
+            if let Object::Enum(id) = object {
+                let mut of = self.catalog().enumeration(id)?;
+                of.name = name;
+                of.put(self.txn)?;
+            } else {
+                put(self.txn, &name, object)?;
+            }
+        }
+        // A text may still need an old name, as in `table.column`.
+        changed.iter().try_for_each(|(_, object)| self.bind_texts(object))
+    }
+
+    fn renamed(&self, mut object: Object, rename: Rename<'_>) -> Result<Object> {
+        match &mut object {
+            Object::Table(table) | Object::Domain(table) => self.rename_in_table(table, rename)?,
+            Object::View(view) => {
+                self.rename_in_query(&mut view.query, &mut view.shapes, view.dialect, rename)?;
+                apply(rename, &mut view.name);
+            }
+            Object::Sequence(sequence) => apply(rename, &mut sequence.name),
+            Object::Index(table) => apply(rename, table),
+            Object::Extension(_, schema) => {
+                if let Some(new) = rename(&names::join(schema, "")) {
+                    *schema = names::split(&new).0.into();
+                }
+            }
+            Object::Routines(all) => all.iter_mut().try_for_each(|routine| self.rename_in_routine(routine, rename))?,
+            Object::Enum(_) | Object::Schema(_) => {}
+        }
+        Ok(object)
+    }
+
+    fn rename_in_query(
+        &self,
+        query: &mut String,
+        shapes: &mut [(String, usize)],
+        dialect: Dialect,
+        rename: Rename<'_>,
+    ) -> Result<()> {
+        *query = self.binder(&self.catalog()).with_dialect(dialect).rename_in(query, Text::Query(shapes), rename)?;
+        for (name, _) in shapes {
+            apply(rename, name);
+        }
+        Ok(())
+    }
+
+    fn rename_in_table(&self, table: &mut Table, rename: Rename<'_>) -> Result<()> {
+        let (old, catalog) = (table.clone(), self.catalog());
+        let binder = self.binder(&catalog).with_dialect(table.dialect);
+        let in_text = |text: &mut String| binder.rename_in(text, Text::Expression(&old), rename).map(|new| *text = new);
+        table.expressions_mut().try_for_each(in_text)?;
+        table.columns.iter_mut().flat_map(|column| &mut column.default).try_for_each(in_text)?;
+        if let Some(view) = &mut table.extras.view {
+            self.rename_in_query(&mut view.query, &mut view.shapes, table.dialect, rename)?;
+        }
+        let domains = table.columns.iter_mut().flat_map(|column| &mut column.details.domain);
+        let functions = table.extras.triggers.iter_mut().map(|trigger| &mut trigger.function);
+        let tables = table
+            .foreign_keys
+            .iter_mut()
+            .map(|key| &mut key.table)
+            .chain(&mut table.referenced_by)
+            .chain([&mut table.name]);
+        domains.chain(functions).chain(tables).for_each(|name| apply(rename, name));
+        // In PostgreSQL, the primary key keeps its name.
+        if self.is_postgres() && table.name != old.name && !table.primary_key.is_empty() {
+            table.key_name = Some(primary_key_name(&old));
+        }
+        Ok(())
+    }
+}

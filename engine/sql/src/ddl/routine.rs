@@ -1,0 +1,325 @@
+//! Creates, alters and drops functions and procedures.
+//!
+//! Dependencies are not stored. DROP binds the texts of the schema to find those that call the routine. As in PostgreSQL, nothing
+//! depends on what a body names.
+
+use super::drop::dependent;
+use super::{Change, Result};
+use crate::ast::{Attribute, CreateRoutine, Name, ObjectKind, RoutineAction, RoutineChange, Subject};
+use crate::binder::Text;
+use crate::catalog::{
+    Attributes, Declared, Language, Object, Parameter, ParameterMode, Properties, Routine, View, put, remove,
+};
+use crate::error::{Error, SqlState};
+use crate::names::{ROUTINES, bare};
+use crate::output::Output;
+use crate::parse::parse_expression;
+use crate::routine::fail;
+use crate::schema::Table;
+use crate::settings::Setting;
+use crate::types::{DataType, Dialect, Value};
+use engine_mvcc::Read;
+
+/// As in PostgreSQL.
+const MAX_ARGUMENTS: usize = 100;
+const MAX_PARAMETERS: usize = 1600;
+
+impl Change<'_> {
+    pub(super) fn change_routine(
+        &mut self,
+        &RoutineChange { verb, noun, is_optional, ref what }: &RoutineChange,
+    ) -> Result<Output> {
+        match what {
+            RoutineAction::Create(create) => self.create_routine(create, noun == "PROCEDURE", is_optional)?,
+            RoutineAction::Alter(subject, attributes) => {
+                let (name, mut routine) = self.own_routine(subject, noun)?;
+                routine.attributes = self.attributes(routine.attributes, attributes)?;
+                self.put_routine(&name, routine.id, Some(routine))?;
+            }
+            RoutineAction::Drop { routines, cascade } => {
+                for subject in routines {
+                    match self.own_routine(subject, noun) {
+                        Err(error)
+                            if is_optional
+                                && (error.is(SqlState::UNDEFINED_FUNCTION) || error.is(SqlState::UNDEFINED_OBJECT)) => {
+                        }
+                        found => found.and_then(|(name, routine)| self.drop_routine(&name, &routine, *cascade))?,
+                    }
+                }
+            }
+            RoutineAction::CreateTrigger { table, trigger, function, columns } => {
+                self.create_trigger(table, trigger.clone(), function, columns, is_optional)?;
+            }
+            RoutineAction::RenameTrigger { table, from, to } => self.rename_trigger(table, from, to)?,
+            RoutineAction::DropTrigger { table, name } => self.drop_trigger(table, name, is_optional)?,
+        }
+        Ok(Output::Define { tag: format!("{verb} {noun}") })
+    }
+
+    fn overloads(&self, name: &str) -> Result<Vec<Routine>> {
+        self.bind(|binder| binder.routines(name))
+    }
+
+    /// The overload that a statement names.
+    pub(super) fn overload(&self, name: &str, subject: &Subject) -> Result<Routine> {
+        let mut all = self.overloads(name)?;
+        if let Some(types) = &subject.arguments {
+            let types = types.iter().map(|of| self.bind(|binder| binder.declared(of))).collect::<Result<Vec<_>>>()?;
+            all.retain(|routine| routine.signature().eq(&types));
+        }
+        if all.len() > 1 {
+            let error = Error::new(SqlState::AMBIGUOUS_FUNCTION, format!("several routines are called {name:?}"));
+            return Err(error.with_hint("add the types of the arguments").into());
+        }
+        all.pop().map_or_else(
+            || fail(SqlState::UNDEFINED_FUNCTION, format!("there is no such routine {:?}", bare(name))),
+            Ok,
+        )
+    }
+
+    fn own_routine(&self, subject: &Subject, noun: &str) -> Result<(String, Routine)> {
+        let name = self.full_name(ObjectKind::Routine, &subject.name)?;
+        let routine = self.overload(&name, subject)?;
+        if noun == if routine.returns.is_some() { "PROCEDURE" } else { "FUNCTION" } {
+            return fail(SqlState::WRONG_OBJECT_TYPE, format!("{name:?} is not a {}", noun.to_lowercase()));
+        }
+        self.session().require_owner(routine.id, &name).map(|()| (name, routine))
+    }
+
+    /// Adds, replaces or removes an overload.
+    fn put_routine(&mut self, name: &str, id: u32, routine: Option<Routine>) -> Result<()> {
+        let mut all: Vec<_> = self.overloads(name)?.into_iter().filter(|other| other.id != id).chain(routine).collect();
+        all.sort_by_key(|routine| routine.id);
+        if all.is_empty() { remove(self.txn, name) } else { put(self.txn, name, Object::Routines(all)) }
+    }
+
+    fn create_routine(&mut self, create: &CreateRoutine, is_procedure: bool, replaces: bool) -> Result<()> {
+        let name = self.session().place(&Name { name: create.name.name.clone() + ROUTINES, ..create.name.clone() })?;
+        let mut routine = self.definition(create, is_procedure)?;
+        routine.id = match self.overloads(&name)?.iter().find(|old| old.signature().eq(routine.signature())) {
+            None => self.new_id()?,
+            Some(old) if replaces => {
+                self.session().require_owner(old.id, &name)?;
+                check_replacement(old, &routine).map(|()| old.id)?
+            }
+            Some(_) => {
+                return fail(
+                    SqlState::DUPLICATE_FUNCTION,
+                    format!("{name:?} already exists with these argument types"),
+                );
+            }
+        };
+        // It is stored first, because its body may call it.
+        self.put_routine(&name, routine.id, Some(routine.clone()))?;
+        self.bind(|binder| binder.check_defaults(&routine))?;
+        let checks = Value::from(self.environment.variables().text("check_function_bodies"));
+        if checks.cast(DataType::Boolean) == Ok(false.into()) {
+            return Ok(());
+        }
+        self.bind(|binder| binder.called(&name, routine, None))?.check(self.txn, self.environment)
+    }
+
+    fn definition(&self, create: &CreateRoutine, is_procedure: bool) -> Result<Routine> {
+        let (dialect, mut parameters) = (self.environment.dialect(), Vec::new());
+        let declared = |datatype| self.bind(|binder| binder.declared(datatype));
+        let qualify = |text: String| self.qualify(&Table::new("", dialect), &(parse_expression(&text)?, text));
+        for Parameter { name, mode, datatype, default } in &create.parameters {
+            let default = default.clone().map(qualify).transpose()?.map(|(_, text)| text);
+            parameters.push(Parameter { name: name.clone(), mode: *mode, datatype: declared(datatype)?, default });
+        }
+        let outputs = parameters.iter().filter(|own| own.mode.is_output()).map(|own| own.datatype.clone());
+        let returns = match (
+            create.returns.as_ref().map(declared).transpose()?,
+            outputs.reduce(|_, _| Declared::Plain(DataType::Record)),
+        ) {
+            (None, _) if is_procedure && !create.returns_set => None,
+            _ if is_procedure => return invalid("a procedure cannot have RETURNS"),
+            (None, None) => return invalid("a function needs RETURNS or OUT parameters"),
+            (Some(given), Some(implied)) if given != implied => {
+                return invalid("RETURNS contradicts the OUT parameters");
+            }
+            (given, implied) => given.or(implied),
+        };
+        let CreateRoutine { returns_set, language, .. } = *create;
+        let (body, attributes) = (create.body.clone(), self.attributes(Attributes::default(), &create.attributes)?);
+        let routine = Routine { id: 0, parameters, returns, returns_set, language, body, dialect, attributes };
+        check_parameters(&routine).map(|()| routine)
+    }
+
+    fn attributes(&self, mut attributes: Attributes, changes: &[Attribute]) -> Result<Attributes> {
+        for change in changes {
+            match change {
+                Attribute::Volatility(volatility) => attributes.volatility = *volatility,
+                Attribute::Strict(is) => attributes.is_strict = *is,
+                Attribute::SecurityDefiner(is) => attributes.is_security_definer = *is,
+                Attribute::Set(setting @ Setting { name, value, .. }) => {
+                    self.environment.variables().to_mut().set(setting)?;
+                    attributes.settings.retain(|(old, _)| name.as_ref().is_some_and(|name| name != old));
+                    attributes.settings.extend(name.clone().zip(value.clone()));
+                }
+                Attribute::Advice => {}
+            }
+        }
+        Ok(attributes)
+    }
+
+    /// Lets the types and defaults of a routine follow renamed objects.
+    pub(super) fn rename_in_routine(
+        &self,
+        routine: &mut Routine,
+        rename: &dyn Fn(&str) -> Option<String>,
+    ) -> Result<()> {
+        let (catalog, nothing) = (self.catalog(), Table::new("", routine.dialect));
+        for text in routine.parameters.iter_mut().flat_map(|parameter| &mut parameter.default) {
+            *text = self.binder(&catalog).with_dialect(routine.dialect).rename_in(
+                text,
+                Text::Expression(&nothing),
+                rename,
+            )?;
+        }
+        for name in routine.types_mut().filter_map(Declared::name_mut) {
+            if let Some(new) = rename(name) {
+                *name = new;
+            }
+        }
+        Ok(())
+    }
+
+    /// Drops all overloads, with all that depends on them.
+    pub(super) fn drop_overloads(&mut self, name: &str) -> Result<()> {
+        self.overloads(name)?.iter().try_for_each(|routine| self.drop_routine(name, routine, true))
+    }
+
+    /// Drops the routines whose signatures have an object as a type; without `cascade`, fails if there are any.
+    pub(super) fn drop_routines_of_type(&mut self, object: &str, cascade: bool) -> Result<()> {
+        let enumeration =
+            if let Some(Object::Enum(id)) = self.object(object)? { Some(DataType::Enum(id)) } else { None };
+        let is_it = |declared: &mut Declared| match declared {
+            Declared::Plain(datatype) => Some(datatype.element()) == enumeration,
+            other => other.name_mut().is_some_and(|name| name == object),
+        };
+        for (name, found) in self.catalog().objects(Read::Schema)? {
+            let Object::Routines(mut all) = found else { continue };
+            all.retain_mut(|routine| routine.types_mut().any(is_it));
+            if !cascade && !all.is_empty() {
+                return Err(dependent(format!("the routine {name:?} depends on {object:?}")).into());
+            }
+            all.iter().try_for_each(|routine| self.drop_routine(&name, routine, true))?;
+        }
+        Ok(())
+    }
+
+    fn drop_routine(&mut self, name: &str, routine: &Routine, cascade: bool) -> Result<()> {
+        let is_in_use = |user: &str| Err(dependent(format!("{user:?} depends on the routine {name:?}")).into());
+        let mut views = Vec::new();
+        for (user, object) in self.catalog().objects(Read::Schema)? {
+            if let Some(view) = View::of(&object)
+                && self.calls(&view.query, Text::Query(&view.shapes), view.dialect, routine)?
+            {
+                views.push(view.name);
+            } else if let Some(mut object) = self.object(&user)?
+                && let Object::Table(table) | Object::Domain(table) = &mut object
+                && self.release(table, name, routine)?
+            {
+                if !cascade {
+                    return is_in_use(&user);
+                }
+                put(self.txn, &user, object)?;
+                self.check_views(&user, true)?;
+            }
+        }
+        self.change_properties(routine.id, |properties| *properties = Properties::default())?;
+        self.put_routine(name, routine.id, None)?;
+        views.iter().try_for_each(|view| if cascade { self.drop_with_dependents(view) } else { is_in_use(view) })
+    }
+
+    fn calls(&self, text: &str, kind: Text<'_>, dialect: Dialect, routine: &Routine) -> Result<bool> {
+        let catalog = self.catalog();
+        let binder = self.binder(&catalog).with_dialect(dialect);
+        binder.rename_in(text, kind, &|_| None)?;
+        Ok(binder.uses.routines.take().contains(&routine.id))
+    }
+
+    /// Removes the parts of a table that call a routine. Returns whether there are any.
+    fn release(&mut self, table: &mut Table, name: &str, routine: &Routine) -> Result<bool> {
+        let (old, mut callers) = (table.clone(), Vec::new());
+        for text in table.expressions_mut().map(|text| &*text).chain(old.columns.iter().flat_map(|own| &own.default)) {
+            callers.extend(self.calls(text, Text::Expression(&old), old.dialect, routine)?.then(|| text.clone()));
+        }
+        let (calls, is_trigger) = (|text: &String| callers.contains(text), routine.returns == Some(Declared::Trigger));
+        table.extras.triggers.retain(|own| !(is_trigger && own.function == name || own.condition.iter().any(calls)));
+        table.checks.retain(|check| !calls(&check.condition));
+        for (at, column) in old.columns.iter().enumerate() {
+            table.columns[at].default.take_if(|text| calls(text));
+            if !column.dropped && table.extras.generated.get(&at).is_some_and(calls) {
+                self.drop_column(table, &column.name, true)?;
+            }
+        }
+        let index = |Table { indexes, extras, .. }: &Table| {
+            let built = indexes
+                .iter()
+                .map(|own| own.columns.iter().filter_map(|by| extras.generated.get(&by.column)).any(calls));
+            built
+                .chain(extras.unbuilt.iter().map(|own| own.keys.iter().chain(&own.condition).any(calls)))
+                .position(|is| is)
+        };
+        while let Some(position) = index(table) {
+            self.remove_index(table, position)?;
+        }
+        table.extras.options =
+            table.extras.options.clone().into_iter().filter(|(name, _)| table.has_part(name)).collect();
+        Ok(!callers.is_empty() || table.extras.triggers != old.extras.triggers)
+    }
+}
+
+fn invalid<T>(message: &str) -> Result<T> {
+    fail(SqlState::INVALID_FUNCTION_DEFINITION, message)
+}
+
+fn check_parameters(routine: &Routine) -> Result<()> {
+    let (all, arguments) = (&routine.parameters, routine.arguments().collect::<Vec<_>>());
+    let clash = |a: &Parameter, b: &Parameter| {
+        let are_alike = a.mode.is_input() && b.mode.is_input() || a.mode.is_output() && b.mode.is_output();
+        !a.name.is_empty() && a.name == b.name && (are_alike || routine.language == Language::PlPgSql)
+    };
+    let is_array = |of: &Declared| matches!(of, Declared::AnyArray | Declared::Plain(DataType::Array(_)));
+    let is_misplaced = |(after, own): (usize, &&Parameter)| {
+        own.mode == ParameterMode::Variadic && (after > 0 || !is_array(&own.datatype))
+    };
+    match () {
+        () if arguments.len() > MAX_ARGUMENTS || all.len() > MAX_PARAMETERS => {
+            invalid(&format!("a routine has at most {MAX_ARGUMENTS} arguments and {MAX_PARAMETERS} parameters"))
+        }
+        () if (0..all.len()).any(|at| all[..at].iter().any(|other| clash(other, &all[at]))) => {
+            invalid("two parameters have the same name")
+        }
+        () if !arguments.is_sorted_by_key(|own| own.default.is_some()) => {
+            invalid("only the last parameters can have defaults")
+        }
+        () if arguments.iter().rev().enumerate().any(is_misplaced) => {
+            invalid("VARIADIC must be an array, and the last input")
+        }
+        () if routine.returns == Some(Declared::Trigger)
+            && (!all.is_empty() || routine.returns_set || routine.language == Language::Sql) =>
+        {
+            invalid("a trigger function must be in PL/pgSQL, and cannot have parameters or return a set")
+        }
+        () => Ok(()),
+    }
+}
+
+/// Each call of the old definition must fit the new one.
+fn check_replacement(old: &Routine, new: &Routine) -> Result<()> {
+    let outputs =
+        |routine: &Routine| routine.outputs().map(|own| (own.name.clone(), own.datatype.clone())).collect::<Vec<_>>();
+    let stays = |(old, new): (&Parameter, &Parameter)| {
+        (old.name.is_empty() || old.name == new.name) && (old.default.is_none() || new.default.is_some())
+    };
+    if (&old.returns, old.returns_set, outputs(old)) == (&new.returns, new.returns_set, outputs(new))
+        && old.arguments().zip(new.arguments()).all(stays)
+    {
+        return Ok(());
+    }
+    let message = "OR REPLACE cannot change the result or the names of parameters, or remove defaults";
+    Err(Error::new(SqlState::INVALID_FUNCTION_DEFINITION, message).with_hint("drop the routine first").into())
+}

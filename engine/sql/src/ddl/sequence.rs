@@ -1,0 +1,201 @@
+//! Creates and changes sequences, also those of SERIAL and identity columns.
+
+use super::{Change, Result};
+use crate::ast::{self, Expr, SequenceOption};
+use crate::binder::column;
+use crate::catalog::{Object, name_parts, put, put_table};
+use crate::error::{Error, SqlState};
+use crate::functions::Caller;
+use crate::names::{PUBLIC, bare, beside, join, qualified};
+use crate::parse::parse_expression;
+use crate::quote;
+use crate::schema::{Column, Identity, Table};
+use crate::sequence::{Sequence, Steps};
+use crate::types::{DataType, Value};
+
+fn invalid<T>(message: impl Into<String>) -> Result<T> {
+    Err(Error::new(SqlState::INVALID_PARAMETER_VALUE, message).into())
+}
+
+/// The default that takes the values of a sequence.
+fn next_value(name: &str) -> String {
+    let name = if bare(name) == name { quote::name(name) } else { qualified(name) };
+    format!("nextval({}::regclass)", quote::text(&name))
+}
+
+/// Whether a text may name an object. It saves parsing the others.
+pub(super) fn mentions(text: &str, name: &str) -> bool {
+    name.contains(['"', '\'']) || text.to_lowercase().contains(&bare(name).to_lowercase())
+}
+
+/// Whether the default of a column is the next value of a sequence.
+pub(super) fn draws_from(column: &Column, sequence: &str) -> bool {
+    let Some(Ok(Expr::Call(mut call))) =
+        column.default.as_deref().filter(|text| mentions(text, sequence)).map(parse_expression)
+    else {
+        return false;
+    };
+    while call.name == "nextval" || call.name == "regclass" {
+        match call.args.pop() {
+            Some(Expr::Call(inner)) => call = inner,
+            Some(Expr::Literal(Value::Text(name))) => {
+                let (schema, name) = name_parts(&name);
+                return join(schema.as_deref().unwrap_or(PUBLIC), &name) == sequence;
+            }
+            _ => break,
+        }
+    }
+    false
+}
+
+pub(super) fn identity_column(table: &Table, name: &str) -> Result<usize> {
+    let position = column(table, name)?;
+    let error =
+        || Error::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, format!("column {name:?} is not an identity column"));
+    Ok(table.columns[position].details.identity.map(|_| position).ok_or_else(error)?)
+}
+
+/// The least and the greatest value of a sequence without MINVALUE and MAXVALUE.
+fn usual_limits(sequence: &Sequence) -> Result<(i64, i64)> {
+    let most = match sequence.datatype {
+        DataType::Int2 => i16::MAX.into(),
+        DataType::Int4 => i32::MAX.into(),
+        DataType::Integer => i64::MAX,
+        other => return invalid(format!("a sequence needs an integer type, not {other}")),
+    };
+    Ok(if sequence.steps.increment > 0 { (1, most) } else { (!most, -1) })
+}
+
+impl Change<'_> {
+    pub(super) fn create_sequence(
+        &mut self,
+        name: &ast::Name,
+        owner: Option<(u32, usize)>,
+        options: &[SequenceOption],
+    ) -> Result<()> {
+        self.must_be_free(name)?;
+        let (id, steps) = (self.new_id()?, Steps { increment: 1, min: 1, max: i64::MAX, cycles: false });
+        let sequence = Sequence {
+            id,
+            name: name.name.clone(),
+            instance: 0,
+            first: 1,
+            start: 1,
+            datatype: DataType::Integer,
+            steps,
+            cache: 1,
+            owner,
+        };
+        self.alter_sequence(sequence, true, options)
+    }
+
+    pub(super) fn alter_sequence(
+        &mut self,
+        mut sequence: Sequence,
+        is_new: bool,
+        options: &[SequenceOption],
+    ) -> Result<()> {
+        let (old, limits) = (sequence.steps, usual_limits(&sequence)?);
+        // A limit of the type follows the type.
+        let (mut min, mut max) = (
+            Some(old.min).filter(|min| !is_new && (*min != limits.0 || *min == 1)),
+            Some(old.max).filter(|max| *max != limits.1),
+        );
+        let (mut start, mut restart) = ((!is_new).then_some(sequence.start), is_new.then_some(None));
+        for option in options {
+            match option {
+                SequenceOption::Name(_) => {}
+                SequenceOption::Type(datatype) => sequence.datatype = *datatype,
+                SequenceOption::Increment(0) => return invalid("INCREMENT must not be 0"),
+                SequenceOption::Increment(n) => sequence.steps.increment = *n,
+                SequenceOption::Min(n) => min = *n,
+                SequenceOption::Max(n) => max = *n,
+                SequenceOption::Start(n) => start = Some(*n),
+                SequenceOption::Restart(n) => restart = Some(*n),
+                SequenceOption::Cache(..=0) => return invalid("CACHE must be at least 1"),
+                SequenceOption::Cache(n) => sequence.cache = *n,
+                SequenceOption::Cycle(cycles) => sequence.steps.cycles = *cycles,
+                SequenceOption::Owner(None) => sequence.owner = None,
+                SequenceOption::Owner(Some((table, name))) => {
+                    let table = self.table(table)?;
+                    sequence.owner = Some((table.id, column(&table, name)?));
+                    put_table(self.txn, table)?;
+                }
+            }
+        }
+        let limits = usual_limits(&sequence)?;
+        let (min, max) = (min.unwrap_or(limits.0), max.unwrap_or(limits.1));
+        if min >= max || !sequence.datatype.has_integer(min) || !sequence.datatype.has_integer(max) {
+            return invalid(format!("a sequence of type {} cannot go from {min} to {max}", sequence.datatype));
+        }
+        sequence.steps = Steps { min, max, ..sequence.steps };
+        sequence.start = start.unwrap_or(sequence.steps.ends().0);
+        if let Some(outside) = restart.flatten().into_iter().chain([sequence.start]).find(|n| !(min..=max).contains(n))
+        {
+            return invalid(format!("a sequence from {min} to {max} cannot start at {outside}"));
+        }
+        if let Some(first) = restart {
+            sequence.first = first.unwrap_or(sequence.start);
+            sequence.instance = Caller::new(&*self.txn, self.environment.variables).inputs()?.random() as u64;
+        }
+        put(self.txn, &sequence.name.clone(), Object::Sequence(sequence))
+    }
+
+    /// Makes a column SERIAL, or an identity column.
+    pub(super) fn add_sequence(
+        &mut self,
+        table: &mut Table,
+        position: usize,
+        identity: Option<Identity>,
+        options: &[SequenceOption],
+    ) -> Result<()> {
+        let given = options
+            .iter()
+            .find_map(|option| if let SequenceOption::Name(name) = option { Some(name.clone()) } else { None });
+        let name = given.map_or_else(|| self.free_name(table, &[position], "seq"), Ok)?;
+        let name = beside(&table.name, &name);
+        let column = &mut table.columns[position];
+        if column.default.replace(next_value(&name)).is_some() {
+            return Err(
+                Error::new(SqlState::SYNTAX_ERROR, format!("column {:?} has a default already", column.name)).into()
+            );
+        }
+        (column.nullable, column.details.identity) = (false, identity);
+        let options = [&[SequenceOption::Type(column.datatype)], options].concat();
+        self.create_sequence(&ast::Name::new(&name), Some((table.id, position)), &options)
+    }
+
+    /// Changes the sequences of a table, or of one of its columns.
+    pub(super) fn alter_owned(
+        &mut self,
+        table: &Table,
+        column: Option<usize>,
+        options: &[SequenceOption],
+    ) -> Result<()> {
+        let owned = self.catalog().owned(table, column)?;
+        owned.into_iter().try_for_each(|sequence| self.alter_sequence(sequence, false, options))
+    }
+
+    pub(super) fn drop_owned(&mut self, table: &Table, column: Option<usize>, cascade: bool) -> Result<()> {
+        let owned = self.catalog().owned(table, column)?;
+        for sequence in owned {
+            for user in self.users(&Object::Sequence(sequence.clone()))?.iter().filter(|user| **user != table.name) {
+                if !cascade {
+                    return Err(super::drop::dependent(format!(
+                        "table {user:?} uses the sequence {:?}",
+                        sequence.name
+                    ))
+                    .into());
+                }
+                let mut user = self.table_named(user)?;
+                user.columns
+                    .iter_mut()
+                    .filter(|column| draws_from(column, &sequence.name))
+                    .for_each(|column| column.default = None);
+                put_table(self.txn, user)?;
+            }
+            self.erase(&sequence.name)?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,106 @@
+//! Keeps views valid. They are stored as texts, so a change of their tables could break them, or give them another meaning.
+
+use super::{Change, Result};
+use crate::algebra::Expr;
+use crate::ast::{AlterTable, Alteration};
+use crate::catalog::{Object, View, put};
+use crate::error::{Error, Failure, SqlState};
+use crate::types::DataType;
+
+/// The types of a view's results, and how many names belong to enclosing queries. A name that its own table loses moves there.
+type Meaning = (Vec<Option<DataType>>, usize);
+
+impl Change<'_> {
+    /// The views that read a table, with their meanings.
+    pub(super) fn meanings(&self, table: &str) -> Result<Vec<(String, Meaning)>> {
+        let mut all = Vec::new();
+        for view in self.catalog().dependents(table)? {
+            let query = match self.bind(|binder| binder.view(&view)) {
+                Err(Failure::Sql(_)) => continue,
+                other => other?,
+            };
+            let mut outer = 0;
+            query.node.walk(0, &mut |_, expr| {
+                if let Expr::Outer { level, .. } = expr {
+                    outer += level;
+                }
+            });
+            // In the dialect of the library, a view follows the types of its tables.
+            let types =
+                query.columns.iter().filter(|_| self.is_postgres()).map(|column| column.datatype.map(DataType::widest));
+            all.push((view.name, (types.collect(), outer)));
+        }
+        Ok(all)
+    }
+
+    /// Like [`Change::check_views`], also for views whose meanings have changed.
+    pub(super) fn keep_meanings(&mut self, table: &str, before: &[(String, Meaning)], cascades: bool) -> Result<()> {
+        if before.is_empty() {
+            return Ok(());
+        }
+        self.check_views(table, cascades)?;
+        for (view, _) in self.meanings(table)?.into_iter().filter(|now| !before.contains(now)) {
+            if !cascades {
+                return Err(Error::new(
+                    SqlState::DEPENDENT_OBJECTS,
+                    format!("view {view:?} depends on this and would change"),
+                )
+                .with_hint("drop it first")
+                .into());
+            }
+            self.drop_with_dependents(&view)?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn alter_view(&mut self, mut view: View, alter: &AlterTable) -> Result<()> {
+        let [Alteration::RenameColumn { from, to }] = &alter.operations[..] else {
+            return Err(
+                Error::new(SqlState::WRONG_OBJECT_TYPE, format!("{:?} is a view, not a table", view.name)).into()
+            );
+        };
+        if view.columns.contains(to) {
+            return Err(Error::new(
+                SqlState::DUPLICATE_COLUMN,
+                format!("column {to:?} of view {:?} already exists", view.name),
+            )
+            .into());
+        }
+        let column = view.columns.iter_mut().find(|column| *column == from);
+        column
+            .ok_or_else(|| {
+                Error::new(SqlState::UNDEFINED_COLUMN, format!("view {:?} has no column {from:?}", view.name))
+            })?
+            .clone_from(to);
+        let before = self.meanings(&view.name)?;
+        put(self.txn, &alter.table.name, Object::View(view))?;
+        self.keep_meanings(&alter.table.name, &before, false)
+    }
+
+    /// Fails if a view that reads `name`, directly or through other views, is no longer valid. `cascades` drops it instead.
+    pub(super) fn check_views(&mut self, name: &str, cascades: bool) -> Result<()> {
+        let (mut names, mut next) = (vec![name.to_string()], 0);
+        while let Some(name) = names.get(next) {
+            next += 1;
+            let views = self.catalog().dependents(name)?;
+            for view in views {
+                let bound = self.bind(|binder| binder.view(&view));
+                let broken = match bound {
+                    Ok(query) => query.columns.len() < view.columns.len(),
+                    Err(Failure::Sql(_)) => true,
+                    Err(failure) => return Err(failure),
+                };
+                if broken && cascades {
+                    self.drop_with_dependents(&view.name)?;
+                } else if broken {
+                    let message = format!("view {:?} depends on this and would become invalid", view.name);
+                    return Err(Error::new(SqlState::DEPENDENT_OBJECTS, message).with_hint("drop it first").into());
+                }
+                if !names.contains(&view.name) {
+                    names.push(view.name);
+                }
+            }
+        }
+        Ok(())
+    }
+}

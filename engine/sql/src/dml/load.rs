@@ -1,0 +1,59 @@
+//! Inserts the rows of COPY FROM PARAMETERS. An error names the line of the data that has caused it.
+
+use super::{Change, Result, Writing};
+use crate::binder::Load;
+use crate::error::{Error, Failure, Field, SqlState};
+use crate::executor::{self, Context};
+use crate::locking::claim_table;
+use crate::names::bare;
+use crate::schema::{Event, Row, RowKey};
+use crate::types::Value;
+use engine_mvcc::locks::Mode;
+
+/// Returns the number of rows that were written. A trigger can skip some.
+pub(crate) fn load(load: &Load, writing: &mut Writing<'_>) -> Result<u64> {
+    let params = writing.params.clone();
+    let (first_line, values) = match params.split_first() {
+        Some((Value::Integer(line), values)) if values.len() % load.width() == 0 => (*line, values),
+        _ => {
+            let message = format!("COPY needs a line number, and then {} parameters for each row", load.width());
+            return Err(Error::new(SqlState::UNDEFINED_PARAMETER, message).into());
+        }
+    };
+    let line_of = |row: usize| first_line.saturating_add(row as i64);
+    claim_table(writing.txn, &load.target.table, Mode::RowExclusive);
+    writing.begin(&load.target, Event::Insert, &[])?;
+    // A volatile default sees the rows before its own. Other rows are computed together, so that their steps add up.
+    let part_size = if writing.is_watched() { load.width() } else { values.len().max(1) };
+    let (mut done, mut count) = (0, 0);
+    for part in values.chunks(part_size) {
+        let rows: Vec<Row> = writing.read(|context| {
+            let given = part.chunks(load.width()).zip(done..);
+            given.map(|(given, row)| complete(load, given, line_of(row), context)).collect()
+        })?;
+        for row in rows {
+            let change = Change { key: RowKey::number(&[]), old: None, new: Some(row) };
+            let written =
+                writing.write(&load.target, change).map_err(|failure| at(failure, load, line_of(done), None))?;
+            count += u64::from(written.is_some());
+            done += 1;
+        }
+    }
+    Ok(count)
+}
+
+/// Converts the given values to the types of their columns, and adds the defaults.
+fn complete(load: &Load, given: &[Value], line: i64, context: &Context<'_>) -> Result<Row> {
+    context.step(1)?;
+    let values = load.exprs.iter().enumerate().map(|(column, expr)| {
+        executor::evaluate(expr, given, context).map_err(|failure| at(failure, load, line, Some(column)))
+    });
+    values.collect()
+}
+
+fn at(failure: Failure, load: &Load, line: i64, column: Option<usize>) -> Failure {
+    let Failure::Sql(error) = failure else { return failure };
+    let table = &load.target.table;
+    let column = column.map(|column| format!(", column {}", table.columns[column].name)).unwrap_or_default();
+    error.with_field(Field::Context, format!("COPY {}, line {line}{column}", bare(&table.name))).into()
+}

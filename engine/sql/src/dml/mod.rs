@@ -1,0 +1,379 @@
+//! INSERT, UPDATE, DELETE and MERGE.
+//!
+//! A statement never sees its own writes: it first reads all rows it affects, unless a volatile function watches it
+//! ([`writing`]). Expressions that run later (RETURNING,
+//! and ON CONFLICT DO UPDATE) read the state at the statement's start ([`Past`]). UPDATE removes all old keys and index
+//! entries before it adds new ones, so it may permute the values of a unique key, which PostgreSQL rejects. Foreign
+//! keys are checked last ([`foreign`]). Reads that a constraint depends on are validated at commit under every
+//! isolation level.
+
+pub(super) mod deferred;
+mod foreign;
+mod load;
+mod merge;
+mod trigger;
+mod write;
+mod writing;
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use super::algebra::{Expr, Node};
+use super::binder::{Delete, Insert, OnConflict, Returning, Target, Update};
+use super::error::{Error, Failure, SqlState};
+use super::executor;
+use super::functions::Function;
+use super::locking::await_removal;
+use super::schema::keys::RowKey;
+use super::schema::{Event, Row, Table};
+use super::types::Value;
+use engine_mvcc::{Past, Read, Transaction};
+
+pub(super) use foreign::{has_key, refers, violation};
+pub(super) use load::load;
+pub(super) use merge::merge;
+pub(super) use write::{check_row, put_entry, put_row, rows_of};
+pub(super) use writing::Writing;
+
+use foreign::References;
+use write::{Change, add_new, apply, remove_old};
+
+type Result<T> = std::result::Result<T, Failure>;
+
+/// The rows that a statement has met. A join can return a row several times, and only the first counts. Without one, the
+/// keys need no memory.
+enum Seen {
+    Distinct,
+    Keys(BTreeSet<RowKey>),
+    /// The statement runs again after a wait. As in PostgreSQL, only the rows count that it had chosen before.
+    Chosen(Arc<Table>, Arc<BTreeSet<Vec<u8>>>),
+}
+
+impl Seen {
+    fn of(source: &Node, writing: &Writing<'_>) -> Self {
+        let (mut node, mut has_query) = (source, false);
+        loop {
+            if matches!(node, Node::Scan(_) | Node::Filter { .. }) {
+                node.for_each_expr(&mut |expr| {
+                    expr.walk(0, &mut |_, expr| {
+                        has_query |= matches!(expr, Expr::Subquery(_) | Expr::Call(Function::Routine(_), _));
+                    });
+                });
+            }
+            node = match node {
+                Node::Project { input, .. } | Node::Filter { input, .. } => input,
+                Node::Scan(scan) => {
+                    // A subquery reads the new snapshot, so its condition may now choose only other rows.
+                    // So may a condition on the variables of a routine.
+                    let chosen = writing
+                        .txn
+                        .claims()
+                        .filter(|_| !has_query && !writing.is_nested)
+                        .and_then(|claims| claims.attempt.known.chosen.clone());
+                    return chosen.map_or(Self::Distinct, |rows| Self::Chosen(Arc::clone(&scan.table), rows));
+                }
+                _ => return Self::Keys(BTreeSet::new()),
+            };
+        }
+    }
+
+    fn is_new(&mut self, key: &RowKey) -> bool {
+        match self {
+            Self::Distinct => true,
+            Self::Keys(keys) => keys.insert(key.clone()),
+            Self::Chosen(table, rows) => rows.contains(&table.row_key(key)),
+        }
+    }
+}
+
+/// The result of a writing statement.
+pub(super) struct Written {
+    pub count: u64,
+    pub rows: Vec<Row>,
+}
+
+/// The rows for RETURNING.
+struct Returned<'r> {
+    exprs: Option<&'r [Expr]>,
+    /// The state that its subqueries read.
+    start: Option<Past>,
+    /// Written rows that it has not seen yet.
+    written: Vec<Row>,
+    results: Vec<Row>,
+    /// Whether it has a volatile function, which must see each row before the next one is written.
+    is_eager: bool,
+}
+
+impl<'r> Returned<'r> {
+    /// The statement must not have written a row yet.
+    fn new(returning: Option<&'r Returning>, writing: &Writing<'_>) -> Self {
+        let exprs = returning.map(|returning| &returning.exprs[..]);
+        let is_eager = writing.is_watched() && exprs.is_some_and(|exprs| exprs.iter().any(Expr::has_effects));
+        Self { exprs, start: writing.start_of(returning), written: Vec::new(), results: Vec::new(), is_eager }
+    }
+
+    fn add(&mut self, row: impl FnOnce() -> Row, writing: &Writing<'_>) -> Result<()> {
+        self.written.extend(self.exprs.map(|_| row()));
+        if self.is_eager { self.evaluate(writing) } else { Ok(()) }
+    }
+
+    fn evaluate(&mut self, writing: &Writing<'_>) -> Result<()> {
+        let Some(exprs) = self.exprs else { return Ok(()) };
+        writing.evaluate(self.start.as_mut(), |context| {
+            for row in self.written.drain(..) {
+                let result = exprs.iter().map(|expr| executor::evaluate(expr, &row, context));
+                self.results.push(result.collect::<Result<_>>()?);
+            }
+            Ok(())
+        })
+    }
+
+    fn finish(mut self, count: usize, writing: &Writing<'_>) -> Result<Written> {
+        self.evaluate(writing)?;
+        Ok(Written { count: count as u64, rows: self.results })
+    }
+}
+
+pub(super) fn insert(insert: &Insert, writing: &mut Writing<'_>) -> Result<Written> {
+    let Insert { target, source, conflict, .. } = insert;
+    let update = conflict.as_ref().and_then(|conflict| conflict.update.as_ref());
+    writing.begin(target, Event::Insert, &[])?;
+    if let Some((set, _)) = update.filter(|_| writing.is_interleaved()) {
+        writing.begin(target, Event::Update, &set.iter().map(|(column, _)| *column).collect::<Vec<_>>())?;
+    }
+    match writing.plain_row(&target.table, source) {
+        Some(row) => insert_rows(insert, std::iter::once(Ok(row)), writing),
+        None => writing.with_rows(&target.table, source, |writing, rows| insert_rows(insert, rows, writing)),
+    }
+}
+
+fn insert_rows(insert: &Insert, rows: impl Iterator<Item = Result<Row>>, writing: &mut Writing<'_>) -> Result<Written> {
+    let Insert { target, conflict, returning, .. } = insert;
+    let update = conflict.as_ref().and_then(|conflict| conflict.update.as_ref());
+    // Nothing is written yet: this is the state that later expressions see.
+    let mut returned = Returned::new(returning.as_ref(), writing);
+    let mut start_of_update =
+        writing.start(update.into_iter().flat_map(|(set, filter)| set.iter().map(|(_, value)| value).chain(filter)));
+    let mut count = 0;
+    // The rows that this statement inserted or updated under ON CONFLICT DO UPDATE. It may not update one again,
+    // because the result would depend on the order of the input.
+    let mut touched: BTreeSet<RowKey> = BTreeSet::new();
+    for row in rows {
+        let mut rows = [None, Some(row?)];
+        let goes_on = target.triggers.is_none() || writing.before_row(&target.table, &mut rows)?;
+        let (true, [_, Some(row)]) = (goes_on, rows) else { continue };
+        let row = writing.check_row(target, row)?;
+        if let Some(conflict) = conflict
+            && let Some((key, old)) = conflicting(&target.table, conflict, &row, writing.txn)?
+        {
+            let Some((set, filter)) = &conflict.update else { continue };
+            if touched.contains(&key) {
+                let message = "ON CONFLICT DO UPDATE cannot update the same row twice";
+                return Err(Error::new(SqlState::CARDINALITY_VIOLATION, message).into());
+            }
+            // The expressions read the existing row, then the proposed one (`excluded`).
+            let both: Row = old.iter().chain(&row).cloned().collect();
+            let new = writing.evaluate(start_of_update.as_mut(), |context| {
+                if let Some(filter) = filter
+                    && executor::truth(filter, &both, context)? != Some(true)
+                {
+                    return Ok(None);
+                }
+                let mut new = old.clone();
+                for (column, value) in set {
+                    new[*column] = executor::evaluate(value, &both, context)?;
+                }
+                Ok(Some(new))
+            })?;
+            // One row at a time, because the next one may conflict with this one.
+            if new.is_some()
+                && let Some(Change { key, new: Some(new), .. }) =
+                    writing.write(target, Change { key, old: Some(old), new })?
+            {
+                touched.insert(key);
+                count += 1;
+                returned.add(|| new, writing)?;
+            }
+            continue;
+        }
+        let key = put_row(&target.table, &row, writing.txn)?;
+        writing.references.inserted(&target.table, &row);
+        if target.triggers.is_some() {
+            writing.after_row(&target.table, &[None, Some(row.clone())])?;
+        }
+        if conflict.as_ref().is_some_and(|conflict| conflict.update.is_some()) {
+            touched.insert(key);
+        }
+        count += 1;
+        returned.add(|| row, writing)?;
+    }
+    returned.finish(count, writing)
+}
+
+/// The existing row that a new one conflicts with, under the keys that ON CONFLICT names (or any, if it names none).
+fn conflicting(
+    table: &Table,
+    conflict: &OnConflict,
+    row: &Row,
+    txn: &dyn Transaction,
+) -> Result<Option<(RowKey, Row)>> {
+    let meant = |key: Option<usize>| conflict.keys.is_empty() || conflict.keys.contains(&key);
+    // DO NOTHING keeps no lock on a row that exists, so that FOR UPDATE can follow without a deadlock.
+    let is_left_alone = |key: &[u8]| -> Result<bool> {
+        let may_be = conflict.update.is_none() && txn.claims().is_some();
+        Ok(may_be && txn.read(key, Read::Data)?.is_some() && await_removal(txn, key))
+    };
+    let mut found = None;
+    if !table.primary_key.is_empty() && meant(None) {
+        let key = RowKey::of(table, row);
+        let row_key = table.row_key(&key);
+        if is_left_alone(&row_key)? || txn.exists(&row_key)? {
+            found = Some(key);
+        }
+    }
+    for (position, index) in table.indexes.iter().enumerate().filter(|(_, index)| index.unique) {
+        if found.is_some() || !meant(Some(position)) {
+            continue;
+        }
+        // With a NULL among its values, a unique index allows duplicates.
+        if write::is_alone(index, row) {
+            let (entry, _) = table.index_entry(index, row, &RowKey::number(&[]));
+            let value = txn.get(&entry, if is_left_alone(&entry)? { Read::Data } else { Read::Constraint })?;
+            found = value.map(|value| table.index_row_key(index, &entry, &value)).transpose()?;
+        }
+    }
+    let Some(key) = found else { return Ok(None) };
+    // DO NOTHING does not depend on the values of the row, so it need not lock them.
+    let read = if conflict.update.is_none() && txn.claims().is_some() { Read::Data } else { Read::Constraint };
+    let bytes = txn.get(&table.row_key(&key), read)?.ok_or_else(|| {
+        Error::new(SqlState::INTERNAL_ERROR, format!("an index entry of table {:?} has no row", table.name))
+    })?;
+    Ok(Some((key, table.decode_row(&bytes)?)))
+}
+
+/// UPDATE. Each source row has the table's columns, the row's key, the new values, and then what RETURNING reads
+/// besides.
+pub(super) fn update(update: &Update, writing: &mut Writing<'_>) -> Result<Written> {
+    let Update { target, source, columns, returning } = update;
+    writing.begin(target, Event::Update, columns)?;
+    if writing.is_interleaved() {
+        return row_by_row(target, source, Some(columns), returning.as_ref(), writing);
+    }
+    let parts = writing.collect(&target.table, source)?;
+    let mut returned = Returned::new(returning.as_ref(), writing);
+    // All old keys go before the first new one comes, so several parts need two passes.
+    let first_pass = parts.again();
+    let has_two_passes = first_pass.is_some();
+    if let Some(first_pass) = first_pass {
+        let mut seen = Seen::of(source, writing);
+        for rows in first_pass {
+            let changes = updates(update, rows?, &mut seen, &mut Vec::new(), writing)?;
+            remove_old(&target.table, &changes, writing.txn)?;
+        }
+    }
+    let mut seen = Seen::of(source, writing);
+    let mut count = 0;
+    for rows in parts {
+        let changes = updates(update, rows?, &mut seen, &mut returned.written, writing)?;
+        count += changes.len();
+        if !has_two_passes {
+            remove_old(&target.table, &changes, writing.txn)?;
+        }
+        add_new(&target.table, changes, writing.txn, &mut writing.references)?;
+    }
+    returned.finish(count, writing)
+}
+
+/// The changes for some source rows of an UPDATE. Appends to `written` what RETURNING reads.
+fn updates(
+    update: &Update,
+    rows: Vec<Row>,
+    seen: &mut Seen,
+    written: &mut Vec<Row>,
+    writing: &mut Writing<'_>,
+) -> Result<Vec<Change>> {
+    let Update { target, columns, returning, .. } = update;
+    let width = target.table.columns.len();
+    let mut changes = Vec::with_capacity(rows.len());
+    for mut row in rows {
+        let key = RowKey::from_value(&row[width])?;
+        if !seen.is_new(&key) {
+            continue;
+        }
+        let mut new: Row = Value::nulls(width).collect();
+        new.iter_mut().zip(&row).for_each(|(new, old)| new.set(old));
+        let mut rest = row[width + 1..].iter();
+        for (&column, value) in columns.iter().zip(&mut rest) {
+            new[column].set(value);
+        }
+        let new = writing.check_row(target, new)?;
+        if returning.is_some() {
+            written.push(new.iter().chain(rest).cloned().collect());
+        }
+        row.truncate(width);
+        changes.push(Change { key, old: Some(row), new: Some(new) });
+    }
+    Ok(changes)
+}
+
+/// DELETE. Each source row has the table's columns, the row's key, and then what RETURNING reads besides.
+pub(super) fn delete(delete: &Delete, writing: &mut Writing<'_>) -> Result<Written> {
+    let Delete { target, source, returning } = delete;
+    writing.begin(target, Event::Delete, &[])?;
+    if writing.is_interleaved() {
+        return row_by_row(target, source, None, returning.as_ref(), writing);
+    }
+    let width = target.table.columns.len();
+    let parts = writing.collect(&target.table, source)?;
+    let mut returned = Returned::new(returning.as_ref(), writing);
+    let mut count = 0;
+    let mut seen = Seen::of(source, writing);
+    for rows in parts {
+        let mut changes = Vec::new();
+        for mut row in rows? {
+            let key = RowKey::from_value(&row[width])?;
+            if !seen.is_new(&key) {
+                continue;
+            }
+            if returning.is_some() {
+                returned.written.push(row[..width].iter().chain(&row[width + 1..]).cloned().collect());
+            }
+            row.truncate(width);
+            changes.push(Change { key, old: Some(row), new: None });
+        }
+        count += changes.len();
+        apply(&target.table, changes, writing.txn, &mut writing.references)?;
+    }
+    returned.finish(count, writing)
+}
+
+/// An interleaved UPDATE of `columns`, or a DELETE.
+fn row_by_row(
+    target: &Target,
+    source: &Node,
+    columns: Option<&[usize]>,
+    returning: Option<&Returning>,
+    writing: &mut Writing<'_>,
+) -> Result<Written> {
+    let (width, mut seen) = (target.table.columns.len(), Seen::of(source, writing));
+    let (mut count, mut returned) = (0, Returned::new(returning, writing));
+    writing.with_rows(&target.table, source, |writing, rows| {
+        for old in rows {
+            let mut old = old?;
+            let (key, mut rest) = (RowKey::from_value(&old[width])?, old.split_off(width + 1).into_iter());
+            old.truncate(width);
+            let new = columns.map(|columns| {
+                let mut new = old.clone();
+                columns.iter().zip(&mut rest).for_each(|(&column, value)| new[column] = value);
+                new
+            });
+            if seen.is_new(&key)
+                && let Some(Change { old, new, .. }) = writing.write(target, Change { key, old: Some(old), new })?
+            {
+                count += 1;
+                returned.add(|| new.or(old).into_iter().flatten().chain(rest).collect(), writing)?;
+            }
+        }
+        returned.finish(count, writing)
+    })
+}

@@ -1,0 +1,218 @@
+//! Fires triggers.
+//!
+//! BEFORE triggers run at once. AFTER triggers wait in a queue until the statement has written all rows, and its foreign keys have
+//! had their effects. The queue is in memory.
+
+use std::sync::Arc;
+
+use super::{Result, Writing};
+use crate::binder::{Armed, Reaction, Target, Triggers};
+use crate::catalog::oid_of_table;
+use crate::executor;
+use crate::names;
+use crate::routine::{Firing, TransitionTable, Type, Variable};
+use crate::schema::{Event, Row, Table, Trigger};
+use crate::types::{DataType, Value};
+
+/// The old row and the new one.
+pub(super) type Pair = [Option<Row>; 2];
+
+#[derive(Default)]
+pub(super) struct Queue {
+    groups: Vec<Group>,
+    /// How many groups have their statement triggers in `pending`.
+    ended: usize,
+    /// The positions of a group and of its trigger, and the rows.
+    pending: Vec<(usize, usize, Pair)>,
+}
+
+/// The writes of one kind to one table.
+struct Group {
+    triggers: Arc<Triggers>,
+    event: Event,
+    /// The columns that UPDATE assigns.
+    columns: Vec<usize>,
+    /// The old and the new rows, if a trigger has a transition table for them.
+    rows: [Arc<Vec<Row>>; 2],
+}
+
+impl Queue {
+    fn group(&self, table: &Table, event: Event) -> Option<usize> {
+        self.groups.iter().position(|group| group.triggers.table.id == table.id && group.event == event)
+    }
+
+    fn group_of_row(&self, table: &Table, rows: &Pair) -> Option<usize> {
+        self.group(
+            table,
+            match rows {
+                [None, _] => Event::Insert,
+                [_, None] => Event::Delete,
+                _ => Event::Update,
+            },
+        )
+    }
+}
+
+impl Group {
+    /// The positions of the triggers for a moment.
+    fn due(&self, is_before: bool, is_for_each_row: bool) -> Vec<usize> {
+        let is_due = |trigger: &Trigger| {
+            (trigger.is_before, trigger.is_for_each_row) == (is_before, is_for_each_row)
+                && trigger.events.contains(&self.event)
+                && (self.event != Event::Update
+                    || trigger.columns.is_empty()
+                    || trigger.columns.iter().any(|column| self.columns.contains(column)))
+        };
+        (0..self.triggers.all.len()).filter(|&at| is_due(&self.triggers.all[at].trigger)).collect()
+    }
+
+    #[inline(never)]
+    fn firing(&self, trigger: &Trigger, rows: &Pair) -> Firing {
+        let Triggers { table, shape, .. } = &*self.triggers;
+        let (schema, name) = names::split(&table.name);
+        let texts = [
+            ("tg_name", &*trigger.name),
+            ("tg_when", if trigger.is_before { "BEFORE" } else { "AFTER" }),
+            ("tg_level", if trigger.is_for_each_row { "ROW" } else { "STATEMENT" }),
+            ("tg_op", self.event.word()),
+            ("tg_table_schema", schema),
+            ("tg_table_name", name),
+            ("tg_relname", name),
+        ];
+        let arguments: Arc<[Value]> = trigger.arguments.iter().map(|text| text.as_str().into()).collect();
+        let mut variables = vec![
+            Variable::new("tg_relid", DataType::Oid.into(), oid_of_table(table.id).into()),
+            Variable::new("tg_nargs", DataType::Int4.into(), Value::Integer(arguments.len() as i64)),
+            Variable::new(
+                "tg_argv",
+                DataType::Text.array().into(),
+                (!arguments.is_empty()).then_some(Value::Array(arguments)).into(),
+            ),
+        ];
+        variables.extend(texts.map(|(name, text)| Variable::new(name, DataType::Text.into(), text.into())));
+        let mut rows = rows.clone();
+        // Generated columns are computed after the BEFORE triggers.
+        if let Some(new) = rows[1].as_mut().filter(|_| trigger.is_before) {
+            table.extras.generated.keys().for_each(|&column| new[column] = Value::Null);
+        }
+        variables.extend(["old", "new"].iter().zip(&rows).map(|(name, row)| {
+            Variable::new(
+                name,
+                Type::Row(Arc::clone(shape)),
+                row.as_ref().map(|row| shape.record(visible(table, row))).into(),
+            )
+        }));
+        let tables = trigger.transition_tables.iter().zip(&self.rows).filter_map(|(name, rows)| {
+            Some(TransitionTable { name: name.clone()?, shape: Arc::clone(shape), rows: Arc::clone(rows) })
+        });
+        Firing { table: table.id, variables, tables: tables.collect() }
+    }
+}
+
+fn visible(table: &Table, row: &Row) -> Row {
+    table.columns.iter().zip(row).filter(|(column, _)| !column.dropped).map(|(_, value)| value.clone()).collect()
+}
+
+impl Writing<'_> {
+    /// Fires the BEFORE STATEMENT triggers, unless the statement has begun such writes before.
+    pub(super) fn before_statement(&mut self, target: &Target, event: Event, columns: &[usize]) -> Result<()> {
+        let Some(triggers) = target.triggers.clone() else { return Ok(()) };
+        let mut columns = columns.to_vec();
+        for (generated, expr) in &target.generated {
+            expr.for_each_column(&mut |read| columns.extend(columns.contains(&read).then_some(*generated)));
+        }
+        if let Some(group) = self.queue.group(&target.table, event) {
+            self.queue.groups[group].columns = columns;
+            return Ok(());
+        }
+        self.queue.groups.push(Group { triggers, event, columns, rows: Default::default() });
+        self.fire_before(self.queue.groups.len() - 1, false, &mut [None, None]).map(drop)
+    }
+
+    /// Lets triggers change the new row. Returns false if one of them skips the write.
+    pub(super) fn before_row(&mut self, table: &Table, rows: &mut Pair) -> Result<bool> {
+        let Some(group) = self.queue.group_of_row(table, rows) else { return Ok(true) };
+        for (column, value) in table.columns.iter().zip(rows[1].iter_mut().flatten()) {
+            if let Some(digits) = column.details.digits {
+                *value = value.fit(digits)?;
+            }
+        }
+        self.fire_before(group, true, rows)
+    }
+
+    fn fire_before(&mut self, group: usize, is_for_each_row: bool, rows: &mut Pair) -> Result<bool> {
+        for trigger in self.queue.groups[group].due(true, is_for_each_row) {
+            if self.applies(group, trigger, rows)? && !self.fire(group, trigger, rows)? && is_for_each_row {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    pub(super) fn after_row(&mut self, table: &Table, rows: &Pair) -> Result<()> {
+        let Some(at) = self.queue.group_of_row(table, rows) else { return Ok(()) };
+        let group = &mut self.queue.groups[at];
+        for (side, row) in rows.iter().enumerate() {
+            if group.triggers.all.iter().any(|armed| armed.trigger.transition_tables[side].is_some()) {
+                Arc::make_mut(&mut group.rows[side]).extend(row.as_ref().map(|row| visible(table, row)));
+            }
+        }
+        self.enqueue(at, true, rows)
+    }
+
+    /// Queues the AFTER STATEMENT triggers of all writes that have begun since the last call.
+    pub(super) fn after_statement(&mut self) -> Result<()> {
+        let first = std::mem::replace(&mut self.queue.ended, self.queue.groups.len());
+        (first..self.queue.ended).rev().try_for_each(|group| self.enqueue(group, false, &[None, None]))
+    }
+
+    fn enqueue(&mut self, group: usize, is_for_each_row: bool, rows: &Pair) -> Result<()> {
+        for trigger in self.queue.groups[group].due(false, is_for_each_row) {
+            if self.applies(group, trigger, rows)? {
+                self.queue.pending.push((group, trigger, rows.clone()));
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn fire_queued(&mut self) -> Result<()> {
+        let mut pending = std::mem::take(&mut self.queue.pending).into_iter();
+        pending.try_for_each(|(group, trigger, mut rows)| self.fire(group, trigger, &mut rows).map(drop))
+    }
+
+    /// Evaluates WHEN.
+    #[inline(never)]
+    fn applies(&self, group: usize, trigger: usize, rows: &Pair) -> Result<bool> {
+        let Triggers { table, all, .. } = &*self.queue.groups[group].triggers;
+        let Some(condition) = &all[trigger].condition else { return Ok(true) };
+        let both = rows.clone().map(|row| row.unwrap_or_else(|| Value::nulls(table.columns.len()).collect())).concat();
+        Ok(executor::truth(condition, &both, &self.context())? == Some(true))
+    }
+
+    /// Puts the result of a trigger into the new row. Returns false if it is NULL.
+    fn fire(&mut self, group: usize, trigger: usize, rows: &mut Pair) -> Result<bool> {
+        let group = &self.queue.groups[group];
+        let Armed { trigger, reaction, .. } = &group.triggers.all[trigger];
+        match reaction {
+            Reaction::Call(called) => {
+                let result = called.fire(group.firing(trigger, rows), self.txn, self.environment)?;
+                let table = &group.triggers.table;
+                let places = rows[1].iter_mut().flatten().enumerate().filter(|(at, _)| !table.columns[*at].dropped);
+                for ((at, place), value) in places.zip(result.parts()) {
+                    if !table.extras.generated.contains_key(&at) {
+                        place.clone_from(value);
+                    }
+                }
+                return Ok(!matches!(result, Value::Null));
+            }
+            Reaction::Set(column, expr) => {
+                let mut is_stale = group.event != Event::Update;
+                expr.for_each_column(&mut |read| is_stale |= group.columns.contains(&read));
+                if let Some(new) = rows[1].as_mut().filter(|_| is_stale) {
+                    new[*column] = executor::evaluate(expr, new, &self.context())?;
+                }
+            }
+        }
+        Ok(true)
+    }
+}

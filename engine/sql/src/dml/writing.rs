@@ -1,0 +1,264 @@
+//! The state of a writing statement, from its first write to its last trigger.
+//!
+//! A trigger, a volatile function or another part of a WITH can write between the statement's read of a row and its write. The
+//! statement is then *interleaved*: it writes row by row, and first compares each row with the stored one. It would otherwise
+//! remove the wrong index entries.
+//!
+//! A volatile function also *watches* its statement: it sees the rows that are written so far. Such a statement computes each row
+//! only after it has written the one before, so `VALUES (next_number()), (next_number())` gets two numbers. Its scans still read
+//! the state at its start.
+
+use std::sync::Arc;
+
+use super::trigger::Queue;
+use super::{Change, References, Result, apply, check_row};
+use crate::algebra::{Expr, Node};
+use crate::binder::{Returning, Target};
+use crate::catalog::Catalog;
+use crate::error::{Error, SqlState};
+use crate::executor::{self, Spool};
+use crate::functions::Function;
+use crate::locking::claim_table;
+use crate::plan::Environment;
+use crate::routine::fail;
+use crate::schema::{Event, Row, RowKey, Table};
+use crate::types::{Dialect, Value};
+use engine_mvcc::locks::Mode;
+use engine_mvcc::{self as mvcc, Past, Read, Savepoint, Transaction};
+
+pub(crate) struct Writing<'a> {
+    pub txn: &'a mut dyn Transaction,
+    /// If it is watched, a second way into the transaction. Its source reads through that while it writes.
+    reader: Option<&'a dyn Transaction>,
+    pub params: std::borrow::Cow<'a, [Value]>,
+    pub environment: Environment<'a>,
+    /// Whether it belongs to a routine.
+    pub is_nested: bool,
+    /// Whether it has writes within WITH.
+    pub is_staged: bool,
+    /// If it is interleaved, the state that its queries read.
+    start: Option<Savepoint>,
+    /// The state that its CHECK constraints read, if one of them calls a routine.
+    start_of_checks: Option<Past>,
+    /// The tables of an interleaved statement, whose definitions must not change.
+    tables: Vec<Arc<Table>>,
+    pub(super) references: References,
+    pub(super) queue: Queue,
+}
+
+impl<'a> Writing<'a> {
+    pub fn new(txn: &'a mut dyn Transaction, params: &'a [Value], environment: Environment<'a>) -> Self {
+        let (reader, is_nested, is_staged, start, start_of_checks, tables, references, queue) = Default::default();
+        Self {
+            txn,
+            reader,
+            params: params.into(),
+            environment,
+            is_nested,
+            is_staged,
+            start,
+            start_of_checks,
+            tables,
+            references,
+            queue,
+        }
+    }
+
+    /// For a statement that calls a volatile function. `writer` is the [`Transaction::writer`] of `reader`.
+    pub fn watched(
+        reader: &'a dyn Transaction,
+        writer: &'a mut dyn Transaction,
+        params: &'a [Value],
+        environment: Environment<'a>,
+    ) -> Self {
+        Self { reader: Some(reader), start: Some(reader.savepoint()), ..Self::new(writer, params, environment) }
+    }
+
+    pub(super) fn is_watched(&self) -> bool {
+        self.reader.is_some()
+    }
+
+    pub fn interleave(&mut self) {
+        self.start.get_or_insert_with(|| self.txn.savepoint());
+    }
+
+    pub(super) fn is_interleaved(&self) -> bool {
+        self.start.is_some()
+    }
+
+    pub(super) fn context(&self) -> executor::Context<'_> {
+        self.environment.context(&*self.txn, &self.params)
+    }
+
+    /// Evaluates expressions over written rows. With a `start`, subqueries see the state at that point and none of the
+    /// writes since.
+    pub(super) fn evaluate<T>(
+        &self,
+        start: Option<&mut Past>,
+        f: impl FnOnce(&executor::Context<'_>) -> Result<T>,
+    ) -> Result<T> {
+        match start {
+            None => f(&self.context()),
+            Some(start) => f(&self.environment.context(&*self.txn.past(start), &self.params)),
+        }
+    }
+
+    /// Runs a query of the statement.
+    pub fn read<T>(&self, f: impl FnOnce(&executor::Context<'_>) -> Result<T>) -> Result<T> {
+        let start = self.start.filter(|start| *start != self.txn.savepoint() || self.txn.writer().is_some());
+        self.evaluate(start.map(Past::at).as_mut(), f)
+    }
+
+    /// Marks the statement's start; `None` if no expression has a subquery or a routine that could tell.
+    pub(super) fn start<'e>(&self, exprs: impl IntoIterator<Item = &'e Expr>) -> Option<Past> {
+        let mut reads = false;
+        for expr in exprs {
+            expr.walk(0, &mut |_, expr| {
+                reads |= matches!(expr, Expr::Subquery(_) | Expr::Call(Function::Routine(_), _));
+            });
+        }
+        reads.then(|| Past::at(self.start.unwrap_or_else(|| self.txn.savepoint())))
+    }
+
+    pub(super) fn start_of(&self, returning: Option<&Returning>) -> Option<Past> {
+        self.start(returning.into_iter().flat_map(|returning| &returning.exprs))
+    }
+
+    /// Reads the rows for a write to a table.
+    pub(super) fn collect(&self, table: &Table, node: &Node) -> Result<Spool> {
+        claim_table(self.txn, table, Mode::RowExclusive);
+        self.read(|context| Spool::of(node, context))
+    }
+
+    /// Lets `write` take the rows for a table one by one. A watched statement computes each row only when it is taken.
+    pub(super) fn with_rows<T>(
+        &mut self,
+        table: &Table,
+        node: &Node,
+        write: impl FnOnce(&mut Self, &mut dyn Iterator<Item = Result<Row>>) -> Result<T>,
+    ) -> Result<T> {
+        let Some((reader, start)) = self.reader.zip(self.start) else {
+            let mut rows = self.collect(table, node)?.rows();
+            return write(self, &mut rows);
+        };
+        claim_table(self.txn, table, Mode::RowExclusive);
+        let (mut start, params, environment) = (Past::at(start), self.params.clone(), self.environment);
+        let past = reader.past(&mut start);
+        let context = environment.context(&*past, &params);
+        let mut rows = executor::open(node, &context)?;
+        write(self, &mut std::iter::from_fn(|| rows.next_row().transpose()))
+    }
+
+    /// Like [`Writing::collect`], for one row of constants and parameters. That is the commonest INSERT, and needs no executor.
+    pub(super) fn plain_row(&self, table: &Table, node: &Node) -> Option<Row> {
+        let Node::Values { rows, .. } = node else { return None };
+        // The row is a step. That matters within a routine, and if the statement may take none before it becomes a job.
+        let counts_steps = self.is_nested || self.environment.options.settings.steps == 0;
+        let ([exprs], false) = (&rows[..], counts_steps) else { return None };
+        let mut row: Row = Value::nulls(exprs.len()).collect();
+        for (value, expr) in row.iter_mut().zip(exprs) {
+            let given = match expr {
+                Expr::Constant(value) => value,
+                Expr::Parameter(position) => self.params.get(*position)?,
+                _ => return None,
+            };
+            value.set(given);
+        }
+        claim_table(self.txn, table, Mode::RowExclusive);
+        Some(row)
+    }
+
+    /// Announces writes of one kind. `columns` are those that UPDATE assigns.
+    #[inline]
+    pub fn begin(&mut self, target: &Target, event: Event, columns: &[usize]) -> Result<()> {
+        // PostgreSQL refuses the statement even if it finds no rows.
+        if self.environment.dialect() == Dialect::Postgres && self.txn.modes().1 {
+            return Err(mvcc::Error::ReadOnly.into());
+        }
+        if target.checks_call_routines && self.start_of_checks.is_none() {
+            self.start_of_checks = Some(Past::at(self.start.unwrap_or_else(|| self.txn.savepoint())));
+        }
+        if target.triggers.is_none() && !self.is_interleaved() {
+            return Ok(());
+        }
+        self.interleave();
+        self.tables.push(Arc::clone(&target.table));
+        self.before_statement(target, event, columns)
+    }
+
+    /// [`check_row`], where only a volatile function sees the writes of the statement.
+    #[inline]
+    pub(super) fn check_row(&mut self, target: &Target, row: Row) -> Result<Row> {
+        let Some(start) = self.start_of_checks.as_mut().filter(|_| target.checks_call_routines) else {
+            return check_row(target, row, || self.context());
+        };
+        let past = self.txn.past(start);
+        check_row(target, row, || self.environment.context(&*past, &self.params))
+    }
+
+    /// Checks and writes one row, with its triggers. Returns the change as it was made, with the new key; `None` if it is skipped.
+    pub(super) fn write(&mut self, target: &Target, Change { key, old, new }: Change) -> Result<Option<Change>> {
+        let (table, mut rows) = (&target.table, [old, new]);
+        // Of several parts of a WITH, only the first one changes a row.
+        if self.is_staged && !self.is_stored(table, &key, rows[0].as_ref())? || !self.before_row(table, &mut rows)? {
+            return Ok(None);
+        }
+        rows[1] = rows[1].take().map(|new| self.check_row(target, new)).transpose()?;
+        if !self.is_stored(table, &key, rows[0].as_ref())? {
+            let message =
+                format!("a trigger or function has changed a row of {:?} that its statement changes", table.name);
+            return Err(Error::new(SqlState::TRIGGERED_DATA_CHANGE, message).with_hint("use an AFTER trigger").into());
+        }
+        let old = if self.is_interleaved() { rows[0].clone() } else { rows[0].take() };
+        let change = Change { key: key.clone(), old, new: rows[1].clone() };
+        let key = apply(table, vec![change], self.txn, &mut self.references)?.unwrap_or(key);
+        self.after_row(table, &rows)?;
+        let [old, new] = rows;
+        Ok(Some(Change { key, old, new }))
+    }
+
+    /// Like [`Writing::write`], but all at once if possible. Returns how many changes were made.
+    pub(super) fn write_all(&mut self, target: &Target, mut changes: Vec<Change>) -> Result<u64> {
+        if self.is_interleaved() {
+            return changes.into_iter().map(|change| Ok(u64::from(self.write(target, change)?.is_some()))).sum();
+        }
+        for Change { new, .. } in &mut changes {
+            *new = new.take().map(|new| self.check_row(target, new)).transpose()?;
+        }
+        let count = changes.len() as u64;
+        apply(&target.table, changes, self.txn, &mut self.references).map(|_| count)
+    }
+
+    fn is_stored(&self, table: &Table, key: &RowKey, old: Option<&Row>) -> Result<bool> {
+        let Some(old) = old.filter(|_| self.is_interleaved()) else { return Ok(true) };
+        let stored =
+            self.txn.read(&table.row_key(key), Read::Data)?.map(|bytes| table.decode_row(&bytes)).transpose()?;
+        Ok(stored.as_ref() == Some(old))
+    }
+
+    /// Applies and checks the foreign keys, and fires the AFTER triggers.
+    #[inline]
+    pub fn finish(&mut self) -> Result<()> {
+        if self.is_interleaved() || !self.references.is_empty() { self.settle() } else { Ok(()) }
+    }
+
+    fn settle(&mut self) -> Result<()> {
+        // A foreign key action must not skip a row.
+        self.is_staged = false;
+        self.end_writes()?;
+        References::settle(self)?;
+        self.end_writes()?;
+        self.fire_queued()
+    }
+
+    fn end_writes(&mut self) -> Result<()> {
+        for table in std::mem::take(&mut self.tables) {
+            if Catalog::new(&*self.txn).table(&table.name)?.as_ref() != Some(&table) {
+                let message =
+                    format!("a trigger or function cannot alter {:?} while its statement writes to it", table.name);
+                return fail(SqlState::OBJECT_IN_USE, message);
+            }
+        }
+        self.after_statement()
+    }
+}

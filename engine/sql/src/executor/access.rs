@@ -1,0 +1,162 @@
+//! Turns the key ranges of a scan into disjoint ranges of storage keys.
+
+use std::ops::Bound;
+
+use super::evaluate::{Env, Tuple};
+use crate::algebra;
+use crate::error::Failure;
+use crate::schema::keys::{self, KeyColumn};
+use crate::schema::{Index, Table};
+use crate::types::Value;
+use engine_storage::KeyRange;
+
+/// Storage keys that a scan reads.
+#[derive(Debug)]
+pub(super) enum Place {
+    /// One key, which holds a row or an entry of a unique index, or nothing.
+    Key(Vec<u8>),
+    Range(KeyRange),
+}
+
+/// An access path to a table's rows, resolved against the schema.
+pub(super) struct Way<'a> {
+    pub table: &'a Table,
+    pub index: Option<&'a Index>,
+}
+
+impl<'a> Way<'a> {
+    pub fn new(table: &'a Table, index: Option<usize>) -> Self {
+        let index = index.map(|index| &table.indexes[index]);
+        Self { table, index }
+    }
+
+    pub fn columns(&self) -> Vec<KeyColumn> {
+        self.table.key_columns(self.index)
+    }
+
+    /// The places to read for some ranges: disjoint, in ascending order of their keys.
+    pub fn places(&self, ranges: &[algebra::KeyRange], env: Env<'_>) -> Result<Vec<Place>, Failure> {
+        let whole = || vec![Place::Range(self.table.range(self.index))];
+        if let [algebra::KeyRange { prefix, low: Bound::Unbounded, high: Bound::Unbounded }] = ranges
+            && prefix.is_empty()
+        {
+            return Ok(whole());
+        }
+        let mut places = Vec::with_capacity(ranges.len());
+        let mut equal = Vec::new();
+        let (columns, prefix) = (self.columns(), &self.table.prefix(self.index));
+        for range in ranges {
+            equal.clear();
+            let (low, high) = match values(range, env, &mut equal) {
+                Ok(bounds) => bounds,
+                // The optimizer derived the range from the filter. If its bound fails to evaluate, read everything
+                // instead: the filter then raises the error for the first row that gets that far, or never, as a full
+                // scan would.
+                Err(Failure::Sql(_)) => return Ok(whole()),
+                Err(failure) => return Err(failure),
+            };
+            let unique = self.index.is_none_or(|index| index.unique) && !range.finds_nulls();
+            let mut add = |equal: &[Value]| {
+                let is_unmatched = |(at, value): (usize, &Value)| {
+                    matches!(value, Value::Null) && range.prefix[at] != algebra::KeyRange::IS_NULL
+                };
+                if equal.iter().enumerate().any(is_unmatched) {
+                    return;
+                }
+                if unique && !columns.is_empty() && equal.len() == columns.len() {
+                    places.extend(keys::point(prefix, &columns, equal).map(Place::Key));
+                } else if let Some(range) = keys::bounded_with_nulls(prefix.clone(), &columns, equal, &low, &high) {
+                    places.push(Place::Range(range));
+                }
+            };
+            if let [array @ Value::Array(_), ..] = &mut equal[..]
+                && !columns[0].datatype.is_array()
+            {
+                for element in array.take().parts() {
+                    equal[0] = element.clone();
+                    add(&equal);
+                }
+            } else {
+                add(&equal);
+            }
+        }
+        if places.len() > 1 {
+            places = disjoint(places);
+        }
+        Ok(places)
+    }
+}
+
+/// Evaluates a range. Appends the values of its prefix to `equal`, and returns its bounds.
+fn values(
+    range: &algebra::KeyRange,
+    env: Env<'_>,
+    equal: &mut Vec<Value>,
+) -> Result<(Bound<Value>, Bound<Value>), Failure> {
+    for expr in &range.prefix {
+        equal.push(env.evaluate(expr, Tuple::of(&[]))?);
+    }
+    Ok((bound(&range.low, env)?, bound(&range.high, env)?))
+}
+
+fn bound(bound: &Bound<algebra::Expr>, env: Env<'_>) -> Result<Bound<Value>, Failure> {
+    Ok(match bound {
+        Bound::Unbounded => Bound::Unbounded,
+        Bound::Included(expr) => Bound::Included(env.evaluate(expr, Tuple::of(&[]))?),
+        Bound::Excluded(expr) => Bound::Excluded(env.evaluate(expr, Tuple::of(&[]))?),
+    })
+}
+
+/// The first key, and the first key after the end; `None` if unbounded.
+type Span = (Vec<u8>, Option<Vec<u8>>);
+
+fn span(place: &Place) -> Span {
+    // The smallest key greater than `key`.
+    let next = |key: &[u8]| [key, &[0]].concat();
+    match place {
+        Place::Key(key) => (key.clone(), Some(next(key))),
+        Place::Range((start, end)) => {
+            let start = match start {
+                Bound::Included(key) => key.clone(),
+                Bound::Excluded(key) => next(key),
+                Bound::Unbounded => Vec::new(),
+            };
+            let end = match end {
+                Bound::Included(key) => Some(next(key)),
+                Bound::Excluded(key) => Some(key.clone()),
+                Bound::Unbounded => None,
+            };
+            (start, end)
+        }
+    }
+}
+
+/// Sorts the places and merges those that overlap, so no row comes twice.
+fn disjoint(places: Vec<Place>) -> Vec<Place> {
+    let mut spans: Vec<(Span, Place)> = places.into_iter().map(|place| (span(&place), place)).collect();
+    spans.retain(|((start, end), _)| end.as_ref().is_none_or(|end| start < end));
+    spans.sort_by(|(a, _), (b, _)| a.0.cmp(&b.0));
+    let mut joined: Vec<(Span, Option<Place>)> = Vec::with_capacity(spans.len());
+    for ((start, end), place) in spans {
+        match joined.last_mut() {
+            Some(((_, last), whole)) if last.as_ref().is_none_or(|last| start < *last) => {
+                let longer = match (&last, &end) {
+                    (None, _) => false,
+                    (Some(_), None) => true,
+                    (Some(last), Some(end)) => end > last,
+                };
+                // Longer than either place, so neither describes the span any more.
+                if longer {
+                    *last = end;
+                    *whole = None;
+                }
+            }
+            _ => joined.push(((start, end), Some(place))),
+        }
+    }
+    let place = |((start, end), place): (Span, Option<Place>)| {
+        let end = end.map_or(Bound::Unbounded, Bound::Excluded);
+        place.unwrap_or(Place::Range((Bound::Included(start), end)))
+    };
+    joined.into_iter().map(place).collect()
+}

@@ -1,0 +1,433 @@
+//! The execution context of a statement: its transaction, parameters and limits, and its use of them.
+
+use std::cell::{Cell, OnceCell, RefCell};
+use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
+use std::rc::Rc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use super::batch::Batch;
+use super::hash::AddressMap;
+use super::spill::Spill;
+use super::store::Store;
+use super::subquery::Memos;
+use super::{Boxed, Operator, Outer};
+use crate::algebra::Node;
+use crate::error::{Error, Failure, SqlState};
+use crate::functions::{Caller, Registry};
+use crate::plan::{Environment, Options};
+use crate::routine::Called;
+use crate::settings::Variables;
+use crate::types::Value;
+use engine_mvcc::{Read, Transaction};
+
+/// The limits of an execution. What SET changes is in [`crate::Variables`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Settings {
+    /// Memory that operators may keep, in bytes. Sizes are estimates.
+    pub memory: usize,
+    /// Size of all temporary files together, in bytes.
+    pub temporary: u64,
+    /// Steps: rows that operators look at.
+    pub steps: u64,
+    /// Statement timeout in milliseconds. Each counts as [`STEPS_PER_MILLISECOND`] steps; no clock is read, so all
+    /// replicas agree on whether a statement timed out.
+    pub timeout: u64,
+}
+
+pub const STEPS_PER_MILLISECOND: u64 = 1000;
+
+impl Settings {
+    pub const UNLIMITED: Self = Self { memory: usize::MAX, temporary: u64::MAX, steps: u64::MAX, timeout: u64::MAX };
+
+    fn most_steps(&self) -> u64 {
+        self.steps.min(self.timeout.saturating_mul(STEPS_PER_MILLISECOND))
+    }
+}
+
+impl Default for Settings {
+    fn default() -> Self {
+        Self { memory: 256 << 20, temporary: 16 << 30, ..Self::UNLIMITED }
+    }
+}
+
+/// What a statement runs with. A context serves one execution, because it accumulates usage and cached answers.
+pub struct Context<'a> {
+    txn: Option<&'a dyn Transaction>,
+    read: Read,
+    params: &'a [Value],
+    settings: Settings,
+    spill: Option<&'a dyn Spill>,
+    cancelled: Option<&'a AtomicBool>,
+    profile: Option<&'a Profile>,
+    steps: Cell<u64>,
+    /// The lower of the two limits on steps. It is 0 if routines share them, so that only those pay for the shared count.
+    most_steps: u64,
+    memory: Cell<usize>,
+    /// Bytes of temporary files. Shared with the files, which subtract their length when they are dropped.
+    temporary: OnceCell<Rc<Cell<u64>>>,
+    /// The rows of common table expressions by id, each with the value of `made` when they were computed.
+    commons: RefCell<BTreeMap<usize, (Rc<Store>, u64)>>,
+    /// How many times any common table expression was computed.
+    made: Cell<u64>,
+    pub(super) memos: RefCell<Memos>,
+    variables: Option<&'a Variables>,
+    /// For the statements of routines.
+    functions: Option<&'a Registry>,
+    trigger_depth: u16,
+    /// The results of casts of constants and parameters, by the address of the operand.
+    pub(super) casts: RefCell<AddressMap<Value>>,
+    /// The sorted positions of known rows, by the address of their node.
+    pub(super) orders: RefCell<AddressMap<Rc<[usize]>>>,
+}
+
+impl<'a> Context<'a> {
+    pub fn new(txn: &'a dyn Transaction, params: &'a [Value]) -> Self {
+        Self { txn: Some(txn), cancelled: txn.cancelled(), ..Self::without_data(params) }
+    }
+
+    /// For expressions that read no tables. A scan fails.
+    pub fn without_data(params: &'a [Value]) -> Self {
+        Self {
+            txn: None,
+            read: Read::Data,
+            params,
+            settings: Settings::default(),
+            spill: None,
+            cancelled: None,
+            profile: None,
+            steps: Cell::new(0),
+            most_steps: u64::MAX,
+            memory: Cell::new(0),
+            temporary: OnceCell::new(),
+            commons: RefCell::default(),
+            made: Cell::new(0),
+            memos: RefCell::default(),
+            variables: None,
+            functions: None,
+            trigger_depth: 0,
+            casts: RefCell::default(),
+            orders: RefCell::default(),
+        }
+    }
+
+    #[must_use]
+    pub fn with_settings(mut self, settings: Settings) -> Self {
+        self.settings = settings;
+        self.most_steps = settings.most_steps();
+        self
+    }
+
+    /// The session, for its time zone, its clock and its sequences.
+    #[must_use]
+    pub(crate) fn with_variables(mut self, variables: Option<&'a Variables>) -> Self {
+        self.variables = variables;
+        self
+    }
+
+    /// Lets expressions call routines. It must follow [`Context::with_settings`].
+    #[must_use]
+    pub(crate) fn with_functions(mut self, functions: &'a Registry) -> Self {
+        self.functions = Some(functions);
+        if let Some(run) = &functions.run {
+            (self.most_steps, self.trigger_depth) = (0, run.trigger_depth());
+        }
+        self
+    }
+
+    pub(crate) fn caller(&self) -> Caller<'a> {
+        let mut caller = self.txn.map_or(Caller::PLANNER, |txn| Caller::new(txn, self.variables));
+        caller.trigger_depth = self.trigger_depth;
+        caller
+    }
+
+    /// The results of a routine.
+    pub(super) fn call(&self, called: &Called, args: Vec<Value>) -> Result<Vec<Value>, Failure> {
+        let error = || Error::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, "a routine can only run in a statement");
+        let (txn, functions) = self.txn.zip(self.functions).ok_or_else(error)?;
+        let options = Options { settings: self.settings, ..self.variables.map(Variables::options).unwrap_or_default() };
+        called.evaluate(
+            args,
+            txn,
+            Environment { functions, options, variables: self.variables, spill: self.spill, clock: None },
+        )
+    }
+
+    /// Without a spill, operators that exceed the memory limit fail.
+    #[must_use]
+    pub fn with_spill(mut self, spill: &'a dyn Spill) -> Self {
+        self.spill = Some(spill);
+        self
+    }
+
+    /// Setting the flag cancels the statement (57014) at its next step.
+    #[must_use]
+    pub fn with_cancellation(mut self, cancelled: &'a AtomicBool) -> Self {
+        self.cancelled = Some(cancelled);
+        self
+    }
+
+    /// Counts the rows of each operator, for EXPLAIN ANALYZE.
+    #[must_use]
+    pub fn with_profile(mut self, profile: &'a Profile) -> Self {
+        self.profile = Some(profile);
+        self
+    }
+
+    /// How scans read. A constraint check reads for another purpose than returning rows, and the commit validates such
+    /// reads.
+    #[must_use]
+    pub fn with_read(mut self, read: Read) -> Self {
+        self.read = read;
+        self
+    }
+
+    pub fn steps(&self) -> u64 {
+        self.steps.get()
+    }
+
+    pub(super) fn txn(&self) -> Result<&'a dyn Transaction, Failure> {
+        let error = || Error::new(SqlState::FEATURE_NOT_SUPPORTED, "an expression here cannot read tables");
+        Ok(self.txn.ok_or_else(error)?)
+    }
+
+    pub(super) fn read(&self) -> Read {
+        self.read
+    }
+
+    #[inline]
+    pub(super) fn param(&self, position: usize) -> Result<&'a Value, Error> {
+        let error = || Error::new(SqlState::UNDEFINED_PARAMETER, format!("there is no value for ${}", position + 1));
+        self.params.get(position).ok_or_else(error)
+    }
+
+    pub(super) fn profile(&self) -> Option<&'a Profile> {
+        self.profile
+    }
+
+    pub(super) fn spill(&self) -> Option<&'a dyn Spill> {
+        self.spill
+    }
+
+    /// Counts steps. Fails when they exceed the limit or the statement was cancelled.
+    #[inline]
+    pub(crate) fn step(&self, count: usize) -> Result<(), Failure> {
+        let steps = self.steps.get().saturating_add(count as u64);
+        self.steps.set(steps);
+        if steps > self.most_steps && !self.shares_steps(count) {
+            return Err(self.too_many_steps());
+        }
+        if self.cancelled.is_some_and(|cancelled| cancelled.load(Ordering::Relaxed)) {
+            return Err(Error::new(SqlState::QUERY_CANCELED, "the statement was cancelled").into());
+        }
+        Ok(())
+    }
+
+    /// Counts steps for a statement with routines. Returns false for any other, and beyond the limit.
+    #[cold]
+    fn shares_steps(&self, count: usize) -> bool {
+        let run = self.functions.and_then(|functions| functions.run.as_ref());
+        run.is_some_and(|run| run.add_steps(count as u64) <= self.settings.most_steps())
+    }
+
+    #[cold]
+    fn too_many_steps(&self) -> Failure {
+        let Settings { steps, timeout, .. } = self.settings;
+        let most = self.settings.most_steps();
+        let (message, hint) = if most == steps {
+            (format!("the statement exceeded its limit of {steps} steps"), "raise max_steps, or process fewer rows")
+        } else {
+            let message = format!("the statement exceeded its timeout of {timeout} ms ({most} steps)");
+            (message, "raise statement_timeout, or process fewer rows")
+        };
+        Error::new(SqlState::QUERY_CANCELED, message).with_hint(hint).into()
+    }
+
+    pub(super) fn out_of_memory(&self) -> Failure {
+        let message = format!("the statement needs more than {} bytes of memory", self.settings.memory);
+        Error::new(SqlState::OUT_OF_MEMORY, message).with_hint("raise work_mem, or ask for fewer rows").into()
+    }
+
+    /// Reserves memory until the end of the statement. Returns false, and reserves nothing, if that exceeds the limit.
+    pub(super) fn take_shared(&self, bytes: usize) -> bool {
+        let total = self.memory.get() + bytes;
+        let within = total <= self.settings.memory;
+        if within {
+            self.memory.set(total);
+        }
+        within
+    }
+
+    pub(super) fn memory_limit(&self) -> usize {
+        self.settings.memory
+    }
+
+    /// Adds to the size of temporary files; fails beyond the limit.
+    pub(super) fn grow_temporary(&self, bytes: u64) -> Result<(), Failure> {
+        let temporary = self.temporary();
+        temporary.set(temporary.get() + bytes);
+        if temporary.get() > self.settings.temporary {
+            let message = format!("the statement needs more than {} bytes of temporary files", self.settings.temporary);
+            return Err(Error::new(SqlState::OUT_OF_MEMORY, message).with_hint("raise temp_file_limit").into());
+        }
+        Ok(())
+    }
+
+    /// The counter from which a temporary file subtracts its size when it is dropped.
+    pub(super) fn temporary(&self) -> Rc<Cell<u64>> {
+        Rc::clone(self.temporary.get_or_init(Rc::default))
+    }
+
+    /// A number that changes when any of these common table expressions is computed again. It invalidates cached
+    /// answers.
+    pub(super) fn generation(&self, commons: &[usize]) -> u64 {
+        let made = self.commons.borrow();
+        commons.iter().filter_map(|id| made.get(id)).map(|(_, generation)| *generation).max().unwrap_or(0)
+    }
+
+    /// Stores the rows of a common table expression, replacing those of an earlier round or outer row.
+    pub(super) fn set_common(&self, id: usize, rows: Rc<Store>) {
+        self.made.set(self.made.get() + 1);
+        self.commons.borrow_mut().insert(id, (rows, self.made.get()));
+    }
+
+    pub(super) fn has_common(&self, id: usize) -> bool {
+        self.commons.borrow().contains_key(&id)
+    }
+
+    pub(super) fn common(&self, id: usize) -> Result<Rc<Store>, Failure> {
+        let error = || Error::new(SqlState::INTERNAL_ERROR, format!("there is no common table {id}"));
+        Ok(self.commons.borrow().get(&id).map(|(rows, _)| Rc::clone(rows)).ok_or_else(error)?)
+    }
+}
+
+/// The memory of one operator. Dropping it returns the memory.
+pub(super) struct Memory<'a> {
+    ctx: &'a Context<'a>,
+    taken: usize,
+}
+
+impl<'a> Memory<'a> {
+    pub fn new(ctx: &'a Context<'a>) -> Self {
+        Self { ctx, taken: 0 }
+    }
+
+    /// Reserves memory, always. Returns whether that is within the limit; if not, the caller must spill and `clear`, or
+    /// fail. An operator below 1/16 of the limit always succeeds, so each one makes progress no matter how much the
+    /// others hold.
+    #[inline]
+    pub fn take(&mut self, bytes: usize) -> bool {
+        let limit = self.ctx.settings.memory;
+        let total = self.ctx.memory.get() + bytes;
+        self.ctx.memory.set(total);
+        self.taken += bytes;
+        total <= limit || self.taken <= limit / 16
+    }
+
+    /// Reserves memory, or fails: for rows that cannot spill.
+    pub fn must_take(&mut self, bytes: usize) -> Result<(), Failure> {
+        if self.take(bytes) { Ok(()) } else { Err(self.ctx.out_of_memory()) }
+    }
+
+    /// Reserves a little bookkeeping per spilled row. Fails only if the bookkeeping alone exceeds the limit, because
+    /// spilling would not reduce it.
+    pub fn count(&mut self, bytes: usize) -> Result<(), Failure> {
+        self.take(bytes);
+        if bytes > self.ctx.settings.memory { Err(self.ctx.out_of_memory()) } else { Ok(()) }
+    }
+
+    pub fn clear(&mut self) {
+        self.ctx.memory.set(self.ctx.memory.get() - self.taken);
+        self.taken = 0;
+    }
+}
+
+impl Drop for Memory<'_> {
+    fn drop(&mut self) {
+        self.clear();
+    }
+}
+
+/// Counts per operator, for EXPLAIN ANALYZE.
+#[derive(Debug, Default)]
+pub struct Profile {
+    /// Keyed by the address of the operator's plan node. Addresses only identify nodes; nothing depends on their order.
+    tallies: RefCell<BTreeMap<usize, Tally>>,
+    clock: Option<Clock>,
+}
+
+/// Returns the time since an arbitrary fixed moment.
+pub type Clock = fn() -> Duration;
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Tally {
+    /// How many times the operator was built: once, or once per outer row it ran for.
+    pub starts: u64,
+    /// How many rows it returned, over all starts.
+    pub rows: u64,
+    /// Time spent in it and its inputs; zero without a clock.
+    pub time: Duration,
+}
+
+impl Profile {
+    pub fn new(clock: Option<Clock>) -> Self {
+        Self { tallies: RefCell::default(), clock }
+    }
+
+    pub fn has_clock(&self) -> bool {
+        self.clock.is_some()
+    }
+
+    /// Zero if the operator never ran.
+    pub fn tally(&self, node: &Node) -> Tally {
+        self.tallies.borrow().get(&address(node)).copied().unwrap_or_default()
+    }
+
+    fn add(&self, node: usize, starts: u64, rows: u64, time: Duration) {
+        let mut tallies = self.tallies.borrow_mut();
+        let tally = tallies.entry(node).or_default();
+        tally.starts += starts;
+        tally.rows += rows;
+        tally.time += time;
+    }
+}
+
+fn address(node: &Node) -> usize {
+    std::ptr::from_ref(node).addr()
+}
+
+/// Counts the rows and the time of the operator it wraps.
+pub(super) struct Counted<'a> {
+    profile: &'a Profile,
+    node: usize,
+    operator: Boxed<'a>,
+}
+
+impl<'a> Counted<'a> {
+    pub fn new(profile: &'a Profile, node: &Node, operator: Boxed<'a>) -> Self {
+        profile.add(address(node), 1, 0, Duration::ZERO);
+        Self { profile, node: address(node), operator }
+    }
+}
+
+impl Operator for Counted<'_> {
+    fn narrow(&mut self, column: usize, range: RangeInclusive<i64>) {
+        self.operator.narrow(column, range);
+    }
+
+    fn restart(&mut self) -> bool {
+        let restarts = self.operator.restart();
+        self.profile.add(self.node, restarts.into(), 0, Duration::ZERO);
+        restarts
+    }
+
+    fn next(&mut self, outer: Option<&Outer<'_>>, want: usize) -> Result<Option<Batch>, Failure> {
+        let now = || self.profile.clock.map_or(Duration::ZERO, |clock| clock());
+        let start = now();
+        let batch = self.operator.next(outer, want)?;
+        let time = now().saturating_sub(start);
+        self.profile.add(self.node, 0, batch.as_ref().map_or(0, |batch| batch.len() as u64), time);
+        Ok(batch)
+    }
+}

@@ -1,0 +1,304 @@
+//! Nested loop joins and lateral joins, and what all join operators share.
+
+use std::rc::Rc;
+
+use super::batch::Batch;
+use super::context::Memory;
+use super::evaluate::{Env, Tuple};
+use super::store::{Store, StoreReader, StoreWriter};
+use super::{Boxed, Context, Operator, Outer, build};
+use crate::algebra::{self, Expr, JoinKind};
+use crate::error::{Error, Failure, SqlState};
+use crate::types::Value;
+
+/// What a join returns, and how wide its sides are.
+#[derive(Clone, Copy)]
+pub(super) struct Shape {
+    pub kind: JoinKind,
+    pub left: usize,
+    pub right: usize,
+}
+
+impl Shape {
+    pub fn new(join: &algebra::Join) -> Self {
+        Self { kind: join.kind, left: join.left.width(), right: join.right.width() }
+    }
+
+    /// The width of the result.
+    pub fn width(self) -> usize {
+        if self.gives_pairs() { self.left + self.right } else { self.left }
+    }
+
+    /// Whether the result has the columns of both sides.
+    pub fn gives_pairs(self) -> bool {
+        !matches!(self.kind, JoinKind::Semi | JoinKind::Anti)
+    }
+
+    pub fn gives_lone_left(self) -> bool {
+        matches!(self.kind, JoinKind::Left | JoinKind::Full | JoinKind::Anti)
+    }
+
+    pub fn gives_lone_right(self) -> bool {
+        matches!(self.kind, JoinKind::Right | JoinKind::Full)
+    }
+
+    /// Whether a left row is finished at its first partner.
+    pub fn is_decided_by_first(self) -> bool {
+        !self.gives_pairs()
+    }
+
+    /// Appends the result of a left row and a partner. For a semijoin, call it only for the first partner.
+    pub fn push_pair(self, out: &mut Batch, left: &[Value], right: &[Value]) {
+        match self.kind {
+            JoinKind::Anti => {}
+            JoinKind::Semi => out.push(left),
+            _ => out.push_pair(left, right),
+        }
+    }
+
+    /// Appends the result of a left row that has no partner, if the join returns one.
+    pub fn push_lone_left(self, out: &mut Batch, left: &[Value]) {
+        match self.kind {
+            JoinKind::Anti => out.push(left),
+            JoinKind::Left | JoinKind::Full => {
+                out.extend(left.iter().cloned().chain(Value::nulls(self.right)));
+            }
+            _ => {}
+        }
+    }
+
+    /// Appends a right row that has no partner. Only for joins that return such rows.
+    pub fn push_lone_right(self, out: &mut Batch, right: &[Value]) {
+        out.extend(Value::nulls(self.left).chain(right.iter().cloned()));
+    }
+}
+
+/// Compares all pairs of rows.
+pub(super) struct NestedLoop<'a> {
+    ctx: &'a Context<'a>,
+    shape: Shape,
+    on: Option<&'a Expr>,
+    left: Boxed<'a>,
+    /// The right side, until the first pull reads all of it into `kept`.
+    right: Option<Boxed<'a>>,
+    kept: Rc<Store>,
+    memory: Memory<'a>,
+    /// Which right rows have had a partner. Empty unless the join returns right rows without one.
+    partnered: Vec<bool>,
+    /// The current left batch, and the position of its next row.
+    rows: Batch,
+    next: usize,
+    /// Where to continue with the current left row. Set only while `out` was full in the middle of the right side.
+    at: Option<Place>,
+    /// The final pass over the right side, for rows without a partner, and the number of its next row. Set when the
+    /// left side has ended.
+    lone: Option<(StoreReader, usize)>,
+}
+
+/// The right row that a left row is compared with next.
+pub(super) struct Place {
+    pub reader: StoreReader,
+    pub chunk: Option<Rc<Batch>>,
+    /// The position of the row in the chunk.
+    pub row: usize,
+    /// The number of the chunk's first row among all right rows, or among those of the group.
+    pub base: usize,
+    /// Whether the current left row has had a partner.
+    pub partnered: bool,
+}
+
+impl<'a> NestedLoop<'a> {
+    pub fn new(ctx: &'a Context<'a>, join: &'a algebra::Join, left: Boxed<'a>, right: Boxed<'a>) -> Self {
+        Self {
+            ctx,
+            shape: Shape::new(join),
+            on: join.on.as_ref(),
+            left,
+            right: Some(right),
+            kept: Rc::default(),
+            memory: Memory::new(ctx),
+            partnered: Vec::new(),
+            rows: Batch::default(),
+            next: 0,
+            at: None,
+            lone: None,
+        }
+    }
+
+    /// Compares the current left row with the rest of the right side. Returns false if `out` was full before the end.
+    fn compare(&mut self, place: &mut Place, out: &mut Batch, env: Env<'_>, want: usize) -> Result<bool, Failure> {
+        let left = self.rows.row(self.next);
+        loop {
+            let Some(chunk) = &place.chunk else {
+                place.chunk = place.reader.next()?;
+                if place.chunk.is_none() {
+                    return Ok(true);
+                }
+                continue;
+            };
+            self.ctx.step(chunk.len() - place.row)?;
+            while place.row < chunk.len() {
+                if out.len() >= want {
+                    return Ok(false);
+                }
+                let right = chunk.row(place.row);
+                if env.holds(self.on, Tuple::pair(left, right))? {
+                    place.partnered = true;
+                    self.shape.push_pair(out, left, right);
+                    if self.shape.is_decided_by_first() {
+                        return Ok(true);
+                    }
+                    if let Some(partnered) = self.partnered.get_mut(place.base + place.row) {
+                        *partnered = true;
+                    }
+                }
+                place.row += 1;
+            }
+            place.base += chunk.len();
+            (place.chunk, place.row) = (None, 0);
+        }
+    }
+}
+
+impl Operator for NestedLoop<'_> {
+    fn next(&mut self, outer: Option<&Outer<'_>>, want: usize) -> Result<Option<Batch>, Failure> {
+        if let Some(mut right) = self.right.take() {
+            let writer = StoreWriter::new(self.ctx, self.shape.right);
+            self.kept = Rc::new(writer.drain(&mut *right, outer, &mut self.memory)?);
+            if self.shape.gives_lone_right() {
+                self.memory.count(self.kept.len())?;
+                self.partnered = vec![false; self.kept.len()];
+            }
+        }
+        let env = Env::new(self.ctx, outer);
+        let mut out = Batch::new(self.shape.width());
+        while self.lone.is_none() && out.len() < want {
+            if self.next == self.rows.len() {
+                let Some(rows) = self.left.next(outer, want)? else {
+                    self.lone = Some((StoreReader::new(Rc::clone(&self.kept)), 0));
+                    break;
+                };
+                (self.rows, self.next) = (rows, 0);
+            }
+            let mut place = self.at.take().unwrap_or_else(|| Place {
+                reader: StoreReader::new(Rc::clone(&self.kept)),
+                chunk: None,
+                row: 0,
+                base: 0,
+                partnered: false,
+            });
+            if !self.compare(&mut place, &mut out, env, want)? {
+                self.at = Some(place);
+                break;
+            }
+            if !place.partnered {
+                self.shape.push_lone_left(&mut out, self.rows.row(self.next));
+            }
+            self.next += 1;
+        }
+        if let Some((reader, base)) = &mut self.lone
+            && self.shape.gives_lone_right()
+        {
+            // May exceed `want` by a chunk; `Surplus` holds the rest back.
+            while out.len() < want {
+                let Some(chunk) = reader.next()? else { break };
+                for (row, partnered) in chunk.iter().zip(&self.partnered[*base..]) {
+                    if !partnered {
+                        self.shape.push_lone_right(&mut out, row);
+                    }
+                }
+                *base += chunk.len();
+            }
+        }
+        Ok((!out.is_empty()).then_some(out))
+    }
+}
+
+/// Runs the right side again for each left row, which becomes its innermost outer row.
+pub(super) struct Lateral<'a> {
+    ctx: &'a Context<'a>,
+    shape: Shape,
+    on: Option<&'a Expr>,
+    node: &'a algebra::Node,
+    /// The depth at which to build the right side.
+    depth: usize,
+    left: Boxed<'a>,
+    rows: Batch,
+    next: usize,
+    /// The right side as it runs for the current left row, and whether that row has had a partner.
+    right: Option<(Boxed<'a>, bool)>,
+    /// The right side after its run for the left row before.
+    idle: Option<Boxed<'a>>,
+    done: bool,
+}
+
+impl<'a> Lateral<'a> {
+    pub fn new(ctx: &'a Context<'a>, join: &'a algebra::Join, left: Boxed<'a>, depth: usize) -> Result<Self, Failure> {
+        let shape = Shape::new(join);
+        if shape.gives_lone_right() {
+            let message = "the right side of a RIGHT or FULL join cannot refer to the left";
+            return Err(Error::new(SqlState::INVALID_COLUMN_REFERENCE, message).into());
+        }
+        let (on, node) = (join.on.as_ref(), &join.right);
+        let (rows, next, right, idle, done) = Default::default();
+        Ok(Self { ctx, shape, on, node, depth, left, rows, next, right, idle, done })
+    }
+
+    /// The right side, ready for the next left row.
+    fn start(&mut self) -> Result<Boxed<'a>, Failure> {
+        if let Some(mut right) = self.idle.take()
+            && right.restart()
+        {
+            return Ok(right);
+        }
+        build(self.node, self.ctx, self.depth)
+    }
+}
+
+impl Operator for Lateral<'_> {
+    fn next(&mut self, outer: Option<&Outer<'_>>, want: usize) -> Result<Option<Batch>, Failure> {
+        let env = Env::new(self.ctx, outer);
+        let mut out = Batch::new(self.shape.width());
+        while !self.done && out.len() < want {
+            if self.next == self.rows.len() {
+                let Some(rows) = self.left.next(outer, want)? else {
+                    self.done = true;
+                    break;
+                };
+                (self.rows, self.next) = (rows, 0);
+            }
+            let (mut right, mut partnered) = match self.right.take() {
+                Some(right) => right,
+                None => (self.start()?, false),
+            };
+            let left = self.rows.row(self.next);
+            let inner = Outer { row: Tuple::of(left), around: outer };
+            // Without a condition, the first right row already decides a semijoin or antijoin.
+            let decided_by_any = self.on.is_none() && self.shape.is_decided_by_first();
+            let batch = right.next(Some(&inner), if decided_by_any { 1 } else { want - out.len() })?;
+            // The left row costs a step of its own, or an empty right side would run for free.
+            self.ctx.step(1 + batch.as_ref().map_or(0, Batch::len))?;
+            let mut decided = batch.is_none();
+            for row in batch.iter().flat_map(Batch::iter) {
+                if env.holds(self.on, Tuple::pair(left, row))? {
+                    partnered = true;
+                    self.shape.push_pair(&mut out, left, row);
+                    if self.shape.is_decided_by_first() {
+                        decided = true;
+                        break;
+                    }
+                }
+            }
+            if decided {
+                if !partnered {
+                    self.shape.push_lone_left(&mut out, left);
+                }
+                self.next += 1;
+                self.idle = Some(right);
+            } else {
+                self.right = Some((right, partnered));
+            }
+        }
+        Ok((!out.is_empty()).then_some(out))
+    }
+}

@@ -1,0 +1,88 @@
+//! LIKE and ILIKE: `%` matches any text, `_` any one character.
+
+use super::Context;
+use crate::error::{Error, Failure, SqlState};
+
+/// Whether a text matches a pattern. The worst case takes time proportional to the product of the lengths; that time
+/// counts as steps.
+pub(super) fn like(
+    ctx: &Context<'_>,
+    text: &str,
+    pattern: &str,
+    escape: Option<char>,
+    insensitive: bool,
+) -> Result<bool, Failure> {
+    if insensitive {
+        let (text, pattern) = (text.to_lowercase(), pattern.to_lowercase());
+        // The pattern is in lower case now, and so are the escape characters in it.
+        return matches(ctx, &text, &pattern, escape.map(|c| c.to_lowercase().next().unwrap_or(c)));
+    }
+    matches(ctx, text, pattern, escape)
+}
+
+/// Matches greedily, and backtracks only to the last `%`: an earlier one has already matched as little as possible, and
+/// giving it more would only leave less for the rest.
+fn matches(ctx: &Context<'_>, text: &str, pattern: &str, escape: Option<char>) -> Result<bool, Failure> {
+    // The rest of the text and of the pattern after the last `%`, to retry one character later.
+    let (mut text, mut parts) = (text.chars(), Parts { chars: pattern.chars(), escape });
+    let mut retry: Option<(std::str::Chars<'_>, Parts<'_>)> = None;
+    let mut tries = 0;
+    loop {
+        let (before, mut after) = (text.clone(), parts.clone());
+        match (after.next()?, text.next()) {
+            // Every exit reads the pattern to its end: a dangling escape character is an error whether or not the text
+            // matches.
+            (None, None) => return Ok(true),
+            (Some(Part::Any), _) => {
+                (text, parts) = (before, after);
+                retry = Some((text.clone(), parts.clone()));
+            }
+            (Some(Part::One), Some(_)) => parts = after,
+            (Some(Part::Char(wanted)), Some(c)) if wanted == c => parts = after,
+            // A retry would have even less text.
+            (Some(_), None) => {
+                while after.next()?.is_some() {}
+                return Ok(false);
+            }
+            _ => {
+                let Some((from, rest)) = &mut retry else {
+                    while after.next()?.is_some() {}
+                    return Ok(false);
+                };
+                from.next();
+                (text, parts) = (from.clone(), rest.clone());
+                tries += 1;
+                if tries % 256 == 0 {
+                    ctx.step(1)?;
+                }
+            }
+        }
+    }
+}
+
+enum Part {
+    Any,
+    One,
+    Char(char),
+}
+
+/// A pattern, parsed one part at a time.
+#[derive(Clone)]
+struct Parts<'p> {
+    chars: std::str::Chars<'p>,
+    escape: Option<char>,
+}
+
+impl Parts<'_> {
+    fn next(&mut self) -> Result<Option<Part>, Error> {
+        Ok(match self.chars.next() {
+            None => None,
+            Some(c) if Some(c) == self.escape => Some(Part::Char(self.chars.next().ok_or_else(|| {
+                Error::new(SqlState::INVALID_ESCAPE_SEQUENCE, "a LIKE pattern must not end with the escape character")
+            })?)),
+            Some('%') => Some(Part::Any),
+            Some('_') => Some(Part::One),
+            Some(c) => Some(Part::Char(c)),
+        })
+    }
+}

@@ -1,0 +1,293 @@
+//! Table scans through the primary key or an index.
+
+use std::ops::{ControlFlow, RangeInclusive};
+
+use super::access::{Place, Way};
+use super::batch::{Batch, WANTED};
+use super::evaluate::{Env, Tuple};
+use super::screen::Screen;
+use super::{Context, Operator, Outer};
+use crate::algebra;
+use crate::error::{Error, Failure, SqlState};
+use crate::schema::keys::{self, RowKey};
+use crate::schema::row::Decoder;
+use crate::types::Value;
+use engine_mvcc::{Cursor, Transaction};
+use engine_storage::encoding;
+
+knob! {
+    /// The size of the first batch. It grows from there, so a query that needs one row reads few.
+    FIRST = "scan.first_batch", 16, at least 1
+}
+
+pub(super) struct Scan<'a> {
+    ctx: &'a Context<'a>,
+    txn: &'a dyn Transaction,
+    plan: &'a algebra::Scan,
+    way: Way<'a>,
+    source: Source,
+    /// The places still to read, the next one last; `None` before the first pull.
+    places: Option<Vec<Place>>,
+    /// Reads the current range.
+    cursor: Option<Box<dyn Cursor + 'a>>,
+    /// Where to put the row's key in each row, if the plan asks for it.
+    row_key: Option<usize>,
+    /// Whether the cursor has to return keys.
+    with_key: bool,
+    /// The maximum size of the next batch.
+    size: usize,
+}
+
+enum Source {
+    /// The stored row. An index entry needs a lookup for it.
+    Row(Box<Stored>),
+    /// Index-only: the key of the index entry. `values` has, for each indexed column, whether it descends and its
+    /// position in the result; `row` has the positions for the columns of the row's key. `None` skips a column.
+    Keys { values: Vec<(bool, Option<usize>)>, row: Vec<Option<usize>> },
+}
+
+/// How to read a stored row. The columns that the filter reads are decoded first, and the others only if the row passes.
+struct Stored {
+    filtered: Decoder,
+    others: Decoder,
+    /// The first conditions of the filter, and whether they are all of it.
+    screen: Option<(Screen, bool)>,
+    /// What [`Operator::narrow`] allows.
+    narrow: Option<Screen>,
+}
+
+impl<'a> Scan<'a> {
+    pub fn new(ctx: &'a Context<'a>, scan: &'a algebra::Scan) -> Result<Self, Failure> {
+        let way = Way::new(&scan.table, scan.access.index);
+        let source = match (scan.access.only, way.index) {
+            (true, Some(_)) => Source::keys(&way, &scan.columns)?,
+            _ => Source::Row(Box::new(Stored::new(scan, ctx))),
+        };
+        let row_key = scan.columns.iter().position(|&column| column == scan.table.columns.len());
+        let with_key = way.index.is_some() || row_key.is_some();
+        let txn = ctx.txn()?;
+        Ok(Self { ctx, txn, plan: scan, way, source, places: None, cursor: None, row_key, with_key, size: FIRST.get() })
+    }
+
+    /// Decodes a key-value pair of the access path, and appends the row unless the filter rejects it.
+    #[inline]
+    fn add(&self, key: &[u8], value: &[u8], batch: &mut Batch, env: Env<'_>) -> Result<(), Failure> {
+        let table = self.way.table;
+        let row = batch.spare();
+        let passes = match (&self.source, self.way.index) {
+            // Through the primary key, the pair is the row itself.
+            (Source::Row(stored), None) => self.decode(stored, value, || table.parse_row_key(key), row, env)?,
+            (Source::Row(stored), Some(index)) => {
+                let row_key = table.index_row_key(index, key, value)?;
+                let Some(value) = self.txn.read(&table.row_key(&row_key), self.ctx.read())? else {
+                    let message = format!("index {:?} has an entry for a row that is not there", index.name);
+                    return Err(Error::new(SqlState::INTERNAL_ERROR, message).into());
+                };
+                self.decode(stored, &value, || Ok(row_key), row, env)?
+            }
+            (Source::Keys { values, row: by_key }, Some(index)) => {
+                let rest = table.index_values(index, key)?;
+                self.decode_entry(values, by_key, rest, value, row)?;
+                self.passes(row, env)?
+            }
+            (Source::Keys { .. }, None) => unreachable!("the primary key's way reads the rows"),
+        };
+        if passes {
+            batch.keep();
+        }
+        Ok(())
+    }
+
+    #[inline]
+    fn passes(&self, row: &[Value], env: Env<'_>) -> Result<bool, Failure> {
+        env.holds(self.plan.filter.as_ref(), Tuple::of(row))
+    }
+
+    /// Decodes a stored row. Returns false as soon as the filter rejects it.
+    #[inline]
+    fn decode(
+        &self,
+        stored: &Stored,
+        value: &[u8],
+        key: impl FnOnce() -> Result<RowKey, encoding::Error>,
+        row: &mut [Value],
+        env: Env<'_>,
+    ) -> Result<bool, Failure> {
+        let is_sure = match &stored.screen {
+            None => false,
+            Some((screen, is_whole)) => match screen.admits(value) {
+                Some(false) => return Ok(false),
+                Some(true) => *is_whole,
+                None => false,
+            },
+        };
+        stored.filtered.decode(value, row)?;
+        if !is_sure && !self.passes(row, env)? {
+            return Ok(false);
+        }
+        // Only now, because the filter may fail on a row that the caller would drop.
+        if stored.narrow.as_ref().is_some_and(|screen| screen.admits(value) == Some(false)) {
+            return Ok(false);
+        }
+        stored.others.decode(value, row)?;
+        if let Some(slot) = self.row_key {
+            row[slot] = key()?.to_value();
+        }
+        Ok(true)
+    }
+
+    /// Decodes an index entry: the indexed values in its key, and the row's key.
+    fn decode_entry(
+        &self,
+        values: &[(bool, Option<usize>)],
+        by_key: &[Option<usize>],
+        mut rest: &[u8],
+        value: &[u8],
+        row: &mut [Value],
+    ) -> Result<(), Failure> {
+        for (descending, slot) in values {
+            match slot {
+                Some(slot) => row[*slot] = keys::decode(&mut rest, *descending)?,
+                None => keys::skip(&mut rest, *descending)?,
+            }
+        }
+        // An entry of a unique index has the row's key as its value, any other entry at the end of its own key.
+        let mut rest = if rest.is_empty() { value } else { rest };
+        if let Some(slot) = self.row_key {
+            row[slot] = RowKey::number(rest).to_value();
+        }
+        for slot in by_key {
+            match slot {
+                Some(slot) => row[*slot] = keys::decode(&mut rest, false)?,
+                None => keys::skip(&mut rest, false)?,
+            }
+        }
+        Ok(())
+    }
+
+    /// Reads on in the current range until the batch has `size` rows or the range ends.
+    fn read_on(&mut self, batch: &mut Batch, size: usize, env: Env<'_>) -> Result<(), Failure> {
+        let Some(mut cursor) = self.cursor.take() else { return Ok(()) };
+        let (most, mut looked, mut result) = (WANTED.get(), 0, Ok::<_, Failure>(()));
+        let flow = cursor.each(self.with_key, &mut |(key, value)| {
+            looked += 1;
+            let mut add = || {
+                self.add(key, value, batch, env)?;
+                // The filter may reject any number of rows, so steps cannot wait until the batch is full.
+                if looked >= most {
+                    self.ctx.step(std::mem::take(&mut looked))?;
+                }
+                Ok::<_, Failure>(batch.len() < size)
+            };
+            match add() {
+                Ok(true) => ControlFlow::Continue(()),
+                Ok(false) => ControlFlow::Break(()),
+                Err(failure) => {
+                    result = Err(failure);
+                    ControlFlow::Break(())
+                }
+            }
+        })?;
+        result?;
+        self.ctx.step(looked)?;
+        if flow.is_break() {
+            self.cursor = Some(cursor);
+        }
+        Ok(())
+    }
+
+    /// Moves to the next place: opens a cursor for a range, or reads a single key at once. Returns false after the last
+    /// place.
+    fn advance(&mut self, batch: &mut Batch, env: Env<'_>) -> Result<bool, Failure> {
+        let Some(place) = self.places.as_mut().and_then(Vec::pop) else { return Ok(false) };
+        match place {
+            Place::Key(key) => {
+                self.ctx.step(1)?;
+                if let Some(value) = self.txn.read(&key, self.ctx.read())? {
+                    self.add(&key, &value, batch, env)?;
+                }
+            }
+            Place::Range(range) => {
+                self.cursor = Some(self.txn.cursor(range, self.plan.reverse, self.ctx.read())?);
+            }
+        }
+        Ok(true)
+    }
+}
+
+impl Stored {
+    fn new(scan: &algebra::Scan, ctx: &Context<'_>) -> Self {
+        let mut read = Vec::new();
+        if let Some(filter) = &scan.filter {
+            filter.for_each_column(&mut |slot| read.push(slot));
+        }
+        let columns = |filtered: bool| {
+            let columns = scan.columns.iter().enumerate().filter(|(slot, _)| read.contains(slot) == filtered);
+            Decoder::new(&scan.table, columns.map(|(slot, &column)| (column, slot)))
+        };
+        let screen = Screen::of_filter(scan, ctx);
+        Self { filtered: columns(true), others: columns(false), screen, narrow: None }
+    }
+}
+
+impl Source {
+    fn keys(way: &Way<'_>, columns: &[usize]) -> Result<Self, Failure> {
+        let slot = |column: usize| columns.iter().position(|&wanted| wanted == column);
+        let by = way.columns();
+        let values: Vec<_> = by.iter().map(|by| (by.descending, slot(by.column))).collect();
+        // Columns of the row's key that the index has too are read from the indexed values.
+        let in_index = |column: usize| by.iter().any(|by| by.column == column);
+        let row: Vec<_> =
+            way.table.primary_key.iter().map(|&column| if in_index(column) { None } else { slot(column) }).collect();
+        let found = values.iter().filter_map(|(_, slot)| *slot).chain(row.iter().filter_map(|slot| *slot)).count();
+        let wanted = columns.iter().filter(|&&column| column < way.table.columns.len()).count();
+        if found != wanted {
+            let message = format!("an index of table {:?} does not have all columns that are read", way.table.name);
+            return Err(Error::new(SqlState::INTERNAL_ERROR, message).into());
+        }
+        Ok(Self::Keys { values, row })
+    }
+}
+
+impl Operator for Scan<'_> {
+    fn restart(&mut self) -> bool {
+        (self.places, self.cursor, self.size) = (None, None, FIRST.get());
+        if let Source::Row(stored) = &mut self.source {
+            stored.narrow = None;
+        }
+        true
+    }
+
+    fn expect_all(&mut self) {
+        self.size = WANTED.get().min(8 * FIRST.get());
+    }
+
+    fn narrow(&mut self, column: usize, range: RangeInclusive<i64>) {
+        if let Source::Row(stored) = &mut self.source {
+            stored.narrow = Screen::new(self.plan, column, range);
+        }
+    }
+
+    fn next(&mut self, outer: Option<&Outer<'_>>, want: usize) -> Result<Option<Batch>, Failure> {
+        let env = Env::new(self.ctx, outer);
+        if self.places.is_none() {
+            // `places` is a stack: the next one is popped from its end.
+            let mut places = self.way.places(&self.plan.access.ranges, env)?;
+            if !self.plan.reverse {
+                places.reverse();
+            }
+            self.places = Some(places);
+        }
+        if self.cursor.is_none() && self.places.as_ref().is_some_and(Vec::is_empty) {
+            return Ok(None);
+        }
+        let size = self.size.min(want);
+        let mut batch = Batch::with_capacity(self.plan.columns.len(), size);
+        while batch.len() < size && (self.cursor.is_some() || self.advance(&mut batch, env)?) {
+            self.read_on(&mut batch, size, env)?;
+        }
+        batch.drop_spares();
+        self.size = WANTED.get().min(self.size * 4);
+        Ok((!batch.is_empty()).then_some(batch))
+    }
+}

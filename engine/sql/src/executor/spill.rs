@@ -1,0 +1,238 @@
+//! Temporary files: data that does not fit in memory, written in blocks and read back in order.
+//!
+//! A file is unlinked as soon as it is open, so the operating system frees it with the last handle, even after a crash.
+//! Older versions kept the names; opening the directory removes the files that they [left behind](leftovers). The
+//! checksums of the blocks stay in memory, so a block that the disk returns changed fails the statement.
+
+use std::cell::Cell;
+use std::rc::Rc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use super::{Batch, Context, leftovers};
+use crate::error::{Error, Failure, SqlState};
+use crate::schema::row;
+use crate::types::Value;
+use engine_base::disk::{self, Disk, ErrorKind, READ_TRIES};
+use engine_storage as storage;
+
+pub trait Spill {
+    /// Creates an empty file. Dropping it frees its space.
+    fn create(&self) -> Result<Box<dyn SpillFile>, disk::Error>;
+}
+
+pub trait SpillFile {
+    fn write_at(&self, data: &[u8], offset: u64) -> Result<(), disk::Error>;
+    /// Fills the buffer with the bytes at `offset`.
+    fn read_at(&self, buffer: &mut [u8], offset: u64) -> Result<(), disk::Error>;
+}
+
+/// Keeps temporary files in a directory of a disk. Other files there are not touched.
+pub struct DiskSpill<D: Disk> {
+    disk: D,
+    directory: String,
+    next: AtomicU64,
+}
+
+impl<D: Disk> DiskSpill<D> {
+    /// Creates the directory, or removes temporary files that a crash left in it. The caller must hold a lock that
+    /// keeps other processes out.
+    pub fn open(disk: D, directory: impl Into<String>) -> Result<Self, disk::Error> {
+        let directory = directory.into();
+        if disk.exists(&directory)? {
+            leftovers::remove(&disk, &directory)?;
+        } else {
+            disk.create_dir(&directory)?;
+            disk.sync_dir(disk::parent(&directory))?;
+        }
+        Ok(Self { disk, directory, next: AtomicU64::new(0) })
+    }
+
+    /// Creates an empty file in a directory. All statements that use the directory must share `next`, which numbers the
+    /// files.
+    #[doc(hidden)]
+    pub fn create_in(disk: &D, directory: &str, next: &AtomicU64) -> Result<Box<dyn SpillFile>, disk::Error> {
+        let path = loop {
+            let path = format!("{directory}/{:08}", next.fetch_add(1, Ordering::Relaxed));
+            if !disk.exists(&path)? {
+                break path;
+            }
+        };
+        let file = disk.open(&path)?;
+        // The open handle keeps the file; without its name, nothing remains after a crash.
+        disk.remove(&path)?;
+        Ok(Box::new(DiskSpillFile(file)))
+    }
+}
+
+impl<D: Disk> Spill for DiskSpill<D> {
+    fn create(&self) -> Result<Box<dyn SpillFile>, disk::Error> {
+        Self::create_in(&self.disk, &self.directory, &self.next)
+    }
+}
+
+struct DiskSpillFile<F: disk::File>(F);
+
+impl<F: disk::File> SpillFile for DiskSpillFile<F> {
+    fn write_at(&self, data: &[u8], offset: u64) -> Result<(), disk::Error> {
+        self.0.write_at(data, offset)
+    }
+
+    fn read_at(&self, buffer: &mut [u8], offset: u64) -> Result<(), disk::Error> {
+        self.0.read_at(buffer, offset)
+    }
+}
+
+/// A disk error on a temporary file fails only the statement; a power loss ends the process.
+fn failure(error: disk::Error) -> Failure {
+    let state = match &error.kind {
+        ErrorKind::PowerLoss => return Failure::Storage(storage::Error::Disk(error)),
+        ErrorKind::NoSpace => SqlState::DISK_FULL,
+        _ => SqlState::IO_ERROR,
+    };
+    Error::new(state, format!("a temporary file failed: {error}")).into()
+}
+
+knob! {
+    /// The size at which a block is written, in bytes. A block ends with a whole record, so it may be longer.
+    BLOCK = "spill.block", 64 << 10, at least 1
+}
+
+#[derive(Clone, Copy)]
+struct Block {
+    offset: u64,
+    length: usize,
+    checksum: u32,
+}
+
+pub(super) struct Writer<'a> {
+    ctx: &'a Context<'a>,
+    file: File,
+    buffer: Vec<u8>,
+}
+
+/// A finished file of records.
+pub(super) struct File {
+    bytes: Box<dyn SpillFile>,
+    blocks: Vec<Block>,
+    length: u64,
+    /// The size of all temporary files of the statement, from which this one subtracts its own when dropped.
+    total: Rc<Cell<u64>>,
+}
+
+impl Drop for File {
+    fn drop(&mut self) {
+        self.total.set(self.total.get() - self.length);
+    }
+}
+
+impl<'a> Writer<'a> {
+    /// Creates a file. Fails with the memory limit's error if the statement may not spill.
+    pub fn new(ctx: &'a Context<'a>) -> Result<Self, Failure> {
+        let spill = ctx.spill().ok_or_else(|| ctx.out_of_memory())?;
+        let file = spill.create().map_err(failure)?;
+        let file = File { bytes: file, blocks: Vec::new(), length: 0, total: ctx.temporary() };
+        Ok(Self { ctx, file, buffer: Vec::new() })
+    }
+
+    /// Appends a record, whose content `fill` appends to the buffer.
+    pub fn write(&mut self, fill: impl FnOnce(&mut Vec<u8>)) -> Result<(), Failure> {
+        let start = self.buffer.len();
+        self.buffer.extend_from_slice(&[0; 4]);
+        fill(&mut self.buffer);
+        let length = (self.buffer.len() - start - 4) as u32;
+        self.buffer[start..start + 4].copy_from_slice(&length.to_le_bytes());
+        if self.buffer.len() >= BLOCK.get() { self.flush() } else { Ok(()) }
+    }
+
+    pub fn write_row(&mut self, row: &[Value]) -> Result<(), Failure> {
+        self.write(|bytes| row_into(bytes, row))
+    }
+
+    fn flush(&mut self) -> Result<(), Failure> {
+        let length = self.buffer.len();
+        if length > 0 {
+            self.ctx.grow_temporary(length as u64)?;
+            let offset = self.file.length;
+            self.file.length += length as u64;
+            self.file.bytes.write_at(&self.buffer, offset).map_err(failure)?;
+            self.file.blocks.push(Block { offset, length, checksum: crc32fast::hash(&self.buffer) });
+            self.buffer.clear();
+        }
+        Ok(())
+    }
+
+    /// Writes the last block. The file can then be read any number of times.
+    pub fn finish(mut self) -> Result<File, Failure> {
+        self.flush()?;
+        Ok(self.file)
+    }
+}
+
+/// Reads a file from its start.
+pub(super) struct Reader {
+    file: Rc<File>,
+    block: usize,
+    buffer: Vec<u8>,
+    position: usize,
+}
+
+impl Reader {
+    pub fn new(file: Rc<File>) -> Self {
+        Self { file, block: 0, buffer: Vec::new(), position: 0 }
+    }
+
+    /// The next record; `None` at the end.
+    pub fn next(&mut self) -> Result<Option<&[u8]>, Failure> {
+        if self.position == self.buffer.len() {
+            let Some(block) = self.file.blocks.get(self.block).copied() else { return Ok(None) };
+            self.buffer.resize(block.length, 0);
+            let mut tries = 1;
+            // A read may fail or return wrong bytes once, and succeed when repeated.
+            loop {
+                match self.file.bytes.read_at(&mut self.buffer, block.offset) {
+                    Ok(()) if crc32fast::hash(&self.buffer) == block.checksum => break,
+                    Err(error) if tries == READ_TRIES || error.kind == ErrorKind::PowerLoss => {
+                        return Err(failure(error));
+                    }
+                    Ok(()) if tries == READ_TRIES => {
+                        let message = "a temporary file is corrupt: its checksum does not match";
+                        return Err(Error::new(SqlState::IO_ERROR, message).into());
+                    }
+                    _ => tries += 1,
+                }
+            }
+            (self.block, self.position) = (self.block + 1, 0);
+        }
+        // The checksum matched, so these are the bytes that `write` produced.
+        let rest = &self.buffer[self.position..];
+        let (length, rest) = rest.split_first_chunk::<4>().expect("a block holds whole records");
+        let length = u32::from_le_bytes(*length) as usize;
+        self.position += 4 + length;
+        Ok(Some(&rest[..length]))
+    }
+
+    /// Appends rows until the batch has `most`. Returns whether it appended any.
+    pub fn read_rows(&mut self, batch: &mut Batch, most: usize) -> Result<bool, Failure> {
+        let before = batch.len();
+        while batch.len() < most {
+            let Some(record) = self.next()? else { break };
+            batch.try_push_with(|values| row_from(record, values))?;
+        }
+        Ok(batch.len() > before)
+    }
+}
+
+/// Encodes a row for a temporary file.
+pub(super) fn row_into(bytes: &mut Vec<u8>, row: &[Value]) {
+    for value in row {
+        row::encode_into(bytes, value);
+    }
+}
+
+/// Decodes a row that takes up all of `bytes`.
+pub(super) fn row_from(mut bytes: &[u8], values: &mut Vec<Value>) -> Result<(), Failure> {
+    while !bytes.is_empty() {
+        values.push(row::decode_value(&mut bytes)?);
+    }
+    Ok(())
+}

@@ -1,0 +1,132 @@
+//! Finds the function for a call.
+
+use std::collections::BTreeSet;
+use std::sync::{Arc, LazyLock};
+
+use super::{
+    Argument, Resolved, Scalar, array, bytes, collected, decimal, extensions, format, general, is_aggregate, json,
+    network, numeric, pattern, regexp, search, session, system, text, time,
+};
+use crate::error::{Error, SqlState};
+use crate::routine::Run;
+use crate::types::DataType;
+use crate::{catalog, locking};
+
+/// The built-in functions, and those that an embedding program has added.
+#[derive(Clone, Default)]
+pub struct Registry {
+    added: Vec<&'static Scalar>,
+    /// A statement that calls routines has its own copy of the registry, with their state.
+    pub(crate) run: Option<Arc<Run>>,
+}
+
+static BUILT_IN: &[&[Scalar]] = &[
+    numeric::FUNCTIONS,
+    text::FUNCTIONS,
+    general::FUNCTIONS,
+    system::FUNCTIONS,
+    format::FUNCTIONS,
+    pattern::FUNCTIONS,
+    catalog::FUNCTIONS,
+    #[cfg(test)]
+    super::tests::FUNCTIONS,
+];
+
+/// A program may have added functions with these signatures before they were built in. Its own ones then count.
+static REPLACEABLE: &[&[Scalar]] = &[
+    decimal::FUNCTIONS,
+    time::OVERLAPS,
+    time::FUNCTIONS,
+    regexp::FUNCTIONS,
+    bytes::FUNCTIONS,
+    json::FUNCTIONS,
+    json::PATH_FUNCTIONS,
+    array::FUNCTIONS,
+    collected::FUNCTIONS,
+    session::FUNCTIONS,
+    super::routine::FUNCTIONS,
+    locking::advisory::FUNCTIONS,
+    search::FUNCTIONS,
+    network::FUNCTIONS,
+    extensions::citext::FUNCTIONS,
+    extensions::crypto::FUNCTIONS,
+    extensions::ltree::FUNCTIONS,
+    extensions::trigram::FUNCTIONS,
+    extensions::unaccent::FUNCTIONS,
+    extensions::uuid::FUNCTIONS,
+];
+
+impl Registry {
+    pub(crate) fn with_run(&self, run: Arc<Run>) -> Self {
+        Self { added: self.added.clone(), run: Some(run) }
+    }
+
+    /// Adds a function. Fails (42723) if one with the same name and parameters exists, or an aggregate with the name.
+    pub fn add(&mut self, function: &'static Scalar) -> Result<(), Error> {
+        let same = |other: &'static Scalar| other.arguments == function.arguments && other.rest == function.rest;
+        if self.fixed().filter(|other| other.name == function.name).any(same) || is_aggregate(function.name) {
+            let message = format!("function {function} already exists");
+            return Err(Error::new(SqlState::DUPLICATE_FUNCTION, message));
+        }
+        self.added.push(function);
+        Ok(())
+    }
+
+    /// Resolves a call. The name is in lower case; a type is `None` for a NULL, or for a text literal, which fits any
+    /// type.
+    pub fn scalar(&self, name: &str, types: &[Option<DataType>]) -> Result<Resolved, Error> {
+        let fits = self.named(name).filter_map(|function| Some((function.fit(types)?, function)));
+        // Among several signatures, the one with the cheapest conversions wins.
+        if let Some((_, function)) = fits.min_by_key(|(converted, _)| *converted) {
+            return function.resolve(types);
+        }
+        // Each argument is acceptable, but they have no common type: that error says more than "no function".
+        if let Some(function) = self.named(name).find(|function| function.takes(types.len()))
+            && function.rest == Some(Argument::Common)
+        {
+            function.common(types)?;
+        }
+        let known: Vec<String> = self.named(name).map(ToString::to_string).collect();
+        let given = types.iter().map(|datatype| datatype.map_or_else(|| "NULL".to_string(), |given| given.to_string()));
+        let given = given.collect::<Vec<_>>().join(", ");
+        let error = Error::new(SqlState::UNDEFINED_FUNCTION, format!("there is no function {name}({given})"));
+        Err(if known.is_empty() { error } else { error.with_hint(format!("there is {}", known.join(", "))) })
+    }
+
+    /// Whether a scalar function has the name, which must be in lower case.
+    pub fn is_scalar(&self, name: &str) -> bool {
+        self.named(name).next().is_some()
+    }
+
+    /// The names of all scalar functions, in no particular order. A name occurs once for each of its signatures.
+    pub fn names(&self) -> impl Iterator<Item = &'static str> {
+        self.all().map(|function| function.name)
+    }
+
+    fn named(&self, name: &str) -> impl Iterator<Item = &'static Scalar> {
+        self.all().filter(move |function| function.name == name)
+    }
+
+    pub(crate) fn all(&self) -> impl Iterator<Item = &'static Scalar> {
+        self.fixed().chain(REPLACEABLE.iter().copied().flatten())
+    }
+
+    fn fixed(&self) -> impl Iterator<Item = &'static Scalar> {
+        BUILT_IN.iter().flat_map(|functions| functions.iter()).chain(self.added.iter().copied())
+    }
+}
+
+/// Resolves a call of a built-in function: see [`Registry::scalar`].
+pub fn scalar(name: &str, types: &[Option<DataType>]) -> Result<Resolved, Error> {
+    Registry::default().scalar(name, types)
+}
+
+/// Whether a name is that of an operator, or of a built-in function of any kind.
+pub(crate) fn is_built_in(name: &str) -> bool {
+    const OF_BINDER: [&str; 5] = ["date", "enum_first", "enum_last", "enum_range", crate::ast::FIELD];
+    static NAMES: LazyLock<BTreeSet<&str>> = LazyLock::new(|| Registry::default().names().chain(OF_BINDER).collect());
+    NAMES.contains(name)
+        || !name.contains(char::is_alphanumeric)
+        || crate::binder::is_aggregate(name)
+        || super::window::WindowFunction::named(name).is_some()
+}

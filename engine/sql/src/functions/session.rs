@@ -1,0 +1,124 @@
+//! Functions whose results come from the session or the catalog: random values, sequences and enums.
+
+use super::{Caller, Scalar, functions};
+use crate::binder::Rule;
+use crate::catalog::Privilege;
+use crate::error::{Error, Failure, SqlState};
+use crate::sequence::{Position, Sequence};
+use crate::settings::Setting;
+use crate::types::{Interval, Value};
+
+pub(super) static FUNCTIONS: &[Scalar] = functions! {
+    "random"[caller]() -> Float, volatile = (caller.inputs()?.random() >> 75) as f64 / (1_u64 << 53) as f64;
+    "gen_random_uuid"[caller]() -> Uuid, volatile = uuid(caller)?;
+    "uuid_generate_v4"[caller]() -> Uuid, volatile = uuid(caller)?;
+    "statement_timestamp"[caller]() -> TimestampTz = caller.inputs()?.statement_time()?;
+    // The time does not advance while a statement runs.
+    "clock_timestamp"[caller]() -> TimestampTz, volatile = caller.inputs()?.statement_time()?;
+    "nextval"[caller](name: Text) -> Integer, volatile = caller.inputs()?.next_value(to_change(name, caller)?)?;
+    "setval"[caller](name: Text, last: Integer) -> Integer, volatile =
+        caller.inputs()?.set_value(to_set(name, caller)?, Position { last, is_used: true })?;
+    "setval"[caller](name: Text, last: Integer, is_used: Boolean) -> Integer, volatile =
+        caller.inputs()?.set_value(to_set(name, caller)?, Position { last, is_used })?;
+    "currval"[caller](name: Text) -> Integer, volatile =
+        caller.inputs()?.current_value(Some(&to_use(name, &[Privilege::Usage, Privilege::Select], caller)?))?;
+    "lastval"[caller]() -> Integer, volatile = caller.inputs()?.current_value(None)?;
+    "pg_get_serial_sequence"[caller](table: Text, column: Text) -> Text = caller.catalog()?.sequence_of(table, column)?;
+    "current_setting"[caller](name: Text) -> Text = setting(caller, name, false)?;
+    "current_setting"[caller](name: Text, is_optional: Boolean) -> Text = setting(caller, name, is_optional)?;
+    "set_config"[caller](name: Text, value: Text, local: Boolean) -> Text, volatile =
+        set(caller, name, value, local)?;
+    "current_schema"[caller]() -> Text = caller.catalog()?.current_schemas(false)?.into_iter().next();
+    "current_schemas"[caller](with_implicit: Boolean) -> Texts =
+        caller.catalog()?.current_schemas(with_implicit)?.into_iter().map(Value::from).collect::<Vec<_>>();
+    "current_user"[caller]() -> Text = caller.catalog()?.user()?.name;
+    "current_role"[caller]() -> Text = caller.catalog()?.user()?.name;
+    "session_user"[caller]() -> Text = caller.catalog()?.session_user()?.name;
+    // The binder calls the rest. A name with a space cannot be that of a program's function.
+    // The value stays the same. Whatever reads its text is stable.
+    "in local time"[caller](value: Common) -> Common, immutable = value.shown_in(caller.zone()?);
+    "as shown"[caller](value: Common) -> Common = value.shown_to(caller)?;
+    "with digits"(value: Common, precision: Integer, scale: Integer) -> Common =
+        value.fit((precision as u16, scale as i16))?;
+    "cut elements"(texts: Common, length: Integer) -> Common = texts.cut(length as usize);
+    "padded"(text: Text, length: Integer) -> Text = super::check_length(length as usize)
+        .map(|()| text.to_string() + &" ".repeat((length as usize).saturating_sub(text.chars().count())))?;
+    "grouping"(.._keys: Any) -> Int4, with_nulls =
+        Err::<Value, _>(Error::new(SqlState::GROUPING_ERROR, "GROUPING needs a query with GROUP BY"))?;
+    "second value"(_first: Any, second: Common) -> Common, with_nulls = second.clone();
+    "narrow shift"(n: Integer, bits: Integer, is_left: Boolean, is_short: Boolean) -> Integer = {
+        let n = if is_left { i32::wrapping_shl } else { i32::wrapping_shr }(n as i32, bits as u32);
+        if is_short { i64::from(n as i16) } else { i64::from(n) }
+    };
+    "time part"(of: Interval) -> Interval = Interval { micros: of.micros, ..Interval::default() };
+    "last value"[caller](name: Text) -> Integer = position(caller, name)?.last;
+    "is called"[caller](name: Text) -> Boolean = position(caller, name)?.is_used;
+    "round float"(x: Float) -> Float = x.round_ties_even();
+    "check domain"(value: Common, violated: Any, domain: Any, forbids_null: Any) -> Common, with_nulls =
+        check_domain(value, violated, domain, forbids_null)?;
+};
+
+/// A random UUID: version 4, variant 1.
+fn uuid(caller: Caller<'_>) -> Result<Value, Error> {
+    let mut bytes = caller.inputs()?.random().to_be_bytes();
+    (bytes[6], bytes[8]) = (bytes[6] & 0x0f | 0x40, bytes[8] & 0x3f | 0x80);
+    Ok(Value::Uuid(bytes))
+}
+
+/// A sequence on which the user has one of these privileges.
+fn to_use(name: &str, privileges: &[Privilege], caller: Caller<'_>) -> Result<Sequence, Failure> {
+    let catalog = caller.catalog()?;
+    let (sequence, user) = (catalog.sequence(name)?, catalog.user()?);
+    // Whoever may insert into a table may use the sequences of its columns.
+    let table = sequence.owner.filter(|_| privileges.contains(&Privilege::Usage));
+    let others = privileges[1..].iter().map(|&privilege| (privilege, sequence.id));
+    for (privilege, id) in others.chain(table.map(|(table, _)| (Privilege::Insert, table))) {
+        if catalog.permits(&user, privilege, id)? {
+            return Ok(sequence);
+        }
+    }
+    catalog.require(privileges[0], sequence.id, &sequence.name).map(|()| sequence)
+}
+
+fn check_writable(caller: Caller<'_>) -> Result<(), Error> {
+    if caller.txn()?.modes().1 {
+        return Err(Error::new(SqlState::READ_ONLY_TRANSACTION, "cannot change a sequence in a read-only transaction"));
+    }
+    Ok(())
+}
+
+fn to_change(name: &str, caller: Caller<'_>) -> Result<Sequence, Failure> {
+    check_writable(caller)?;
+    to_use(name, &[Privilege::Usage, Privilege::Update], caller)
+}
+
+fn to_set(name: &str, caller: Caller<'_>) -> Result<Sequence, Failure> {
+    check_writable(caller)?;
+    to_use(name, &[Privilege::Update], caller)
+}
+
+/// `violated` is the name of the first CHECK that is false, or NULL.
+fn check_domain(value: &Value, violated: &Value, domain: &Value, forbids_null: &Value) -> Result<Value, Error> {
+    match (value, violated, forbids_null) {
+        (Value::Null, _, Value::Boolean(true)) => Err(Rule::DomainNotNull { domain: domain.to_string() }.violation()),
+        (_, Value::Null, _) => Ok(value.clone()),
+        _ => Err(Rule::DomainCheck { domain: domain.to_string(), name: violated.to_string() }.violation()),
+    }
+}
+
+fn position(caller: Caller<'_>, name: &str) -> Result<Position, Failure> {
+    caller.inputs()?.position(&caller.catalog()?.sequence(name)?, caller.txn()?)
+}
+
+fn setting(caller: Caller<'_>, name: &str, is_optional: bool) -> Result<Option<String>, Error> {
+    match caller.txn().map(|_| caller.setting(name))? {
+        None if !is_optional => Err(Error::new(SqlState::UNDEFINED_OBJECT, format!("there is no setting {name:?}"))),
+        found => Ok(found),
+    }
+}
+
+fn set(caller: Caller<'_>, name: &str, value: &str, local: bool) -> Result<Option<String>, Failure> {
+    let setting = Setting { name: Some(name.to_ascii_lowercase()), value: Some(value.into()), local };
+    caller.set(setting)?;
+    Ok(caller.setting(name))
+}

@@ -1,0 +1,62 @@
+//! Locks in words, for errors and for `pg_locks`.
+
+use super::advisory;
+use crate::catalog::{Catalog, Relation};
+use crate::error::{Error, Failure, SqlState};
+use crate::schema::{Table, keys};
+use engine_mvcc::locks::Lock;
+use engine_mvcc::space::OBJECT;
+use engine_mvcc::{Isolation, Store, Txn, View};
+use engine_storage::Storage;
+
+/// The table that a lock is about.
+pub(crate) fn table_of<'t>(lock: &Lock, mut tables: impl Iterator<Item = &'t Table>) -> Option<&'t Table> {
+    use std::ops::RangeBounds as _;
+    match lock.key.strip_prefix(&[OBJECT]) {
+        Some(name) => tables.find(|table| table.name.as_bytes() == name),
+        None => tables.find(|table| table.whole_range().contains(&lock.key.to_vec())),
+    }
+}
+
+/// What a lock is on. `table` is from [`table_of`].
+pub(crate) fn target(lock: &Lock, table: Option<&Table>) -> String {
+    if let Some(numbers) = advisory::numbers(&lock.key) {
+        return format!("advisory lock {}", list(&numbers));
+    }
+    match (lock.key.strip_prefix(&[OBJECT]), table) {
+        (Some(name), _) => format!("table {:?}", String::from_utf8_lossy(name)),
+        (None, Some(table)) if lock.end.is_some() => format!("a range of table {:?}", table.name),
+        (None, Some(table)) => row(table, &lock.key),
+        (None, None) => "the schema".to_owned(),
+    }
+}
+
+/// A row or an index entry, by its storage key.
+pub(super) fn row(table: &Table, key: &[u8]) -> String {
+    let index = table.indexes.iter().find(|index| key.starts_with(&table.prefix(Some(index))));
+    let mut rest = key.strip_prefix(&table.prefix(index)[..]).unwrap_or_default();
+    let columns = table.key_columns(index);
+    let values: Vec<_> = columns.iter().map_while(|column| keys::decode(&mut rest, column.descending).ok()).collect();
+    match index {
+        Some(index) => format!("entry ({}) of index {:?}", list(&values), index.name),
+        None if values.is_empty() => format!("a row of table {:?}", table.name),
+        None => format!("row ({}) of table {:?}", list(&values), table.name),
+    }
+}
+
+fn list(values: &[impl ToString]) -> String {
+    values.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
+}
+
+/// The error for the victim of a deadlock.
+pub(super) fn deadlock<S: Storage>(cycle: &[(u64, Lock)], store: &Store<S>) -> Result<Error, Failure> {
+    let mut txn = Txn::new(store.applied(), Isolation::Snapshot, true);
+    let relations = Catalog::new(&View::new(store, &mut txn)).relations()?;
+    let tables = || relations.values().filter_map(Relation::table);
+    let waits = cycle.iter().zip(cycle.iter().cycle().skip(1)).map(|((session, lock), (holder, _))| {
+        format!("session {session} waits for {}, blocked by session {holder}", target(lock, table_of(lock, tables())))
+    });
+    let message = format!("deadlock detected: {}", waits.collect::<Vec<_>>().join("; "));
+    Ok(Error::new(SqlState::DEADLOCK_DETECTED, message)
+        .with_hint("begin again, and take locks in the same order everywhere"))
+}

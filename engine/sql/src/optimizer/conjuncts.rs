@@ -1,0 +1,142 @@
+//! Conditions as lists of conjuncts (the operands of AND), in evaluation order.
+
+use std::cmp::Ordering;
+
+use super::fallible::can_fail;
+use crate::algebra::{Binary, Expr, Is, Node};
+use crate::types::Value;
+
+/// Appends the conjuncts of a condition to `parts`.
+pub(super) fn split(condition: Expr, parts: &mut Vec<Expr>) {
+    match condition {
+        Expr::Binary(Binary::And, a, b) => {
+            split(*a, parts);
+            split(*b, parts);
+        }
+        condition => parts.push(condition),
+    }
+}
+
+pub(super) fn parts(condition: Option<Expr>) -> Vec<Expr> {
+    let mut parts = Vec::new();
+    if let Some(condition) = condition {
+        split(condition, &mut parts);
+    }
+    parts
+}
+
+/// How many conjuncts are chained. Longer lists become a tree of such chains, because recursion over a single chain
+/// would be as deep as the list is long.
+const GROUP: usize = 16;
+
+/// Joins conditions by AND, in order; `None` if there are none.
+pub(super) fn all(mut conditions: Vec<Expr>) -> Option<Expr> {
+    while conditions.len() > GROUP {
+        let mut rest = conditions.into_iter();
+        conditions = std::iter::from_fn(|| chain(rest.by_ref().take(GROUP))).collect();
+    }
+    chain(conditions.into_iter())
+}
+
+fn chain(conditions: impl Iterator<Item = Expr>) -> Option<Expr> {
+    conditions.reduce(|a, b| Expr::Binary(Binary::And, Box::new(a), Box::new(b)))
+}
+
+pub(super) fn filtered(input: Node, conditions: Vec<Expr>) -> Node {
+    match all(conditions) {
+        Some(predicate) => Node::Filter { input: Box::new(input), predicate },
+        None => input,
+    }
+}
+
+/// Splits conditions into those that can move below an operator, as rewritten by `below`, and those that stay. A
+/// condition that can fail never overtakes one that stays, because that one may protect it from rows on which it fails.
+pub(super) fn divide(conditions: Vec<Expr>, mut below: impl FnMut(&Expr) -> Option<Expr>) -> (Vec<Expr>, Vec<Expr>) {
+    let (mut down, mut here) = (Vec::new(), Vec::new());
+    for condition in conditions {
+        let blocked = !here.is_empty() && can_fail(&condition);
+        match if blocked { None } else { below(&condition) } {
+            Some(condition) => down.push(condition),
+            None => here.push(condition),
+        }
+    }
+    (down, here)
+}
+
+/// Whether an expression is fixed before the query reads its first row: constant for all rows, and unable to fail.
+pub(super) fn is_known(expr: &Expr) -> bool {
+    matches!(expr, Expr::Constant(_) | Expr::Parameter(_) | Expr::Outer { .. })
+}
+
+/// The columns of a condition `a = b`.
+pub(super) fn equal_columns(condition: &Expr) -> Option<(usize, usize)> {
+    match condition {
+        Expr::Binary(Binary::Equal, a, b) => match (&**a, &**b) {
+            (Expr::Column(a), Expr::Column(b)) => Some((*a, *b)),
+            _ => None,
+        },
+        _ => None,
+    }
+}
+
+/// Removes redundant conditions. Returns `None` if they contradict each other, so that no row passes.
+pub(super) fn consistent(conditions: Vec<Expr>) -> Option<Vec<Expr>> {
+    let mut kept: Vec<Expr> = Vec::with_capacity(conditions.len());
+    for condition in conditions {
+        match condition {
+            Expr::Constant(Value::Boolean(true)) => {}
+            Expr::Constant(Value::Boolean(false) | Value::Null) => return None,
+            condition if kept.contains(&condition) => {}
+            condition => kept.push(condition),
+        }
+    }
+    for (nth, condition) in kept.iter().enumerate() {
+        if kept[..nth].iter().any(|other| contradict(other, condition)) {
+            return None;
+        }
+    }
+    Some(kept)
+}
+
+/// Whether no value of a column satisfies both conditions. False if that is unclear.
+fn contradict(a: &Expr, b: &Expr) -> bool {
+    if asks_null_of_compared(a, b) || asks_null_of_compared(b, a) {
+        return true;
+    }
+    let (Some((op, column, Expr::Constant(x))), Some((other, same, Expr::Constant(y)))) =
+        (a.as_comparison(), b.as_comparison())
+    else {
+        return false;
+    };
+    let Some(order) = x.compare(y).filter(|_| column == same) else { return false };
+    let is_low = |op| matches!(op, Binary::Greater | Binary::GreaterOrEqual);
+    let is_high = |op| matches!(op, Binary::Less | Binary::LessOrEqual);
+    let strict = |op| matches!(op, Binary::Less | Binary::Greater);
+    match (op, other) {
+        (Binary::Equal, Binary::Equal) => order != Ordering::Equal,
+        // A lower bound against an upper bound; an equality is both.
+        (low, high) if (is_low(low) || low == Binary::Equal) && (is_high(high) || high == Binary::Equal) => {
+            order == Ordering::Greater || order == Ordering::Equal && (strict(low) || strict(high))
+        }
+        (high, low) if (is_high(high) || high == Binary::Equal) && (is_low(low) || low == Binary::Equal) => {
+            order == Ordering::Less || order == Ordering::Equal && (strict(low) || strict(high))
+        }
+        _ => false,
+    }
+}
+
+/// Whether `is` is `column IS NULL` and `compared` a comparison of that column, which is never true for NULL.
+fn asks_null_of_compared(is: &Expr, compared: &Expr) -> bool {
+    match (is, compared.as_comparison()) {
+        (Expr::Is { expr, what: Is::Null, negated: false }, Some((op, column, _))) => {
+            **expr == Expr::Column(column) && is_order(op)
+        }
+        _ => false,
+    }
+}
+
+/// Whether the operator is an ordinary comparison, which gives NULL if an operand is NULL.
+pub(super) fn is_order(op: Binary) -> bool {
+    use Binary::{Equal, Greater, GreaterOrEqual, Less, LessOrEqual, NotEqual};
+    matches!(op, Equal | NotEqual | Less | LessOrEqual | Greater | GreaterOrEqual)
+}

@@ -1,0 +1,162 @@
+//! Constant folding.
+//!
+//! An expression of constants becomes its value. If its evaluation fails, it stays, and fails only if some row
+//! evaluates it. Conditions lose neutral parts (`x AND TRUE`, `x OR FALSE`), and equalities of one column joined by OR
+//! become an IN. A plan serves all sessions, so the evaluation has none, and a stable function that needs one stays too.
+//!
+//! Most operators and functions are strict: NULL if any operand is. With a literal NULL as an operand they fold to
+//! NULL, and their other operands are never evaluated. So `NULL > a / b` does not fail where b is 0, as in PostgreSQL.
+
+use super::fallible::can_fail;
+use crate::algebra::{Binary, Expr, Node, Unary};
+use crate::executor::{self, Context};
+use crate::functions::Function;
+use crate::types::Value;
+
+/// The longest text that folding may put into a plan, in bytes. `repeat('x', 1000000)` stays a call.
+const MAX_TEXT: usize = 4096;
+
+/// Folds every expression of a plan, subqueries included.
+pub(super) fn fold(node: &mut Node) {
+    node.for_each_expr_mut(&mut fold_expr);
+    node.for_each_input_mut(&mut |input, _| fold(input));
+}
+
+pub(super) fn fold_expr(expr: &mut Expr) {
+    expr.for_each_operand_mut(&mut fold_expr);
+    if let Expr::Subquery(subquery) = expr {
+        fold(&mut subquery.plan);
+        return;
+    }
+    if let Some(value) = value(expr) {
+        *expr = Expr::Constant(value);
+        return;
+    }
+    while let Some(simpler) = simpler(expr) {
+        *expr = simpler;
+    }
+}
+
+/// The value of an expression whose operands are all constants, unless its evaluation fails.
+fn value(expr: &Expr) -> Option<Value> {
+    if matches!(expr, Expr::Constant(_) | Expr::Parameter(_) | Expr::Column(_) | Expr::Outer { .. }) {
+        return None;
+    }
+    let mut constant = !matches!(expr, Expr::Call(function, _) if function.has_effects());
+    expr.for_each_operand(&mut |operand| constant &= matches!(operand, Expr::Constant(_)));
+    if !constant {
+        return None;
+    }
+    match executor::evaluate(expr, &[], &Context::without_data(&[])) {
+        Ok(value) if value.heap_size() > MAX_TEXT => None,
+        Ok(value) => Some(value),
+        // It must fail only if a row evaluates it.
+        Err(_) => None,
+    }
+}
+
+fn is(expr: &Expr, truth: bool) -> bool {
+    matches!(expr, Expr::Constant(Value::Boolean(b)) if *b == truth)
+}
+
+fn is_null(expr: &Expr) -> bool {
+    matches!(expr, Expr::Constant(Value::Null))
+}
+
+/// Whether a literal NULL operand makes the expression NULL, whatever the other operands are.
+fn has_null_operand(expr: &Expr) -> bool {
+    match expr {
+        Expr::Binary(Binary::And | Binary::Or | Binary::Same | Binary::NotSame, ..) => false,
+        Expr::Binary(_, a, b) => is_null(a) || is_null(b),
+        Expr::Like { expr, pattern, .. } => is_null(expr) || is_null(pattern),
+        Expr::In { expr, list, .. } => !list.is_empty() && (is_null(expr) || list.iter().all(is_null)),
+        Expr::Between { expr, low, high, .. } => is_null(expr) || is_null(low) && is_null(high),
+        Expr::Call(function, args) => function.is_strict() && args.iter().any(is_null),
+        _ => false,
+    }
+}
+
+/// One step of simplification; `None` if there is nothing left to do. It may take `expr` apart.
+fn simpler(expr: &mut Expr) -> Option<Expr> {
+    if has_null_operand(expr) {
+        return Some(Expr::Constant(Value::Null));
+    }
+    let take = |expr: &mut Expr| std::mem::replace(expr, Expr::Constant(Value::Null));
+    match expr {
+        Expr::Binary(Binary::And, a, b) => match () {
+            // AND evaluates its left side first, so `a AND FALSE` folds only if `a` cannot fail.
+            () if is(a, false) || is(b, false) && !can_fail(a) => Some(Expr::Constant(Value::Boolean(false))),
+            () if is(a, true) => Some(take(b)),
+            () if is(b, true) => Some(take(a)),
+            () => None,
+        },
+        Expr::Binary(Binary::Or, a, b) => match () {
+            () if is(a, true) || is(b, true) && !can_fail(a) => Some(Expr::Constant(Value::Boolean(true))),
+            () if is(a, false) => Some(take(b)),
+            () if is(b, false) => Some(take(a)),
+            () => as_list(a, b),
+        },
+        // One bound is NULL, so this is never true; it is false if the other bound excludes the value. As a filter,
+        // `NULL AND …` skips the other comparison; as a value, it still needs it.
+        Expr::Between { expr, low, high, negated: false } if is_null(low) || is_null(high) => {
+            let (op, limit) = if is_null(low) { (Binary::LessOrEqual, high) } else { (Binary::GreaterOrEqual, low) };
+            let other = Expr::Binary(op, Box::new(take(expr)), Box::new(take(limit)));
+            Some(Expr::Binary(Binary::And, Box::new(Expr::Constant(Value::Null)), Box::new(other)))
+        }
+        Expr::Unary(Unary::Not, inner) => match &mut **inner {
+            Expr::Unary(Unary::Not, inner) => Some(take(inner)),
+            _ => None,
+        },
+        Expr::In { expr, list, negated } if list.len() == 1 => {
+            let op = if *negated { Binary::NotEqual } else { Binary::Equal };
+            Some(Expr::Binary(op, Box::new(take(expr)), Box::new(list.pop()?)))
+        }
+        Expr::Case { operand, branches, otherwise } => {
+            let compares = operand.is_some();
+            // A comparison with NULL is never true.
+            let is_never = |condition: &Expr| is_null(condition) || !compares && is(condition, false);
+            let compares_null = operand.as_deref().is_some_and(is_null);
+            branches.retain(|(condition, _)| !compares_null && !is_never(condition));
+            match branches.first_mut() {
+                None => Some(otherwise.as_mut().map_or(Expr::Constant(Value::Null), |otherwise| take(otherwise))),
+                Some((condition, result)) if !compares && is(condition, true) => Some(take(result)),
+                Some(_) => None,
+            }
+        }
+        Expr::Call(Function::Coalesce, args) => match args.first_mut() {
+            Some(first @ Expr::Constant(_)) if !is_null(first) => Some(take(first)),
+            _ => None,
+        },
+        _ => None,
+    }
+}
+
+/// Turns `a OR b` into an IN, if both are equalities of the same column with values that are fixed before the query
+/// runs.
+fn as_list(a: &Expr, b: &Expr) -> Option<Expr> {
+    let (column, mut list) = equalities(a)?;
+    let (other, more) = equalities(b)?;
+    if column != other {
+        return None;
+    }
+    list.extend(more);
+    Some(Expr::In { expr: Box::new(Expr::Column(column)), list: list.into_iter().cloned().collect(), negated: false })
+}
+
+/// The column and the values, if the condition is `column = value` or `column IN (values)`.
+fn equalities(expr: &Expr) -> Option<(usize, Vec<&Expr>)> {
+    let is_value = |expr: &Expr| matches!(expr, Expr::Constant(_) | Expr::Parameter(_) | Expr::Outer { .. });
+    match expr {
+        Expr::Binary(Binary::Equal, a, b) => match (&**a, &**b) {
+            (Expr::Column(column), value) | (value, Expr::Column(column)) if is_value(value) => {
+                Some((*column, vec![value]))
+            }
+            _ => None,
+        },
+        Expr::In { expr, list, negated: false } if list.iter().all(is_value) => match &**expr {
+            Expr::Column(column) => Some((*column, list.iter().collect())),
+            _ => None,
+        },
+        _ => None,
+    }
+}

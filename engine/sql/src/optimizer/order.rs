@@ -1,0 +1,302 @@
+//! Uses orders that rows already have, to avoid sorting: for ORDER BY, GROUP BY, MIN and MAX.
+
+use super::access::is_covered;
+use super::estimate::{sort_cost, way_cost};
+use super::facts::Facts;
+use crate::algebra::{
+    Access, Aggregate, AggregateMethod, Expr, Is, Join, JoinKind, JoinMethod, KeyRange, Node, Scan, SortKey,
+};
+use crate::functions::AggregateFunction;
+use crate::types::Value;
+
+/// The order in which a plan returns its rows.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Order {
+    /// Columns with the same value in all rows. They can stand anywhere in a sort key.
+    constant: Vec<usize>,
+    /// The sort columns, the most significant first.
+    keys: Vec<Key>,
+    /// Whether `keys` and `constant` identify a row; further sort keys then make no difference.
+    total: bool,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Key {
+    column: usize,
+    descending: bool,
+    /// Whether the column may have NULLs. They come last, or first if it descends.
+    nullable: bool,
+}
+
+impl Order {
+    /// Whether rows in this order are also sorted by `keys`.
+    pub fn is_by(&self, keys: &[SortKey]) -> bool {
+        let mut own = self.keys.iter();
+        for SortKey { expr, descending, nulls_first } in keys {
+            let Expr::Column(column) = expr else { return false };
+            if self.constant.contains(column) {
+                continue;
+            }
+            match own.next() {
+                None => return self.total,
+                Some(key) => {
+                    let nulls = !key.nullable || nulls_first == descending;
+                    if key.column != *column || key.descending != *descending || !nulls {
+                        return false;
+                    }
+                }
+            }
+        }
+        true
+    }
+
+    /// Whether rows of the same group are adjacent.
+    fn groups(&self, groups: &[Expr]) -> bool {
+        let mut wanted = Vec::new();
+        for group in groups {
+            match group {
+                Expr::Column(column) if self.constant.contains(column) || wanted.contains(column) => {}
+                Expr::Column(column) => wanted.push(*column),
+                _ => return false,
+            }
+        }
+        self.keys.len() >= wanted.len() && self.keys[..wanted.len()].iter().all(|key| wanted.contains(&key.column))
+            || self.total && self.keys.iter().all(|key| wanted.contains(&key.column))
+    }
+
+    /// Removes repeated columns, which decide nothing.
+    fn name_once(&mut self) {
+        let mut seen = self.constant.clone();
+        self.keys.retain(|key| {
+            let new = !seen.contains(&key.column);
+            seen.push(key.column);
+            new
+        });
+    }
+
+    /// The order after the columns have moved. It ends at the first column that is gone (`None`).
+    fn moved(self, place: impl Fn(usize) -> Option<usize>) -> Self {
+        let all = self.keys.len();
+        let keys: Vec<Key> =
+            self.keys.into_iter().map_while(|key| Some(Key { column: place(key.column)?, ..key })).collect();
+        let total = self.total && keys.len() == all;
+        Self { constant: self.constant.into_iter().filter_map(place).collect(), keys, total }
+    }
+}
+
+/// The order in which a plan returns its rows, as far as it is guaranteed.
+pub(super) fn order(node: &Node) -> Order {
+    match node {
+        Node::Scan(scan) => order_of_scan(scan),
+        Node::Filter { input, .. } | Node::Limit { input, .. } => order(input),
+        Node::Project { input, exprs } => {
+            order(input).moved(|column| exprs.iter().position(|expr| *expr == Expr::Column(column)))
+        }
+        Node::Sort { keys, .. } => {
+            let key = |SortKey { expr, descending, nulls_first }: &SortKey| match expr {
+                Expr::Column(column) if nulls_first == descending => {
+                    Some(Key { column: *column, descending: *descending, nullable: true })
+                }
+                _ => None,
+            };
+            let mut order = Order { keys: keys.iter().map_while(key).collect(), ..Order::default() };
+            order.name_once();
+            order
+        }
+        Node::Join(join) if keeps_left_order(join) => Order { total: false, ..order(&join.left) },
+        Node::Aggregate(aggregate) if aggregate.method == AggregateMethod::Sorted => {
+            let position = |column: usize| aggregate.groups.iter().position(|group| *group == Expr::Column(column));
+            let mut order = order(&aggregate.input).moved(position);
+            // Each group occurs once.
+            order.total = order.keys.len() + order.constant.len() >= aggregate.groups.len();
+            order
+        }
+        Node::With { body, .. } => order(body),
+        _ => Order::default(),
+    }
+}
+
+/// Whether a join returns its rows in the order of the left side. A hash join does not promise that, because it may
+/// split its input into partitions.
+fn keeps_left_order(join: &Join) -> bool {
+    matches!(join.method, JoinMethod::NestedLoop | JoinMethod::Lateral | JoinMethod::Merge { .. })
+        && matches!(join.kind, JoinKind::Inner | JoinKind::Left | JoinKind::Semi | JoinKind::Anti)
+}
+
+fn order_of_scan(scan: &Scan) -> Order {
+    let table = &scan.table;
+    let by: Vec<(usize, bool)> = match scan.access.index {
+        None => table.primary_key.iter().map(|&column| (column, false)).collect(),
+        Some(index) => table.indexes[index].columns.iter().map(|by| (by.column, by.descending)).collect(),
+    };
+    // Only a single range fixes its prefix to one value.
+    let fixed = match scan.access.ranges.as_slice() {
+        [range] => range.prefix.len(),
+        _ => 0,
+    };
+    let place = |column: usize| scan.columns.iter().position(|&wanted| wanted == column);
+    let constant = by[..fixed].iter().filter_map(|&(column, _)| place(column)).collect();
+    let nullable = |column: usize| table.columns[column].nullable;
+    let mut keys = Vec::new();
+    let finds_nulls = scan.access.ranges.iter().any(KeyRange::finds_nulls);
+    let unique = scan.access.index.is_none_or(|index| table.indexes[index].unique) && !finds_nulls;
+    let mut total = unique && by[fixed..].iter().all(|&(column, _)| !nullable(column));
+    // Index entries with equal values are ordered by the primary key of their rows.
+    let rest = if total || table.primary_key.is_empty() { &[][..] } else { &table.primary_key[..] };
+    total |= !rest.is_empty() && !by.is_empty();
+    for (column, descending) in by[fixed..].iter().copied().chain(rest.iter().map(|&column| (column, false))) {
+        let Some(position) = place(column) else {
+            total = false;
+            break;
+        };
+        keys.push(Key { column: position, descending: descending != scan.reverse, nullable: nullable(column) });
+    }
+    // A filter `IS NOT NULL` excludes NULLs even from a nullable column.
+    for key in &mut keys {
+        if let Some(filter) = &scan.filter {
+            let known = Expr::Is { expr: Box::new(Expr::Column(key.column)), what: Is::Null, negated: true };
+            key.nullable &= !super::conjuncts::parts(Some(filter.clone())).contains(&known);
+        }
+    }
+    let total = total && (scan.access.index.is_some() || !table.primary_key.is_empty());
+    let mut order = Order { constant, keys, total };
+    order.name_once();
+    order
+}
+
+impl Facts<'_> {
+    /// Returns the plan sorted by `keys`: as it is, with another access path, or below a sort, whichever is cheapest.
+    /// `first` is the number of rows that will be read, if known.
+    pub fn sorted(&self, input: Node, keys: Vec<SortKey>, first: Option<f64>) -> Node {
+        if order(&input).is_by(&keys) {
+            return input;
+        }
+        let plain = self.estimate(&input);
+        let kept = first.unwrap_or(plain.rows).min(plain.rows);
+        let most = plain.cost + sort_cost(plain.rows, kept);
+        let part = if plain.rows > 0.0 { (kept / plain.rows).min(1.0) } else { 1.0 };
+        // An order from an index needs only the part of the input that is read; a sort needs all of it.
+        let mut other = input.clone();
+        if self.arrange(&mut other, &keys) && order(&other).is_by(&keys) && self.estimate(&other).cost * part <= most {
+            return other;
+        }
+        Node::Sort { input: Box::new(input), keys, first: None }
+    }
+
+    /// Gives the plan a certain order by changing the access path of a scan. If it returns false, the plan may be half
+    /// changed and must be discarded.
+    fn arrange(&self, node: &mut Node, keys: &[SortKey]) -> bool {
+        match node {
+            Node::Scan(scan) => self.arrange_scan(scan, keys),
+            Node::Filter { input, .. } => self.arrange(input, keys),
+            Node::Project { input, exprs } => {
+                let keys: Option<Vec<SortKey>> = keys.iter().map(|key| below(key, exprs)).collect();
+                keys.is_some_and(|keys| self.arrange(input, &keys))
+            }
+            // A merge join needs the orders that its sides have.
+            Node::Join(join) if keeps_left_order(join) && !matches!(join.method, JoinMethod::Merge { .. }) => {
+                let left_width = join.left.width();
+                let of_left = |key: &SortKey| matches!(key.expr, Expr::Column(column) if column < left_width);
+                keys.iter().all(of_left) && self.arrange(&mut join.left, keys)
+            }
+            _ => false,
+        }
+    }
+
+    fn arrange_scan(&self, scan: &mut Scan, keys: &[SortKey]) -> bool {
+        // First try to read the present access path backwards.
+        let turned = Scan { reverse: !scan.reverse, ..scan.clone() };
+        if order_of_scan(&turned).is_by(keys) {
+            *scan = turned;
+            return true;
+        }
+        if scan.access != Access::all() {
+            return false;
+        }
+        let mut best: Option<(f64, Scan)> = None;
+        for index in 0..scan.table.indexes.len() {
+            let only = is_covered(scan, index);
+            let access = Access { index: Some(index), ranges: vec![KeyRange::all()], only };
+            for reverse in [false, true] {
+                let other = Scan { access: access.clone(), reverse, ..scan.clone() };
+                let cost = way_cost(&other, self.rows(&other.table));
+                if order_of_scan(&other).is_by(keys) && best.as_ref().is_none_or(|(least, _)| cost < *least) {
+                    best = Some((cost, other));
+                }
+            }
+        }
+        let Some((_, found)) = best else { return false };
+        *scan = found;
+        true
+    }
+
+    /// Chooses the method of an aggregate: one end of an index for MIN and MAX, or sorted input where groups are
+    /// adjacent.
+    pub fn aggregated(&self, mut aggregate: Aggregate) -> Node {
+        if aggregate.groups.is_empty() {
+            return match self.ends(&aggregate) {
+                Some(node) => node,
+                None => Node::Aggregate(Box::new(aggregate)),
+            };
+        }
+        if order(&aggregate.input).groups(&aggregate.groups) {
+            aggregate.method = AggregateMethod::Sorted;
+        }
+        Node::Aggregate(Box::new(aggregate))
+    }
+
+    /// Replaces MIN and MAX over a table by the first row of an index each. `None` if that is impossible or costs more.
+    fn ends(&self, aggregate: &Aggregate) -> Option<Node> {
+        let Node::Scan(scan) = &aggregate.input else { return None };
+        if aggregate.calls.is_empty() || aggregate.calls.len() > 4 {
+            return None;
+        }
+        let mut joined: Option<Node> = None;
+        let mut cost = 0.0;
+        for call in &aggregate.calls {
+            let descending = match call.function {
+                AggregateFunction::Min => false,
+                AggregateFunction::Max => true,
+                _ => return None,
+            };
+            let ([Expr::Column(column)], None) = (call.args.as_slice(), &call.filter) else { return None };
+            let mut scan = scan.clone();
+            let known = Expr::Is { expr: Box::new(Expr::Column(*column)), what: Is::Null, negated: true };
+            // MIN and MAX ignore NULLs, so the first row must not have one.
+            if scan.table.columns.get(scan.columns[*column])?.nullable {
+                let filter = scan.filter.take();
+                scan.filter = super::conjuncts::all(filter.into_iter().chain([known]).collect());
+            }
+            let keys = [SortKey { expr: Expr::Column(*column), descending, nulls_first: descending }];
+            if !order_of_scan(&scan).is_by(&keys) && !self.arrange_scan(&mut scan, &keys) {
+                return None;
+            }
+            let estimate = self.estimate(&Node::Scan(scan.clone()));
+            cost += estimate.cost / estimate.rows.max(1.0);
+            let limit = Some(Expr::Constant(Value::Integer(1)));
+            let input = Node::Limit { input: Box::new(Node::Scan(scan)), offset: None, limit };
+            let one = Aggregate { input, calls: vec![call.clone()], ..aggregate.clone() };
+            let one = Node::Aggregate(Box::new(one));
+            joined = Some(match joined {
+                None => one,
+                Some(left) => {
+                    let (kind, method) = (JoinKind::Inner, JoinMethod::NestedLoop);
+                    Node::Join(Box::new(Join { left, right: one, kind, on: None, method }))
+                }
+            });
+        }
+        let all = self.estimate(&aggregate.input).cost;
+        joined.filter(|_| cost <= all)
+    }
+}
+
+/// The sort key over projected rows as one over the projection's input, if it is a plain column there.
+fn below(key: &SortKey, exprs: &[Expr]) -> Option<SortKey> {
+    match &key.expr {
+        Expr::Column(column) => match &exprs[*column] {
+            expr @ Expr::Column(_) => Some(SortKey { expr: expr.clone(), ..key.clone() }),
+            _ => None,
+        },
+        _ => None,
+    }
+}

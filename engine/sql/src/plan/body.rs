@@ -1,0 +1,276 @@
+//! What a plan does for each kind of statement.
+
+use std::sync::Arc;
+
+use super::{Environment, Result, types};
+use crate::algebra::Node;
+use crate::binder::{
+    Binder, Delete, Insert, Invocation, Load, Merge, Modifiers, Output as Named, Query, Returning, Update,
+};
+use crate::catalog::{Catalog, Object};
+use crate::dml::{self, Writing, Written};
+use crate::error::Error;
+use crate::executor::{self, Profile};
+use crate::explain::explain;
+use crate::names::with_dots;
+use crate::optimizer::{self, Facts};
+use crate::output::{Output, Write};
+use crate::routine::anonymous;
+use crate::settings::Variables;
+use crate::types::{Column, DataType, Record, Value};
+use crate::{ast, ddl, locking};
+use engine_mvcc::Past;
+
+#[derive(Clone, Debug)]
+pub(super) enum Body {
+    Query {
+        node: Node,
+        columns: Vec<Column>,
+        /// Those of the first columns, or of all.
+        modifiers: Vec<Modifiers>,
+    },
+    Insert(Insert),
+    Update(Update),
+    Delete(Delete),
+    Merge(Merge),
+    Load(Load),
+    /// CALL or DO, with the columns of the output parameters.
+    Call(Invocation, Option<Vec<Column>>),
+    /// The rows of the stages become the parameters from `first` on.
+    Staged {
+        stages: Vec<Self>,
+        first: usize,
+        body: Box<Self>,
+    },
+    Explain {
+        analyze: bool,
+        body: Box<Self>,
+    },
+    /// Executed from the syntax tree: schema changes and the like.
+    Direct(ast::Node),
+}
+
+impl Body {
+    pub fn new(node: &ast::Node, binder: &Binder<'_>, facts: &Facts<'_>, environment: Environment<'_>) -> Result<Self> {
+        let optimized = |node: Node| if environment.options.optimize { optimizer::optimize(node, facts) } else { node };
+        Ok(match node {
+            ast::Node::Transaction(kind) => unreachable!("{kind:?} is for the session"),
+            ast::Node::Query(query) => {
+                let Query { node, columns } = binder.result(query)?;
+                let modifiers = columns.iter().map(|column| column.modifiers.clone()).collect();
+                Self::Query { node: optimized(node), columns: columns.iter().map(Named::column).collect(), modifiers }
+            }
+            ast::Node::Insert(insert) => {
+                let insert = binder.insert(insert)?;
+                Self::Insert(Insert { source: optimized(insert.source), ..insert })
+            }
+            ast::Node::Update(update) => {
+                let update = binder.update(update)?;
+                Self::Update(Update { source: optimized(update.source), ..update })
+            }
+            ast::Node::Delete(delete) => {
+                let delete = binder.delete(delete)?;
+                Self::Delete(Delete { source: optimized(delete.source), ..delete })
+            }
+            ast::Node::Merge(merge) => {
+                let merge = binder.merge(merge)?;
+                Self::Merge(Merge { source: optimized(merge.source), ..merge })
+            }
+            ast::Node::Load { table, columns } => Self::Load(binder.load(table, columns)?),
+            ast::Node::Explain { analyze, statement } => {
+                let body = Box::new(Self::new(statement, binder, facts, environment)?);
+                Self::Explain { analyze: *analyze, body }
+            }
+            ast::Node::Call(call) => {
+                let invocation = binder.procedure(call)?;
+                let columns = invocation.called.columns().map(|shape| shape.columns().collect());
+                Self::Call(invocation, columns)
+            }
+            ast::Node::Do(body) => Self::Call(
+                Invocation { called: anonymous(body, environment), args: Vec::new(), outputs: Vec::new() },
+                None,
+            ),
+            ast::Node::Staged(stages, body) => Self::Staged {
+                stages: binder.stages(
+                    stages,
+                    |stage| Self::new(&stage.statement, binder, facts, environment),
+                    Self::columns,
+                )?,
+                first: binder.params().len(),
+                body: Box::new(Self::new(body, binder, facts, environment)?),
+            },
+            ast::Node::Show(what) => show(what, facts.catalog(), environment)?,
+            ast::Node::Types(statement) => types::explain(statement, binder.params(), facts, environment)?,
+            ast::Node::Truncate(_)
+            | ast::Node::LockTables(_)
+            | ast::Node::Define(_)
+            | ast::Node::Manage(_)
+            | ast::Node::Routine(_)
+            | ast::Node::CreateTable(_)
+            | ast::Node::CreateIndex(_)
+            | ast::Node::CreateView(_)
+            | ast::Node::Drop(_)
+            | ast::Node::AlterTable(_)
+            | ast::Node::Analyze(_) => Self::Direct(node.clone()),
+        })
+    }
+
+    /// The result columns, if the statement returns rows.
+    pub fn columns(&self) -> Option<&[Column]> {
+        match self {
+            Self::Query { columns, .. } => Some(columns),
+            Self::Insert(Insert { returning, .. })
+            | Self::Update(Update { returning, .. })
+            | Self::Delete(Delete { returning, .. }) => returning.as_ref().map(|returning| &returning.columns[..]),
+            Self::Call(_, columns) => columns.as_deref(),
+            Self::Staged { body, .. } => body.columns(),
+            Self::Merge(_) | Self::Load(_) | Self::Explain { .. } | Self::Direct(_) => None,
+        }
+    }
+
+    /// The modifiers of the first result columns, or of all.
+    pub fn modifiers(&self) -> &[Modifiers] {
+        match self {
+            Self::Query { modifiers, .. } => modifiers,
+            Self::Staged { body, .. } => body.modifiers(),
+            _ => &[],
+        }
+    }
+
+    pub fn run(&self, writing: &mut Writing<'_>) -> Result<Output> {
+        let (write, Written { count, rows }, returning) = match self {
+            Self::Query { node, columns, .. } => {
+                let rows = writing.read(|context| executor::collect(node, context))?;
+                return Ok(Output::Select { columns: columns.clone(), rows });
+            }
+            Self::Direct(ast::Node::LockTables(tables)) => {
+                return locking::lock_tables(tables, writing.txn, writing.environment.variables, writing.is_nested);
+            }
+            Self::Direct(node) => return ddl::execute(node, writing.txn, writing.environment),
+            Self::Load(load) => return Ok(Output::Insert { count: dml::load(load, writing)? }),
+            Self::Merge(merge) => return Ok(Output::Merge { count: dml::merge(merge, writing)? }),
+            Self::Explain { analyze, body } => {
+                return Ok(Output::Explain { text: with_dots(body.explain(*analyze, writing)?) });
+            }
+            Self::Call(invocation, columns) => return call(invocation, columns.as_deref(), writing),
+            Self::Staged { stages, first, body } => {
+                return run_stages(stages, *first, writing).and_then(|()| body.run(writing));
+            }
+            Self::Insert(insert) => (Write::Insert, dml::insert(insert, writing)?, &insert.returning),
+            Self::Update(update) => (Write::Update, dml::update(update, writing)?, &update.returning),
+            Self::Delete(delete) => (Write::Delete, dml::delete(delete, writing)?, &delete.returning),
+        };
+        Ok(match (returning, write) {
+            (Some(Returning { columns, .. }), write) => {
+                Output::Returning { write, count, columns: columns.clone(), rows }
+            }
+            (None, Write::Insert) => Output::Insert { count },
+            (None, Write::Update) => Output::Update { count },
+            (None, Write::Delete) => Output::Delete { count },
+        })
+    }
+
+    fn explain(&self, analyze: bool, writing: &mut Writing<'_>) -> Result<String> {
+        let (environment, savepoint) = (writing.environment, writing.txn.savepoint());
+        let (title, node) = match self {
+            Self::Query { node, .. } => (None, node),
+            Self::Insert(insert) => (Some(format!("Insert: {}", insert.target.table.name)), &insert.source),
+            Self::Update(update) => {
+                let table = &update.target.table;
+                let names: Vec<&str> =
+                    update.columns.iter().map(|&column| table.columns[column].name.as_str()).collect();
+                (Some(format!("Update: {} ({})", table.name, names.join(", "))), &update.source)
+            }
+            Self::Delete(delete) => (Some(format!("Delete: {}", delete.target.table.name)), &delete.source),
+            Self::Merge(merge) => (Some(format!("Merge: {}", merge.target.table.name)), &merge.source),
+            Self::Load(_) | Self::Call(..) | Self::Staged { .. } | Self::Explain { .. } | Self::Direct(_) => {
+                return Err(Error::unsupported("EXPLAIN of this statement").into());
+            }
+        };
+        let profile = Profile::new(environment.clock);
+        if analyze {
+            let mut start = Past::at(savepoint);
+            let past = writing.txn.writer().map(|_| writing.txn.past(&mut start));
+            let context =
+                environment.context(past.as_deref().unwrap_or(writing.txn), &writing.params).with_profile(&profile);
+            // For a statement that writes, this profiles its source; `run` below then reads the source again.
+            let mut rows = executor::open(node, &context)?;
+            while rows.next_batch()?.is_some() {}
+        }
+        let text = {
+            let catalog = Catalog::new(&*writing.txn);
+            let facts = Facts::new(&catalog);
+            let text = explain(node, title, &facts, analyze.then_some(&profile));
+            if let Some(failure) = facts.into_failure() {
+                return Err(failure);
+            }
+            text
+        };
+        // EXPLAIN ANALYZE really writes.
+        if analyze && !matches!(self, Self::Query { .. }) {
+            // The earlier statements of a routine keep the inputs that they have drawn.
+            environment
+                .variables
+                .and_then(Variables::inputs)
+                .filter(|_| !writing.is_nested)
+                .inspect(|inputs| inputs.rewind());
+            writing.txn.rollback_to(savepoint);
+            self.run(writing)?;
+        }
+        Ok(text)
+    }
+}
+
+/// Plans SHOW. Its result is computed here and stored in the plan.
+fn show(what: &str, catalog: &Catalog<'_>, environment: Environment<'_>) -> Result<Body> {
+    let text = |name: &str| Column { name: name.to_string(), datatype: Some(DataType::Text) };
+    let variables = environment.variables();
+    let (columns, rows) = match what {
+        "tables" => {
+            let objects = catalog.objects(catalog.to_show())?;
+            let names = objects.into_iter().filter(|(_, object)| matches!(object, Object::Table(_) | Object::View(_)));
+            (vec![text("table_name")], names.map(|(name, _)| vec![with_dots(name).into()]).collect())
+        }
+        "storage" => {
+            let rows = catalog.storage()?.into_iter().map(|(name, value)| vec![name.into(), value.into()]);
+            (vec![text("name"), text("value")], rows.collect())
+        }
+        "all" => (["name", "setting", "description"].map(text).to_vec(), variables.show_all()),
+        other => {
+            let (name, value) = variables.show(other, catalog.modes())?;
+            (vec![text(name)], vec![vec![value.into()]])
+        }
+    };
+    let node = Node::Rows { rows: Arc::new(rows), width: columns.len() };
+    Ok(Body::Query { node, columns, modifiers: Vec::new() })
+}
+
+fn call(
+    Invocation { called, args, .. }: &Invocation,
+    columns: Option<&[Column]>,
+    writing: &mut Writing<'_>,
+) -> Result<Output> {
+    let args = writing.read(|context| args.iter().map(|arg| executor::evaluate(arg, &[], context)).collect())?;
+    let results = called.call(args, writing.txn, writing.environment)?;
+    let Some(columns) = columns else {
+        return Ok(Output::Define { tag: if called.routine.id == 0 { "DO" } else { "CALL" }.into() });
+    };
+    let mut row = results[0].shown_in(writing.environment.variables().zone()).parts().to_vec();
+    row.resize(columns.len(), Value::Null);
+    Ok(Output::Select { columns: columns.to_vec(), rows: vec![row] })
+}
+
+fn run_stages(stages: &[Body], first: usize, writing: &mut Writing<'_>) -> Result<()> {
+    writing.interleave();
+    writing.is_staged = true;
+    let params = writing.params.to_mut();
+    params.resize(params.len().max(first), Value::Null);
+    params.splice(first..first, Value::nulls(stages.len()));
+    for (stage, at) in stages.iter().zip(first..) {
+        if let Output::Select { rows, .. } | Output::Returning { rows, .. } = stage.run(writing)? {
+            let rows = rows.into_iter().map(|values| Value::Record(Arc::new(Record { names: None, values })));
+            writing.params.to_mut()[at] = Value::Array(rows.collect());
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,246 @@
+//! The variables of a running routine, and their types.
+//!
+//! The variables form a stack. A statement always sees the same ones at the same places, so its plan can refer to them by
+//! place. Only the fields of a `record` change while the routine runs.
+
+use std::ops::{Deref, DerefMut};
+use std::sync::Arc;
+
+use super::{Result, fail};
+use crate::binder::Modifiers;
+use crate::error::SqlState;
+use crate::schema::{Column, Row, Table};
+use crate::types::{self, DataType, Record, SmolStr, Value};
+
+/// What a name means if a column and a variable have it.
+#[derive(Clone, Copy, Default, PartialEq)]
+pub(crate) enum Precedence {
+    None,
+    #[default]
+    Column,
+    Variable,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) enum Type {
+    /// `None` is the type of a bare NULL.
+    Plain(Option<DataType>),
+    /// With a length, digits or a domain.
+    Limited(Arc<Column>),
+    Row(Arc<Shape>),
+    /// A `record`, with the fields of its present value.
+    Record(Option<Arc<Shape>>),
+}
+
+impl From<Option<DataType>> for Type {
+    fn from(datatype: Option<DataType>) -> Self {
+        if datatype == Some(DataType::Record) { Self::Record(None) } else { Self::Plain(datatype) }
+    }
+}
+
+impl From<DataType> for Type {
+    fn from(datatype: DataType) -> Self {
+        Some(datatype).into()
+    }
+}
+
+impl From<&Column> for Type {
+    fn from(column: &Column) -> Self {
+        if column.max_length.is_some() || column.details.digits.is_some() || column.details.domain.is_some() {
+            return Self::Limited(Arc::new(column.clone()));
+        }
+        column.datatype.into()
+    }
+}
+
+impl Type {
+    pub fn datatype(&self) -> Option<DataType> {
+        match self {
+            Self::Plain(datatype) => *datatype,
+            Self::Limited(column) => Some(column.datatype),
+            Self::Row(_) | Self::Record(_) => Some(DataType::Record),
+        }
+    }
+
+    pub fn shape(&self) -> Option<&Arc<Shape>> {
+        if let Self::Row(shape) | Self::Record(Some(shape)) = self { Some(shape) } else { None }
+    }
+}
+
+/// The fields of a row value.
+#[derive(Debug, PartialEq)]
+pub(crate) struct Shape {
+    pub names: Arc<[Value]>,
+    pub types: Vec<Type>,
+}
+
+/// With this, an `Arc` compares its pointers first.
+impl Eq for Shape {}
+
+impl Shape {
+    pub fn new<N: Into<Value>>(fields: impl Iterator<Item = (N, Type)>) -> Arc<Self> {
+        let (names, types): (Vec<Value>, _) = fields.map(|(name, datatype)| (name.into(), datatype)).unzip();
+        Arc::new(Self { names: names.into(), types })
+    }
+
+    pub fn of_table(table: &Table) -> Arc<Self> {
+        Self::new(table.columns.iter().filter(|column| !column.dropped).map(|column| (&*column.name, column.into())))
+    }
+
+    pub fn of_result(columns: &[types::Column], modifiers: &[Modifiers]) -> Arc<Self> {
+        Self::new(columns.iter().enumerate().map(|(at, column)| match column.datatype.zip(modifiers.get(at)) {
+            Some((datatype, modifiers)) => (&*column.name, (&modifiers.column("", datatype)).into()),
+            None => (&*column.name, column.datatype.into()),
+        }))
+    }
+
+    fn of_record(record: &Record) -> Arc<Self> {
+        Self::new(record.values.iter().enumerate().map(|(at, value)| (record.name(at), value.datatype().into())))
+    }
+
+    pub fn columns(&self) -> impl Iterator<Item = types::Column> {
+        let fields = self.names.iter().zip(&self.types);
+        fields.map(|(name, datatype)| types::Column { name: name.to_string(), datatype: datatype.datatype() })
+    }
+
+    pub fn position(&self, name: &str) -> Result<usize> {
+        let found = self.names.iter().position(|own| matches!(own, Value::Text(own) if own == name));
+        found.map_or_else(|| fail(SqlState::UNDEFINED_COLUMN, format!("the row has no field {name:?}")), Ok)
+    }
+
+    pub fn record(&self, values: Row) -> Value {
+        Value::Record(Arc::new(Record { names: Some(Arc::clone(&self.names)), values }))
+    }
+}
+
+pub(crate) struct Variable {
+    pub name: SmolStr,
+    /// That of its block, or the name of the routine.
+    pub label: Option<SmolStr>,
+    pub datatype: Type,
+    pub value: Value,
+    pub alias_of: Option<usize>,
+    pub is_constant: bool,
+    pub is_not_null: bool,
+}
+
+impl Variable {
+    pub fn new(name: &str, datatype: Type, value: Value) -> Self {
+        Self { name: name.into(), label: None, datatype, value, alias_of: None, is_constant: false, is_not_null: false }
+    }
+
+    pub(super) fn check_assignment(&self, value: &Value) -> Result<()> {
+        match () {
+            () if self.is_constant => fail(SqlState::ERROR_IN_ASSIGNMENT, format!("{:?} is CONSTANT", self.name)),
+            () if self.is_not_null && matches!(value, Value::Null) => {
+                fail(SqlState::NULL_NOT_ALLOWED, format!("the variable {:?} cannot be NULL", self.name))
+            }
+            () => Ok(()),
+        }
+    }
+
+    /// Lets a `record` take on the fields of its value.
+    pub(super) fn reshape(&mut self) {
+        if let (Type::Record(shape), Value::Record(record)) = (&mut self.datatype, &self.value) {
+            *shape = Some(Shape::of_record(record));
+        }
+    }
+}
+
+/// A variable, or one of its fields.
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) struct Place {
+    pub slot: usize,
+    pub field: Option<usize>,
+}
+
+/// All that the statements of a routine can name besides the schema.
+#[derive(Default)]
+pub(crate) struct Stack {
+    all: Vec<Variable>,
+    /// How many variables at the bottom are `$1`, `$2` and so on.
+    pub numbered: usize,
+    pub precedence: Precedence,
+    pub tables: Vec<TransitionTable>,
+}
+
+/// The old or new rows of the statement that has fired a trigger.
+#[derive(Clone)]
+pub(crate) struct TransitionTable {
+    pub name: String,
+    pub shape: Arc<Shape>,
+    pub rows: Arc<Vec<Row>>,
+}
+
+impl Deref for Stack {
+    type Target = [Variable];
+
+    fn deref(&self) -> &[Variable] {
+        &self.all
+    }
+}
+
+impl DerefMut for Stack {
+    fn deref_mut(&mut self) -> &mut [Variable] {
+        &mut self.all
+    }
+}
+
+impl Stack {
+    pub fn of_parameters(parameters: impl IntoIterator<Item = Variable>) -> Self {
+        let mut all: Vec<Variable> = parameters.into_iter().collect();
+        all.iter_mut().for_each(Variable::reshape);
+        Self { numbered: all.len(), all, ..Self::default() }
+    }
+
+    pub fn push(&mut self, mut variable: Variable) {
+        variable.reshape();
+        self.all.push(variable);
+    }
+
+    pub(super) fn truncate(&mut self, count: usize) {
+        self.all.truncate(count);
+    }
+
+    pub fn slot(&self, label: Option<&str>, name: &str) -> Option<usize> {
+        if let Some(Ok(number)) = name.strip_prefix('$').map(str::parse::<usize>) {
+            return number.checked_sub(1).filter(|&slot| slot < self.numbered);
+        }
+        let slot =
+            self.iter().rposition(|own| own.name == name && (label.is_none() || own.label.as_deref() == label))?;
+        Some(self[slot].alias_of.unwrap_or(slot))
+    }
+
+    /// Finds `variable`, `label.variable`, `variable.field` or `variable.*`.
+    pub fn find(&self, qualifier: Option<&str>, name: &str) -> Result<Option<Place>> {
+        if let Some(slot) = self.slot(qualifier, name) {
+            return Ok(Some(Place { slot, field: None }));
+        }
+        let Some(slot) = qualifier.and_then(|row| self.slot(None, row)) else { return Ok(None) };
+        let field = match &self[slot].datatype {
+            Type::Plain(_) | Type::Limited(_) => return Ok(None),
+            _ if name == "*" => None,
+            Type::Row(shape) | Type::Record(Some(shape)) => Some(shape.position(name)?),
+            Type::Record(None) => {
+                let message = format!("the record {:?} has no value yet", self[slot].name);
+                return fail(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message);
+            }
+        };
+        Ok(Some(Place { slot, field }))
+    }
+
+    pub(super) fn must_find(&self, qualifier: Option<&str>, name: &str) -> Result<Place> {
+        let missing = || fail(SqlState::SYNTAX_ERROR, format!("there is no variable {:?}", qualifier.unwrap_or(name)));
+        self.find(qualifier, name)?.map_or_else(missing, Ok)
+    }
+
+    pub fn datatype(&self, Place { slot, field }: Place) -> &Type {
+        let whole = &self[slot].datatype;
+        whole.shape().zip(field).map_or(whole, |(shape, field)| &shape.types[field])
+    }
+
+    pub(super) fn value(&self, Place { slot, field }: Place) -> Value {
+        let whole = &self[slot].value;
+        field.map_or(Some(whole), |field| whole.parts().get(field)).cloned().into()
+    }
+}

@@ -1,0 +1,163 @@
+//! All settings that SET can change.
+
+use std::sync::Arc;
+
+use super::{Definition, Form, Number, Slot, Unit};
+use crate::executor::Settings;
+use crate::parse;
+
+const fn unbounded(_: &Settings) -> u64 {
+    u64::MAX
+}
+
+// Sorted by name, as SHOW ALL lists them.
+pub(super) const DEFINITIONS: [Definition; 22] = [
+    Definition {
+        name: "application_name",
+        form: Form::Text(|values| &mut values.application_name),
+        about: "What the client calls itself.",
+    },
+    Definition {
+        name: "datestyle",
+        form: Form::Fixed(&["ISO, MDY", "ISO", "MDY", "MDY, ISO", "ISO, US", "US"]),
+        about: "Dates are shown as in ISO 8601, and 1/2/2003 is in January.",
+    },
+    Definition {
+        name: "default_transaction_isolation",
+        form: Form::Isolation(|values| &mut values.isolation),
+        about: "The default isolation level.",
+    },
+    Definition {
+        name: "default_transaction_read_only",
+        form: Form::Switch(|values| &mut values.read_only),
+        about: "Whether transactions are read-only by default.",
+    },
+    Definition {
+        name: "dialect",
+        form: Form::Dialect,
+        about: "postgresql, or orrery: all integers and floats have 64 bits, and 0.1 is a float.",
+    },
+    Definition {
+        name: "extra_float_digits",
+        form: Form::Fixed(&["1", "2", "3"]),
+        about: "Has no effect: floats are shown with the fewest digits that identify them.",
+    },
+    Definition {
+        name: "implicit_locks",
+        form: Form::Locking,
+        about: "Which transactions wait for the rows that they write: on (all), read committed, or off.",
+    },
+    Definition { name: "integer_datetimes", form: Form::Fixed(&["on"]), about: "Always on; for client compatibility." },
+    Definition {
+        name: "lock_timeout",
+        form: Form::Number(Number {
+            unit: Unit::Milliseconds,
+            range: (1, u64::MAX),
+            unlimited: true,
+            get: |values| Slot::Long(&mut values.lock_timeout),
+            most: unbounded,
+        }),
+        about: "The longest wait for a lock; 0 means no limit.",
+    },
+    Definition {
+        name: "login",
+        form: Form::Text(|values| &mut Arc::make_mut(&mut values.lookup).login.name),
+        about: "The user name that the client has connected with. It can be set once.",
+    },
+    Definition {
+        name: "max_expression_depth",
+        form: Form::Number(Number {
+            unit: Unit::None,
+            range: (10, parse::MAX_DEPTH as u64),
+            unlimited: false,
+            get: |values| Slot::Size(&mut values.text.depth),
+            most: unbounded,
+        }),
+        about: "The maximum nesting depth of an expression.",
+    },
+    Definition {
+        name: "max_statement_length",
+        form: Form::Number(Number {
+            unit: Unit::Bytes,
+            range: (1 << 10, 64 << 20),
+            unlimited: false,
+            get: |values| Slot::Size(&mut values.text.length),
+            most: unbounded,
+        }),
+        about: "The maximum length of a statement's text.",
+    },
+    Definition {
+        name: "max_steps",
+        form: Form::Number(Number {
+            unit: Unit::None,
+            range: (1, u64::MAX),
+            unlimited: true,
+            get: |values| Slot::Long(&mut values.limits.steps),
+            most: |most| most.steps,
+        }),
+        about: "The maximum number of rows that a statement may process; 0 means no limit.",
+    },
+    Definition {
+        name: "optimizer",
+        form: Form::Switch(|values| &mut values.optimizer),
+        about: "Whether statements are optimized.",
+    },
+    Definition {
+        name: "role",
+        form: Form::Text(|values| &mut Arc::make_mut(&mut values.lookup).role.name),
+        about: "The role of SET ROLE.",
+    },
+    Definition {
+        name: "search_path",
+        form: Form::Text(|values| &mut Arc::make_mut(&mut values.lookup).search_path),
+        about: "The schemas searched for unqualified names.",
+    },
+    Definition {
+        name: "session_authorization",
+        form: Form::Text(|values| &mut Arc::make_mut(&mut values.lookup).authorization.name),
+        about: "The role of SET SESSION AUTHORIZATION.",
+    },
+    Definition {
+        name: "standard_conforming_strings",
+        form: Form::Fixed(&["on"]),
+        about: "Always on: a backslash in a string is an ordinary character.",
+    },
+    Definition {
+        name: "statement_timeout",
+        form: Form::Number(Number {
+            unit: Unit::Milliseconds,
+            range: (1, u64::MAX),
+            unlimited: true,
+            get: |values| Slot::Long(&mut values.limits.timeout),
+            most: unbounded,
+        }),
+        about: "The time limit of a statement, where 1000 steps count as a millisecond; 0 means no limit.",
+    },
+    Definition {
+        name: "temp_file_limit",
+        form: Form::Number(Number {
+            unit: Unit::Bytes,
+            range: (0, u64::MAX),
+            unlimited: false,
+            get: |values| Slot::Long(&mut values.limits.temporary),
+            most: |most| most.temporary,
+        }),
+        about: "The maximum size of a statement's temporary files.",
+    },
+    Definition {
+        name: "timezone",
+        form: Form::Zone,
+        about: "The time zone in which timestamps with a time zone are read and shown.",
+    },
+    Definition {
+        name: "work_mem",
+        form: Form::Number(Number {
+            unit: Unit::Bytes,
+            range: (64 << 10, 1 << 40),
+            unlimited: false,
+            get: |values| Slot::Size(&mut values.limits.memory),
+            most: |most| most.memory as u64,
+        }),
+        about: "The memory limit of a statement, and the maximum size of its result.",
+    },
+];

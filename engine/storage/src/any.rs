@@ -1,0 +1,222 @@
+//! A store whose engine is chosen when it is opened.
+
+use super::{
+    BTree, BTreeOptions, Batch, BitCask, BitCaskOptions, Block, Cost, Entry, Error, Flushing, KeyRange, Lent, Memory,
+    Packed, Pair, Status, Storage, Survey,
+};
+use engine_base::disk::Disk;
+
+/// Defines an enum of storage engines that is one itself, with iterators that are enums too, so that no call allocates.
+macro_rules! any_storage {
+    ($($Engine:ident: $type:ty),*) => {
+        /// A store of an engine that is chosen when it is opened.
+        #[allow(clippy::large_enum_variant, reason = "a database has one store, which never moves")]
+        pub enum AnyStorage<D: Disk> {
+            $(
+                #[doc = concat!("[`", stringify!($Engine), "`]")]
+                $Engine($type),
+            )*
+        }
+
+        /// An iterator of one of the engines.
+        enum Any<$($Engine),*> {
+            $($Engine($Engine),)*
+        }
+
+        impl<T, $($Engine: Iterator<Item = T>),*> Iterator for Any<$($Engine),*> {
+            type Item = T;
+
+            #[inline]
+            fn next(&mut self) -> Option<T> {
+                match self {
+                    $(Self::$Engine(entries) => entries.next(),)*
+                }
+            }
+        }
+
+        impl<T, $($Engine: DoubleEndedIterator<Item = T>),*> DoubleEndedIterator for Any<$($Engine),*> {
+            #[inline]
+            fn next_back(&mut self) -> Option<T> {
+                match self {
+                    $(Self::$Engine(entries) => entries.next_back(),)*
+                }
+            }
+        }
+
+        impl<D: Disk> Storage for AnyStorage<D> {
+            fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, Error> {
+                match self {
+                    $(Self::$Engine(store) => store.get(key),)*
+                }
+            }
+
+            fn scan(&self, range: KeyRange) -> impl DoubleEndedIterator<Item = Result<Pair, Error>> + '_ {
+                match self {
+                    $(Self::$Engine(store) => Any::$Engine(store.scan(range)),)*
+                }
+            }
+
+            fn scan_keys(&self, range: KeyRange) -> impl DoubleEndedIterator<Item = Result<Vec<u8>, Error>> + '_ {
+                match self {
+                    $(Self::$Engine(store) => Any::$Engine(store.scan_keys(range)),)*
+                }
+            }
+
+            fn entries(&self, range: KeyRange) -> impl DoubleEndedIterator<Item = Result<Entry<'_>, Error>> + '_ {
+                match self {
+                    $(Self::$Engine(store) => Any::$Engine(store.entries(range)),)*
+                }
+            }
+
+            fn last_up_to(&self, key: &[u8]) -> Result<Option<Entry<'_>>, Error> {
+                match self {
+                    $(Self::$Engine(store) => store.last_up_to(key),)*
+                }
+            }
+
+            fn find(&self, key: &[u8], reverse: bool) -> Result<Option<(Block, usize)>, Error> {
+                match self {
+                    $(Self::$Engine(store) => store.find(key, reverse),)*
+                }
+            }
+
+            fn find_last(&self, key: &[u8]) -> Result<Option<(Block, usize)>, Error> {
+                match self {
+                    $(Self::$Engine(store) => store.find_last(key),)*
+                }
+            }
+
+            fn apply(&mut self, batch: Batch) -> Result<(), Error> {
+                match self {
+                    $(Self::$Engine(store) => store.apply(batch),)*
+                }
+            }
+
+            fn apply_lent(&mut self, batch: &mut Batch) -> Result<(), Error> {
+                match self {
+                    $(Self::$Engine(store) => store.apply_lent(batch),)*
+                }
+            }
+
+            fn lend_last(&self, keys: &Packed) -> Option<Vec<Option<Lent<'_>>>> {
+                match self {
+                    $(Self::$Engine(store) => store.lend_last(keys),)*
+                }
+            }
+
+            fn compact_step(&mut self) -> Result<bool, Error> {
+                match self {
+                    $(Self::$Engine(store) => store.compact_step(),)*
+                }
+            }
+
+            fn flush(&mut self) -> Result<(), Error> {
+                match self {
+                    $(Self::$Engine(store) => store.flush(),)*
+                }
+            }
+
+            fn is_volatile(&self) -> bool {
+                match self {
+                    $(Self::$Engine(store) => store.is_volatile(),)*
+                }
+            }
+
+            fn flushing(&self) -> Option<Flushing> {
+                match self {
+                    $(Self::$Engine(store) => store.flushing(),)*
+                }
+            }
+
+            fn close(&mut self) -> Result<(), Error> {
+                match self {
+                    $(Self::$Engine(store) => store.close(),)*
+                }
+            }
+
+            fn sample(&self) -> Result<Option<Survey>, Error> {
+                match self {
+                    $(Self::$Engine(store) => store.sample(),)*
+                }
+            }
+
+            fn room_to_spill(&self) -> Result<Option<u64>, Error> {
+                match self {
+                    $(Self::$Engine(store) => store.room_to_spill(),)*
+                }
+            }
+
+            fn cost(&self) -> Cost {
+                match self {
+                    $(Self::$Engine(store) => store.cost(),)*
+                }
+            }
+
+            fn status(&self) -> Status {
+                match self {
+                    $(Self::$Engine(store) => store.status(),)*
+                }
+            }
+        }
+    };
+}
+
+any_storage! { Memory: Memory, BitCask: BitCask<D>, BTree: BTree<D> }
+
+/// The engines that keep their data in files.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Engine {
+    /// [`BitCask`]
+    BitCask,
+    /// [`BTree`]
+    BTree,
+}
+
+impl Engine {
+    /// The engine whose files are in a directory; `None` if there is no store.
+    pub fn of(disk: &impl Disk, dir: &str) -> Result<Option<Self>, Error> {
+        if !disk.exists(dir)? {
+            return Ok(None);
+        }
+        // Only a B+ tree has logs beside its data.
+        let names = disk.list(dir)?;
+        let has = |start: &str| names.iter().any(|name| name.starts_with(start));
+        Ok(if has("log.") { Some(Self::BTree) } else { has("data").then_some(Self::BitCask) })
+    }
+}
+
+impl<D: Disk> AnyStorage<D> {
+    /// Opens the store in a directory with the engine that wrote it. A new one gets the engine `new`.
+    pub fn open(disk: D, dir: &str, new: Engine) -> Result<Self, Error> {
+        Ok(match Engine::of(&disk, dir)?.unwrap_or(new) {
+            Engine::BitCask => Self::BitCask(BitCask::open(disk, dir, BitCaskOptions::default())?),
+            Engine::BTree => Self::BTree(BTree::open(disk, dir, BTreeOptions::default())?),
+        })
+    }
+
+    /// Opens an empty store in a directory, and sets the data aside that is there. The engine is that of this data, or `new`.
+    pub fn open_empty(disk: D, dir: &str, new: Engine) -> Result<Self, Error> {
+        Ok(match Engine::of(&disk, dir)?.unwrap_or(new) {
+            Engine::BitCask => Self::BitCask(BitCask::open_empty(disk, dir, BitCaskOptions::default())?),
+            Engine::BTree => Self::BTree(BTree::open_empty(disk, dir, BTreeOptions::default())?),
+        })
+    }
+
+    /// Runs reads that have no effect on later operations, see [`BTree::unnoticed`].
+    pub fn unnoticed<T>(&self, read: impl FnOnce() -> T) -> T {
+        match self {
+            Self::Memory(_) | Self::BitCask(_) => read(),
+            Self::BTree(store) => store.unnoticed(read),
+        }
+    }
+
+    /// The disk with the store's files, if it has any.
+    #[doc(hidden)]
+    pub fn disk(&self) -> Option<&D> {
+        match self {
+            Self::Memory(_) => None,
+            Self::BitCask(store) => Some(store.disk()),
+            Self::BTree(store) => Some(store.disk()),
+        }
+    }
+}

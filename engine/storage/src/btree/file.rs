@@ -1,0 +1,143 @@
+//! The data file: numbered pages after a header.
+//!
+//! ```text
+//! file    magic "OPG1" | page size u32 | generation u64 | crc u32 | zeros up to the size of a page |  pages ...
+//! ```
+//!
+//! The header takes the place of page 0, and is never written again. The number of the file's first log serves as its
+//! generation, see [`super::log`].
+//!
+//! The file grows before a new page is used. So all pages in use can be written, even if the disk is full.
+
+use std::sync::Arc;
+
+use super::page::{Kind, Page, PageNo, put, u32_at, u64_at, zeros};
+use crate::Error;
+use engine_base::disk::{self, File};
+
+const MAGIC: [u8; 4] = *b"OPG1";
+const FILE_HEADER: usize = 20;
+
+/// The smallest page. Only tests and simulations need such small ones.
+pub const MIN_PAGE: usize = 512;
+/// The largest page. Positions in a page have 16 bits, of which a cell needs one.
+pub const MAX_PAGE: usize = 32 << 10;
+
+knob! {
+    /// A file with this many pages grows by several at once, which saves calls of the system.
+    LARGE = "btree.large_file", 4096, at least 0
+}
+
+pub(super) struct DataFile<F> {
+    file: F,
+    path: Arc<str>,
+    page_size: usize,
+    generation: u64,
+    /// The number of pages that the file has space for.
+    len: PageNo,
+}
+
+/// The header of a new file. It is as long as a page.
+pub(super) fn header(page_size: usize, generation: u64) -> Vec<u8> {
+    let mut bytes = vec![0; page_size];
+    put(&mut bytes, 0, MAGIC);
+    put(&mut bytes, 4, (page_size as u32).to_be_bytes());
+    put(&mut bytes, 8, generation.to_be_bytes());
+    let crc = crc32fast::hash(&bytes[..16]);
+    put(&mut bytes, 16, crc.to_be_bytes());
+    bytes
+}
+
+impl<F: File> DataFile<F> {
+    /// Reads the header of an existing file.
+    pub fn open(file: F, path: &str) -> Result<Self, Error> {
+        let corrupt = |reason: &str| Error::Corrupt { path: path.to_owned(), offset: 0, reason: reason.to_owned() };
+        let len = file.len()?;
+        if len < FILE_HEADER as u64 {
+            return Err(corrupt("the file ends before its header is complete"));
+        }
+        let mut bytes = [0; FILE_HEADER];
+        disk::read_steadily(&file, &mut bytes, 0).map_err(Error::from_read)?;
+        if bytes[..4] != MAGIC {
+            return Err(corrupt("this is not a file of pages, or one of another version"));
+        }
+        let page_size = u32_at(&bytes, 4) as usize;
+        if u32_at(&bytes, 16) != crc32fast::hash(&bytes[..16]) || !is_page_size(page_size) {
+            return Err(corrupt("the checksum of the file's header does not match"));
+        }
+        let len = (len / page_size as u64) as PageNo;
+        Ok(Self { file, path: path.into(), page_size, generation: u64_at(&bytes, 8), len })
+    }
+
+    pub fn page_size(&self) -> usize {
+        self.page_size
+    }
+
+    pub fn generation(&self) -> u64 {
+        self.generation
+    }
+
+    fn offset(&self, number: PageNo) -> u64 {
+        u64::from(number) * self.page_size as u64
+    }
+
+    /// Makes room for a page in use. Fails without consequences if the disk is full.
+    pub fn reserve(&mut self, number: PageNo) -> Result<(), Error> {
+        while self.len <= number {
+            let pages = if self.len as usize >= LARGE.get() { MAX_PAGE / self.page_size } else { 1 };
+            self.file.write_at(zeros(pages * self.page_size), self.offset(self.len))?;
+            self.len = self.len.saturating_add(pages as PageNo);
+        }
+        Ok(())
+    }
+
+    pub fn read(&self, number: PageNo) -> Result<Page, Error> {
+        let mut page = Page::new(self.page_size);
+        if number >= self.len {
+            return Err(self.corrupt(number, "the file ends before this page"));
+        }
+        let read = self.file.read_at(page.bytes_mut(), self.offset(number));
+        if read.is_err() || !page.is_sealed(self.generation, number) {
+            // Perhaps only this read was wrong, so try again.
+            disk::read_steadily(&self.file, page.bytes_mut(), self.offset(number)).map_err(Error::from_read)?;
+        }
+        if !page.is_sealed(self.generation, number) {
+            return Err(self.corrupt(number, "the checksum of a page does not match"));
+        }
+        if page.is(Kind::Node) && !page.is_sound_node() {
+            return Err(self.corrupt(number, "a cell goes past the end of its page"));
+        }
+        Ok(page)
+    }
+
+    pub fn write(&mut self, number: PageNo, page: &mut Page) -> Result<(), Error> {
+        page.seal(self.generation, number);
+        self.file.write_at(page.bytes(), self.offset(number))?;
+        self.len = self.len.max(number + 1);
+        Ok(())
+    }
+
+    pub fn read_ahead(&self, first: PageNo, count: usize) {
+        self.file.read_ahead(self.offset(first), (count * self.page_size) as u64);
+    }
+
+    pub fn write_back(&self) {
+        self.file.write_back();
+    }
+
+    pub fn is_writing_back(&self) -> bool {
+        self.file.is_writing_back()
+    }
+
+    pub fn sync(&self) -> Result<(), Error> {
+        Ok(self.file.sync()?)
+    }
+
+    pub fn corrupt(&self, number: PageNo, reason: &str) -> Error {
+        Error::Corrupt { path: self.path.to_string(), offset: self.offset(number), reason: reason.to_owned() }
+    }
+}
+
+pub(super) fn is_page_size(size: usize) -> bool {
+    size.is_power_of_two() && (MIN_PAGE..=MAX_PAGE).contains(&size)
+}

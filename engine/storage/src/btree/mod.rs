@@ -1,0 +1,382 @@
+//! A B+ tree on disk, for data that is larger than memory.
+//!
+//! ```text
+//! BTree    batches, lookups, scans
+//!   tree, balance, chain, meta      what the pages mean: nodes, long pairs, free pages
+//!     versions                      which version of each page the data file must have
+//!     pages                         transactions: commit, undo, redo
+//!       pool, replacement           the pages in memory
+//!       file, read_ahead            the pages on disk
+//!       log, checkpoint             what happened to pages since a checkpoint
+//! ```
+//!
+//! A batch is a transaction. It is durable when the log is: after [`Storage::flush`], or when a page that it changed has to
+//! leave the memory. [`pages`] tells how a crash leaves whole batches. When a store is opened, it repeats what the log says,
+//! and undoes the last batch if that was not complete.
+//!
+//! The store keeps to its limit of memory, apart from the pages that an operation works on, and the record of a batch.
+//! Reads and writes take turns.
+//!
+//! When the disk is full, a batch that needs space fails without consequences, and reads continue. After any other error the
+//! store has to be opened again, see [`health`]. A damaged page is found when it is read. The store then notes the damage in
+//! a file, and does not open any more.
+
+mod balance;
+mod chain;
+mod checkpoint;
+mod directory;
+mod file;
+mod health;
+mod log;
+mod meta;
+mod node;
+mod page;
+mod pages;
+mod patch;
+mod pool;
+mod read_ahead;
+mod replacement;
+mod sample;
+mod scan;
+mod survey;
+#[cfg(test)]
+mod tests;
+mod tree;
+mod versions;
+
+use std::sync::Arc;
+
+pub use self::replacement::Replacement;
+pub use self::survey::{Level, PoolUse, Survey};
+
+use self::directory::{DAMAGE, DAMAGED, DATA, Directory};
+use self::file::{DataFile, MAX_PAGE, MIN_PAGE, is_page_size};
+use self::health::{Health, is_full};
+use self::log::Log;
+use self::meta::Totals;
+use self::node::Cell;
+use self::page::Page;
+use self::pages::{MIN_POOL, Pages};
+use self::pool::Pool;
+use self::scan::Scan;
+use self::tree::Cut;
+use super::bitcask::check_size;
+use super::{Batch, Block, Cost, Entry, Error, Flushing, KeyRange, Pair, Status, Storage};
+use engine_base::disk::{self, Disk, ErrorKind, File as _};
+use engine_base::latch::Latch;
+
+knob! {
+    /// A store that is closed leaves a log of fewer bytes as it is.
+    SHORT_LOG = "btree.short_log", 64 << 10, at least 0
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct BTreeOptions {
+    /// The size of a page in bytes: a power of two from 512 to 32768. An existing store keeps its own. Larger pages are
+    /// better for scans, and smaller ones for single changes.
+    pub page_size: usize,
+    /// The memory for pages in bytes. A store always keeps at least four pages.
+    pub memory: usize,
+    /// Which page leaves the memory when it is full.
+    pub replacement: Replacement,
+    /// A checkpoint begins when the log has this many bytes. The first change of a page after it logs the whole page. So a
+    /// longer log costs fewer writes, and more time to open the store after a crash.
+    pub log_bytes: u64,
+}
+
+impl Default for BTreeOptions {
+    fn default() -> Self {
+        Self { page_size: 4 << 10, memory: 64 << 20, replacement: Replacement::Clock, log_bytes: 256 << 20 }
+    }
+}
+
+/// A store for data that is larger than memory: a B+ tree of pages, with a log.
+pub struct BTree<D: Disk> {
+    pages: Latch<Pages<D>>,
+    health: Arc<Health>,
+    directory: Directory<D>,
+    options: BTreeOptions,
+    status: Status,
+    page_size: u64,
+    /// The last field, so that the store stays locked until it has closed its files.
+    _lock: D::Lock,
+}
+
+impl<D: Disk> BTree<D> {
+    /// Opens and locks the store in a directory, which is created if it is missing.
+    ///
+    /// Fails with [`disk::ErrorKind::Locked`] while another handle has the store open, with [`Error::Corrupt`] if it is
+    /// damaged where it was durable, and with [`Error::Unreadable`] if it cannot be read.
+    pub fn open(disk: D, dir: &str, options: BTreeOptions) -> Result<Self, Error> {
+        let (directory, lock) = Directory::enter(disk, dir)?;
+        if directory.has(DAMAGE)? {
+            let (path, file) = (directory.file(DATA), directory.open(DAMAGE)?);
+            let mut reason = vec![0; file.len()? as usize];
+            disk::read_steadily(&file, &mut reason, 0).map_err(Error::from_read)?;
+            let (found, note) = (String::from_utf8_lossy(&reason), directory.file(DAMAGE));
+            let reason = format!(
+                "damage was found before ({found}); restore a backup, or remove {note:?} to read the other pages"
+            );
+            return Err(Error::Corrupt { path, offset: 0, reason });
+        }
+        Self::recover(directory, lock, options)
+    }
+
+    /// Opens an empty store in a directory. Renames an existing data file to `data.damaged`, durably, and replaces an older
+    /// file of that name.
+    pub fn open_empty(disk: D, dir: &str, options: BTreeOptions) -> Result<Self, Error> {
+        let (directory, lock) = Directory::enter(disk, dir)?;
+        if directory.has(DATA)? {
+            directory.rename(DATA, DAMAGED)?;
+        }
+        if directory.has(DAMAGE)? {
+            directory.remove(DAMAGE)?;
+        }
+        Self::recover(directory, lock, options)
+    }
+
+    fn recover(directory: Directory<D>, lock: D::Lock, options: BTreeOptions) -> Result<Self, Error> {
+        // Before anything is written: the names that were renamed or removed must not come back after a crash.
+        directory.sync()?;
+        if !directory.has(DATA)? {
+            create(&directory, options.page_size)?;
+        }
+        let file = DataFile::open(directory.open(DATA)?, &directory.file(DATA))?;
+        let health = Arc::new(Health::new(directory.file(DATA)));
+        let (log, analysis) = Log::open(directory.clone(), file.generation(), Arc::clone(&health))?;
+        let capacity = (options.memory / file.page_size()).max(MIN_POOL);
+        let mut pages = Pages::new(file, log, Pool::new(options.replacement, capacity), capacity);
+        pages.recover(analysis.open)?;
+        let status = status(&mut pages)?;
+        let page_size = pages.page_size() as u64;
+        Ok(Self { pages: Latch::new(pages), health, directory, options, status, page_size, _lock: lock })
+    }
+
+    /// Reads the whole store, checks it, and tells what its pages are used for.
+    pub fn survey(&self) -> Result<Survey, Error> {
+        self.read(survey::survey)
+    }
+
+    /// Runs reads that have no effect, not even on the pages in memory. Whoever watches a simulation needs them: it must go on
+    /// as if nobody did.
+    pub fn unnoticed<T>(&self, read: impl FnOnce() -> T) -> T {
+        self.pages.write().is_watched = true;
+        let result = read();
+        self.pages.write().is_watched = false;
+        result
+    }
+
+    pub(crate) fn disk(&self) -> &D {
+        self.directory.disk()
+    }
+
+    fn read<T>(&self, read: impl FnOnce(&mut Pages<D>) -> Result<T, Error>) -> Result<T, Error> {
+        self.health.check()?;
+        let pages = &mut *self.pages.write();
+        let result = read(pages);
+        if pages.is_watched { result } else { self.note(result) }
+    }
+
+    /// The pair of a cell. Only a long one needs other pages, and so the lock.
+    fn pair(&self, cell: &Cell<'_>) -> Result<Pair, Error> {
+        if cell.spill.is_none() {
+            return Ok((cell.key(), cell.value.to_vec()));
+        }
+        self.read(|pages| Ok((pages.key(cell)?, pages.value(cell)?)))
+    }
+
+    fn key(&self, cell: &Cell<'_>) -> Result<Vec<u8>, Error> {
+        if cell.spill.is_none() { Ok(cell.key()) } else { self.read(|pages| pages.key(cell)) }
+    }
+
+    /// Copies a pair and some neighbours on each side, up to the next long pair. Other readers need not wait for the copy.
+    fn block(&self, leaf: &Page, position: usize, neighbours: usize) -> Result<(Block, usize), Error> {
+        let cell = leaf.cell(position);
+        if cell.spill.is_some() {
+            let (key, value) = self.pair(&cell)?;
+            return Ok((Block::of(&key, &value), 0));
+        }
+        let is_short = |&position: &usize| !leaf.has_spill(position);
+        let before = (0..position).rev().take(neighbours).take_while(is_short).count();
+        let end = position + 1 + (position + 1..leaf.count()).take(neighbours).take_while(is_short).count();
+        let cells = (position - before..end).map(|position| leaf.cell(position));
+        let capacity = cells.len() * (cell.prefix.len() + leaf.used() / leaf.count());
+        Ok((Block::of_sorted(cells.map(|cell| [cell.prefix, cell.suffix, cell.value]), capacity), before))
+    }
+
+    /// Ends the use of the store if the result is an error other than a full disk, and notes damage.
+    fn note<T>(&self, result: Result<T, Error>) -> Result<T, Error> {
+        if let Err(error) = &result
+            && error.is_loss()
+        {
+            probe!("a page that is read is damaged");
+            if let Err(error) = self.directory.create(DAMAGE, error.to_string().as_bytes()) {
+                tracing::warn!(%error, "the damage could not be noted, so the store has to find it again");
+            }
+        }
+        self.health.note(result)
+    }
+
+    /// Applies a batch, or undoes it if the disk is full.
+    fn commit(&self, batch: &Batch) -> Result<Status, Error> {
+        let mut pages = self.pages.write();
+        match run(&mut pages, batch) {
+            Err(error) if is_full(&error) => {
+                pages.abort().map_err(|error| self.health.end(error))?;
+                self.note(pages.free_log(self.options.log_bytes))?;
+                Err(error)
+            }
+            result => self.note(result),
+        }
+    }
+
+    /// Does a step of a checkpoint. If the disk is full, the log stays as it is until there is space.
+    fn checkpoint(&self) -> Result<(), Error> {
+        let result = self.pages.write().checkpoint(self.options.log_bytes);
+        let result = self.note(result);
+        match result {
+            Err(error) if is_full(&error) => {
+                tracing::warn!(%error, "the disk is full, so the log of pages cannot be shortened");
+                Ok(())
+            }
+            result => result,
+        }
+    }
+}
+
+/// Creates the files of a store. The data file comes last, so a directory with one has a log too.
+fn create<D: Disk>(directory: &Directory<D>, page_size: usize) -> Result<(), Error> {
+    if !is_page_size(page_size) {
+        let reason = format!("a page has {MIN_PAGE} to {MAX_PAGE} bytes, a power of two, and not {page_size}");
+        return Err(disk::Error::new("create", directory.file(DATA), ErrorKind::Other(reason)).into());
+    }
+    let number = directory.logs()?.last().map_or(1, |last| last + 1);
+    Log::create(directory, number)?;
+    directory.create(DATA, &meta::new_file(page_size, number))?;
+    Ok(())
+}
+
+/// Runs a batch as a transaction.
+fn run<D: Disk>(pages: &mut Pages<D>, batch: &Batch) -> Result<Status, Error> {
+    let Totals { mut keys, mut size } = pages.totals()?;
+    // In the order of the keys, an operation finds the pages of the one before in memory. Of several on a key, the last one
+    // stays the last.
+    let mut operations: Vec<&(Vec<u8>, Option<Vec<u8>>)> = batch.operations.iter().collect();
+    operations.sort_by_key(|(key, _)| key);
+    let mut finger = None;
+    for (key, value) in operations {
+        let old = match value {
+            Some(value) => pages.set(key, value, &mut finger)?,
+            None => pages.remove(key, &mut finger)?,
+        };
+        if let Some(old) = old {
+            (keys, size) = (keys - 1, size - (key.len() + old) as u64);
+        }
+        if let Some(value) = value {
+            (keys, size) = (keys + 1, size + (key.len() + value.len()) as u64);
+        }
+    }
+    pages.set_totals(Totals { keys, size })?;
+    let status = status(pages)?;
+    pages.commit()?;
+    Ok(status)
+}
+
+/// The sizes on disk are those of the data file, in which free pages are garbage.
+fn status<D: Disk>(pages: &mut Pages<D>) -> Result<Status, Error> {
+    let Totals { keys, size } = pages.totals()?;
+    let (all, free) = pages.page_counts()?;
+    let bytes = |count: u32| u64::from(count) * pages.page_size() as u64;
+    Ok(Status { name: "btree", keys, size, disk_size: bytes(all), live_disk_size: bytes(all - free.min(all)) })
+}
+
+impl<D: Disk> Storage for BTree<D> {
+    fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, Error> {
+        self.read(|pages| pages.get(key))
+    }
+
+    fn scan(&self, range: KeyRange) -> impl DoubleEndedIterator<Item = Result<Pair, Error>> + '_ {
+        Scan::new(self, range, Self::pair)
+    }
+
+    fn scan_keys(&self, range: KeyRange) -> impl DoubleEndedIterator<Item = Result<Vec<u8>, Error>> + '_ {
+        Scan::new(self, range, Self::key)
+    }
+
+    fn last_up_to(&self, key: &[u8]) -> Result<Option<Entry<'_>>, Error> {
+        self.read(|pages| {
+            let Some((leaf, position)) = pages.seek(Cut::After(key), true)? else { return Ok(None) };
+            Ok(Some(Entry { key: pages.key(&leaf.cell(position))?.into(), value: None }))
+        })
+    }
+
+    fn find(&self, key: &[u8], reverse: bool) -> Result<Option<(Block, usize)>, Error> {
+        let cut = if reverse { Cut::After(key) } else { Cut::Before(key) };
+        let found = self.read(|pages| pages.seek_to_scan(cut, reverse))?;
+        found.map(|(leaf, position)| self.block(&leaf, position, usize::MAX)).transpose()
+    }
+
+    fn find_last(&self, key: &[u8]) -> Result<Option<(Block, usize)>, Error> {
+        let found = self.read(|pages| pages.seek(Cut::After(key), true))?;
+        found.map(|(leaf, position)| self.block(&leaf, position, 0)).transpose()
+    }
+
+    fn apply(&mut self, batch: Batch) -> Result<(), Error> {
+        self.health.check()?;
+        check_size(&batch)?;
+        if batch.is_empty() {
+            return Ok(());
+        }
+        self.status = self.commit(&batch)?;
+        // If this fails, the batch is applied nevertheless; the store then has to be opened again.
+        self.checkpoint()
+    }
+
+    /// Continues a checkpoint.
+    fn compact_step(&mut self) -> Result<bool, Error> {
+        self.health.check()?;
+        if self.pages.read().log.has_old() {
+            self.checkpoint()?;
+        }
+        Ok(self.pages.read().log.has_old())
+    }
+
+    fn flush(&mut self) -> Result<(), Error> {
+        self.read(|pages| pages.log.sync())
+    }
+
+    /// Writes all pages to the data file, so that the log is short when the store is opened again.
+    fn close(&mut self) -> Result<(), Error> {
+        self.health.check()?;
+        let Some(pages) = self.pages.get_mut() else { return Ok(()) };
+        // A checkpoint that is under way does not cover the latest changes.
+        pages.end_checkpoint()?;
+        if pages.log.len() >= SHORT_LOG.get() as u64 {
+            pages.checkpoint(0)?;
+            pages.end_checkpoint()?;
+        }
+        Ok(())
+    }
+
+    fn flushing(&self) -> Option<Flushing> {
+        Some(Box::new(self.pages.read().log.syncing()))
+    }
+
+    fn sample(&self) -> Result<Option<Survey>, Error> {
+        self.read(sample::sample).map(Some)
+    }
+
+    fn room_to_spill(&self) -> Result<Option<u64>, Error> {
+        Ok(Some(self.disk().free_space()?.unwrap_or(u64::MAX)))
+    }
+
+    /// The log gets a changed page twice, to redo and to undo it, and reserves twice as much again for the undo: 6 times its
+    /// size. New bytes also take up to twice their size in the data file. With ample space, the log reserves nothing.
+    fn cost(&self) -> Cost {
+        Cost { per_byte: 8, per_key: 6 * self.page_size, for_all_keys: (6 * self.status.disk_size).min(log::AMPLE) }
+    }
+
+    fn status(&self) -> Status {
+        self.status.clone()
+    }
+}

@@ -1,0 +1,239 @@
+//! Ordered key-value storage with atomic batches.
+//!
+//! [`Storage::apply`] changes many keys at once. After a crash a batch is there completely or not at all, and the
+//! batches that are there are a prefix of those applied. A batch is durable only after [`Storage::flush`]. In a cluster
+//! the Raft log makes commits durable, and a restarted node applies again what its storage has lost.
+//!
+//! A caller that others may interrupt reads with [`Storage::find`]. It gets a [`Block`] of neighbouring pairs, which later
+//! batches leave as it is, and then asks for the next one by its key.
+
+#[macro_use]
+extern crate engine_base;
+
+mod any;
+mod bitcask;
+mod block;
+mod btree;
+mod cost;
+pub mod encoding;
+mod memory;
+mod packed;
+mod report;
+#[cfg(test)]
+mod tests;
+
+use std::borrow::Cow;
+use std::ops::Bound;
+
+pub use any::{AnyStorage, Engine};
+pub use bitcask::{BitCask, BitCaskOptions};
+pub use block::Block;
+pub use btree::{BTree, BTreeOptions, Level, PoolUse, Replacement, Survey};
+pub use cost::Cost;
+pub use memory::Memory;
+pub use packed::Packed;
+pub use report::Report;
+
+use engine_base::disk;
+
+/// A range of keys. Each end can be included, excluded or unbounded.
+pub type KeyRange = (Bound<Vec<u8>>, Bound<Vec<u8>>);
+
+pub type Pair = (Vec<u8>, Vec<u8>);
+
+/// A key and its value, borrowed.
+pub type Lent<'a> = (&'a [u8], &'a [u8]);
+
+/// A key, with its value if the store has it in memory.
+#[derive(Clone, Debug)]
+pub struct Entry<'a> {
+    pub key: Cow<'a, [u8]>,
+    /// `None` if it has to be read with [`Storage::get`].
+    pub value: Option<&'a [u8]>,
+}
+
+/// A flush that no longer needs the store.
+pub type Flushing = Box<dyn FnOnce() -> Result<(), Error>>;
+
+pub trait Storage {
+    fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, Error>;
+    /// Iterates over a range in key order, from both ends. A range whose start is after its end is empty.
+    fn scan(&self, range: KeyRange) -> impl DoubleEndedIterator<Item = Result<Pair, Error>> + '_;
+    /// Iterates over the keys of a range without reading values.
+    fn scan_keys(&self, range: KeyRange) -> impl DoubleEndedIterator<Item = Result<Vec<u8>, Error>> + '_;
+    /// Iterates over a range, and borrows what the store has in memory.
+    fn entries(&self, range: KeyRange) -> impl DoubleEndedIterator<Item = Result<Entry<'_>, Error>> + '_ {
+        self.scan_keys(range).map(|key| Ok(Entry { key: Cow::Owned(key?), value: None }))
+    }
+    /// The last key that is less than or equal to `key`.
+    fn last_up_to(&self, key: &[u8]) -> Result<Option<Entry<'_>>, Error> {
+        self.entries((Bound::Unbounded, Bound::Included(key.to_vec()))).next_back().transpose()
+    }
+    /// The last pair up to each key. `None` if the store would have to read its disk for that.
+    fn lend_last(&self, _keys: &Packed) -> Option<Vec<Option<Lent<'_>>>> {
+        None
+    }
+    /// Finds the first pair from `key` on, or with `reverse` the last one up to it. Returns a block that the caller owns,
+    /// and the pair's position in it.
+    fn find(&self, key: &[u8], reverse: bool) -> Result<Option<(Block, usize)>, Error> {
+        let key = Bound::Included(key.to_vec());
+        let pair = if reverse {
+            self.scan((Bound::Unbounded, key)).next_back().transpose()?
+        } else {
+            self.scan((key, Bound::Unbounded)).next().transpose()?
+        };
+        Ok(pair.map(|(key, value)| (Block::of(&key, &value), 0)))
+    }
+    /// Finds the last pair up to `key`, like [`Storage::find`], for a caller that needs no neighbours.
+    fn find_last(&self, key: &[u8]) -> Result<Option<(Block, usize)>, Error> {
+        self.find(key, true)
+    }
+    /// Applies a batch atomically. Of several operations on a key, the last one counts. Durable after
+    /// [`Storage::flush`]. If the disk [is full](Error::is_full), nothing changes, and the store stays usable.
+    fn apply(&mut self, batch: Batch) -> Result<(), Error>;
+    /// Like [`Storage::apply`]. A store that copies the pairs may leave the batch as it is, so that the caller can reuse its
+    /// memory. Otherwise the batch is empty afterwards.
+    fn apply_lent(&mut self, batch: &mut Batch) -> Result<(), Error> {
+        self.apply(std::mem::take(batch))
+    }
+    /// Continues a compaction that is under way, by a step of bounded size. Returns whether more is left. Each batch does so
+    /// too, in proportion to its size, so this only makes a store that gets no batches smaller.
+    fn compact_step(&mut self) -> Result<bool, Error> {
+        Ok(false)
+    }
+    /// Makes all applied batches durable.
+    fn flush(&mut self) -> Result<(), Error>;
+    /// Whether nothing outlives the process, so that a flush has no effect.
+    fn is_volatile(&self) -> bool {
+        false
+    }
+    /// What [`Storage::flush`] has to do now. Others can use the store while it runs. `None` if only `flush` can do it.
+    fn flushing(&self) -> Option<Flushing> {
+        None
+    }
+    /// Prepares the store for a quick start, before it is dropped. Nothing is lost without it.
+    fn close(&mut self) -> Result<(), Error> {
+        Ok(())
+    }
+    fn status(&self) -> Status;
+    /// How much disk space the next batch may need.
+    fn cost(&self) -> Cost {
+        Cost::default()
+    }
+    /// What the pages are used for, from a sample of bounded size. `None` if the store has no pages.
+    fn sample(&self) -> Result<Option<Survey>, Error> {
+        Ok(None)
+    }
+    /// The free bytes of the disk, if a large transaction saves memory by spilling its writes into this store. `None` if the
+    /// store keeps its keys in memory.
+    fn room_to_spill(&self) -> Result<Option<u64>, Error> {
+        Ok(None)
+    }
+}
+
+/// Operations that take effect together or not at all.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Batch {
+    /// The keys in the order of the calls, each with its new value, or `None` to remove it.
+    pub operations: Vec<(Vec<u8>, Option<Vec<u8>>)>,
+}
+
+impl Batch {
+    pub fn set(&mut self, key: Vec<u8>, value: Vec<u8>) {
+        self.operations.push((key, Some(value)));
+    }
+
+    /// Removes a key. It need not exist.
+    pub fn delete(&mut self, key: Vec<u8>) {
+        self.operations.push((key, None));
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.operations.is_empty()
+    }
+}
+
+/// Sizes of a store, in bytes.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Status {
+    /// The name of the implementation.
+    pub name: &'static str,
+    /// The number of live keys.
+    pub keys: u64,
+    /// The live keys and values.
+    pub size: u64,
+    /// The size on disk; 0 if nothing is on a disk.
+    pub disk_size: u64,
+    /// The part of `disk_size` that holds the live keys and values.
+    pub live_disk_size: u64,
+}
+
+impl Status {
+    /// The part of `disk_size` that a compaction would free.
+    pub fn garbage_disk_size(&self) -> u64 {
+        self.disk_size - self.live_disk_size
+    }
+}
+
+/// Why an operation failed.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Error {
+    #[error(transparent)]
+    Disk(#[from] disk::Error),
+    /// Durable data does not match its checksum, or is invalid.
+    #[error("{path:?} is corrupt at byte {offset}: {reason}")]
+    Corrupt {
+        path: String,
+        /// The position of the bad record or value.
+        offset: u64,
+        reason: String,
+    },
+    /// Data that is needed to open the store or log was unreadable in [`disk::READ_TRIES`] attempts.
+    #[error("{0}, in every attempt")]
+    Unreadable(disk::Error),
+    /// A node's log is missing or empty. Its disk was never formatted, or was wiped.
+    #[error("{path:?} is missing or empty: the disk was never formatted, or has lost its data")]
+    NotFormatted {
+        /// The file that is missing.
+        path: String,
+    },
+    #[error(transparent)]
+    Encoding(#[from] encoding::Error),
+    /// A key, a value or a batch is larger than the format allows.
+    #[error("{what} of {size} bytes is over the limit of {limit}")]
+    TooLarge {
+        /// `key` or `value` or `batch`.
+        what: &'static str,
+        size: usize,
+        limit: usize,
+    },
+}
+
+impl Error {
+    /// Whether the error means that stored data is lost, and not only that a disk operation failed.
+    pub fn is_loss(&self) -> bool {
+        matches!(self, Self::Corrupt { .. } | Self::Unreadable(_) | Self::NotFormatted { .. })
+    }
+
+    /// Whether a disk has no space left.
+    pub fn is_full(&self) -> bool {
+        matches!(self, Self::Disk(disk::Error { kind: disk::ErrorKind::NoSpace, .. }))
+    }
+
+    /// Classifies the error of a read that was repeated until it was given up.
+    #[doc(hidden)]
+    pub fn from_read(error: disk::Error) -> Self {
+        if error.kind == disk::ErrorKind::Io { Self::Unreadable(error) } else { Self::Disk(error) }
+    }
+}
+
+/// Whether a range ends before it starts. `BTreeMap` panics on such ranges.
+#[doc(hidden)]
+pub fn is_empty_range(range: &KeyRange) -> bool {
+    match range {
+        (Bound::Unbounded, _) | (_, Bound::Unbounded) => false,
+        (Bound::Included(start), Bound::Included(end)) => start > end,
+        (Bound::Included(start) | Bound::Excluded(start), Bound::Excluded(end))
+        | (Bound::Excluded(start), Bound::Included(end)) => start >= end,
+    }
+}
