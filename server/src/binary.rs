@@ -5,6 +5,7 @@ mod special;
 use std::fmt::Write as _;
 
 use bytes::{Buf, BufMut, BytesMut};
+use engine::sql::SqlState;
 use engine::sql::types::special::{TsQuery, TsVector};
 use engine::sql::types::{DataType, Date, Interval, Numeric, Time, Timestamp, TimestampTz, Value};
 
@@ -19,7 +20,7 @@ const NEGATIVE: u16 = 0x4000;
 const NAN: u16 = 0xc000;
 
 fn malformed() -> Report {
-    Report::error("22P03", "a binary value does not have the format of its type")
+    Report::error(SqlState::INVALID_BINARY_REPRESENTATION, "a binary value does not have the format of its type")
 }
 
 fn all<const N: usize>(bytes: &[u8]) -> Result<[u8; N], Report> {
@@ -30,7 +31,7 @@ fn all<const N: usize>(bytes: &[u8]) -> Result<[u8; N], Report> {
 pub fn read(oid: u32, bytes: &[u8]) -> Result<Value, Failure> {
     let Some(datatype) = DataType::of_oid(oid).filter(|datatype| *datatype != DataType::Record) else {
         let message = format!("binary values of the type with OID {oid} are not supported");
-        return Err(Report::error("0A000", message).with_hint("send the value as text").into());
+        return Err(Report::error(SqlState::FEATURE_NOT_SUPPORTED, message).with_hint("send the value as text").into());
     };
     let long = |bytes| all(bytes).map(i64::from_be_bytes);
     let int = |bytes| all(bytes).map(i32::from_be_bytes);
@@ -77,7 +78,13 @@ fn read_array(datatype: DataType, mut bytes: &[u8]) -> Result<Value, Failure> {
     let (count, _first) = match dimensions {
         0 => (0, 1),
         1 => (int(&mut bytes)?, int(&mut bytes)?),
-        _ => return Err(Report::error("0A000", "an array of several dimensions is not supported").into()),
+        _ => {
+            return Err(Report::error(
+                SqlState::FEATURE_NOT_SUPPORTED,
+                "an array of several dimensions is not supported",
+            )
+            .into());
+        }
     };
     let next = |_| match usize::try_from(int(&mut bytes)?) {
         Ok(length) => read(element, bytes.split_off(..length).ok_or_else(malformed)?),

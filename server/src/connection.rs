@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use engine::sql::types::Value;
-use engine::sql::{Kind, Notice, Setting, Severity};
+use engine::sql::{Kind, Notice, Setting, Severity, SqlState};
 use pgwire::messages::PgWireFrontendMessage as Message;
 use pgwire::messages::response::{CommandComplete, EmptyQueryResponse, ReadyForQuery, TransactionStatus};
 use pgwire::messages::startup::ParameterStatus;
@@ -99,8 +99,8 @@ impl<'w> Connection<'w> {
     /// Sends the notices of the statements so far.
     fn notify(&mut self) -> Result<(), Failure> {
         for Notice { severity, text, .. } in self.session.notices.drain(..) {
-            let code = if severity == Severity::Warning { "01000" } else { "00000" };
-            self.wire.put(&Report::error(code, text).into_notice(severity))?;
+            let state = if severity == Severity::Warning { SqlState::WARNING } else { SqlState::SUCCESSFUL_COMPLETION };
+            self.wire.put(&Report::error(state, text).into_notice(severity))?;
         }
         Ok(())
     }
@@ -190,17 +190,21 @@ impl<'w> Connection<'w> {
         self.end_portals();
         self.notify()?;
         let warning = match statement.kind {
-            Kind::Begin { .. } if begun => Some(("25001", "there is already a transaction in progress")),
-            Kind::Commit | Kind::Rollback if !begun => Some(("25P01", "there is no transaction in progress")),
+            Kind::Begin { .. } if begun => {
+                Some((SqlState::ACTIVE_TRANSACTION, "there is already a transaction in progress"))
+            }
+            Kind::Commit | Kind::Rollback if !begun => {
+                Some((SqlState::NO_ACTIVE_TRANSACTION, "there is no transaction in progress"))
+            }
             Kind::Set(Setting { local: true, .. }) | Kind::SetTransaction { session: false, .. }
                 if self.session.status() == Status::Idle =>
             {
-                Some(("25P01", "the statement has no effect outside of a transaction"))
+                Some((SqlState::NO_ACTIVE_TRANSACTION, "the statement has no effect outside of a transaction"))
             }
             _ => None,
         };
-        if let Some((code, message)) = warning.filter(|_| self.session.wants_warnings()) {
-            self.wire.put(&Report::error(code, message).into_notice(Severity::Warning))?;
+        if let Some((state, message)) = warning.filter(|_| self.session.wants_warnings()) {
+            self.wire.put(&Report::error(state, message).into_notice(Severity::Warning))?;
         }
         Ok(results)
     }
@@ -208,7 +212,10 @@ impl<'w> Connection<'w> {
     /// Refuses an SQL text that is not valid in the client's encoding.
     pub fn check_text(&self) -> Result<(), Report> {
         if self.wire.garbled {
-            Err(Report::error("22021", format!("the statement is not valid {}", self.wire.encoding.name())))
+            Err(Report::error(
+                SqlState::CHARACTER_NOT_IN_REPERTOIRE,
+                format!("the statement is not valid {}", self.wire.encoding.name()),
+            ))
         } else {
             Ok(())
         }

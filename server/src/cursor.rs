@@ -4,7 +4,7 @@
 //! and moves forward only. One with SCROLL or WITH HOLD takes all of them into memory when it is declared.
 
 use engine::sql::types::Value;
-use engine::sql::{self, Output};
+use engine::sql::{self, Output, SqlState};
 
 use crate::client::{Statement, Status};
 use crate::command::Command;
@@ -129,16 +129,17 @@ impl Connection<'_> {
     async fn declare(&mut self, declaration: &Declaration, params: &[Value]) -> Result<(), Failure> {
         let Declaration { name, query, is_binary, scrolls, holds } = declaration;
         if self.session.status() == Status::Idle && !holds {
-            let error = Report::error("25P01", "a cursor ends with its transaction, and none is open");
+            let error =
+                Report::error(SqlState::NO_ACTIVE_TRANSACTION, "a cursor ends with its transaction, and none is open");
             return Err(error.with_hint("begin a transaction first, or declare it WITH HOLD").into());
         }
         if self.portals.contains_key(name) {
-            return Err(Report::error("42P03", format!("the cursor {name:?} exists already")).into());
+            return Err(Report::error(SqlState::DUPLICATE_CURSOR, format!("the cursor {name:?} exists already")).into());
         }
         // Not as the last statement, so that an error below undoes what it writes.
         let mut results = self.session.start(query, params, false).await?;
         if !matches!(results.output(), Output::Select { .. }) {
-            return Err(Report::error("42601", "a cursor needs a query").into());
+            return Err(Report::error(SqlState::SYNTAX_ERROR, "a cursor needs a query").into());
         }
         let is_gathered = *holds || *scrolls == Some(true);
         let length = if is_gathered { Some(results.gather(&mut self.session).await?) } else { None };
@@ -176,7 +177,7 @@ impl Connection<'_> {
             (Motion::Rows(0) | Motion::Relative(0), _) if results.is_behind() => (0, 0),
             (Motion::Rows(0) | Motion::Relative(0), _) if !sends => return Ok(1),
             _ => {
-                let error = Report::error("55000", "the cursor moves forward only");
+                let error = Report::error(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, "the cursor moves forward only");
                 return Err(error.with_hint("declare it with SCROLL").into());
             }
         };

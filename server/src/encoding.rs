@@ -69,7 +69,12 @@ impl Encoding {
         if !self.converts() {
             return Ok(bytes.into());
         }
-        let wrong = |byte| Report::error("22P05", format!("the byte {byte:#x} is no character of {}", self.name()));
+        let wrong = |byte| {
+            Report::error(
+                SqlState::UNTRANSLATABLE_CHARACTER,
+                format!("the byte {byte:#x} is no character of {}", self.name()),
+            )
+        };
         let characters = bytes.iter().map(|&byte| self.character(byte).ok_or_else(|| wrong(byte)));
         Ok(characters.collect::<Result<String, _>>()?.into_bytes().into())
     }
@@ -80,8 +85,11 @@ impl Encoding {
             return Ok(text);
         }
         let wrong = |c| {
-            Report::error("22P05", format!("{} does not have the character U+{:04X}", self.name(), u32::from(c)))
-                .with_hint("set client_encoding to UTF8")
+            Report::error(
+                SqlState::UNTRANSLATABLE_CHARACTER,
+                format!("{} does not have the character U+{:04X}", self.name(), u32::from(c)),
+            )
+            .with_hint("set client_encoding to UTF8")
         };
         String::from_utf8_lossy(&text).chars().map(|c| self.byte(c).ok_or_else(|| wrong(c))).collect()
     }
@@ -127,7 +135,8 @@ impl Encoding {
             return Ok(());
         }
         let message = format!("texts within binary arrays and records cannot be converted for {}", self.name());
-        Err(Report::error("0A000", message).with_hint("use the text format, or set client_encoding to UTF8"))
+        Err(Report::error(SqlState::FEATURE_NOT_SUPPORTED, message)
+            .with_hint("use the text format, or set client_encoding to UTF8"))
     }
 
     /// Converts the names and explanations in a message of the server. A missing character becomes `?`.

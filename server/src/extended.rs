@@ -7,7 +7,7 @@ use std::borrow::Cow;
 use std::sync::{Arc, OnceLock};
 
 use engine::sql::types::{Column, DataType, Value};
-use engine::sql::{Description, Kind, Output};
+use engine::sql::{Description, Kind, Output, SqlState};
 use pgwire::messages::PgWireFrontendMessage as Message;
 use pgwire::messages::data::{NoData, ParameterDescription};
 use pgwire::messages::extendedquery::{
@@ -109,7 +109,10 @@ impl Connection<'_> {
                 }
                 self.wire.put(&CloseComplete::new())
             }
-            _ => Err(Failure::End(Report::error("08P01", "the message does not fit the state of the connection"))),
+            _ => Err(Failure::End(Report::error(
+                SqlState::PROTOCOL_VIOLATION,
+                "the message does not fit the state of the connection",
+            ))),
         }
     }
 
@@ -129,7 +132,11 @@ impl Connection<'_> {
         oids: &[u32],
     ) -> Result<(), Failure> {
         if !name.is_empty() && self.statements.contains_key(&name) {
-            return Err(Report::error("42P05", format!("the prepared statement {name:?} exists already")).into());
+            return Err(Report::error(
+                SqlState::DUPLICATE_PREPARED_STATEMENT,
+                format!("the prepared statement {name:?} exists already"),
+            )
+            .into());
         }
         let params = oids.iter().map(|&oid| Parameter { oid, is_declared: oid != 0 }).collect();
         self.statements
@@ -165,7 +172,8 @@ impl Connection<'_> {
     }
 
     pub fn prepared(&self, name: &str) -> Result<&Prepared, Report> {
-        let missing = || Report::error("26000", format!("there is no prepared statement {name:?}"));
+        let missing =
+            || Report::error(SqlState::INVALID_STATEMENT_NAME, format!("there is no prepared statement {name:?}"));
         self.statements.get(name).ok_or_else(missing)
     }
 
@@ -309,7 +317,7 @@ impl Connection<'_> {
     async fn run_portal(&mut self, portal: &mut Portal, most: usize) -> Result<(), Failure> {
         let Portal { text, command, params, known, formats, results, done, .. } = portal;
         if std::mem::replace(done, true) {
-            return Err(Report::error("55000", "the portal has run already").into());
+            return Err(Report::error(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, "the portal has run already").into());
         }
         let last = self.wire.sync_follows();
         let results = match (command, results) {
@@ -331,5 +339,5 @@ impl Connection<'_> {
 }
 
 fn no_portal(name: &str) -> Report {
-    Report::error("34000", format!("there is no portal {name:?}"))
+    Report::error(SqlState::INVALID_CURSOR_NAME, format!("there is no portal {name:?}"))
 }

@@ -4,7 +4,8 @@ use std::io;
 use std::net::SocketAddr;
 
 use engine::disk::ErrorKind;
-use engine::{node, sql, storage};
+use engine::sql::{self, SqlState};
+use engine::{node, storage};
 use pgwire::error::PgWireError;
 
 use crate::directory;
@@ -105,6 +106,6 @@ impl From<io::Error> for Failure {
 /// Only messages that break the protocol lead to this.
 impl From<PgWireError> for Failure {
     fn from(error: PgWireError) -> Self {
-        Self::End(Report::error("08P01", error.to_string()))
+        Self::End(Report::error(SqlState::PROTOCOL_VIOLATION, error.to_string()))
     }
 }

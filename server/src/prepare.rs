@@ -6,7 +6,7 @@
 use std::fmt::Write as _;
 
 use engine::sql::types::{DataType, Value};
-use engine::sql::{self, Output};
+use engine::sql::{self, Output, SqlState};
 
 use crate::client::Statement;
 use crate::command::Command;
@@ -118,7 +118,9 @@ impl Connection<'_> {
             // There is no LISTEN, so the session listens to nothing. Pools send it all the same.
             Preparation::Unlisten => "UNLISTEN",
             Preparation::DiscardAll if self.session.has_begun() => {
-                return Err(Report::error("25001", "DISCARD ALL cannot run inside a transaction").into());
+                return Err(
+                    Report::error(SqlState::ACTIVE_TRANSACTION, "DISCARD ALL cannot run inside a transaction").into()
+                );
             }
             Preparation::DiscardAll => {
                 self.portals.clear();
@@ -152,7 +154,7 @@ impl Connection<'_> {
         }
         if params.len() != arguments.len() {
             let message = format!("the statement {name:?} takes {} arguments, not {}", params.len(), arguments.len());
-            return Err(Report::error("42601", message).into());
+            return Err(Report::error(SqlState::SYNTAX_ERROR, message).into());
         }
         let query = Statement::parse(&format!("SELECT ({})", arguments.join("), (")))?;
         match &*self.session.run(&query, &[], last).await? {

@@ -1,6 +1,6 @@
 //! Errors and notices for the client, and the tags of completed statements.
 
-use engine::sql::{self, Field, Output, Write};
+use engine::sql::{self, Field, Output, SqlState, Write};
 use pgwire::messages::response::{ErrorResponse, NoticeResponse};
 
 use crate::words::Words;
@@ -8,7 +8,7 @@ use crate::words::Words;
 /// An error or a notice, as the protocol has it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Report {
-    code: String,
+    state: SqlState,
     message: String,
     /// Line and column in the statement, both from 1.
     position: Option<(u64, u64)>,
@@ -31,9 +31,8 @@ const LETTERS: [(Field, u8); 8] = [
 ];
 
 impl Report {
-    /// `code` is an SQLSTATE of PostgreSQL.
-    pub fn error(code: &str, message: impl Into<String>) -> Self {
-        Self { code: code.into(), message: message.into(), position: None, character: None, others: Vec::new() }
+    pub fn error(state: SqlState, message: impl Into<String>) -> Self {
+        Self { state, message: message.into(), position: None, character: None, others: Vec::new() }
     }
 
     /// Says where the statement was, such as `COPY t, line 7`.
@@ -73,7 +72,8 @@ impl Report {
     }
 
     fn fields(self, severity: &str) -> Vec<(u8, String)> {
-        let Self { code, message, character, others, .. } = self;
+        let Self { state, message, character, others, .. } = self;
+        let code = state.to_string();
         let mut fields = vec![(b'S', severity.into()), (b'V', severity.into()), (b'C', code), (b'M', message)];
         fields.extend(character.map(|character| (b'P', character.to_string())));
         fields.extend(others);
@@ -99,7 +99,7 @@ impl From<sql::Error> for Report {
     fn from(error: sql::Error) -> Self {
         let others = LETTERS.iter().filter_map(|&(field, letter)| Some((letter, error.field(field)?.into()))).collect();
         let sql::Error { state, message, position, hint, .. } = error;
-        let report = Self { code: state.code().into(), message, position, character: None, others };
+        let report = Self { state, message, position, character: None, others };
         if let Some(hint) = hint { report.with_hint(&hint) } else { report }
     }
 }
@@ -156,7 +156,7 @@ mod tests {
     #[test]
     fn an_error_is_found_in_the_text_of_the_client() {
         let text = "SELECT 'ä';\nSELECT\n  x";
-        let report = Report { position: Some((3, 3)), ..Report::error("42703", "no column") };
+        let report = Report { position: Some((3, 3)), ..Report::error(SqlState::UNDEFINED_COLUMN, "no column") };
         let fields = report.clone().within(text, &text[12..]).into_error().fields;
         assert!(fields.contains(&(b'P', "22".into())), "{fields:?}");
         assert_eq!(text.chars().nth(21), Some('x'));

@@ -3,8 +3,8 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
-use engine::sql::Output;
 use engine::sql::types::{Column, DataType, Value};
+use engine::sql::{Output, SqlState};
 use tokio::sync::Mutex;
 
 use crate::failure::Failure;
@@ -78,7 +78,10 @@ impl Results {
         while let Output::Select { rows, .. } = self.output() {
             size += size_of_rows(rows);
             if size > KEPT {
-                let error = Report::error("54000", format!("the cursor has more than {} MiB of rows", KEPT >> 20));
+                let error = Report::error(
+                    SqlState::PROGRAM_LIMIT_EXCEEDED,
+                    format!("the cursor has more than {} MiB of rows", KEPT >> 20),
+                );
                 return Err(error.with_hint("declare it without SCROLL and WITH HOLD").into());
             }
             all.extend_from_slice(rows);

@@ -8,6 +8,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use engine::node::protocol::ClientId;
+use engine::sql::SqlState;
 use pgwire::messages::cancel::CancelRequest;
 use pgwire::messages::startup::SecretKey;
 use tokio::net::TcpStream;
@@ -147,7 +148,7 @@ async fn serve(stream: TcpStream, hub: Hub, sessions: Sessions, mut ended: watch
     let result = tokio::select! {
         result = converse(&mut wire, hub, &sessions) => result,
         // An error says that the sender is gone.
-        Err(_) = ended.changed() => Err(Failure::End(Report::error("57P01", "the server ends"))),
+        Err(_) = ended.changed() => Err(Failure::End(Report::error(SqlState::ADMIN_SHUTDOWN, "the server ends"))),
     };
     match result {
         Ok(()) | Err(Failure::Closed) => {}
@@ -169,7 +170,8 @@ async fn converse(wire: &mut Wire, hub: Hub, sessions: &Sessions) -> Result<(), 
         Opening::Nothing => return Ok(()),
     };
     let mut session = Session::connect(hub).await?;
-    let key = crate::random().map_err(|error| Failure::End(Report::error("58000", error.to_string())))? as i32;
+    let key =
+        crate::random().map_err(|error| Failure::End(Report::error(SqlState::SYSTEM_ERROR, error.to_string())))? as i32;
     let activity = Arc::clone(&session.activity);
     let entry = Entry::new(sessions, Cancellable { key, activity, client: session.client() });
     startup::introduce(wire, &mut session, &settings, (entry.process, key)).await?;

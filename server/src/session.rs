@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use engine::node::protocol::ClientId;
 use engine::sql::types::{Style, Value};
-use engine::sql::{Kind, Notice, Output, Reported, Severity};
+use engine::sql::{Kind, Notice, Output, Reported, Severity, SqlState};
 use tokio::sync::{Mutex, oneshot};
 
 use crate::client::{Answer, Client, Statement, Status};
@@ -146,7 +146,11 @@ impl Session {
                 }
             }
             Kind::Savepoint(_) | Kind::Release(_) | Kind::RollbackTo(_) if self.implicit.is_some() => {
-                return Err(Report::error("25P01", "savepoints need a transaction that BEGIN has opened").into());
+                return Err(Report::error(
+                    SqlState::NO_ACTIVE_TRANSACTION,
+                    "savepoints need a transaction that BEGIN has opened",
+                )
+                .into());
             }
             Kind::Query | Kind::Set(_) | Kind::SetTransaction { .. }
                 if self.status() == Status::Idle && (!last || may_fail_later) =>
@@ -169,13 +173,18 @@ impl Session {
             return Err(Failure::Closed);
         }
         let is_cancelled = self.activity.cancelled.swap(false, Ordering::Relaxed);
-        if is_cancelled { Err(Report::error("57014", "the statement was cancelled").into()) } else { Ok(()) }
+        if is_cancelled {
+            Err(Report::error(SqlState::QUERY_CANCELED, "the statement was cancelled").into())
+        } else {
+            Ok(())
+        }
     }
 
     /// Refuses a statement that does not reach the node, if the transaction has failed.
     pub fn check_failed(&self) -> Result<(), Report> {
         if self.status() == Status::Failed {
-            return Err(Report::error("25P02", "the transaction has failed").with_hint("end it with ROLLBACK"));
+            return Err(Report::error(SqlState::IN_FAILED_TRANSACTION, "the transaction has failed")
+                .with_hint("end it with ROLLBACK"));
         }
         Ok(())
     }
@@ -357,5 +366,5 @@ impl Drop for Session {
 }
 
 fn stopped() -> Failure {
-    Failure::End(Report::error("57P01", "the node has stopped"))
+    Failure::End(Report::error(SqlState::ADMIN_SHUTDOWN, "the node has stopped"))
 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use engine::sql::SqlState;
 use pgwire::messages::cancel::CancelRequest;
 use pgwire::messages::response::{GssEncResponse, SslResponse};
 use pgwire::messages::startup::{
@@ -47,7 +48,10 @@ async fn greet(wire: &mut Wire) -> Result<Opening, Failure> {
                 return negotiate(wire, startup).map(Opening::Session);
             }
             other => {
-                return Err(Failure::End(Report::error("08P01", format!("{other:?} came before the startup message"))));
+                return Err(Failure::End(Report::error(
+                    SqlState::PROTOCOL_VIOLATION,
+                    format!("{other:?} came before the startup message"),
+                )));
             }
         }
     }
@@ -79,7 +83,12 @@ pub async fn introduce(
             // There is one database.
             "user" | "database" => {}
             "replication" if matches!(value.as_str(), "false" | "off" | "no" | "0") => {}
-            "replication" => return Err(Failure::End(Report::error("0A000", "replication is not supported"))),
+            "replication" => {
+                return Err(Failure::End(Report::error(
+                    SqlState::FEATURE_NOT_SUPPORTED,
+                    "replication is not supported",
+                )));
+            }
             "options" => {
                 for (name, value) in options(value)? {
                     set_option(session, &name, &value).await?;
@@ -102,7 +111,10 @@ pub async fn introduce(
 
 async fn set_option(session: &mut Session, name: &str, value: &str) -> Result<(), Failure> {
     if name == "login" {
-        return Err(Failure::End(Report::error("22023", "login cannot be an option: it is the user name")));
+        return Err(Failure::End(Report::error(
+            SqlState::INVALID_PARAMETER_VALUE,
+            "login cannot be an option: it is the user name",
+        )));
     }
     set(session, name, value).await
 }
@@ -145,7 +157,7 @@ fn options(text: &str) -> Result<Vec<(String, String)>, Failure> {
             Some((name, value)) => options.push((name.replace('-', "_").to_ascii_lowercase(), value.into())),
             None => {
                 return Err(Failure::End(Report::error(
-                    "42601",
+                    SqlState::SYNTAX_ERROR,
                     format!("the option {word:?} is not of the form -c name=value"),
                 )));
             }

@@ -7,9 +7,9 @@
 use std::collections::VecDeque;
 use std::ops::Deref;
 
-use engine::sql::Output;
 use engine::sql::executor::Batch;
 use engine::sql::types::Value;
+use engine::sql::{Output, SqlState};
 use tokio::sync::mpsc::Receiver;
 
 use crate::client::Answer;
@@ -54,7 +54,10 @@ impl Stream {
     pub async fn next(&mut self) -> Result<Option<Part>, Report> {
         let Some(job) = &mut self.job else {
             let hint = "fetch a large result to its end before other statements, and before the transaction ends";
-            let gone = || Report::error("55000", "the rest of the result is gone").with_hint(hint);
+            let gone = || {
+                Report::error(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, "the rest of the result is gone")
+                    .with_hint(hint)
+            };
             return self.kept.pop_front().map(Some).ok_or_else(gone);
         };
         let part = job.recv().await;

@@ -6,6 +6,7 @@
 use std::borrow::Cow;
 
 use bytes::BytesMut;
+use engine::sql::SqlState;
 use engine::sql::types::{Column, DataType, Style, TimestampTz, Value, Zone};
 use pgwire::messages::data::{DataRow, FieldDescription, RowDescription};
 
@@ -38,8 +39,9 @@ pub fn oid_of(datatype: Option<DataType>) -> u32 {
 
 pub fn text(bytes: &[u8]) -> Result<Value, Report> {
     let text = std::str::from_utf8(bytes).ok().filter(|text| !text.contains('\0'));
-    text.map(Value::from)
-        .ok_or_else(|| Report::error("22021", "a parameter is not valid UTF-8, or contains a zero byte"))
+    text.map(Value::from).ok_or_else(|| {
+        Report::error(SqlState::CHARACTER_NOT_IN_REPERTOIRE, "a parameter is not valid UTF-8, or contains a zero byte")
+    })
 }
 
 impl Parameter {

@@ -4,6 +4,7 @@
 //! think of flushing, and a client that reads slowly holds up only its own connection.
 
 use bytes::BytesMut;
+use engine::sql::SqlState;
 use pgwire::messages::{DecodeContext, Message, PgWireFrontendMessage, ProtocolVersion};
 
 use crate::encoding::Encoding;
@@ -88,7 +89,7 @@ impl Wire {
         message.encode(&mut self.output).map_err(|error| {
             // A message that is too long was begun.
             self.output.truncate(length);
-            Failure::Report(Report::error("54000", error.to_string()))
+            Failure::Report(Report::error(SqlState::PROGRAM_LIMIT_EXCEEDED, error.to_string()))
         })?;
         if self.output_encoding().converts() {
             let mut message = BytesMut::from(&self.output[length..]);

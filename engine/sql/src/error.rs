@@ -20,11 +20,18 @@ macro_rules! states {
 }
 
 states! {
+    /// The state of a notice that is no warning.
+    SUCCESSFUL_COMPLETION = b"00000";
+    WARNING = b"01000";
     /// The client lost the connection, or could not establish one.
     CONNECTION_FAILURE = b"08006";
+    /// A message of the client breaks the wire protocol.
+    PROTOCOL_VIOLATION = b"08P01";
     FEATURE_NOT_SUPPORTED = b"0A000";
     /// A scalar subquery returned several rows.
     CARDINALITY_VIOLATION = b"21000";
+    /// The class of errors about a value.
+    DATA_EXCEPTION = b"22000";
     /// A text is too long for its column.
     STRING_TOO_LONG = b"22001";
     /// A number is out of range.
@@ -58,12 +65,18 @@ states! {
     INVALID_XML_CONTENT = b"2200N";
     /// A text cannot be converted to a type.
     INVALID_TEXT_REPRESENTATION = b"22P02";
+    INVALID_BINARY_REPRESENTATION = b"22P03";
+    BAD_COPY_FORMAT = b"22P04";
+    /// A character does not exist in the client's encoding.
+    UNTRANSLATABLE_CHARACTER = b"22P05";
     /// A pattern is not a valid regular expression.
     INVALID_REGULAR_EXPRESSION = b"2201B";
     /// A negative LIMIT.
     INVALID_LIMIT = b"2201W";
     /// A negative OFFSET.
     INVALID_OFFSET = b"2201X";
+    /// The class of violated constraints.
+    INTEGRITY_VIOLATION = b"23000";
     /// NULL in a NOT NULL column.
     NOT_NULL_VIOLATION = b"23502";
     /// A duplicate key.
@@ -82,8 +95,12 @@ states! {
     NO_ACTIVE_TRANSACTION = b"25P01";
     /// The transaction has failed, and accepts nothing but its end.
     IN_FAILED_TRANSACTION = b"25P02";
+    /// There is no prepared statement with this name.
+    INVALID_STATEMENT_NAME = b"26000";
     /// The object cannot be dropped or changed, because others depend on it.
     DEPENDENT_OBJECTS = b"2BP01";
+    /// There is no cursor or portal with this name.
+    INVALID_CURSOR_NAME = b"34000";
     /// There is no such schema.
     INVALID_SCHEMA_NAME = b"3F000";
     INVALID_GRANT = b"0LP01";
@@ -135,6 +152,8 @@ states! {
     UNDEFINED_TABLE = b"42P01";
     /// A parameter has no value.
     UNDEFINED_PARAMETER = b"42P02";
+    DUPLICATE_CURSOR = b"42P03";
+    DUPLICATE_PREPARED_STATEMENT = b"42P05";
     /// A table, view or index with the name exists.
     DUPLICATE_TABLE = b"42P07";
     /// A position or column is not valid in this clause.
@@ -164,6 +183,10 @@ states! {
     SEQUENCE_FIRST = b"55L02";
     /// The statement was cancelled, or exceeded its time limit.
     QUERY_CANCELED = b"57014";
+    /// The server or its node has stopped.
+    ADMIN_SHUTDOWN = b"57P01";
+    /// The operating system has refused something.
+    SYSTEM_ERROR = b"58000";
     /// Reading or writing a temporary file failed.
     IO_ERROR = b"58030";
     /// The versions that the snapshot reads were garbage-collected.
@@ -192,7 +215,12 @@ impl SqlState {
     }
 
     pub fn code(&self) -> &str {
-        std::str::from_utf8(&self.0).unwrap_or("XX000")
+        std::str::from_utf8(&self.0).unwrap_or_else(|_| Self::INTERNAL_ERROR.code())
+    }
+
+    /// Whether both states are of one class, such as `22012` and `22000`, which are data exceptions.
+    pub fn has_class_of(self, other: Self) -> bool {
+        self.0[..2] == other.0[..2]
     }
 }
 

@@ -397,10 +397,17 @@ fn oldest_kept(error: &Error) -> Option<u64> {
     oldest.split(' ').next()?.parse().ok()
 }
 
-/// Whether faults or other clients explain an error. The SQLSTATEs stand for a lost connection or transaction, a
-/// transaction that was rolled back, too few resources (class 53), a node that shuts down (class 57) and a snapshot
-/// that is too old.
+/// Whether faults or other clients explain an error.
 pub(super) fn is_expected(error: &Error) -> bool {
-    let code = error.state.code();
-    matches!(code, "25P01" | "40000" | "40001" | "40P01" | "72000") || matches!(&code[..2], "08" | "53" | "57")
+    let has_lost_transaction = matches!(
+        error.state,
+        SqlState::NO_ACTIVE_TRANSACTION
+            | SqlState::TRANSACTION_ROLLBACK
+            | SqlState::SERIALIZATION_FAILURE
+            | SqlState::DEADLOCK_DETECTED
+            | SqlState::SNAPSHOT_TOO_OLD
+    );
+    // The classes of a lost connection, of too few resources, and of a node that shuts down.
+    let classes = [SqlState::CONNECTION_FAILURE, SqlState::OUT_OF_MEMORY, SqlState::ADMIN_SHUTDOWN];
+    has_lost_transaction || classes.into_iter().any(|class| error.state.has_class_of(class))
 }

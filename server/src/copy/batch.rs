@@ -3,8 +3,8 @@
 //! To the client, a COPY is one statement. Several statements bound the memory, and serve wherever nobody can tell the
 //! difference: unless a trigger or a constraint acts at the end of each statement.
 
-use engine::sql::Output;
 use engine::sql::types::Value;
+use engine::sql::{Output, SqlState};
 
 use super::statement::{Table, joined};
 use crate::client::Statement;
@@ -74,7 +74,7 @@ impl Batch {
         if row.len() != self.names.len() {
             let (line, width) = (self.next_line, self.names.len());
             let message = format!("row {line} of the data has {} values for {width} columns", row.len());
-            return Err(self.at_next_line(Report::error("22P04", message).into()));
+            return Err(self.at_next_line(Report::error(SqlState::BAD_COPY_FORMAT, message).into()));
         }
         if self.params.len() > MAX_VALUES_PER_BATCH && !self.is_whole {
             self.send(session).await?;

@@ -1,6 +1,7 @@
 //! The binary format of COPY: a header, rows as in results, and a row of -1 values at the end.
 
 use bytes::{Buf, BytesMut};
+use engine::sql::SqlState;
 use engine::sql::types::{Column, Value};
 
 use crate::encoding::Encoding;
@@ -42,7 +43,8 @@ impl Reader {
 
     /// The next row, if it is complete. `end` says that no more data comes.
     pub fn next(&mut self, end: bool) -> Result<Option<Vec<Value>>, Failure> {
-        let wrong = |reason: &str| Err(Report::error("22P04", format!("the binary data {reason}")).into());
+        let wrong =
+            |reason: &str| Err(Report::error(SqlState::BAD_COPY_FORMAT, format!("the binary data {reason}")).into());
         let incomplete = || if end { wrong("is incomplete") } else { Ok(None) };
         if !self.has_header {
             let Some(mut extension) = self.data.get(HEADER.len() - 4..HEADER.len()) else { return incomplete() };

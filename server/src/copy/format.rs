@@ -1,5 +1,6 @@
 //! The text and CSV formats of COPY.
 
+use engine::sql::SqlState;
 use engine::sql::types::Value;
 
 use crate::report::Report;
@@ -145,7 +146,9 @@ impl Reader {
                 continue;
             }
             self.row += 1;
-            let wrong = |reason: &str| Report::error("22P04", format!("row {} of the data {reason}", self.row));
+            let wrong = |reason: &str| {
+                Report::error(SqlState::BAD_COPY_FORMAT, format!("row {} of the data {reason}", self.row))
+            };
             if data[length..next].last().is_some_and(|last| *self.line_end.get_or_insert(*last) != *last) {
                 let hint = "within a value, quote a line break in CSV, and write \\r or \\n in the text format";
                 return Err(wrong("has another line end than the first row").with_hint(hint));
@@ -364,7 +367,7 @@ mod tests {
     #[test]
     fn wrong_data_is_refused_with_its_row() {
         let error = read(&csv(b'"'), "a\n\"b\nc", 100).unwrap_err();
-        assert_eq!(error, Report::error("22P04", "row 2 of the data has a quote without an end"));
+        assert_eq!(error, Report::error(SqlState::BAD_COPY_FORMAT, "row 2 of the data has a quote without an end"));
         assert!(read(&text_format(), "a\nb\rc\n", 1).is_err());
         let mut reader = Reader::new(text_format());
         reader.push(b"\xff\n");

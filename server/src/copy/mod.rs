@@ -8,8 +8,8 @@ mod binary;
 mod format;
 mod statement;
 
-use engine::sql::Kind;
 use engine::sql::types::{Column, Value};
+use engine::sql::{Kind, SqlState};
 use pgwire::messages::PgWireFrontendMessage as Message;
 use pgwire::messages::copy::{CopyData, CopyDone, CopyInResponse, CopyOutResponse};
 
@@ -88,14 +88,21 @@ impl Connection<'_> {
                 }
                 Some(Message::CopyDone(_)) => true,
                 Some(Message::CopyFail(fail)) => {
-                    return Err(
-                        Report::error("57014", format!("the client has ended the COPY: {}", fail.message)).into()
-                    );
+                    return Err(Report::error(
+                        SqlState::QUERY_CANCELED,
+                        format!("the client has ended the COPY: {}", fail.message),
+                    )
+                    .into());
                 }
                 // Some clients send a Sync before they know that the server waits for data.
                 Some(Message::Flush(_) | Message::Sync(_)) => continue,
                 Some(Message::Terminate(_)) | None => return Err(Failure::Closed),
-                Some(_) => return Err(Failure::End(Report::error("08P01", "only data can follow COPY FROM STDIN"))),
+                Some(_) => {
+                    return Err(Failure::End(Report::error(
+                        SqlState::PROTOCOL_VIOLATION,
+                        "only data can follow COPY FROM STDIN",
+                    )));
+                }
             };
             while let Some(row) = reader.next(end).map_err(|failure| batch.at_next_line(failure))? {
                 batch.add(row, &mut self.session).await?;
@@ -107,7 +114,8 @@ impl Connection<'_> {
     }
 
     async fn copy_out(&mut self, query: &str, options: &Options) -> Result<usize, Failure> {
-        let no_rows = || Report::error("0A000", "COPY needs a query, or a statement with RETURNING");
+        let no_rows =
+            || Report::error(SqlState::FEATURE_NOT_SUPPORTED, "COPY needs a query, or a statement with RETURNING");
         let statement =
             Some(Statement::parse(query)?).filter(|statement| statement.kind == Kind::Query).ok_or_else(no_rows)?;
         let mut results = self.session.start(&statement, &[], false).await?;

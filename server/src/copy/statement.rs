@@ -196,7 +196,10 @@ impl Options {
         let lists = [&self.force_quote, &self.force_null, &self.force_not_null];
         let is_missing = |name: &&String| !columns.contains(name);
         if let Some(name) = lists.into_iter().flatten().flatten().find(is_missing) {
-            return Err(Report::error("42703", format!("an option names the column {name:?}, which is not copied")));
+            return Err(Report::error(
+                SqlState::UNDEFINED_COLUMN,
+                format!("an option names the column {name:?}, which is not copied"),
+            ));
         }
         let field = |name: &String| {
             let [force_quote, force_null, force_not_null] =

@@ -342,7 +342,8 @@ impl Progress {
 
 /// Whether the commit of another transaction can make an error go away.
 fn depends_on_commits(state: SqlState) -> bool {
-    state == SqlState::UNDEFINED_COLUMN || ["22", "23", "P0"].iter().any(|class| state.code().starts_with(class))
+    let classes = [SqlState::DATA_EXCEPTION, SqlState::INTEGRITY_VIOLATION, SqlState::RAISE_EXCEPTION];
+    state == SqlState::UNDEFINED_COLUMN || classes.into_iter().any(|class| state.has_class_of(class))
 }
 
 fn is_within(locks: &[Lock], granted: &[Lock]) -> bool {

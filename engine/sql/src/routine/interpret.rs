@@ -361,7 +361,8 @@ impl Frame<'_> {
                 RaiseOption::Field(field) => fields.push((field, text)),
             }
         }
-        let (state, name) = condition.unwrap_or_else(|| (SqlState::RAISE_EXCEPTION, "P0001".into()));
+        let (state, name) =
+            condition.unwrap_or_else(|| (SqlState::RAISE_EXCEPTION, SqlState::RAISE_EXCEPTION.to_string()));
         let error = Error { hint, ..Error::new(state, message.unwrap_or(name)) };
         let error = fields.into_iter().fold(error, |error, (field, text)| error.with_field(field, text));
         match (level, self.environment().variables) {

@@ -365,7 +365,7 @@ fn double(item: &Jsonb) -> Result<Jsonb, Error> {
 /// Drops an error that the data caused. Limits and missing variables remain errors.
 fn silenced<T>(result: Result<T, Error>) -> Result<Option<T>, Error> {
     match result {
-        Err(error) if error.state.code().starts_with("22") => Ok(None),
+        Err(error) if error.state.has_class_of(SqlState::DATA_EXCEPTION) => Ok(None),
         result => result.map(Some),
     }
 }
