@@ -176,6 +176,25 @@ fn suspects(recorder: &Recorder, row: u64, initial: &Register, operations: Vec<O
     .collect()
 }
 
+/// Names the operations that wrote what the operation without a place has seen. They can be long before it, or after it,
+/// so the checker's evidence may lack them. `at` is when that operation completed.
+fn authors(operations: &[Operation<Op, Ret>], at: Option<u64>) -> Vec<String> {
+    let stuck = operations.iter().filter(|operation| operation.complete == at);
+    let seen = stuck.filter_map(|operation| match (&operation.input, &operation.output) {
+        (Op::Read, Some(Ret::Value(value))) => *value,
+        (Op::CompareAndSet { from, .. }, Some(Ret::Changed(_))) => Some(*from),
+        _ => None,
+    });
+    let seen: Vec<i64> = seen.collect();
+    let authors = operations.iter().filter_map(|Operation { client, invoke, input, .. }| match input {
+        Op::Write(to) | Op::Insert(to) | Op::CompareAndSet { to, .. } if seen.contains(to) => {
+            Some(format!("{to} comes from client {client}'s call, which was invoked at {invoke}, and did not fail"))
+        }
+        _ => None,
+    });
+    authors.take(SHOWN).collect()
+}
+
 /// Checks each row on its own. That is enough, because a history is linearizable if the calls on each object are
 /// (Herlihy and Wing, 1990).
 fn linearizable(recorder: &Recorder) -> checkers::Verdict {
@@ -186,6 +205,7 @@ fn linearizable(recorder: &Recorder) -> checkers::Verdict {
             checkers::Verdict::Pass { comparisons } => total += comparisons,
             checkers::Verdict::Fail(mut violation) => {
                 violation.message = format!("row {key}: {}", violation.message);
+                violation.evidence.extend(authors(&operations, violation.at));
                 violation.evidence.extend(suspects(recorder, key, &initial, operations));
                 return checkers::Verdict::Fail(violation);
             }
@@ -231,6 +251,17 @@ mod tests {
             register: Some((0, input, output)),
             body: Body::default(),
         }
+    }
+
+    #[test]
+    fn the_writer_of_a_stale_value_is_named_however_old_it_is() {
+        let write = |id| attempt(id, Outcome::Ok, Op::Write(id.cast_signed()), Some(Ret::Changed(true)));
+        let mut recorder = Recorder::new();
+        recorder.attempts = (1..30).map(write).collect();
+        recorder.attempts.push(attempt(30, Outcome::Ok, Op::Read, Some(Ret::Value(Some(2)))));
+        let checkers::Verdict::Fail(violation) = linearizable(&recorder) else { panic!("2 was overwritten") };
+        let named: Vec<&String> = violation.evidence.iter().filter(|line| line.contains("comes from")).collect();
+        assert_eq!(named, ["2 comes from client 2's call, which was invoked at 20, and did not fail"]);
     }
 
     #[test]

@@ -146,7 +146,7 @@ fn frontier<M: Model, H: Hints<M>>(
 }
 
 /// Turns a decision into a checker's verdict.
-pub(super) fn verdict<M: Model>(operations: &[Operation<M::Op, M::Ret>], decision: Decision<M>) -> Verdict {
+pub(super) fn verdict<M: Model + Hints<M>>(operations: &[Operation<M::Op, M::Ret>], decision: Decision<M>) -> Verdict {
     match decision {
         Decision::Linearizable { explored, .. } => Verdict::Pass { comparisons: explored },
         Decision::Unknown { why, explored } => Verdict::GaveUp { reason: why, comparisons: explored },
@@ -154,14 +154,14 @@ pub(super) fn verdict<M: Model>(operations: &[Operation<M::Op, M::Ret>], decisio
     }
 }
 
-fn violation<M: Model>(operations: &[Operation<M::Op, M::Ret>], illegal: &Illegal<M>) -> Violation {
+fn violation<M: Model + Hints<M>>(operations: &[Operation<M::Op, M::Ret>], illegal: &Illegal<M>) -> Violation {
     let Illegal { stuck, part, prefix, frontier, complete, .. } = illegal;
     let show = |operation: &Operation<M::Op, M::Ret>| {
         let output = operation.output.as_ref().filter(|_| operation.complete.is_some());
-        let output = output.map_or("unknown".into(), |output| format!("{output:?}"));
+        let output = output.map_or("unknown".into(), M::ret_text);
         let complete = operation.complete.map_or("?".into(), |time| time.to_string());
         let Operation { client, invoke, input, .. } = operation;
-        format!("client {client} [{invoke}, {complete}] {input:?} -> {output}")
+        format!("client {client} [{invoke}, {complete}] {} -> {output}", M::op_text(input))
     };
     let mut evidence = Vec::new();
     if prefix.len() > SHOWN {
@@ -171,7 +171,7 @@ fn violation<M: Model>(operations: &[Operation<M::Op, M::Ret>], illegal: &Illega
     evidence.push(format!("cannot be placed: {}", show(&operations[*stuck])));
     let mut answers: Vec<String> = Vec::new();
     for Frontier { answer, .. } in frontier {
-        let answer = format!("{answer:?}");
+        let answer = M::ret_text(answer);
         if !answers.contains(&answer) {
             answers.push(answer);
         }

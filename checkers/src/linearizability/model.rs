@@ -53,6 +53,22 @@ pub trait Hints<M: SequentialSpec> {
         None
     }
 
+    /// How evidence writes an operation.
+    fn op_text(op: &M::Op) -> String
+    where
+        M::Op: Debug,
+    {
+        format!("{op:?}")
+    }
+
+    /// How evidence writes an answer.
+    fn ret_text(ret: &M::Ret) -> String
+    where
+        M::Ret: Debug,
+    {
+        format!("{ret:?}")
+    }
+
     /// Whether `op` leaves *every* state unchanged in which it answers `ret`. If `ret` is `None`: every state at all.
     fn read_only(op: &M::Op, ret: Option<&M::Ret>) -> bool {
         let _ = (op, ret);

@@ -42,8 +42,8 @@ fn reads_see_the_latest_write_and_equal_times_are_concurrent() {
     legal(&[write.clone(), stale(20)]);
     let violation = illegal(&[write.clone(), stale(21)]);
     assert_eq!(violation.at, Some(30));
-    assert!(violation.evidence[1].starts_with("cannot be placed: client 2 [21, 30] Read"), "{violation}");
-    assert!(violation.evidence[2].ends_with("Value(Some(1))"), "{violation}");
+    assert!(violation.evidence[1].starts_with("cannot be placed: client 2 [21, 30] read -> 0"), "{violation}");
+    assert!(violation.evidence[2].ends_with("it would have returned 1"), "{violation}");
     legal(&[write.clone(), call(2, (21, 30), Op::Read, value(1))]);
     // A read that returned before the write was called cannot see its value, but a concurrent one can.
     illegal(&[write.clone(), call(2, (1, 9), Op::Read, value(1))]);

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::action::{Action, Answer, Column, Order, Row};
+use super::action::{Action, Answer, Column, Order, Refusal, Row};
 
 /// What is wrong with an answer.
 #[derive(Debug, Default)]
@@ -82,7 +82,9 @@ fn show(answer: &Answer) -> String {
         Answer::Rows(rows) => format!("{} rows", rows.len()),
         Answer::Count(count) => format!("a count of {count}"),
         Answer::Done => "a success".to_owned(),
-        Answer::Refused(refusal) => format!("an error ({refusal:?})"),
+        Answer::Refused(Refusal::Duplicate) => "an error about a duplicate key".to_owned(),
+        Answer::Refused(Refusal::NoSavepoint) => "an error about a missing savepoint".to_owned(),
+        Answer::Refused(Refusal::Failed) => "an error about the failed transaction".to_owned(),
     }
 }
 

@@ -38,6 +38,14 @@ impl<T: Deref<Target = Transaction> + Clone> Checker<T> {
         }
     }
 
+    /// The transaction that made a write, so that evidence can name it. `None` if several did, or none that is remembered.
+    pub(super) fn author_of(&self, write: &Micro) -> Option<&Transaction> {
+        let held = self.waiting.iter().chain(&self.rest).map(|event| &event.transaction);
+        let mut authors = held.chain(&self.told).filter(|other| other.operations.contains(write));
+        let first = authors.next()?;
+        authors.all(|other| other.id == first.id).then_some(&**first)
+    }
+
     /// The anomaly of reading `element` in a list, which is neither in its content nor of a pending writer, and the
     /// reason.
     pub(super) fn wrong_element(&self, key: u64, element: i64, snapshot: u64) -> (&'static str, String) {
@@ -94,6 +102,22 @@ fn step(micro: &Micro) -> String {
 /// A violation that a single transaction shows.
 pub(super) fn violation(anomaly: &str, message: String, transaction: &Transaction) -> Violation {
     with(anomaly, message, &[transaction], transaction)
+}
+
+/// A violation that a reader shows, together with those writers of what it read, or should have read, that are known.
+pub(super) fn with_writers(
+    anomaly: &str,
+    message: String,
+    reader: &Transaction,
+    writers: &[Option<&Transaction>],
+) -> Violation {
+    let mut evidence = vec![reader];
+    for &writer in writers.iter().flatten() {
+        if evidence.iter().all(|known| known.id != writer.id) {
+            evidence.push(writer);
+        }
+    }
+    with(anomaly, message, &evidence, reader)
 }
 
 /// A violation that became visible when `last` completed.

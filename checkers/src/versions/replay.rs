@@ -285,8 +285,7 @@ impl<T: Deref<Target = Transaction> + Clone> Checker<T> {
             (None, None) => ("where nobody had written it".to_owned(), None),
         };
         let message = format!("T{} read {} from row {key} at snapshot {position}, {instead}", reader.id, show(value));
-        let evidence: Vec<&Transaction> = [Some(&**reader), by].into_iter().flatten().collect();
-        blame::with(anomaly, message, &evidence, reader)
+        blame::with_writers(anomaly, message, reader, &[by, self.author_of(&Micro::Write { key, value })])
     }
 
     /// Looks for rows that match a predicate and are missing in the answer. `except` are the rows, ascending, that were
@@ -315,20 +314,19 @@ impl<T: Deref<Target = Transaction> + Clone> Checker<T> {
                 row.commit
             ))
         );
-        let evidence: Vec<&Transaction> =
-            [Some(&**reader), row.map(|row| &*row.writer)].into_iter().flatten().collect();
-        Err(blame::with("predicate-read-miss", message, &evidence, reader))
+        Err(blame::with_writers("predicate-read-miss", message, reader, &[row.map(|row| &*row.writer)]))
     }
 
     fn list(&mut self, reader: &T, key: u64, elements: &[i64], position: u64) -> Result<(), Violation> {
-        let fail = |anomaly: &str, message: String| {
+        let fail_with = |anomaly: &str, message: String, author: Option<&Transaction>| {
             let message = format!("T{} read {elements:?} from list {key} at snapshot {position}: {message}", reader.id);
-            Err(blame::violation(anomaly, message, reader))
+            Err(blame::with_writers(anomaly, message, reader, &[author]))
         };
+        let fail = |anomaly: &str, message: String| fail_with(anomaly, message, None);
         let Some(list) = self.lists.get(&key) else {
-            let Some(element) = elements.first() else { return Ok(()) };
-            let (anomaly, message) = self.wrong_element(key, *element, position);
-            return fail(anomaly, message);
+            let Some(&element) = elements.first() else { return Ok(()) };
+            let (anomaly, message) = self.wrong_element(key, element, position);
+            return fail_with(anomaly, message, self.author_of(&Micro::Append { key, element }));
         };
         let mut shown = Vec::new();
         // Most reads equal the content and need no closer look.
@@ -352,6 +350,8 @@ impl<T: Deref<Target = Transaction> + Clone> Checker<T> {
                 }
                 Walk::Strange(place, expected) => {
                     let element = elements[place];
+                    let author = self.author_of(&Micro::Append { key, element });
+                    let fail = |anomaly: &str, message: String| fail_with(anomaly, message, author);
                     if elements[..place].contains(&element) {
                         return fail("duplicate-element", format!("{element} occurs twice"));
                     }

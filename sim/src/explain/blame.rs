@@ -5,7 +5,7 @@
 //!
 //! These are heuristics on the texts of the checkers and of the film. They do not influence the verdict.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use checkers::history::Outcome;
@@ -13,7 +13,7 @@ use scenarios::Told;
 use serde::Serialize;
 
 use crate::explain::last_steps::last_steps;
-use crate::explain::names::mentions;
+use crate::explain::names::{entries, mentions};
 use crate::explain::narrate::{moment, sentence};
 use crate::run::film::{Event, What};
 use crate::run::verdict::Finding;
@@ -40,33 +40,14 @@ pub struct Decisive {
     pub text: String,
 }
 
-/// Returns the ids of the operations to blame, with the reasons: operations that the evidence names, operations that
-/// wrote the values in question, and related operations that the state machine decided wrongly.
+/// Returns the ids of the operations to blame, with the reasons: those that the evidence names, which include the writers
+/// of the values in question, and operations that the state machine decided wrongly.
 pub fn blame(film: &[Event], told: &[Told], finding: &Finding) -> BTreeMap<u64, String> {
     let mut blamed = BTreeMap::new();
     let lines = || finding.evidence.iter().chain([&finding.message]);
     for Told { id, .. } in told {
         if lines().any(|line| mentions(line, *id)) {
             blamed.insert(*id, "part of the evidence".to_string());
-        }
-    }
-    // The numbers in the core of the finding. Some of them are the values in question.
-    let values: BTreeSet<&str> = core(finding)
-        .flat_map(|line| line.split(|c: char| !c.is_ascii_digit() && c != '-'))
-        .filter(|v| !v.is_empty())
-        .collect();
-    let wrote = |told: &Told| {
-        let of = |value: &&&str| {
-            let written = [format!("+= {value}"), format!(":= {value}")];
-            told.text.split(", ").any(|part| written.iter().any(|written| part.ends_with(written.as_str())))
-        };
-        values.iter().find(of).copied()
-    };
-    // Clients write large numbers, each only once. A small number in the finding can be anything, such as a row or a
-    // node, so a match of small numbers alone blames nobody.
-    for operation in told {
-        if let Some(value) = wrote(operation).filter(|value| value.len() >= 7) {
-            blamed.entry(operation.id).or_insert_with(|| format!("it wrote {value}"));
         }
     }
     // All nodes apply the same entries, so only the first wrong decision about each operation counts.
@@ -79,14 +60,13 @@ pub fn blame(film: &[Event], told: &[Told], finding: &Finding) -> BTreeMap<u64, 
             wrong.push((of, format!("{WRONG}{index}: {ruling}")));
         }
     }
-    let related = |told: &Told| blamed.contains_key(&told.id) || wrote(told).is_some();
+    let related = |told: &Told| blamed.contains_key(&told.id);
     let chosen: Vec<&(&Told, String)> = match wrong.iter().filter(|(told, _)| related(told)).collect::<Vec<_>>() {
         none if none.is_empty() => wrong.iter().take(FEW_WRONG).collect(),
         some => some,
     };
     for (told, ruling) in chosen {
-        let because = || wrote(told).map_or(String::new(), |value| format!("it wrote {value}"));
-        let why = blamed.entry(told.id).or_insert_with(because);
+        let why = blamed.entry(told.id).or_default();
         let and = if why.is_empty() { "" } else { "; " };
         // Writing to a string does not fail.
         let _ = write!(why, "{and}{ruling}");
@@ -232,12 +212,6 @@ fn first_of_client<'a>(film: &'a [Event], told: &[Told], mistake: &'a Event) -> 
     film.iter().find(|event| client(event) == Some(of)).unwrap_or(mistake)
 }
 
-/// Returns the indexes of the log entries that a text names.
-fn entries(text: &str) -> BTreeSet<u64> {
-    let after = ["entry ", "index "].into_iter().flat_map(|word| text.split(word).skip(1));
-    after.filter_map(|rest| rest.split(|c: char| !c.is_ascii_digit()).next()?.parse().ok()).collect()
-}
-
 /// Returns the [number](Event::n) of the last event until a time, or 0 before the first one.
 pub fn event_at(film: &[Event], at_ns: u64) -> u64 {
     let place = film.partition_point(|event| event.at_ns <= at_ns);
@@ -275,7 +249,7 @@ mod tests {
     #[test]
     fn of_wrong_decisions_those_about_what_was_seen_are_to_blame() {
         let film = [twice(110, 4, 3), twice(230, 6, 2)].concat();
-        let (blamed, decisive) = judged(&film, &finding("T1 read 7", &["T1 [100, 150] read 7"]));
+        let (blamed, decisive) = judged(&film, &finding("T1 read 7", &["T1 [100, 150] read 7", "T2 wrote 7"]));
         assert_eq!((blamed, decisive.at_ns), (vec![1, 2], 230));
         assert!(decisive.text.contains("entry 6, commit of T2: T2 commits AGAIN: see `f` in g.rs"), "{decisive:?}");
         // An operation that is blamed only for a wrong decision is no better guess than the first mistake.

@@ -99,22 +99,15 @@ fn tell(line: &str, told: &[Told]) -> String {
     }
     for operation in told {
         let Told { id, client, invoke, .. } = operation;
-        // `span` comes from the history checkers. `lie` names a failed operation that took effect after all.
-        let (span, lie) = (format!("client {client} [{invoke}, "), format!("client {client}'s "));
+        // `span` comes from the history checkers. `call` names the writer of a value, whose call may have failed.
+        let (span, call) = (format!("client {client} [{invoke}, "), format!("client {client}'s "));
         if let Some((before, _)) = line.split_once(&span) {
             // The rest of the line describes the same operation in the words of the checker.
             return format!("{}{}", before.trim_end_matches(&format!("T{id} of ")), describe(operation));
         }
-        if line.contains(&lie) && line.contains(&format!("invoked at {invoke},")) {
-            line = line.replace(&lie, &format!("T{id}, {lie}"));
+        if line.contains(&call) && line.contains(&format!("invoked at {invoke},")) {
+            line = line.replace(&call, &format!("T{id}, {call}"));
         }
-    }
-    // The checker of registers writes answers in the debug format of Rust.
-    line = line.replace("Value(None)", "nothing");
-    while let Some((before, rest)) = line.split_once("Value(Some(")
-        && let Some((value, after)) = rest.split_once("))")
-    {
-        line = format!("{before}{value}{after}");
     }
     // All other numbers that equal the time of an operation are times, unless they are small.
     let times: BTreeSet<u64> = told.iter().flat_map(|told| [Some(told.invoke), told.complete]).flatten().collect();
@@ -173,6 +166,12 @@ fn transactions(text: &str) -> impl Iterator<Item = (Range<usize>, (u64, u64))> 
     })
 }
 
+/// Returns the indexes of the log entries that a text names.
+pub fn entries(text: &str) -> BTreeSet<u64> {
+    let after = ["entry ", "index "].into_iter().flat_map(|word| text.split(word).skip(1));
+    after.filter_map(|rest| rest.split(|c: char| !c.is_ascii_digit()).next()?.parse().ok()).collect()
+}
+
 /// Whether a text names the operation `T` and this id.
 pub fn mentions(text: &str, id: u64) -> bool {
     let name = format!("T{id}");
@@ -222,7 +221,6 @@ mod tests {
         );
         assert_eq!(line("client 3 at 2550.125 ms: row 7"), "T12, client 3 at 2.550125 s: row 7");
         assert_eq!(line("T1 [1500000000, ?] read 77"), "T1 [1.500000 s, ?] read 77");
-        assert_eq!(line("it is Value(Some(8)) or Value(None), Value(Some("), "it is 8 or nothing, Value(Some(");
         assert_eq!(
             line("all answers would be legal if client 3's Write(8), invoked at 2500000000, had taken effect"),
             "all answers would be legal if T12, client 3's Write(8), invoked at 2.500000 s, had taken effect"

@@ -4,6 +4,7 @@ use engine::mvcc::Store;
 use engine::sql::schema::Table;
 use engine::sql::stored_table;
 use engine::storage::Storage;
+use xxhash_rust::xxh3::xxh3_64;
 
 /// Returns a line for each pair that a snapshot at `position` sees, in the order of the keys. Rows are decoded, and other
 /// pairs are shown as escaped bytes.
@@ -14,9 +15,17 @@ pub fn lines<S: Storage>(store: &Store<S>, position: u64) -> Result<Vec<String>,
     Ok(pairs.iter().map(|(key, value)| line(&tables, key, value)).collect())
 }
 
+/// The columns and indexes of a table. The checksum of its `stored` form shows any other difference.
+fn outline(table: &Table, stored: &[u8]) -> String {
+    let columns = table.columns.iter().filter(|column| !column.dropped);
+    let columns = columns.map(|column| format!("{} {}", column.name, column.datatype));
+    let parts: Vec<String> = columns.chain(table.indexes.iter().map(|index| format!("INDEX {}", index.name))).collect();
+    format!("table {} ({}), checksum {:016x}", table.name, parts.join(", "), xxh3_64(stored))
+}
+
 fn line(tables: &[Table], key: &[u8], value: &[u8]) -> String {
     if let Some(table) = stored_table(key, value) {
-        return format!("the schema of table {}: {table:?}", table.name);
+        return format!("schema of {}", outline(&table, value));
     }
     let row = tables.iter().find_map(|table| {
         // The key of an index entry is no key of a row.

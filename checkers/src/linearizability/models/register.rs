@@ -62,6 +62,25 @@ impl SequentialSpec for Register {
 impl Hints<Self> for Register {
     type Key = ();
 
+    fn op_text(op: &Op) -> String {
+        match op {
+            Op::Read => "read".into(),
+            Op::Write(value) => format!("write {value}"),
+            Op::CompareAndSet { from, to } => format!("change {from} to {to}"),
+            Op::Insert(value) => format!("insert {value}"),
+            Op::Delete => "delete".into(),
+        }
+    }
+
+    fn ret_text(ret: &Ret) -> String {
+        match ret {
+            Ret::Value(Some(value)) => value.to_string(),
+            Ret::Value(None) => "nothing".into(),
+            Ret::Changed(true) => "a change".into(),
+            Ret::Changed(false) => "no change".into(),
+        }
+    }
+
     fn shortcut(initial: &Self, calls: &[Call<'_, Self>]) -> Unique {
         unwritten(
             calls,

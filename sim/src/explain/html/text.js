@@ -112,9 +112,8 @@ function inCycle() {
     id = run.cycle.find((edge) => edge.from === id)?.to;
   }
   const first = order.map((x) => byId.get(x)).filter((o) => o?.blamed);
-  // Operations in the message or with a wrong decision come first, then those that wrote the values in question. The
-  // texts come from `blame.rs`.
-  const rank = (o) => (mentions(run.message, o.id) || /entry \d+:/.test(o.why) ? 0 : o.why.startsWith('it wrote') ? 1 : 2);
+  // Operations in the message or with a wrong decision come first. The texts come from `blame.rs`.
+  const rank = (o) => (mentions(run.message, o.id) || /entry \d+:/.test(o.why) ? 0 : 1);
   return [...first, ...blamed.filter((o) => !order.includes(o.id)).sort((a, b) => rank(a) - rank(b))];
 }
 
