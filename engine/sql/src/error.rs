@@ -11,10 +11,19 @@ use engine_storage as storage;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct SqlState([u8; 5]);
 
+/// The table of all states. A line has the constant, the code, and PostgreSQL's name if RAISE and EXCEPTION know the state.
 macro_rules! states {
-    ($($(#[$doc:meta])* $name:ident = $code:literal;)*) => {
+    ($($(#[$doc:meta])* $name:ident = $code:literal $(, $condition:literal)?;)*) => {
         impl SqlState {
             $($(#[$doc])* pub const $name: Self = Self(*$code);)*
+
+            /// The state with a name such as `unique_violation`.
+            pub(crate) fn from_condition(name: &str) -> Option<Self> {
+                match name {
+                    $($($condition => Some(Self::$name),)?)*
+                    _ => None,
+                }
+            }
         }
     };
 }
@@ -24,188 +33,205 @@ states! {
     SUCCESSFUL_COMPLETION = b"00000";
     WARNING = b"01000";
     /// The client lost the connection, or could not establish one.
-    CONNECTION_FAILURE = b"08006";
+    CONNECTION_FAILURE = b"08006", "connection_failure";
     /// A message of the client breaks the wire protocol.
     PROTOCOL_VIOLATION = b"08P01";
-    FEATURE_NOT_SUPPORTED = b"0A000";
+    FEATURE_NOT_SUPPORTED = b"0A000", "feature_not_supported";
     /// A scalar subquery returned several rows.
-    CARDINALITY_VIOLATION = b"21000";
+    CARDINALITY_VIOLATION = b"21000", "cardinality_violation";
     /// The class of errors about a value.
-    DATA_EXCEPTION = b"22000";
+    DATA_EXCEPTION = b"22000", "data_exception";
     /// A text is too long for its column.
-    STRING_TOO_LONG = b"22001";
+    STRING_TOO_LONG = b"22001", "string_data_right_truncation";
     /// A number is out of range.
-    NUMERIC_OUT_OF_RANGE = b"22003";
+    NUMERIC_OUT_OF_RANGE = b"22003", "numeric_value_out_of_range";
     /// A text is not a valid time.
-    INVALID_DATETIME_FORMAT = b"22007";
+    INVALID_DATETIME_FORMAT = b"22007", "invalid_datetime_format";
     /// An argument is NULL where it must not be.
-    NULL_NOT_ALLOWED = b"22004";
+    NULL_NOT_ALLOWED = b"22004", "null_value_not_allowed";
     /// A date, a time or one of their fields is out of range.
-    DATETIME_OVERFLOW = b"22008";
+    DATETIME_OVERFLOW = b"22008", "datetime_field_overflow";
     /// A pattern of SIMILAR TO has more than two escaped double quotes.
     INVALID_USE_OF_ESCAPE_CHARACTER = b"2200C";
     /// A sequence has no more values.
-    SEQUENCE_LIMIT = b"2200H";
+    SEQUENCE_LIMIT = b"2200H", "sequence_generator_limit_exceeded";
     /// The offset of a window frame is negative.
-    INVALID_FRAME_OFFSET = b"22013";
-    INVALID_LOGARITHM = b"2201E";
-    INVALID_POWER = b"2201F";
+    INVALID_FRAME_OFFSET = b"22013", "invalid_preceding_or_following_size";
+    INVALID_LOGARITHM = b"2201E", "invalid_argument_for_logarithm";
+    INVALID_POWER = b"2201F", "invalid_argument_for_power_function";
     /// A JSON path does not fit its document.
-    JSON_PATH_MISMATCH = b"2203A";
+    JSON_PATH_MISMATCH = b"2203A", "sql_json_member_not_found";
     /// SUBSTRING with a negative length.
-    SUBSTRING_ERROR = b"22011";
-    DIVISION_BY_ZERO = b"22012";
+    SUBSTRING_ERROR = b"22011", "substring_error";
+    DIVISION_BY_ZERO = b"22012", "division_by_zero";
     /// Bytes are not valid UTF-8.
-    CHARACTER_NOT_IN_REPERTOIRE = b"22021";
+    CHARACTER_NOT_IN_REPERTOIRE = b"22021", "character_not_in_repertoire";
     /// A parameter or setting has an invalid value.
-    INVALID_PARAMETER_VALUE = b"22023";
+    INVALID_PARAMETER_VALUE = b"22023", "invalid_parameter_value";
     /// A LIKE pattern ends in its escape character, or a string has an invalid escape sequence.
-    INVALID_ESCAPE_SEQUENCE = b"22025";
+    INVALID_ESCAPE_SEQUENCE = b"22025", "invalid_escape_sequence";
     /// A text is not well-formed XML.
     INVALID_XML_CONTENT = b"2200N";
     /// A text cannot be converted to a type.
-    INVALID_TEXT_REPRESENTATION = b"22P02";
+    INVALID_TEXT_REPRESENTATION = b"22P02", "invalid_text_representation";
     INVALID_BINARY_REPRESENTATION = b"22P03";
     BAD_COPY_FORMAT = b"22P04";
     /// A character does not exist in the client's encoding.
     UNTRANSLATABLE_CHARACTER = b"22P05";
     /// A pattern is not a valid regular expression.
-    INVALID_REGULAR_EXPRESSION = b"2201B";
+    INVALID_REGULAR_EXPRESSION = b"2201B", "invalid_regular_expression";
     /// A negative LIMIT.
-    INVALID_LIMIT = b"2201W";
+    INVALID_LIMIT = b"2201W", "invalid_row_count_in_limit_clause";
     /// A negative OFFSET.
-    INVALID_OFFSET = b"2201X";
+    INVALID_OFFSET = b"2201X", "invalid_row_count_in_result_offset_clause";
     /// The class of violated constraints.
-    INTEGRITY_VIOLATION = b"23000";
+    INTEGRITY_VIOLATION = b"23000", "integrity_constraint_violation";
     /// NULL in a NOT NULL column.
-    NOT_NULL_VIOLATION = b"23502";
+    NOT_NULL_VIOLATION = b"23502", "not_null_violation";
     /// A duplicate key.
-    UNIQUE_VIOLATION = b"23505";
+    UNIQUE_VIOLATION = b"23505", "unique_violation";
     /// The row that a foreign key refers to does not exist.
-    FOREIGN_KEY_VIOLATION = b"23503";
+    FOREIGN_KEY_VIOLATION = b"23503", "foreign_key_violation";
     /// A CHECK condition is false.
-    CHECK_VIOLATION = b"23514";
+    CHECK_VIOLATION = b"23514", "check_violation";
     /// The operation needs a state that does not hold.
-    OBJECT_NOT_IN_PREREQUISITE_STATE = b"55000";
+    OBJECT_NOT_IN_PREREQUISITE_STATE = b"55000", "object_not_in_prerequisite_state";
     /// A transaction is open already.
-    ACTIVE_TRANSACTION = b"25001";
+    ACTIVE_TRANSACTION = b"25001", "active_sql_transaction";
     /// A write in a READ ONLY transaction.
-    READ_ONLY_TRANSACTION = b"25006";
+    READ_ONLY_TRANSACTION = b"25006", "read_only_sql_transaction";
     /// There is no open transaction.
-    NO_ACTIVE_TRANSACTION = b"25P01";
+    NO_ACTIVE_TRANSACTION = b"25P01", "no_active_sql_transaction";
     /// The transaction has failed, and accepts nothing but its end.
-    IN_FAILED_TRANSACTION = b"25P02";
+    IN_FAILED_TRANSACTION = b"25P02", "in_failed_sql_transaction";
     /// There is no prepared statement with this name.
     INVALID_STATEMENT_NAME = b"26000";
     /// The object cannot be dropped or changed, because others depend on it.
-    DEPENDENT_OBJECTS = b"2BP01";
+    DEPENDENT_OBJECTS = b"2BP01", "dependent_objects_still_exist";
     /// There is no cursor or portal with this name.
     INVALID_CURSOR_NAME = b"34000";
     /// There is no such schema.
-    INVALID_SCHEMA_NAME = b"3F000";
+    INVALID_SCHEMA_NAME = b"3F000", "invalid_schema_name";
     INVALID_GRANT = b"0LP01";
-    DUPLICATE_SCHEMA = b"42P06";
+    DUPLICATE_SCHEMA = b"42P06", "duplicate_schema";
     /// An expression is not allowed in an index or a generated column.
-    INVALID_OBJECT_DEFINITION = b"42P17";
+    INVALID_OBJECT_DEFINITION = b"42P17", "invalid_object_definition";
     /// There is no such savepoint.
-    INVALID_SAVEPOINT = b"3B001";
+    INVALID_SAVEPOINT = b"3B001", "invalid_savepoint_specification";
     /// The transaction was rolled back for another reason than a conflict.
-    TRANSACTION_ROLLBACK = b"40000";
+    TRANSACTION_ROLLBACK = b"40000", "transaction_rollback";
     /// The transaction conflicts with a concurrent one. The client should retry it.
-    SERIALIZATION_FAILURE = b"40001";
+    SERIALIZATION_FAILURE = b"40001", "serialization_failure";
     /// It is unknown whether the statement took effect, for example because the connection failed.
-    STATEMENT_COMPLETION_UNKNOWN = b"40003";
+    STATEMENT_COMPLETION_UNKNOWN = b"40003", "statement_completion_unknown";
     /// Transactions wait for each other in a cycle, and this one is the youngest.
-    DEADLOCK_DETECTED = b"40P01";
+    DEADLOCK_DETECTED = b"40P01", "deadlock_detected";
     /// The object belongs to the system, so users cannot change it.
-    INSUFFICIENT_PRIVILEGE = b"42501";
+    INSUFFICIENT_PRIVILEGE = b"42501", "insufficient_privilege";
     /// A value is given for a column that is GENERATED ALWAYS.
-    GENERATED_ALWAYS = b"428C9";
-    SYNTAX_ERROR = b"42601";
+    GENERATED_ALWAYS = b"428C9", "generated_always";
+    SYNTAX_ERROR = b"42601", "syntax_error";
     /// An identifier is too long.
-    NAME_TOO_LONG = b"42622";
+    NAME_TOO_LONG = b"42622", "name_too_long";
     /// A column is named twice.
-    DUPLICATE_COLUMN = b"42701";
+    DUPLICATE_COLUMN = b"42701", "duplicate_column";
     /// A column name matches several columns.
-    AMBIGUOUS_COLUMN = b"42702";
+    AMBIGUOUS_COLUMN = b"42702", "ambiguous_column";
     /// There is no such column.
-    UNDEFINED_COLUMN = b"42703";
+    UNDEFINED_COLUMN = b"42703", "undefined_column";
     /// There is no such constraint, index, setting or other object.
-    UNDEFINED_OBJECT = b"42704";
+    UNDEFINED_OBJECT = b"42704", "undefined_object";
     /// An object with the name exists.
-    DUPLICATE_OBJECT = b"42710";
+    DUPLICATE_OBJECT = b"42710", "duplicate_object";
     /// Two tables in FROM have the same name.
-    DUPLICATE_ALIAS = b"42712";
+    DUPLICATE_ALIAS = b"42712", "duplicate_alias";
     /// A column is not grouped, or an aggregate is not allowed here.
-    GROUPING_ERROR = b"42803";
+    GROUPING_ERROR = b"42803", "grouping_error";
     /// An expression has the wrong type.
-    DATATYPE_MISMATCH = b"42804";
+    DATATYPE_MISMATCH = b"42804", "datatype_mismatch";
     /// A function with the same signature exists.
-    DUPLICATE_FUNCTION = b"42723";
+    DUPLICATE_FUNCTION = b"42723", "duplicate_function";
     /// There is no such function or operator for these types.
-    UNDEFINED_FUNCTION = b"42883";
+    UNDEFINED_FUNCTION = b"42883", "undefined_function";
     /// The name is that of another kind of object, such as a view instead of a table.
-    WRONG_OBJECT_TYPE = b"42809";
+    WRONG_OBJECT_TYPE = b"42809", "wrong_object_type";
     /// A foreign key refers to columns that are no key.
-    INVALID_FOREIGN_KEY = b"42830";
+    INVALID_FOREIGN_KEY = b"42830", "invalid_foreign_key";
     /// There is no such table.
-    UNDEFINED_TABLE = b"42P01";
+    UNDEFINED_TABLE = b"42P01", "undefined_table";
     /// A parameter has no value.
-    UNDEFINED_PARAMETER = b"42P02";
+    UNDEFINED_PARAMETER = b"42P02", "undefined_parameter";
     DUPLICATE_CURSOR = b"42P03";
     DUPLICATE_PREPARED_STATEMENT = b"42P05";
     /// A table, view or index with the name exists.
-    DUPLICATE_TABLE = b"42P07";
+    DUPLICATE_TABLE = b"42P07", "duplicate_table";
     /// A position or column is not valid in this clause.
-    INVALID_COLUMN_REFERENCE = b"42P10";
+    INVALID_COLUMN_REFERENCE = b"42P10", "invalid_column_reference";
     INVALID_COLUMN_DEFINITION = b"42611";
     /// A recursive query or view has an unsupported form.
-    INVALID_RECURSION = b"42P19";
+    INVALID_RECURSION = b"42P19", "invalid_recursion";
     /// A window function is not allowed here.
-    WINDOWING_ERROR = b"42P20";
+    WINDOWING_ERROR = b"42P20", "windowing_error";
     /// The definition of a table or view contradicts itself.
-    INVALID_TABLE_DEFINITION = b"42P16";
+    INVALID_TABLE_DEFINITION = b"42P16", "invalid_table_definition";
     /// The disk is full.
-    DISK_FULL = b"53100";
+    DISK_FULL = b"53100", "disk_full";
     /// The statement exceeds its memory limit.
-    OUT_OF_MEMORY = b"53200";
+    OUT_OF_MEMORY = b"53200", "out_of_memory";
     /// The statement exceeds another limit of the implementation.
-    PROGRAM_LIMIT_EXCEEDED = b"54000";
+    PROGRAM_LIMIT_EXCEEDED = b"54000", "program_limit_exceeded";
     /// The statement is nested too deeply.
-    STATEMENT_TOO_COMPLEX = b"54001";
+    STATEMENT_TOO_COMPLEX = b"54001", "statement_too_complex";
     /// The object is in use.
-    OBJECT_IN_USE = b"55006";
+    OBJECT_IN_USE = b"55006", "object_in_use";
     /// A lock is in use, and the statement does not wait for it any longer.
-    LOCK_NOT_AVAILABLE = b"55P03";
+    LOCK_NOT_AVAILABLE = b"55P03", "lock_not_available";
     /// The statement needs the lock table before it can run. A session handles this, so its client never sees it.
     LOCKS_FIRST = b"55L01";
     /// Like [`SqlState::LOCKS_FIRST`], for values of a sequence.
     SEQUENCE_FIRST = b"55L02";
     /// The statement was cancelled, or exceeded its time limit.
-    QUERY_CANCELED = b"57014";
+    QUERY_CANCELED = b"57014", "query_canceled";
     /// The server or its node has stopped.
     ADMIN_SHUTDOWN = b"57P01";
     /// The operating system has refused something.
     SYSTEM_ERROR = b"58000";
     /// Reading or writing a temporary file failed.
-    IO_ERROR = b"58030";
+    IO_ERROR = b"58030", "io_error";
     /// The versions that the snapshot reads were garbage-collected.
-    SNAPSHOT_TOO_OLD = b"72000";
-    NO_ACTIVE_HANDLER = b"0Z002";
-    CASE_NOT_FOUND = b"20000";
-    ERROR_IN_ASSIGNMENT = b"22005";
+    SNAPSHOT_TOO_OLD = b"72000", "snapshot_too_old";
+    NO_ACTIVE_HANDLER = b"0Z002", "stacked_diagnostics_accessed_without_active_handler";
+    CASE_NOT_FOUND = b"20000", "case_not_found";
+    ERROR_IN_ASSIGNMENT = b"22005", "error_in_assignment";
     /// A trigger has changed a row that its statement changes too.
-    TRIGGERED_DATA_CHANGE = b"27000";
+    TRIGGERED_DATA_CHANGE = b"27000", "triggered_data_change_violation";
     /// A function has ended without RETURN.
-    NO_RETURN = b"2F005";
-    AMBIGUOUS_FUNCTION = b"42725";
-    INVALID_FUNCTION_DEFINITION = b"42P13";
-    RAISE_EXCEPTION = b"P0001";
-    NO_DATA_FOUND = b"P0002";
-    TOO_MANY_ROWS = b"P0003";
-    ASSERT_FAILURE = b"P0004";
+    NO_RETURN = b"2F005", "function_executed_no_return_statement";
+    AMBIGUOUS_FUNCTION = b"42725", "ambiguous_function";
+    INVALID_FUNCTION_DEFINITION = b"42P13", "invalid_function_definition";
+    RAISE_EXCEPTION = b"P0001", "raise_exception";
+    NO_DATA_FOUND = b"P0002", "no_data_found";
+    TOO_MANY_ROWS = b"P0003", "too_many_rows";
+    ASSERT_FAILURE = b"P0004", "assert_failure";
     /// An internal error, which is a bug.
-    INTERNAL_ERROR = b"XX000";
+    INTERNAL_ERROR = b"XX000", "internal_error";
+
+    // Only programs raise these.
+    TRIGGERED_ACTION_EXCEPTION = b"09000", "triggered_action_exception";
+    STRING_DATA_LENGTH_MISMATCH = b"22026", "string_data_length_mismatch";
+    ARRAY_SUBSCRIPT_ERROR = b"2202E", "array_subscript_error";
+    INVALID_JSON_TEXT = b"22032", "invalid_json_text";
+    RESTRICT_VIOLATION = b"23001", "restrict_violation";
+    EXCLUSION_VIOLATION = b"23P01", "exclusion_violation";
+    INVALID_AUTHORIZATION_SPECIFICATION = b"28000", "invalid_authorization_specification";
+    INVALID_PASSWORD = b"28P01", "invalid_password";
+    INVALID_TRANSACTION_TERMINATION = b"2D000", "invalid_transaction_termination";
+    SYNTAX_ERROR_OR_ACCESS_RULE_VIOLATION = b"42000", "syntax_error_or_access_rule_violation";
+    INVALID_NAME = b"42602", "invalid_name";
+    CANNOT_COERCE = b"42846", "cannot_coerce";
+    DUPLICATE_DATABASE = b"42P04", "duplicate_database";
+    UNDEFINED_FILE = b"58P01", "undefined_file";
+    PLPGSQL_ERROR = b"P0000", "plpgsql_error";
 }
 
 impl SqlState {
