@@ -145,7 +145,7 @@ impl Binder<'_> {
                 args.extend([name == "<<", *of == DataType::Int2].map(|flag| Typed::constant(flag.into())));
                 return Ok(Typed::new(built_in("narrow shift", args)?.expr, Some(*of)));
             }
-            ("array_element", [Some(DataType::Jsonb), _]) => return self.call("->", call, args),
+            ("array_element", [Some(DataType::Jsonb), _]) => return self.function("jsonb subscript", args),
             (_, [_, _]) if !name.starts_with(|c: char| c.is_alphabetic() || c == '_') && !name.ends_with("ANY") => {
                 return self.operator(name, args.remove(0), args.remove(0));
             }

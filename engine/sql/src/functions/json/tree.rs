@@ -34,10 +34,15 @@ pub(super) fn at(json: &Jsonb, index: i64) -> Option<&Jsonb> {
 }
 
 pub(super) fn follow<'a>(json: &Jsonb, path: impl IntoIterator<Item = &'a Value>) -> Option<&Jsonb> {
-    path.into_iter().try_fold(json, |json, step| match json {
-        Jsonb::Array(_) => at(json, as_index(as_text(step)?)?),
-        _ => json.get(as_text(step)?),
-    })
+    path.into_iter().try_fold(json, |json, step| child(json, as_text(step)?))
+}
+
+/// One step of a path, or a subscript. It is a position in an array, and a key in an object. A scalar has no children.
+pub(super) fn child<'j>(json: &'j Jsonb, step: &str) -> Option<&'j Jsonb> {
+    match json {
+        Jsonb::Array(_) => at(json, as_index(step)?),
+        _ => json.get(step),
+    }
 }
 
 /// Whether a key or a string exists at the top level.
