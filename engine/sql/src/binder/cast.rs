@@ -85,7 +85,7 @@ impl Binder<'_> {
         let mut checks = Vec::new();
         if self.forbids_null(column)? {
             let condition = Expr::Is { expr: Box::new(Expr::Column(0)), what: Is::Null, negated: true };
-            checks.push(Check { rule: Rule::DomainNotNull { domain: name.clone() }, condition });
+            checks.push(Check { rule: Rule::DomainNotNull { domain: name.clone() }, condition, is_unvalidated: false });
         }
         for mut domain in self.domains(column)?.into_iter().rev() {
             domain.checks.sort_by(|a, b| a.name.cmp(&b.name));
@@ -93,6 +93,7 @@ impl Binder<'_> {
                 checks.push(Check {
                     rule: Rule::DomainCheck { domain: name.clone(), name: check.name.clone() },
                     condition: self.check(&domain, &parse_expression(&check.condition)?)?,
+                    is_unvalidated: domain.options(&check.name).is_unvalidated,
                 });
             }
         }
@@ -149,7 +150,7 @@ impl Scoped<'_, '_> {
 
 /// An expression for the name of the first CHECK of a domain that is false. It is NULL if there is none.
 fn first_violated(checks: Vec<Check>) -> Expr {
-    let branch = |Check { rule, condition }| {
+    let branch = |Check { rule, condition, .. }| {
         let Rule::DomainCheck { name, .. } = rule else { return None };
         Some((Expr::Is { expr: Box::new(condition), what: Is::False, negated: false }, Expr::Constant(name.into())))
     };

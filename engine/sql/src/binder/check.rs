@@ -9,6 +9,8 @@ use crate::names::bare;
 pub(crate) struct Check {
     pub rule: Rule,
     pub condition: Expr,
+    /// NOT VALID: stored rows may violate it.
+    pub is_unvalidated: bool,
 }
 
 /// Which constraint a [`Check`] stands for. As in PostgreSQL, `domain` is the type of the value, even if the constraint
@@ -18,6 +20,16 @@ pub(crate) enum Rule {
     TableCheck { table: String, name: String },
     DomainCheck { domain: String, name: String },
     DomainNotNull { domain: String },
+}
+
+impl Check {
+    /// Whether it is NOT VALID, belongs to the domain of a column, and `is_old` says that the column keeps its stored values.
+    /// PostgreSQL checks a domain only where a value is converted to it, so such values pass.
+    pub fn spares(&self, is_old: impl Fn(usize) -> bool) -> bool {
+        let mut spares = self.is_unvalidated && matches!(self.rule, Rule::DomainCheck { .. });
+        self.condition.for_each_column(&mut |column| spares = spares && is_old(column));
+        spares
+    }
 }
 
 impl Rule {

@@ -90,7 +90,8 @@ impl Binder<'_> {
         for check in &table.checks {
             let condition = crate::parse::parse_expression(&check.condition)?;
             let rule = Rule::TableCheck { table: table.name.clone(), name: check.name.clone() };
-            checks.push(Check { rule, condition: self.check(&table, &condition)? });
+            let is_unvalidated = table.options(&check.name).is_unvalidated;
+            checks.push(Check { rule, condition: self.check(&table, &condition)?, is_unvalidated });
         }
         let mut checks_call_routines = false;
         for Check { condition, .. } in &checks {
@@ -292,7 +293,10 @@ impl Binder<'_> {
             Ok((source, (columns, scope)))
         })?;
         let returning = self.returning(update.returning.as_deref(), &table, &without_key(scope, width))?;
-        Ok(Update { target: self.written(table)?, source, columns, returning })
+        let mut target = self.written(Arc::clone(&table))?;
+        let is_kept = |column| !columns.contains(&column) && !table.extras.generated.contains_key(&column);
+        target.checks.retain(|check| !check.spares(is_kept));
+        Ok(Update { target, source, columns, returning })
     }
 
     pub fn delete(&self, delete: &ast::Delete) -> Result<Delete> {

@@ -211,7 +211,13 @@ impl Change<'_> {
     /// Like [`Change::target`], for rows that are stored already.
     fn validated(&self, table: &Table) -> Result<Target> {
         let mut target = self.target(table)?;
-        target.checks.retain(|check| check.rule.of_table().is_none_or(|name| !table.options(name).is_unvalidated));
+        target.checks.retain(|check| !check.is_unvalidated || check.rule.of_table().is_none());
+        if target.checks.iter().any(|check| check.is_unvalidated)
+            && let Some(Object::Table(stored)) = self.object(&table.name)?
+        {
+            let domain = |table: &Table, column: usize| table.columns.get(column)?.details.domain.clone();
+            target.checks.retain(|check| !check.spares(|column| domain(&stored, column) == domain(table, column)));
+        }
         Ok(target)
     }
 

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use super::constraints::must_have;
 use super::drop::dependent;
 use super::sequence::{draws_from, mentions};
 use super::{Change, Result};
@@ -129,6 +130,10 @@ impl Change<'_> {
     fn alter_domain(&mut self, mut domain: Table, change: &ast::Alteration) -> Result<()> {
         match change {
             ast::Alteration::AddConstraint(definition) => self.constrain(&mut domain, definition.clone())?,
+            ast::Alteration::ValidateConstraint(name) => {
+                must_have(&domain, name)?;
+                domain.options_mut(name).is_unvalidated = false;
+            }
             change => self.alter(&mut domain, change)?,
         }
         put(self.txn, &domain.name.clone(), Object::Domain(domain))?;

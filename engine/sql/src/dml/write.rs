@@ -92,7 +92,7 @@ fn constrain<'c>(target: &Target, row: &mut Row, context: &impl Fn() -> executor
     }
     if !target.checks.is_empty() {
         let context = context();
-        for Check { rule, condition } in &target.checks {
+        for Check { rule, condition, .. } in &target.checks {
             // As SQL has it, an unknown condition does not violate the constraint.
             if executor::truth(condition, row, &context)? == Some(false) {
                 return Err(rule.violation().into());

@@ -219,6 +219,7 @@ pub(super) fn alter_domain(parser: &mut Parser<'_>) -> Result<Alteration> {
             Some(
                 change @ (Alteration::AddConstraint(_)
                 | Alteration::DropConstraint { .. }
+                | Alteration::ValidateConstraint(_)
                 | Alteration::RenameConstraint { .. }),
             ) => change,
             _ => return Err(Error::unsupported("this change of a domain")),
