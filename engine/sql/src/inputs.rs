@@ -35,6 +35,8 @@ pub struct Inputs {
     is_described: AtomicBool,
     /// The columns that the client expects of the statement.
     description: Latch<Option<Arc<Description>>>,
+    /// The client's text of the last statement that could call `current_query`. Other statements do not take this latch.
+    query: Latch<Option<Arc<str>>>,
 }
 
 #[derive(Debug, Default)]
@@ -86,6 +88,7 @@ impl Inputs {
             has_temporary: false.into(),
             is_described: false.into(),
             description: Latch::default(),
+            query: Latch::default(),
         }
     }
 
@@ -155,6 +158,15 @@ impl Inputs {
     #[inline]
     pub fn description(&self) -> Option<Arc<Description>> {
         if self.is_described.load(Relaxed) { self.description.read().clone() } else { None }
+    }
+
+    pub fn set_query(&self, text: Option<Arc<str>>) {
+        *self.query.write() = text;
+    }
+
+    /// `current_query`.
+    pub fn query(&self) -> Option<Arc<str>> {
+        self.query.read().clone()
     }
 
     /// Notices beyond [`MAX_NOTICES`] are dropped. See also [`super::Variables::notice`].

@@ -97,6 +97,8 @@ pub struct Plan {
     programs: Option<Arc<Programs>>,
     /// Whether an expression calls a function that may write.
     calls_volatile: bool,
+    /// Whether it may call `current_query`: itself, in a routine, or in a schema change, which is bound when it runs.
+    may_read_query: bool,
     /// Whether it belongs to a routine.
     is_nested: bool,
     /// How much of the limit of nesting it takes.
@@ -166,6 +168,7 @@ impl Plan {
         let (optimized, has_locks) = (environment.options.optimize, binder.has_locks());
         let uses = binder.uses;
         let programs = (!uses.routines.take().is_empty() || matches!(body, Body::Call(..))).then(Arc::default);
+        let may_read_query = uses.reads_query.get() || programs.is_some() || matches!(body, Body::Direct(_));
         let seen = catalog.into_seen();
         let current = Latch::new(txn.schema().filter(|_| txn.present().is_none() || !has_privileges(&seen)));
         Ok(Self {
@@ -180,6 +183,7 @@ impl Plan {
             has_locks,
             programs,
             calls_volatile: uses.may_write.get(),
+            may_read_query,
             is_nested: locals.is_some(),
             levels: 6 + uses.depth.get() + uses.joins.get().min(200),
         })
@@ -274,6 +278,10 @@ impl Plan {
         writing.is_nested = self.is_nested;
         let output = self.body.run(&mut writing)?;
         writing.finish().map(|()| output)
+    }
+
+    pub(super) fn may_read_query(&self) -> bool {
+        self.may_read_query
     }
 
     pub(super) fn modifiers(&self) -> &[Modifiers] {

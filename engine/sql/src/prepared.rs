@@ -17,6 +17,8 @@ use engine_mvcc::Transaction;
 #[derive(Debug)]
 pub struct Prepared {
     statement: Arc<Statement>,
+    /// The result of `current_query`.
+    text: Option<Arc<str>>,
     plan: Latch<Option<Arc<Plan>>>,
 }
 
@@ -64,7 +66,13 @@ impl PartialEq for Prepared {
 
 impl Prepared {
     pub fn new(statement: impl Into<Arc<Statement>>) -> Self {
-        Self { statement: statement.into(), plan: Latch::default() }
+        Self { statement: statement.into(), text: None, plan: Latch::default() }
+    }
+
+    /// Keeps the text that the client has sent, for `current_query()`. Without a text, that function returns NULL.
+    #[must_use]
+    pub fn with_text(self, text: Arc<str>) -> Self {
+        Self { text: Some(text), ..self }
     }
 
     pub fn statement(&self) -> &Statement {
@@ -82,7 +90,11 @@ impl Prepared {
         environment: Environment<'_>,
     ) -> Result<Arc<Plan>, Failure> {
         let plan = self.current_plan(params, txn, environment)?;
-        if let Some(known) = environment.variables.and_then(Variables::inputs).and_then(Inputs::description)
+        let inputs = environment.variables.and_then(Variables::inputs);
+        if let Some(inputs) = inputs.filter(|_| plan.may_read_query()) {
+            inputs.set_query(self.text.clone());
+        }
+        if let Some(known) = inputs.and_then(Inputs::description)
             && plan.columns().is_some_and(|columns| !known.has(columns))
         {
             // The cause may also be a parameter, such as a NULL, which has no type.

@@ -87,12 +87,15 @@ impl<S: Storage> Session<S> {
     pub fn execute(&mut self, sql: &str) -> Result<Vec<Output>> {
         let statements = catch_panic(|| sql::parse_all_within(sql, self.state.variables().limits()));
         let statements = self.end(statements.map_err(Failure::from))?;
-        statements.into_iter().map(|statement| self.run(&Prepared::new(statement), &[])).collect()
+        let text = Arc::from(sql);
+        let prepare = |statement| Prepared::new(statement).with_text(Arc::clone(&text));
+        statements.into_iter().map(|statement| self.run(&prepare(statement), &[])).collect()
     }
 
     /// Parses a statement, which can then run many times.
     pub fn prepare(&self, sql: &str) -> Result<Prepared> {
-        Ok(Prepared::new(catch_panic(|| sql::parse_within(sql, self.state.variables().limits()))?))
+        let statement = catch_panic(|| sql::parse_within(sql, self.state.variables().limits()))?;
+        Ok(Prepared::new(statement).with_text(sql.into()))
     }
 
     /// Runs a statement, and returns all its rows at once. See also [`Session::query`].

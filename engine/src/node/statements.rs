@@ -39,7 +39,7 @@ impl Statements {
             Some(shared) => shared.parse(sql, limits),
             None => sql::parse_within(sql, limits).map(Arc::new),
         });
-        let statement = Arc::new(Prepared::new(parsed?));
+        let statement = Arc::new(Prepared::new(parsed?).with_text(Arc::clone(sql)));
         // A full cache starts over, which saves tracking what was used last.
         if self.kept.len() >= self.most || self.length + sql.len() > KEPT.get() {
             self.kept.clear();

@@ -180,6 +180,7 @@ impl Binder<'_> {
             ("to_hex", [Some(DataType::Int2 | DataType::Int4)]) => {
                 args[0] = built_in("int8and", [args[0].clone(), Typed::constant(i64::from(u32::MAX).into())])?;
             }
+            ("current_query", []) => self.uses.reads_query.set(true),
             ("date", [_]) if !self.functions.is_scalar(name) => return Ok(args.remove(0).cast(DataType::Date)?),
             ("generate_series", _) if !self.is_postgres() && types.contains(&Some(DataType::Float)) => {
                 args = args.into_iter().map(|arg| Ok(arg.cast(DataType::Integer)?)).collect::<Result<_>>()?;

@@ -25,6 +25,8 @@ pub(crate) struct Uses {
     pub routines: RefCell<Vec<u32>>,
     /// Whether an expression calls a volatile function.
     pub may_write: Cell<bool>,
+    /// Whether an expression calls `current_query`.
+    pub reads_query: Cell<bool>,
     /// The deepest nesting, and the number of joins. Both take stack while a routine runs.
     pub depth: Cell<usize>,
     pub joins: Cell<usize>,

@@ -31,6 +31,7 @@ pub(super) static FUNCTIONS: &[Scalar] = functions! {
     "current_schema"[caller]() -> Text = caller.catalog()?.current_schemas(false)?.into_iter().next();
     "current_schemas"[caller](with_implicit: Boolean) -> Texts =
         caller.catalog()?.current_schemas(with_implicit)?.into_iter().map(Value::from).collect::<Vec<_>>();
+    "current_query"[caller]() -> Text, volatile = caller.inputs()?.query().map(|text| Value::from(&*text));
     "current_user"[caller]() -> Text = caller.catalog()?.user()?.name;
     "current_role"[caller]() -> Text = caller.catalog()?.user()?.name;
     "session_user"[caller]() -> Text = caller.catalog()?.session_user()?.name;
