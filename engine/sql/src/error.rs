@@ -114,6 +114,8 @@ states! {
     INVALID_SCHEMA_NAME = b"3F000", "invalid_schema_name";
     INVALID_GRANT = b"0LP01";
     DUPLICATE_SCHEMA = b"42P06", "duplicate_schema";
+    /// An object in CREATE SCHEMA names another schema.
+    INVALID_SCHEMA_DEFINITION = b"42P15", "invalid_schema_definition";
     /// An expression is not allowed in an index or a generated column.
     INVALID_OBJECT_DEFINITION = b"42P17", "invalid_object_definition";
     /// There is no such savepoint.

@@ -1,6 +1,6 @@
 //! The syntax trees of statements about schemas, roles, and what all kinds of objects have in common.
 
-use super::{Name, ObjectKind, RoutineType};
+use super::{Name, Node, ObjectKind, RoutineType};
 use crate::catalog::Privilege;
 use crate::settings::Setting;
 
@@ -18,6 +18,8 @@ pub(crate) enum Managed {
     CreateSchema {
         name: String,
         owner: Option<String>,
+        /// The statements CREATE and GRANT that follow, as they were written.
+        objects: Vec<Node>,
     },
     CreateExtension(Name),
     /// Each attribute is given or taken.

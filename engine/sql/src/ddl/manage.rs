@@ -42,12 +42,18 @@ impl Change<'_> {
         match what {
             Managed::Owner(subject, _) | Managed::Rename(subject, _) | Managed::SetSchema(subject, _)
                 if *is_optional && self.subject(subject)?.is_none() => {}
+            Managed::CreateSchema { name, objects, .. } if !objects.is_empty() && (*is_optional || name == PUBLIC) => {
+                return Err(Error::unsupported("CREATE SCHEMA with objects for a schema that may exist").into());
+            }
             Managed::CreateSchema { name, .. }
                 if name == PUBLIC || *is_optional && self.catalog().schema(name)?.is_some() =>
             {
                 self.notice(format!("schema {name:?} exists already"));
             }
-            Managed::CreateSchema { name, owner } => self.create_schema(name, owner.as_deref())?,
+            Managed::CreateSchema { name, owner, objects } => {
+                self.create_schema(name, owner.as_deref())?;
+                self.fill_schema(name, owner.as_deref(), objects)?;
+            }
             Managed::CreateExtension(name) => self.create_extension(name, *is_optional)?,
             Managed::Role { name, is_new, attributes, groups, has_password } => {
                 self.put_role(name, *is_new, attributes)?;

@@ -18,6 +18,7 @@ mod rename;
 mod resolve;
 mod roles;
 mod routine;
+mod schema_objects;
 mod sequence;
 mod trigger;
 mod types;

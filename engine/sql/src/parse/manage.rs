@@ -125,16 +125,16 @@ fn drop(parser: &mut Parser<'_>) -> Result<Option<Node>> {
 }
 
 fn schema(parser: &mut Parser<'_>) -> Result<Managed> {
-    let schema = match after(parser, "AUTHORIZATION", word)? {
-        Some(name) => Managed::CreateSchema { owner: Some(name.clone()), name },
-        None => Managed::CreateSchema { name: word(parser)?, owner: after(parser, "AUTHORIZATION", word)? },
+    let (name, owner) = match after(parser, "AUTHORIZATION", word)? {
+        Some(name) => (name.clone(), Some(name)),
+        None => (word(parser)?, after(parser, "AUTHORIZATION", word)?),
     };
     if take(parser, "CREATE") {
         return Err(
             Error::unsupported("CREATE SCHEMA with objects").with_hint("create them in statements of their own")
         );
     }
-    Ok(schema)
+    Ok(Managed::CreateSchema { name, owner, objects: Vec::new() })
 }
 
 fn extension(parser: &mut Parser<'_>) -> Result<Managed> {
