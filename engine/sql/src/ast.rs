@@ -437,12 +437,15 @@ pub(super) enum Expr {
 
 /// A call of a function or an aggregate.
 #[derive(Clone, Debug, Default, PartialEq)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a clause of its own")]
 pub(super) struct Call {
     pub schema: Option<String>,
     pub name: String,
     pub args: Vec<Expr>,
     /// Whether the argument is `*`, as in `COUNT(*)`.
     pub star: bool,
+    /// Whether VARIADIC stands before the last argument. That is an array, whose elements are the further arguments.
+    pub is_variadic: bool,
     pub distinct: bool,
     /// ORDER BY behind the arguments of an aggregate.
     pub order_by: Vec<Order>,
@@ -450,6 +453,8 @@ pub(super) struct Call {
     pub within_group: bool,
     pub filter: Option<Expr>,
     pub over: Option<Window>,
+    /// The columns that FROM gives to a function that returns records, as in `AS r (n int, s text)`.
+    pub defined_columns: Vec<(String, TypeName)>,
     pub position: Position,
 }
 

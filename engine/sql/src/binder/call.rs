@@ -5,7 +5,7 @@ use super::cast::{padded, shown};
 use super::expression::Scoped;
 use super::routine::named;
 use super::select::returns_rows;
-use super::{Binder, Modifiers, Result, Typed};
+use super::{Binder, Modifiers, Result, Typed, records};
 use crate::algebra::Expr;
 use crate::ast;
 use crate::catalog::type_in_sql;
@@ -131,7 +131,22 @@ impl Binder<'_> {
             let message = format!("there is no function {} with these names and types of parameters", call.name);
             return Err(Error::new(SqlState::UNDEFINED_FUNCTION, message).into());
         }
+        if call.is_variadic && self.functions.is_variadic(&call.name) {
+            return self.user_function(call, &args)?.map_or_else(|| self.variadic_call(&call.name, args), Ok);
+        }
         self.call(self.as_arguments(call, &mut args)?, call, args)
+    }
+
+    /// Binds `name(…, VARIADIC array)` for a built-in function that takes any number of arguments.
+    fn variadic_call(&self, name: &str, args: Vec<Typed>) -> Result<Typed> {
+        let with_array = format!("{name} VARIADIC");
+        if !self.functions.is_scalar(&with_array) {
+            return Err(Error::new(SqlState::SYNTAX_ERROR, format!("{name} does not take VARIADIC")).into());
+        }
+        if args.last().and_then(Typed::argument).is_some_and(|last| !last.is_array()) {
+            return Err(Error::new(SqlState::DATATYPE_MISMATCH, "the argument after VARIADIC must be an array").into());
+        }
+        self.function(&with_array, args)
     }
 
     /// Handles the calls that depend on more than the values of their arguments, or on the dialect.
@@ -209,7 +224,11 @@ impl Binder<'_> {
                 Ok(typed)
             }
             Ok(resolved) => self.resolved(name, resolved, types, args),
-            Err(_) => self.user_function(call, &args)?.map_or_else(|| self.function(name, args), Ok),
+            Err(_) => match self.user_function(call, &args)? {
+                Some(typed) => Ok(typed),
+                None if records::from_json(call).is_some() => Err(records::lacks_columns(call).into()),
+                None => self.function(name, args),
+            },
         }
     }
 

@@ -111,7 +111,7 @@ impl Binder<'_> {
         Ok(Typed { modifiers, ..self.convert(written, typed, to)? })
     }
 
-    fn convert(&self, written: &ast::Expr, typed: Typed, to: Column) -> Result<Typed> {
+    pub(super) fn convert(&self, written: &ast::Expr, typed: Typed, to: Column) -> Result<Typed> {
         let mut typed = self.before_cast(written, typed, to.datatype)?.cast(to.datatype)?;
         if let Some((precision, scale)) = to.details.digits {
             typed = built_in("with digits", [typed, integer(precision), integer(scale)])?;

@@ -23,6 +23,7 @@ mod merge;
 mod modifiers;
 mod operator;
 mod query;
+mod records;
 mod reference;
 mod routine;
 mod row;

@@ -50,6 +50,8 @@ struct Fit {
     places: Vec<usize>,
     /// The type of `anyelement`.
     element: Option<DataType>,
+    /// The number of the VARIADIC parameter, if it gets its elements as arguments of their own.
+    spread: Option<usize>,
 }
 
 /// Splits `name => value`.
@@ -171,7 +173,8 @@ impl Binder<'_> {
     fn fit(&self, routine: &Routine, call: &ast::Call, args: &[Typed]) -> Result<Option<Fit>> {
         let parameters: Vec<_> = routine.arguments().collect();
         let variadic = parameters.iter().position(|parameter| parameter.mode == ParameterMode::Variadic);
-        let mut fit = Fit { cost: variadic.is_some().into(), places: Vec::new(), element: None };
+        let variadic = variadic.filter(|_| !call.is_variadic);
+        let mut fit = Fit { cost: variadic.is_some().into(), places: Vec::new(), element: None, spread: variadic };
         for (at, (arg, syntax)) in args.iter().zip(&call.args).enumerate() {
             let place = match named(syntax).0 {
                 Some(name) => parameters.iter().position(|parameter| parameter.name == name),
@@ -221,7 +224,7 @@ impl Binder<'_> {
             let mut given = args.iter().zip(&fit.places).filter(|(_, place)| **place == at).map(|(arg, _)| arg.clone());
             let value = match &parameter.default {
                 Some(text) if !fit.places.contains(&at) => self.parameter_default(routine, text)?,
-                _ if parameter.mode == ParameterMode::Variadic => {
+                _ if fit.spread == Some(at) => {
                     built_in("array", given.map(|arg| Ok(arg.cast(to.element())?)).collect::<Result<Vec<_>>>()?)?
                 }
                 _ => given.next().expect("the call fits"),

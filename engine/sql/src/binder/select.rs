@@ -231,6 +231,14 @@ impl Scoped<'_, '_> {
                         whole_column(column, if level == 0 { Expr::Column(position) } else { outer })
                     }));
                 }
+                Item::Expr { expr: ast::Expr::Call(call), .. } if !call.defined_columns.is_empty() => {
+                    let columns = self.defined_columns(call).map_err(|error| error.at(call.position.0))?;
+                    selected.extend(columns.into_iter().map(|(output, expr)| Selected {
+                        output,
+                        expr,
+                        aliased: false,
+                    }));
+                }
                 Item::Expr { expr, alias } => {
                     let own = self.own_column(expr);
                     let expr = own.as_ref().unwrap_or(expr);

@@ -40,7 +40,7 @@ fn shown(value: &Value) -> Result<String, Error> {
 }
 
 /// Replaces each specifier, `%[position$][-][width]type`, by a value. The types are s (text), I (name) and L (literal).
-fn format(template: &str, values: &[&Value]) -> Result<Value, Error> {
+pub(super) fn format(template: &str, values: &[&Value]) -> Result<Value, Error> {
     let invalid = |message: String| Error::new(SqlState::INVALID_PARAMETER_VALUE, message);
     let (mut text, mut next) = (String::new(), 0);
     let mut chars = template.chars().peekable();

@@ -30,6 +30,7 @@ mod system;
 mod table;
 mod text;
 mod time;
+mod variadic;
 mod volatility;
 pub mod window;
 

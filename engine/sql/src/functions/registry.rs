@@ -43,6 +43,7 @@ static REPLACEABLE: &[&[Scalar]] = &[
     json::PATH_FUNCTIONS,
     array::FUNCTIONS,
     collected::FUNCTIONS,
+    super::variadic::FUNCTIONS,
     session::FUNCTIONS,
     super::routine::FUNCTIONS,
     locking::advisory::FUNCTIONS,
@@ -98,6 +99,11 @@ impl Registry {
         self.named(name).next().is_some()
     }
 
+    /// Whether a scalar function with this name takes any number of arguments.
+    pub(crate) fn is_variadic(&self, name: &str) -> bool {
+        self.named(name).any(|function| function.rest.is_some())
+    }
+
     /// The names of all scalar functions, in no particular order. A name occurs once for each of its signatures.
     pub fn names(&self) -> impl Iterator<Item = &'static str> {
         self.all().map(|function| function.name)
@@ -123,7 +129,17 @@ pub fn scalar(name: &str, types: &[Option<DataType>]) -> Result<Resolved, Error>
 
 /// Whether a name is that of an operator, or of a built-in function of any kind.
 pub(crate) fn is_built_in(name: &str) -> bool {
-    const OF_BINDER: [&str; 5] = ["date", "enum_first", "enum_last", "enum_range", crate::ast::FIELD];
+    const OF_BINDER: [&str; 9] = [
+        "date",
+        "json_to_record",
+        "json_to_recordset",
+        "jsonb_to_record",
+        "jsonb_to_recordset",
+        "enum_first",
+        "enum_last",
+        "enum_range",
+        crate::ast::FIELD,
+    ];
     static NAMES: LazyLock<BTreeSet<&str>> = LazyLock::new(|| Registry::default().names().chain(OF_BINDER).collect());
     NAMES.contains(name)
         || !name.contains(char::is_alphanumeric)

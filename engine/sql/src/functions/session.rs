@@ -41,6 +41,7 @@ pub(super) static FUNCTIONS: &[Scalar] = functions! {
     "as shown"[caller](value: Common) -> Common = value.shown_to(caller)?;
     "with digits"(value: Common, precision: Integer, scale: Integer) -> Common =
         value.fit((precision as u16, scale as i16))?;
+    "within length"(texts: Common, length: Integer) -> Common = within_length(texts.clone(), length as u64)?;
     "cut elements"(texts: Common, length: Integer) -> Common = texts.cut(length as usize);
     "padded"(text: Text, length: Integer) -> Text = super::check_length(length as usize)
         .map(|()| text.to_string() + &" ".repeat((length as usize).saturating_sub(text.chars().count())))?;
@@ -58,6 +59,14 @@ pub(super) static FUNCTIONS: &[Scalar] = functions! {
     "check domain"(value: Common, violated: Any, domain: Any, forbids_null: Any) -> Common, with_nulls =
         check_domain(value, violated, domain, forbids_null)?;
 };
+
+/// Unlike a CAST to `VARCHAR(length)`, this cuts nothing but spaces.
+fn within_length(mut texts: Value, length: u64) -> Result<Value, Error> {
+    if texts.fit_length(length) {
+        return Ok(texts);
+    }
+    Err(Error::new(SqlState::STRING_TOO_LONG, format!("the value is too long for type VARCHAR({length})")))
+}
 
 /// A random UUID: version 4, variant 1.
 fn uuid(caller: Caller<'_>) -> Result<Value, Error> {

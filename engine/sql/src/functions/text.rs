@@ -226,7 +226,7 @@ fn position(text: &str, part: &str) -> Value {
     Value::Integer(text.find(part).map_or(0, |found| text[..found].chars().count() as i64 + 1))
 }
 
-fn concat(args: &[&Value], separator: &str) -> Result<Value, Error> {
+pub(super) fn concat(args: &[&Value], separator: &str) -> Result<Value, Error> {
     let mut result = String::new();
     for (count, value) in args.iter().filter(|value| !matches!(value, Value::Null)).enumerate() {
         if count > 0 {

@@ -417,5 +417,6 @@ fn call(function: ast::Function) -> Result<Expr> {
         filter,
         over,
         position,
+        ..Call::default()
     })))
 }

@@ -1,15 +1,17 @@
 //! The functions and operators of `json` and `jsonb`.
 //!
 //! `raw` reads `json`, `tree` reads `jsonb`, and `edit` changes it. `build` makes both from SQL values. `path` parses
-//! SQL/JSON paths, and `query` evaluates them. No function turns JSON into records.
+//! SQL/JSON paths, and `query` evaluates them. `record` turns objects into rows.
 
 mod build;
 mod edit;
 mod path;
 mod query;
 mod raw;
+mod record;
 mod tree;
 
+use super::variadic::spread;
 use super::{Scalar, functions};
 use crate::error::{Error, SqlState};
 use crate::types::{Jsonb, Value};
@@ -78,6 +80,22 @@ pub(super) static FUNCTIONS: &[Scalar] = functions! {
     "row_to_json"(row: Any, pretty: Boolean) -> Json, of_texts = build::row(row, pretty)?.json()?;
     "array_to_json"(values: Array) -> Json, of_texts = build::elements(values, false)?.json()?;
     "array_to_json"(values: Array, pretty: Boolean) -> Json, of_texts = build::elements(values, pretty)?.json()?;
+
+    "jsonb_build_array VARIADIC"(values: Array) -> Jsonb, of_texts = build::array(&spread(values))?.jsonb()?;
+    "jsonb_build_object VARIADIC"(values: Array) -> Jsonb, of_texts = build::alternating(values)?.jsonb()?;
+    "jsonb_extract_path VARIADIC"(json: Jsonb, path: Texts) -> Jsonb = tree::follow(json, path).cloned();
+    "jsonb_extract_path_text VARIADIC"(json: Jsonb, path: Texts) -> Text = tree::follow(json, path).map(tree::text);
+    "json_build_array VARIADIC"(values: Array) -> Json, of_texts = build::array(&spread(values))?.json()?;
+    "json_build_object VARIADIC"(values: Array) -> Json, of_texts = build::alternating(values)?.json()?;
+    "json_extract_path VARIADIC"(json: Json, path: Texts) -> Json = raw::follow(json, path)?.map(raw::value);
+    "json_extract_path_text VARIADIC"(json: Json, path: Texts) -> Text =
+        raw::follow(json, path)?.map(raw::text).transpose()?;
+
+    // The binder makes `json_to_record` and its relatives of these.
+    "json record" Rows(json: Any, keys: Texts) -> Record, with_nulls = rows([json], |json| record::of_value(json, keys))?;
+    "json records" Rows(json: Json, keys: Texts) -> Record = rows(raw::elements(json)?, |json| record::of(json, keys))?;
+    "json text"(json: Json) -> Text = raw::text(json)?;
+    "json texts"(json: Json, keeps_json: Boolean) -> Texts = record::texts(json, keeps_json)?;
 
     "@>"(whole: Jsonb, part: Jsonb) -> Boolean = tree::contains(whole, part)?;
     "<@"(part: Jsonb, whole: Jsonb) -> Boolean = tree::contains(whole, part)?;
