@@ -14,18 +14,21 @@
 //! | `engine-mvcc` | [`mvcc`], [`locks`] | base, storage |
 //! | `engine-sql` | [`sql`] | base, storage, mvcc |
 //!
+//! Log events have the module's path in this crate as their target, so that `RUST_LOG=engine::storage` selects a layer.
+//!
 //! Items that are hidden from the documentation are public only because another layer needs them. They can change at any
 //! time.
 
 #[macro_use]
 extern crate engine_base;
-
 #[cfg(test)]
 #[macro_use]
-mod golden;
+extern crate engine_testing;
 
 pub mod database;
 pub mod node;
+#[cfg(test)]
+mod tests;
 
 pub use database::Database;
 #[doc(inline)]

@@ -14,7 +14,7 @@ fn constants(directory: &Path, root: &Path, found: &mut BTreeSet<String>) {
         let path = entry.unwrap().path();
         let name = path.file_name().unwrap().to_str().unwrap().to_owned();
         if path.is_dir() {
-            if name != "tests" {
+            if !["tests", "testing", "examples"].contains(&name.as_str()) {
                 constants(&path, root, found);
             }
         } else if path.extension().is_some_and(|extension| extension == "rs") && name != "tests.rs" {
@@ -38,7 +38,7 @@ fn constants(directory: &Path, root: &Path, found: &mut BTreeSet<String>) {
 fn every_constant_has_a_reason() {
     let crate_root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let mut found = BTreeSet::new();
-    constants(&crate_root.join("src"), &crate_root.join("src"), &mut found);
+    constants(crate_root, crate_root, &mut found);
     let text = std::fs::read_to_string(crate_root.join("tests/constants.txt")).unwrap();
     let reasons: BTreeMap<&str, &str> = text.lines().filter_map(|line| line.split_once(": ")).collect();
     for constant in &found {

@@ -26,6 +26,24 @@ pub struct Knob {
 #[linkme::distributed_slice]
 pub static KNOBS: [Knob];
 
+/// The value with which a knob starts in each thread, instead of its default.
+#[doc(hidden)]
+pub struct Preset {
+    pub knob: &'static str,
+    pub value: usize,
+}
+
+/// Only the programs of unit tests link presets in. Unlike `cfg(test)`, these reach the layers below the tested crate.
+#[doc(hidden)]
+#[linkme::distributed_slice]
+pub static PRESETS: [&'static [Preset]];
+
+/// The value of a knob in a thread that has not changed it.
+#[doc(hidden)]
+pub fn initial(name: &str, default: usize) -> usize {
+    PRESETS.iter().copied().flatten().find(|preset| preset.knob == name).map_or(default, |preset| preset.value)
+}
+
 /// Defines a knob: `knob!(SWEEP_BATCH = "mvcc.sweep_batch", 4096, at least 1)`. Read it with `SWEEP_BATCH.get()`, and
 /// outside of hot loops, because that reads a thread-local number.
 #[doc(hidden)]
@@ -34,7 +52,7 @@ macro_rules! knob {
     ($(#[$about:meta])* $visibility:vis $NAME:ident = $name:literal, $default:expr, at least $least:expr) => {
         ::std::thread_local! {
             $(#[$about])*
-            $visibility static $NAME: ::std::cell::Cell<usize> = const { ::std::cell::Cell::new($default) };
+            $visibility static $NAME: ::std::cell::Cell<usize> = ::std::cell::Cell::new($crate::knob::initial($name, $default));
         }
         const _: () = {
             // The linker builds the slice from one section of each object file. `linkme` checks the types.
@@ -80,11 +98,5 @@ mod tests {
         assert_eq!(TESTED.get(), 2);
         assert_eq!(std::thread::spawn(|| TESTED.get()).join().unwrap(), 7);
         assert!(std::panic::catch_unwind(|| knob.set(1)).is_err());
-    }
-
-    #[test]
-    fn names_are_unique() {
-        let names: Vec<&str> = all().iter().map(|knob| knob.name).collect();
-        assert!(names.windows(2).all(|pair| pair[0] < pair[1]), "{names:?}");
     }
 }

@@ -4,16 +4,18 @@
 //! What readers need is only locked for moments, never while a statement runs or a disk syncs for long. Nobody takes a latch
 //! that the same thread holds already.
 //!
-//! Tests can run threads by a schedule (`schedule`), which decides at each latch who goes on.
+//! Tests can run threads by a [`schedule`], which decides at each latch who goes on.
 
 #![expect(clippy::disallowed_types, reason = "all other code uses this latch")]
 
-#[cfg(test)]
-pub(crate) mod schedule;
+pub mod schedule;
 
 use std::ops::{Deref, DerefMut};
 use std::sync::RwLock;
+use std::sync::TryLockError::WouldBlock;
 use std::sync::atomic::{AtomicUsize, Ordering};
+
+use self::schedule::Turns;
 
 /// Data that many threads can read at the same time, or one can change.
 #[derive(Debug, Default)]
@@ -22,8 +24,7 @@ pub struct Latch<T> {
     /// How many threads have begun to wait for the latch, and how many of them have got it.
     waited: AtomicUsize,
     served: AtomicUsize,
-    #[cfg(test)]
-    turns: schedule::Turns,
+    turns: Turns,
 }
 
 impl<T: Clone> Clone for Latch<T> {
@@ -41,8 +42,7 @@ impl<T> Latch<T> {
             content: RwLock::new(content),
             waited: AtomicUsize::new(0),
             served: AtomicUsize::new(0),
-            #[cfg(test)]
-            turns: schedule::Turns::default(),
+            turns: Turns::default(),
         }
     }
 
@@ -76,22 +76,14 @@ impl<T> Latch<T> {
     /// # Panics
     /// If a thread has panicked while it changed the content.
     pub fn read(&self) -> impl Deref<Target = T> {
-        #[cfg(test)]
-        let turn = self.turns.read();
-        let content = self.content.try_read().or_else(|_| self.wait(|| self.content.read())).expect(IN_DOUBT);
-        #[cfg(test)]
-        let content = schedule::Guard { content, _turn: turn };
-        content
+        let turn = self.turns.take(|| matches!(self.content.try_read(), Err(WouldBlock)));
+        turn.guard(self.content.try_read().or_else(|_| self.wait(|| self.content.read())).expect(IN_DOUBT))
     }
 
     /// # Panics
     /// As [`Latch::read`].
     pub fn write(&self) -> impl DerefMut<Target = T> {
-        #[cfg(test)]
-        let turn = self.turns.write();
-        let content = self.content.try_write().or_else(|_| self.wait(|| self.content.write())).expect(IN_DOUBT);
-        #[cfg(test)]
-        let content = schedule::Guard { content, _turn: turn };
-        content
+        let turn = self.turns.take(|| matches!(self.content.try_write(), Err(WouldBlock)));
+        turn.guard(self.content.try_write().or_else(|_| self.wait(|| self.content.write())).expect(IN_DOUBT))
     }
 }

@@ -32,6 +32,7 @@ pub use linkme;
 /// Counts that this place is passed.
 ///
 /// ```
+/// # use engine_base as engine;
 /// engine::probe!("a doctest was run");
 /// assert_eq!(engine::probe::counts()["a doctest was run"], 1);
 /// ```
@@ -79,17 +80,5 @@ mod tests {
             probe!("a probe that no test passes");
         }
         assert!(!counts().contains_key("a probe that no test passes"));
-    }
-
-    #[test]
-    fn names_are_unique() {
-        let probes = all();
-        for pair in probes.windows(2) {
-            assert_ne!(
-                pair[0].name, pair[1].name,
-                "{}:{} and {}:{}",
-                pair[0].file, pair[0].line, pair[1].file, pair[1].line
-            );
-        }
     }
 }

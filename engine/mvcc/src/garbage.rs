@@ -13,12 +13,12 @@ use engine_storage::{Batch, Storage};
 knob! {
     /// The most versions that garbage collection removes in one batch. Tiny in tests, so that a few keys take several
     /// batches.
-    SWEEP_BATCH = "mvcc.sweep_batch", if cfg!(test) { 3 } else { 4096 }, at least 1
+    SWEEP_BATCH = "mvcc.sweep_batch", 4096, at least 1
 }
 
 knob! {
     /// How many versions a step of a sweep looks at. An idle node does a step per tick, and has to finish some time.
-    pub(super) SWEEP_STEP = "mvcc.sweep_step", if cfg!(test) { 4 } else { 4096 }, at least 16
+    pub(super) SWEEP_STEP = "mvcc.sweep_step", 4096, at least 16
 }
 
 /// How many versions a sweep looks at for each version that is written meanwhile. So it ends before a quarter of the store is

@@ -7,6 +7,9 @@
 
 #[macro_use]
 extern crate engine_base;
+#[cfg(test)]
+#[macro_use]
+extern crate engine_testing;
 
 mod claims;
 mod cursor;

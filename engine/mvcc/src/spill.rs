@@ -28,7 +28,7 @@ knob! {
 
 knob! {
     /// A reader goes through this many writes to one key, and then searches for the last one. Tiny in tests.
-    WALKED = "mvcc.spill_walked", if cfg!(test) { 2 } else { 16 }, at least 0
+    WALKED = "mvcc.spill_walked", 16, at least 0
 }
 
 /// The bits of a kind.

@@ -23,6 +23,9 @@
 
 #[macro_use]
 extern crate engine_base;
+#[cfg(test)]
+#[macro_use]
+extern crate engine_testing;
 
 mod amnesia;
 mod compaction;

@@ -49,7 +49,9 @@ pub(super) fn salvage<F: File>(file: &F) -> Result<Salvaged, Error> {
             Ok(Content::HardState(hard_state)) => salvaged.term = salvaged.term.max(hard_state.term),
             Ok(Content::Compacted(_, base)) => salvaged.add(base),
             Ok(Content::Entries(entries)) => entries.into_iter().for_each(|entry| salvaged.add(entry)),
-            Err(reason) => tracing::warn!(position, reason, "a record of the log is left out"),
+            Err(reason) => {
+                tracing::warn!(target: "engine::raft::salvage", position, reason, "a record of the log is left out")
+            }
         }
         knows_salt = true;
         position += HEADER as u64 + u64::from(header.length);

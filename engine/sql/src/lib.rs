@@ -15,6 +15,9 @@
 
 #[macro_use]
 extern crate engine_base;
+#[cfg(test)]
+#[macro_use]
+extern crate engine_testing;
 
 pub mod algebra;
 mod as_of;

@@ -28,7 +28,7 @@ pub fn catch_panic<T, E: From<Error>>(work: impl FnOnce() -> Result<T, E>) -> Re
     catch_unwind(AssertUnwindSafe(work)).unwrap_or_else(|panic| {
         let text = panic.downcast_ref::<String>().map(String::as_str).or_else(|| panic.downcast_ref::<&str>().copied());
         let text = text.unwrap_or("no message");
-        tracing::error!(text, "a statement has panicked");
+        tracing::error!(target: "engine::sql::panics", text, "a statement has panicked");
         let message = format!("internal error: the statement triggered a bug in the database: {text}");
         Err(Error::new(SqlState::INTERNAL_ERROR, message).with_hint("report the bug, with the statement").into())
     })

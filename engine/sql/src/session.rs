@@ -139,7 +139,7 @@ impl SessionState {
                 None => self.variables.apply(&pending),
             };
             if let Err(error) = adopted {
-                tracing::warn!(%error, "a setting contradicts another one of its statement");
+                tracing::warn!(target: "engine::sql::session", %error, "a setting contradicts another one of its statement");
             }
         }
     }

@@ -170,6 +170,8 @@ fn execute(
     take: Option<TakePart<'_>>,
 ) -> Result<Output, Failure> {
     let functions = Registry::default();
+    #[cfg(test)]
+    let functions = crate::tests::with_panics_at(functions);
     // A node's time does not advance while it runs a statement, so there is no clock to measure with.
     let environment =
         Environment { functions: &functions, options, variables: Some(variables), spill: None, clock: None };

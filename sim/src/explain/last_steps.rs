@@ -17,7 +17,7 @@ pub fn last_steps(film: &[Event], node: u8) -> String {
 
 fn compacts(what: &What) -> Option<String> {
     let compacts = matches!(what, What::Probe { name, .. } if name == "a store was compacted");
-    compacts.then(|| "compacted its store (`rewrite` in engine/src/storage/bitcask/compaction.rs)".to_string())
+    compacts.then(|| "compacted its store (`rewrite` in engine/storage/src/bitcask/compaction.rs)".to_string())
 }
 
 fn recovers(what: &What) -> Option<String> {
@@ -54,7 +54,7 @@ mod tests {
     #[test]
     #[expect(clippy::disallowed_methods, reason = "reads the engine's source")]
     fn the_probe_is_in_the_source() {
-        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../engine/src/storage/bitcask/compaction.rs");
+        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../engine/storage/src/bitcask/compaction.rs");
         assert!(std::fs::read_to_string(path).unwrap().contains("probe!(\"a store was compacted\")"));
     }
 }

@@ -111,7 +111,7 @@ impl Verdict {
         match self {
             Self::Pass => "pass".to_string(),
             Self::Panic(Finding { checker, anomaly, message, .. }) => {
-                // The message begins like "panicked at engine/src/raft/core.rs:12:5:". The line is left out, because it
+                // The message begins like "panicked at engine/raft/src/core.rs:12:5:". The line is left out, because it
                 // changes with every edit of the file.
                 let place = message.strip_prefix("panicked at ").and_then(|rest| rest.split(':').next());
                 format!("{}/{checker}/{anomaly}@{}", self.class(), place.unwrap_or("unknown"))

@@ -7,14 +7,12 @@
 //! because it gives up what it cannot read. Paths are UTF-8, relative to the disk's root, and separated by `/`.
 
 mod deferring;
-#[cfg(test)]
-pub(crate) mod faulty;
 mod memory;
 #[cfg(unix)]
 mod os;
 mod tail;
 #[cfg(test)]
-pub(crate) mod tests;
+mod tests;
 
 use std::fmt;
 

@@ -64,7 +64,7 @@ impl OsDisk {
             return Err(error);
         }
         if !self.warned.swap(true, Ordering::Relaxed) {
-            tracing::warn!(
+            tracing::warn!(target: "engine::disk::os",
                 directory = %directory.display(), %error,
                 "cannot sync this directory: a power failure may remove files that were created in it"
             );
@@ -165,7 +165,7 @@ impl Disk for OsDisk {
             Ok(found) => Ok(Some(found.f_bavail.saturating_mul(found.f_frsize))),
             // The answer is only advice. If the disk has failed, the next write says so.
             Err(error) => {
-                tracing::debug!(%error, "the free space of the disk is unknown");
+                tracing::debug!(target: "engine::disk::os", %error, "the free space of the disk is unknown");
                 Ok(None)
             }
         }
@@ -226,7 +226,7 @@ impl File for OsFile {
     fn read_ahead(&self, offset: u64, len: u64) {
         let Some(len) = std::num::NonZero::new(len) else { return };
         if let Err(error) = rustix::fs::fadvise(&self.file, offset, Some(len), rustix::fs::Advice::WillNeed) {
-            tracing::debug!(path = self.path, %error, "cannot read ahead");
+            tracing::debug!(target: "engine::disk::os", path = self.path, %error, "cannot read ahead");
         }
     }
 
@@ -236,7 +236,9 @@ impl File for OsFile {
             let file = Arc::clone(&self.file);
             match thread::Builder::new().name("write-back".into()).spawn(move || file.sync_data()) {
                 Ok(thread) => *write_back = Some(thread),
-                Err(error) => tracing::debug!(path = self.path, %error, "cannot write back, so the next sync does it"),
+                Err(error) => {
+                    tracing::debug!(target: "engine::disk::os", path = self.path, %error, "cannot write back, so the next sync does it")
+                }
             }
         }
     }
@@ -268,7 +270,7 @@ fn make_private(directory: &Path) -> io::Result<()> {
     };
     match close() {
         Err(error) if matches!(error.kind(), io::ErrorKind::PermissionDenied | io::ErrorKind::Unsupported) => {
-            tracing::warn!(directory = %directory.display(), %error, "cannot make this directory private");
+            tracing::warn!(target: "engine::disk::os", directory = %directory.display(), %error, "cannot make this directory private");
             Ok(())
         }
         result => result,
@@ -305,7 +307,6 @@ mod tests {
     use tracing::{Event, Level, Metadata, Subscriber};
 
     use super::*;
-    use crate::disk::tests::Scratch;
 
     #[test]
     fn errors_of_the_operating_system_have_their_class() {
@@ -318,7 +319,7 @@ mod tests {
 
     #[test]
     fn a_sync_reports_the_error_of_a_write_back() {
-        let scratch = Scratch::new("write-back");
+        let scratch = tempfile::tempdir().unwrap();
         let file = OsDisk::new(scratch.path().to_path_buf()).open("a").unwrap();
         file.write_at(b"data", 0).unwrap();
         file.write_back();
@@ -369,7 +370,7 @@ mod tests {
 
     #[test]
     fn each_new_directory_is_synced_in_its_parent() {
-        let scratch = Scratch::new("durable");
+        let scratch = tempfile::tempdir().unwrap();
         let (root, a) = (scratch.path(), scratch.path().join("a"));
         let create = |path: &Path| {
             let mut synced = Vec::new();

@@ -2,34 +2,6 @@
 
 use super::*;
 
-/// A temporary directory of the operating system, removed when dropped.
-#[cfg(unix)]
-pub(crate) struct Scratch(std::path::PathBuf);
-
-#[cfg(unix)]
-impl Scratch {
-    pub(crate) fn new(name: &str) -> Self {
-        let path = std::env::temp_dir().join(format!("orrery-{}-{name}", std::process::id()));
-        std::fs::create_dir_all(&path).expect("create");
-        Self(path)
-    }
-
-    pub(crate) fn disk(&self) -> OsDisk {
-        OsDisk::new(self.0.clone())
-    }
-
-    pub(crate) fn path(&self) -> &std::path::Path {
-        &self.0
-    }
-}
-
-#[cfg(unix)]
-impl Drop for Scratch {
-    fn drop(&mut self) {
-        std::fs::remove_dir_all(&self.0).expect("remove");
-    }
-}
-
 /// Makes a test of each rule on each disk.
 macro_rules! conformance {
     ($($rule:ident),* $(,)?) => {
@@ -44,8 +16,8 @@ macro_rules! conformance {
         mod os {
             $(#[test]
             fn $rule() {
-                let scratch = super::Scratch::new(stringify!($rule));
-                super::$rule(&scratch.disk());
+                let scratch = tempfile::tempdir().unwrap();
+                super::$rule(&super::OsDisk::new(scratch.path().into()));
             })*
         }
     };

@@ -1,57 +1,80 @@
-//! Runs the threads of a test one at a time, in an order that a seed decides.
+//! Lets a test run its threads one at a time, in an order that it decides.
 //!
-//! Each [`Latch`](super::Latch) that is created during such a run first takes a lock of shuttle, which decides who gets it. So
-//! the lock behind that never blocks. All threads of a run share one thread of the operating system, and other tests are
-//! not concerned.
+//! All threads of such a test are coroutines on one thread of the operating system, so none may block. Each
+//! [`Latch`](super::Latch) that is created during [`run`] calls the test's scheduler instead: before a thread takes the latch,
+//! for as long as the latch is busy, and before the thread releases it. Other latches pay one comparison for this at each
+//! end. It cannot be left out with `cfg(test)`, because the tests that need it are in other crates.
 
 use std::cell::Cell;
 use std::ops::{Deref, DerefMut};
 
-use shuttle::scheduler::RandomScheduler;
-use shuttle::sync::{RwLock, RwLockReadGuard, RwLockWriteGuard};
-use shuttle::{Config, Runner};
-
 thread_local! {
-    static RUNS: Cell<bool> = const { Cell::new(false) };
+    static SWITCH: Cell<Option<fn()>> = const { Cell::new(None) };
 }
 
-/// Runs a test with this many schedules. It starts its threads with `shuttle::thread`.
-pub fn run(schedules: usize, test: impl Fn() + Send + Sync + 'static) {
-    let mut config = Config::new();
-    // Without optimization, SQL needs a large stack.
-    config.stack_size = 4 << 20;
-    RUNS.set(true);
-    Runner::new(RandomScheduler::new_from_seed(1, schedules), config).run(test);
-    RUNS.set(false);
+/// Runs a test. `switch` lets the scheduler choose the thread that goes on, as `shuttle::thread::yield_now` does.
+pub fn run(switch: fn(), test: impl FnOnce()) {
+    SWITCH.set(Some(switch));
+    test();
+    SWITCH.set(None);
 }
 
-/// The lock of shuttle; `None` outside of a run.
+/// How the threads at a latch take turns. It is empty unless the latch was created during a run.
 #[derive(Debug)]
-pub struct Turns(Option<RwLock<()>>);
+pub(super) struct Turns(Option<fn()>);
 
 impl Default for Turns {
     fn default() -> Self {
-        Self(RUNS.get().then(|| RwLock::new(())))
+        Self(SWITCH.get())
     }
 }
 
 impl Turns {
-    pub fn read(&self) -> Option<RwLockReadGuard<'_, ()>> {
-        self.0.as_ref().map(|lock| lock.read().expect("no thread has panicked"))
-    }
-
-    pub fn write(&self) -> Option<RwLockWriteGuard<'_, ()>> {
-        self.0.as_ref().map(|lock| lock.write().expect("no thread has panicked"))
+    /// Lets other threads go on until the latch is free.
+    #[inline]
+    pub fn take(&self, is_busy: impl Fn() -> bool) -> Turn {
+        if let Some(switch) = self.0 {
+            wait(switch, &is_busy);
+        }
+        Turn(self.0)
     }
 }
 
-/// The fields are dropped in this order, so the content is free when the next thread gets its turn.
-pub struct Guard<C, T> {
-    pub content: C,
-    pub _turn: T,
+#[cold]
+fn wait(switch: fn(), is_busy: &dyn Fn() -> bool) {
+    switch();
+    while is_busy() {
+        switch();
+    }
 }
 
-impl<C: Deref, T> Deref for Guard<C, T> {
+/// Lets other threads go on when it is dropped.
+pub(super) struct Turn(Option<fn()>);
+
+impl Turn {
+    pub fn guard<C>(self, content: C) -> Guard<C> {
+        Guard { _turn: self, content }
+    }
+}
+
+impl Drop for Turn {
+    #[inline]
+    fn drop(&mut self) {
+        if let Some(switch) = self.0
+            && !std::thread::panicking()
+        {
+            switch();
+        }
+    }
+}
+
+/// The fields are dropped in this order, so other threads also run while the latch is still held.
+pub(super) struct Guard<C> {
+    _turn: Turn,
+    content: C,
+}
+
+impl<C: Deref> Deref for Guard<C> {
     type Target = C::Target;
 
     fn deref(&self) -> &C::Target {
@@ -59,7 +82,7 @@ impl<C: Deref, T> Deref for Guard<C, T> {
     }
 }
 
-impl<C: DerefMut, T> DerefMut for Guard<C, T> {
+impl<C: DerefMut> DerefMut for Guard<C> {
     fn deref_mut(&mut self) -> &mut C::Target {
         &mut self.content
     }

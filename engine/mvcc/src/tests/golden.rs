@@ -15,11 +15,11 @@ use std::ops::Bound;
 
 use goldenscript::ArgumentConsumer;
 
-use crate::golden::Script;
 use crate::layout::{VersionRef, all_versions};
 use crate::{Isolation, Read, Savepoint, Scan, Store, Transaction, Txn, Version, View};
 use engine_storage::encoding::value;
 use engine_storage::{KeyRange, Memory, Storage};
+use engine_testing::golden::Script;
 
 struct Runner {
     store: Store<Memory>,
@@ -241,7 +241,7 @@ fn show_conflict(conflict: &crate::Conflict) -> String {
 }
 
 golden_scripts! {
-    "mvcc/testscripts", Runner { store: Store::new(Memory::new()).unwrap(), running: BTreeMap::new() };
+    "testscripts", Runner { store: Store::new(Memory::new()).unwrap(), running: BTreeMap::new() };
     collect,
     conflicts,
     own_writes,

@@ -8,10 +8,10 @@ use bolero::{TypeGenerator, check};
 
 use crate::reader::Reader;
 use crate::{Cursor, Store, Version};
-use engine_base::disk::faulty::{FaultyDisk, Random};
 use engine_base::knob;
 use engine_base::latch::Latch;
 use engine_storage::{BitCask, BitCaskOptions, Pair, Storage};
+use engine_testing::faulty::{FaultyDisk, Random};
 
 /// What a commit writes.
 type Writes = BTreeMap<Vec<u8>, Option<Vec<u8>>>;

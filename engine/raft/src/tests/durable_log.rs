@@ -8,9 +8,9 @@ use bolero::TypeGenerator;
 use crate::record::{self, HEADER};
 use crate::recovery::CHUNK;
 use crate::{Entry, HardState, Index, Log, Nonce, Opened, Payload, Recovered, Term};
-use engine_base::disk::faulty::{Counts, Fault, FaultyDisk};
 use engine_base::disk::{self, ErrorKind};
 use engine_storage::Error;
+use engine_testing::faulty::{Counts, Fault, FaultyDisk};
 
 pub const DIR: &str = "node/raft";
 pub const PATH: &str = "node/raft/log";

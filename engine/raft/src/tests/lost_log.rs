@@ -3,9 +3,9 @@
 
 use super::durable_log::{DIR, PATH, entry, formatted, open, synced, voted, with_bytes};
 use crate::{HardState, Log, Nonce, Opened, Recovered};
-use engine_base::disk::faulty::{Fault, FaultyDisk, Random};
 use engine_base::disk::{Disk, ErrorKind, File, READ_TRIES};
 use engine_storage::Error;
+use engine_testing::faulty::{Fault, FaultyDisk, Random};
 
 const DAMAGED: &str = "node/raft/log.damaged";
 

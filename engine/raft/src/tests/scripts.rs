@@ -11,8 +11,8 @@ use std::fmt::Write as _;
 use goldenscript::ArgumentConsumer;
 
 use super::cluster::{Cluster, Stored};
-use crate::golden;
 use crate::{Append, Entry, Envelope, Message, NodeId, Nonce, Options, Payload, Raft, Role};
+use engine_testing::golden;
 
 #[derive(Default)]
 struct Script {
@@ -420,7 +420,7 @@ impl golden::Script for Script {
 }
 
 golden_scripts! {
-    "raft/tests/scripts", Script::default();
+    "tests/scripts", Script::default();
     amnesia,
     amnesia_of_two,
     amnesia_over_leaders,

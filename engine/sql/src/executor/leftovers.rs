@@ -18,7 +18,9 @@ pub(super) fn remove<D: Disk>(disk: &D, directory: &str) -> Result<(), Error> {
             Ok(true) => disk.remove(&path)?,
             Ok(false) => {}
             // For example a directory, or a file that belongs to another user.
-            Err(error) => tracing::warn!(%error, "cannot read a file among the temporary files, so it is kept"),
+            Err(error) => {
+                tracing::warn!(target: "engine::sql::executor::leftovers", %error, "cannot read a file among the temporary files, so it is kept")
+            }
         }
     }
     Ok(())

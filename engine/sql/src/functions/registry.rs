@@ -28,8 +28,6 @@ static BUILT_IN: &[&[Scalar]] = &[
     format::FUNCTIONS,
     pattern::FUNCTIONS,
     catalog::FUNCTIONS,
-    #[cfg(test)]
-    super::tests::FUNCTIONS,
 ];
 
 /// A program may have added functions with these signatures before they were built in. Its own ones then count.

@@ -1,12 +1,6 @@
 use super::*;
 use crate::types::{DataType, Value};
 
-/// A function that panics, for tests of bugs in statements.
-pub(super) static FUNCTIONS: &[Scalar] = &[Scalar::new("panics_at", &[Argument::TEXT], DataType::Boolean, |args| {
-    assert!(!matches!(args, [Value::Text(text)] if text == "bug"), "this is a test");
-    Ok(Value::Boolean(false))
-})];
-
 /// Resolves and calls a function, as a statement would.
 fn call(name: &str, args: &[Value]) -> Result<Value, Error> {
     let types: Vec<_> = args.iter().map(Value::datatype).collect();

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::executor::Settings;
 use crate::types::Value;
-use crate::{self, AsOf, Error, Failure, Options, Output, SessionState, SqlState, Statement, Step, Variables};
+use crate::{self as sql, AsOf, Error, Failure, Options, Output, SessionState, SqlState, Statement, Step, Variables};
 use engine_mvcc::{Conflict, Store, Txn, View};
 use engine_storage::Memory;
 

@@ -11,8 +11,8 @@ use goldenscript::ArgumentConsumer;
 
 use super::database::{Database, off, on};
 use crate::Output;
-use crate::golden::Script;
 use crate::types::{DataType, Value};
+use engine_testing::golden::Script;
 
 struct Runner {
     database: Database,
@@ -93,7 +93,7 @@ fn show(sql: &str, output: &Output) -> String {
 }
 
 golden_scripts! {
-    "sql/testscripts", Runner { database: Database::new(), params: Vec::new() };
+    "testscripts", Runner { database: Database::new(), params: Vec::new() };
     access_paths,
     create_table,
     delete,

@@ -9,7 +9,7 @@ use super::database::{Database, off, on};
 use super::generate::{self, Generator};
 use crate::executor::Settings;
 use crate::types::Value;
-use crate::{self, Options, Output, SqlState};
+use crate::{self as sql, Options, Output, SqlState};
 
 const WORDS: [&str; 104] = [
     "SELECT",

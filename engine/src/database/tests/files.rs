@@ -9,13 +9,12 @@ use std::os::unix::ffi::OsStrExt;
 use crate::Database;
 use crate::database::DatabaseOptions;
 use crate::disk::OsDisk;
-use crate::disk::tests::Scratch;
 use crate::sql::Output;
 use crate::storage::Engine;
 
 #[test]
 fn opening_keeps_the_files_of_users() {
-    let scratch = Scratch::new("others");
+    let scratch = tempfile::tempdir().unwrap();
     let temporary = scratch.path().join("temporary");
     fs::create_dir_all(temporary.join("20261217")).unwrap();
     let names = [OsStr::new("notes.txt"), OsStr::new("20261218"), OsStr::from_bytes(b"caf\xe9")];
@@ -33,7 +32,7 @@ fn opening_keeps_the_files_of_users() {
 
 #[test]
 fn opening_a_locked_directory_removes_nothing() {
-    let scratch = Scratch::new("locked");
+    let scratch = tempfile::tempdir().unwrap();
     let database = Database::open(scratch.path()).unwrap();
     // A temporary file in the format of earlier versions, with one row. A running statement may need it.
     let file = scratch.path().join("temporary/00000000");
@@ -49,7 +48,7 @@ fn opening_a_locked_directory_removes_nothing() {
 #[test]
 fn a_database_keeps_its_engine() {
     for engine in [Engine::BitCask, Engine::BTree] {
-        let scratch = Scratch::new("engines");
+        let scratch = tempfile::tempdir().unwrap();
         for (round, new) in [engine, Engine::BitCask, Engine::BTree].into_iter().enumerate() {
             let database = Database::open_any(scratch.path(), new, DatabaseOptions::default()).unwrap();
             let mut session = database.session();

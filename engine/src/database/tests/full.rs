@@ -1,8 +1,8 @@
 //! A full disk: reads go on, and writes fail until there is space again.
 
 use super::*;
-use crate::disk::faulty::FaultyDisk;
 use crate::sql::{Output, SqlState};
+use engine_testing::faulty::FaultyDisk;
 
 fn texts<D: Disk>(session: &mut Session<BitCask<D>>) -> Vec<String> {
     match session.execute("SELECT v FROM t ORDER BY id").unwrap().pop() {

@@ -4,9 +4,9 @@ use std::ops::Bound;
 
 use super::*;
 use crate::disk::MemDisk;
-use crate::disk::faulty::{Fault, FaultyDisk, Random};
 use crate::sql::{Output, SqlState};
 use crate::storage::{BTree, BTreeOptions};
+use engine_testing::faulty::{Fault, FaultyDisk, Random};
 
 /// A database in which a few writes are too many for the memory.
 fn open<D: Disk>(disk: &D) -> Result<Database<BTree<D>>, Failure> {

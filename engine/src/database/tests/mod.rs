@@ -1,13 +1,18 @@
 //! Tests of what SQL scripts cannot show: files, threads, and sessions that interrupt each other.
 
+mod as_of;
 #[cfg(unix)]
 mod files;
 mod full;
 mod keys;
 mod large;
 mod locks;
+mod many_joins;
+mod panics;
+mod prepared;
 mod schedules;
 mod sessions;
+mod settings;
 mod threads;
 
 use super::*;

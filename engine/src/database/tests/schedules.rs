@@ -3,7 +3,8 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use shuttle::thread;
+use shuttle::scheduler::RandomScheduler;
+use shuttle::{Config, Runner, thread};
 
 use super::*;
 use crate::knob;
@@ -66,13 +67,23 @@ fn sum(session: &mut Session<Slow>, sql: &str) -> i64 {
     }
 }
 
+/// Runs a test with this many schedules, which a seed decides. The test starts its threads with `shuttle::thread`.
+fn with_schedules(schedules: usize, test: impl Fn() + Send + Sync + 'static) {
+    let mut config = Config::new();
+    // Without optimization, SQL needs a large stack.
+    config.stack_size = 4 << 20;
+    schedule::run(thread::yield_now, || {
+        Runner::new(RandomScheduler::new_from_seed(1, schedules), config).run(test);
+    });
+}
+
 /// Two writers move money between accounts and a reader adds it up, while each commit collects garbage. What a commit has
 /// reported is durable, and everybody sees it from then on.
 #[test]
 fn any_schedule_keeps_the_sum_and_what_was_committed() {
     let every_commit = knob::all().into_iter().find(|knob| knob.name == "database.collect_after").unwrap();
     every_commit.set(1);
-    schedule::run(300, || {
+    with_schedules(300, || {
         let durable = Arc::default();
         let store = Slow { memory: Memory::new(), batches: 0, durable: Arc::clone(&durable) };
         let database = Database::on(store, DatabaseOptions { history: 0, ..DatabaseOptions::default() }).unwrap();

@@ -70,7 +70,7 @@ fn money_is_neither_made_nor_lost_in_memory() {
 #[cfg(unix)]
 #[test]
 fn money_is_neither_made_nor_lost_on_disk() {
-    let scratch = crate::disk::tests::Scratch::new("threads");
+    let scratch = tempfile::tempdir().unwrap();
     transfer(&Database::open(scratch.path()).unwrap(), 10);
     assert_eq!(number(&mut Database::open(scratch.path()).unwrap().session(), "SELECT SUM(v) FROM t"), 1000.into());
 }

@@ -4,13 +4,13 @@ use std::collections::BTreeSet;
 
 use super::cluster::open_store;
 use super::panics::statement;
-use crate::disk::faulty::FaultyDisk;
 use crate::disk::{DeferringDisk, Disk};
 use crate::node::protocol::{Body, ReplyBody, Request};
 use crate::node::{self, Config, GatewayOptions, Input, Node, Ready};
 use crate::raft;
 use crate::sql::{Output, SqlState};
 use crate::storage::BitCask;
+use engine_testing::faulty::FaultyDisk;
 
 /// The only node of a cluster, with one client.
 struct Alone<D: Disk> {

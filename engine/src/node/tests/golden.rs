@@ -18,12 +18,12 @@ use std::fmt::Write as _;
 use goldenscript::ArgumentConsumer;
 
 use super::cluster::Cluster;
-use crate::golden::Script;
 use crate::node::GatewayOptions;
 use crate::node::protocol::{Body, ReplyBody, Request};
 use crate::raft::{self, NodeId};
 use crate::sql::types::Value;
 use crate::sql::{Locking, Output};
+use engine_testing::golden::Script;
 
 #[derive(Default)]
 struct Runner {

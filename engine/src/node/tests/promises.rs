@@ -3,13 +3,13 @@
 
 use super::cluster::open_store;
 use super::repair::{OnFaulty, open};
-use crate::disk::faulty::{Fault, FaultyDisk, Random};
 use crate::mvcc::{Commit, Store};
 use crate::node::protocol::Message;
 use crate::node::{self, Command, Freshness, Input, Machine, Ready};
 use crate::raft::{self, Append, Entry, Envelope, Index, NodeId, Payload, Term};
 use crate::sql::Output;
 use crate::storage::BitCask;
+use engine_testing::faulty::{Fault, FaultyDisk, Random};
 
 /// Node 1 of a new cluster of three.
 fn start() -> (FaultyDisk, OnFaulty) {

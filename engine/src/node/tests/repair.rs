@@ -4,13 +4,13 @@
 use std::collections::BTreeSet;
 
 use super::cluster::{Cluster, open_store};
-use crate::disk::faulty::{Fault, FaultyDisk, Random};
 use crate::disk::{Disk, ErrorKind, File, MemDisk};
 use crate::mvcc::Store;
 use crate::node::protocol::{Body, ReplyBody, Request};
 use crate::node::{self, Config, Error, Freshness, GatewayOptions, Machine, Node, Repair};
 use crate::raft::{self, Entry, HardState, Log, NodeId, Opened, Payload};
 use crate::storage::{self, BitCask, BitCaskOptions, Memory, Storage};
+use engine_testing::faulty::{Fault, FaultyDisk, Random};
 
 const LOG: &str = "raft/log";
 const DATA: &str = "store/data";

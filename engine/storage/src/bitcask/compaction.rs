@@ -158,7 +158,7 @@ impl<D: Disk> BitCask<D> {
         next.data.note_synced(next.end);
         let old = std::mem::replace(&mut self.current, next);
         let Generation { number, end, .. } = self.current;
-        tracing::debug!(path = self.paths.data, generation = number, from = old.end, to = end, "compacted");
+        tracing::debug!(target: "engine::storage::bitcask::compaction", path = self.paths.data, generation = number, from = old.end, to = end, "compacted");
         // What was replaced meanwhile is garbage in the new file too.
         if old.end > begun_at && self.has_garbage(self.options.compact_garbage_bytes) {
             probe!("a store was compacted again at once");

@@ -44,7 +44,7 @@ impl<F: File> Data<F> {
     /// Ends the use of this store if the result is an error.
     pub fn or_fail<T>(&self, result: Result<T, Error>) -> Result<T, Error> {
         if let Err(error) = &result {
-            tracing::warn!(path = self.path, %error, "the store failed");
+            tracing::warn!(target: "engine::storage::bitcask::data", path = self.path, %error, "the store failed");
             self.failure.get_or_init(|| error.clone());
         }
         result

@@ -146,7 +146,7 @@ impl<D: Disk> BitCask<D> {
     fn recover(disk: D, paths: Paths, lock: D::Lock, options: BitCaskOptions) -> Result<Self, Error> {
         if disk.exists(&paths.next)? {
             probe!("an interrupted compaction left a file");
-            tracing::info!(path = paths.next, "removed what an interrupted compaction left");
+            tracing::info!(target: "engine::storage::bitcask", path = paths.next, "removed what an interrupted compaction left");
             disk.remove(&paths.next)?;
         }
         // Before anything is written: the names that were renamed or removed above must not come back after a crash.
@@ -158,7 +158,7 @@ impl<D: Disk> BitCask<D> {
         let Recovered { keydir, generation, end, len } = recovery::recover(&file, &paths.data)?;
         if end < len {
             probe!("torn record at the tail of the store");
-            tracing::info!(path = paths.data, end, cut = len - end, "cut the torn tail");
+            tracing::info!(target: "engine::storage::bitcask", path = paths.data, end, cut = len - end, "cut the torn tail");
             file.set_len(end)?;
         }
         // Before the store is used: its user may rely on everything that was found.

@@ -31,7 +31,7 @@ impl Health {
         if let Err(error) = &result
             && !is_full(error)
         {
-            tracing::warn!(path = self.path, %error, "the store failed");
+            tracing::warn!(target: "engine::storage::btree::health", path = self.path, %error, "the store failed");
             self.first.get_or_init(|| error.clone());
         }
         result
@@ -39,7 +39,7 @@ impl Health {
 
     /// Ends the use of the store, whatever the error is.
     pub fn end(&self, error: Error) -> Error {
-        tracing::warn!(path = self.path, %error, "the store failed");
+        tracing::warn!(target: "engine::storage::btree::health", path = self.path, %error, "the store failed");
         self.first.get_or_init(|| error.clone());
         error
     }

@@ -166,7 +166,8 @@ impl<D: Disk> BTree<D> {
         result
     }
 
-    pub(crate) fn disk(&self) -> &D {
+    #[doc(hidden)]
+    pub fn disk(&self) -> &D {
         self.directory.disk()
     }
 
@@ -211,7 +212,7 @@ impl<D: Disk> BTree<D> {
         {
             probe!("a page that is read is damaged");
             if let Err(error) = self.directory.create(DAMAGE, error.to_string().as_bytes()) {
-                tracing::warn!(%error, "the damage could not be noted, so the store has to find it again");
+                tracing::warn!(target: "engine::storage::btree", %error, "the damage could not be noted, so the store has to find it again");
             }
         }
         self.health.note(result)
@@ -236,7 +237,7 @@ impl<D: Disk> BTree<D> {
         let result = self.note(result);
         match result {
             Err(error) if is_full(&error) => {
-                tracing::warn!(%error, "the disk is full, so the log of pages cannot be shortened");
+                tracing::warn!(target: "engine::storage::btree", %error, "the disk is full, so the log of pages cannot be shortened");
                 Ok(())
             }
             result => result,

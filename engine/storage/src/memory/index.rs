@@ -11,7 +11,7 @@ use super::{Leaf, Packed};
 
 knob! {
     /// A group with more leaves is split.
-    GROUP = "memory.group", if cfg!(test) { 3 } else { 256 }, at least 1
+    GROUP = "memory.group", 256, at least 1
 }
 
 /// A group, and a position in it. Valid until a leaf is inserted or removed.

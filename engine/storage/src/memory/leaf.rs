@@ -12,7 +12,7 @@ use std::sync::OnceLock;
 knob! {
     /// A leaf with more bytes of pairs is split, unless it has only one. Tiny in tests, so that a few keys need several
     /// leaves. A leaf is merged below a quarter of this, which must be more than nothing.
-    pub(super) LEAF = "memory.leaf", if cfg!(test) { 48 } else { 4096 }, at least 4
+    pub(super) LEAF = "memory.leaf", 4096, at least 4
 }
 
 /// The memory of a full leaf of small pairs, with the lengths of their keys, in most cases.

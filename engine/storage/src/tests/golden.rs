@@ -9,9 +9,9 @@ use std::path::{Path, PathBuf};
 use goldenscript::ArgumentConsumer;
 
 use super::{InMemory, OnDisk, Subject, busy, frantic, lazy};
-use crate::golden;
 use crate::*;
 use engine_base::disk::{Disk, File, MemDisk, MemFile};
+use engine_testing::golden;
 
 /// Runs commands on a store, which is `None` while it is closed.
 struct Script<S: Subject> {
@@ -156,7 +156,7 @@ impl<S: Subject> golden::Script for Script<S> {
 }
 
 fn script(path: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("src/storage/tests/scripts").join(path)
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("src/tests/scripts").join(path)
 }
 
 /// Runs a script of `scripts`.

@@ -10,7 +10,7 @@ use std::ops::Bound;
 use super::*;
 use engine_base::disk::MemDisk;
 #[cfg(unix)]
-use engine_base::disk::{OsDisk, tests::Scratch};
+use engine_base::disk::OsDisk;
 
 /// A kind of store to test.
 pub(super) trait Subject {
@@ -88,7 +88,7 @@ fn bitcask_conforms() {
 #[cfg(unix)]
 #[test]
 fn bitcask_conforms_on_files() {
-    let (scratch, count) = (Scratch::new("storage-conforms"), Cell::new(0));
+    let (scratch, count) = (tempfile::tempdir().unwrap(), Cell::new(0));
     conforms(|| {
         count.set(count.get() + 1);
         let directory = scratch.path().join(count.get().to_string());

@@ -72,46 +72,46 @@ pub mod places {
     /// A node sends no promise that its disk could forget.
     pub const READY: Place = Place { file: "engine/src/node/mod.rs", function: "ready" };
     /// A changed term, vote or recovery status is written before a message leaves.
-    pub const UNPERSISTED: Place = Place { file: "engine/src/raft/core.rs", function: "unpersisted" };
+    pub const UNPERSISTED: Place = Place { file: "engine/raft/src/core.rs", function: "unpersisted" };
     /// After recovery, the whole log is durable.
-    pub const RECOVER_LOG: Place = Place { file: "engine/src/raft/recovery.rs", function: "recover" };
+    pub const RECOVER_LOG: Place = Place { file: "engine/raft/src/recovery.rs", function: "recover" };
     /// A candidate gets a vote only if its log has everything that can be committed.
-    pub const UP_TO_DATE: Place = Place { file: "engine/src/raft/election.rs", function: "is_up_to_date" };
+    pub const UP_TO_DATE: Place = Place { file: "engine/raft/src/election.rs", function: "is_up_to_date" };
     /// While a node hears from a leader, it supports no candidate.
-    pub const HEARS_LEADER: Place = Place { file: "engine/src/raft/election.rs", function: "hears_leader" };
+    pub const HEARS_LEADER: Place = Place { file: "engine/raft/src/election.rs", function: "hears_leader" };
     /// A node votes only once in each term, and not while it recovers.
-    pub const VOTE: Place = Place { file: "engine/src/raft/election.rs", function: "step_vote" };
+    pub const VOTE: Place = Place { file: "engine/raft/src/election.rs", function: "step_vote" };
     /// A node begins an election only if a majority would vote for it.
-    pub const COUNT_PRE_VOTE: Place = Place { file: "engine/src/raft/election.rs", function: "count_pre_vote" };
+    pub const COUNT_PRE_VOTE: Place = Place { file: "engine/raft/src/election.rs", function: "count_pre_vote" };
     /// A candidate leads only if a majority has voted for it.
-    pub const COUNT_VOTE: Place = Place { file: "engine/src/raft/election.rs", function: "count_vote" };
+    pub const COUNT_VOTE: Place = Place { file: "engine/raft/src/election.rs", function: "count_vote" };
     /// More than half of the nodes are a majority.
-    pub const IS_QUORUM: Place = Place { file: "engine/src/raft/config.rs", function: "is_quorum" };
+    pub const IS_QUORUM: Place = Place { file: "engine/raft/src/config.rs", function: "is_quorum" };
     /// A follower acknowledges only entries that equal the leader's.
-    pub const APPEND: Place = Place { file: "engine/src/raft/replication.rs", function: "step_append" };
+    pub const APPEND: Place = Place { file: "engine/raft/src/replication.rs", function: "step_append" };
     /// A node that has lost its log votes again only when it has everything up to its reinstatement on disk.
     pub const ACCEPT_REINSTATEMENT: Place =
-        Place { file: "engine/src/raft/amnesia.rs", function: "accept_reinstatement" };
+        Place { file: "engine/raft/src/amnesia.rs", function: "accept_reinstatement" };
     /// An answer counts only if its sender is a voter.
-    pub const ANSWER: Place = Place { file: "engine/src/raft/replication.rs", function: "step_answer" };
+    pub const ANSWER: Place = Place { file: "engine/raft/src/replication.rs", function: "step_answer" };
     /// A leader commits an entry of its own term when a majority has stored it.
-    pub const ADVANCE_COMMIT: Place = Place { file: "engine/src/raft/replication.rs", function: "advance_commit" };
+    pub const ADVANCE_COMMIT: Place = Place { file: "engine/raft/src/replication.rs", function: "advance_commit" };
     /// A read position includes everything that earlier leaders have committed.
-    pub const START_ROUND: Place = Place { file: "engine/src/raft/read.rs", function: "start_round" };
+    pub const START_ROUND: Place = Place { file: "engine/raft/src/read.rs", function: "start_round" };
     /// A majority confirms the leader before a read position is given.
-    pub const CONFIRM_ROUND: Place = Place { file: "engine/src/raft/read.rs", function: "confirm_round" };
+    pub const CONFIRM_ROUND: Place = Place { file: "engine/raft/src/read.rs", function: "confirm_round" };
     /// A read that comes during a round waits for the next one.
-    pub const STEP_READ_INDEX: Place = Place { file: "engine/src/raft/read.rs", function: "step_read_index" };
+    pub const STEP_READ_INDEX: Place = Place { file: "engine/raft/src/read.rs", function: "step_read_index" };
     /// A snapshot is durable before the log relies on it.
     pub const RECEIVE: Place = Place { file: "engine/src/node/snapshot/download.rs", function: "receive" };
     /// The cluster version rises only when all members support it.
     pub const TICK_VERSION: Place = Place { file: "engine/src/node/version.rs", function: "tick_version" };
     /// A log keeps exactly the entries that follow a snapshot.
-    pub const REBASE: Place = Place { file: "engine/src/raft/memory.rs", function: "rebase" };
+    pub const REBASE: Place = Place { file: "engine/raft/src/memory.rs", function: "rebase" };
     /// A base has the configuration at its index.
-    pub const BASE_AT: Place = Place { file: "engine/src/raft/memory.rs", function: "base_at" };
+    pub const BASE_AT: Place = Place { file: "engine/raft/src/memory.rs", function: "base_at" };
     /// A change waits for the last one, and for a commit of the term.
-    pub const MAY_RECONFIGURE: Place = Place { file: "engine/src/raft/membership.rs", function: "may_reconfigure" };
+    pub const MAY_RECONFIGURE: Place = Place { file: "engine/raft/src/membership.rs", function: "may_reconfigure" };
     /// A statement reads at the position that the leader has given, or later.
     pub const ADVANCE: Place = Place { file: "engine/src/node/mod.rs", function: "advance" };
     /// A COMMIT is answered with what the log has decided.
@@ -123,54 +123,54 @@ pub mod places {
     /// After a question whether a transaction has committed, the answer never changes.
     pub const RESOLVE: Place = Place { file: "engine/src/node/machine.rs", function: "resolve" };
     /// If two transactions conflict, only the first one commits.
-    pub const VALIDATE: Place = Place { file: "engine/src/mvcc/store.rs", function: "validate" };
+    pub const VALIDATE: Place = Place { file: "engine/mvcc/src/store.rs", function: "validate" };
     /// A commit stores a version of each key that it has written.
-    pub const COMMIT_BATCH: Place = Place { file: "engine/src/mvcc/store.rs", function: "commit_batch" };
+    pub const COMMIT_BATCH: Place = Place { file: "engine/mvcc/src/store.rs", function: "commit_batch" };
     /// The times of commits never go back.
-    pub const COMMIT_AT: Place = Place { file: "engine/src/mvcc/store.rs", function: "commit_at" };
+    pub const COMMIT_AT: Place = Place { file: "engine/mvcc/src/store.rs", function: "commit_at" };
     /// A reader fails as soon as its snapshot is below the watermark.
-    pub const LOOK: Place = Place { file: "engine/src/mvcc/reader.rs", function: "look" };
+    pub const LOOK: Place = Place { file: "engine/mvcc/src/reader.rs", function: "look" };
     /// Garbage collection removes only versions that no snapshot sees.
-    pub const IS_GARBAGE: Place = Place { file: "engine/src/mvcc/garbage.rs", function: "is_garbage" };
+    pub const IS_GARBAGE: Place = Place { file: "engine/mvcc/src/garbage.rs", function: "is_garbage" };
     /// Garbage collection goes up to the watermark, and not up to its own position.
-    pub const MOVE_WATERMARK: Place = Place { file: "engine/src/mvcc/store.rs", function: "move_watermark" };
+    pub const MOVE_WATERMARK: Place = Place { file: "engine/mvcc/src/store.rs", function: "move_watermark" };
     /// A commit lists the keys that its transaction has read for a constraint.
-    pub const READ_KEY: Place = Place { file: "engine/src/mvcc/view.rs", function: "read" };
+    pub const READ_KEY: Place = Place { file: "engine/mvcc/src/view.rs", function: "read" };
     /// A commit lists the ranges that its transaction has read for a constraint.
-    pub const READ_RANGE: Place = Place { file: "engine/src/mvcc/view.rs", function: "cursor" };
+    pub const READ_RANGE: Place = Place { file: "engine/mvcc/src/view.rs", function: "cursor" };
     /// A scan finds the newest version that its snapshot sees.
-    pub const VISIBLE: Place = Place { file: "engine/src/mvcc/cursor.rs", function: "advance" };
+    pub const VISIBLE: Place = Place { file: "engine/mvcc/src/cursor.rs", function: "advance" };
     /// A unique index has no two entries with equal values.
-    pub const PUT_ENTRY: Place = Place { file: "engine/src/sql/dml/write.rs", function: "put_entry" };
+    pub const PUT_ENTRY: Place = Place { file: "engine/sql/src/dml/write.rs", function: "put_entry" };
     /// A changed row changes its index entries too.
-    pub const APPLY_ROWS: Place = Place { file: "engine/src/sql/dml/write.rs", function: "apply" };
+    pub const APPLY_ROWS: Place = Place { file: "engine/sql/src/dml/write.rs", function: "apply" };
     /// An UPDATE changes each row once, whatever its plan is.
-    pub const UPDATES: Place = Place { file: "engine/src/sql/dml/mod.rs", function: "updates" };
+    pub const UPDATES: Place = Place { file: "engine/sql/src/dml/mod.rs", function: "updates" };
     /// A foreign key refers to an existing row.
-    pub const SETTLE_REFERENCES: Place = Place { file: "engine/src/sql/dml/foreign.rs", function: "settle" };
+    pub const SETTLE_REFERENCES: Place = Place { file: "engine/sql/src/dml/foreign.rs", function: "settle" };
     /// The row that a foreign key refers to is read for a constraint.
-    pub const HAS_KEY: Place = Place { file: "engine/src/sql/dml/foreign.rs", function: "has_key" };
+    pub const HAS_KEY: Place = Place { file: "engine/sql/src/dml/foreign.rs", function: "has_key" };
     /// The rows that refer to a row are read for a constraint.
-    pub const MATCHING: Place = Place { file: "engine/src/sql/dml/foreign.rs", function: "matching" };
+    pub const MATCHING: Place = Place { file: "engine/sql/src/dml/foreign.rs", function: "matching" };
     /// A plan reads all keys that its conditions allow.
-    pub const RANGES: Place = Place { file: "engine/src/sql/executor/access.rs", function: "places" };
+    pub const RANGES: Place = Place { file: "engine/sql/src/executor/access.rs", function: "places" };
     /// A lookup searches for the key that the index entry has.
-    pub const EQUAL_INTO: Place = Place { file: "engine/src/sql/schema/keys.rs", function: "equal_into" };
+    pub const EQUAL_INTO: Place = Place { file: "engine/sql/src/schema/keys.rs", function: "equal_into" };
     /// A cached plan is still correct.
-    pub const KEPT_PLAN: Place = Place { file: "engine/src/sql/prepared.rs", function: "plan" };
+    pub const KEPT_PLAN: Place = Place { file: "engine/sql/src/prepared.rs", function: "plan" };
     /// No lock is granted that conflicts with another one.
-    pub const DECIDE_LOCK: Place = Place { file: "engine/src/locks/table.rs", function: "decide" };
+    pub const DECIDE_LOCK: Place = Place { file: "engine/mvcc/src/locks/table.rs", function: "decide" };
     /// A request is answered as soon as nothing blocks it.
-    pub const STEP_LOCKS: Place = Place { file: "engine/src/locks/table.rs", function: "step" };
+    pub const STEP_LOCKS: Place = Place { file: "engine/mvcc/src/locks/table.rs", function: "step" };
     /// Each cycle of waiters is found.
-    pub const CYCLE: Place = Place { file: "engine/src/locks/deadlock.rs", function: "cycle" };
+    pub const CYCLE: Place = Place { file: "engine/mvcc/src/locks/deadlock.rs", function: "cycle" };
     /// The end of a session releases its locks.
     pub const END_SESSION: Place = Place { file: "engine/src/node/gateway.rs", function: "end" };
     /// After a restart, a store holds the same data as before.
-    pub const RECOVER_STORE: Place = Place { file: "engine/src/storage/bitcask/recovery.rs", function: "recover" };
+    pub const RECOVER_STORE: Place = Place { file: "engine/storage/src/bitcask/recovery.rs", function: "recover" };
     /// A compaction copies all live data to the new file.
     pub const COMPACT_SOME: Place =
-        Place { file: "engine/src/storage/bitcask/compaction.rs", function: "compact_some" };
+        Place { file: "engine/storage/src/bitcask/compaction.rs", function: "compact_some" };
 
     #[cfg(test)]
     pub const ALL: &[Place] = &[

@@ -77,7 +77,7 @@ impl<F> State<F> {
     fn push(&mut self, change: Change<F>) {
         if !self.defers() {
             probe!("changes wait in memory because the disk is full");
-            tracing::warn!("the disk is full: changes wait in memory, and writes fail until there is space");
+            tracing::warn!(target: "engine::disk::deferring", "the disk is full: changes wait in memory, and writes fail until there is space");
         }
         if !self.is_dry_run {
             self.queue.push_back(change);
@@ -280,7 +280,7 @@ impl<D: Disk> Disk for DeferringDisk<D> {
             state.queue.pop_front();
         }
         probe!("a disk that was full has taken the changes that waited");
-        tracing::info!("the disk has space again");
+        tracing::info!(target: "engine::disk::deferring", "the disk has space again");
         state.names.clear();
         for inode in std::mem::take(&mut state.shadowed) {
             inode.write().shadow = None;

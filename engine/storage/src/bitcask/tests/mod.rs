@@ -10,7 +10,7 @@ use std::ops::Bound;
 
 use super::*;
 use engine_base::disk::MemDisk;
-use engine_base::disk::faulty;
+use engine_testing::faulty;
 
 const DIR: &str = "node/store";
 const DATA: &str = "node/store/data";

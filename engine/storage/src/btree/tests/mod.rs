@@ -13,10 +13,10 @@ use std::ops::Bound;
 use super::*;
 use crate::tests::{Subject, conforms, golden, model};
 use engine_base::disk::MemDisk;
-use engine_base::disk::faulty;
 #[cfg(unix)]
-use engine_base::disk::{OsDisk, tests::Scratch};
+use engine_base::disk::OsDisk;
 use engine_base::knob::{self, Knob};
+use engine_testing::faulty;
 
 const DIR: &str = "node/store";
 
@@ -95,7 +95,7 @@ fn a_tree_conforms() {
 #[cfg(unix)]
 #[test]
 fn a_tree_conforms_on_files() {
-    let (scratch, count) = (Scratch::new("btree-conforms"), Cell::new(0));
+    let (scratch, count) = (tempfile::tempdir().unwrap(), Cell::new(0));
     conforms(|| {
         count.set(count.get() + 1);
         let directory = scratch.path().join(count.get().to_string());

@@ -4,9 +4,9 @@ use std::cell::Cell;
 
 use crate::Database;
 use crate::database::{DatabaseOptions, Session};
-use crate::types::Value;
-use crate::{Failure, Output, SqlState};
-use engine_storage::Memory;
+use crate::sql::types::Value;
+use crate::sql::{Failure, Output, SqlState};
+use crate::storage::Memory;
 
 thread_local! {
     static TIME: Cell<u64> = const { Cell::new(0) };

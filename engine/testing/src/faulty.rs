@@ -8,16 +8,17 @@ use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
-use super::{Disk, Error, ErrorKind, File, parent};
-use crate::mix::{GAMMA, splitmix64};
+use engine_base::disk::{Disk, Error, ErrorKind, File, parent};
+use engine_base::mix::{GAMMA, splitmix64};
 
 const SECTOR: usize = 512;
 
 /// `SplitMix64` (Steele, Lea and Flood, 2014).
-pub(crate) struct Random(pub u64);
+pub struct Random(pub u64);
 
 impl Random {
-    pub(crate) fn next(&mut self) -> u64 {
+    #[expect(clippy::should_implement_trait, reason = "there is always a next number")]
+    pub fn next(&mut self) -> u64 {
         let next = splitmix64(self.0);
         self.0 = self.0.wrapping_add(GAMMA);
         next
@@ -25,7 +26,7 @@ impl Random {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Fault {
+pub enum Fault {
     /// The operation fails. A sync has no effect then; any other operation may have taken effect. Later operations
     /// work.
     Error,
@@ -34,7 +35,7 @@ pub(crate) enum Fault {
 }
 
 #[derive(Clone, Default)]
-pub(crate) struct FaultyDisk(Rc<RefCell<State>>);
+pub struct FaultyDisk(Rc<RefCell<State>>);
 
 #[derive(Clone, Default)]
 struct State {
@@ -61,7 +62,7 @@ struct State {
 
 /// The number of writes and syncs of files.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Counts {
+pub struct Counts {
     pub writes: usize,
     pub syncs: usize,
 }
@@ -131,47 +132,47 @@ impl Change {
 
 impl FaultyDisk {
     /// Sets a fault for one operation, by its number since the last restart.
-    pub(crate) fn fault_at(&self, operation: usize, fault: Fault) {
+    pub fn fault_at(&self, operation: usize, fault: Fault) {
         self.0.borrow_mut().fault = Some((operation, fault));
     }
 
     /// Another disk in the same state.
-    pub(crate) fn fork(&self) -> Self {
+    pub fn fork(&self) -> Self {
         Self(Rc::new(RefCell::new(self.0.borrow().clone())))
     }
 
     /// The ranges of bytes that were to be read ahead since the last call.
-    pub(crate) fn take_read_ahead(&self) -> Vec<std::ops::Range<u64>> {
+    pub fn take_read_ahead(&self) -> Vec<std::ops::Range<u64>> {
         std::mem::take(&mut self.0.borrow_mut().read_ahead)
     }
 
     /// Cancels the fault.
-    pub(crate) fn disarm(&self) {
+    pub fn disarm(&self) {
         self.0.borrow_mut().fault = None;
     }
 
     /// The name of the operation that the fault has hit, if it has.
-    pub(crate) fn hit(&self) -> Option<&'static str> {
+    pub fn hit(&self) -> Option<&'static str> {
         self.0.borrow().hit
     }
 
     /// Makes all operations of a name fail from now on. A failed sync then marks the unwritten pages clean, as Linux
     /// does: they can still be read, but no later sync writes them.
-    pub(crate) fn fail(&self, failing: Option<(&'static str, ErrorKind)>) {
+    pub fn fail(&self, failing: Option<(&'static str, ErrorKind)>) {
         self.0.borrow_mut().failing = failing;
     }
 
     /// Lets the files grow by this many bytes in total, until the next restart. The write that exceeds it is cut short.
-    pub(crate) fn limit_space(&self, bytes: usize) {
+    pub fn limit_space(&self, bytes: usize) {
         self.0.borrow_mut().space = Some(bytes);
     }
 
-    pub(crate) fn counts(&self) -> Counts {
+    pub fn counts(&self) -> Counts {
         self.0.borrow().counts
     }
 
     /// Replaces a file's contents, durably.
-    pub(crate) fn put(&self, path: &str, bytes: &[u8]) {
+    pub fn put(&self, path: &str, bytes: &[u8]) {
         let mut state = self.0.borrow_mut();
         for (end, _) in path.match_indices('/') {
             state.durable_names.insert(path[..end].to_owned(), Entry::Directory);
@@ -185,30 +186,30 @@ impl FaultyDisk {
     }
 
     /// The contents that a reader of the file sees. `None` if there is no such file.
-    pub(crate) fn bytes(&self, path: &str) -> Option<Vec<u8>> {
+    pub fn bytes(&self, path: &str) -> Option<Vec<u8>> {
         let state = self.0.borrow();
         let Entry::File(file) = *state.names.get(path)? else { return None };
         Some(state.files[file].current.clone())
     }
 
     /// The number of operations since the last restart.
-    pub(crate) fn operations(&self) -> usize {
+    pub fn operations(&self) -> usize {
         self.0.borrow().operations
     }
 
-    pub(crate) fn is_powerless(&self) -> bool {
+    pub fn is_powerless(&self) -> bool {
         self.0.borrow().powerless
     }
 
     /// Restarts after a power failure that keeps a random subset of the unsynced changes.
-    pub(crate) fn lose_power(&self, random: &mut Random) {
+    pub fn lose_power(&self, random: &mut Random) {
         // Sometimes everything survives, sometimes nothing, sometimes half, little or most.
         let keep_of_8 = [0, 8, 4, 1, 7][(random.next() % 5) as usize];
         self.crash(|| random.next() % 8 < keep_of_8);
     }
 
     /// Restarts after a power failure. Asks `keeps` about each unsynced change: first names, then sectors and lengths.
-    pub(crate) fn crash(&self, mut keeps: impl FnMut() -> bool) {
+    pub fn crash(&self, mut keeps: impl FnMut() -> bool) {
         let state = &mut *self.0.borrow_mut();
         for change in std::mem::take(&mut state.changes) {
             if keeps() {
@@ -232,7 +233,7 @@ impl FaultyDisk {
     }
 
     /// Restarts only the process: all changes are still there, and the unsynced ones are still not durable.
-    pub(crate) fn restart_process(&self) {
+    pub fn restart_process(&self) {
         Self::restart(&mut self.0.borrow_mut());
     }
 
@@ -398,7 +399,7 @@ impl Disk for FaultyDisk {
     }
 }
 
-pub(crate) struct FaultyFile {
+pub struct FaultyFile {
     disk: FaultyDisk,
     path: String,
     file: usize,
@@ -482,7 +483,7 @@ impl File for FaultyFile {
 }
 
 /// Releases the lock when dropped.
-pub(crate) struct FaultyLock(FaultyDisk, String);
+pub struct FaultyLock(FaultyDisk, String);
 
 impl Drop for FaultyLock {
     fn drop(&mut self) {

@@ -5,8 +5,9 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use crate::Database;
 use crate::database::Session;
-use crate::{Failure, Output, SqlState};
-use engine_storage::Memory;
+use crate::sql::{Failure, Output, SqlState};
+use crate::storage::Memory;
+use crate::tests::PANICS_AT;
 
 /// The SQLSTATE with which a text of statements fails; `None` if it succeeds.
 fn state(session: &mut Session<Memory>, sql: &str) -> Option<SqlState> {
@@ -29,6 +30,7 @@ const BUG: Option<SqlState> = Some(SqlState::INTERNAL_ERROR);
 #[test]
 fn a_panic_costs_a_session_its_statement() {
     let database = Database::in_memory();
+    database.add_function(&PANICS_AT).unwrap();
     let (mut session, mut other) = (database.session(), database.session());
     session.execute("CREATE TABLE t (a TEXT); INSERT INTO t VALUES ('fine'), ('bug')").unwrap();
     // The panic occurs during planning, during execution, and during a write.
@@ -60,6 +62,7 @@ fn a_panic_costs_a_session_its_statement() {
 #[test]
 fn a_panic_ends_the_transaction_for_good() {
     let database = Database::in_memory();
+    database.add_function(&PANICS_AT).unwrap();
     let (mut session, mut other) = (database.session(), database.session());
     session.execute("CREATE TABLE t (a TEXT); BEGIN; INSERT INTO t VALUES ('bug'); SAVEPOINT s").unwrap();
     session.execute("SET max_steps = 1000").unwrap();

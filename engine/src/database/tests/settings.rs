@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use crate::Database;
-use crate::Output;
 use crate::database::{DatabaseOptions, Session};
-use crate::types::Value;
-use engine_storage::Memory;
+use crate::sql::Output;
+use crate::sql::types::Value;
+use crate::storage::Memory;
 
 fn explain(session: &mut Session<Memory>, sql: &str) -> String {
     match session.execute(&format!("EXPLAIN {sql}")).unwrap().pop() {

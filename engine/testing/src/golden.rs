@@ -5,7 +5,7 @@ use std::error::Error;
 use goldenscript::{ArgumentConsumer, Command, Context, Runner};
 
 /// What the commands of a script do. An argument that a command does not take is an error.
-pub(crate) trait Script {
+pub trait Script {
     /// Runs a command. `prefix` is the name in front of the command, as in `client: command`.
     fn run(
         &mut self,
@@ -16,7 +16,7 @@ pub(crate) trait Script {
 }
 
 /// Runs a [`Script`].
-pub(crate) struct Golden<S>(pub S);
+pub struct Golden<S>(pub S);
 
 impl<S: Script> Runner for Golden<S> {
     type Command = Command;
@@ -31,6 +31,7 @@ impl<S: Script> Runner for Golden<S> {
 
 /// `golden_scripts!("folder", runner; name, name, ...)`. The folder is below `src`. The expression creates a new runner
 /// for each script.
+#[macro_export]
 macro_rules! golden_scripts {
     ($folder:literal, $runner:expr; $($name:ident),* $(,)?) => {
         $(#[test]

@@ -4,7 +4,7 @@
 use std::fmt::Write as _;
 
 use crate::Database;
-use crate::Output;
+use crate::sql::Output;
 use engine_base::mix::splitmix64;
 
 const TABLES: u64 = 60;
@@ -13,7 +13,7 @@ const TABLES: u64 = 60;
 const ROWS: i64 = 10;
 
 /// Creates tables `t0`, `t1` and so on, with the same rows. Column `other` refers to `id`.
-fn tables() -> Database<engine_storage::Memory> {
+fn tables() -> Database<crate::storage::Memory> {
     let database = Database::in_memory();
     let mut session = database.session();
     for table in 0..TABLES {
@@ -33,7 +33,7 @@ fn shuffled(count: u64, seed: u64) -> Vec<u64> {
 }
 
 /// Joins all tables by conditions `a.other = b.id` for each pair, and by an additional condition.
-fn check(database: &Database<engine_storage::Memory>, pairs: &[(u64, u64)], besides: &str, count: i64) {
+fn check(database: &Database<crate::storage::Memory>, pairs: &[(u64, u64)], besides: &str, count: i64) {
     for seed in 0..3 {
         let from: Vec<String> = shuffled(TABLES, seed).iter().map(|table| format!("t{table}")).collect();
         let mut query = format!("SELECT count(*) FROM {} WHERE {besides}", from.join(", "));

@@ -1,9 +1,9 @@
 //! Prepared statements whose cached plan no longer fits: the schema has changed, or is that of another database.
 
 use crate::Database;
-use crate::Output;
 use crate::database::{Prepared, Session};
-use engine_storage::Memory;
+use crate::sql::Output;
+use crate::storage::Memory;
 
 /// The number of columns that a query returns.
 fn width(session: &mut Session<Memory>, query: &Prepared) -> usize {
@@ -60,5 +60,5 @@ fn the_schema_of_a_kept_plan_is_validated() {
     writer.execute("BEGIN").unwrap();
     writer.run(&insert, &[]).unwrap();
     other.execute("CREATE INDEX by_x ON t (x)").unwrap();
-    assert!(writer.execute("COMMIT").unwrap_err().is(crate::SqlState::SERIALIZATION_FAILURE));
+    assert!(writer.execute("COMMIT").unwrap_err().is(crate::sql::SqlState::SERIALIZATION_FAILURE));
 }
