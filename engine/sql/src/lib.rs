@@ -20,59 +20,48 @@ extern crate engine_base;
 extern crate engine_testing;
 
 pub mod algebra;
-mod as_of;
-mod ast;
 mod binder;
-mod block;
 mod catalog;
 mod ddl;
 mod dml;
 mod error;
 pub mod executor;
-mod explain;
 pub mod functions;
-#[doc(hidden)]
-pub mod inputs;
 #[doc(hidden)]
 pub mod locking;
 mod names;
-mod notice;
 mod optimizer;
-mod ordered;
-mod outdated;
-mod output;
-mod panics;
 mod parse;
-mod parsed;
 mod plan;
-mod prepared;
-mod quote;
 mod routine;
 pub mod schema;
-pub mod sequence;
 mod session;
 mod settings;
+mod syntax;
 pub mod types;
 
-pub use as_of::AsOf;
-pub use ast::{Kind, Statement};
-pub use block::Block;
 pub use catalog::{ColumnStatistics, Statistics, stored_table};
 #[doc(hidden)]
-pub use dml::deferred::before_commit;
-pub use error::{Error, Failure, Field, Fields, SqlState};
-pub use locking::Locking;
-pub use notice::{Notice, Severity};
-pub use outdated::{Outdated, outdated_objects};
-pub use output::{Output, Write};
+pub use ddl::before_commit;
+pub use error::notice::{Notice, Severity};
 #[doc(hidden)]
-pub use panics::catch_panic;
+pub use error::panics::catch_panic;
+pub use error::{Error, Failure, Field, Fields, SqlState};
+pub use executor::output::{Output, Write};
 pub use parse::{Limits, parse, parse_all, parse_all_within, parse_within};
-pub use parsed::ParsedStatements;
-pub use plan::{Environment, Options, Plan, execute, execute_with};
-pub use prepared::{Description, Prepared};
+pub use plan::{Environment, Plan, execute, execute_with};
+pub use schema::sequence;
+pub use session::block::Block;
+pub use session::outdated::{Outdated, outdated_objects};
+pub use session::prepared::Prepared;
 pub use session::{SessionState, Step};
-pub use settings::{Reported, Setting, Variables};
+#[doc(hidden)]
+pub use settings::inputs;
+pub use settings::{Locking, Options, Reported, Variables};
+pub use syntax::as_of::AsOf;
+pub use syntax::ast::{Kind, Setting, Statement};
+pub use syntax::parsed::ParsedStatements;
+pub use types::description::Description;
 
 /// The version that clients see. They derive from PostgreSQL's number which of its features they can use.
 pub const VERSION: &str = concat!("15.0 (Orrery ", env!("CARGO_PKG_VERSION"), ")");

@@ -2,6 +2,7 @@
 
 use super::Node;
 use crate::functions::Function;
+use crate::syntax::ast::{Binary, Is, Quantifier, Unary};
 use crate::types::{DataType, Value};
 
 /// A bound expression. It holds no state, so one plan serves any number of executions.
@@ -63,53 +64,6 @@ pub enum Expr {
     Subquery(Box<Subquery>),
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Unary {
-    Plus,
-    Minus,
-    Not,
-    /// Postfix `!`.
-    Factorial,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Binary {
-    Add,
-    Subtract,
-    Multiply,
-    Divide,
-    Remainder,
-    /// `^`
-    Power,
-    /// `||`
-    Concat,
-    Equal,
-    NotEqual,
-    Less,
-    LessOrEqual,
-    Greater,
-    GreaterOrEqual,
-    /// `IS NOT DISTINCT FROM`: like `=`, but NULL equals NULL and the result is never NULL.
-    Same,
-    /// `IS DISTINCT FROM`: the negation of `Same`.
-    NotSame,
-    And,
-    Or,
-}
-
-impl Binary {
-    /// The operator of the same comparison with its operands swapped: `a < b` is `b > a`.
-    pub(crate) fn mirrored(self) -> Self {
-        match self {
-            Self::Less => Self::Greater,
-            Self::LessOrEqual => Self::GreaterOrEqual,
-            Self::Greater => Self::Less,
-            Self::GreaterOrEqual => Self::LessOrEqual,
-            op => op,
-        }
-    }
-}
-
 impl Expr {
     /// The parts of a binary operation between a column and something other than a bare column, turned so that the column
     /// is on the left.
@@ -121,18 +75,6 @@ impl Expr {
             _ => None,
         }
     }
-}
-
-/// The right side of an `IS` test.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Is {
-    Null,
-    True,
-    False,
-    /// Like `Null`, but for a condition.
-    Unknown,
-    /// For a number. The only test that gives NULL for NULL.
-    Nan,
 }
 
 /// A subquery with the way its rows become one value.
@@ -166,12 +108,4 @@ pub enum SubqueryKind {
         op: Binary,
         quantifier: Quantifier,
     },
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Quantifier {
-    /// True for at least one row.
-    Any,
-    /// True for every row, so also for none.
-    All,
 }

@@ -11,8 +11,10 @@ mod expression;
 mod node;
 mod walk;
 
-pub use expression::{Binary, Expr, Is, Quantifier, Subquery, SubqueryKind, Unary};
+pub use expression::{Expr, Subquery, SubqueryKind};
 pub use node::{
-    Access, Aggregate, AggregateCall, AggregateMethod, Join, JoinKind, JoinMethod, KeyRange, Node, Recursive, RowLock,
-    Scan, SetOperator, SortKey, Wait,
+    Access, Aggregate, AggregateCall, AggregateMethod, Join, JoinMethod, KeyRange, Node, Recursive, RowLock, Scan,
+    SortKey,
 };
+
+pub use crate::syntax::ast::{Binary, Is, JoinKind, Quantifier, SetOperator, Unary, Wait};

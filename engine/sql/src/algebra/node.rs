@@ -6,6 +6,7 @@ use std::sync::Arc;
 use super::Expr;
 use crate::functions::{AggregateFunction, Function};
 use crate::schema::Table;
+use crate::syntax::ast::{JoinKind, SetOperator, Wait};
 use crate::types::Value;
 use engine_mvcc::locks::Mode;
 
@@ -112,16 +113,6 @@ pub struct RowLock {
     pub wait: Wait,
 }
 
-/// What a query does about a row that another transaction has locked. Of several clauses, the greatest counts.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Wait {
-    Block,
-    /// SKIP LOCKED.
-    Skip,
-    /// NOWAIT.
-    Fail,
-}
-
 /// The recursive term of a common table expression. It runs until it adds no rows.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Recursive {
@@ -181,22 +172,6 @@ pub struct Join {
     pub method: JoinMethod,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum JoinKind {
-    /// Pairs for which the condition is true. The next three kinds give these too.
-    Inner,
-    /// Also left rows without a partner, with NULLs on the right.
-    Left,
-    /// Also right rows without a partner, with NULLs on the left.
-    Right,
-    /// Also rows of either side without a partner.
-    Full,
-    /// Left rows with a partner, each once. The right columns are dropped.
-    Semi,
-    /// Left rows without a partner. The right columns are dropped.
-    Anti,
-}
-
 /// The join algorithm. `Join::on` always keeps the whole condition; a method with keys splits it into `keys` and
 /// `residual` and checks only these.
 #[derive(Clone, Debug, PartialEq)]
@@ -253,13 +228,6 @@ pub struct SortKey {
     pub expr: Expr,
     pub descending: bool,
     pub nulls_first: bool,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum SetOperator {
-    Union,
-    Intersect,
-    Except,
 }
 
 impl Scan {

@@ -7,10 +7,10 @@ use super::expression::Scoped;
 use super::routine::named;
 use super::{Binder, Result, Typed};
 use crate::algebra::Is;
-use crate::ast;
-use crate::catalog::Declared;
 use crate::error::{Error, SqlState};
 use crate::names;
+use crate::schema::Declared;
+use crate::syntax::ast;
 use crate::types::{DataType, Value};
 
 /// The functions and aggregates that PostgreSQL has only with an extension, or not at all.

@@ -11,42 +11,11 @@ use super::expression::Scoped;
 use super::typed::{adapt, comparable};
 use super::{Result, Typed};
 use crate::algebra::{AggregateCall, Binary, Expr, Is};
-use crate::ast;
 use crate::error::{Error, SqlState};
 use crate::functions::window::WindowFunction;
-use crate::functions::{self, AggregateFunction};
+use crate::functions::{self, AggregateFunction, OF_PAIRS};
+use crate::syntax::ast;
 use crate::types::{DataType, Element, Value};
-
-const OF_PAIRS: [&str; 12] = [
-    "corr",
-    "covar_pop",
-    "covar_samp",
-    "regr_avgx",
-    "regr_avgy",
-    "regr_count",
-    "regr_intercept",
-    "regr_r2",
-    "regr_slope",
-    "regr_sxx",
-    "regr_sxy",
-    "regr_syy",
-];
-const OTHERS: [&str; 10] = [
-    "bit_and",
-    "bit_or",
-    "bit_xor",
-    "json_agg",
-    "json_object_agg",
-    "jsonb_agg",
-    "jsonb_object_agg",
-    "mode",
-    "percentile_cont",
-    "percentile_disc",
-];
-
-pub(crate) fn is_aggregate(name: &str) -> bool {
-    functions::is_aggregate(name) || OF_PAIRS.contains(&name) || OTHERS.contains(&name)
-}
 
 /// The aggregates of a query. Expressions refer to them as columns that follow those of the input rows.
 pub(super) struct Aggregates {

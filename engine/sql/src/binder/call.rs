@@ -1,18 +1,19 @@
 //! Binds calls of scalar functions.
 
-use super::aggregate::is_aggregate;
 use super::cast::{padded, shown};
 use super::expression::Scoped;
 use super::routine::named;
 use super::select::returns_rows;
-use super::{Binder, Modifiers, Result, Typed, records};
+use super::{Binder, Result, Typed, records};
 use crate::algebra::Expr;
-use crate::ast;
 use crate::catalog::type_in_sql;
 use crate::error::{Error, SqlState};
 use crate::functions::window::WindowFunction;
-use crate::functions::{self, Function, Resolved};
+use crate::functions::{self, Function, Resolved, is_any_aggregate};
+use crate::names::spelling::nearest;
 use crate::names::{TEMPORARY, is_system, qualified};
+use crate::schema::Modifiers;
+use crate::syntax::ast;
 use crate::types::{DataType, Value};
 
 /// The functions of integers whose result is as wide as their arguments.
@@ -37,7 +38,7 @@ impl Scoped<'_, '_> {
         if let Some(typed) = self.added_call(call)? {
             return Ok(typed);
         }
-        if (is_aggregate(name) || WindowFunction::named(name).is_some())
+        if (is_any_aggregate(name) || WindowFunction::named(name).is_some())
             && !self.binder.functions.is_scalar(name)
             && !self.binder.hides_aggregate(call)?
         {
@@ -299,7 +300,7 @@ impl Binder<'_> {
             if error.hint.is_some() || error.state != SqlState::UNDEFINED_FUNCTION {
                 return error;
             }
-            match super::nearest(name, self.functions.names()) {
+            match nearest(name, self.functions.names()) {
                 Some(nearest) => error.with_hint(format!("did you mean {nearest:?}?")),
                 None => error,
             }

@@ -2,13 +2,13 @@
 
 use super::call::built_in;
 use super::expression::Scoped;
-use super::{Binder, Check, MAX_DEPTH, Modifiers, Result, Rule, Typed};
+use super::{Binder, Check, MAX_DEPTH, Result, Typed};
 use crate::algebra::{Expr, Is};
-use crate::ast::{self, BaseType, TypeName};
 use crate::catalog::Object;
 use crate::error::{Error, SqlState};
 use crate::parse::parse_expression;
-use crate::schema::{Column, Table};
+use crate::schema::{Column, Modifiers, Rule, Table};
+use crate::syntax::ast::{self, BaseType, TypeName};
 use crate::types::{DataType, Value};
 
 fn integer(n: impl Into<i64>) -> Typed {

@@ -6,14 +6,13 @@ use super::from::{From, target};
 use super::query::check_width;
 use super::scope::{Named, Scope};
 use super::typed::assign;
-use super::{Binder, Check, Context, Result, Rule, nearest};
+use super::{Binder, Check, Context, Result};
 use crate::algebra::{Expr, JoinKind, Node};
-use crate::ast;
-use crate::catalog::Privilege;
 use crate::error::{Error, SqlState};
 use crate::functions::Function;
 use crate::names::bare;
-use crate::schema::{Identity, Table};
+use crate::schema::{Identity, Privilege, Rule, Table, column, primary_key_name};
+use crate::syntax::ast;
 use crate::types::Column;
 
 /// The table that a statement writes, with its CHECK constraints.
@@ -377,23 +376,4 @@ fn without_key(mut scope: Scope, width: usize) -> Scope {
         }
     }
     scope
-}
-
-/// The name of the primary key constraint; PostgreSQL's default if the user gave none.
-pub(crate) fn primary_key_name(table: &Table) -> String {
-    table.key_name.clone().unwrap_or_else(|| format!("{}_pkey", bare(&table.name)))
-}
-
-/// The position of a column; an error with a suggestion if the table has no such column.
-pub(crate) fn column(table: &Table, name: &str) -> Result<usize> {
-    let columns = || table.columns.iter().enumerate().filter(|(_, column)| !column.dropped);
-    let found = columns().find(|(_, column)| column.name == name);
-    Ok(found.map(|(position, _)| position).ok_or_else(|| {
-        let message = format!("table {:?} has no column {name:?}", table.name);
-        let error = Error::new(SqlState::UNDEFINED_COLUMN, message);
-        match nearest(name, columns().map(|(_, column)| column.name.as_str())) {
-            Some(nearest) => error.with_hint(format!("did you mean {nearest:?}?")),
-            None => error,
-        }
-    })?)
 }

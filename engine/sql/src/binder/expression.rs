@@ -5,11 +5,11 @@ use super::call::built_in;
 use super::cast::padded;
 use super::scope::{Scope, resolve_outer, undefined};
 use super::typed::{adapt, adapt_all, common_type, comparable, no_operator};
-use super::{Binder, Context, Modifiers, Outer, Result, Typed, operator};
+use super::{Binder, Context, Outer, Result, Typed, operator};
 use crate::algebra::{Binary, Expr, Is, Quantifier, Subquery, SubqueryKind, Unary};
-use crate::ast;
 use crate::error::{Error, SqlState};
-use crate::explain::symbol;
+use crate::schema::Modifiers;
+use crate::syntax::ast;
 use crate::types::DataType;
 
 /// Binds expressions in one clause of a query: what they can name, and what they may contain.
@@ -227,7 +227,7 @@ impl Scoped<'_, '_> {
             return Err(columns_of_subquery(query.columns.len()).into());
         };
         if !matches!(op, Equal | NotEqual | Less | LessOrEqual | Greater | GreaterOrEqual) {
-            return Err(Error::unsupported(format!("{} ANY or ALL", symbol(op))).into());
+            return Err(Error::unsupported(format!("{} ANY or ALL", op.symbol())).into());
         }
         let column = column.typed(Expr::Column(0));
         let (operand, column) = adapt(operand, column).map_err(here)?;

@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use super::scope::{Named, Scope};
 use super::typed::{Typed, adapt, comparable};
-use super::{Binder, Commons, Context, MAX_VIEWS, Modifiers, Outer, Output, Query, Result};
+use super::{Binder, Commons, Context, MAX_VIEWS, Outer, Output, Query, Result};
 use crate::algebra::{Binary, Expr, Is, Join, JoinKind, JoinMethod, Node, RowLock, Scan};
-use crate::ast;
-use crate::catalog::{Object, Privilege, Relation, system_table};
+use crate::catalog::{Object, Relation, system_table};
 use crate::error::{Error, SqlState};
-use crate::schema::Table;
+use crate::schema::{Modifiers, Privilege, Table};
+use crate::syntax::ast;
 use crate::types::DataType;
 
 /// A plan with the names of its columns.

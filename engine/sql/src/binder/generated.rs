@@ -3,13 +3,12 @@
 use super::volatility::volatility;
 use super::{Binder, Context, Result, Scope, Typed, typed};
 use crate::algebra::{Binary, Expr, JoinKind, Node};
-use crate::ast;
 use crate::error::{Error, SqlState};
-use crate::functions::Volatility;
 use crate::names::bare;
 use crate::parse::parse_expression;
 use crate::schema::{Index, Table};
-use crate::types::DataType;
+use crate::syntax::ast;
+use crate::types::{DataType, Volatility};
 
 impl Binder<'_> {
     fn over_row(&self, table: &Table, text: &str) -> Result<Typed> {

@@ -1,12 +1,11 @@
 //! Binds COPY FROM PARAMETERS. Unlike an INSERT with many VALUES, it has the same small plan for any number of rows.
 
-use super::dml::column;
 use super::typed::{Typed, assign};
 use super::{Binder, Result, Target};
 use crate::algebra::Expr;
-use crate::ast;
-use crate::catalog::Privilege;
 use crate::error::{Error, SqlState};
+use crate::schema::{Privilege, column};
+use crate::syntax::ast;
 use crate::types::DataType;
 
 /// The first parameter is the line number of the first row, for errors. The values of the rows follow, one row after the

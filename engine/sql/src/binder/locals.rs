@@ -7,11 +7,12 @@ use std::sync::Arc;
 
 use super::expression::Scoped;
 use super::scope::table_columns;
-use super::{Binder, Modifiers, Output, Query, Result, Typed};
+use super::{Binder, Output, Query, Result, Typed};
 use crate::algebra::{Binary, Expr, Node};
-use crate::ast;
-use crate::error::{Error, SqlState};
-use crate::routine::{Place, Precedence, Stack, fail};
+use crate::error::{Error, SqlState, fail};
+use crate::routine::{Place, Precedence, Stack};
+use crate::schema::Modifiers;
+use crate::syntax::ast;
 
 pub(crate) struct Locals<'v> {
     variables: &'v Stack,

@@ -4,8 +4,8 @@
 use super::Result;
 use super::scope::Scope;
 use crate::algebra::Wait;
-use crate::ast::LockRows;
 use crate::error::{Error, SqlState};
+use crate::syntax::ast::LockRows;
 use engine_mvcc::locks::Mode;
 
 /// The clauses of a query, and what an enclosing query asks of it.

@@ -4,10 +4,9 @@ use super::from::{From, target};
 use super::select::project;
 use super::{Binder, Context, Result, Target};
 use crate::algebra::{Binary, Expr, Is, JoinKind, Node};
-use crate::ast::{self, MergeAction};
-use crate::catalog::Privilege;
 use crate::error::{Error, SqlState};
-use crate::schema::Table;
+use crate::schema::{Privilege, Table};
+use crate::syntax::ast::{self, MergeAction};
 use crate::types::Value;
 
 #[derive(Clone, Debug)]
@@ -53,7 +52,7 @@ impl Binder<'_> {
             MergeAction::Update(all) => &all[..],
             _ => &[],
         });
-        let columns = assigned.map(|(name, _)| super::column(&table, name)).collect::<Result<_>>()?;
+        let columns = assigned.map(|(name, _)| crate::schema::column(&table, name)).collect::<Result<_>>()?;
         Ok(Merge { target: self.written(table)?, source, columns, clauses: clauses.collect() })
     }
 

@@ -20,7 +20,6 @@ mod load;
 mod locals;
 mod locks;
 mod merge;
-mod modifiers;
 mod operator;
 mod query;
 mod records;
@@ -41,29 +40,27 @@ use std::cell::{Cell, OnceCell};
 
 use std::sync::Arc;
 
-use super::algebra::{Expr, Node};
-use super::ast;
-use super::catalog::{Catalog, Listing, Privilege, View};
-use super::error::{Error, Failure, SqlState};
-use super::functions::Registry;
-use super::names::bare;
-use super::parse::parse_query;
-use super::schema::Table;
-use super::settings::Variables;
-use super::types::{Column, DataType, Dialect};
+use crate::algebra::{Expr, Node};
+use crate::catalog::{Catalog, Listing, View};
+use crate::error::{Error, Failure, SqlState};
+use crate::functions::Registry;
+use crate::locking::need_listing;
+use crate::names::bare;
+use crate::parse::parse_query;
+use crate::schema::{Modifiers, Privilege, Table};
+use crate::settings::Variables;
+use crate::syntax::ast;
+use crate::types::{Column, DataType, Dialect};
 
-pub(super) use aggregate::is_aggregate;
-pub(super) use check::{Check, Rule};
-pub(super) use dml::{Delete, Insert, OnConflict, Returning, Target, Update, column, primary_key_name};
-pub(super) use listing::Described;
-pub(super) use load::Load;
-pub(super) use locals::Locals;
-pub(super) use merge::{Merge, Merging};
-pub(super) use modifiers::Modifiers;
-pub(super) use routine::Invocation;
-pub(super) use scope::nearest;
-pub(super) use stored::Text;
-pub(super) use trigger::{Armed, Reaction, TSVECTOR_TRIGGER, Triggers};
+pub(crate) use check::Check;
+pub(crate) use dml::{Delete, Insert, OnConflict, Returning, Target, Update};
+pub(crate) use listing::Described;
+pub(crate) use load::Load;
+pub(crate) use locals::Locals;
+pub(crate) use merge::{Merge, Merging};
+pub(crate) use routine::Invocation;
+pub(crate) use stored::Text;
+pub(crate) use trigger::{Armed, Reaction, TSVECTOR_TRIGGER, Triggers};
 
 use locks::Locks;
 use scope::Scope;
@@ -77,7 +74,7 @@ const MAX_DEPTH: usize = 700;
 const MAX_VIEWS: usize = 16;
 
 /// Binds one statement.
-pub(super) struct Binder<'a> {
+pub(crate) struct Binder<'a> {
     catalog: &'a Catalog<'a>,
     functions: &'a Registry,
     /// The types of the parameters; `None` for a NULL, which has no type.
@@ -104,14 +101,14 @@ pub(super) struct Binder<'a> {
     pub uses: routine::Uses,
 }
 
-pub(super) struct Query {
+pub(crate) struct Query {
     pub node: Node,
     pub columns: Vec<Output>,
 }
 
 /// An output column of a query.
 #[derive(Clone, Debug)]
-pub(super) struct Output {
+pub(crate) struct Output {
     pub name: String,
     pub datatype: Option<DataType>,
     /// Whether all values are text literals, which can still take on another type.
@@ -131,7 +128,7 @@ impl Output {
     }
 
     /// The column of a table or view that holds it.
-    pub fn stored(&self) -> super::schema::Column {
+    pub fn stored(&self) -> crate::schema::Column {
         self.modifiers.column(&self.name, self.datatype.unwrap_or(DataType::Text))
     }
 
@@ -245,7 +242,7 @@ impl<'a> Binder<'a> {
     /// the settings of its session: the definition of a view needs no rows.
     fn prepare_listing(&self, name: &str) -> Result<()> {
         if self.variables.is_some() && matches!(name, "pg_locks" | "pg_blocking_pids") {
-            self.catalog.need_locks()?;
+            need_listing(self.catalog.txn())?;
         }
         Ok(())
     }

@@ -4,10 +4,9 @@ use super::call::built_in;
 use super::typed::{adapt, comparable, no_operator, operand_type};
 use super::{Binder, Result, Typed};
 use crate::algebra::{Binary, Expr, Unary};
-use crate::executor;
-use crate::explain::symbol;
-use crate::functions::{self, Volatility};
-use crate::types::{DataType, Value};
+use crate::functions;
+use crate::functions::operators;
+use crate::types::{DataType, Value, Volatility};
 
 fn combine(op: Binary, a: Typed, b: Typed) -> Expr {
     Expr::Binary(op, Box::new(a.expr), Box::new(b.expr))
@@ -25,7 +24,7 @@ pub(super) fn unary(op: Unary, typed: Typed) -> Result<Typed> {
             // Literals are negated here. The least integer is not: evaluation reports its overflow.
             Expr::Constant(value)
                 if *value != Value::Null
-                    && let Ok(negated) = executor::unary(op, value) =>
+                    && let Ok(negated) = operators::unary(op, value) =>
             {
                 Typed::checked(Expr::Constant(negated), datatype)
             }
@@ -45,7 +44,7 @@ impl Binder<'_> {
     pub(super) fn binary(&self, op: Binary, a: Typed, b: Typed) -> Result<Typed> {
         match op {
             Binary::And | Binary::Or => {
-                let (a, b) = (a.condition(symbol(op))?, b.condition(symbol(op))?);
+                let (a, b) = (a.condition(op.symbol())?, b.condition(op.symbol())?);
                 Ok(Typed::boolean(Expr::Binary(op, Box::new(a), Box::new(b))))
             }
             Binary::Concat => self.concat(a, b),
@@ -95,11 +94,11 @@ impl Binder<'_> {
 
     fn arithmetic(&self, op: Binary, a: Typed, b: Typed) -> Result<Typed> {
         if [&a, &b].iter().any(|side| side.argument().is_some_and(|of| !of.is_number() && !of.is_basic())) {
-            return self.operator(symbol(op), a, b);
+            return self.operator(op.symbol(), a, b);
         }
         let (mut a, b) = adapt(a, b)?;
         if ![&a, &b].iter().all(|side| side.datatype.is_none_or(DataType::is_number)) {
-            return Err(no_operator(symbol(op), &[&a, &b]).into());
+            return Err(no_operator(op.symbol(), &[&a, &b]).into());
         }
         if op == Binary::Power
             && self.is_postgres()

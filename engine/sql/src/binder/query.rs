@@ -4,10 +4,11 @@ use super::expression::cast_all;
 use super::scope::Scope;
 use super::select::project;
 use super::typed::{Typed, common_of, common_type};
-use super::{Binder, Commons, Context, Locks, Modifiers, Output, Query, Result};
+use super::{Binder, Commons, Context, Locks, Output, Query, Result};
 use crate::algebra::{Binary, Expr, Node, Recursive, SetOperator, SortKey};
-use crate::ast::{self, Body};
 use crate::error::{Error, SqlState};
+use crate::schema::Modifiers;
+use crate::syntax::ast::{self, Body};
 use crate::types::{DataType, Value};
 
 impl Binder<'_> {

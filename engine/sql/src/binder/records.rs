@@ -7,14 +7,14 @@ use std::sync::Arc;
 use super::call::built_in;
 use super::expression::Scoped;
 use super::routine::{columns_in_from, field};
-use super::{Modifiers, Output, Result, Typed};
+use super::{Output, Result, Typed};
 use crate::algebra::Expr;
-use crate::ast;
 use crate::error::{Error, SqlState};
 use crate::functions::Function;
 use crate::names::is_system;
-use crate::routine::{Called, Shape, Type};
-use crate::schema::Column;
+use crate::routine::Called;
+use crate::schema::{Column, Modifiers, Shape, Type};
+use crate::syntax::ast;
 use crate::types::{DataType, Element, Value};
 
 /// For `json_to_record` and its relatives: the type of the argument, and the function that makes the rows.

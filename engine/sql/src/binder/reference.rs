@@ -5,7 +5,7 @@
 
 use super::{Binder, Query, Result, Typed, select};
 use crate::algebra::{Binary, Expr};
-use crate::ast::{self, Body, Item};
+use crate::syntax::ast::{self, Body, Item};
 use crate::types::DataType;
 
 /// Vectors are texts, so only their names tell them from the texts of arrays.

@@ -8,15 +8,16 @@ use std::sync::Arc;
 
 use super::call::built_in;
 use super::expression::Scoped;
-use super::{Binder, Context, Modifiers, Output, Query, Result, Scope, Typed};
+use super::{Binder, Context, Output, Query, Result, Scope, Typed};
 use crate::algebra::Expr;
-use crate::ast::{self, IN_FROM, Item, NAMED_ARGUMENT, Name};
-use crate::catalog::{Declared, Object, ParameterMode, Privilege, Routine};
-use crate::error::{Error, SqlState};
+use crate::catalog::Object;
+use crate::error::{Error, SqlState, fail};
 use crate::functions::Function;
 use crate::names::{self, ROUTINES};
 use crate::parse::parse_expression;
-use crate::routine::{Called, Type, fail};
+use crate::routine::Called;
+use crate::schema::{Declared, Modifiers, ParameterMode, Privilege, Routine, Type};
+use crate::syntax::ast::{self, IN_FROM, Item, NAMED_ARGUMENT, Name};
 use crate::types::{DataType, Value};
 
 /// What a plan needs for its routines.

@@ -2,10 +2,11 @@
 
 use std::ops::Range;
 
-use super::{Context, Modifiers, Outer, Output, Typed};
+use super::{Context, Outer, Output, Typed};
 use crate::algebra::{Expr, RowLock};
 use crate::error::{Error, SqlState};
-use crate::schema::Table;
+use crate::names::spelling::nearest;
+use crate::schema::{Modifiers, Table};
 use crate::types::DataType;
 
 /// The named columns of a row, in the order of `*`.
@@ -229,32 +230,4 @@ pub(super) fn undefined(scope: &Scope, context: Context<'_>, table: Option<&str>
         Some(nearest) => error.with_hint(format!("did you mean {nearest:?}?")),
         None => error,
     }
-}
-
-/// The most similar of `names`, if it is similar enough to be a likely typing error.
-pub(crate) fn nearest<'a>(name: &str, names: impl Iterator<Item = &'a str>) -> Option<&'a str> {
-    let length = name.chars().count();
-    // A third of the letters may differ, but never all of them.
-    let limit = (length / 3 + 1).min(length.saturating_sub(1));
-    names
-        .filter(|other| !other.is_empty())
-        .map(|other| (distance(name, other), other))
-        .filter(|(distance, _)| *distance <= limit)
-        .min()
-        .map(|(_, name)| name)
-}
-
-/// The Levenshtein distance, with one row of the matrix in memory.
-fn distance(a: &str, b: &str) -> usize {
-    let b: Vec<char> = b.chars().collect();
-    let mut row: Vec<usize> = (0..=b.len()).collect();
-    for (i, x) in a.chars().enumerate() {
-        let mut diagonal = std::mem::replace(&mut row[0], i + 1);
-        for (j, &y) in b.iter().enumerate() {
-            let substitute = diagonal + usize::from(x != y);
-            diagonal = row[j + 1];
-            row[j + 1] = substitute.min(diagonal + 1).min(row[j] + 1);
-        }
-    }
-    row[b.len()]
 }

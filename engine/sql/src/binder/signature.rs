@@ -3,11 +3,12 @@
 use std::sync::Arc;
 
 use super::{Binder, MAX_VIEWS, Result};
-use crate::ast::{BaseType, Name, RoutineType, TypeName};
-use crate::catalog::{Declared, Object, Routine};
-use crate::error::{Error, SqlState};
+use crate::catalog::Object;
+use crate::error::{Error, SqlState, fail};
 use crate::names::bare;
-use crate::routine::{Called, Shape, Type, fail};
+use crate::routine::Called;
+use crate::schema::{Declared, Routine, Shape, Type};
+use crate::syntax::ast::{BaseType, Name, RoutineType, TypeName};
 use crate::types::DataType;
 
 impl Binder<'_> {

@@ -9,9 +9,8 @@ use super::call::built_in;
 use super::routine::field;
 use super::{Binder, Output, Query, Result, Typed};
 use crate::algebra::{Expr, Node};
-use crate::ast::Stage;
-use crate::error::{Error, SqlState};
-use crate::routine::fail;
+use crate::error::{Error, SqlState, fail};
+use crate::syntax::ast::Stage;
 use crate::types::{Column, DataType};
 
 #[derive(Default)]

@@ -10,10 +10,11 @@ use super::{Binder, Context, Result, Scope};
 use crate::algebra::Expr;
 use crate::catalog::Mention;
 use crate::error::Failure;
+use crate::names;
+use crate::names::quote;
 use crate::parse::{parse_expression, parse_query};
 use crate::schema::Table;
 use crate::types::{DataType, Value};
-use crate::{names, quote};
 
 /// What a text is.
 #[derive(Clone, Copy)]

@@ -3,14 +3,13 @@
 use std::sync::Arc;
 
 use super::call::built_in;
-use super::{Binder, Context, Result, Scope, Target, Typed, column};
+use super::{Binder, Context, Result, Scope, Target, Typed};
 use crate::algebra::Expr;
-use crate::catalog::{Declared, Routine};
-use crate::error::SqlState;
+use crate::error::{SqlState, fail};
 use crate::names::{self, bare};
 use crate::parse::parse_expression;
-use crate::routine::{Called, Shape, Type, fail};
-use crate::schema::{Table, Trigger};
+use crate::routine::Called;
+use crate::schema::{Declared, Routine, Shape, Table, Trigger, Type, column};
 use crate::types::DataType;
 
 /// The only built-in trigger function.

@@ -1,11 +1,9 @@
 //! Typed expressions, and the rules for implicit conversions.
 
-use super::Modifiers;
 use crate::algebra::{Binary, Expr};
+use crate::catalog::Caller;
 use crate::error::{Error, Failure, SqlState};
-use crate::explain::symbol;
-use crate::functions::Caller;
-use crate::schema::Table;
+use crate::schema::{Modifiers, Table};
 use crate::types::{DataType, Element, Value};
 
 type Result<T> = std::result::Result<T, Error>;
@@ -151,9 +149,9 @@ pub(super) fn comparable(op: Binary, a: &Typed, b: &Typed) -> Result<()> {
     // Integers and floats are comparable.
     let class = |datatype: DataType| if datatype == DataType::Float { DataType::Integer } else { datatype.widest() };
     match (a.datatype, b.datatype) {
-        (Some(x), Some(y)) if class(x) != class(y) => Err(no_operator(symbol(op), &[a, b])),
-        (Some(DataType::Json), _) => Err(no_operator(symbol(op), &[a, b]).with_hint("cast to JSONB")),
-        (Some(DataType::Xml), _) => Err(no_operator(symbol(op), &[a, b])),
+        (Some(x), Some(y)) if class(x) != class(y) => Err(no_operator(op.symbol(), &[a, b])),
+        (Some(DataType::Json), _) => Err(no_operator(op.symbol(), &[a, b]).with_hint("cast to JSONB")),
+        (Some(DataType::Xml), _) => Err(no_operator(op.symbol(), &[a, b])),
         _ => Ok(()),
     }
 }

@@ -1,10 +1,10 @@
 //! Finds the volatility of an expression over the row of a table: the least one of its functions and casts.
 
 use crate::algebra::{Binary, Expr};
-use crate::functions::{Caller, Function, Volatility};
-use crate::routine::Type;
-use crate::schema::Table;
-use crate::types::{DataType, Value};
+use crate::catalog::Caller;
+use crate::functions::Function;
+use crate::schema::{Table, Type};
+use crate::types::{DataType, Value, Volatility};
 
 pub(super) fn volatility(expr: &Expr, table: &Table) -> Volatility {
     let mut least = Volatility::Immutable;

@@ -9,10 +9,10 @@ use super::scope::Scope;
 use super::typed::common_type;
 use super::{Result, Typed};
 use crate::algebra::{Binary, Expr, Node, SortKey};
-use crate::ast;
 use crate::error::{Error, SqlState};
 use crate::functions::Function;
 use crate::functions::window::{Edge, Frame, Unit, Window, WindowFunction};
+use crate::syntax::ast;
 use crate::types::{DataType, Value};
 
 /// The most windows with different partitions or orders in a query. Each adds levels to the plan.

@@ -5,13 +5,13 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::{Catalog, Object, Result, put};
-use crate::ast::Name;
-use crate::binder::column;
 use crate::error::{Error, SqlState};
-use crate::schema::Table;
-use crate::sequence::Sequence;
+use crate::names;
+use crate::names::quote;
+use crate::schema::sequence::Sequence;
+use crate::schema::{Table, column};
+use crate::syntax::ast::Name;
 use crate::types::{Label, Value};
-use crate::{names, quote};
 use engine_mvcc::{Read, Transaction};
 use engine_storage::encoding::value;
 

@@ -4,8 +4,8 @@
 //! | key | value |
 //! |---|---|
 //! | `0` | the number of the next table |
-//! | `1`, [full name](super::names) | an [`Object`] |
-//! | `2`, … | rows and index entries: see [`super::schema::keys`] |
+//! | `1`, [full name](crate::names) | an [`Object`] |
+//! | `2`, … | rows and index entries: see [`crate::schema::keys`] |
 //! | `3`, table number | the statistics that ANALYZE collected |
 //! | `4`, enum number | its labels |
 //! | `5`, number of an object | its owner, grants and comments |
@@ -15,11 +15,11 @@
 //! commit validates, so no statement outruns a schema change. A [`Catalog`] also records what it reads: a cached plan
 //! is valid as long as these keys keep their values.
 
+mod caller;
 mod definitions;
 mod object;
 mod privileges;
 mod resolve;
-mod routine;
 mod statistics;
 mod system;
 
@@ -29,32 +29,31 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::ast;
-use super::binder::nearest;
-use super::error::{Error, Failure, SqlState};
-use super::locking;
-use super::schema::{Materialized, Options, Table};
-use super::settings::Variables;
-use super::types::Dialect;
+use crate::error::{Error, Failure, SqlState};
+use crate::names::spelling::nearest;
+use crate::schema::{Materialized, Options, Table};
+use crate::settings::Variables;
+use crate::syntax::ast;
+use crate::types::Dialect;
 use engine_mvcc::locks::Entry;
 use engine_mvcc::space::{OBJECT, SCHEMA};
 use engine_mvcc::{Isolation, Read, Transaction};
 use engine_storage::encoding::{keycode, value};
 
-pub(super) use definitions::Enumeration;
-pub(super) use object::Object;
+pub(crate) use caller::Caller;
+pub(crate) use definitions::Enumeration;
+pub(crate) use object::Object;
 pub use object::stored_table;
-pub(super) use privileges::{EVERYBODY, Privilege, Properties, Role, WITHHELD, has_privileges};
-pub(super) use resolve::Mention;
-pub(super) use routine::{Attributes, Declared, Language, Parameter, ParameterMode, Routine, Volatility};
+pub(crate) use privileges::{EVERYBODY, Properties, Role, WITHHELD, has_privileges};
+pub(crate) use resolve::Mention;
 pub use statistics::{ColumnStatistics, Statistics};
 pub use system::{FUNCTIONS, Listing};
-pub(super) use system::{find as system_table, name_parts, oid as oid_of_table, type_in_catalog, type_in_sql};
+pub(crate) use system::{find as system_table, oid as oid_of_table, type_in_catalog, type_in_sql};
 
 const NEXT_TABLE: &[u8] = &[SCHEMA];
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub(super) struct View {
+pub(crate) struct View {
     /// Unique among tables and views.
     pub id: u32,
     pub name: String,
@@ -85,7 +84,7 @@ impl View {
 
 /// An object that FROM can read.
 #[derive(Clone, Debug)]
-pub(super) enum Relation {
+pub(crate) enum Relation {
     Table(Arc<Table>),
     View(Arc<View>),
 }
@@ -107,10 +106,10 @@ impl Relation {
 }
 
 /// The catalog keys that a plan was made from, with their values at that time; `None` for an absent key.
-pub(super) type Seen = Vec<(Vec<u8>, Option<Vec<u8>>)>;
+pub(crate) type Seen = Vec<(Vec<u8>, Option<Vec<u8>>)>;
 
 /// The schema as a transaction sees it.
-pub(super) struct Catalog<'a> {
+pub(crate) struct Catalog<'a> {
     txn: &'a dyn Transaction,
     seen: RefCell<Seen>,
     relations: RefCell<BTreeMap<String, Relation>>,
@@ -137,26 +136,23 @@ impl<'a> Catalog<'a> {
         Self { txn, seen, relations, variables, is_in_stored, deputy, mentions }
     }
 
+    pub fn txn(&self) -> &'a dyn Transaction {
+        self.txn
+    }
+
     /// The isolation level of the transaction, and whether it is read-only.
     pub fn modes(&self) -> (Isolation, bool) {
         self.txn.modes()
     }
 
     /// The figures of the storage, each with its name.
-    pub(super) fn storage(&self) -> Result<Vec<(String, String)>> {
+    pub(crate) fn storage(&self) -> Result<Vec<(String, String)>> {
         Ok(self.txn.storage()?.map(|report| report.rows()).unwrap_or_default())
     }
 
     /// The content of the lock table, if the session has fetched it for this statement.
     pub fn locks(&self) -> Option<Arc<[Entry]>> {
         self.txn.claims()?.attempt.known.listing.clone()
-    }
-
-    /// Stops the statement until the session has fetched [`Catalog::locks`].
-    pub fn need_locks(&self) -> Result<()> {
-        let attempt = &mut locking::claims(self.txn)?.attempt;
-        attempt.wants_listing = attempt.known.listing.is_none();
-        if attempt.wants_listing { Err(locking::locks_first().into()) } else { Ok(()) }
     }
 
     /// How to read all objects only to show them. No lock protects that, so a transaction with locks does not validate it.
@@ -286,7 +282,7 @@ impl<'a> Catalog<'a> {
 
 /// Whether the keys that a plan was made from still have the same values. The transaction validates these reads at
 /// commit.
-pub(super) fn is_unchanged(seen: &Seen, txn: &dyn Transaction) -> Result<bool> {
+pub(crate) fn is_unchanged(seen: &Seen, txn: &dyn Transaction) -> Result<bool> {
     for (key, bytes) in seen {
         if txn.read(key, Read::Schema)?.as_deref() != bytes.as_deref() {
             return Ok(false);
@@ -295,11 +291,11 @@ pub(super) fn is_unchanged(seen: &Seen, txn: &dyn Transaction) -> Result<bool> {
     Ok(true)
 }
 
-pub(super) fn put(txn: &mut dyn Transaction, name: &str, object: Object) -> Result<()> {
+pub(crate) fn put(txn: &mut dyn Transaction, name: &str, object: Object) -> Result<()> {
     Ok(txn.set(object_key(name), object.encode()?)?)
 }
 
-pub(super) fn put_table(txn: &mut dyn Transaction, mut table: Table) -> Result<()> {
+pub(crate) fn put_table(txn: &mut dyn Transaction, mut table: Table) -> Result<()> {
     let mut options = std::mem::take(&mut table.extras.options);
     options.retain(|name, options| table.has_part(name) && *options != Options::default());
     table.extras.options = options;
@@ -307,12 +303,12 @@ pub(super) fn put_table(txn: &mut dyn Transaction, mut table: Table) -> Result<(
     put(txn, &name, Object::Table(table))
 }
 
-pub(super) fn remove(txn: &mut dyn Transaction, name: &str) -> Result<()> {
+pub(crate) fn remove(txn: &mut dyn Transaction, name: &str) -> Result<()> {
     Ok(txn.delete(object_key(name))?)
 }
 
 /// Allocates the number of a new table or view. Concurrent allocations conflict, so numbers are unique.
-pub(super) fn next_table(txn: &mut dyn Transaction) -> Result<u32> {
+pub(crate) fn next_table(txn: &mut dyn Transaction) -> Result<u32> {
     let id = match txn.get(NEXT_TABLE, Read::Schema)? {
         Some(bytes) => value::deserialize(&bytes)?,
         None => 1u32,
@@ -324,7 +320,7 @@ pub(super) fn next_table(txn: &mut dyn Transaction) -> Result<u32> {
     Ok(id)
 }
 
-pub(super) fn object_key(name: &str) -> Vec<u8> {
+pub(crate) fn object_key(name: &str) -> Vec<u8> {
     let mut key = Vec::with_capacity(name.len() + 1);
     key.push(OBJECT);
     key.extend_from_slice(name.as_bytes());

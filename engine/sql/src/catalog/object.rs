@@ -2,9 +2,9 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{OBJECT, Result, Routine, View};
-use crate::schema::{Column, Details, Extras, Table};
-use crate::sequence::Sequence;
+use super::{OBJECT, Result, View};
+use crate::schema::sequence::Sequence;
+use crate::schema::{Column, Details, Extras, Routine, Table};
 use crate::types::Dialect;
 use engine_storage::encoding::value;
 

@@ -15,7 +15,8 @@ use serde::{Deserialize, Serialize};
 use super::{Catalog, Object, Result, Seen};
 use crate::error::{Error, Failure, SqlState};
 use crate::names::{Identity, SUPERUSER, User};
-use crate::settings::{Setting, UserSetting};
+use crate::schema::Privilege;
+use crate::syntax::ast::{Setting, UserSetting};
 use engine_mvcc::space::OBJECT;
 use engine_mvcc::{Read, Transaction};
 use engine_storage::Pair;
@@ -30,21 +31,6 @@ const FORMAT: Format = Format { what: "a role or the properties of an object", n
 pub const EVERYBODY: u32 = u32::MAX;
 /// Stands for the grantee of the privileges that were revoked from the owner.
 pub const WITHHELD: u32 = u32::MAX - 1;
-
-/// In the order in which PostgreSQL shows them.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum Privilege {
-    Insert,
-    Select,
-    Update,
-    Delete,
-    Truncate,
-    References,
-    Trigger,
-    Execute,
-    Usage,
-    Create,
-}
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Properties {
@@ -68,18 +54,6 @@ pub struct Role {
     /// Whether only a session still has the role.
     #[serde(skip)]
     pub is_dropped: bool,
-}
-
-impl Privilege {
-    pub const OF_TABLES: [Self; 7] =
-        [Self::Insert, Self::Select, Self::Update, Self::Delete, Self::Truncate, Self::References, Self::Trigger];
-
-    pub fn named(word: &str) -> Option<Self> {
-        Self::OF_TABLES
-            .into_iter()
-            .chain([Self::Execute, Self::Usage, Self::Create])
-            .find(|known| format!("{known:?}").eq_ignore_ascii_case(word))
-    }
 }
 
 impl Properties {

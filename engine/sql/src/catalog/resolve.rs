@@ -4,11 +4,12 @@
 
 use std::collections::BTreeSet;
 
-use super::{Catalog, Object, Privilege, Result};
-use crate::ast::{Name, Position};
+use super::{Catalog, Object, Result};
 use crate::error::{Error, SqlState};
 use crate::names::{self, CATALOG, INFORMATION, PUBLIC, ROUTINES, TEMPORARY};
+use crate::schema::Privilege;
 use crate::settings::Variables;
+use crate::syntax::ast::{Name, Position};
 use crate::types::Dialect;
 
 /// A place where an SQL text names an object.

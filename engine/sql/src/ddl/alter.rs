@@ -7,14 +7,13 @@ use super::passes::{self, Pass};
 use super::sequence::identity_column;
 use super::{Change, Result};
 use crate::algebra::Expr;
-use crate::ast::{self, Alteration};
-use crate::binder::{column, primary_key_name};
 use crate::catalog::{Object, Statistics, put_table};
 use crate::dml::{check_row, deferred, put_row, rows_of};
 use crate::error::{Error, SqlState};
 use crate::executor;
 use crate::locking::claim_table;
-use crate::schema::{Column, Details, IndexColumn, Row, Table};
+use crate::schema::{Column, Details, IndexColumn, Row, Table, column, primary_key_name};
+use crate::syntax::ast::{self, Alteration};
 use crate::types::{DataType, Value};
 use engine_mvcc::locks::Mode;
 

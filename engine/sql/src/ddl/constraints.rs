@@ -1,13 +1,12 @@
 //! Adds, changes and drops the constraints of a table that has rows.
 
 use super::{Change, Result};
-use crate::ast::{self, Constraint, ConstraintDef};
-use crate::binder::primary_key_name;
 use crate::catalog::{Object, put, put_table, remove};
 use crate::dml::{deferred, has_key, refers, rows_of, violation};
 use crate::error::{Error, SqlState};
 use crate::names::beside;
-use crate::schema::{Deferral, Index, Options, Row, Table};
+use crate::schema::{Deferral, Index, Options, Row, Table, primary_key_name};
+use crate::syntax::ast::{self, Constraint, ConstraintDef};
 use crate::types::Value;
 
 pub(super) fn must_have(table: &Table, name: &str) -> Result<()> {

@@ -6,18 +6,18 @@
 use super::create::push_column;
 use super::{Change, Result};
 use crate::algebra::Node;
-use crate::ast::SequenceOption::{Cache, Cycle, Increment, Max, Min, Start};
-use crate::ast::{CreateTable, Like, Name, Rows};
-use crate::binder::{self, Binder, Modifiers, Query, column};
+use crate::binder::{self, Binder, Query};
 use crate::catalog::{Object, View, put_table};
 use crate::dml::{check_row, put_row};
 use crate::error::{Error, SqlState};
 use crate::executor::Spool;
+use crate::executor::output::Output;
 use crate::locking::claim_table;
 use crate::optimizer::{Facts, optimize};
-use crate::output::Output;
-use crate::schema::{Column, IndexColumn, Materialized, Table};
-use crate::sequence::Sequence;
+use crate::schema::sequence::Sequence;
+use crate::schema::{Column, IndexColumn, Materialized, Modifiers, Table, column};
+use crate::syntax::ast::SequenceOption::{Cache, Cycle, Increment, Max, Min, Start};
+use crate::syntax::ast::{CreateTable, Like, Name, Rows};
 use crate::types::{DataType, Value};
 use engine_mvcc::locks::Mode;
 

@@ -1,12 +1,12 @@
 //! DROP and TRUNCATE.
 
 use super::{Change, Result};
-use crate::ast::{self, ObjectKind};
-use crate::catalog::{Object, Privilege, Statistics, View, put_table, remove};
+use crate::catalog::{Object, Statistics, View, put_table, remove};
 use crate::error::{Error, SqlState};
 use crate::locking::claim_table;
 use crate::names::{beside, join, split};
-use crate::schema::Table;
+use crate::schema::{Privilege, Table};
+use crate::syntax::ast::{self, ObjectKind};
 use engine_mvcc::Read;
 use engine_mvcc::locks::Mode;
 

@@ -2,14 +2,13 @@
 
 use super::create::push_column;
 use super::{Change, Result};
-use crate::ast::{self, Expr};
-use crate::binder::column;
 use crate::catalog::{Object, put, put_table, remove};
 use crate::dml::put_entry;
 use crate::error::{Error, SqlState};
 use crate::locking::claim_table;
 use crate::names::{bare, beside};
-use crate::schema::{Column, Index, IndexColumn, Options, Table, Unbuilt};
+use crate::schema::{Column, Index, IndexColumn, Options, Table, Unbuilt, column};
+use crate::syntax::ast::{self, Expr};
 use crate::types::DataType;
 use engine_mvcc::locks::Mode;
 

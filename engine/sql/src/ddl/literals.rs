@@ -2,10 +2,9 @@
 
 use super::{Change, Result};
 use crate::binder::Text;
-use crate::catalog::{Object, put};
+use crate::catalog::{Caller, Object, put};
 use crate::error::{Error, Failure};
-use crate::functions::Caller;
-use crate::quote;
+use crate::names::quote;
 use crate::types::{DataType, Value};
 use engine_mvcc::Read;
 

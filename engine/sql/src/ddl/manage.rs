@@ -3,14 +3,13 @@
 use super::constraints::must_have;
 use super::types::missing;
 use super::{Change, Result};
-use crate::ast::{Managed, Management, Name, ObjectKind, Part, Subject};
-use crate::binder::{column, primary_key_name};
 use crate::catalog::{Object, put, put_table};
 use crate::dml::deferred::{self, Note};
 use crate::error::{Error, SqlState};
+use crate::executor::output::Output;
 use crate::names::{self, EXTENSIONS, PUBLIC, ROUTINES, TEMPORARY, bare, beside};
-use crate::output::Output;
-use crate::schema::Deferral;
+use crate::schema::{Deferral, column, primary_key_name};
+use crate::syntax::ast::{Managed, Management, Name, ObjectKind, Part, Subject};
 use engine_mvcc::Read;
 
 /// What Orrery has of these is built in. CREATE EXTENSION only records the name.

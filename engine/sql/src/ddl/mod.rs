@@ -26,18 +26,22 @@ mod views;
 
 use std::ops::Bound;
 
-use super::ast::{self, Node};
-use super::binder::{Binder, Target};
-use super::catalog::{Catalog, Object, Properties, Statistics, next_table, remove};
-use super::error::{Error, Failure, SqlState};
-use super::executor::Context;
-use super::functions::Registry;
-use super::names::{bare, beside};
-use super::output::Output;
-use super::plan::{Environment, Options};
-use super::schema::Table;
-use super::types::Dialect;
+use crate::binder::{Binder, Target};
+use crate::catalog::{Catalog, Object, Properties, Statistics, next_table, remove};
+use crate::dml::deferred::{self, Note};
+use crate::error::panics::catch_panic;
+use crate::error::{Error, Failure, SqlState};
+use crate::executor::Context;
+use crate::executor::output::Output;
+use crate::functions::Registry;
+use crate::names::{bare, beside};
+use crate::plan::Environment;
+use crate::schema::Table;
+use crate::settings::Options;
+use crate::syntax::ast::{self, Node};
+use crate::types::Dialect;
 use engine_mvcc::{Read, Transaction};
+use engine_storage::encoding::value;
 use engine_storage::{KeyRange, Pair};
 
 knob! {
@@ -47,7 +51,7 @@ knob! {
 
 type Result<T> = std::result::Result<T, Failure>;
 
-pub(super) fn execute(node: &Node, txn: &mut dyn Transaction, environment: Environment<'_>) -> Result<Output> {
+pub(crate) fn execute(node: &Node, txn: &mut dyn Transaction, environment: Environment<'_>) -> Result<Output> {
     let mut change = Change { txn, environment };
     let node = &change.resolve(node.clone())?;
     match node {
@@ -83,8 +87,21 @@ pub(super) fn execute(node: &Node, txn: &mut dyn Transaction, environment: Envir
     })
 }
 
+/// Does what a transaction has noted for its end.
+pub fn before_commit(txn: &mut dyn Transaction) -> Result<()> {
+    catch_panic(|| {
+        deferred::check(&[], txn)?;
+        for at in 0..txn.notes().len() {
+            if let Note::Drop(table) = value::deserialize(&txn.notes()[at])? {
+                drop_at_commit(table, txn)?;
+            }
+        }
+        Ok(())
+    })
+}
+
 /// ON COMMIT DROP.
-pub(super) fn drop_at_commit(table: u32, txn: &mut dyn Transaction) -> Result<()> {
+fn drop_at_commit(table: u32, txn: &mut dyn Transaction) -> Result<()> {
     let (functions, options) = (&Registry::default(), Options::default());
     let mut change =
         Change { txn, environment: Environment { functions, options, variables: None, spill: None, clock: None } };

@@ -3,9 +3,8 @@
 //! As in PostgreSQL, they run by kind and not as they are written. So `ALTER a SET NOT NULL, ALTER a TYPE int USING coalesce(a, 0)`
 //! checks the converted rows, and `ADD CONSTRAINT c …, DROP CONSTRAINT c` replaces a constraint.
 
-use crate::ast::{Alteration, Constraint, ConstraintDef};
-use crate::binder::column;
-use crate::schema::Table;
+use crate::schema::{Table, column};
+use crate::syntax::ast::{Alteration, Constraint, ConstraintDef};
 
 /// The kinds of operations, in their order.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

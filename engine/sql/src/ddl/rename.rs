@@ -4,12 +4,12 @@
 //! PostgreSQL, the bodies of routines stay as they are.
 
 use super::{Change, Result};
-use crate::ast::Name;
-use crate::binder::{Text, primary_key_name};
+use crate::binder::Text;
 use crate::catalog::{Object, put, remove};
 use crate::dml::deferred;
 use crate::names::{self, bare, beside};
-use crate::schema::Table;
+use crate::schema::{Table, primary_key_name};
+use crate::syntax::ast::Name;
 use crate::types::Dialect;
 use engine_mvcc::Read;
 

@@ -1,12 +1,14 @@
 //! The first step of a schema change: its names become full names, and the user's privileges are checked.
 
 use super::{Change, Result};
-use crate::ast::{Alteration, Constraint, ConstraintDef, Defined, Expr, Name, Node, ObjectKind, SequenceOption};
 use crate::binder::Text;
-use crate::catalog::{Object, Privilege};
+use crate::catalog::Object;
 use crate::names::{self, EXTENSIONS, PUBLIC, ROUTINES};
 use crate::parse::parse_expression;
-use crate::schema::Table;
+use crate::schema::{Privilege, Table};
+use crate::syntax::ast::{
+    Alteration, Constraint, ConstraintDef, Defined, Expr, Name, Node, ObjectKind, SequenceOption,
+};
 
 fn unless_public(name: &str) -> Option<String> {
     (names::split(name).0 != PUBLIC).then(|| name.into())

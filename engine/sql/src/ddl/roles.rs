@@ -2,12 +2,11 @@
 
 use super::manage::Owned;
 use super::{Change, Result};
-use crate::ast::{Grant, ObjectKind};
-use crate::catalog::{EVERYBODY, Object, Privilege, Role, WITHHELD, next_table};
+use crate::catalog::{Caller, EVERYBODY, Object, Role, WITHHELD, next_table};
 use crate::error::{Error, SqlState};
-use crate::functions::Caller;
 use crate::names;
-use crate::settings::Setting;
+use crate::schema::Privilege;
+use crate::syntax::ast::{Grant, ObjectKind, Setting};
 use engine_mvcc::Read;
 
 /// The privileges that an object has, and the one that everybody has at first.

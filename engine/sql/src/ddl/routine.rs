@@ -5,18 +5,14 @@
 
 use super::drop::dependent;
 use super::{Change, Result};
-use crate::ast::{Attribute, CreateRoutine, Name, ObjectKind, RoutineAction, RoutineChange, Subject};
 use crate::binder::Text;
-use crate::catalog::{
-    Attributes, Declared, Language, Object, Parameter, ParameterMode, Properties, Routine, View, put, remove,
-};
-use crate::error::{Error, SqlState};
+use crate::catalog::{Object, Properties, View, put, remove};
+use crate::error::{Error, SqlState, fail};
+use crate::executor::output::Output;
 use crate::names::{ROUTINES, bare};
-use crate::output::Output;
 use crate::parse::parse_expression;
-use crate::routine::fail;
-use crate::schema::Table;
-use crate::settings::Setting;
+use crate::schema::{Attributes, Declared, Language, Parameter, ParameterMode, Routine, Table};
+use crate::syntax::ast::{Attribute, CreateRoutine, Name, ObjectKind, RoutineAction, RoutineChange, Setting, Subject};
 use crate::types::{DataType, Dialect, Value};
 use engine_mvcc::Read;
 

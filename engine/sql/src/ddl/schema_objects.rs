@@ -3,11 +3,10 @@
 //! Each is an ordinary schema change. It runs as the owner of the new schema, and with that schema at the front of the search path.
 
 use super::{Change, Result, execute};
-use crate::ast::{CreateTable, Defined, Managed, Name, Node, RoutineAction};
 use crate::error::{Error, SqlState};
-use crate::names::TEMPORARY;
+use crate::names::{TEMPORARY, quote};
 use crate::plan::Environment;
-use crate::quote;
+use crate::syntax::ast::{CreateTable, Defined, Managed, Name, Node, RoutineAction};
 
 /// The kinds of objects, in the order in which PostgreSQL creates them. So a view can stand before its table.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

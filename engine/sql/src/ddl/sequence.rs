@@ -1,16 +1,13 @@
 //! Creates and changes sequences, also those of SERIAL and identity columns.
 
 use super::{Change, Result};
-use crate::ast::{self, Expr, SequenceOption};
-use crate::binder::column;
-use crate::catalog::{Object, name_parts, put, put_table};
+use crate::catalog::{Caller, Object, put, put_table};
 use crate::error::{Error, SqlState};
-use crate::functions::Caller;
-use crate::names::{PUBLIC, bare, beside, join, qualified};
+use crate::names::{PUBLIC, bare, beside, join, name_parts, qualified, quote};
 use crate::parse::parse_expression;
-use crate::quote;
-use crate::schema::{Column, Identity, Table};
-use crate::sequence::{Sequence, Steps};
+use crate::schema::sequence::{Sequence, Steps};
+use crate::schema::{Column, Identity, Table, column};
+use crate::syntax::ast::{self, Expr, SequenceOption};
 use crate::types::{DataType, Value};
 
 fn invalid<T>(message: impl Into<String>) -> Result<T> {

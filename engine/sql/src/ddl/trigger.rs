@@ -5,15 +5,14 @@ use std::sync::Arc;
 use super::alter::rename_in;
 use super::drop::dependent;
 use super::{Change, Result};
-use crate::ast::{Name, ObjectKind};
-use crate::binder::{TSVECTOR_TRIGGER, column};
-use crate::catalog::{Privilege, put_table};
+use crate::binder::TSVECTOR_TRIGGER;
+use crate::catalog::put_table;
 use crate::dml::Writing;
-use crate::error::{Error, SqlState};
+use crate::error::{Error, SqlState, fail};
 use crate::names::{self, ROUTINES};
 use crate::parse::parse_expression;
-use crate::routine::fail;
-use crate::schema::{Event, Table, Trigger};
+use crate::schema::{Event, Privilege, Table, Trigger, column};
+use crate::syntax::ast::{Name, ObjectKind};
 
 fn position(table: &Table, name: &str) -> Result<usize> {
     let missing = || fail(SqlState::UNDEFINED_OBJECT, format!("table {:?} has no trigger {name:?}", table.name));

@@ -6,11 +6,11 @@ use super::constraints::must_have;
 use super::drop::dependent;
 use super::sequence::{draws_from, mentions};
 use super::{Change, Result};
-use crate::ast::{self, Constraint, Defined, Definition, ObjectKind};
 use crate::catalog::{Enumeration, Object, Statistics, View, put, put_table};
 use crate::error::{Error, Failure, SqlState};
 use crate::parse::parse_expression;
 use crate::schema::{Column, Table};
+use crate::syntax::ast::{self, Constraint, Defined, Definition, ObjectKind};
 use crate::types::{DataType, Label, Value};
 use engine_mvcc::Read;
 

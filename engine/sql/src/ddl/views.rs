@@ -2,9 +2,9 @@
 
 use super::{Change, Result};
 use crate::algebra::Expr;
-use crate::ast::{AlterTable, Alteration};
 use crate::catalog::{Object, View, put};
 use crate::error::{Error, Failure, SqlState};
+use crate::syntax::ast::{AlterTable, Alteration};
 use crate::types::DataType;
 
 /// The types of a view's results, and how many names belong to enclosing queries. A name that its own table loses moves there.

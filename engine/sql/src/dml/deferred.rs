@@ -10,7 +10,6 @@ use crate::catalog::Catalog;
 use crate::error::{Error, Failure};
 use crate::schema::{Deferral, Index, Table};
 use crate::types::Value;
-use crate::{catch_panic, ddl};
 use engine_mvcc::Transaction;
 use engine_storage::encoding::value;
 
@@ -108,17 +107,4 @@ pub(crate) fn check(names: &[String], txn: &dyn Transaction) -> Result<()> {
 pub(crate) fn check_table(table: &Table, txn: &dyn Transaction) -> Result<()> {
     let names: Vec<String> = table.extras.options.keys().cloned().collect();
     if names.is_empty() { Ok(()) } else { check(&names, txn) }
-}
-
-/// Does what a transaction has noted for its end.
-pub fn before_commit(txn: &mut dyn Transaction) -> Result<()> {
-    catch_panic(|| {
-        check(&[], txn)?;
-        for at in 0..txn.notes().len() {
-            if let Note::Drop(table) = value::deserialize(&txn.notes()[at])? {
-                ddl::drop_at_commit(table, txn)?;
-            }
-        }
-        Ok(())
-    })
 }

@@ -7,7 +7,7 @@
 //! keys are checked last ([`foreign`]). Reads that a constraint depends on are validated at commit under every
 //! isolation level.
 
-pub(super) mod deferred;
+pub(crate) mod deferred;
 mod foreign;
 mod load;
 mod merge;
@@ -18,22 +18,22 @@ mod writing;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::algebra::{Expr, Node};
-use super::binder::{Delete, Insert, OnConflict, Returning, Target, Update};
-use super::error::{Error, Failure, SqlState};
-use super::executor;
-use super::functions::Function;
-use super::locking::await_removal;
-use super::schema::keys::RowKey;
-use super::schema::{Event, Row, Table};
-use super::types::Value;
+use crate::algebra::{Expr, Node};
+use crate::binder::{Delete, Insert, OnConflict, Returning, Target, Update};
+use crate::error::{Error, Failure, SqlState};
+use crate::executor;
+use crate::functions::Function;
+use crate::locking::await_removal;
+use crate::schema::keys::RowKey;
+use crate::schema::{Event, Row, Table};
+use crate::types::Value;
 use engine_mvcc::{Past, Read, Transaction};
 
-pub(super) use foreign::{has_key, refers, violation};
-pub(super) use load::load;
-pub(super) use merge::merge;
-pub(super) use write::{check_row, put_entry, put_row, rows_of};
-pub(super) use writing::Writing;
+pub(crate) use foreign::{has_key, refers, violation};
+pub(crate) use load::load;
+pub(crate) use merge::merge;
+pub(crate) use write::{check_row, put_entry, put_row, rows_of};
+pub(crate) use writing::Writing;
 
 use foreign::References;
 use write::{Change, add_new, apply, remove_old};
@@ -87,7 +87,7 @@ impl Seen {
 }
 
 /// The result of a writing statement.
-pub(super) struct Written {
+pub(crate) struct Written {
     pub count: u64,
     pub rows: Vec<Row>,
 }
@@ -134,7 +134,7 @@ impl<'r> Returned<'r> {
     }
 }
 
-pub(super) fn insert(insert: &Insert, writing: &mut Writing<'_>) -> Result<Written> {
+pub(crate) fn insert(insert: &Insert, writing: &mut Writing<'_>) -> Result<Written> {
     let Insert { target, source, conflict, .. } = insert;
     let update = conflict.as_ref().and_then(|conflict| conflict.update.as_ref());
     writing.begin(target, Event::Insert, &[])?;
@@ -253,7 +253,7 @@ fn conflicting(
 
 /// UPDATE. Each source row has the table's columns, the row's key, the new values, and then what RETURNING reads
 /// besides.
-pub(super) fn update(update: &Update, writing: &mut Writing<'_>) -> Result<Written> {
+pub(crate) fn update(update: &Update, writing: &mut Writing<'_>) -> Result<Written> {
     let Update { target, source, columns, returning } = update;
     writing.begin(target, Event::Update, columns)?;
     if writing.is_interleaved() {
@@ -317,7 +317,7 @@ fn updates(
 }
 
 /// DELETE. Each source row has the table's columns, the row's key, and then what RETURNING reads besides.
-pub(super) fn delete(delete: &Delete, writing: &mut Writing<'_>) -> Result<Written> {
+pub(crate) fn delete(delete: &Delete, writing: &mut Writing<'_>) -> Result<Written> {
     let Delete { target, source, returning } = delete;
     writing.begin(target, Event::Delete, &[])?;
     if writing.is_interleaved() {

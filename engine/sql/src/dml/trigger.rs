@@ -10,8 +10,8 @@ use crate::binder::{Armed, Reaction, Target, Triggers};
 use crate::catalog::oid_of_table;
 use crate::executor;
 use crate::names;
-use crate::routine::{Firing, TransitionTable, Type, Variable};
-use crate::schema::{Event, Row, Table, Trigger};
+use crate::routine::{Firing, TransitionTable, Variable};
+use crate::schema::{Event, Row, Table, Trigger, Type};
 use crate::types::{DataType, Value};
 
 /// The old row and the new one.

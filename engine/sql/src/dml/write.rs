@@ -1,14 +1,12 @@
 //! Writes rows and their index entries, and checks all constraints except foreign keys.
 
 use super::References;
-use crate::binder::{Check, Target, primary_key_name};
-use crate::catalog::Privilege;
+use crate::binder::{Check, Target};
 use crate::error::{Error, Failure, Field, SqlState};
 use crate::executor;
-use crate::names::bare;
-use crate::quote;
+use crate::names::{bare, quote};
 use crate::schema::keys::{RowKey, encode_into};
-use crate::schema::{Column, Index, Row, Table, row};
+use crate::schema::{Column, Index, Privilege, Row, Table, primary_key_name, row};
 use crate::types::Value;
 use engine_mvcc::locks::Mode;
 use engine_mvcc::{Read, Transaction};

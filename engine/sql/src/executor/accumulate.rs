@@ -2,10 +2,10 @@
 
 use std::cmp::Ordering;
 
-use super::arithmetic::binary;
 use super::context::Memory;
 use crate::algebra::Binary;
 use crate::error::{Error, Failure, SqlState};
+use crate::functions::operators::binary;
 use crate::functions::{AggregateFunction, check_length};
 use crate::types::Value;
 

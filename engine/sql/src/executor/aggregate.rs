@@ -5,7 +5,6 @@
 //! order, so sums of floats do not depend on the memory limit.
 
 use super::accumulate::States;
-use super::arithmetic::same;
 use super::batch::{Batch, WANTED};
 use super::context::Memory;
 use super::evaluate::{Env, Tuple};
@@ -16,6 +15,7 @@ use super::sort_keys::key_into;
 use super::{Boxed, Context, Operator, Outer};
 use crate::algebra::{Aggregate, Expr};
 use crate::error::Failure;
+use crate::functions::operators::same;
 use crate::types::Value;
 
 /// In place of a group's number: the row belongs to no group in the table.

@@ -14,43 +14,14 @@ use super::store::Store;
 use super::subquery::Memos;
 use super::{Boxed, Operator, Outer};
 use crate::algebra::Node;
+use crate::catalog::Caller;
 use crate::error::{Error, Failure, SqlState};
-use crate::functions::{Caller, Registry};
-use crate::plan::{Environment, Options};
+use crate::functions::Registry;
+use crate::plan::Environment;
 use crate::routine::Called;
-use crate::settings::Variables;
+use crate::settings::{Options, Settings, Variables};
 use crate::types::Value;
 use engine_mvcc::{Read, Transaction};
-
-/// The limits of an execution. What SET changes is in [`crate::Variables`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Settings {
-    /// Memory that operators may keep, in bytes. Sizes are estimates.
-    pub memory: usize,
-    /// Size of all temporary files together, in bytes.
-    pub temporary: u64,
-    /// Steps: rows that operators look at.
-    pub steps: u64,
-    /// Statement timeout in milliseconds. Each counts as [`STEPS_PER_MILLISECOND`] steps; no clock is read, so all
-    /// replicas agree on whether a statement timed out.
-    pub timeout: u64,
-}
-
-pub const STEPS_PER_MILLISECOND: u64 = 1000;
-
-impl Settings {
-    pub const UNLIMITED: Self = Self { memory: usize::MAX, temporary: u64::MAX, steps: u64::MAX, timeout: u64::MAX };
-
-    fn most_steps(&self) -> u64 {
-        self.steps.min(self.timeout.saturating_mul(STEPS_PER_MILLISECOND))
-    }
-}
-
-impl Default for Settings {
-    fn default() -> Self {
-        Self { memory: 256 << 20, temporary: 16 << 30, ..Self::UNLIMITED }
-    }
-}
 
 /// What a statement runs with. A context serves one execution, because it accumulates usage and cached answers.
 pub struct Context<'a> {

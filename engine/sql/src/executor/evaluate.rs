@@ -4,12 +4,12 @@ use std::borrow::Cow;
 
 use hashbrown::hash_map::Entry;
 
-use super::arithmetic::{and, binary, comparison, integers, is_comparison, or, unary};
 use super::like::like;
 use super::{Context, Outer};
 use crate::algebra::{Binary, Expr, Is, Unary};
 use crate::error::{Error, Failure, SqlState};
 use crate::functions::Function;
+use crate::functions::operators::{and, binary, comparison, integers, is_comparison, or, unary};
 use crate::routine::Called;
 use crate::types::{DataType, Value};
 

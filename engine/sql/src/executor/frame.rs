@@ -4,11 +4,11 @@ use std::borrow::Cow;
 use std::cmp::Ordering;
 use std::ops::Range;
 
-use super::arithmetic::same;
 use super::batch::Batch;
 use super::evaluate::{Env, Tuple};
 use crate::algebra::Expr;
 use crate::error::{Error, Failure, SqlState};
+use crate::functions::operators::same;
 use crate::functions::window::{Edge, Exclude, Operands, Unit, Window};
 use crate::types::{Interval, Value};
 

@@ -6,8 +6,7 @@ use super::batch::Batch;
 use super::evaluate::{Env, Tuple};
 use crate::algebra::Expr;
 use crate::error::{Failure, SqlState};
-use crate::ordered;
-use crate::types::Value;
+use crate::types::{Value, ordered};
 
 /// Mixes a number into a hash by a folded multiplication: the high and the low half of the product, combined.
 #[inline]
@@ -64,7 +63,7 @@ fn hash_other(hash: u64, value: &Value) -> u64 {
     }
 }
 
-/// Hashes the key columns of a row. Values that are the same (see [`same`](super::arithmetic::same)) hash alike.
+/// Hashes the key columns of a row. Values that are the same (see [`same`](crate::functions::operators::same)) hash alike.
 #[inline]
 fn hash(row: &[Value], columns: &[usize]) -> u64 {
     columns.iter().fold(0x243f_6a88_85a3_08d3, |hash, &column| hash_value(hash, &row[column]))

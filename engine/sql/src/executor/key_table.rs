@@ -5,9 +5,9 @@
 
 use hashbrown::HashTable;
 
-use super::arithmetic::same;
 use super::dense::Dense;
 use super::hash::{Image, Key};
+use crate::functions::operators::same;
 use crate::types::Value;
 
 /// Below this number of integers, an array is not worth it.

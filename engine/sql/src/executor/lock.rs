@@ -32,7 +32,9 @@ impl<'a> Lock<'a> {
     fn claims(&self, row: &[Value], env: Env<'_>) -> Result<bool, Failure> {
         for (key, lock) in self.keys.iter().zip(self.locks) {
             let key = env.evaluate(key, Tuple::of(row))?;
-            if key != Value::Null && !lock_row(self.ctx.txn()?, lock, &RowKey::from_value(&key)?)? {
+            if key != Value::Null
+                && !lock_row(self.ctx.txn()?, &lock.table, &RowKey::from_value(&key)?, lock.mode, lock.wait)?
+            {
                 return Ok(false);
             }
         }

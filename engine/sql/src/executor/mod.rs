@@ -17,7 +17,6 @@
 mod access;
 mod accumulate;
 mod aggregate;
-mod arithmetic;
 mod batch;
 mod common;
 mod context;
@@ -35,6 +34,7 @@ mod like;
 mod lock;
 mod lookup_join;
 mod merge_join;
+pub(crate) mod output;
 mod pile;
 mod point;
 mod probe;
@@ -52,18 +52,19 @@ mod window;
 
 use std::ops::RangeInclusive;
 
-use super::algebra::{AggregateMethod, Expr, JoinMethod, Node, SetOperator};
-use super::error::{Error, Failure, SqlState};
-use super::schema::Row;
-use super::types::Value;
+use crate::algebra::{AggregateMethod, Expr, JoinMethod, Node, SetOperator};
+use crate::error::{Error, Failure, SqlState};
+use crate::schema::Row;
+use crate::types::Value;
 
-pub use arithmetic::{binary, comparison, unary};
+pub use crate::functions::operators::{binary, comparison, unary};
+pub use crate::settings::{STEPS_PER_MILLISECOND, Settings};
 pub use batch::Batch;
 use batch::WANTED;
-pub use context::{Clock, Context, Profile, STEPS_PER_MILLISECOND, Settings, Tally};
-pub(super) use point::is_point;
+pub use context::{Clock, Context, Profile, Tally};
+pub(crate) use point::is_point;
 pub use spill::{DiskSpill, Spill, SpillFile};
-pub(super) use spool::Spool;
+pub(crate) use spool::Spool;
 
 use evaluate::{Env, Tuple};
 

@@ -1,7 +1,6 @@
 //! Encodes sort keys as bytes whose lexicographic order is the order that the query asks for.
 
-use crate::ordered;
-use crate::types::Value;
+use crate::types::{Value, ordered};
 
 /// How many bytes of a key are compared as one integer.
 const PREFIX: usize = 8;

@@ -7,7 +7,6 @@
 use std::cell::RefCell;
 use std::rc::Rc;
 
-use super::arithmetic::{and, comparison, or};
 use super::batch::WANTED;
 use super::evaluate::{Env, Tuple};
 use super::hash::{AddressMap, Key};
@@ -15,6 +14,7 @@ use super::key_table::KeyTable;
 use super::{Outer, build};
 use crate::algebra::{Binary, Quantifier, Subquery, SubqueryKind};
 use crate::error::{Error, Failure, SqlState};
+use crate::functions::operators::{and, comparison, or};
 use crate::types::Value;
 
 /// The cache of each subquery of a statement, by the address of its plan. Addresses only identify subqueries.

@@ -118,3 +118,38 @@ pub fn aggregate(name: &str, types: &[Option<DataType>]) -> Result<AggregateReso
         Error::new(SqlState::UNDEFINED_FUNCTION, format!("there is no aggregate {name}({given})"))
     })
 }
+
+/// Statistics over pairs of values.
+pub(crate) const OF_PAIRS: [&str; 12] = [
+    "corr",
+    "covar_pop",
+    "covar_samp",
+    "regr_avgx",
+    "regr_avgy",
+    "regr_count",
+    "regr_intercept",
+    "regr_r2",
+    "regr_slope",
+    "regr_sxx",
+    "regr_sxy",
+    "regr_syy",
+];
+
+/// The other aggregates that the binder composes.
+const OTHERS: [&str; 10] = [
+    "bit_and",
+    "bit_or",
+    "bit_xor",
+    "json_agg",
+    "json_object_agg",
+    "jsonb_agg",
+    "jsonb_object_agg",
+    "mode",
+    "percentile_cont",
+    "percentile_disc",
+];
+
+/// Like [`is_aggregate`], and also for the aggregates that the binder composes of those that the executor knows.
+pub(crate) fn is_any_aggregate(name: &str) -> bool {
+    is_aggregate(name) || OF_PAIRS.contains(&name) || OTHERS.contains(&name)
+}

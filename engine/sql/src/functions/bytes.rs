@@ -12,6 +12,7 @@ use sha2::{Digest, Sha224, Sha256, Sha384, Sha512};
 
 use super::{Scalar, check_length, functions};
 use crate::error::{Error, SqlState};
+use crate::types::bytes::{from_hex, is_space, unescape};
 
 /// The bytes in a line of base64, which has 76 characters.
 const BASE64_LINE: usize = 57;
@@ -52,11 +53,6 @@ pub(super) static FUNCTIONS: &[Scalar] = functions! {
     "sha384"(bytes: Bytes) -> Bytes = Sha384::digest(bytes).to_vec();
     "sha512"(bytes: Bytes) -> Bytes = Sha512::digest(bytes).to_vec();
 };
-
-/// Reads a BYTEA: `\x` with hexadecimal digits, or a text with octal escapes.
-pub(crate) fn parse(text: &str) -> Result<Vec<u8>, Error> {
-    text.strip_prefix("\\x").map_or_else(|| unescape(text), from_hex)
-}
 
 fn invalid(message: String) -> Error {
     Error::new(SqlState::INVALID_PARAMETER_VALUE, message)
@@ -165,10 +161,6 @@ fn unknown_format(format: &str) -> Error {
     invalid(format!("there is no format {format:?}")).with_hint("the formats are base64, escape and hex")
 }
 
-fn is_space(c: char) -> bool {
-    matches!(c, ' ' | '\t' | '\n' | '\r')
-}
-
 fn to_base64(bytes: &[u8]) -> String {
     let mut text = String::new();
     for line in bytes.chunks(BASE64_LINE) {
@@ -176,16 +168,6 @@ fn to_base64(bytes: &[u8]) -> String {
         text.extend((line.len() == BASE64_LINE).then_some('\n'));
     }
     text
-}
-
-fn from_hex(text: &str) -> Result<Vec<u8>, Error> {
-    let mut bytes = Vec::with_capacity(text.len() / 2);
-    for word in text.split(is_space) {
-        let start = bytes.len();
-        bytes.resize(start + word.len() / 2, 0);
-        hex::decode_to_slice(word, &mut bytes[start..]).map_err(|error| invalid(format!("invalid hex: {error}")))?;
-    }
-    Ok(bytes)
 }
 
 fn escape(bytes: &[u8]) -> String {
@@ -198,26 +180,6 @@ fn escape(bytes: &[u8]) -> String {
         }
     }
     text
-}
-
-fn unescape(text: &str) -> Result<Vec<u8>, Error> {
-    let (mut bytes, mut rest) = (Vec::with_capacity(text.len()), text.as_bytes());
-    loop {
-        let (byte, length) = match *rest {
-            [] => return Ok(bytes),
-            [b'\\', b'\\', ..] => (b'\\', 2),
-            [b'\\', a @ b'0'..=b'3', b @ b'0'..=b'7', c @ b'0'..=b'7', ..] => {
-                ((a - b'0') * 64 + (b - b'0') * 8 + (c - b'0'), 4)
-            }
-            [b'\\', ..] => {
-                let error = Error::new(SqlState::INVALID_TEXT_REPRESENTATION, "invalid escape in a BYTEA");
-                return Err(error.with_hint("follow a backslash with another one, or with three octal digits"));
-            }
-            [byte, ..] => (byte, 1),
-        };
-        bytes.push(byte);
-        rest = &rest[length..];
-    }
 }
 
 fn is_latin1(charset: &str) -> Result<bool, Error> {

@@ -6,7 +6,7 @@ use std::str::Chars;
 
 use super::{Argument, Output, Scalar, check_length, mismatch};
 use crate::error::{Error, SqlState};
-use crate::quote;
+use crate::names::quote;
 use crate::types::{DataType, Value};
 
 const TEXT: Argument = Argument::TEXT;

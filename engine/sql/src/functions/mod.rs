@@ -8,18 +8,20 @@
 //!
 //! An embedding program can add scalar functions to a [`Registry`].
 
+mod advisory;
 mod aggregate;
 mod array;
 mod bytes;
-mod caller;
 mod collected;
 mod decimal;
+mod effects;
 mod extensions;
 mod format;
 mod general;
 mod json;
 mod network;
 mod numeric;
+pub(crate) mod operators;
 mod pattern;
 mod regexp;
 mod registry;
@@ -31,30 +33,24 @@ mod table;
 mod text;
 mod time;
 mod variadic;
-mod volatility;
 pub mod window;
 
 use std::fmt;
 use std::sync::Arc;
 
-use super::catalog::Listing;
-use super::error::{Error, Failure, SqlState};
-use super::locking;
-use super::routine::Called;
-use super::types::{DataType, Value};
+use crate::catalog::{Caller, Listing};
+use crate::error::{Error, Failure, SqlState};
+use crate::locking;
+use crate::routine::Called;
+use crate::types::{DataType, Value, Volatility};
 use engine_mvcc::Claims;
 
-pub(crate) use aggregate::names as aggregate_names;
 pub use aggregate::{AggregateFunction, AggregateResolved, aggregate, is_aggregate};
-pub(crate) use bytes::parse as parse_bytes;
-pub(crate) use caller::Caller;
-pub(crate) use registry::is_built_in;
+pub(crate) use aggregate::{OF_PAIRS, is_any_aggregate, names as aggregate_names};
 pub use registry::{Registry, scalar};
-pub(crate) use search::Config as SearchConfig;
 use table::functions;
 pub use text::MAX_TEXT;
 pub(crate) use text::check_length;
-pub(crate) use volatility::Volatility;
 
 /// The implementation of a function.
 pub type Call = fn(&[&Value]) -> Result<Value, Error>;

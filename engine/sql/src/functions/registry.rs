@@ -4,13 +4,13 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, LazyLock};
 
 use super::{
-    Argument, Resolved, Scalar, array, bytes, collected, decimal, extensions, format, general, is_aggregate, json,
-    network, numeric, pattern, regexp, search, session, system, text, time,
+    Argument, Resolved, Scalar, advisory, array, bytes, collected, decimal, extensions, format, general, is_aggregate,
+    json, network, numeric, pattern, regexp, search, session, system, text, time,
 };
+use crate::catalog;
 use crate::error::{Error, SqlState};
 use crate::routine::Run;
 use crate::types::DataType;
-use crate::{catalog, locking};
 
 /// The built-in functions, and those that an embedding program has added.
 #[derive(Clone, Default)]
@@ -44,7 +44,7 @@ static REPLACEABLE: &[&[Scalar]] = &[
     super::variadic::FUNCTIONS,
     session::FUNCTIONS,
     super::routine::FUNCTIONS,
-    locking::advisory::FUNCTIONS,
+    advisory::FUNCTIONS,
     search::FUNCTIONS,
     network::FUNCTIONS,
     extensions::citext::FUNCTIONS,
@@ -126,7 +126,7 @@ pub fn scalar(name: &str, types: &[Option<DataType>]) -> Result<Resolved, Error>
 }
 
 /// Whether a name is that of an operator, or of a built-in function of any kind.
-pub(crate) fn is_built_in(name: &str) -> bool {
+pub(super) fn is_built_in(name: &str) -> bool {
     const OF_BINDER: [&str; 9] = [
         "date",
         "json_to_record",
@@ -136,11 +136,11 @@ pub(crate) fn is_built_in(name: &str) -> bool {
         "enum_first",
         "enum_last",
         "enum_range",
-        crate::ast::FIELD,
+        crate::syntax::ast::FIELD,
     ];
     static NAMES: LazyLock<BTreeSet<&str>> = LazyLock::new(|| Registry::default().names().chain(OF_BINDER).collect());
     NAMES.contains(name)
         || !name.contains(char::is_alphanumeric)
-        || crate::binder::is_aggregate(name)
+        || super::is_any_aggregate(name)
         || super::window::WindowFunction::named(name).is_some()
 }

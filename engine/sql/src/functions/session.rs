@@ -1,11 +1,10 @@
 //! Functions whose results come from the session or the catalog: random values, sequences and enums.
 
 use super::{Caller, Scalar, functions};
-use crate::binder::Rule;
-use crate::catalog::Privilege;
 use crate::error::{Error, Failure, SqlState};
-use crate::sequence::{Position, Sequence};
-use crate::settings::Setting;
+use crate::schema::sequence::{Position, Sequence};
+use crate::schema::{Privilege, Rule};
+use crate::syntax::ast::Setting;
 use crate::types::{Interval, Value};
 
 pub(super) static FUNCTIONS: &[Scalar] = functions! {

@@ -4,6 +4,7 @@
 //! expressions treats them right without knowing windows.
 
 use super::AggregateFunction;
+pub use crate::syntax::ast::{Edge, Exclude, Frame, Unit};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Window {
@@ -29,44 +30,6 @@ pub enum WindowFunction {
     LastValue,
     NthValue,
     Aggregate(AggregateFunction),
-}
-
-/// The rows of a partition that a function sees. *Peers* are rows that are equal in ORDER BY.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Frame {
-    pub unit: Unit,
-    /// The start and the end.
-    pub edges: [Edge; 2],
-    pub exclude: Exclude,
-}
-
-/// What the offset of an edge counts.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Unit {
-    Rows,
-    /// The difference in the only key of ORDER BY.
-    Range,
-    /// Groups of peers.
-    Groups,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Edge {
-    First,
-    Preceding,
-    Current,
-    Following,
-    Last,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Exclude {
-    Nothing,
-    Row,
-    /// The row and its peers.
-    Group,
-    /// Its peers only.
-    Ties,
 }
 
 /// The operands of a call, in their order.

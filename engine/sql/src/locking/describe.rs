@@ -1,11 +1,10 @@
 //! Locks in words, for errors and for `pg_locks`.
 
-use super::advisory;
 use crate::catalog::{Catalog, Relation};
 use crate::error::{Error, Failure, SqlState};
 use crate::schema::{Table, keys};
 use engine_mvcc::locks::Lock;
-use engine_mvcc::space::OBJECT;
+use engine_mvcc::space::{ADVISORY, OBJECT};
 use engine_mvcc::{Isolation, Store, Txn, View};
 use engine_storage::Storage;
 
@@ -20,7 +19,7 @@ pub(crate) fn table_of<'t>(lock: &Lock, mut tables: impl Iterator<Item = &'t Tab
 
 /// What a lock is on. `table` is from [`table_of`].
 pub(crate) fn target(lock: &Lock, table: Option<&Table>) -> String {
-    if let Some(numbers) = advisory::numbers(&lock.key) {
+    if let Some(numbers) = advisory_numbers(&lock.key) {
         return format!("advisory lock {}", list(&numbers));
     }
     match (lock.key.strip_prefix(&[OBJECT]), table) {
@@ -59,4 +58,9 @@ pub(super) fn deadlock<S: Storage>(cycle: &[(u64, Lock)], store: &Store<S>) -> R
     let message = format!("deadlock detected: {}", waits.collect::<Vec<_>>().join("; "));
     Ok(Error::new(SqlState::DEADLOCK_DETECTED, message)
         .with_hint("begin again, and take locks in the same order everywhere"))
+}
+
+/// The numbers in the key of an advisory lock.
+pub(crate) fn advisory_numbers(key: &[u8]) -> Option<Vec<i64>> {
+    Some(key.strip_prefix(&[ADVISORY])?.as_chunks().0.iter().map(|bytes| i64::from_be_bytes(*bytes)).collect())
 }

@@ -11,9 +11,10 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::{Locking, describe};
-use crate::ast::Statement;
+use super::describe;
 use crate::error::{Error, Failure, SqlState};
+use crate::settings::Locking;
+use crate::syntax::ast::Statement;
 use engine_mvcc::locks::{Answer, Began, Lock, Mode, Request, Wanted};
 use engine_mvcc::{Conflict, Isolation, Known, Savepoint, Store, Txn, Version, space};
 use engine_storage::Storage;

@@ -8,62 +8,42 @@
 //! NOWAIT, SKIP LOCKED and `pg_try_advisory_lock` assume that their locks are free. If one is not, the statement runs again
 //! and knows that.
 
-pub(super) mod advisory;
-pub(super) mod describe;
+pub(crate) mod describe;
 mod locker;
 
 use std::cell::RefMut;
 
 pub use locker::{Locker, Next, lost};
 
-use super::algebra::{RowLock, Wait};
-use super::ast::LockTables;
-use super::catalog::{Catalog, Privilege, object_key};
-use super::error::{Error, Failure, SqlState};
-use super::output::Output;
-use super::schema::Table;
-use super::schema::keys::RowKey;
-use super::settings::Variables;
+use crate::catalog::{Catalog, object_key};
+use crate::error::{Error, Failure, SqlState};
+use crate::schema::keys::RowKey;
+use crate::schema::{Privilege, Table};
+use crate::settings::Variables;
+use crate::syntax::ast::{LockTables, Wait};
 use engine_mvcc::locks::{Lock, Mode};
 use engine_mvcc::{Claims, Isolation, Transaction};
-
-/// The setting `implicit_locks`: which transactions lock what they write. One that asks for a lock on a row or a table
-/// does so in any case from then on.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Locking {
-    /// None. Nothing waits, and the first committer wins.
-    Off,
-    /// Those under READ COMMITTED, and statements outside of a transaction.
-    ReadCommitted,
-    /// All, as in PostgreSQL.
-    On,
-}
-
-impl Locking {
-    pub(super) const ALL: [Self; 3] = [Self::Off, Self::ReadCommitted, Self::On];
-
-    pub(super) fn name(self) -> &'static str {
-        match self {
-            Self::Off => "off",
-            Self::ReadCommitted => "read committed",
-            Self::On => "on",
-        }
-    }
-}
 
 pub fn locks_first() -> Error {
     Error::new(SqlState::LOCKS_FIRST, "the statement needs locks").with_hint("run it in a session")
 }
 
 /// The claims, for a statement that cannot do without them.
-pub(super) fn claims(txn: &dyn Transaction) -> Result<RefMut<'_, Claims>, Error> {
+pub(crate) fn claims(txn: &dyn Transaction) -> Result<RefMut<'_, Claims>, Error> {
     let mut claims = txn.claims().ok_or_else(locks_first)?;
     claims.attempt.is_explicit = true;
     Ok(claims)
 }
 
+/// Stops the statement until the session has fetched the content of the lock table, for [`Catalog::locks`].
+pub(super) fn need_listing(txn: &dyn Transaction) -> Result<(), Error> {
+    let attempt = &mut claims(txn)?.attempt;
+    attempt.wants_listing = attempt.known.listing.is_none();
+    if attempt.wants_listing { Err(locks_first()) } else { Ok(()) }
+}
+
 /// Claims a table, if the transaction takes implicit locks.
-pub(super) fn claim_table(txn: &dyn Transaction, table: &Table, mode: Mode) {
+pub(crate) fn claim_table(txn: &dyn Transaction, table: &Table, mode: Mode) {
     if let Some(mut claims) = txn.claims().filter(|claims| claims.implicit) {
         claims.claim(&object_key(&table.name), mode);
     }
@@ -71,13 +51,13 @@ pub(super) fn claim_table(txn: &dyn Transaction, table: &Table, mode: Mode) {
 
 /// Lets a statement under READ COMMITTED wait for a transaction that removes a key, without keeping a lock. Returns false
 /// if the key needs a validated read instead.
-pub(super) fn await_removal(txn: &dyn Transaction, key: &[u8]) -> bool {
+pub(crate) fn await_removal(txn: &dyn Transaction, key: &[u8]) -> bool {
     let claims = txn.claims().filter(|claims| claims.implicit && txn.modes().0 == Isolation::ReadCommitted);
     claims.map(|mut claims| claims.attempt.momentary.push(Lock::new(key, Mode::FOR_KEY_SHARE))).is_some()
 }
 
 /// Claims the intention to lock rows of a table.
-pub(super) fn intend_to_lock(txn: &dyn Transaction, table: &Table) -> Result<(), Error> {
+pub(crate) fn intend_to_lock(txn: &dyn Transaction, table: &Table) -> Result<(), Error> {
     let mut claims = claims(txn)?;
     if txn.modes().1 {
         return Err(Error::new(SqlState::READ_ONLY_TRANSACTION, "cannot lock rows in a read-only transaction"));
@@ -88,25 +68,31 @@ pub(super) fn intend_to_lock(txn: &dyn Transaction, table: &Table) -> Result<(),
 }
 
 /// Claims a row. Returns false if the statement skips it.
-pub(super) fn lock_row(txn: &dyn Transaction, lock: &RowLock, key: &RowKey) -> Result<bool, Error> {
-    let (mut claims, key) = (claims(txn)?, lock.table.row_key(key));
-    match lock.wait {
-        Wait::Block => claims.claim(&key, lock.mode),
-        _ if claims.try_claim(&key, lock.mode) => {}
+pub(crate) fn lock_row(
+    txn: &dyn Transaction,
+    table: &Table,
+    key: &RowKey,
+    mode: Mode,
+    wait: Wait,
+) -> Result<bool, Error> {
+    let (mut claims, key) = (claims(txn)?, table.row_key(key));
+    match wait {
+        Wait::Block => claims.claim(&key, mode),
+        _ if claims.try_claim(&key, mode) => {}
         Wait::Skip => return Ok(false),
-        Wait::Fail => return Err(not_available(&describe::row(&lock.table, &key))),
+        Wait::Fail => return Err(not_available(&describe::row(table, &key))),
     }
-    claims.validate(&key, lock.mode);
+    claims.validate(&key, mode);
     Ok(true)
 }
 
 /// LOCK TABLE.
-pub(super) fn lock_tables(
+pub(crate) fn lock_tables(
     statement: &LockTables,
     txn: &dyn Transaction,
     variables: Option<&Variables>,
     is_in_routine: bool,
-) -> Result<Output, Failure> {
+) -> Result<(), Failure> {
     if claims(txn)?.attempt.known.is_alone && !is_in_routine {
         let error = Error::new(SqlState::NO_ACTIVE_TRANSACTION, "LOCK TABLE needs a transaction");
         return Err(error.with_hint("write BEGIN first, because the lock ends with the transaction").into());
@@ -128,7 +114,7 @@ pub(super) fn lock_tables(
             return Err(not_available(&format!("table {:?}", name.name)).into());
         }
     }
-    Ok(Output::LockTable)
+    Ok(())
 }
 
 fn not_available(what: &str) -> Error {

@@ -31,18 +31,18 @@ mod prune;
 mod push;
 mod unnest;
 
-use super::algebra::{Binary, Expr, Node, SortKey, Subquery, SubqueryKind, Wait};
-use super::functions;
-use super::types::{DataType, Value};
+use crate::algebra::{Binary, Expr, Node, SortKey, Subquery, SubqueryKind, Wait};
+use crate::functions;
+use crate::types::{DataType, Value};
 
-pub(super) use facts::Facts;
+pub(crate) use facts::Facts;
 
 /// The deepest plan to optimize, subqueries included. The time grows faster than the square of the depth, so beyond
 /// this it would be felt.
 const MAX_DEPTH: usize = 100;
 
 /// Optimizes a bound plan. A plan that is too deep comes back unchanged.
-pub(super) fn optimize(mut node: Node, facts: &Facts<'_>) -> Node {
+pub(crate) fn optimize(mut node: Node, facts: &Facts<'_>) -> Node {
     if depth(&node) > MAX_DEPTH {
         return node;
     }

@@ -6,9 +6,8 @@ use super::expression::{all, convert, function};
 use super::operator::not;
 use super::system::{column, plain, select};
 use super::{Result, query};
-use crate::algebra::{Binary, Quantifier};
-use crate::ast::{Alias, Expr, From};
 use crate::error::Error;
+use crate::syntax::ast::{Alias, Binary, Expr, From, Quantifier};
 
 /// Collects the values of a query into an array, in their order.
 pub(super) fn of_query(query: ast::Query) -> Result<Expr> {

@@ -4,7 +4,7 @@ use sqlparser::ast::{self, DataType as T};
 
 use super::expression::{convert, function};
 use super::{Result, types};
-use crate::ast::Expr;
+use crate::syntax::ast::Expr;
 use crate::types::Value;
 
 /// Converts a cast, whose operand may be a cast to bits.

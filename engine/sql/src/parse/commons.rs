@@ -4,10 +4,8 @@
 use std::collections::BTreeSet;
 
 use super::Result;
-use crate::ast::{Body, Common, Expr, From, Item, JoinCondition, Node, Order, Query};
 use crate::error::Error;
-use crate::functions::is_built_in;
-use crate::names::is_system;
+use crate::syntax::ast::{Body, Common, Expr, From, Item, JoinCondition, Name, Node, Order, Query};
 
 /// Sorts common tables so that each reads only itself and earlier ones. Mutual recursion is an error.
 pub(super) fn ordered(tables: Vec<Common>) -> Result<Vec<Common>> {
@@ -35,12 +33,12 @@ pub(super) fn ordered(tables: Vec<Common>) -> Result<Vec<Common>> {
     Ok(order.into_iter().filter_map(|position| tables[position].take()).collect())
 }
 
-/// The functions of a query that may be routines.
-pub(super) fn unknown_calls(node: &Node) -> Vec<String> {
+/// The functions that a query calls.
+pub(super) fn calls(node: &Node) -> Vec<Name> {
     let mut names = Names::default();
     match node {
         Node::Query(query) => names.of_query(query),
-        Node::Explain { analyze: true, statement } => return unknown_calls(statement),
+        Node::Explain { analyze: true, statement } => return calls(statement),
         _ => {}
     }
     names.calls
@@ -56,7 +54,7 @@ struct Names<'q> {
     found: BTreeSet<&'q str>,
     /// The query's own common tables that are visible at this point. They hide tables of the same name.
     own: Vec<&'q str>,
-    calls: Vec<String>,
+    calls: Vec<Name>,
 }
 
 impl<'q> Names<'q> {
@@ -143,10 +141,7 @@ impl<'q> Names<'q> {
                 branches.chain(ends).for_each(|expr| self.of_expr(expr));
             }
             Expr::Call(call) => {
-                let is_known = || is_built_in(&call.name) || matches!(&*call.name, "iif" | "isnan");
-                if !call.schema.as_deref().map_or_else(is_known, is_system) {
-                    self.calls.push(call.name.clone());
-                }
+                self.calls.push(Name { schema: call.schema.clone(), name: call.name.clone(), position: call.position });
                 let window = call.over.iter().flat_map(|over| over.partition.iter().chain(keys(&over.order_by)));
                 let rest = keys(&call.order_by).chain(&call.filter).chain(window);
                 call.args.iter().chain(rest).for_each(|expr| self.of_expr(expr));

@@ -8,8 +8,8 @@ use sqlparser::tokenizer::{Token, TokenWithSpan};
 use super::tokens::{keyword, tokens};
 use super::words::{after, enclosed, part};
 use super::{KEPT, Result, expression};
-use crate::ast::ConflictTarget;
-use crate::quote;
+use crate::names::quote;
+use crate::syntax::ast::ConflictTarget;
 
 const MARK: &str = "$target ";
 

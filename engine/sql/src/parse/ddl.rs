@@ -10,10 +10,10 @@ use sqlparser::tokenizer::{Token, TokenWithSpan, Word};
 use super::statement::{name, names, plain, user_object};
 use super::types::{serial, type_name};
 use super::{Result, expression, query, refuse};
-use crate::ast::{Alteration, ColumnDef, Constraint, ConstraintDef, CreateIndex, CreateView, Expr, Query};
 use crate::error::{Error, SqlState};
 use crate::names::TEMPORARY;
 use crate::schema::{Action, Deferral, Options};
+use crate::syntax::ast::{Alteration, ColumnDef, Constraint, ConstraintDef, CreateIndex, CreateView, Expr, Query};
 
 /// Converts a column, and whether it has INDEX. Its constraints are added to those of the table.
 pub(super) fn column(column: ast::ColumnDef, constraints: &mut Vec<ConstraintDef>) -> Result<(ColumnDef, bool)> {

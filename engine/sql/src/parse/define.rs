@@ -6,9 +6,9 @@ use sqlparser::tokenizer::Token;
 
 use super::words::{column, expect, integer, name, part, take, text};
 use super::{Result, ddl, refuse, types};
-use crate::ast::{BaseType, Defined, Definition, Node, SequenceOption, SequenceOptions};
 use crate::error::Error;
 use crate::schema::Identity;
+use crate::syntax::ast::{BaseType, Defined, Definition, Node, SequenceOption, SequenceOptions};
 
 /// `None` if the next statement is of another kind.
 pub(super) fn statement(parser: &mut Parser<'_>) -> Result<Option<Node>> {

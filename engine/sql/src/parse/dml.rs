@@ -3,11 +3,11 @@
 use sqlparser::ast::{self, SetExpr, TableFactor};
 
 use super::{Result, expression, query, refuse, row, statement};
-use crate::ast::{
+use crate::error::{Error, SqlState};
+use crate::syntax::ast::{
     Assignment, Body, Conflict, ConflictTarget, Delete, Expr, From, Insert, Item, Merge, Name, Node, Query, Source,
     Update,
 };
-use crate::error::{Error, SqlState};
 
 pub(super) fn insert(statement: ast::Insert) -> Result<Insert> {
     let ast::Insert {

@@ -4,9 +4,9 @@ use super::Result;
 use super::expression::function;
 use super::system::{ACL, exploded, plain, select};
 use super::types::cast;
-use crate::ast::{Alias, Body, Call, Expr, FIELD, From, IN_FROM, Item, Name, Query, Select, Window};
 use crate::error::Error;
-use crate::quote;
+use crate::names::quote;
+use crate::syntax::ast::{Alias, Body, Call, Expr, FIELD, From, IN_FROM, Item, Name, Query, Select, Window};
 use crate::types::{DataType, Value};
 
 /// A field of a row: of a table, of `ROW(…)`, or `x` (the element) and `n` (its number) of `_pg_expandarray`.

@@ -7,9 +7,8 @@ use super::depth::balanced;
 use super::operator::{self, binary, like};
 use super::statement::{self, name};
 use super::{Result, array, expand, place_of, position, query, refuse, row, system, types, window};
-use crate::algebra::{Binary, Is, Quantifier, Unary};
-use crate::ast::{Call, Expr, Name};
 use crate::error::{Error, SqlState};
+use crate::syntax::ast::{Binary, Call, Expr, Is, Name, Quantifier, Unary};
 use crate::types::{Numeric, Value};
 
 /// Converts an expression in a place that also allows DEFAULT, for which it returns `None`.

@@ -3,8 +3,8 @@
 use sqlparser::ast;
 
 use super::{Result, expression};
-use crate::ast::Expr;
 use crate::error::{Error, SqlState};
+use crate::syntax::ast::Expr;
 
 /// The most grouping sets of a query, as in PostgreSQL.
 const MAX_SETS: usize = 4096;

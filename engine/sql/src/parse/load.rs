@@ -4,8 +4,8 @@ use sqlparser::parser::Parser;
 
 use super::Result;
 use super::words::{enclosed, name, take, word};
-use crate::ast::Node;
 use crate::error::Error;
+use crate::syntax::ast::Node;
 
 pub(super) fn statement(parser: &mut Parser<'_>) -> Result<Option<Node>> {
     if !take(parser, "COPY") {

@@ -9,8 +9,7 @@ use sqlparser::tokenizer::{Token, TokenWithSpan, Whitespace};
 
 use super::tokens::keyword;
 use super::{Result, statement};
-use crate::algebra::Wait;
-use crate::ast::{LockRows, LockTables};
+use crate::syntax::ast::{LockRows, LockTables, Wait};
 use engine_mvcc::locks::Mode;
 
 /// Stands for KEY and NO KEY.
@@ -87,14 +86,11 @@ pub(super) fn tables(ast::Lock { tables, lock_mode, nowait }: ast::Lock) -> Resu
     Ok(LockTables { tables, mode, waits: !nowait })
 }
 
-/// Whether a statement or one of its subqueries asks for a lock that ends with the transaction, or changes a sequence.
+/// Whether a statement or one of its subqueries has FOR UPDATE or the like.
 pub(super) fn are_asked_for<'t>(tokens: impl Iterator<Item = &'t Token>) -> bool {
     let mut before = Keyword::NoKeyword;
     tokens.filter_map(|token| if let Token::Word(word) = token { Some(word) } else { None }).any(|word| {
-        let is_clause = std::mem::replace(&mut before, word.keyword) == Keyword::FOR
-            && matches!(word.keyword, Keyword::UPDATE | Keyword::SHARE | Keyword::NO | Keyword::KEY);
-        is_clause
-            || ["nextval", "setval"].iter().any(|name| word.value.eq_ignore_ascii_case(name))
-            || word.value.as_bytes().windows(13).any(|part| part.eq_ignore_ascii_case(b"advisory_xact"))
+        std::mem::replace(&mut before, word.keyword) == Keyword::FOR
+            && matches!(word.keyword, Keyword::UPDATE | Keyword::SHARE | Keyword::NO | Keyword::KEY)
     })
 }

@@ -4,8 +4,8 @@ use sqlparser::parser::Parser;
 
 use super::words::{after, column, enclosed, expect, is_end, list, name, one_of, take, text, word};
 use super::{Result, expected, roles, table};
-use crate::ast::{Drop, Managed, Management, Name, Node, ObjectKind, Part, RoutineType, Subject};
 use crate::error::Error;
+use crate::syntax::ast::{Drop, Managed, Management, Name, Node, ObjectKind, Part, RoutineType, Subject};
 
 /// Dumps have these, and the parser would only report a syntax error.
 const MISSING: [&str; 7] = [

@@ -3,8 +3,8 @@
 use sqlparser::ast::{self, MergeClauseKind as Kind};
 
 use super::{Result, dml, expression, query, refuse, statement};
-use crate::ast::{Merge, MergeAction, When};
 use crate::error::Error;
+use crate::syntax::ast::{Merge, MergeAction, When};
 
 pub(super) fn convert(merge: ast::Merge) -> Result<Merge> {
     let ast::Merge { merge_token: _, optimizer_hints, into: _, table, source, on, clauses, output } = merge;

@@ -9,8 +9,8 @@ use sqlparser::tokenizer::{Token, TokenWithSpan, Word};
 
 use super::tokens::keyword;
 use super::{escape, position_of, syntax};
-use crate::binder::nearest;
 use crate::error::{Error, SqlState};
+use crate::names::spelling::nearest;
 
 /// What the parser reports as expected, and how users are told. Keywords and punctuation need no entry.
 const EXPECTED: [(&str, &str); 27] = [

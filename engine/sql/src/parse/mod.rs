@@ -39,16 +39,16 @@ mod types;
 mod window;
 mod words;
 
-pub(super) use routine::parse_type;
-pub(super) use row::compare_rows;
-pub(super) use transaction::isolation;
+pub(crate) use routine::parse_type;
+pub(crate) use row::compare_rows;
+pub(crate) use transaction::isolation;
 
 use sqlparser::parser::Parser;
 use sqlparser::tokenizer::{Location, Token, TokenWithSpan};
 
-use super::as_of::AsOf;
-use super::ast::{Expr, Position, Query, Statement};
-use super::error::{Error, SqlState};
+use crate::error::{Error, SqlState};
+use crate::syntax::as_of::AsOf;
+use crate::syntax::ast::{Expr, Position, Query, Statement};
 use dialect::{Orrery, is_isnull};
 use message::{expected, parser_error, unexpected};
 use tokens::tokens;
@@ -67,7 +67,7 @@ use refuse;
 
 /// The maximum number of operators and parentheses along any path into an expression. It bounds the recursion of all
 /// code that walks expressions, well within a thread's stack.
-pub(super) const MAX_DEPTH: usize = 200;
+pub(crate) const MAX_DEPTH: usize = 200;
 /// The limit of the parser's own recursion.
 const MAX_RECURSION: usize = 64;
 
@@ -135,16 +135,15 @@ fn next_statement(parser: &mut Parser<'_>, as_of: Option<AsOf>) -> Result<Statem
     let start = parser.index();
     let node = statement::statement(parser)?;
     let tokens = (start..parser.index()).map(|index| &parser.token_at(index).token);
-    let calls =
-        if tokens.clone().any(|token| *token == Token::LParen) { commons::unknown_calls(&node) } else { Vec::new() };
-    Ok(Statement { node, as_of, has_effects: locks::are_asked_for(tokens), calls })
+    let calls = if tokens.clone().any(|token| *token == Token::LParen) { commons::calls(&node) } else { Vec::new() };
+    Ok(Statement { node, as_of, locks_rows: locks::are_asked_for(tokens), calls })
 }
 
 /// Limits for SQL text in the schema. It was checked when it was stored, perhaps by a session with higher limits.
 const KEPT: Limits = Limits { length: usize::MAX, depth: MAX_DEPTH };
 
 /// Parses an expression that the schema stores as text.
-pub(super) fn parse_expression(text: &str) -> Result<Expr> {
+pub(crate) fn parse_expression(text: &str) -> Result<Expr> {
     let mut parser = parser(tokens(text, KEPT)?);
     let expr = parser.parse_expr().map_err(|error| parser_error(&parser, error))?;
     let expr = expression::convert(expr)?;
@@ -153,7 +152,7 @@ pub(super) fn parse_expression(text: &str) -> Result<Expr> {
 }
 
 /// Parses a query that the schema stores as text.
-pub(super) fn parse_query(text: &str) -> Result<Query> {
+pub(crate) fn parse_query(text: &str) -> Result<Query> {
     let mut parser = parser(tokens(text, KEPT)?);
     let query = parser.parse_query().map_err(|error| parser_error(&parser, error))?;
     let query = query::convert(*query)?;

@@ -8,9 +8,8 @@ use sqlparser::tokenizer::{Token, TokenWithSpan, Whitespace};
 use super::expression::{boxed, convert, function};
 use super::tokens::keyword;
 use super::{Result, row};
-use crate::algebra::{Binary, Unary};
-use crate::ast::Expr;
 use crate::error::{Error, SqlState};
+use crate::syntax::ast::{Binary, Expr, Unary};
 use crate::types::Value;
 
 pub(super) fn infix(left: ast::Expr, op: &Op, right: ast::Expr) -> Result<Expr> {

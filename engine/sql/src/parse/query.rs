@@ -4,9 +4,10 @@ use sqlparser::ast::{self, SetExpr, Spanned, TableFactor};
 
 use super::depth::balanced;
 use super::{Result, commons, expand, expression, position, refuse, statement};
-use crate::algebra::{JoinKind, SetOperator};
-use crate::ast::{Alias, Body, Common, From, Item, JoinCondition, Name, Order, Query, Select};
 use crate::error::{Error, SqlState};
+use crate::syntax::ast::{
+    Alias, Body, Common, From, Item, JoinCondition, JoinKind, Name, Order, Query, Select, SetOperator,
+};
 
 /// The maximum number of tables in a FROM, and of common tables in a WITH. Each adds a level to the plan, so this
 /// bounds recursion.

@@ -6,10 +6,9 @@ use sqlparser::tokenizer::Token;
 use super::manage::{kind, subject};
 use super::words::{expect, is_end, list, one_of, take, text, word};
 use super::{Result, refuse, syntax};
-use crate::ast::{Grant, Managed, ObjectKind};
-use crate::catalog::Privilege;
 use crate::error::Error;
-use crate::settings::{Setting, UserSetting};
+use crate::schema::Privilege;
+use crate::syntax::ast::{Grant, Managed, ObjectKind, Setting, UserSetting};
 
 const ATTRIBUTES: [&str; 7] = ["superuser", "createdb", "createrole", "inherit", "login", "replication", "bypassrls"];
 

@@ -6,13 +6,13 @@ use sqlparser::tokenizer::Token;
 
 use super::words::{after, attempt, column, enclosed, is_end, list, name, one_of, part, take, text, word};
 use super::{KEPT, Result, ddl, expected, expression, manage, refuse, system, transaction, trigger, types};
-use crate::ast::{
+use crate::error::{Error, SqlState};
+use crate::schema::{Language, Parameter, ParameterMode};
+use crate::syntax::ast::{
     Attribute, BaseType, CreateRoutine, Expr, Kind, NAMED_ARGUMENT, Node, ObjectKind, RoutineAction, RoutineChange,
     RoutineType, TypeName,
 };
-use crate::catalog::{Language, Parameter, ParameterMode, Volatility};
-use crate::error::{Error, SqlState};
-use crate::types::DataType;
+use crate::types::{DataType, Volatility};
 
 pub(super) fn statement(parser: &mut Parser<'_>) -> Result<Option<Node>> {
     let verb = match one_of(parser, &["CREATE", "ALTER", "DROP", "CALL", "DO"]) {

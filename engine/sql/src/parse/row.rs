@@ -11,9 +11,8 @@ use sqlparser::ast;
 use super::expression::convert;
 use super::operator::not;
 use super::{Position, Result, query};
-use crate::algebra::{Binary, Unary};
-use crate::ast::{Alias, Body, Expr, From, Item, Query, Select};
 use crate::error::{Error, SqlState};
+use crate::syntax::ast::{Alias, Binary, Body, Expr, From, Item, Query, Select, Unary};
 use crate::types::Value;
 
 /// The maximum number of columns of a row value. Each adds a level to a comparison.

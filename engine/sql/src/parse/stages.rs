@@ -4,7 +4,7 @@ use sqlparser::ast::{self, SetExpr};
 
 use super::system::plain;
 use super::{Result, dml, query, refuse};
-use crate::ast::{Alias, Body, Common, From, Item, Name, Node, Query, Select, Stage};
+use crate::syntax::ast::{Alias, Body, Common, From, Item, Name, Node, Query, Select, Stage};
 
 pub(super) fn writes(with: &ast::With) -> bool {
     let mut bodies = with.cte_tables.iter().map(|common| &*common.query.body);

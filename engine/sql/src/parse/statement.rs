@@ -9,9 +9,9 @@ use super::tokens::keyword;
 use super::{
     Result, ddl, dml, expected, locks, parser_error, place_of, position, position_of, refuse, syntax, transaction,
 };
-use crate::ast::{Kind, Name, Node, Truncate};
 use crate::error::{Error, SqlState};
 use crate::names::{PUBLIC, is_system};
+use crate::syntax::ast::{Kind, Name, Node, Truncate};
 
 const QUERIES: [Keyword; 3] = [Keyword::SELECT, Keyword::WITH, Keyword::VALUES];
 

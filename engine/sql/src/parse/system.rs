@@ -4,7 +4,7 @@
 use sqlparser::ast;
 
 use super::expression::function;
-use crate::ast::{Body, Expr, From, Item, Position, Query, Select};
+use crate::syntax::ast::{Body, Expr, From, Item, Position, Query, Select};
 
 /// The function for a cast to an OID that is shown as a name. It converts in both directions.
 pub(super) fn reference(datatype: &ast::DataType) -> Option<&'static str> {

@@ -5,10 +5,10 @@ use sqlparser::tokenizer::Token;
 
 use super::words::{after, attempt, enclosed, expect, is_end, list, name, one_of, part, take, word};
 use super::{Result, ddl, define, expected, expression, query, refuse};
-use crate::ast::{AlterTable, Alteration, CreateTable, Like, Node, Rows};
 use crate::error::Error;
 use crate::names::TEMPORARY;
 use crate::schema::Identity;
+use crate::syntax::ast::{AlterTable, Alteration, CreateTable, Like, Node, Rows};
 
 pub(super) fn statement(parser: &mut Parser<'_>) -> Result<Option<Node>> {
     if one_of(parser, &["ALTER TABLE", "ALTER VIEW", "ALTER MATERIALIZED VIEW"]).is_some() {

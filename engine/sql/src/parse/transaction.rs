@@ -6,10 +6,9 @@ use sqlparser::tokenizer::{Token, TokenWithSpan};
 
 use super::words::{take, word};
 use super::{Result, expected, parser_error, position_of, statement, syntax};
-use crate::as_of::AsOf;
-use crate::ast::{Kind, Node};
 use crate::error::{Error, SqlState};
-use crate::settings::Setting;
+use crate::syntax::as_of::AsOf;
+use crate::syntax::ast::{Kind, Node, Setting};
 use engine_mvcc::Isolation;
 
 /// The transaction modes of BEGIN and SET TRANSACTION. `None` means not given.
@@ -91,7 +90,7 @@ fn value(parser: &mut Parser<'_>, name: String, local: bool) -> Result<Node> {
         let next = parser.next_token();
         parts.push(match next.token {
             Token::Word(word) if minus.is_empty() => match word.quote_style {
-                Some(_) if is_path => crate::quote::name(&word.value),
+                Some(_) if is_path => crate::names::quote::name(&word.value),
                 _ => word.value,
             },
             Token::SingleQuotedString(text) if minus.is_empty() => text,

@@ -6,8 +6,8 @@ use sqlparser::tokenizer::Token;
 use super::routine::expression_text;
 use super::words::{after, enclosed, expect, list, name, one_of, part, take, text, word};
 use super::{Result, expected, refuse, statement};
-use crate::ast::{Alteration, RoutineAction};
 use crate::schema::{Event, Trigger};
+use crate::syntax::ast::{Alteration, RoutineAction};
 
 /// What follows CREATE, ALTER or DROP TRIGGER.
 pub(super) fn action(parser: &mut Parser<'_>, verb: &str) -> Result<RoutineAction> {

@@ -4,8 +4,8 @@ use sqlparser::ast::{self, DataType as T, ExactNumberInfo as Digits, TimezoneInf
 
 use super::expression::{convert, function};
 use super::{Result, statement};
-use crate::ast::{BaseType, Expr, TypeName};
 use crate::error::{Error, SqlState};
+use crate::syntax::ast::{BaseType, Expr, TypeName};
 use crate::types::{DataType, Value};
 
 pub(super) fn cast(expr: Expr, to: impl Into<TypeName>) -> Expr {

@@ -8,9 +8,8 @@ use sqlparser::tokenizer::Token;
 
 use super::tokens::{Change, keyword};
 use super::{Result, expression, query, statement};
-use crate::ast::{Expr, Window};
 use crate::error::{Error, SqlState};
-use crate::functions::window::{Edge, Exclude, Frame, Unit};
+use crate::syntax::ast::{Edge, Exclude, Expr, Frame, Unit, Window};
 
 const EXCLUSIONS: [(&str, Exclude); 4] = [
     ("$exclude no others", Exclude::Nothing),

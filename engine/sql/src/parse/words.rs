@@ -4,7 +4,7 @@ use sqlparser::parser::{Parser, ParserError};
 use sqlparser::tokenizer::Token;
 
 use super::{Result, expected, parser_error, statement, syntax};
-use crate::ast::Name;
+use crate::syntax::ast::Name;
 
 /// Takes these words, if they come next.
 pub(super) fn take(parser: &mut Parser<'_>, words: &str) -> bool {

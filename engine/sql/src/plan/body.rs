@@ -4,21 +4,21 @@ use std::sync::Arc;
 
 use super::{Environment, Result, types};
 use crate::algebra::Node;
-use crate::binder::{
-    Binder, Delete, Insert, Invocation, Load, Merge, Modifiers, Output as Named, Query, Returning, Update,
-};
+use crate::binder::{Binder, Delete, Insert, Invocation, Load, Merge, Output as Named, Query, Returning, Update};
 use crate::catalog::{Catalog, Object};
 use crate::dml::{self, Writing, Written};
 use crate::error::Error;
+use crate::executor::output::{Output, Write};
 use crate::executor::{self, Profile};
-use crate::explain::explain;
 use crate::names::with_dots;
 use crate::optimizer::{self, Facts};
-use crate::output::{Output, Write};
+use crate::plan::explain::explain;
 use crate::routine::anonymous;
+use crate::schema::Modifiers;
 use crate::settings::Variables;
+use crate::syntax::ast;
 use crate::types::{Column, DataType, Record, Value};
-use crate::{ast, ddl, locking};
+use crate::{ddl, locking};
 use engine_mvcc::Past;
 
 #[derive(Clone, Debug)]
@@ -144,7 +144,8 @@ impl Body {
                 return Ok(Output::Select { columns: columns.clone(), rows });
             }
             Self::Direct(ast::Node::LockTables(tables)) => {
-                return locking::lock_tables(tables, writing.txn, writing.environment.variables, writing.is_nested);
+                locking::lock_tables(tables, writing.txn, writing.environment.variables, writing.is_nested)?;
+                return Ok(Output::LockTable);
             }
             Self::Direct(node) => return ddl::execute(node, writing.txn, writing.environment),
             Self::Load(load) => return Ok(Output::Insert { count: dml::load(load, writing)? }),

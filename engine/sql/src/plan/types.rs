@@ -7,9 +7,9 @@ use std::sync::Arc;
 
 use super::{Body, Environment, Options, Result};
 use crate::algebra::{Expr, Node};
-use crate::ast;
 use crate::binder::{Binder, Delete, Insert, Merge, Update};
 use crate::optimizer::Facts;
+use crate::syntax::ast;
 use crate::types::{Column, DataType, Value};
 
 /// The most parameters of a statement, as in PostgreSQL.

@@ -2,14 +2,13 @@
 
 use std::sync::Arc;
 
+use super::Result;
 use super::frame::{Frame, Outcome};
 use super::program::Target;
-use super::variable::{Place, Shape, Type};
-use super::{Result, fail};
-use crate::binder::Modifiers;
-use crate::error::{Error, SqlState};
+use super::variable::Place;
+use crate::error::{Error, SqlState, fail};
 use crate::executor;
-use crate::schema::{Column, Row};
+use crate::schema::{Column, Modifiers, Row, Shape, Type};
 use crate::types::{DataType, Value};
 
 /// The maximum nesting of rows and arrays in a value. A loop could otherwise build one that overflows the stack.

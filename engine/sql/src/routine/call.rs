@@ -6,15 +6,14 @@ use std::sync::atomic::Ordering::Relaxed;
 use super::frame::{Frame, Outcome, Sql};
 use super::parser::Parser;
 use super::program::Program;
-use super::variable::{Shape, Stack, TransitionTable, Type, Variable};
-use super::{Programs, Result, Run, fail};
-use crate::ast::Node;
-use crate::catalog::{Attributes, Catalog, Declared, Language, Routine, Volatility};
-use crate::error::{Error, Failure, SqlState};
+use super::variable::{Stack, TransitionTable, Variable};
+use super::{Programs, Result, Run};
+use crate::catalog::Catalog;
+use crate::error::{Error, Failure, SqlState, fail};
 use crate::plan::Environment;
-use crate::schema::Row;
-use crate::settings::Setting;
-use crate::types::{DataType, SmolStr, Value};
+use crate::schema::{Attributes, Declared, Language, Routine, Row, Shape, Type};
+use crate::syntax::ast::{Node, Setting};
+use crate::types::{DataType, SmolStr, Value, Volatility};
 use engine_mvcc::{Transaction, without_writes};
 
 /// A routine in a plan, with its types resolved.

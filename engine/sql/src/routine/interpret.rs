@@ -7,10 +7,11 @@ use super::program::{
     Block, Command, Declaration, Destination, Diagnostic, Level, Loop, OPERAND, Over, Raise, RaiseOption, Statement,
     Target,
 };
-use super::variable::{Type, Variable};
-use super::{Result, conditions, fail};
-use crate::ast::RoutineType;
-use crate::error::{Error, Failure, Field, SqlState};
+use super::variable::Variable;
+use super::{Result, conditions};
+use crate::error::{Error, Failure, Field, SqlState, fail};
+use crate::schema::Type;
+use crate::syntax::ast::RoutineType;
 use crate::types::{DataType, Value};
 
 /// The most NULLs that an assignment adds to an array.

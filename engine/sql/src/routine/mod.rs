@@ -22,28 +22,24 @@ use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU16, AtomicU64, AtomicUsize, Ordering::Relaxed};
 
-use super::catalog::Routine;
-use super::error::{Error, Failure, SqlState};
-use super::plan::Environment;
+use crate::error::{Error, Failure, SqlState};
+use crate::plan::Environment;
+use crate::schema::Routine;
 use engine_base::latch::Latch;
 
 pub use call::Called;
-pub(super) use call::{Firing, anonymous};
+pub(crate) use call::{Firing, anonymous};
 use program::Program;
-pub(super) use variable::{Place, Precedence, Shape, Stack, TransitionTable, Type, Variable};
+pub(crate) use variable::{Place, Precedence, Stack, TransitionTable, Variable};
 
 type Result<T> = std::result::Result<T, Failure>;
 
 /// The maximum nesting of calls, blocks and plans together. A level stands for roughly a kilobyte of stack.
 const MAX_LEVELS: usize = 1000;
 
-pub(super) fn fail<T>(state: SqlState, message: impl Into<String>) -> Result<T> {
-    Err(Error::new(state, message).into())
-}
-
 /// The parsed bodies with their plans, by the numbers of the routine and of the table of its trigger.
 #[derive(Default)]
-pub(super) struct Programs(Latch<BTreeMap<(u32, u32), Parsed>>);
+pub(crate) struct Programs(Latch<BTreeMap<(u32, u32), Parsed>>);
 
 type Parsed = (Arc<Routine>, Arc<Program>);
 
@@ -68,7 +64,7 @@ impl Programs {
 
 /// What a statement shares with all routines that it calls.
 #[derive(Default)]
-pub(super) struct Run {
+pub(crate) struct Run {
     programs: Arc<Programs>,
     steps: AtomicU64,
     levels: AtomicUsize,
@@ -76,7 +72,7 @@ pub(super) struct Run {
 }
 
 /// Levels of nesting that end when it is dropped.
-pub(super) struct Nested<'r>(&'r Run, usize);
+pub(crate) struct Nested<'r>(&'r Run, usize);
 
 impl Run {
     /// Gives `work` an environment with a run, which is a new one unless the statement has one.

@@ -8,10 +8,10 @@ use super::program::{
     Statement, Target,
 };
 use super::variable::Precedence;
-use crate::ast::Expr;
+use crate::error::notice::Severity;
 use crate::error::{Error, Field, SqlState};
-use crate::notice::Severity;
 use crate::parse::{parse, parse_expression, parse_type};
+use crate::syntax::ast::Expr;
 use crate::types::Value;
 
 type Result<T> = std::result::Result<T, Error>;

@@ -2,9 +2,9 @@
 
 use super::frame::Sql;
 use super::variable::Precedence;
-use crate::ast::RoutineType;
+use crate::error::notice::Severity;
 use crate::error::{Field, SqlState};
-use crate::notice::Severity;
+use crate::syntax::ast::RoutineType;
 
 pub(super) enum Program {
     Sql(Vec<Sql>),

@@ -5,8 +5,9 @@
 
 use super::Result;
 use super::frame::Frame;
-use crate::inputs::Inputs;
-use crate::settings::{Pending, Setting, Variables};
+use crate::settings::inputs::Inputs;
+use crate::settings::{Pending, Variables};
+use crate::syntax::ast::Setting;
 
 #[derive(Clone)]
 pub(super) struct Changes {

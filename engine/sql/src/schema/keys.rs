@@ -22,8 +22,7 @@ use std::cmp::Ordering;
 use std::ops::Bound;
 
 use super::{Index, Table};
-use crate::ordered;
-use crate::types::{DataType, Value};
+use crate::types::{DataType, Value, ordered};
 use engine_mvcc::ROWS;
 use engine_storage::KeyRange;
 use engine_storage::encoding::Error;

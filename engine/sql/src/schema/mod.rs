@@ -6,15 +6,29 @@
 
 mod extras;
 pub mod keys;
+mod modifiers;
+mod privilege;
+mod routine;
 pub mod row;
+mod rule;
+pub mod sequence;
+mod shape;
 mod trigger;
 
 use serde::{Deserialize, Serialize};
 
-use super::types::{DataType, Dialect, Value};
+use crate::error::{Error, Failure, SqlState};
+use crate::names::bare;
+use crate::names::spelling::nearest;
+use crate::types::{DataType, Dialect, Value};
 
 pub use extras::{Deferral, Extras, Materialized, Options, Unbuilt};
 pub use keys::RowKey;
+pub(crate) use modifiers::Modifiers;
+pub(crate) use privilege::Privilege;
+pub(crate) use routine::{Attributes, Declared, Language, Parameter, ParameterMode, Routine};
+pub(crate) use rule::Rule;
+pub(crate) use shape::{Shape, Type};
 pub use trigger::{Event, Trigger};
 
 /// A value for each column of the table, dropped ones included.
@@ -160,6 +174,12 @@ impl Table {
 }
 
 impl Column {
+    /// The column as a view or an index has it.
+    pub(crate) fn without_constraints(&self) -> Self {
+        let details = Details { identity: None, ..self.details.clone() };
+        Self { max_length: self.max_length, details, ..Self::new(&self.name, self.datatype) }
+    }
+
     /// A column without constraints.
     pub fn new(name: &str, datatype: DataType) -> Self {
         let (max_length, default, dropped, details) = Default::default();
@@ -174,4 +194,23 @@ impl Column {
             details,
         }
     }
+}
+
+/// The name of the primary key constraint; PostgreSQL's default if the user gave none.
+pub(crate) fn primary_key_name(table: &Table) -> String {
+    table.key_name.clone().unwrap_or_else(|| format!("{}_pkey", bare(&table.name)))
+}
+
+/// The position of a column; an error with a suggestion if the table has no such column.
+pub(crate) fn column(table: &Table, name: &str) -> Result<usize, Failure> {
+    let columns = || table.columns.iter().enumerate().filter(|(_, column)| !column.dropped);
+    let found = columns().find(|(_, column)| column.name == name);
+    Ok(found.map(|(position, _)| position).ok_or_else(|| {
+        let message = format!("table {:?} has no column {name:?}", table.name);
+        let error = Error::new(SqlState::UNDEFINED_COLUMN, message);
+        match nearest(name, columns().map(|(_, column)| column.name.as_str())) {
+            Some(nearest) => error.with_hint(format!("did you mean {nearest:?}?")),
+            None => error,
+        }
+    })?)
 }

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use super::{Definition, Form, Number, Slot, Unit};
-use crate::executor::Settings;
 use crate::parse;
+use crate::settings::Settings;
 
 const fn unbounded(_: &Settings) -> u64 {
     u64::MAX

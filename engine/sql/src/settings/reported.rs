@@ -1,7 +1,7 @@
 //! The settings that a client follows without asking. PostgreSQL's protocol announces each change of them.
 
 use super::Variables;
-use crate::notice::Severity;
+use crate::error::notice::Severity;
 use crate::types::Style;
 
 /// As PostgreSQL spells them.

@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use super::{Setting, Values, Variables, invalid};
 use crate::error::Error;
-use crate::functions::SearchConfig;
-use crate::notice::{Notice, Severity};
+use crate::error::notice::{Notice, Severity};
+use crate::types::special::SearchConfig;
 use crate::types::time::IntervalStyle;
 use crate::types::{BytesStyle, DataType, Style, Value};
 

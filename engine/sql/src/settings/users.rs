@@ -8,13 +8,7 @@ use std::sync::Arc;
 use super::{Setting, Variables, invalid};
 use crate::error::Error;
 use crate::names::{Identity, Lookup, User};
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum UserSetting {
-    Login,
-    Authorization,
-    Role,
-}
+use crate::syntax::ast::UserSetting;
 
 /// A change that a statement has checked, and that waits for the statement to succeed.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -27,17 +21,6 @@ pub struct Pending {
 impl From<Setting> for Pending {
     fn from(setting: Setting) -> Self {
         Self { setting, identity: None }
-    }
-}
-
-impl UserSetting {
-    pub fn named(name: &str) -> Option<Self> {
-        match name {
-            "login" => Some(Self::Login),
-            "session_authorization" => Some(Self::Authorization),
-            "role" => Some(Self::Role),
-            _ => None,
-        }
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::executor::Settings;
+use crate::settings::Settings;
 use crate::types::Value;
 use crate::{self as sql, AsOf, Error, Failure, Options, Output, SessionState, SqlState, Statement, Step, Variables};
 use engine_mvcc::{Conflict, Store, Txn, View};

@@ -7,7 +7,7 @@ use bolero::check;
 
 use super::database::{Database, off, on};
 use super::generate::{self, Generator};
-use crate::executor::Settings;
+use crate::settings::Settings;
 use crate::types::Value;
 use crate::{self as sql, Options, Output, SqlState};
 

@@ -7,55 +7,91 @@ use super::special::tsquery::Draft;
 use super::special::{Inet, Ltree, Special, TimeTz, TsQuery, TsVector, validate_xml};
 use super::time::{IntervalStyle, round_micros};
 use super::{
-    DataType, Date, Interval, Jsonb, Numeric, Record, Time, Timestamp, TimestampTz, Value, Zone, composite, json,
+    DataType, Date, Interval, Jsonb, Numeric, Record, Style, Time, Timestamp, TimestampTz, Value, Zone, bytes,
+    composite, json,
 };
-use crate::error::{Error, Failure, SqlState};
-use crate::functions::{self, Caller};
+use crate::error::{Error, Failure, SqlState, no_session};
+
+/// What a cast may ask of the session: `'today'::date` depends on its clock and on its time zone.
+pub(crate) trait CastContext: Copy {
+    fn zone(&self) -> Result<&Zone, Error>;
+
+    /// How the session writes intervals and bytes.
+    fn style(&self) -> Result<Style, Error>;
+
+    /// When the transaction began.
+    fn now(&self) -> Result<TimestampTz, Error>;
+
+    /// The value with a label in the enum with a number.
+    fn enum_value(&self, id: u32, label: &str) -> Result<Value, Failure>;
+}
+
+/// The context of a cast outside of a session. It has the time zone UTC, but no clock and no enums.
+#[derive(Clone, Copy)]
+struct NoSession;
+
+impl CastContext for NoSession {
+    fn zone(&self) -> Result<&Zone, Error> {
+        Ok(Zone::utc())
+    }
+
+    fn style(&self) -> Result<Style, Error> {
+        Ok(Style::default())
+    }
+
+    fn now(&self) -> Result<TimestampTz, Error> {
+        Err(no_session())
+    }
+
+    fn enum_value(&self, _: u32, _: &str) -> Result<Value, Failure> {
+        Err(no_session().into())
+    }
+}
 
 impl Value {
     /// Converts to another type, as CAST does in the time zone UTC.
     pub fn cast(self, to: DataType) -> Result<Self, Error> {
-        self.cast_for(to, Caller::ANYBODY).map_err(|failure| match failure {
+        self.cast_for(to, NoSession).map_err(|failure| match failure {
             Failure::Sql(error) => error,
             Failure::Storage(error) => unreachable!("there is no storage to fail: {error}"),
         })
     }
 
     /// Like [`Value::cast`], with the time zone, the clock and the enums of a session.
-    pub(crate) fn cast_for(self, to: DataType, caller: Caller<'_>) -> Result<Self, Failure> {
+    pub(crate) fn cast_for(self, to: DataType, context: impl CastContext) -> Result<Self, Failure> {
         use DataType as To;
         Ok(match (self, to) {
             (Self::Null, _) => Self::Null,
             (Self::Integer(n), To::Int2 | To::Int4 | To::Oid) if to.has_integer(n) => Self::Integer(n),
             (Self::Integer(n), To::Int2 | To::Int4 | To::Oid) => return Err(out_of_range(&n, to).into()),
-            (value, To::Int2 | To::Int4 | To::Oid) => value.cast_for(To::Integer, caller)?.cast_for(to, caller)?,
+            (value, To::Int2 | To::Int4 | To::Oid) => value.cast_for(To::Integer, context)?.cast_for(to, context)?,
             (Self::Array(values), To::Array(_)) => Self::Array(
-                values.iter().map(|value| value.clone().cast_for(to.element(), caller)).collect::<Result<_, _>>()?,
+                values.iter().map(|value| value.clone().cast_for(to.element(), context)).collect::<Result<_, _>>()?,
             ),
             (value, to) if value.datatype() == Some(to) => value,
-            (Self::Text(text), to) => parse(&text, to, caller)?,
+            (Self::Text(text), to) => parse(&text, to, context)?,
             (Self::Special(value), to) if let Some(cast) = value.cast(to) => cast,
-            (Self::TimestampTz(time), To::TimeTz) => TimeTz::at(time, caller.zone()?)?.into(),
+            (Self::TimestampTz(time), To::TimeTz) => TimeTz::at(time, context.zone()?)?.into(),
             (value, To::Char(_) | To::Letter | To::CiText | To::TimeTz) | (value @ Self::Special(_), _) => {
-                value.cast_for(To::Text, caller)?.cast_for(to, caller)?
+                value.cast_for(To::Text, context)?.cast_for(to, context)?
             }
             (Self::Boolean(b), To::Text) => if b { "true" } else { "false" }.into(),
             (value, To::Text) if value.datatype().is_some_and(To::has_style) => {
-                value.shown_to(caller)?.to_string().into()
+                value.shown_to(context)?.to_string().into()
             }
             (value, To::Text) => value.to_string().into(),
-            (Self::Date(date), To::Timestamp | To::TimestampTz) => Self::from(date.midnight()).cast_for(to, caller)?,
-            (Self::Timestamp(time), To::TimestampTz) => time.in_zone(caller.zone()?)?.into(),
-            (Self::TimestampTz(time), _) => Self::from(time.local(caller.zone()?)?).cast_for(to, caller)?,
+            (Self::Date(date), To::Timestamp | To::TimestampTz) => Self::from(date.midnight()).cast_for(to, context)?,
+            (Self::Timestamp(time), To::TimestampTz) => time.in_zone(context.zone()?)?.into(),
+            (Self::TimestampTz(time), _) => Self::from(time.local(context.zone()?)?).cast_for(to, context)?,
             (Self::Timestamp(time), To::Date) => time.date().into(),
             (Self::Timestamp(time), To::Time) => time.time().into(),
             (Self::Time(Time(micros)), To::Interval) => Interval { micros, ..Interval::default() }.into(),
             (Self::Interval(interval), To::Time) => Time(interval.micros.rem_euclid(86_400_000_000)).into(),
-            (Self::Json(text), To::Jsonb) => parse(&text, to, caller)?,
+            (Self::Json(text), To::Jsonb) => parse(&text, to, context)?,
             (Self::Jsonb(json), to) => match (&*json, to) {
                 (_, To::Json) => Self::Json(json.to_string().into()),
                 (Jsonb::Boolean(b), To::Boolean) => Self::Boolean(*b),
-                (Jsonb::Number(number), to) if to.is_number() => Self::from(number.clone()).cast_for(to, caller)?,
+                (Jsonb::Number(number), to) if to.is_number() => Self::from(number.clone()).cast_for(to, context)?,
                 _ => {
                     return Err(Error::new(
                         SqlState::INVALID_PARAMETER_VALUE,
@@ -118,9 +154,9 @@ impl Value {
         }
     }
 
-    /// A value whose `Display` is the text that a session gets for this one: see [`Style::apply`](super::Style::apply).
-    pub(crate) fn shown_to(&self, caller: Caller<'_>) -> Result<Self, Error> {
-        Ok(caller.style()?.apply(&self.shown_in(caller.zone()?)).into_owned())
+    /// A value whose `Display` is the text that a session gets for this one: see [`Style::apply`].
+    pub(crate) fn shown_to(&self, context: impl CastContext) -> Result<Self, Error> {
+        Ok(context.style()?.apply(&self.shown_in(context.zone()?)).into_owned())
     }
 
     /// Rounds to the digits of NUMERIC(precision, scale), or of a time type with a precision.
@@ -160,7 +196,7 @@ fn out_of_range(value: &dyn std::fmt::Display, to: DataType) -> Error {
     Error::new(SqlState::NUMERIC_OUT_OF_RANGE, format!("{value} is out of the range of {to}"))
 }
 
-fn parse(text: &str, to: DataType, caller: Caller<'_>) -> Result<Value, Failure> {
+fn parse(text: &str, to: DataType, context: impl CastContext) -> Result<Value, Failure> {
     let invalid = || Error::new(SqlState::INVALID_TEXT_REPRESENTATION, format!("{text:?} is not a value of type {to}"));
     let word = text.trim();
     Ok(match to {
@@ -182,16 +218,16 @@ fn parse(text: &str, to: DataType, caller: Caller<'_>) -> Result<Value, Failure>
             _ => return Err(invalid().into()),
         },
         DataType::Date | DataType::Time | DataType::TimeTz | DataType::Timestamp | DataType::TimestampTz
-            if let Some(time) = relative(word, caller)? =>
+            if let Some(time) = relative(word, context)? =>
         {
-            time.cast_for(to, caller)?
+            time.cast_for(to, context)?
         }
         DataType::Date => Date::parse(word)?.into(),
         DataType::Time => Time::parse(word)?.into(),
         DataType::Timestamp => Timestamp::parse(word)?.into(),
-        DataType::TimestampTz => TimestampTz::parse(word, caller.zone()?)?.into(),
+        DataType::TimestampTz => TimestampTz::parse(word, context.zone()?)?.into(),
         DataType::Interval => match Interval::parse_standard(word)? {
-            Some(interval) if caller.style()?.intervals == IntervalStyle::SqlStandard => interval.into(),
+            Some(interval) if context.style()?.intervals == IntervalStyle::SqlStandard => interval.into(),
             _ => Interval::parse(word)?.into(),
         },
         DataType::Uuid => {
@@ -199,7 +235,7 @@ fn parse(text: &str, to: DataType, caller: Caller<'_>) -> Result<Value, Failure>
                 text.strip_prefix('{').and_then(|rest| rest.strip_suffix('}')).unwrap_or(text).replace('-', "");
             Value::Uuid(hex::FromHex::from_hex(digits).map_err(|_| invalid())?)
         }
-        DataType::Bytes => functions::parse_bytes(text)?.into(),
+        DataType::Bytes => bytes::parse(text)?.into(),
         DataType::Json => json::validate(text).map(|()| Value::Json(text.into()))?,
         DataType::Jsonb => Value::Jsonb(Jsonb::parse(text)?.into()),
         DataType::TsVector => TsVector::parse(text)?.into(),
@@ -212,20 +248,20 @@ fn parse(text: &str, to: DataType, caller: Caller<'_>) -> Result<Value, Failure>
         DataType::CiText => Special::CiText(text.into()).into(),
         DataType::Xml => validate_xml(text).map(|()| Special::Xml(text.into()))?.into(),
         DataType::Ltree => Ltree::parse(text)?.into(),
-        DataType::TimeTz => TimeTz::parse(word, caller)?.into(),
-        DataType::Enum(id) => caller.catalog()?.enumeration(id)?.value(text)?,
-        DataType::Array(_) => Value::from(composite::parse_array(text)?).cast_for(to, caller)?,
+        DataType::TimeTz => TimeTz::parse(word, context)?.into(),
+        DataType::Enum(id) => context.enum_value(id, text)?,
+        DataType::Array(_) => Value::from(composite::parse_array(text)?).cast_for(to, context)?,
         DataType::Record => return Err(Error::unsupported("a text as a row value").into()),
     })
 }
 
 /// The meaning of a word for a time near the present.
-fn relative(word: &str, caller: Caller<'_>) -> Result<Option<Value>, Failure> {
+fn relative(word: &str, context: impl CastContext) -> Result<Option<Value>, Failure> {
     if word.eq_ignore_ascii_case("now") {
-        return Ok(Some(caller.now()?.into()));
+        return Ok(Some(context.now()?.into()));
     }
     let Some(day) = ["yesterday", "today", "tomorrow"].iter().position(|day| day.eq_ignore_ascii_case(word)) else {
         return Ok(None);
     };
-    Ok(Some(Date(caller.now()?.local(caller.zone()?)?.date().0 + day as i32 - 1).into()))
+    Ok(Some(Date(context.now()?.local(context.zone()?)?.date().0 + day as i32 - 1).into()))
 }

@@ -1,15 +1,19 @@
 //! SQL values and their types.
 
+pub(crate) mod bytes;
 mod cast;
 mod composite;
 mod datatype;
+pub(crate) mod description;
 mod float;
 pub mod json;
 mod length;
 mod numeric;
+pub(crate) mod ordered;
 pub mod special;
 mod style;
 pub mod time;
+mod volatility;
 
 use std::cmp::Ordering;
 use std::fmt;
@@ -18,14 +22,17 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 pub use smol_str::SmolStr;
 
+pub(crate) use cast::CastContext;
 pub use composite::{Label, Record};
 pub use datatype::{DataType, Dialect, Element};
+pub(crate) use description::Description;
 pub use json::Jsonb;
 pub use numeric::Numeric;
 use special::Special;
 pub(crate) use style::BytesStyle;
 pub use style::Style;
 pub use time::{Date, Interval, Time, Timestamp, TimestampTz, Zone};
+pub(crate) use volatility::Volatility;
 
 /// Rows and the log store a variant as its position in this list, so new variants go to the end.
 #[derive(Debug, Serialize, Deserialize)]

@@ -157,7 +157,7 @@ pub mod places {
     /// A lookup searches for the key that the index entry has.
     pub const EQUAL_INTO: Place = Place { file: "engine/sql/src/schema/keys.rs", function: "equal_into" };
     /// A cached plan is still correct.
-    pub const KEPT_PLAN: Place = Place { file: "engine/sql/src/prepared.rs", function: "plan" };
+    pub const KEPT_PLAN: Place = Place { file: "engine/sql/src/session/prepared.rs", function: "plan" };
     /// No lock is granted that conflicts with another one.
     pub const DECIDE_LOCK: Place = Place { file: "engine/mvcc/src/locks/table.rs", function: "decide" };
     /// A request is answered as soon as nothing blocks it.

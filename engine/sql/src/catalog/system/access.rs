@@ -6,9 +6,9 @@ use std::collections::BTreeMap;
 
 use super::references::Reference;
 use super::{Item, Kind, Known, Listing, OWNER, Reader, Result, array, oid};
-use crate::binder::column;
-use crate::catalog::{EVERYBODY, Privilege, Role, WITHHELD};
+use crate::catalog::{EVERYBODY, Role, WITHHELD};
 use crate::error::{Error, Failure, SqlState};
+use crate::schema::{Privilege, column};
 use crate::types::Value;
 
 /// In PostgreSQL this role owns `public`. With another owner, `pg_dump` would change that schema in its target.
@@ -200,7 +200,7 @@ impl<'a> Question<'a> {
     /// `None` if no object has the OID.
     fn about(&self, reader: Reader<'_>, kind: Reference) -> Result<Option<bool>> {
         let oid = match (kind, self.object[0]) {
-            (Reference::Schema, Value::Text(name)) => kind.must_find(&reader, &crate::quote::name(name))?,
+            (Reference::Schema, Value::Text(name)) => kind.must_find(&reader, &crate::names::quote::name(name))?,
             (_, object) => kind.must_find(&reader, &object.to_string())?,
         };
         if kind.name(&reader, oid).is_none() {

@@ -1,9 +1,8 @@
 //! Enums and sequences.
 
 use super::{Item, Kind, Known, Listing, Reader, Result, oid, types};
-use crate::catalog::Privilege;
-use crate::schema::Table;
-use crate::sequence::Sequence;
+use crate::schema::sequence::Sequence;
+use crate::schema::{Privilege, Table};
 
 /// `pg_enum`.
 pub(super) fn labels(listing: &Listing) -> Vec<Known> {

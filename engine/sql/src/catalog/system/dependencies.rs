@@ -13,9 +13,9 @@ use super::{
     routines, triggers, types,
 };
 use crate::binder::Described;
-use crate::catalog::{Routine, View};
+use crate::catalog::View;
 use crate::names;
-use crate::schema::Table;
+use crate::schema::{Routine, Table};
 
 /// The OID of a system table, that of an object in it, and the number of a column or 0.
 type Address = (i64, i64, i64);

@@ -9,12 +9,11 @@ use super::constraints::{self, Constraint, What};
 use super::relations::{self, numbered};
 use super::types::{self, Type};
 use super::{DATABASE, Item, Kind, Known, Listing, Reader, Result, access, definitions, routines, triggers};
-use crate::catalog::routine::{Parameter, Routine, Volatility};
-use crate::catalog::{Privilege, View};
+use crate::catalog::View;
 use crate::names::{self, SUPERUSER, TEMPORARY};
-use crate::schema::{Column, Deferral, Event, ForeignKey, Identity, Table};
-use crate::sequence::Sequence;
-use crate::types::{DataType, Value};
+use crate::schema::sequence::Sequence;
+use crate::schema::{Column, Deferral, Event, ForeignKey, Identity, Parameter, Privilege, Routine, Table};
+use crate::types::{DataType, Value, Volatility};
 
 /// The three columns that name an object, from their prefix and its full name.
 macro_rules! named {

@@ -1,13 +1,11 @@
 //! Indexes, and their definitions in SQL. Hidden columns show as the expressions that they stand for.
 
 use super::relations::{column_names, number};
-use super::{
-    INDEXES, KEY, Known, Listing, Reader, Result, extensions, methods, name_parts, oid, texts, types, vector, when,
-};
-use crate::binder::primary_key_name;
-use crate::schema::{Column, Deferral, Index, Options, Table, Unbuilt};
+use super::{INDEXES, KEY, Known, Listing, Reader, Result, extensions, methods, oid, texts, types, vector, when};
+use crate::names;
+use crate::names::{name_parts, quote};
+use crate::schema::{Column, Deferral, Index, Options, Table, Unbuilt, primary_key_name};
 use crate::types::DataType;
-use crate::{names, quote};
 
 /// An index, or the primary key, which PostgreSQL shows as an index too.
 pub(super) struct Key<'t> {

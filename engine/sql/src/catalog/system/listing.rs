@@ -9,12 +9,11 @@ use std::sync::{Arc, OnceLock};
 
 use super::comments::Comments;
 use super::{BLOCK, Class, FIRST, INFORMATION, PG_CATALOG, ROW_TYPE, Result, TEMPORARY_SCHEMA, find, keys, oid, types};
-use crate::catalog::{Catalog, Enumeration, Object, Properties, Role, Routine, View};
-use crate::functions::{Caller, Registry};
-use crate::names::{self, EXTENSIONS, ROUTINES, bare};
-use crate::quote;
-use crate::schema::Table;
-use crate::sequence::Sequence;
+use crate::catalog::{Caller, Catalog, Enumeration, Object, Properties, Role, View};
+use crate::functions::Registry;
+use crate::names::{self, EXTENSIONS, ROUTINES, bare, quote};
+use crate::schema::sequence::Sequence;
+use crate::schema::{Routine, Table};
 use crate::settings::{Shown, Variables};
 use crate::types::Dialect;
 use engine_mvcc::locks::Entry;

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::tables::Known;
 use super::{Listing, oid};
-use crate::locking::{advisory, describe};
+use crate::locking::describe;
 use crate::types::Value;
 use engine_mvcc::locks::{Entry, Owner};
 use engine_mvcc::space;
@@ -16,7 +16,7 @@ pub fn rows(listing: &Listing) -> Vec<Known> {
 }
 
 fn row(listing: &Listing, Entry { owner, lock, waited_ms, blockers }: &Entry) -> Known {
-    let (table, numbers) = (describe::table_of(lock, listing.tables()), advisory::numbers(&lock.key));
+    let (table, numbers) = (describe::table_of(lock, listing.tables()), describe::advisory_numbers(&lock.key));
     let kind = match lock.key.first() {
         Some(&space::OBJECT) => "relation",
         Some(&space::ADVISORY) => "advisory",

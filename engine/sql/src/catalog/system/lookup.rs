@@ -1,12 +1,13 @@
 //! Functions that look something up in the system catalog: names, definitions, comments and privileges.
 
 use super::references::Reference::{self, Relation, Role, Routine, Schema, Signature, Type};
-use super::references::{all_parts, relation_name};
+use super::references::relation_name;
 use super::{
     Class, FIRST, Item, Kind, Listing, Reader, Result, access, array, comments, constraints, definitions, find, keys,
     locks, routines, triggers, types, with_commas,
 };
 use crate::functions::{Argument, Scalar};
+use crate::names::all_parts;
 use crate::types::DataType::{self, Boolean, Integer, Oid, Text};
 use crate::types::{Element, Value};
 

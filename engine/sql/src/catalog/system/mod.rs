@@ -38,14 +38,13 @@ mod triggers;
 mod types;
 
 use super::{Catalog, Result};
-use crate::functions::Caller;
+use crate::catalog::Caller;
 use crate::types::{DataType, Value};
 use listing::{Item, Kind, Reader};
 use tables::Known;
 
 pub use listing::Listing;
 pub use lookup::FUNCTIONS;
-pub use references::parts as name_parts;
 pub use tables::SystemTable;
 pub(crate) use types::{type_in_catalog, type_in_sql};
 

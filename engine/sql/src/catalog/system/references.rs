@@ -4,8 +4,7 @@ use super::routines::{Native, type_oid};
 use super::tables::TABLES;
 use super::{Class, Item, Listing, Result, find, keys, types};
 use crate::error::{Error, SqlState};
-use crate::names::{self, ROUTINES};
-use crate::quote;
+use crate::names::{self, ROUTINES, name_parts, quote};
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Reference {
@@ -24,8 +23,8 @@ impl Reference {
         text.trim().parse().ok().or_else(|| match self {
             Self::Relation => relation(listing, text),
             Self::Type => types::of_sql(listing, text),
-            Self::Schema => listing.schemas.get(&parts(text).1).copied(),
-            Self::Role => listing.role_named(&parts(text).1),
+            Self::Schema => listing.schemas.get(&name_parts(text).1).copied(),
+            Self::Role => listing.role_named(&name_parts(text).1),
             Self::Routine | Self::Signature => routine(listing, text),
         })
     }
@@ -58,36 +57,12 @@ impl Reference {
     }
 }
 
-/// Splits a name that may have quotes at its dots.
-pub(super) fn all_parts(name: &str) -> Vec<String> {
-    let (mut parts, mut within) = (vec![String::new()], false);
-    let mut chars = name.trim().chars().peekable();
-    while let Some(c) = chars.next() {
-        let part = parts.last_mut().expect("there is one from the start");
-        match c {
-            '"' if within && chars.next_if_eq(&'"').is_some() => part.push('"'),
-            '"' => within = !within,
-            '.' if !within => parts.push(String::new()),
-            c if within => part.push(c),
-            c => part.extend(c.to_lowercase()),
-        }
-    }
-    parts
-}
-
-/// Splits a name that may have a schema and quotes.
-pub fn parts(name: &str) -> (Option<String>, String) {
-    let mut parts = all_parts(name);
-    let name = parts.pop().unwrap_or_default();
-    (parts.pop(), name)
-}
-
 fn is_relation(item: &Item) -> bool {
     matches!(item.class(), Class::Relation)
 }
 
 fn relation(listing: &Listing, text: &str) -> Option<i64> {
-    let (schema, name) = parts(text);
+    let (schema, name) = name_parts(text);
     if let Some(table) = find(schema.as_deref(), &name) {
         return Some(table.oid);
     }
@@ -121,7 +96,7 @@ fn routine(listing: &Listing, text: &str) -> Option<i64> {
         }
         None => (text, None),
     };
-    let (schema, name) = parts(name);
+    let (schema, name) = name_parts(name);
     let mut all: Vec<i64> = match listing.resolve(schema.as_deref(), &format!("{name}{ROUTINES}")) {
         Some(full) => listing.all_named(&full).iter().map(|item| item.oid).collect(),
         None => Native::all(listing).filter(|native| native.name == name).map(|native| native.oid).collect(),

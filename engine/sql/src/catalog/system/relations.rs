@@ -9,22 +9,13 @@ use super::{
     DEFAULTS, INFORMATION, Item, Kind, Known, Listing, OWNER, PG_CATALOG, RULE, Reader, Result, oid, when, with_commas,
 };
 use crate::catalog::{Statistics, View, statistics};
-use crate::names::TEMPORARY;
-use crate::quote;
-use crate::schema::{Column, Details, Identity, Table};
+use crate::names::{TEMPORARY, quote};
+use crate::schema::{Column, Identity, Table};
 use crate::types::DataType;
 use engine_mvcc::Read;
 
 const OF_SEQUENCES: [(&str, DataType); 3] =
     [("last_value", DataType::Integer), ("log_cnt", DataType::Integer), ("is_called", DataType::Boolean)];
-
-impl Column {
-    /// The column as a view or an index has it.
-    pub(crate) fn without_constraints(&self) -> Self {
-        let details = Details { identity: None, ..self.details.clone() };
-        Self { max_length: self.max_length, details, ..Self::new(&self.name, self.datatype) }
-    }
-}
 
 /// The number of a column. Dropped columns count, as in PostgreSQL, and hidden ones do not.
 pub(super) fn number(table: &Table, position: usize) -> i64 {

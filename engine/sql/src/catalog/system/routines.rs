@@ -2,9 +2,11 @@
 
 use super::types::{self, ANY_ARRAY, ANY_ELEMENT, TRIGGER, VOID};
 use super::{Item, Known, Listing, OWNER, PG_CATALOG, PUBLIC, Reader, Result, array, vector, when, with_commas};
-use crate::catalog::routine::{Declared, Language, Parameter, ParameterMode, Routine, Volatility};
 use crate::functions::{Argument, Scalar, aggregate_names};
-use crate::{names, quote};
+use crate::names;
+use crate::names::quote;
+use crate::schema::{Declared, Language, Parameter, ParameterMode, Routine};
+use crate::types::Volatility;
 
 /// The first OID of aggregates, and that of functions.
 const AGGREGATES: i64 = 9_800;
@@ -188,7 +190,7 @@ pub(super) fn definition(reader: Reader<'_>, oid: i64) -> Result<Option<String>>
     let definer = when(attributes.is_security_definer, " SECURITY DEFINER");
     lines.push([volatility(routine), when(attributes.is_strict, " STRICT"), definer].concat());
     for (name, value) in &attributes.settings {
-        let schemas = value.split(',').map(|schema| quote::text(&super::name_parts(schema).1));
+        let schemas = value.split(',').map(|schema| quote::text(&names::name_parts(schema).1));
         let value = if name == "search_path" { with_commas(schemas) } else { quote::text(value) };
         lines.push(format!(" SET {name} TO {value}"));
     }

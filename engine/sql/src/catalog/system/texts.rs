@@ -7,12 +7,13 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use super::{Item, Listing, Reader, Result, extensions, name_parts, types, when, with_commas};
+use super::{Item, Listing, Reader, Result, extensions, types, when, with_commas};
 use crate::binder::{Binder, Described, Text};
 use crate::catalog::{Catalog, Mention, Relation, View};
+use crate::names;
+use crate::names::{name_parts, quote};
 use crate::schema::{Column, Table};
 use crate::types::{DataType, Dialect, Value};
-use crate::{names, quote};
 
 /// The words that continue the name of a type.
 const OF_TYPES: [&str; 6] = ["precision", "time", "varying", "with", "without", "zone"];

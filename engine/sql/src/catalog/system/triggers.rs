@@ -2,9 +2,10 @@
 
 use super::relations::{column_names, number};
 use super::{Item, Known, Listing, Reader, Result, TRIGGERS, oid, vector, with_commas};
+use crate::names;
+use crate::names::quote;
 use crate::schema::{Event, Table, Trigger};
 use crate::types::Value;
-use crate::{names, quote};
 
 /// The triggers of a table, with their OIDs.
 pub(super) fn of(table: &Table) -> impl Iterator<Item = (i64, &Trigger)> {

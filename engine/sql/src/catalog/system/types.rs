@@ -4,14 +4,15 @@
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
-use super::{BLOCK, FIRST, Item, Kind, Known, Listing, OWNER, Reader, extensions, name_parts, oid, texts};
-use crate::ast::{BaseType, Expr};
+use super::{BLOCK, FIRST, Item, Kind, Known, Listing, OWNER, Reader, extensions, oid, texts};
 use crate::catalog::Catalog;
 use crate::error::Failure;
+use crate::names;
+use crate::names::{name_parts, quote};
 use crate::parse::parse_expression;
 use crate::schema::Column;
+use crate::syntax::ast::{BaseType, Expr};
 use crate::types::{DataType, Element};
-use crate::{names, quote};
 
 pub const RECORD: i64 = 2_249;
 pub const ANY_ARRAY: i64 = 2_277;

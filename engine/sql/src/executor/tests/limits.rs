@@ -9,8 +9,9 @@ use crate::algebra::{
     Aggregate, AggregateCall, AggregateMethod, Join, JoinKind, JoinMethod, Node, SetOperator, SortKey,
 };
 use crate::error::{Failure, SqlState};
-use crate::executor::{Context, DiskSpill, Settings, Spill, SpillFile, open};
+use crate::executor::{Context, DiskSpill, Spill, SpillFile, open};
 use crate::functions::AggregateFunction;
+use crate::settings::Settings;
 use crate::types::Value;
 use engine_base::disk::{self, Disk, File, MemDisk};
 

@@ -3,9 +3,9 @@
 use std::cmp::Ordering;
 
 use crate::algebra::{Aggregate, AggregateCall, Expr, Join, JoinKind, JoinMethod, Node, SetOperator, SortKey};
-use crate::executor::arithmetic::same;
 use crate::executor::{Context, evaluate, truth};
 use crate::functions::AggregateFunction;
+use crate::functions::operators::same;
 use crate::schema::Row;
 use crate::types::Value;
 

@@ -6,9 +6,10 @@ use super::{Dice, collect, column, compare, integer, model, rows};
 use crate::algebra::{
     Aggregate, AggregateCall, AggregateMethod, Binary, Expr, Join, JoinKind, JoinMethod, Node, SetOperator, SortKey,
 };
-use crate::executor::{Context, DiskSpill, Settings};
+use crate::executor::{Context, DiskSpill};
 use crate::functions::AggregateFunction;
 use crate::schema::Row;
+use crate::settings::Settings;
 use crate::types::Value;
 use engine_base::disk::{Disk, MemDisk};
 

@@ -128,7 +128,7 @@ fn common_tables_refer_to_themselves() {
     let around = compare(Binary::Remainder, compare(Binary::Add, column(0), integer(1)), integer(5));
     let found = run(&recursive(false, around.clone(), 100));
     assert_eq!(found, [1, 2, 3, 4, 0].map(|n: i64| vec![n.into()]));
-    let settings = crate::executor::Settings { steps: 10_000, ..Default::default() };
+    let settings = crate::settings::Settings { steps: 10_000, ..Default::default() };
     let node = recursive(true, around, 100);
     match collect(&node, &Context::without_data(&[]).with_settings(settings)) {
         Err(Failure::Sql(error)) => assert_eq!(error.state, SqlState::QUERY_CANCELED),

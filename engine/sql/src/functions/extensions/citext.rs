@@ -1,8 +1,9 @@
 //! The functions of `citext` that ignore case. They call those for TEXT. For all others, a CITEXT converts to TEXT.
 
+use crate::catalog::Caller;
 use crate::error::{Error, Failure};
 use crate::functions::pattern::literal;
-use crate::functions::{Caller, Scalar, Values, functions, scalar};
+use crate::functions::{Scalar, Values, functions, scalar};
 use crate::types::{DataType, Value};
 
 pub static FUNCTIONS: &[Scalar] = functions! {

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use crate::catalog::Caller;
 use crate::error::{Error, SqlState};
-use crate::functions::{Caller, Scalar, functions};
+use crate::functions::{Scalar, functions};
 use crate::types::Value;
 
 const THRESHOLD: &str = "pg_trgm.similarity_threshold";

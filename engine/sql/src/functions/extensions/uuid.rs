@@ -3,8 +3,9 @@
 use md5::{Digest, Md5};
 use sha1::Sha1;
 
+use crate::catalog::Caller;
 use crate::error::Error;
-use crate::functions::{Caller, Scalar, functions};
+use crate::functions::{Scalar, functions};
 use crate::types::Value;
 
 /// The microseconds from 1582-10-15, where the time of a UUID begins, to 2000-01-01.

@@ -7,11 +7,10 @@ use std::collections::BTreeMap;
 use rust_stemmers::{Algorithm, Stemmer};
 
 use super::{Result, tokens};
-use crate::error::{Error, SqlState};
-use crate::functions::Caller;
+use crate::catalog::Caller;
 use crate::types::SmolStr;
 use crate::types::special::tsquery::Draft;
-use crate::types::special::{Connective, Lexeme, Position, Term, TsQuery, TsVector};
+use crate::types::special::{Connective, Lexeme, Position, SearchConfig, Term, TsQuery, TsVector};
 
 /// The stop words of the Snowball project, as far as PostgreSQL drops them. Sorted.
 #[rustfmt::skip]
@@ -27,32 +26,11 @@ const STOP_WORDS: &[&str] = &[
     "while", "who", "whom", "why", "will", "with", "you", "your", "yours", "yourself", "yourselves",
 ];
 
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Config {
-    Simple,
-    English,
-}
-
-impl Config {
-    pub fn named(name: &str) -> Result<Self> {
-        let bare = name.strip_prefix("pg_catalog.").unwrap_or(name).trim_matches('"');
-        [Self::Simple, Self::English].into_iter().find(|own| own.name().eq_ignore_ascii_case(bare)).ok_or_else(|| {
-            Error::new(SqlState::UNDEFINED_OBJECT, format!("there is no text search configuration \"{name:.256}\""))
-                .with_hint("use 'english', or 'simple' for any other language")
-        })
-    }
-
+impl SearchConfig {
     pub fn of(caller: Caller<'_>) -> Result<Self> {
         // Without a session this must fail, or the planner would fold the call with the default.
         caller.variables()?;
         caller.setting("default_text_search_config").map_or(Ok(Self::English), |name| Self::named(&name))
-    }
-
-    pub fn name(self) -> &'static str {
-        match self {
-            Self::Simple => "simple",
-            Self::English => "english",
-        }
     }
 
     /// Calls `emit` with each lexeme and its number. Stop words are counted too. Returns the last number.

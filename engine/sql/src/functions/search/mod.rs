@@ -10,28 +10,27 @@ mod tokens;
 use super::{Scalar, functions};
 use crate::error::{Error, SqlState};
 use crate::types::special::tsquery::Draft;
-use crate::types::special::{Connective, Lexeme, Position, TsQuery, TsVector};
+use crate::types::special::{Connective, Lexeme, Position, SearchConfig, TsQuery, TsVector};
 use crate::types::{Jsonb, Value};
-pub(crate) use config::Config;
 use matching::matches;
 use rank::Weights;
 
 type Result<T> = std::result::Result<T, Error>;
 
 pub(super) static FUNCTIONS: &[Scalar] = functions! {
-    "get_current_ts_config"[caller]() -> Text = Config::of(caller)?.name();
-    "to_tsvector"[caller](text: Text) -> TsVector = Config::of(caller)?.vector(&[text])?;
-    "to_tsvector"(config: Text, text: Text) -> TsVector = Config::named(config)?.vector(&[text])?;
-    "to_tsvector"[caller](json: Jsonb) -> TsVector = Config::of(caller)?.vector(&strings(json))?;
-    "to_tsvector"(config: Text, json: Jsonb) -> TsVector = Config::named(config)?.vector(&strings(json))?;
-    "to_tsquery"[caller](text: Text) -> TsQuery = Config::of(caller)?.query(text)?;
-    "to_tsquery"(config: Text, text: Text) -> TsQuery = Config::named(config)?.query(text)?;
-    "plainto_tsquery"[caller](text: Text) -> TsQuery = Config::of(caller)?.plain_query(text)?;
-    "plainto_tsquery"(config: Text, text: Text) -> TsQuery = Config::named(config)?.plain_query(text)?;
-    "phraseto_tsquery"[caller](text: Text) -> TsQuery = Config::of(caller)?.phrase_query(text)?;
-    "phraseto_tsquery"(config: Text, text: Text) -> TsQuery = Config::named(config)?.phrase_query(text)?;
-    "websearch_to_tsquery"[caller](text: Text) -> TsQuery = Config::of(caller)?.web_query(text)?;
-    "websearch_to_tsquery"(config: Text, text: Text) -> TsQuery = Config::named(config)?.web_query(text)?;
+    "get_current_ts_config"[caller]() -> Text = SearchConfig::of(caller)?.name();
+    "to_tsvector"[caller](text: Text) -> TsVector = SearchConfig::of(caller)?.vector(&[text])?;
+    "to_tsvector"(config: Text, text: Text) -> TsVector = SearchConfig::named(config)?.vector(&[text])?;
+    "to_tsvector"[caller](json: Jsonb) -> TsVector = SearchConfig::of(caller)?.vector(&strings(json))?;
+    "to_tsvector"(config: Text, json: Jsonb) -> TsVector = SearchConfig::named(config)?.vector(&strings(json))?;
+    "to_tsquery"[caller](text: Text) -> TsQuery = SearchConfig::of(caller)?.query(text)?;
+    "to_tsquery"(config: Text, text: Text) -> TsQuery = SearchConfig::named(config)?.query(text)?;
+    "plainto_tsquery"[caller](text: Text) -> TsQuery = SearchConfig::of(caller)?.plain_query(text)?;
+    "plainto_tsquery"(config: Text, text: Text) -> TsQuery = SearchConfig::named(config)?.plain_query(text)?;
+    "phraseto_tsquery"[caller](text: Text) -> TsQuery = SearchConfig::of(caller)?.phrase_query(text)?;
+    "phraseto_tsquery"(config: Text, text: Text) -> TsQuery = SearchConfig::named(config)?.phrase_query(text)?;
+    "websearch_to_tsquery"[caller](text: Text) -> TsQuery = SearchConfig::of(caller)?.web_query(text)?;
+    "websearch_to_tsquery"(config: Text, text: Text) -> TsQuery = SearchConfig::named(config)?.web_query(text)?;
 
     "length"(vector: TsVector) -> Int4 = vector.lexemes().len() as i64;
     "strip"(vector: TsVector) -> TsVector = TsVector::new(map_positions(vector, |_| None))?;
@@ -50,9 +49,9 @@ pub(super) static FUNCTIONS: &[Scalar] = functions! {
     "tsquery_phrase"(a: TsQuery, b: TsQuery, distance: Integer) -> TsQuery = join(a, Connective::phrase(distance)?, b)?;
 
     // The first signature that fits wins, so a literal on the left is a text.
-    "@@"[caller](text: Text, query: TsQuery) -> Boolean = matches(&Config::of(caller)?.vector(&[text])?, query);
+    "@@"[caller](text: Text, query: TsQuery) -> Boolean = matches(&SearchConfig::of(caller)?.vector(&[text])?, query);
     "@@"[caller](text: Text, words: Text) -> Boolean =
-        matches(&Config::of(caller)?.vector(&[text])?, &Config::of(caller)?.plain_query(words)?);
+        matches(&SearchConfig::of(caller)?.vector(&[text])?, &SearchConfig::of(caller)?.plain_query(words)?);
     "@@"(vector: TsVector, query: TsQuery) -> Boolean = matches(vector, query);
     "@@"(query: TsQuery, vector: TsVector) -> Boolean = matches(vector, query);
 

@@ -6,6 +6,7 @@
 mod inet;
 mod lexer;
 mod ltree;
+mod search_config;
 mod timetz;
 pub(crate) mod tsquery;
 mod tsvector;
@@ -17,10 +18,11 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use super::{DataType, SmolStr, Value};
-use crate::ordered;
+use crate::types::ordered;
 
 pub use inet::Inet;
 pub use ltree::Ltree;
+pub(crate) use search_config::SearchConfig;
 pub use timetz::TimeTz;
 pub use tsquery::{Connective, Node, Term, TsQuery};
 pub use tsvector::{Lexeme, Position, TsVector};

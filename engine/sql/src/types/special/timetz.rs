@@ -5,9 +5,8 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use crate::error::Error;
-use crate::functions::Caller;
 use crate::types::time::Offset;
-use crate::types::{Time, Timestamp, TimestampTz, Zone};
+use crate::types::{CastContext, Time, Timestamp, TimestampTz, Zone};
 
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub struct TimeTz {
@@ -18,13 +17,13 @@ pub struct TimeTz {
 
 impl TimeTz {
     /// If the text names no zone, that of the session applies. A zone has the offset of the date, or else of today.
-    pub(crate) fn parse(text: &str, caller: Caller<'_>) -> Result<Self, Error> {
+    pub(crate) fn parse(text: &str, context: impl CastContext) -> Result<Self, Error> {
         let (time, date, zone) = Time::parse_with_context(text)?;
-        let zone = zone.as_ref().map_or_else(|| caller.zone(), Ok)?;
+        let zone = zone.as_ref().map_or_else(|| context.zone(), Ok)?;
         if let Some(offset) = zone.fixed_offset() {
             return Ok(Self { time, offset });
         }
-        let date = date.map_or_else(|| caller.now()?.local(zone).map(Timestamp::date), Ok)?;
+        let date = date.map_or_else(|| context.now()?.local(zone).map(Timestamp::date), Ok)?;
         let instant = Timestamp::finite(date.midnight().0.saturating_add(time.0))?.in_zone(zone)?;
         Ok(Self { time, offset: zone.offset_at(instant.micros) })
     }

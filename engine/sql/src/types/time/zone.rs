@@ -4,6 +4,7 @@
 //! abbreviations are known. Most have one fixed offset, and a few have had several.
 
 use std::fmt;
+use std::sync::LazyLock;
 
 use jiff::tz::{TimeZone, TimeZoneDatabase};
 use smol_str::{SmolStr, format_smolstr};
@@ -35,6 +36,11 @@ impl Default for Zone {
 }
 
 impl Zone {
+    pub(crate) fn utc() -> &'static Self {
+        static UTC: LazyLock<Zone> = LazyLock::new(Zone::default);
+        &UTC
+    }
+
     /// A zone as in SET TIME ZONE: hours east of UTC, an IANA name, or a POSIX rule.
     pub fn parse(text: &str) -> Result<Self> {
         let Some(hours) = text.parse::<f64>().ok().filter(|hours| hours.abs() < 168.0) else {

@@ -1,0 +1,312 @@
+//! Planned statements. A plan can run any number of times, as long as the schema stays the same.
+
+mod body;
+pub(crate) mod explain;
+mod types;
+
+use std::borrow::Cow;
+use std::sync::Arc;
+
+use self::body::Body;
+use crate::algebra::Node;
+use crate::binder::{Binder, Locals};
+use crate::catalog::{Catalog, Seen, has_privileges, is_unchanged};
+use crate::dml::Writing;
+use crate::error::Failure;
+use crate::executor::output::Output;
+use crate::executor::{self, Clock, Rows, Spill};
+use crate::functions::Registry;
+use crate::names::Lookup;
+use crate::optimizer::Facts;
+use crate::routine::{Programs, Run};
+use crate::schema::Modifiers;
+use crate::settings::inputs::Inputs;
+use crate::settings::{Options, Settings, Variables};
+use crate::syntax::ast::{self, Statement};
+use crate::types::{Column, DataType, Dialect, Value};
+use crate::{ddl, locking};
+use engine_base::latch::Latch;
+use engine_mvcc::{Snapshot, Transaction, with_writers};
+
+/// What a statement needs besides its transaction.
+#[derive(Clone, Copy)]
+pub struct Environment<'a> {
+    pub functions: &'a Registry,
+    pub options: Options,
+    /// The session's settings, for SHOW; `None` shows those of a new session.
+    pub variables: Option<&'a Variables>,
+    /// Where to put temporary files; `None` limits statements to memory.
+    pub spill: Option<&'a dyn Spill>,
+    /// The clock for EXPLAIN ANALYZE; without one it shows no times.
+    pub clock: Option<Clock>,
+}
+
+impl<'a> Environment<'a> {
+    pub(crate) fn variables(&self) -> Cow<'a, Variables> {
+        let fresh = || Variables::new(self.options, Settings::UNLIMITED);
+        self.variables.map_or_else(|| Cow::Owned(fresh()), Cow::Borrowed)
+    }
+
+    pub(crate) fn dialect(&self) -> Dialect {
+        self.variables.map_or(Dialect::Orrery, Variables::dialect)
+    }
+
+    pub fn context(&self, txn: &'a dyn Transaction, params: &'a [Value]) -> executor::Context<'a> {
+        let context = executor::Context::new(txn, params)
+            .with_settings(self.options.settings)
+            .with_variables(self.variables)
+            .with_functions(self.functions);
+        match self.spill {
+            Some(spill) => context.with_spill(spill),
+            None => context,
+        }
+    }
+}
+
+/// A planned statement. It fits certain parameter types and a certain schema, see [`Plan::is_valid`].
+#[derive(Clone, Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent")]
+pub struct Plan {
+    body: Body,
+    /// The catalog entries that the plan depends on.
+    seen: Seen,
+    /// The last snapshot at which `seen` was found unchanged; saves the check for statements with the same schema.
+    current: Latch<Option<Snapshot>>,
+    /// The parameter types; `None` for a parameter that was NULL.
+    params: Vec<Option<DataType>>,
+    /// The plan contains data, such as rows of a system table, and must not be reused.
+    momentary: bool,
+    optimized: bool,
+    dialect: Dialect,
+    /// How its names were resolved, and the schema of temporary tables.
+    lookup: (Arc<Lookup>, Option<u64>),
+    /// Whether it asks for explicit locks, or uses a sequence.
+    has_locks: bool,
+    /// The bodies of its routines and triggers; `None` if it has none.
+    programs: Option<Arc<Programs>>,
+    /// Whether an expression calls a function that may write.
+    calls_volatile: bool,
+    /// Whether it may call `current_query`: itself, in a routine, or in a schema change, which is bound when it runs.
+    may_read_query: bool,
+    /// Whether it belongs to a routine.
+    is_nested: bool,
+    /// How much of the limit of nesting it takes.
+    levels: usize,
+}
+
+type Result<T> = std::result::Result<T, Failure>;
+
+/// Plans and runs a statement. If it fails, its writes are rolled back, but not those of earlier statements.
+///
+/// # Panics
+/// If the statement controls the transaction (BEGIN, COMMIT and the like); sessions handle those.
+pub fn execute(statement: &Statement, params: &[Value], txn: &mut impl Transaction) -> Result<Output> {
+    execute_with(Options::default(), statement, params, txn)
+}
+
+/// Like [`execute`], with options.
+///
+/// # Panics
+/// As [`execute`].
+pub fn execute_with(
+    options: Options,
+    statement: &Statement,
+    params: &[Value],
+    txn: &mut impl Transaction,
+) -> Result<Output> {
+    let functions = Registry::default();
+    let types: Vec<Option<DataType>> = params.iter().map(Value::datatype).collect();
+    let environment = Environment { functions: &functions, options, variables: None, spill: None, clock: None };
+    Plan::new(statement, &types, txn, environment)?.execute(params, txn, environment)
+}
+
+impl Plan {
+    /// Plans a statement for these parameter types; `None` is the type of NULL.
+    ///
+    /// # Panics
+    /// If the statement controls the transaction.
+    pub fn new(
+        statement: &Statement,
+        params: &[Option<DataType>],
+        txn: &dyn Transaction,
+        environment: Environment<'_>,
+    ) -> Result<Self> {
+        Self::with_locals(statement, params, None, txn, environment)
+    }
+
+    /// Like [`Plan::new`]. A statement of a routine has `locals` instead of parameters.
+    pub(crate) fn with_locals(
+        Statement { node, .. }: &Statement,
+        params: &[Option<DataType>],
+        locals: Option<&Locals<'_>>,
+        txn: &dyn Transaction,
+        environment: Environment<'_>,
+    ) -> Result<Self> {
+        let catalog = Catalog::of_session(txn, environment.variables);
+        let variables = environment.variables();
+        let binder =
+            Binder::new(&catalog, environment.functions, params).with_variables(&variables).with_locals(locals);
+        let facts = Facts::new(&catalog);
+        // The optimizer goes on with defaults when statistics cannot be read; the failure surfaces here.
+        let body = Body::new(node, &binder, &facts, environment)?;
+        if let Some(failure) = facts.into_failure() {
+            return Err(failure);
+        }
+        let computed = matches!(node, ast::Node::Show(_) | ast::Node::Types(_));
+        let momentary = binder.is_momentary() || computed || matches!(body, Body::Direct(_));
+        let (optimized, has_locks) = (environment.options.optimize, binder.has_locks());
+        let uses = binder.uses;
+        let programs = (!uses.routines.take().is_empty() || matches!(body, Body::Call(..))).then(Arc::default);
+        let may_read_query = uses.reads_query.get() || programs.is_some() || matches!(body, Body::Direct(_));
+        let seen = catalog.into_seen();
+        let current = Latch::new(txn.schema().filter(|_| txn.present().is_none() || !has_privileges(&seen)));
+        Ok(Self {
+            body,
+            seen,
+            current,
+            params: params.to_vec(),
+            momentary,
+            optimized,
+            dialect: variables.dialect(),
+            lookup: (Arc::clone(variables.lookup()), variables.temporary()),
+            has_locks,
+            programs,
+            calls_volatile: uses.may_write.get(),
+            may_read_query,
+            is_nested: locals.is_some(),
+            levels: 6 + uses.depth.get() + uses.joins.get().min(200),
+        })
+    }
+
+    /// Whether the plan can be reused: for these parameters, for the schema that the transaction sees, and with these
+    /// options.
+    pub fn is_valid(&self, params: &[Value], txn: &dyn Transaction, options: Options) -> Result<bool> {
+        let fits = |(planned, given): (&Option<DataType>, &Value)| match given.datatype() {
+            // NULL fits any type.
+            None => true,
+            given => *planned == given,
+        };
+        Ok(!self.momentary
+            && self.optimized == options.optimize
+            && self.params.len() == params.len()
+            && self.params.iter().zip(params).all(fits)
+            && self.is_current(txn)?)
+    }
+
+    /// Whether names and literals mean the same in a session as in the plan.
+    pub(crate) fn suits(&self, environment: Environment<'_>) -> bool {
+        let variables = environment.variables();
+        self.dialect == variables.dialect()
+            && self.lookup.0 == *variables.lookup()
+            && self.lookup.1 == variables.temporary()
+    }
+
+    /// Whether the catalog entries that the plan depends on are unchanged.
+    fn is_current(&self, txn: &dyn Transaction) -> Result<bool> {
+        // The past is read with the privileges of the present, which the plan may not know.
+        if txn.present().is_some() && has_privileges(&self.seen) {
+            return Ok(false);
+        }
+        let snapshot = txn.schema();
+        let known = *self.current.read();
+        if snapshot.zip(known).is_some_and(|(snapshot, known)| snapshot.has_schema_of(&known)) {
+            self.seen.iter().try_for_each(|(key, _)| txn.rely_on(key))?;
+            return Ok(true);
+        }
+        let current = is_unchanged(&self.seen, txn)?;
+        if current && snapshot.is_some() {
+            *self.current.write() = snapshot;
+        }
+        Ok(current)
+    }
+
+    /// The result columns, if the statement returns rows.
+    pub fn columns(&self) -> Option<&[Column]> {
+        self.body.columns()
+    }
+
+    /// Runs the plan. If it fails, its writes are rolled back, but not those of earlier statements.
+    pub fn execute(&self, params: &[Value], txn: &mut dyn Transaction, environment: Environment<'_>) -> Result<Output> {
+        let savepoint = txn.savepoint();
+        let mut result = match &self.programs {
+            Some(programs) => Run::within(environment, programs, |run, environment| {
+                let _nested = run.enter(self.levels)?;
+                if self.calls_volatile {
+                    with_writers(txn, |txn| self.run(params, txn, environment))
+                } else {
+                    self.run(params, txn, environment)
+                }
+            }),
+            None => self.run(params, txn, environment),
+        };
+        if !self.is_nested
+            && !txn.notes().is_empty()
+            && !environment.variables.and_then(Variables::inputs).is_some_and(Inputs::is_in_transaction)
+        {
+            result = result.and_then(|output| ddl::before_commit(txn).map(|()| output));
+        }
+        if result.is_err() {
+            txn.rollback_to(savepoint);
+        }
+        result
+    }
+
+    fn run(&self, params: &[Value], txn: &mut dyn Transaction, environment: Environment<'_>) -> Result<Output> {
+        if let (Body::Query { node, columns, .. }, false) = (&self.body, self.calls_volatile) {
+            let rows = executor::collect(node, &environment.context(&*txn, params))?;
+            return Ok(Output::Select { columns: columns.clone(), rows });
+        }
+        let mut writer;
+        let mut writing = if self.calls_volatile {
+            let reader = &*txn;
+            writer = reader.writer().expect("a statement with a volatile function runs with writers");
+            Writing::watched(reader, &mut *writer, params, environment)
+        } else {
+            Writing::new(txn, params, environment)
+        };
+        writing.is_nested = self.is_nested;
+        let output = self.body.run(&mut writing)?;
+        writing.finish().map(|()| output)
+    }
+
+    pub(crate) fn may_read_query(&self) -> bool {
+        self.may_read_query
+    }
+
+    pub(crate) fn modifiers(&self) -> &[Modifiers] {
+        self.body.modifiers()
+    }
+
+    /// For CALL, the argument that each column of the result belongs to.
+    pub(crate) fn outputs(&self) -> &[usize] {
+        if let Body::Call(invocation, _) = &self.body { &invocation.outputs } else { &[] }
+    }
+
+    /// The query, if it only reads one row by its primary key.
+    #[doc(hidden)]
+    pub fn point(&self) -> Option<&Node> {
+        let Body::Query { node, .. } = &self.body else { return None };
+        (!self.has_locks && self.programs.is_none() && executor::is_point(node)).then_some(node)
+    }
+
+    /// Whether the rows of a query may leave for the client while it runs. The statement then cannot run again, so it
+    /// needs its locks first.
+    #[doc(hidden)]
+    pub fn streams(&self, txn: &dyn Transaction) -> Result<bool> {
+        let streams = !self.has_locks && self.programs.is_none() && matches!(self.body, Body::Query { .. });
+        match txn.claims().filter(|_| streams) {
+            Some(claims) if claims.lacks_locks() => return Err(locking::locks_first().into()),
+            Some(mut claims) => claims.attempt.has_streamed = true,
+            None => {}
+        }
+        Ok(streams)
+    }
+
+    /// Starts a query whose rows the caller pulls. `None` if the statement is not a query; use [`Plan::execute`] then.
+    pub fn open<'a>(&'a self, context: &'a executor::Context<'a>) -> Result<Option<Rows<'a>>> {
+        match &self.body {
+            Body::Query { node, .. } => executor::open(node, context).map(Some),
+            _ => Ok(None),
+        }
+    }
+}

@@ -1,0 +1,105 @@
+//! Functions and procedures, as the catalog stores them. All overloads of a name are one object.
+
+use serde::{Deserialize, Serialize};
+
+use crate::types::{DataType, Dialect, Volatility};
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Routine {
+    pub id: u32,
+    pub parameters: Vec<Parameter>,
+    /// `None` makes it a procedure. With several output parameters, it is `record`.
+    pub returns: Option<Declared>,
+    pub returns_set: bool,
+    pub language: Language,
+    /// `RETURN x` is stored as `SELECT x`.
+    pub body: String,
+    pub dialect: Dialect,
+    pub attributes: Attributes,
+}
+
+/// What ALTER FUNCTION can change.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Attributes {
+    pub volatility: Volatility,
+    pub is_strict: bool,
+    pub is_security_definer: bool,
+    /// The names and values of SET.
+    pub settings: Vec<(String, String)>,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Parameter<T = Declared> {
+    /// Empty if it has none.
+    pub name: String,
+    pub mode: ParameterMode,
+    pub datatype: T,
+    /// As SQL text.
+    pub default: Option<String>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ParameterMode {
+    In,
+    Out,
+    InOut,
+    Variadic,
+    /// A column of RETURNS TABLE.
+    Table,
+}
+
+/// The type of a parameter or a result. Names are full names.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub enum Declared {
+    /// Also `record`.
+    Plain(DataType),
+    Domain(String),
+    /// A row of a table or a view.
+    Row(String),
+    Void,
+    Trigger,
+    AnyElement,
+    AnyArray,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Language {
+    Sql,
+    PlPgSql,
+}
+
+impl Declared {
+    pub fn name_mut(&mut self) -> Option<&mut String> {
+        if let Self::Domain(name) | Self::Row(name) = self { Some(name) } else { None }
+    }
+}
+
+impl ParameterMode {
+    pub fn is_input(self) -> bool {
+        matches!(self, Self::In | Self::InOut | Self::Variadic)
+    }
+
+    pub fn is_output(self) -> bool {
+        matches!(self, Self::Out | Self::InOut | Self::Table)
+    }
+}
+
+impl Routine {
+    /// The types that tell it from other overloads.
+    pub fn signature(&self) -> impl Iterator<Item = &Declared> {
+        self.parameters.iter().filter(|parameter| parameter.mode.is_input()).map(|parameter| &parameter.datatype)
+    }
+
+    /// The parameters that a call has arguments for. For a procedure, these are all.
+    pub fn arguments(&self) -> impl Iterator<Item = &Parameter> {
+        self.parameters.iter().filter(|parameter| parameter.mode.is_input() || self.returns.is_none())
+    }
+
+    pub fn outputs(&self) -> impl Iterator<Item = &Parameter> {
+        self.parameters.iter().filter(|parameter| parameter.mode.is_output())
+    }
+
+    pub fn types_mut(&mut self) -> impl Iterator<Item = &mut Declared> {
+        self.parameters.iter_mut().map(|parameter| &mut parameter.datatype).chain(&mut self.returns)
+    }
+}

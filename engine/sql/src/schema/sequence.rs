@@ -1,0 +1,245 @@
+//! Sequences: counters that no rollback undoes.
+//!
+//! The catalog has the definition of a sequence. Its [`State`] has no versions, and changes only by compare-and-set. A gateway or
+//! an embedded database *reserves* a block of values that way, and hands them out when the reservation is durable. So no
+//! value comes twice, and a crash leaves a gap. A clean shutdown returns what remains.
+//!
+//! A statement does not wait while it runs. Without a value it stops, and runs again after the reservation (`Wanted`).
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use crate::error::{Error, SqlState};
+use crate::types::DataType;
+use engine_base::latch::Latch;
+use engine_mvcc::{self as mvcc, Store, Version};
+use engine_storage::encoding::value::Format;
+use engine_storage::{self as storage, Storage};
+
+knob! {
+    /// How many values are reserved at once, unless CACHE or a statement asks for more.
+    BLOCK = "sql.sequence_block", 32, at least 1
+}
+
+const STATE: Format = Format { what: "the state of a sequence", number: 1 };
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[doc(hidden)]
+pub struct Sequence {
+    /// Unique among tables, views, sequences and types.
+    pub id: u32,
+    pub name: String,
+    /// A random number that names its state. RESTART draws another one, so a rollback can undo a restart.
+    pub instance: u64,
+    /// The first value of this instance.
+    pub first: i64,
+    pub start: i64,
+    pub datatype: DataType,
+    pub steps: Steps,
+    pub cache: i64,
+    /// The number of the table and the position of the column with which it is dropped.
+    pub owner: Option<(u32, usize)>,
+}
+
+/// What decides the next value.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+#[doc(hidden)]
+pub struct Steps {
+    pub increment: i64,
+    pub min: i64,
+    pub max: i64,
+    pub cycles: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+#[doc(hidden)]
+pub struct Position {
+    pub last: i64,
+    /// If not, `last` is the next value.
+    pub is_used: bool,
+}
+
+/// How far a sequence is reserved.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub struct State {
+    #[doc(hidden)]
+    pub instance: u64,
+    /// A state replaces only that of the revision before.
+    #[doc(hidden)]
+    pub revision: u64,
+    /// Tells the proposals for one revision apart.
+    author: u64,
+    position: Position,
+}
+
+/// What a statement needs before it can run again.
+#[derive(Clone, Debug)]
+#[doc(hidden)]
+pub struct Wanted {
+    pub sequence: Sequence,
+    /// The position of `setval`. `None` asks for values.
+    pub position: Option<Position>,
+    /// How many values the statement has used so far.
+    pub used: usize,
+}
+
+/// Values that are reserved if `state` was stored.
+#[derive(Clone, Copy, Debug)]
+#[doc(hidden)]
+pub struct Block {
+    pub state: State,
+    steps: Steps,
+    position: Position,
+    remaining: i128,
+}
+
+/// The blocks that the sessions of a gateway or a database share, by instance.
+#[derive(Debug, Default)]
+#[doc(hidden)]
+pub struct Blocks(Latch<BTreeMap<u64, Block>>);
+
+impl Steps {
+    fn after(self, Position { last, is_used }: Position) -> Option<i64> {
+        let next = last.checked_add(if is_used { self.increment } else { 0 });
+        next.filter(|next| (self.min..=self.max).contains(next)).or(self.cycles.then_some(self.ends().0))
+    }
+
+    /// The first and the last value of a cycle.
+    pub fn ends(self) -> (i64, i64) {
+        if self.increment > 0 { (self.min, self.max) } else { (self.max, self.min) }
+    }
+}
+
+impl State {
+    fn key(instance: u64) -> Vec<u8> {
+        [&b"sequence/"[..], &instance.to_be_bytes()].concat()
+    }
+
+    /// `None` if nobody has used the sequence.
+    #[doc(hidden)]
+    pub fn read<S: Storage>(instance: u64, store: &Store<S>) -> Result<Option<Self>, mvcc::Error> {
+        let bytes = store.get_meta(&Self::key(instance))?;
+        Ok(bytes.map(|bytes| STATE.deserialize(&bytes)).transpose().map_err(storage::Error::from)?)
+    }
+
+    /// Commits at a position, and stores the state if it has the next revision.
+    #[doc(hidden)]
+    pub fn apply<S: Storage>(&self, position: Version, store: &mut Store<S>) -> Result<(), mvcc::Error> {
+        let is_next = Self::read(self.instance, store)?.map_or(0, |old| old.revision + 1) == self.revision;
+        let bytes = STATE.serialize(self).map_err(storage::Error::from)?;
+        store.commit(position, [], is_next.then(|| (Self::key(self.instance), Some(bytes))))
+    }
+}
+
+impl Blocks {
+    pub fn take(&self, sequence: &Sequence) -> Option<i64> {
+        let mut blocks = self.0.write();
+        let block = blocks.get_mut(&sequence.instance).filter(|block| block.serves(sequence))?;
+        let last = block.steps.after(block.position).expect("the block is within the limits");
+        (block.position, block.remaining) = (Position { last, is_used: true }, block.remaining - 1);
+        Some(last)
+    }
+
+    /// Gives up the present block, and works out the next one. `None` if another statement has reserved values meanwhile.
+    pub fn plan(&self, wanted: &Wanted, stored: Option<State>, author: u64) -> Result<Option<Block>, Error> {
+        let Sequence { instance, steps, first, cache, ref name, .. } = wanted.sequence;
+        let mut blocks = self.0.write();
+        if wanted.position.is_none() && blocks.get(&instance).is_some_and(|block| block.serves(&wanted.sequence)) {
+            return Ok(None);
+        }
+        // If nobody has reserved since, the rest of the old block need not become a gap.
+        let own = blocks.remove(&instance).filter(|block| Some(block.state) == stored).map(|block| block.position);
+        let position = wanted
+            .position
+            .or(own)
+            .or(stored.map(|state| state.position))
+            .unwrap_or(Position { last: first, is_used: false });
+        let state = State { instance, revision: stored.map_or(0, |state| state.revision + 1), author, position };
+        let mut block = Block { state, steps, position, remaining: 0 };
+        if wanted.position.is_none() {
+            let next = i128::from(steps.after(position).ok_or_else(|| {
+                Error::new(
+                    SqlState::SEQUENCE_LIMIT,
+                    format!("the sequence {name:?} has reached its limit of {}", steps.ends().1),
+                )
+                .with_hint("change the limit or the type with ALTER SEQUENCE")
+            })?);
+            // Each run of a large statement gets much further than the one before.
+            let count = i128::from(cache).max(BLOCK.get().max(7 * wanted.used) as i128);
+            let increment = i128::from(steps.increment);
+            block.remaining = count.min((i128::from(steps.ends().1) - next) / increment + 1);
+            block.state.position = Position { last: (next + (block.remaining - 1) * increment) as i64, is_used: true };
+        }
+        Ok(Some(block))
+    }
+
+    /// The last value that anybody may have used.
+    pub fn position(&self, sequence: &Sequence, txn: &dyn mvcc::Transaction) -> Result<Position, crate::Failure> {
+        let Some(bytes) = txn.meta(&State::key(sequence.instance))? else {
+            return Ok(Position { last: sequence.first, is_used: false });
+        };
+        let stored: State = STATE.deserialize(&bytes)?;
+        Ok(self
+            .0
+            .read()
+            .get(&sequence.instance)
+            .filter(|block| block.state == stored)
+            .map_or(stored.position, |block| block.position))
+    }
+
+    /// Takes a block whose state is durable.
+    pub fn insert(&self, block: Block) {
+        self.0.write().insert(block.state.instance, block);
+    }
+
+    /// Gives up all blocks. Returns the states that free their remaining values.
+    pub fn release(&self) -> Vec<State> {
+        let blocks = std::mem::take(&mut *self.0.write()).into_values().filter(|block| block.remaining > 0);
+        blocks.map(|Block { state, position, .. }| State { revision: state.revision + 1, position, ..state }).collect()
+    }
+}
+
+impl Block {
+    fn serves(&self, sequence: &Sequence) -> bool {
+        self.remaining > 0 && self.steps == sequence.steps
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use engine_storage::Memory;
+
+    #[test]
+    fn gateways_hand_out_each_value_once() {
+        let (steps, datatype) = (Steps { increment: 1, min: 1, max: 70, cycles: false }, DataType::Int2);
+        let sequence = Sequence {
+            id: 1,
+            name: "s".into(),
+            instance: 7,
+            first: 1,
+            start: 1,
+            datatype,
+            steps,
+            cache: 1,
+            owner: None,
+        };
+        let wanted = Wanted { sequence, position: None, used: 0 };
+        let (mut store, mut proposals, mut values) = (Store::new(Memory::new()).unwrap(), Vec::new(), Vec::new());
+        for author in 0..3 {
+            let blocks = Blocks::default();
+            let block = blocks.plan(&wanted, State::read(7, &store).unwrap(), author).unwrap().unwrap();
+            // All earlier proposals arrive again.
+            proposals.push(block.state);
+            for state in proposals.iter().rev() {
+                state.apply(store.applied() + 1, &mut store).unwrap();
+            }
+            blocks.insert(block);
+            values.extend(std::iter::from_fn(|| blocks.take(&wanted.sequence)));
+        }
+        assert_eq!(values, (1..=70).collect::<Vec<_>>());
+        let error = Blocks::default().plan(&wanted, State::read(7, &store).unwrap(), 3).unwrap_err();
+        assert_eq!(error.state, SqlState::SEQUENCE_LIMIT);
+    }
+}

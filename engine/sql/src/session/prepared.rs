@@ -1,0 +1,131 @@
+//! Prepared statements, which cache their plans.
+
+use std::sync::Arc;
+
+use crate::error::{Error, Failure, Field, SqlState};
+use crate::executor::output::Output;
+use crate::plan::{Environment, Plan};
+use crate::settings::Variables;
+use crate::settings::inputs::Inputs;
+use crate::syntax::ast::Statement;
+use crate::types::{Column, DataType, Description, Value};
+use engine_base::latch::Latch;
+use engine_mvcc::Transaction;
+
+/// A parsed statement. It is planned at its first execution, and again when the schema or the types of the parameters
+/// have changed.
+#[derive(Debug)]
+pub struct Prepared {
+    statement: Arc<Statement>,
+    /// The result of `current_query`.
+    text: Option<Arc<str>>,
+    plan: Latch<Option<Arc<Plan>>>,
+}
+
+impl Description {
+    /// `params` are the types of the parameters for which the statement has these columns.
+    pub fn new(params: Vec<Option<DataType>>, columns: Vec<Column>) -> Self {
+        Self { params, columns }
+    }
+
+    /// Checks a later description of the same statement. With other parameters it may have other columns.
+    ///
+    /// # Errors
+    /// 0A000 if the columns have changed.
+    pub fn check(&self, later: &Self) -> Result<(), Error> {
+        if self.params != later.params || self.has(&later.columns) {
+            return Ok(());
+        }
+        // Drivers know these words.
+        let error = Error::new(SqlState::FEATURE_NOT_SUPPORTED, "cached plan must not change result type");
+        let error = error.with_field(Field::Routine, "RevalidateCachedQuery");
+        Err(error.with_hint("the columns of the statement have changed; prepare it again"))
+    }
+
+    fn has(&self, columns: &[Column]) -> bool {
+        let oid = |column: &Column| column.datatype.unwrap_or(DataType::Text).oid();
+        self.columns.len() == columns.len()
+            && self.columns.iter().zip(columns).all(|(known, new)| known.name == new.name && oid(known) == oid(new))
+    }
+}
+
+/// The plan is only a cache.
+impl PartialEq for Prepared {
+    fn eq(&self, other: &Self) -> bool {
+        self.statement == other.statement
+    }
+}
+
+impl Prepared {
+    pub fn new(statement: impl Into<Arc<Statement>>) -> Self {
+        Self { statement: statement.into(), text: None, plan: Latch::default() }
+    }
+
+    /// Keeps the text that the client has sent, for `current_query()`. Without a text, that function returns NULL.
+    #[must_use]
+    pub fn with_text(self, text: Arc<str>) -> Self {
+        Self { text: Some(text), ..self }
+    }
+
+    pub fn statement(&self) -> &Statement {
+        &self.statement
+    }
+
+    /// Returns the cached plan if it is still valid, else makes a new one.
+    ///
+    /// # Panics
+    /// If the statement controls the transaction.
+    pub fn plan(
+        &self,
+        params: &[Value],
+        txn: &dyn Transaction,
+        environment: Environment<'_>,
+    ) -> Result<Arc<Plan>, Failure> {
+        let plan = self.current_plan(params, txn, environment)?;
+        let inputs = environment.variables.and_then(Variables::inputs);
+        if let Some(inputs) = inputs.filter(|_| plan.may_read_query()) {
+            inputs.set_query(self.text.clone());
+        }
+        if let Some(known) = inputs.and_then(Inputs::description)
+            && plan.columns().is_some_and(|columns| !known.has(columns))
+        {
+            // The cause may also be a parameter, such as a NULL, which has no type.
+            let described = Plan::new(&self.statement, &known.params, txn, environment)?;
+            known.check(&Description::new(known.params.clone(), described.columns().unwrap_or_default().to_vec()))?;
+        }
+        Ok(plan)
+    }
+
+    #[inline]
+    fn current_plan(
+        &self,
+        params: &[Value],
+        txn: &dyn Transaction,
+        environment: Environment<'_>,
+    ) -> Result<Arc<Plan>, Failure> {
+        let cached = self.plan.read().clone();
+        if let Some(plan) = cached
+            && plan.suits(environment)
+            && plan.is_valid(params, txn, environment.options)?
+        {
+            return Ok(plan);
+        }
+        let types: Vec<Option<DataType>> = params.iter().map(Value::datatype).collect();
+        let plan = Arc::new(Plan::new(&self.statement, &types, txn, environment)?);
+        *self.plan.write() = Some(Arc::clone(&plan));
+        Ok(plan)
+    }
+
+    /// Runs the statement. If it fails, its writes are rolled back, but not those of earlier statements.
+    ///
+    /// # Panics
+    /// As [`Prepared::plan`].
+    pub fn execute(
+        &self,
+        params: &[Value],
+        txn: &mut dyn Transaction,
+        environment: Environment<'_>,
+    ) -> Result<Output, Failure> {
+        self.plan(params, txn, environment)?.execute(params, txn, environment)
+    }
+}

@@ -1,0 +1,114 @@
+//! The syntax trees of statements about schemas, roles, and what all kinds of objects have in common.
+
+use super::{Name, Node, ObjectKind, RoutineType, Setting};
+use crate::schema::Privilege;
+
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Management {
+    /// The first words of the statement.
+    pub tag: String,
+    /// IF EXISTS, or IF NOT EXISTS.
+    pub is_optional: bool,
+    pub what: Managed,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) enum Managed {
+    CreateSchema {
+        name: String,
+        owner: Option<String>,
+        /// The statements CREATE and GRANT that follow, as they were written.
+        objects: Vec<Node>,
+    },
+    CreateExtension(Name),
+    /// Each attribute is given or taken.
+    Role {
+        name: String,
+        is_new: bool,
+        attributes: Vec<(&'static str, bool)>,
+        groups: Vec<String>,
+        has_password: bool,
+    },
+    Membership {
+        groups: Vec<String>,
+        members: Vec<String>,
+        grants: bool,
+    },
+    Grant(Grant),
+    Comment(Subject, Part, Option<String>),
+    Owner(Subject, String),
+    Rename(Subject, String),
+    SetSchema(Subject, String),
+    Refresh {
+        view: Name,
+        with_data: bool,
+    },
+    /// An empty list means all.
+    SetConstraints {
+        names: Vec<String>,
+        defers: bool,
+    },
+    /// SET ROLE or SET SESSION AUTHORIZATION.
+    SetUser(Setting),
+    DiscardTemporary {
+        of_others: bool,
+    },
+    /// VACUUM, CLUSTER and the like, for which there is nothing to do.
+    Maintain {
+        objects: Vec<Name>,
+        analyzes: bool,
+    },
+}
+
+/// The object that a statement is about.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Subject {
+    pub kind: ObjectKind,
+    pub name: Name,
+    /// The types of a routine's arguments.
+    pub arguments: Option<Vec<RoutineType>>,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) enum Part {
+    Whole,
+    Column(String),
+    Constraint(String),
+    Trigger(String),
+}
+
+/// GRANT or REVOKE.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Grant {
+    pub grants: bool,
+    /// An empty list means all.
+    pub privileges: Vec<Privilege>,
+    pub subjects: Vec<Subject>,
+    /// Whether the subjects name schemas, and stand for all objects of their kind there.
+    pub in_schemas: bool,
+    pub roles: Vec<String>,
+}
+
+impl ObjectKind {
+    pub const ALL: [(&str, Self); 15] = [
+        ("TABLE", Self::Table),
+        ("INDEX", Self::Index),
+        ("VIEW", Self::View),
+        ("SEQUENCE", Self::Sequence),
+        ("TYPE", Self::Type),
+        ("DOMAIN", Self::Domain),
+        ("MATERIALIZED VIEW", Self::MaterializedView),
+        ("SCHEMA", Self::Schema),
+        ("EXTENSION", Self::Extension),
+        ("ROLE", Self::Role),
+        ("USER", Self::Role),
+        ("GROUP", Self::Role),
+        ("FUNCTION", Self::Routine),
+        ("PROCEDURE", Self::Routine),
+        ("ROUTINE", Self::Routine),
+    ];
+
+    pub fn words(self) -> &'static str {
+        Self::ALL.iter().find(|(_, kind)| *kind == self).expect("it is in the list").0
+    }
+}

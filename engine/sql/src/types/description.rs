@@ -1,0 +1,11 @@
+//! What a client knows of a prepared statement.
+
+use super::{Column, DataType};
+
+/// The columns of a prepared statement as its client knows them. A driver reads all later results by this description, so
+/// the statement must fail once a schema change has given it other columns.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Description {
+    pub(crate) params: Vec<Option<DataType>>,
+    pub(crate) columns: Vec<Column>,
+}
