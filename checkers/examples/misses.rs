@@ -10,15 +10,15 @@ use checkers::generate::{Mutation, Options, Random, generate, mutate};
 use checkers::transactions::{self, Finding, Level, judge};
 use checkers::versions as positions;
 
-#[path = "../tests/definitions/adya.rs"]
+#[path = "../tests/checkers/definitions/adya.rs"]
 mod adya;
-#[path = "../tests/definitions/axioms.rs"]
+#[path = "../tests/checkers/definitions/axioms.rs"]
 mod axioms;
-#[path = "../tests/definitions/oracle.rs"]
+#[path = "../tests/checkers/definitions/oracle.rs"]
 mod oracle;
-#[path = "../tests/definitions/serial.rs"]
+#[path = "../tests/checkers/definitions/serial.rs"]
 mod serial;
-#[path = "../tests/definitions/versions.rs"]
+#[path = "../tests/checkers/definitions/versions.rs"]
 mod versions;
 
 #[derive(Clone, Copy, Debug, Default)]

@@ -1,9 +1,9 @@
 //! Compares the linearizability checker with brute force and stateright's tester, for every pruning. The argument is
 //! the number of small random histories, by default a million.
 
-#[path = "../tests/linearizability/histories.rs"]
+#[path = "../tests/checkers/linearizability/histories.rs"]
 mod histories;
-#[path = "../tests/linearizability/soundness.rs"]
+#[path = "../tests/checkers/linearizability/soundness.rs"]
 mod soundness;
 
 #[expect(clippy::print_stdout, reason = "a program that says what it found")]

@@ -1,0 +1,104 @@
+//! `orrery inspect` and `orrery convert`.
+
+use std::fs;
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::Path;
+
+use crate::support::{orrery, run, text};
+
+fn sql(directory: &Path, command: &str) -> String {
+    text(&run(orrery().arg("sql").arg(directory).args(["-A", "-t", "-c", command]), ""))
+}
+
+/// The error of a command that must fail.
+fn refused(arguments: &[&str]) -> String {
+    let output = run(orrery().args(arguments), "");
+    assert_eq!(output.status.code(), Some(1));
+    String::from_utf8(output.stderr).unwrap()
+}
+
+#[test]
+fn a_database_moves_to_another_engine_and_back() {
+    let place = tempfile::tempdir().unwrap();
+    let path = |name: &str| place.path().join(name).to_str().unwrap().to_owned();
+    let [first, cask, tree, picture] = ["first", "cask", "tree", "tree.svg"].map(path);
+    sql(first.as_ref(), "CREATE TABLE t (id INTEGER PRIMARY KEY, name TEXT); CREATE INDEX n ON t (name)");
+    sql(first.as_ref(), "INSERT INTO t SELECT i, 'name ' || i % 100 FROM generate_series(1, 5000) AS g(i)");
+    for (from, to, engine) in [(&first, &cask, "bitcask"), (&cask, &tree, "btree")] {
+        text(&run(orrery().args(["convert", from, to, "--engine", engine]), ""));
+        assert_eq!(sql(to.as_ref(), "SELECT count(*), min(id) FROM t WHERE name = 'name 7'"), "50|7\n");
+        let found = text(&run(orrery().args(["inspect", to, "--check"]), ""));
+        assert!(found.starts_with(&format!("engine   {engine}\n")), "{found}");
+        assert!(found.ends_with("check    everything was read, and is in order\n"), "{found}");
+        sql(to.as_ref(), "INSERT INTO t SELECT min(id) - 1, 'more' FROM t");
+    }
+    assert_eq!(sql(first.as_ref(), "SELECT count(*) FROM t"), "5000\n", "the original stays as it was");
+    text(&run(orrery().args(["inspect", &tree, "--svg", &picture]), ""));
+    assert!(fs::read_to_string(&picture).unwrap().contains("level 0, leaves: "));
+
+    let error = refused(&["convert", &first, &tree, "--engine", "btree"]);
+    assert!(error.ends_with("tree is not empty\n"), "{error}");
+    assert!(refused(&["inspect", &path("nothing")]).ends_with("nothing has no database\n"));
+    assert!(refused(&["inspect", &cask, "--svg", &picture]).ends_with("cask has no tree to draw\n"));
+}
+
+#[test]
+fn damage_is_reported_with_its_place() {
+    let place = tempfile::tempdir().unwrap();
+    let data = place.path().join("data").to_str().unwrap().to_owned();
+    sql(data.as_ref(), "CREATE TABLE t (id INTEGER PRIMARY KEY, name TEXT)");
+    sql(data.as_ref(), "INSERT INTO t SELECT i, repeat('x', 100) FROM generate_series(1, 2000) AS g(i)");
+    let file = place.path().join("data/store/data");
+    let mut bytes = fs::read(&file).unwrap();
+    let middle = bytes.len() / 2;
+    bytes[middle] ^= 1;
+    fs::write(&file, bytes).unwrap();
+    let error = refused(&["inspect", &data, "--check"]);
+    let last = error.lines().last().unwrap();
+    assert!(last.starts_with("error: \"store/data\" is corrupt at byte "), "{error}");
+}
+
+#[test]
+fn a_damaged_log_fails_the_check_and_is_rescued() {
+    let place = tempfile::tempdir().unwrap();
+    let [old, new] = ["old", "new"].map(|name| place.path().join(name).to_str().unwrap().to_owned());
+    sql(old.as_ref(), "CREATE TABLE t (id INTEGER PRIMARY KEY)");
+    for id in 0..5 {
+        sql(old.as_ref(), &format!("INSERT INTO t VALUES ({id})"));
+    }
+    let log = place.path().join("old/raft/log");
+    let mut bytes = fs::read(&log).unwrap();
+    let middle = bytes.len() / 2;
+    bytes[middle] ^= 1;
+    fs::write(&log, &bytes).unwrap();
+    for error in [refused(&["inspect", &old, "--check"]), refused(&["sql", &old, "-c", "SELECT 1"])] {
+        assert!(error.contains("\"raft/log\" is corrupt") && error.contains("orrery rescue"), "{error}");
+    }
+    assert!(text(&run(orrery().args(["rescue", &old, &new]), "")).contains("may be missing"));
+    assert_eq!(fs::read(&log).unwrap(), bytes);
+    sql(new.as_ref(), "INSERT INTO t VALUES (5)");
+    assert_eq!(sql(new.as_ref(), "SELECT count(*) FROM t"), "6\n");
+    for directory in [&old, &new] {
+        assert_eq!(fs::metadata(directory).unwrap().permissions().mode() & 0o077, 0);
+    }
+    fs::write(place.path().join("new/node.json"), "{").unwrap();
+    assert!(refused(&["inspect", &new, "--check"]).contains("node.json is damaged"));
+}
+
+#[test]
+fn old_blocks_at_the_end_of_the_log_are_a_torn_tail() {
+    let place = tempfile::tempdir().unwrap();
+    let [removed, data] = ["removed", "data"].map(|name| place.path().join(name));
+    for (directory, rows) in [(&removed, 5), (&data, 1)] {
+        sql(directory, "CREATE TABLE t (id INTEGER PRIMARY KEY)");
+        for id in 0..rows {
+            sql(directory, &format!("INSERT INTO t VALUES ({id})"));
+        }
+    }
+    for name in ["raft/log", "store/log.1"] {
+        let mut bytes = fs::read(data.join(name)).unwrap();
+        bytes.extend(&fs::read(removed.join(name)).unwrap()[bytes.len()..]);
+        fs::write(data.join(name), bytes).unwrap();
+    }
+    assert_eq!(sql(&data, "SELECT count(*) FROM t"), "1\n");
+}

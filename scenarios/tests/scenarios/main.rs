@@ -1,0 +1,5 @@
+//! Tests of scenarios from outside: bad input is refused, and workloads find the bugs that are planted into a model.
+
+mod bad_input;
+mod model;
+mod workloads;

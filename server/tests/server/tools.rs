@@ -1,0 +1,129 @@
+//! What `psql`, `pg_dump` and other tools see of the objects in `tools/objects.sql`. Without these two programs, the tests
+//! say so and pass.
+//!
+//! `tools/NAME.out` has PostgreSQL's answers to `tools/NAME.sql`. The script of a tool is our own text, with the tables,
+//! functions and casts that the source of the tool uses.
+//!
+//! With `POSTGRES="host=... user=..."`, dumps also go to that server and come back. This **replaces its database
+//! `orrery_tools`**, and adds roles. Only then does `UPDATE_GOLDENFILES=1` write the answers.
+
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::{env, fs};
+
+use crate::support::Running;
+
+const SCRIPTS: [&str; 7] = ["dbeaver", "grafana", "names", "prisma", "psql", "rails", "sqlx"];
+const COMMANDS: &str = "d da dA dAc dAf dAo dAp db dc dconfig dC dd dD ddp dE des det deu dew df dF dFd dFp dFt dg di \
+                        dl dL dm dn do dO dp dP drds dRp dRs ds dt dT du dv dx dX dy l";
+
+struct Database {
+    settings: String,
+    _server: Option<Running>,
+}
+
+impl Database {
+    /// `None` without the programs.
+    fn orrery() -> Option<Self> {
+        if ["psql", "pg_dump"].iter().any(|program| Command::new(program).arg("--version").output().is_err()) {
+            eprintln!("not tested: psql or pg_dump is not installed");
+            return None;
+        }
+        let server = Running::start();
+        let settings = format!("host=127.0.0.1 port={} user=orrery dbname=orrery", server.address.port());
+        Some(Self { settings, _server: Some(server) }.with("CREATE ROLE keeper; CREATE ROLE visitor;"))
+    }
+
+    fn postgres() -> Option<Self> {
+        let mut database = Self { settings: env::var("POSTGRES").ok()?, _server: None }.with(
+            "SELECT 'CREATE ROLE ' || r FROM unnest('{orrery SUPERUSER,keeper,visitor}'::text[]) r
+             WHERE to_regrole(split_part(r, ' ', 1)) IS NULL \\gexec
+             DROP DATABASE IF EXISTS orrery_tools;
+             CREATE DATABASE orrery_tools TEMPLATE template0 LOCALE 'C' ENCODING 'UTF8';",
+        );
+        database.settings += " dbname=orrery_tools options=-crole=orrery";
+        Some(database)
+    }
+
+    fn program(&self, name: &str, args: &[&str]) -> String {
+        let output = Command::new(name).args(args).arg(&self.settings).env("PGTZ", "UTC").output().unwrap();
+        let messages = String::from_utf8_lossy(&output.stderr);
+        assert!(output.status.success() && !messages.contains("ERROR:"), "{messages}");
+        String::from_utf8(output.stdout).unwrap()
+    }
+
+    fn run(&self, script: &str) -> String {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        fs::write(&file, script).unwrap();
+        self.program("psql", &["-XAqt", "-vON_ERROR_STOP=1", "-f", file.path().to_str().unwrap()])
+    }
+
+    fn with(self, script: &str) -> Self {
+        self.run(script);
+        self
+    }
+
+    /// Without `\restrict` and `\unrestrict`, which have a random key.
+    fn dump(&self, args: &[&str]) -> String {
+        let dump = self.program("pg_dump", args);
+        dump.split_inclusive('\n').filter(|line| !line.contains("restrict ") && !line.starts_with("--")).collect()
+    }
+
+    /// Those of tables, sequences and views.
+    fn rows(&self) -> String {
+        let views = ["\"Sky\".pairs", "all_samples", "by_key", "grand_total"];
+        self.dump(&["--data-only"]) + &self.run(&views.map(|view| format!("SELECT * FROM {view} ORDER BY 1;")).concat())
+    }
+}
+
+fn path(file: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/tools").join(file)
+}
+
+fn script(name: &str) -> String {
+    fs::read_to_string(path(&format!("{name}.sql"))).unwrap()
+}
+
+/// One test, because both parts use the same database of PostgreSQL.
+#[test]
+fn answers_and_dumps_are_those_of_postgres() {
+    let Some(orrery) = Database::orrery().map(|orrery| orrery.with(&script("objects"))) else { return };
+    if let Some(postgres) = Database::postgres().map(|postgres| postgres.with(&script("objects"))) {
+        for name in SCRIPTS.iter().filter(|_| env::var("UPDATE_GOLDENFILES").is_ok()) {
+            fs::write(path(&format!("{name}.out")), postgres.run(&script(name))).unwrap();
+        }
+        assert_eq!(Database::orrery().unwrap().with(&postgres.dump(&[])).rows(), postgres.rows());
+        assert_eq!(Database::postgres().unwrap().with(&orrery.dump(&[])).rows(), orrery.rows());
+    }
+    for name in SCRIPTS {
+        assert_eq!(orrery.run(&script(name)), fs::read_to_string(path(&format!("{name}.out"))).unwrap(), "{name}");
+    }
+}
+
+#[test]
+fn a_dump_restores_into_an_equal_database() {
+    let Some(first) = Database::orrery().map(|orrery| orrery.with(&script("objects"))) else { return };
+    let dump = first.dump(&[]);
+    let second = Database::orrery().unwrap().with(&dump);
+    assert_eq!(second.dump(&[]), dump);
+    assert_eq!(second.rows(), first.rows());
+}
+
+#[test]
+fn all_commands_of_psql_run() {
+    let Some(orrery) = Database::orrery().map(|orrery| orrery.with(&script("objects"))) else { return };
+    let forms = |command| format!("\\{command}\n\\{command}+\n\\{command}+ (pla|s|t)*\n");
+    let lines: Vec<_> = COMMANDS.split(' ').map(forms).collect();
+    // psql would also stop where a command such as `\dF+` finds nothing.
+    orrery.run(&format!("\\unset ON_ERROR_STOP\n{}", lines.concat()));
+}
+
+/// The timeout counts steps, so this does not depend on the machine. A scan for each row would exceed it.
+#[test]
+fn a_subquery_for_each_column_does_not_scan() {
+    let Some(orrery) = Database::orrery() else { return };
+    let query = "SET statement_timeout = 100;
+                 SELECT bool_and(attname = (SELECT attname FROM pg_attribute
+                     WHERE attrelid = a.attrelid AND attnum = a.attnum)) FROM pg_attribute a";
+    assert_eq!(orrery.run(query), "t\n");
+}

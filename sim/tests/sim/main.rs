@@ -1,0 +1,17 @@
+//! Tests of the simulator from outside: its command line, its library, and the traces and plants of the repository.
+
+mod command_line;
+mod determinism;
+mod disk_conformance;
+mod filming;
+mod html_report;
+mod inspecting;
+mod kept_digests;
+mod long_queries;
+mod plants;
+mod reports;
+mod shrinking;
+mod sql_scripts;
+mod sweep_at_scale;
+mod trace_formats;
+mod traces;
