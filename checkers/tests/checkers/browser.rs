@@ -1,6 +1,6 @@
 //! Opens a page in a headless browser, where it tests itself. The tests of `sim` use this too.
 //!
-//! This needs Chromium or Chrome on the PATH. Without one, it prints a note, and nothing is tested.
+//! This needs Chromium or Chrome on the PATH. So each test that opens a page is marked `#[ignore]`, and `.ci/tools` runs it.
 
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
@@ -21,8 +21,8 @@ const OPTIONS: [&str; 9] = [
     "--dump-dom",
 ];
 
-/// Saves a page in a directory and runs its self-test. Returns the document afterwards, or `None` without a browser.
-pub fn visited(directory: &Path, name: &str, page: &str) -> Option<String> {
+/// Saves a page in a directory and runs its self-test. Returns the document afterwards.
+pub fn visited(directory: &Path, name: &str, page: &str) -> String {
     std::fs::create_dir_all(directory).unwrap();
     let path = directory.join(name);
     std::fs::write(&path, page).unwrap();
@@ -39,13 +39,12 @@ pub fn visited(directory: &Path, name: &str, page: &str) -> Option<String> {
             .arg(format!("file://{}#selftest", path.display()))
             .output();
         match output {
-            Ok(output) => return Some(String::from_utf8(output.stdout).unwrap()),
+            Ok(output) => return String::from_utf8(output.stdout).unwrap(),
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => {}
             Err(error) => panic!("cannot run {browser}: {error}"),
         }
     }
-    eprintln!("no chromium, chromium-browser or google-chrome on the PATH: the page was not tried in a browser");
-    None
+    panic!("this test needs chromium, chromium-browser or google-chrome on the PATH");
 }
 
 /// Returns the result of the self-test, which must have passed with at least this many checks.

@@ -66,8 +66,8 @@ const POSITIONS: &str = r#"{"id":1,"session":"a","status":"ok","call_ts":0,"retu
 {"id":2,"session":"a","status":"ok","call_ts":6,"return_ts":9,"ops":[["r","y",null]],"snapshot":0}
 "#;
 
-/// Runs the self-test of a page in a browser. Returns the document afterwards, or `None` without a browser.
-fn visited(name: &str, page: &str) -> Option<String> {
+/// Runs the self-test of a page in a browser. Returns the document afterwards.
+fn visited(name: &str, page: &str) -> String {
     browser::visited(&PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("html"), name, page)
 }
 
@@ -89,9 +89,10 @@ fn hostile_texts_cannot_leave_the_data() {
 }
 
 #[test]
+#[ignore = "needs Chromium"]
 fn a_long_history_opens_at_once() {
     let text = register(10_000, false);
-    let Some(document) = visited("long.html", &rendered(&text)) else { return };
+    let document = visited("long.html", &rendered(&text));
     let result = measured(&document, 25);
     assert_eq!(result["bars"], 10_000);
     // The time from the first script to the first picture, without the browser's own start.
@@ -99,14 +100,16 @@ fn a_long_history_opens_at_once() {
 }
 
 #[test]
+#[ignore = "needs Chromium"]
 fn an_illegal_history_works_in_a_browser() {
-    let Some(document) = visited("stale.html", &rendered(&register(60, true))) else { return };
+    let document = visited("stale.html", &rendered(&register(60, true)));
     measured(&document, 30);
 }
 
 #[test]
+#[ignore = "needs Chromium"]
 fn hostile_texts_stay_texts_in_a_browser() {
-    let Some(document) = visited("hostile.html", &rendered(HOSTILE)) else { return };
+    let document = visited("hostile.html", &rendered(HOSTILE));
     measured(&document, 20);
     assert!(!document.contains("<img"), "a text became an element");
 }
@@ -125,22 +128,27 @@ fn what_positions_say_is_on_the_page() {
     );
     assert_eq!(data["anomalies"], Value::Array(Vec::new()), "nothing else is wrong");
     assert_eq!(data["report"]["verdict"], "violated");
+}
 
-    let Some(document) = visited("positions.html", &page) else { return };
+#[test]
+#[ignore = "needs Chromium"]
+fn what_positions_say_is_shown_in_a_browser() {
+    let document = visited("positions.html", &rendered(POSITIONS));
     measured(&document, 33);
     assert!(document.contains("By the reported positions") && document.contains("T2 read snapshot 0"));
     let missing = POSITIONS.replace(r#","commit":1"#, "");
-    let Some(document) = visited("no-positions.html", &rendered(&missing)) else { return };
+    let document = visited("no-positions.html", &rendered(&missing));
     measured(&document, 20);
     assert!(document.contains("They are not judged: writer T1"), "a reason is told");
 }
 
 #[test]
+#[ignore = "needs Chromium"]
 fn histories_without_times_work_in_a_browser() {
     let text = HOSTILE.replace(",\"call_ts\":0,\"return_ts\":9", "").replace(",\"call_ts\":1,\"return_ts\":8", "");
     let untimed = text
         .replace(",\"call_ts\":10,\"return_ts\":null", "")
         .replace("\"ops\"", "\"call_ts\":null,\"return_ts\":null,\"ops\"");
-    let Some(document) = visited("untimed.html", &rendered(&untimed)) else { return };
+    let document = visited("untimed.html", &rendered(&untimed));
     measured(&document, 20);
 }

@@ -6,38 +6,39 @@ use std::net::TcpListener;
 use std::path::Path;
 use std::process::{Command, Output, Stdio};
 
+use tokio_postgres::{Client, NoTls};
+
 use crate::support::{Served, orrery, run, text};
 
-/// Runs psql on a server; `None` if it is not installed.
-fn psql(server: &Served, arguments: &[&str]) -> Option<Output> {
+fn psql(server: &Served, arguments: &[&str]) -> Output {
     let port = server.port.to_string();
     let mut command = Command::new("psql");
     command.args(["-X", "-h", "127.0.0.1", "-p", &port, "-U", "ann", "-d", "any"]).args(arguments);
     command.env("PGCONNECT_TIMEOUT", "20").stdin(Stdio::null());
-    match command.output() {
-        Err(error) if error.kind() == std::io::ErrorKind::NotFound => {
-            eprintln!("skipped: psql is not installed");
-            None
-        }
-        output => Some(output.unwrap()),
-    }
+    command.output().expect("this test needs psql on the PATH")
 }
 
-#[test]
-fn committed_rows_survive_a_kill() {
+async fn connect(server: &Served) -> Client {
+    let settings = format!("host=127.0.0.1 port={} user=ann dbname=any", server.port);
+    let (client, connection) = tokio_postgres::connect(&settings, NoTls).await.unwrap();
+    tokio::spawn(connection);
+    client
+}
+
+#[tokio::test]
+async fn committed_rows_survive_a_kill() {
     let place = tempfile::tempdir().unwrap();
     let mut server = Served::start(place.path());
-    let Some(created) = psql(&server, &["-c", "CREATE TABLE t (i INTEGER PRIMARY KEY)"]) else { return };
-    assert_eq!(text(&created), "CREATE TABLE\n");
+    connect(&server).await.batch_execute("CREATE TABLE t (i INTEGER PRIMARY KEY)").await.unwrap();
     for i in 0..20 {
-        psql(&server, &["-c", &format!("INSERT INTO t VALUES ({i})")]).unwrap();
+        connect(&server).await.execute("INSERT INTO t VALUES ($1)", &[&i]).await.unwrap();
         if i % 7 == 0 {
             server.kill();
             server = Served::start(place.path());
         }
     }
-    let rows = psql(&server, &["-A", "-t", "-c", "SELECT count(*), max(i) FROM t"]).unwrap();
-    assert_eq!(text(&rows), "20|19\n");
+    let row = connect(&server).await.query_one("SELECT count(*), max(i) FROM t", &[]).await.unwrap();
+    assert_eq!((row.get(0), row.get(1)), (20i64, 19i32));
 }
 
 #[test]
@@ -83,6 +84,7 @@ fn what_keeps_a_server_from_starting_is_said() {
 
 /// What `orrery sql` prints is compared with what psql prints for the same data.
 #[test]
+#[ignore = "needs psql"]
 fn results_look_like_those_of_psql() {
     let place = tempfile::tempdir().unwrap();
     let script = "
@@ -108,7 +110,7 @@ fn results_look_like_those_of_psql() {
     for style in [&[][..], &["-A"], &["-t"], &["-A", "-t"]] {
         let data = place.path().join("data");
         let server = Served::start(&data);
-        let Some(wanted) = psql(&server, &[&["-f", file][..], style].concat()) else { return };
+        let wanted = psql(&server, &[&["-f", file][..], style].concat());
         drop(server);
         let style = if style.is_empty() { &["--table"] } else { style };
         let found = run(orrery().arg("sql").arg(&data).args(["-f", file]).args(style), "");
@@ -117,13 +119,11 @@ fn results_look_like_those_of_psql() {
 }
 
 #[test]
+#[ignore = "needs psql"]
 fn psql_describes_tables() {
     let place = tempfile::tempdir().unwrap();
     let server = Served::start(place.path());
-    let Some(output) = psql(&server, &["-c", "CREATE TABLE t (i INTEGER PRIMARY KEY, name TEXT)", "-c", "\\d t"])
-    else {
-        return;
-    };
+    let output = psql(&server, &["-c", "CREATE TABLE t (i INTEGER PRIMARY KEY, name TEXT)", "-c", "\\d t"]);
     let described = text(&output);
     assert!(described.contains("name") && described.contains("\"t_pkey\" PRIMARY KEY"), "{described}");
 }

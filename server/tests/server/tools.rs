@@ -1,5 +1,5 @@
-//! What `psql`, `pg_dump` and other tools see of the objects in `tools/objects.sql`. Without these two programs, the tests
-//! say so and pass.
+//! What `psql`, `pg_dump` and other tools see of the objects in `tools/objects.sql`. The tests that need these two programs
+//! are marked `#[ignore]`, and `.ci/tools` runs them.
 //!
 //! `tools/NAME.out` has PostgreSQL's answers to `tools/NAME.sql`. The script of a tool is our own text, with the tables,
 //! functions and casts that the source of the tool uses.
@@ -10,6 +10,9 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::{env, fs};
+
+use tokio::runtime::Runtime;
+use tokio_postgres::{NoTls, SimpleQueryMessage};
 
 use crate::support::Running;
 
@@ -23,15 +26,12 @@ struct Database {
 }
 
 impl Database {
-    /// `None` without the programs.
-    fn orrery() -> Option<Self> {
-        if ["psql", "pg_dump"].iter().any(|program| Command::new(program).arg("--version").output().is_err()) {
-            eprintln!("not tested: psql or pg_dump is not installed");
-            return None;
-        }
+    fn orrery() -> Self {
         let server = Running::start();
         let settings = format!("host=127.0.0.1 port={} user=orrery dbname=orrery", server.address.port());
-        Some(Self { settings, _server: Some(server) }.with("CREATE ROLE keeper; CREATE ROLE visitor;"))
+        let database = Self { settings, _server: Some(server) };
+        database.query("CREATE ROLE keeper; CREATE ROLE visitor;");
+        database
     }
 
     fn postgres() -> Option<Self> {
@@ -46,12 +46,29 @@ impl Database {
     }
 
     fn program(&self, name: &str, args: &[&str]) -> String {
-        let output = Command::new(name).args(args).arg(&self.settings).env("PGTZ", "UTC").output().unwrap();
+        let output = Command::new(name).args(args).arg(&self.settings).env("PGTZ", "UTC").output();
+        let output = output.unwrap_or_else(|error| panic!("this test needs {name} on the PATH: {error}"));
         let messages = String::from_utf8_lossy(&output.stderr);
         assert!(output.status.success() && !messages.contains("ERROR:"), "{messages}");
         String::from_utf8(output.stdout).unwrap()
     }
 
+    /// Runs SQL through the driver tokio-postgres, and prints the rows as [`Self::run`] does.
+    fn query(&self, sql: &str) -> String {
+        let messages = Runtime::new().unwrap().block_on(async {
+            let (client, connection) = tokio_postgres::connect(&self.settings, NoTls).await.unwrap();
+            tokio::spawn(connection);
+            client.simple_query(sql).await.unwrap()
+        });
+        let line = |message| {
+            let SimpleQueryMessage::Row(row) = message else { return None };
+            let values: Vec<&str> = (0..row.len()).map(|at| row.get(at).unwrap_or_default()).collect();
+            Some(values.join("|") + "\n")
+        };
+        messages.into_iter().filter_map(line).collect()
+    }
+
+    /// Runs a script through psql.
     fn run(&self, script: &str) -> String {
         let file = tempfile::NamedTempFile::new().unwrap();
         fs::write(&file, script).unwrap();
@@ -84,15 +101,26 @@ fn script(name: &str) -> String {
     fs::read_to_string(path(&format!("{name}.sql"))).unwrap()
 }
 
+/// These scripts have no commands of psql, so any client can run them.
+#[test]
+fn a_driver_gets_the_answers_of_postgres() {
+    let orrery = Database::orrery();
+    orrery.query(&script("objects"));
+    for name in ["dbeaver", "grafana", "names", "prisma", "rails"] {
+        assert_eq!(orrery.query(&script(name)), fs::read_to_string(path(&format!("{name}.out"))).unwrap(), "{name}");
+    }
+}
+
 /// One test, because both parts use the same database of PostgreSQL.
 #[test]
+#[ignore = "needs psql and pg_dump"]
 fn answers_and_dumps_are_those_of_postgres() {
-    let Some(orrery) = Database::orrery().map(|orrery| orrery.with(&script("objects"))) else { return };
+    let orrery = Database::orrery().with(&script("objects"));
     if let Some(postgres) = Database::postgres().map(|postgres| postgres.with(&script("objects"))) {
         for name in SCRIPTS.iter().filter(|_| env::var("UPDATE_GOLDENFILES").is_ok()) {
             fs::write(path(&format!("{name}.out")), postgres.run(&script(name))).unwrap();
         }
-        assert_eq!(Database::orrery().unwrap().with(&postgres.dump(&[])).rows(), postgres.rows());
+        assert_eq!(Database::orrery().with(&postgres.dump(&[])).rows(), postgres.rows());
         assert_eq!(Database::postgres().unwrap().with(&orrery.dump(&[])).rows(), orrery.rows());
     }
     for name in SCRIPTS {
@@ -101,17 +129,19 @@ fn answers_and_dumps_are_those_of_postgres() {
 }
 
 #[test]
+#[ignore = "needs psql and pg_dump"]
 fn a_dump_restores_into_an_equal_database() {
-    let Some(first) = Database::orrery().map(|orrery| orrery.with(&script("objects"))) else { return };
+    let first = Database::orrery().with(&script("objects"));
     let dump = first.dump(&[]);
-    let second = Database::orrery().unwrap().with(&dump);
+    let second = Database::orrery().with(&dump);
     assert_eq!(second.dump(&[]), dump);
     assert_eq!(second.rows(), first.rows());
 }
 
 #[test]
+#[ignore = "needs psql"]
 fn all_commands_of_psql_run() {
-    let Some(orrery) = Database::orrery().map(|orrery| orrery.with(&script("objects"))) else { return };
+    let orrery = Database::orrery().with(&script("objects"));
     let forms = |command| format!("\\{command}\n\\{command}+\n\\{command}+ (pla|s|t)*\n");
     let lines: Vec<_> = COMMANDS.split(' ').map(forms).collect();
     // psql would also stop where a command such as `\dF+` finds nothing.
@@ -121,9 +151,9 @@ fn all_commands_of_psql_run() {
 /// The timeout counts steps, so this does not depend on the machine. A scan for each row would exceed it.
 #[test]
 fn a_subquery_for_each_column_does_not_scan() {
-    let Some(orrery) = Database::orrery() else { return };
+    let orrery = Database::orrery();
     let query = "SET statement_timeout = 100;
                  SELECT bool_and(attname = (SELECT attname FROM pg_attribute
                      WHERE attrelid = a.attrelid AND attnum = a.attnum)) FROM pg_attribute a";
-    assert_eq!(orrery.run(query), "t\n");
+    assert_eq!(orrery.query(query), "t\n");
 }

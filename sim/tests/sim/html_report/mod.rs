@@ -14,8 +14,8 @@ use sim::html::{Comparison, Decisive, Edge, Event, Fate, Operation, Report, Sent
 use self::browser::measured;
 use self::invented::{hostile, invented, passing};
 
-/// Runs the self-test of a page in a browser. Returns the document afterwards, or `None` without a browser.
-fn visited(name: &str, report: &Report) -> Option<String> {
+/// Runs the self-test of a page in a browser. Returns the document afterwards.
+fn visited(name: &str, report: &Report) -> String {
     browser::visited(&PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("html_report"), name, &render(report))
 }
 
@@ -56,10 +56,11 @@ fn hostile_texts_cannot_leave_the_data() {
 }
 
 #[test]
+#[ignore = "needs Chromium"]
 fn a_long_run_works_in_a_browser_and_stays_smooth() {
     let report = invented(7, 20_000);
     assert!(report.events.len() >= 20_000);
-    let Some(document) = visited("long.html", &report) else { return };
+    let document = visited("long.html", &report);
     let result = measured(&document, 100);
     eprintln!("{:#}", result["frames"]);
     assert!(result["events"].as_u64().unwrap() >= 20_000);
@@ -73,18 +74,20 @@ fn a_long_run_works_in_a_browser_and_stays_smooth() {
 }
 
 #[test]
+#[ignore = "needs Chromium"]
 fn hostile_texts_stay_texts_in_a_browser() {
-    let Some(document) = visited("hostile.html", &hostile()) else { return };
+    let document = visited("hostile.html", &hostile());
     measured(&document, 50);
     assert!(!document.contains("data-injected="), "a text became a script");
     assert_eq!(document.matches("</script>").count(), 2);
 }
 
 #[test]
+#[ignore = "needs Chromium"]
 fn a_run_that_passes_and_one_without_anything_work_in_a_browser() {
     let empty = Report { nodes: 3, ..Report::default() };
     for (name, report, checks) in [("passing.html", passing(), 100), ("empty.html", empty, 10)] {
-        let Some(document) = visited(name, &report) else { return };
+        let document = visited(name, &report);
         measured(&document, checks);
     }
 }
