@@ -68,7 +68,7 @@ mod tests {
 
     #[test]
     fn transfers_keep_the_total_and_anything_else_does_not() {
-        bolero::check!().with_type::<(Vec<(u8, u8, u8)>, i8)>().with_iterations(1000).for_each(
+        bolero::check!().with_type::<(Vec<(u8, u8, u8)>, i8)>().with_iterations(effort::scaled(1000)).for_each(
             |(transfers, stolen)| {
                 let (mut balances, mut views) = ([50_i64; 4], Vec::new());
                 for (id, &(from, to, amount)) in transfers.iter().enumerate() {

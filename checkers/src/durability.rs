@@ -140,26 +140,28 @@ mod tests {
 
     #[test]
     fn any_serial_history_is_durable_and_any_lost_append_is_found() {
-        bolero::check!().with_type::<(Vec<u8>, u8)>().with_iterations(1000).for_each(|(fates, lost)| {
-            let (mut history, mut list) = (Vec::new(), Vec::new());
-            for (id, fate) in (1..).zip(fates) {
-                let outcome = match fate % 4 {
-                    0 => Outcome::Failed,
-                    1 => Outcome::Unknown,
-                    _ => Outcome::Ok,
-                };
-                if outcome == Outcome::Ok || (outcome == Outcome::Unknown && fate / 4 % 2 == 0) {
-                    list.push(id as i64);
+        bolero::check!().with_type::<(Vec<u8>, u8)>().with_iterations(effort::scaled(1000)).for_each(
+            |(fates, lost)| {
+                let (mut history, mut list) = (Vec::new(), Vec::new());
+                for (id, fate) in (1..).zip(fates) {
+                    let outcome = match fate % 4 {
+                        0 => Outcome::Failed,
+                        1 => Outcome::Unknown,
+                        _ => Outcome::Ok,
+                    };
+                    if outcome == Outcome::Ok || (outcome == Outcome::Unknown && fate / 4 % 2 == 0) {
+                        list.push(id as i64);
+                    }
+                    history.push(write(id, outcome));
                 }
-                history.push(write(id, outcome));
-            }
-            let acknowledged = |id: i64| history[id as usize - 1].outcome == Outcome::Ok;
-            assert!(judge(&history, list.last().copied(), &list, None).is_pass());
-            if let Some(at) = usize::from(*lost).checked_rem(list.len()).filter(|at| acknowledged(list[*at])) {
-                let value = list.last().copied();
-                list.remove(at);
-                illegal(&judge(&history, value, &list, None), "lost-append");
-            }
-        });
+                let acknowledged = |id: i64| history[id as usize - 1].outcome == Outcome::Ok;
+                assert!(judge(&history, list.last().copied(), &list, None).is_pass());
+                if let Some(at) = usize::from(*lost).checked_rem(list.len()).filter(|at| acknowledged(list[*at])) {
+                    let value = list.last().copied();
+                    list.remove(at);
+                    illegal(&judge(&history, value, &list, None), "lost-append");
+                }
+            },
+        );
     }
 }

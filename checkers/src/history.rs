@@ -367,8 +367,10 @@ mod tests {
 
     #[test]
     fn reading_never_panics_and_inverts_writing() {
-        bolero::check!().with_type::<(String, Vec<(u8, u8, Option<u8>)>)>().with_iterations(500).for_each(
-            |(noise, calls)| {
+        bolero::check!()
+            .with_type::<(String, Vec<(u8, u8, Option<u8>)>)>()
+            .with_iterations(effort::scaled(500))
+            .for_each(|(noise, calls)| {
                 let _: Result<Vec<Register>, _> = read_operations(noise);
                 let operations: Vec<Operation<u8, u8>> = calls
                     .iter()
@@ -384,7 +386,6 @@ mod tests {
                 let lines: Vec<String> =
                     operations.iter().map(|operation| serde_json::to_string(operation).unwrap()).collect();
                 assert_eq!(read_operations(&lines.join("\n")), Ok(operations));
-            },
-        );
+            });
     }
 }

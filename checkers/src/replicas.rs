@@ -82,15 +82,17 @@ mod tests {
 
     #[test]
     fn a_function_of_the_position_never_diverges() {
-        bolero::check!().with_type::<(Vec<(u8, u8)>, u8)>().with_iterations(1000).for_each(|(samples, flipped)| {
-            let digest = |node: u64, position: u64| (node, position, position * 77);
-            let mut digests: Vec<_> =
-                samples.iter().map(|&(node, position)| digest(u64::from(node % 3), u64::from(position))).collect();
-            digests.extend([digest(0, 300), digest(1, 300), digest(2, 300)]);
-            assert!(judge(&digests).is_pass());
-            let (node, position, digest) = digests[usize::from(*flipped) % digests.len()];
-            digests.push((node, position, digest + 1));
-            illegal(&digests, "divergence");
-        });
+        bolero::check!().with_type::<(Vec<(u8, u8)>, u8)>().with_iterations(effort::scaled(1000)).for_each(
+            |(samples, flipped)| {
+                let digest = |node: u64, position: u64| (node, position, position * 77);
+                let mut digests: Vec<_> =
+                    samples.iter().map(|&(node, position)| digest(u64::from(node % 3), u64::from(position))).collect();
+                digests.extend([digest(0, 300), digest(1, 300), digest(2, 300)]);
+                assert!(judge(&digests).is_pass());
+                let (node, position, digest) = digests[usize::from(*flipped) % digests.len()];
+                digests.push((node, position, digest + 1));
+                illegal(&digests, "divergence");
+            },
+        );
     }
 }

@@ -30,14 +30,14 @@ fn plays(bytes: &[u8]) {
 /// versa. A failure is saved as a trace.
 #[test]
 fn universe() {
-    bolero::check!().with_iterations(60).for_each(plays);
+    bolero::check!().with_iterations(effort::scaled(60)).for_each(plays);
 }
 
 /// Random SQL: any bytes define a schema with rows and statements, and all judges must agree.
 #[test]
 fn cases() {
     let bytes = bolero::produce::<Vec<u8>>().with().len(0..6_000usize);
-    let check = bolero::check!().with_generator(bytes).with_iterations(30).with_max_len(8_192);
+    let check = bolero::check!().with_generator(bytes).with_iterations(effort::scaled(30)).with_max_len(8_192);
     // `play` has already shrunk the case, so bolero need not shrink the bytes.
     check.with_shrink_time(std::time::Duration::ZERO).for_each(|bytes| {
         if let Some((small, mismatch)) = play(differential::case_of(bytes), &mut Tally::default()).unwrap() {

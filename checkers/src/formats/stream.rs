@@ -302,7 +302,7 @@ mod tests {
 
     #[test]
     fn ids_are_known_in_any_order() {
-        bolero::check!().with_type::<Vec<u8>>().with_iterations(500).for_each(|numbers| {
+        bolero::check!().with_type::<Vec<u8>>().with_iterations(effort::scaled(500)).for_each(|numbers| {
             let (mut ids, mut plain) = (Ids::default(), std::collections::BTreeSet::new());
             for number in numbers {
                 assert_eq!(ids.insert(u64::from(*number)), plain.insert(*number));
@@ -347,7 +347,7 @@ mod tests {
 
     #[test]
     fn noise_is_no_stream() {
-        bolero::check!().with_type::<Vec<Vec<u8>>>().with_iterations(500).for_each(|lines| {
+        bolero::check!().with_type::<Vec<Vec<u8>>>().with_iterations(effort::scaled(500)).for_each(|lines| {
             let mut stream = Stream::new();
             for line in lines {
                 let _ = stream.read(line);

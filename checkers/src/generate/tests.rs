@@ -4,7 +4,7 @@ use crate::history::validate;
 #[test]
 fn histories_are_well_formed_and_depend_on_the_seed_alone() {
     for level in Level::ALL {
-        for seed in 0..60 {
+        for seed in 0..effort::scaled(60) {
             let options = Options::varied(level, seed);
             let generated = generate(&options, seed);
             assert_eq!(generated.history.transactions.len(), options.transactions);

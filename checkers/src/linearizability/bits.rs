@@ -108,7 +108,7 @@ mod tests {
 
     #[test]
     fn sets_are_sets_at_every_width() {
-        bolero::check!().with_type::<Vec<(u8, bool)>>().with_iterations(300).for_each(|steps| {
+        bolero::check!().with_type::<Vec<(u8, bool)>>().with_iterations(effort::scaled(300)).for_each(|steps| {
             agrees::<u64>(steps, 64);
             agrees::<u128>(steps, 128);
             agrees::<Wide>(steps, 256);

@@ -192,35 +192,37 @@ fn brute_force(state: &Register, rest: &[Call]) -> bool {
 #[test]
 fn agrees_with_brute_force() {
     let (mut passed, mut failed) = (0, 0);
-    bolero::check!().with_type::<[(u8, u8, u8, u8); 6]>().with_iterations(4000).for_each(|calls| {
-        let operations: Vec<Call> = calls
-            .iter()
-            .enumerate()
-            .map(|(client, &(op, span, argument, output))| {
-                let (a, b) = (i64::from(argument % 3), i64::from(argument / 3 % 3));
-                let input = match op % 6 {
-                    0 | 1 => Op::Read,
-                    2 => Op::Write(a),
-                    3 => Op::CompareAndSet { from: a, to: b },
-                    4 => Op::Insert(a),
-                    _ => Op::Delete,
-                };
-                let output = match (&input, output % 4) {
-                    (Op::Read, 0) => Ret::Value(None),
-                    (Op::Read, n) => value(i64::from(n) - 1),
-                    (_, n) => Ret::Changed(n > 0),
-                };
-                let invoke = u64::from(span % 8);
-                let complete = invoke + u64::from(span / 8 % 6);
-                match span / 48 {
-                    0 => crashed(client as u64, invoke, input),
-                    _ => call(client as u64, (invoke, complete), input, output),
-                }
-            })
-            .collect();
-        let expected = brute_force(&Register(Some(0)), &operations);
-        *(if expected { &mut passed } else { &mut failed }) += 1;
-        assert_eq!(judge(&operations).is_pass(), expected, "{operations:#?}");
-    });
+    bolero::check!().with_type::<[(u8, u8, u8, u8); 6]>().with_iterations(effort::scaled(4000).max(2000)).for_each(
+        |calls| {
+            let operations: Vec<Call> = calls
+                .iter()
+                .enumerate()
+                .map(|(client, &(op, span, argument, output))| {
+                    let (a, b) = (i64::from(argument % 3), i64::from(argument / 3 % 3));
+                    let input = match op % 6 {
+                        0 | 1 => Op::Read,
+                        2 => Op::Write(a),
+                        3 => Op::CompareAndSet { from: a, to: b },
+                        4 => Op::Insert(a),
+                        _ => Op::Delete,
+                    };
+                    let output = match (&input, output % 4) {
+                        (Op::Read, 0) => Ret::Value(None),
+                        (Op::Read, n) => value(i64::from(n) - 1),
+                        (_, n) => Ret::Changed(n > 0),
+                    };
+                    let invoke = u64::from(span % 8);
+                    let complete = invoke + u64::from(span / 8 % 6);
+                    match span / 48 {
+                        0 => crashed(client as u64, invoke, input),
+                        _ => call(client as u64, (invoke, complete), input, output),
+                    }
+                })
+                .collect();
+            let expected = brute_force(&Register(Some(0)), &operations);
+            *(if expected { &mut passed } else { &mut failed }) += 1;
+            assert_eq!(judge(&operations).is_pass(), expected, "{operations:#?}");
+        },
+    );
     assert!(passed > 20 && failed > 20, "{passed} legal, {failed} illegal");
 }

@@ -56,23 +56,25 @@ mod tests {
 
     #[test]
     fn a_window_holds_what_is_called() {
-        bolero::check!().with_type::<(Vec<u8>, Vec<u8>)>().with_iterations(500).for_each(|(keys, moves)| {
-            let mut by_call: Vec<u32> = (0..keys.len() as u32).collect();
-            by_call.sort_by_key(|rank| keys[*rank as usize]);
-            let mut window = Window::new(&by_call);
-            for at in moves {
-                let called = usize::from(*at) % (by_call.len() + 1);
-                window.set(&by_call, called as u32);
-                let mut expected = by_call[..called].to_vec();
-                expected.sort_unstable();
-                let mut linked = Vec::new();
-                let mut node = window.next[0];
-                while node <= by_call.len() as u32 {
-                    linked.push(node - 1);
-                    node = window.after(node - 1) + 1;
+        bolero::check!().with_type::<(Vec<u8>, Vec<u8>)>().with_iterations(effort::scaled(500)).for_each(
+            |(keys, moves)| {
+                let mut by_call: Vec<u32> = (0..keys.len() as u32).collect();
+                by_call.sort_by_key(|rank| keys[*rank as usize]);
+                let mut window = Window::new(&by_call);
+                for at in moves {
+                    let called = usize::from(*at) % (by_call.len() + 1);
+                    window.set(&by_call, called as u32);
+                    let mut expected = by_call[..called].to_vec();
+                    expected.sort_unstable();
+                    let mut linked = Vec::new();
+                    let mut node = window.next[0];
+                    while node <= by_call.len() as u32 {
+                        linked.push(node - 1);
+                        node = window.after(node - 1) + 1;
+                    }
+                    assert_eq!(linked, expected);
                 }
-                assert_eq!(linked, expected);
-            }
-        });
+            },
+        );
     }
 }

@@ -215,41 +215,43 @@ fn what_is_known_of_all_survives_an_amnesia() {
 /// Prefixes of one log are accepted in any order of events, and a changed entry is always rejected.
 #[test]
 fn any_interleaving_of_one_log_is_legal_and_any_other_log_is_not() {
-    bolero::check!().with_type::<(Vec<(u8, u8, u8)>, u8)>().with_iterations(2000).for_each(|(events, changed)| {
-        let entry = |index: u64| (index / 4, index * 31);
-        let mut monitor = Monitor::new(3);
-        let (mut lengths, mut persisted, mut committed) = ([0_u64; 3], [0_u64; 3], [0_u64; 3]);
-        for &(node, event, amount) in events {
-            let (node, amount) = (usize::from(node % 3), u64::from(amount));
-            match event % 4 {
-                0 => {
-                    let first = committed[node].min(lengths[node]) + 1;
-                    let last = (first + amount % 8).max(committed[node]);
-                    monitor.appended(node, first, (first..=last).map(entry)).unwrap();
-                    lengths[node] = last;
-                    persisted[node] = persisted[node].min(first - 1);
-                }
-                1 => {
-                    persisted[node] = persisted[node].max(amount % (lengths[node] + 1));
-                    monitor.persisted(node, persisted[node]).unwrap();
-                }
-                2 => {
-                    committed[node] += amount % (lengths[node] - committed[node] + 1);
-                    monitor.committed(node, committed[node]).unwrap();
-                }
-                _ => {
-                    lengths[node] = persisted[node] + amount % (lengths[node] - persisted[node] + 1);
-                    monitor.restarted(node, (1..=lengths[node]).map(entry)).unwrap();
-                    committed[node] = 0;
+    bolero::check!().with_type::<(Vec<(u8, u8, u8)>, u8)>().with_iterations(effort::scaled(2000)).for_each(
+        |(events, changed)| {
+            let entry = |index: u64| (index / 4, index * 31);
+            let mut monitor = Monitor::new(3);
+            let (mut lengths, mut persisted, mut committed) = ([0_u64; 3], [0_u64; 3], [0_u64; 3]);
+            for &(node, event, amount) in events {
+                let (node, amount) = (usize::from(node % 3), u64::from(amount));
+                match event % 4 {
+                    0 => {
+                        let first = committed[node].min(lengths[node]) + 1;
+                        let last = (first + amount % 8).max(committed[node]);
+                        monitor.appended(node, first, (first..=last).map(entry)).unwrap();
+                        lengths[node] = last;
+                        persisted[node] = persisted[node].min(first - 1);
+                    }
+                    1 => {
+                        persisted[node] = persisted[node].max(amount % (lengths[node] + 1));
+                        monitor.persisted(node, persisted[node]).unwrap();
+                    }
+                    2 => {
+                        committed[node] += amount % (lengths[node] - committed[node] + 1);
+                        monitor.committed(node, committed[node]).unwrap();
+                    }
+                    _ => {
+                        lengths[node] = persisted[node] + amount % (lengths[node] - persisted[node] + 1);
+                        monitor.restarted(node, (1..=lengths[node]).map(entry)).unwrap();
+                        committed[node] = 0;
+                    }
                 }
             }
-        }
-        let highest = lengths.iter().copied().max().unwrap_or(0);
-        if highest > 0 {
-            let other = u64::from(*changed) % highest + 1;
-            let log = (1..=highest).map(|index| (index / 4, index * 31 + u64::from(index == other)));
-            let node = lengths.iter().position(|length| *length == highest).unwrap();
-            monitor.appended((node + 1) % 3, 1, log).unwrap_err();
-        }
-    });
+            let highest = lengths.iter().copied().max().unwrap_or(0);
+            if highest > 0 {
+                let other = u64::from(*changed) % highest + 1;
+                let log = (1..=highest).map(|index| (index / 4, index * 31 + u64::from(index == other)));
+                let node = lengths.iter().position(|length| *length == highest).unwrap();
+                monitor.appended((node + 1) % 3, 1, log).unwrap_err();
+            }
+        },
+    );
 }

@@ -517,7 +517,7 @@ mod tests {
 
     #[test]
     fn the_smallest_cycle_of_each_shape_is_found() {
-        bolero::check!().with_type::<[u8; 72]>().with_iterations(3000).for_each(|bytes| {
+        bolero::check!().with_type::<[u8; 72]>().with_iterations(effort::scaled(3000)).for_each(|bytes| {
             let (graph, count, steps) = draw(bytes);
             let ends: Vec<(u64, u64)> =
                 (0..count).map(|at| (u64::from(bytes[at]) % 9, u64::from(bytes[at + 9]) % 9)).collect();

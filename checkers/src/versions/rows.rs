@@ -144,24 +144,26 @@ mod tests {
     /// The index finds the same rows as a scan, whatever was written since it was built.
     #[test]
     fn the_index_finds_what_matches() {
-        bolero::check!().with_type::<Vec<(u8, Option<i8>, u8, i8)>>().with_iterations(2000).for_each(|steps| {
-            let (mut rows, mut plain) = (Rows::new(), BTreeMap::new());
-            for (at, (key, value, kind, number)) in steps.iter().enumerate() {
-                let (key, value, number) = (u64::from(key % 8), value.map(i64::from), i64::from(*number));
-                rows.set(key, Row { commit: at as u64, value, writer: () });
-                plain.insert(key, value);
-                let predicate = match kind % 6 {
-                    0 => Predicate::Any,
-                    1 => Predicate::Equal(number),
-                    2 => Predicate::Greater(number),
-                    3 => Predicate::Less(number),
-                    _ => Predicate::Modulo { divisor: number / 4, remainder: i64::from(kind / 6) % 4 },
-                };
-                let matching = plain.iter().filter(|(_, value)| predicate.matches(**value));
-                let expected: BTreeMap<u64, i64> = matching.map(|(key, value)| (*key, value.unwrap())).collect();
-                assert_eq!(rows.matching(&predicate), expected, "{predicate:?}");
-            }
-        });
+        bolero::check!().with_type::<Vec<(u8, Option<i8>, u8, i8)>>().with_iterations(effort::scaled(2000)).for_each(
+            |steps| {
+                let (mut rows, mut plain) = (Rows::new(), BTreeMap::new());
+                for (at, (key, value, kind, number)) in steps.iter().enumerate() {
+                    let (key, value, number) = (u64::from(key % 8), value.map(i64::from), i64::from(*number));
+                    rows.set(key, Row { commit: at as u64, value, writer: () });
+                    plain.insert(key, value);
+                    let predicate = match kind % 6 {
+                        0 => Predicate::Any,
+                        1 => Predicate::Equal(number),
+                        2 => Predicate::Greater(number),
+                        3 => Predicate::Less(number),
+                        _ => Predicate::Modulo { divisor: number / 4, remainder: i64::from(kind / 6) % 4 },
+                    };
+                    let matching = plain.iter().filter(|(_, value)| predicate.matches(**value));
+                    let expected: BTreeMap<u64, i64> = matching.map(|(key, value)| (*key, value.unwrap())).collect();
+                    assert_eq!(rows.matching(&predicate), expected, "{predicate:?}");
+                }
+            },
+        );
     }
 
     #[test]

@@ -261,7 +261,7 @@ fn equal_elements_are_judged_unless_one_may_not_be_there() {
 /// A serial snapshot-isolated database with forgotten outcomes is never accused, and a flipped read always is.
 #[test]
 fn a_correct_database_passes_whatever_clients_forget() {
-    bolero::check!().with_type::<Vec<(u8, u8, u8)>>().with_iterations(3000).for_each(|steps| {
+    bolero::check!().with_type::<Vec<(u8, u8, u8)>>().with_iterations(effort::scaled(3000)).for_each(|steps| {
         type State = (BTreeMap<u64, i64>, BTreeMap<u64, Vec<i64>>);
         let mut versions: Vec<(u64, State)> = vec![(0, State::default())];
         let mut written: BTreeMap<(bool, u64), u64> = BTreeMap::new();

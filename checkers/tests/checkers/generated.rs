@@ -21,7 +21,7 @@ fn black_box(generated: &Generated, level: Level) -> Finding {
 #[test]
 fn generated_histories_are_possible_by_definition() {
     for level in Level::ALL {
-        for seed in 0..100 {
+        for seed in 0..effort::scaled(100) {
             let generated = small(level, seed);
             let possible = is_possible(&generated.history, level);
             assert_ne!(possible, Some(false), "{level}, seed {seed}: {:#?}", generated.history.transactions);
@@ -32,7 +32,7 @@ fn generated_histories_are_possible_by_definition() {
 #[test]
 fn no_correct_history_is_rejected() {
     for level in Level::ALL {
-        for seed in 0..100 {
+        for seed in 0..effort::scaled(100) {
             let generated = generate(&Options::varied(level, seed), seed);
             let options = transactions::Options { levels: vec![level], positions: false, ..Default::default() };
             let judgement = judge(&generated.history, &options);
@@ -49,7 +49,7 @@ fn mutated_histories_are_found_without_and_with_positions() {
     let (mut bad, mut without, mut decided, mut with) = (0, 0, 0, 0);
     for level in Level::ALL {
         for mutation in Mutation::ALL {
-            for seed in 0..40 {
+            for seed in 0..effort::scaled(40) {
                 let mut generated = small(level, seed);
                 let Some(done) = mutate(&mut generated, mutation, &mut Random::new(seed)) else { continue };
                 let what = || format!("{level}, seed {seed}: {}\n{:#?}", done.what, generated.history.transactions);
@@ -68,6 +68,6 @@ fn mutated_histories_are_found_without_and_with_positions() {
             }
         }
     }
-    assert!(bad > 200 && without * 100 > bad * 95, "{without} of {bad} found without positions");
+    assert!(bad > effort::scaled(200) && without * 100 > bad * 95, "{without} of {bad} found without positions");
     assert!(with == decided, "{with} of {decided} found with positions");
 }

@@ -45,7 +45,7 @@ fn stream(level: Level, transactions: &[Transaction]) -> Verdict {
 #[test]
 fn correct_histories_pass_at_once_and_as_a_stream() {
     for level in LEVELS {
-        for seed in 0..3000 {
+        for seed in 0..effort::scaled(3000) {
             let generated = generate(&Options::varied(level, seed), seed);
             let transactions = &generated.history.transactions;
             let verdict = batch(level, transactions);
@@ -61,7 +61,7 @@ fn a_stream_is_judged_as_the_whole() {
     for level in LEVELS {
         let (mut found, mut all) = (0, 0);
         for mutation in Mutation::ALL {
-            for seed in 0..300 {
+            for seed in 0..effort::scaled(300) {
                 let mut generated = generate(&Options::varied(level, seed), seed);
                 let Some(done) = mutate(&mut generated, mutation, &mut Random::new(seed)) else { continue };
                 let transactions = &generated.history.transactions;
@@ -72,7 +72,7 @@ fn a_stream_is_judged_as_the_whole() {
                 found += u32::from(!whole.is_pass());
             }
         }
-        assert!(all > 2000 && found * 10 > all * 8, "{level}: {found} of {all}");
+        assert!(all > effort::scaled(2000) && found * 10 > all * 8, "{level}: {found} of {all}");
     }
 }
 
@@ -106,7 +106,7 @@ fn the_judge_without_positions_agrees() {
     let options = transactions::Options { levels: vec![level], positions: false, ..transactions::Options::default() };
     let (mut both, mut positions) = (0, 0);
     for mutation in [None].into_iter().chain(Mutation::ALL.map(Some)) {
-        for seed in 0..150 {
+        for seed in 0..effort::scaled(150) {
             let mut generated = generate(&Options::varied(level, seed), seed);
             if let Some(mutation) = mutation
                 && mutate(&mut generated, mutation, &mut Random::new(seed)).is_none()
@@ -123,5 +123,5 @@ fn the_judge_without_positions_agrees() {
             }
         }
     }
-    assert!(positions > 500 && both * 10 > positions * 8, "{both} of {positions}");
+    assert!(positions > effort::scaled(500) && both * 10 > positions * 8, "{both} of {positions}");
 }

@@ -18,7 +18,7 @@ fn a_seed_always_draws_the_same() {
 
 #[test]
 fn what_is_drawn_is_valid() {
-    for seed in 0..300 {
+    for seed in 0..effort::scaled(300) {
         for faults in [FaultsMode::None, FaultsMode::Light, FaultsMode::Full] {
             let overrides = Overrides { faults: Some(faults), ..Overrides::default() };
             let scenario = Scenario::draw(seed, &overrides);
@@ -44,7 +44,7 @@ fn what_is_drawn_is_valid() {
 
 #[test]
 fn the_bytes_of_a_seed_draw_the_same_as_the_seed() {
-    for seed in 0..20 {
+    for seed in 0..effort::scaled(20) {
         let bytes = expand(seed);
         assert_eq!(Scenario::arbitrary(&mut Unstructured::new(&bytes)).unwrap(), draw(seed));
         // The seed's own bytes replace missing ones.
@@ -56,7 +56,7 @@ fn the_bytes_of_a_seed_draw_the_same_as_the_seed() {
 
 #[test]
 fn any_bytes_draw_a_valid_scenario() {
-    bolero::check!().with_type::<Vec<u8>>().with_iterations(500).for_each(|bytes| {
+    bolero::check!().with_type::<Vec<u8>>().with_iterations(effort::scaled(500)).for_each(|bytes| {
         let scenario = Scenario::arbitrary(&mut Unstructured::new(bytes)).unwrap();
         assert_eq!(scenario.validate(), Ok(()));
     });
@@ -111,7 +111,7 @@ fn a_changed_byte_changes_one_component() {
 
 #[test]
 fn an_override_shifts_nothing_else() {
-    for seed in 0..50 {
+    for seed in 0..effort::scaled(50) {
         let original = draw(seed);
         let other = |overrides: Overrides| {
             let mut other = Scenario::draw(seed, &overrides);
@@ -284,7 +284,7 @@ fn sides_of_partitions_have_members() {
             assert!(!clients.is_empty() && !nodes.is_empty(), "seed {seed}: {shape}");
         }
     };
-    for seed in 0..300 {
+    for seed in 0..effort::scaled(300) {
         for fault in draw(seed).faults {
             match &fault.kind {
                 FaultKind::Partition { shape: Partition::Flapping { shape, .. }, .. } => sided(shape, seed),
@@ -319,19 +319,19 @@ fn most_down(scenario: &Scenario) -> usize {
 fn light_faults_are_light() {
     let overrides = Overrides { faults: Some(FaultsMode::Light), ..Overrides::default() };
     let mut crashes = 0;
-    for seed in 0..300 {
+    for seed in 0..effort::scaled(300) {
         let scenario = Scenario::draw(seed, &overrides);
         assert!(most_down(&scenario) <= 1, "seed {seed}");
         assert!(scenario.network.loss_ppm <= 10_001 && scenario.network.duplicate_ppm <= 10_001, "seed {seed}");
         crashes += usize::from(most_down(&scenario) == 1);
     }
-    assert!(crashes > 60, "{crashes} of 300 seeds had a crash");
+    assert!(crashes > effort::scaled(60), "only {crashes} seeds had a crash");
 }
 
 #[test]
 fn without_faults_nothing_goes_wrong() {
     let overrides = Overrides { faults: Some(FaultsMode::None), ..Overrides::default() };
-    for seed in 0..100 {
+    for seed in 0..effort::scaled(100) {
         let Scenario { network, disk, clocks, faults, .. } = Scenario::draw(seed, &overrides);
         assert!(faults.is_empty());
         assert_eq!((network.loss_ppm, network.duplicate_ppm, network.reorder_ppm), (0, 0, 0));
@@ -343,7 +343,7 @@ fn without_faults_nothing_goes_wrong() {
 
 #[test]
 fn a_drawn_scenario_survives_json() {
-    for seed in 0..50 {
+    for seed in 0..effort::scaled(50) {
         let scenario = draw(seed);
         let text = serde_json::to_string(&scenario).unwrap();
         assert_eq!(Scenario::from_json(&text), Ok(scenario));

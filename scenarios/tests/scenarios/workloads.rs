@@ -71,12 +71,12 @@ fn passes<B: Backend + 'static>(kinds: &[WorkloadKind], seeds: u64, database: im
 
 #[test]
 fn a_right_model_passes() {
-    passes(&MODELLED, 60, || Database::new(None));
+    passes(&MODELLED, effort::scaled(60), || Database::new(None));
 }
 
 #[test]
 fn the_engines_sql_passes() {
-    passes(&without_waits(), 12, SqlDatabase::default);
+    passes(&without_waits(), effort::scaled(12).max(3), SqlDatabase::default);
 }
 
 #[test]
@@ -101,6 +101,26 @@ fn equal_scenarios_run_alike() {
     let [one, two] = [(); 2].map(|()| run(&scenario, Database::new(None), 5, u64::MAX).unwrap());
     assert_eq!(one.final_read, two.final_read);
     assert_eq!(one.recorder.stats(), two.recorder.stats());
+}
+
+/// Returns the failures of up to `seeds` runs. Once it has seen all `wanted` failures, it goes on only as far as the
+/// effort asks, to show that no checker panics or gives up on a broken database.
+fn search<B: Backend + 'static>(
+    kind: WorkloadKind,
+    seeds: u64,
+    wanted: &[&str],
+    database: impl Fn() -> B,
+) -> Vec<String> {
+    let mut found: Vec<String> = Vec::new();
+    for seed in 0..seeds {
+        let has_all = wanted.iter().all(|wanted| found.iter().any(|failure| failure == wanted));
+        if has_all && seed >= effort::scaled(seeds) {
+            break;
+        }
+        let scenario = scenario(seed, kind);
+        found.extend(failures(&scenario, run(&scenario, database(), 0, u64::MAX)));
+    }
+    found
 }
 
 /// For each workload, the bugs that it can reveal, each with a checker that must find it.
@@ -135,11 +155,7 @@ fn bugs_of_the_database_are_found() {
         (WorkloadKind::Append, Bug::FailedCommit, "snapshot: G1a"),
         (WorkloadKind::Append, Bug::MissingRow, "answers: impossible-answer"),
     ] {
-        let found = (0..20).flat_map(|seed| {
-            let scenario = scenario(seed, kind);
-            failures(&scenario, run(&scenario, Database::new(Some(bug)), 0, u64::MAX))
-        });
-        let found: Vec<String> = found.collect();
+        let found = search(kind, 20, &[checker], || Database::new(Some(bug)));
         assert!(found.iter().any(|failure| failure == checker), "{kind}: {bug:?} shows as {found:?}");
     }
 }
@@ -182,11 +198,7 @@ fn bugs_below_the_sql_are_found() {
         (WorkloadKind::SharedTables, SqlBug::LostCommit, &["tables: missing-row", "tables: wrong-row"]),
         (WorkloadKind::SharedTables, SqlBug::TornCommit, &["tables: missing-row"]),
     ] {
-        let found = (0..40).flat_map(|seed| {
-            let scenario = scenario(seed, kind);
-            failures(&scenario, run(&scenario, SqlDatabase::new(Some(bug)), 0, u64::MAX))
-        });
-        let found: Vec<String> = found.collect();
+        let found = search(kind, 40, checkers, || SqlDatabase::new(Some(bug)));
         for checker in checkers {
             assert!(found.iter().any(|failure| failure == checker), "{kind}: {bug:?} shows as {found:?}");
         }

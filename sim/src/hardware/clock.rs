@@ -92,7 +92,7 @@ mod tests {
 
     #[test]
     fn never_runs_backwards() {
-        bolero::check!().with_type().with_iterations(2_000).cloned().for_each(
+        bolero::check!().with_type().with_iterations(effort::scaled(2_000)).cloned().for_each(
             |(skew, drift, now, step): (i64, i32, u64, u32)| {
                 let clock = NodeClock::new(skew, drift);
                 let later = now.saturating_add(u64::from(step));
@@ -103,7 +103,7 @@ mod tests {
 
     #[test]
     fn the_inverse_is_the_first_moment() {
-        bolero::check!().with_type().with_iterations(2_000).cloned().for_each(
+        bolero::check!().with_type().with_iterations(effort::scaled(2_000)).cloned().for_each(
             |(skew, drift, local, wide): (i64, i32, u32, u64)| {
                 let clock = NodeClock::new(skew, drift);
                 // Less than two centuries, so that the result stays far from the limits of u64.

@@ -189,7 +189,7 @@ mod tests {
 
     #[test]
     fn any_single_changed_word_changes_the_digest() {
-        bolero::check!().with_type().with_iterations(1_000).cloned().for_each(
+        bolero::check!().with_type().with_iterations(effort::scaled(1_000)).cloned().for_each(
             |(words, place, flip): (Vec<u64>, usize, u64)| {
                 if words.is_empty() || flip == 0 {
                     return;

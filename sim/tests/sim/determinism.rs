@@ -25,8 +25,9 @@ fn run_sweep(seeds: std::ops::Range<u64>, jobs: usize) -> Summary {
 
 #[test]
 fn a_seed_has_one_digest_alone_and_in_sweeps() {
-    let sweeps = [run_sweep(0..12, 1), run_sweep(0..12, 2), run_sweep(0..12, 2)];
-    for seed in 0..12 {
+    let seeds = 0..effort::scaled(12).max(2);
+    let sweeps = [1, 2, 2].map(|jobs| run_sweep(seeds.clone(), jobs));
+    for seed in seeds {
         let alone = play(&Scenario::draw(seed, &Overrides::default()));
         for sweep in &sweeps {
             assert_eq!(sweep.digests[&seed], alone.digest, "seed {seed}");
@@ -37,7 +38,7 @@ fn a_seed_has_one_digest_alone_and_in_sweeps() {
 
 #[test]
 fn the_bytes_of_a_seed_are_its_universe() {
-    for seed in 0..3 {
+    for seed in 0..effort::scaled(3) {
         let (scenario, report) = guided::play(&expand(seed), &Overrides::default());
         let drawn = Scenario::draw(seed, &Overrides::default());
         assert_eq!((&scenario, report.digest), (&drawn, play(&drawn).digest));
@@ -47,19 +48,21 @@ fn the_bytes_of_a_seed_are_its_universe() {
 /// A sweep reports faults that never fired, but only those of the list.
 #[test]
 fn every_fault_that_fires_is_listed() {
-    let faults = run_sweep(100..180, 2).counts.faults;
+    let seeds = effort::scaled(80);
+    let faults = run_sweep(100..100 + seeds, 2).counts.faults;
     let listed: Vec<&str> = countable().collect();
     for kind in faults.keys() {
         assert!(listed.contains(&kind.as_str()), "{kind} is not listed");
     }
-    assert!(faults.len() > listed.len() * 3 / 4, "only {faults:?}");
+    let least = if seeds < 80 { listed.len() / 5 } else { listed.len() * 3 / 4 };
+    assert!(faults.len() > least, "only {faults:?}");
 }
 
 #[test]
-fn ten_runs_are_one() {
+fn repeated_runs_are_one() {
     let scenario = Scenario::draw(5, &Overrides::default());
     let first = play(&scenario);
-    for _ in 0..9 {
+    for _ in 0..effort::scaled(9) {
         let again = play(&scenario);
         assert_eq!((&again.digest, &again.counts, &again.outcome), (&first.digest, &first.counts, &first.outcome));
     }

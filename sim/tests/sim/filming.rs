@@ -13,7 +13,7 @@ fn filmed(seed: u64) -> (String, Vec<Event>) {
 
 #[test]
 fn a_filmed_run_goes_as_it_does_without_a_film_and_shows_no_mistake() {
-    for seed in 0..24 {
+    for seed in 0..effort::scaled(24) {
         let (digest, film) = filmed(seed);
         assert_eq!(digest, sim::play(&Scenario::draw(seed, &Overrides::default())).digest, "seed {seed}");
         let mistakes: Vec<&Event> = film.iter().filter(|event| matches!(event.what, What::Mistake { .. })).collect();

@@ -21,7 +21,7 @@ fn shrunk(scenario: &Scenario) -> Shrunk {
 #[test]
 fn no_dimension_grows() {
     // With a microsecond, almost every scenario fails. With more time, fewer do, and they need a slow cluster.
-    let scenarios = [hurried(0, 1, 3), hurried(1, 60_000, 1)].concat();
+    let scenarios = [hurried(0, 1, effort::scaled(3)), hurried(1, 60_000, 1)].concat();
     for scenario in scenarios {
         let before = play(&scenario);
         let small = shrunk(&scenario);

@@ -7,7 +7,7 @@ use scenarios::{ClientProgram, Operation, Overrides, Scenario, Step, WorkloadKin
 use sim::verdict::Verdict;
 use sqllogictest::{DefaultColumnType, Record};
 
-/// In how many universes each script runs.
+/// In how many universes each script runs at full effort.
 const SEEDS: u64 = 6;
 
 macro_rules! scripts {
@@ -98,7 +98,7 @@ fn scripts_have_the_same_answers_in_a_universe() {
         // One script only reads, and a run without writes would be vacuous.
         statements.push("CREATE TABLE written (n INTEGER)".to_owned());
         assert!(statements.len() > 8, "{name}: {statements:?}");
-        for seed in 0..SEEDS {
+        for seed in 0..effort::scaled(SEEDS) {
             let overrides = Overrides { scenario: Some(WorkloadKind::Sql), clients: Some(1), ..Overrides::default() };
             let mut scenario = Scenario::draw(seed, &overrides);
             let last = scenario.faults.iter().filter_map(|fault| fault.when.us()).max().unwrap_or(0);

@@ -166,7 +166,7 @@ fn check(observations: &Observations, level: Weak, steps: &[Step]) {
 #[test]
 fn agrees_with_trying_every_order() {
     let mut counts = [[0; 2]; 3];
-    for seed in 0..20_000 {
+    for seed in 0..effort::scaled(20_000) {
         let observations = random(seed);
         let orders = permutations(observations.places.len() as u32);
         for (at, level) in [Weak::ReadCommitted, Weak::ReadAtomic, Weak::Causal].into_iter().enumerate() {
@@ -185,5 +185,5 @@ fn agrees_with_trying_every_order() {
             counts[at][usize::from(legal.is_some())] += 1;
         }
     }
-    assert!(counts.iter().flatten().all(|count| *count > 2_000), "{counts:?}");
+    assert!(counts.iter().flatten().all(|count| *count > effort::scaled(2_000)), "{counts:?}");
 }

@@ -202,7 +202,7 @@ mod tests {
 
     #[test]
     fn cycles_are_found_exactly() {
-        bolero::check!().with_type::<Vec<(u8, u8, bool)>>().with_iterations(2_000).for_each(|moves| {
+        bolero::check!().with_type::<Vec<(u8, u8, bool)>>().with_iterations(effort::scaled(2_000)).for_each(|moves| {
             const NODES: u32 = 9;
             let mut order = Dynamic::new((0..NODES).rev().collect());
             let mut edges: Vec<(u32, u32)> = Vec::new();

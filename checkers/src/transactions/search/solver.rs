@@ -486,7 +486,7 @@ mod tests {
 
     #[test]
     fn agrees_with_trying_all() {
-        bolero::check!().with_type::<Vec<[u8; 3]>>().with_iterations(3_000).for_each(|clauses| {
+        bolero::check!().with_type::<Vec<[u8; 3]>>().with_iterations(effort::scaled(3_000)).for_each(|clauses| {
             let clauses: Vec<Vec<Literal>> =
                 clauses.iter().map(|clause| clause.iter().map(|literal| u32::from(*literal) % 14).collect()).collect();
             let holds = |ways: u32, literal: Literal| (ways >> (literal / 2) & 1 == 1) == literal.is_multiple_of(2);

@@ -173,7 +173,7 @@ fn history(bytes: &[u8], fault: Fault) -> Vec<Transaction> {
 
 #[test]
 fn a_correct_database_passes_whatever_clients_miss() {
-    bolero::check!().with_type::<[u8; 600]>().with_iterations(600).for_each(|bytes| {
+    bolero::check!().with_type::<[u8; 600]>().with_iterations(effort::scaled(600)).for_each(|bytes| {
         let history = history(bytes, Fault::None);
         validate(&history).unwrap();
         match check(&history) {
@@ -375,7 +375,7 @@ fn tangled(bytes: &[u8]) -> Vec<Transaction> {
 
 #[test]
 fn the_verdict_is_that_of_an_exhaustive_search() {
-    bolero::check!().with_type::<[u8; 100]>().with_iterations(8000).for_each(|bytes| {
+    bolero::check!().with_type::<[u8; 100]>().with_iterations(effort::scaled(8000)).for_each(|bytes| {
         let history = tangled(bytes);
         validate(&history).unwrap();
         let verdict = check(&history);

@@ -26,7 +26,7 @@ fn all(count: u64, most: u64) -> impl Iterator<Item = History> {
 #[test]
 fn stronger_levels_allow_less() {
     let mut possible: BTreeMap<Level, [u32; 2]> = BTreeMap::new();
-    for history in all(400, 5) {
+    for history in all(effort::scaled(400), 5) {
         validate(&history.transactions).unwrap();
         let found: BTreeMap<Level, bool> =
             Level::ALL.into_iter().filter_map(|level| Some((level, is_possible(&history, level)?))).collect();
@@ -39,15 +39,15 @@ fn stronger_levels_allow_less() {
             possible.entry(level).or_default()[usize::from(is_possible)] += 1;
         }
     }
-    assert!(possible.values().flatten().all(|count| *count > 50), "{possible:?}");
+    assert!(possible.values().flatten().all(|count| *count > effort::scaled(50)), "{possible:?}");
 }
 
 #[test]
 fn the_judge_agrees_with_the_definitions() {
     let mut seen: BTreeMap<(Level, bool), u32> = BTreeMap::new();
     let mut too_many = 0;
-    let more = (1_000..4_000).map(|seed| random(seed, Shape::Repeated, 5));
-    for history in all(1_000, 5).chain(more) {
+    let more = (1_000..1_000 + effort::scaled(3_000)).map(|seed| random(seed, Shape::Repeated, 5));
+    for history in all(effort::scaled(1_000), 5).chain(more) {
         let judgement = judge(&history, &Options::default());
         agrees_with_itself(&history, &judgement);
         for (level, finding) in &judgement.findings {
@@ -75,7 +75,7 @@ fn the_judge_agrees_with_the_definitions() {
             *seen.entry((*level, *finding == Finding::Holds)).or_default() += 1;
         }
     }
-    assert!(seen.len() == 2 * Level::ALL.len() && seen.values().all(|count| *count > 100), "{seen:?}");
+    assert!(seen.len() == 2 * Level::ALL.len() && seen.values().all(|count| *count > effort::scaled(100)), "{seen:?}");
     assert!(too_many < seen.values().sum::<u32>() / 100, "{too_many}");
 }
 

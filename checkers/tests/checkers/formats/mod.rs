@@ -461,24 +461,30 @@ fn fragments(choice: &[u8]) -> String {
 
 #[test]
 fn no_text_makes_a_reader_panic() {
-    bolero::check!().with_type::<(Vec<u8>, Vec<u8>, u8)>().with_iterations(3000).for_each(|(noise, choice, cut)| {
-        let mangled = {
-            let mut text = ELLE.as_bytes().to_vec();
-            let place = usize::from(*cut) * 3 % text.len();
-            text.splice(place..place, noise.iter().copied());
-            text
-        };
-        for bytes in [noise, fragments(choice).as_bytes(), &mangled] {
-            for format in Format::ALL.into_iter().map(Some).chain([None]) {
-                if let Ok(recorded) = read(bytes, format) {
-                    let written = write(&recorded, Format::Jsonl).unwrap();
-                    let empty = written.text.is_empty();
-                    assert!(empty || read(written.text.as_bytes(), Some(Format::Jsonl)).is_ok(), "{}", written.text);
-                    let _ = write(&recorded, Format::Edn);
+    bolero::check!().with_type::<(Vec<u8>, Vec<u8>, u8)>().with_iterations(effort::scaled(3000)).for_each(
+        |(noise, choice, cut)| {
+            let mangled = {
+                let mut text = ELLE.as_bytes().to_vec();
+                let place = usize::from(*cut) * 3 % text.len();
+                text.splice(place..place, noise.iter().copied());
+                text
+            };
+            for bytes in [noise, fragments(choice).as_bytes(), &mangled] {
+                for format in Format::ALL.into_iter().map(Some).chain([None]) {
+                    if let Ok(recorded) = read(bytes, format) {
+                        let written = write(&recorded, Format::Jsonl).unwrap();
+                        let empty = written.text.is_empty();
+                        assert!(
+                            empty || read(written.text.as_bytes(), Some(Format::Jsonl)).is_ok(),
+                            "{}",
+                            written.text
+                        );
+                        let _ = write(&recorded, Format::Edn);
+                    }
                 }
             }
-        }
-    });
+        },
+    );
 }
 
 /// A history built from arbitrary numbers, with sequential clients, unusual names and all kinds of steps.
@@ -528,28 +534,30 @@ fn invented(numbers: &[(u8, u8, u8)], timed: bool) -> String {
 
 #[test]
 fn what_is_written_reads_back_as_the_same() {
-    bolero::check!().with_type::<(Vec<(u8, u8, u8)>, bool)>().with_iterations(500).for_each(|(numbers, timed)| {
-        let text = invented(numbers, *timed);
-        if text.is_empty() {
-            return;
-        }
-        let history = transactions(&text);
-        assert_eq!(history.transactions.len(), numbers.len());
-        let recorded = Recorded::Transactions(history);
-        let lines = write(&recorded, Format::Jsonl).unwrap();
-        assert_eq!(read(lines.text.as_bytes(), None).as_ref(), Ok(&recorded), "{text}{}", lines.text);
-        // EDN numbers the clients anew, but keeps everything else.
-        let edn = write(&recorded, Format::Edn).unwrap();
-        let Ok(Recorded::Transactions(back)) = read(edn.text.as_bytes(), None) else { panic!("{}", edn.text) };
-        let again = write(&Recorded::Transactions(back), Format::Edn).unwrap();
-        // After the first conversion, times are positions in the file. When a call of unknown outcome was given up is
-        // lost.
-        let told = |text: &str| {
-            let event = |line: &str| line.split_once(":type").expect("an event").1.to_owned();
-            text.lines().map(event).filter(|event| !(*timed && event.starts_with(" :info"))).collect::<Vec<_>>()
-        };
-        assert_eq!(told(&edn.text), told(&again.text));
-    });
+    bolero::check!().with_type::<(Vec<(u8, u8, u8)>, bool)>().with_iterations(effort::scaled(500)).for_each(
+        |(numbers, timed)| {
+            let text = invented(numbers, *timed);
+            if text.is_empty() {
+                return;
+            }
+            let history = transactions(&text);
+            assert_eq!(history.transactions.len(), numbers.len());
+            let recorded = Recorded::Transactions(history);
+            let lines = write(&recorded, Format::Jsonl).unwrap();
+            assert_eq!(read(lines.text.as_bytes(), None).as_ref(), Ok(&recorded), "{text}{}", lines.text);
+            // EDN numbers the clients anew, but keeps everything else.
+            let edn = write(&recorded, Format::Edn).unwrap();
+            let Ok(Recorded::Transactions(back)) = read(edn.text.as_bytes(), None) else { panic!("{}", edn.text) };
+            let again = write(&Recorded::Transactions(back), Format::Edn).unwrap();
+            // After the first conversion, times are positions in the file. When a call of unknown outcome was given up is
+            // lost.
+            let told = |text: &str| {
+                let event = |line: &str| line.split_once(":type").expect("an event").1.to_owned();
+                text.lines().map(event).filter(|event| !(*timed && event.starts_with(" :info"))).collect::<Vec<_>>()
+            };
+            assert_eq!(told(&edn.text), told(&again.text));
+        },
+    );
 }
 
 #[test]

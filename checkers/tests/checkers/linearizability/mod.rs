@@ -6,11 +6,11 @@ mod soundness;
 #[test]
 fn agrees_with_brute_force_and_with_stateright() {
     let mut tally = soundness::Tally::default();
-    for seed in 0..40_000 {
+    for seed in 0..effort::scaled(40_000) {
         soundness::compare(seed, false, &mut tally);
     }
-    assert!(tally.legal > 8_000 && tally.legal < 32_000, "{tally:?}");
-    assert!(tally.crashed > 8_000, "{tally:?}");
+    assert!(tally.legal > effort::scaled(8_000) && tally.legal < effort::scaled(32_000), "{tally:?}");
+    assert!(tally.crashed > effort::scaled(8_000), "{tally:?}");
 }
 
 /// Registers with unique writes are decided without a search. These histories are too long for brute force, so the
@@ -21,7 +21,7 @@ fn registers_with_unique_writes_need_no_search() {
     use histories::{Asked, Dice, Unique, history};
 
     let (mut special, mut legal) = (0, 0);
-    for seed in 0..6_000 {
+    for seed in 0..effort::scaled(6_000) {
         let mut dice = Dice::new(1_000_000 + seed);
         let model = Unique::initial(&mut dice);
         let operations = history(&model, 30, &mut dice);
@@ -41,5 +41,8 @@ fn registers_with_unique_writes_need_no_search() {
         );
         legal += u64::from(with.is_linearizable());
     }
-    assert!(special > 3_000 && legal > 1_000 && legal < 5_000, "{special} {legal}");
+    assert!(
+        special > effort::scaled(3_000) && legal > effort::scaled(1_000) && legal < effort::scaled(5_000),
+        "{special} {legal}"
+    );
 }

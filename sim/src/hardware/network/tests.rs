@@ -365,7 +365,7 @@ fn a_cut_is_judged_by_direction_and_at_the_moment_of_arrival() {
 /// After any sequence of calls, each message and each copy is accounted for.
 #[test]
 fn nothing_vanishes_uncounted() {
-    bolero::check!().with_type().with_iterations(4_000).cloned().for_each(
+    bolero::check!().with_type().with_iterations(effort::scaled(4_000)).cloned().for_each(
         |(seed, steps): (u64, Vec<(u8, u8, u8, u16)>)| {
             let mut network = network(HOSTILE, seed);
             let (mut now, mut handed_out) = (0, 0);

@@ -64,9 +64,11 @@ mod tests {
             assert!(looked < 30, "{looked} lists for one item of 64");
         }
         assert_eq!(needed(1_000, &[3, 500, 999]).0, [3, 500, 999]);
-        bolero::check!().with_type().with_iterations(300).cloned().for_each(|(count, mask): (u8, u64)| {
-            let needed_items: Vec<u32> = (0..u32::from(count) % 64).filter(|bit| mask >> bit & 1 == 1).collect();
-            assert_eq!(needed(u32::from(count) % 64, &needed_items).0, needed_items);
-        });
+        bolero::check!().with_type().with_iterations(effort::scaled(300)).cloned().for_each(
+            |(count, mask): (u8, u64)| {
+                let needed_items: Vec<u32> = (0..u32::from(count) % 64).filter(|bit| mask >> bit & 1 == 1).collect();
+                assert_eq!(needed(u32::from(count) % 64, &needed_items).0, needed_items);
+            },
+        );
     }
 }

@@ -124,7 +124,7 @@ mod tests {
     /// Shards are disjoint and complete, and a seed is in the same shard for all ranges.
     #[test]
     fn each_seed_is_in_the_shard_of_its_number() {
-        bolero::check!().with_type().with_iterations(2_000).cloned().for_each(
+        bolero::check!().with_type().with_iterations(effort::scaled(2_000)).cloned().for_each(
             |(near_the_end, start, length, of): (bool, u16, u8, u8)| {
                 let (length, of) = (u64::from(length), u64::from(of).max(1));
                 let start = if near_the_end { u64::MAX - length - u64::from(start) } else { u64::from(start) };

@@ -97,26 +97,28 @@ mod tests {
 
     #[test]
     fn percentiles_of_merged_histograms_are_those_of_everything() {
-        bolero::check!().with_type().with_iterations(1_000).cloned().for_each(|(left, right): (Vec<u32>, Vec<u32>)| {
-            let of = |times: &[u32]| {
-                let mut histogram = Histogram::default();
-                for us in times {
-                    histogram.add(u64::from(*us));
+        bolero::check!().with_type().with_iterations(effort::scaled(1_000)).cloned().for_each(
+            |(left, right): (Vec<u32>, Vec<u32>)| {
+                let of = |times: &[u32]| {
+                    let mut histogram = Histogram::default();
+                    for us in times {
+                        histogram.add(u64::from(*us));
+                    }
+                    histogram
+                };
+                let mut merged = of(&left);
+                merged.merge(&of(&right));
+                let mut all = [left, right].concat();
+                assert_eq!(merged, of(&all));
+                assert_eq!(merged.count(), Some(all.len() as u64));
+                all.sort_unstable();
+                for percent in [0, 50, 99, 100] {
+                    let place = (all.len() * percent / 100).min(all.len().saturating_sub(1));
+                    let expected = all.get(place).map_or(0, |us| cut(u64::from(*us)));
+                    assert_eq!(merged.percentile(percent as u64), expected);
                 }
-                histogram
-            };
-            let mut merged = of(&left);
-            merged.merge(&of(&right));
-            let mut all = [left, right].concat();
-            assert_eq!(merged, of(&all));
-            assert_eq!(merged.count(), Some(all.len() as u64));
-            all.sort_unstable();
-            for percent in [0, 50, 99, 100] {
-                let place = (all.len() * percent / 100).min(all.len().saturating_sub(1));
-                let expected = all.get(place).map_or(0, |us| cut(u64::from(*us)));
-                assert_eq!(merged.percentile(percent as u64), expected);
-            }
-        });
+            },
+        );
     }
 
     #[test]

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 use std::process::{Command, Output};
+use std::sync::OnceLock;
 
 use serde_json::{Value, json};
 
@@ -25,10 +26,13 @@ fn deployed(name: &str) -> Value {
 }
 
 /// Returns the digest of a sweep without shards, which the sweeps of all services must equal.
-fn digest_of_twenty(place: &Place) -> String {
-    let output = place.sim(&["sweep", "--seeds", "0..20"]);
-    assert_eq!(output.status.code(), Some(0), "{}", text(&output.stderr));
-    field(&text(&output.stdout), "digest").to_string()
+fn digest_of_twenty() -> &'static str {
+    static DIGEST: OnceLock<String> = OnceLock::new();
+    DIGEST.get_or_init(|| {
+        let output = Place::new("unsharded").sim(&["sweep", "--seeds", "0..20"]);
+        assert_eq!(output.status.code(), Some(0), "{}", text(&output.stderr));
+        field(&text(&output.stdout), "digest").to_string()
+    })
 }
 
 #[test]
@@ -54,7 +58,7 @@ fn the_github_workflow_sweeps_and_merges() {
     }
     let output = run_script(&place, &script("merge"), &variables);
     assert_eq!(output.status.code(), Some(0), "{}", text(&output.stderr));
-    assert_eq!(field(&text(&output.stdout), "digest"), digest_of_twenty(&place));
+    assert_eq!(field(&text(&output.stdout), "digest"), digest_of_twenty());
     assert!(place.read("summary.md").contains("✅") && place.read("junit.xml").contains("failures=\"0\""));
     assert!(!script("merge").contains("${{"), "an expression that this test does not fill in");
 
@@ -110,7 +114,7 @@ fn the_kubernetes_jobs_sweep_and_merge() {
     }
     let output = run(container(&merge), "", "");
     assert_eq!(output.status.code(), Some(0), "{}", text(&output.stderr));
-    assert_eq!(field(&text(&output.stdout), "digest"), digest_of_twenty(&place));
+    assert_eq!(field(&text(&output.stdout), "digest"), digest_of_twenty());
 
     // A pod fails if its sweep cannot run, even if an earlier sweep has left results.
     assert!(place.0.join("shard-0.json").exists());
@@ -198,7 +202,7 @@ exit "${code:-0}"
     let output = run_script(&place, &format!("{} 0..20 4 results", script.display()), &[]);
     let shown = text(&output.stdout);
     assert_eq!(output.status.code(), Some(0), "{shown} {}", text(&output.stderr));
-    assert_eq!(field(&shown, "digest"), digest_of_twenty(&place));
+    assert_eq!(field(&shown, "digest"), digest_of_twenty());
     assert!(shown.contains("seeds 0..20 in 4 shards"), "{shown}");
 
     std::fs::remove_file(place.0.join("results/shard-2.json")).unwrap();

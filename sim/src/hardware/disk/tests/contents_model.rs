@@ -65,7 +65,7 @@ fn padded(bytes: &[u8], sector: usize) -> [u8; SECTOR] {
 
 #[test]
 fn what_survives_was_there_and_what_was_synced_survives() {
-    bolero::check!().with_type().with_iterations(4_000).cloned().for_each(
+    bolero::check!().with_type().with_iterations(effort::scaled(4_000)).cloned().for_each(
         |(seed, keep, steps): (u64, u8, Vec<(u8, u16, u16)>)| {
             let keep_unsynced_ppm = [0, FULL, 100_000, 500_000, 900_000][usize::from(keep % 5)];
             let disk = disk(DiskOptions { keep_unsynced_ppm, ..DiskOptions::default() }, seed);
@@ -208,7 +208,7 @@ fn torn_writes_are_counted() {
 /// of them.
 #[test]
 fn without_tearing_overlapping_writes_survive_with_those_before_them() {
-    bolero::check!().with_type().with_iterations(4_000).cloned().for_each(
+    bolero::check!().with_type().with_iterations(effort::scaled(4_000)).cloned().for_each(
         |(seed, mut places): (u64, Vec<(u16, u16)>)| {
             places.truncate(7);
             let disk = disk(DiskOptions { tear: false, ..DiskOptions::default() }, seed);

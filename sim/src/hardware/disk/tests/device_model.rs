@@ -276,7 +276,7 @@ impl Model {
 #[test]
 fn a_file_and_its_device_part_and_meet_as_they_must() {
     let options = DiskOptions { keep_directory_ppm: 0, ..DiskOptions::default() };
-    bolero::check!().with_type().with_iterations(3_000).cloned().for_each(
+    bolero::check!().with_type().with_iterations(effort::scaled(3_000)).cloned().for_each(
         |(seed, wide, keep, steps): (u64, bool, bool, Vec<(u8, u16, u16)>)| {
             let sector = if wide { 4_096 } else { 512 };
             let keep_unsynced_ppm = if keep { FULL } else { 0 };

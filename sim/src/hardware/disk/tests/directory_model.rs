@@ -103,7 +103,7 @@ fn observe(disk: &SimDisk) -> Names {
 #[test]
 fn names_survive_in_any_subset_and_no_other_way() {
     const PATHS: [&str; 6] = ["a", "b", "d/a", "d/b", "e/a", "e/b"];
-    bolero::check!().with_type().with_iterations(4_000).cloned().for_each(
+    bolero::check!().with_type().with_iterations(effort::scaled(4_000)).cloned().for_each(
         |(seed, keep, steps): (u64, u8, Vec<(u8, u8, u8)>)| {
             let keep_directory_ppm = [0, FULL, 500_000][usize::from(keep % 3)];
             let disk = disk(DiskOptions { keep_directory_ppm, ..DiskOptions::default() }, seed);

@@ -60,7 +60,7 @@ type Change = (u16, u16);
 /// What a power loss keeps of one file does not depend on the changes of another file.
 #[test]
 fn other_files_do_not_move_what_survives() {
-    bolero::check!().with_type().with_iterations(1_000).cloned().for_each(
+    bolero::check!().with_type().with_iterations(effort::scaled(1_000)).cloned().for_each(
         |(seed, script, more): (u64, Vec<Change>, Vec<Change>)| {
             let survived = |noise: &[Change]| {
                 let disk = disk(DiskOptions::default(), seed);
@@ -132,7 +132,7 @@ fn run(disk: &SimDisk, script: &[(u8, u16, u16)]) -> Vec<String> {
 /// the same.
 #[test]
 fn decisions_replay_without_rates() {
-    bolero::check!().with_type().with_iterations(2_000).cloned().for_each(
+    bolero::check!().with_type().with_iterations(effort::scaled(2_000)).cloned().for_each(
         |(seed, script): (u64, Vec<(u8, u16, u16)>)| {
             let hostile = on_device(HOSTILE, LYING, seed);
             let happened = run(&hostile, &script);

@@ -62,7 +62,7 @@ fn an_older_image_is_exactly_what_was_durable() {
 #[test]
 fn an_image_is_what_the_worst_power_loss_leaves() {
     const PATHS: [&str; 4] = ["a", "b", "d/a", "d/b"];
-    bolero::check!().with_type().with_iterations(2_000).cloned().for_each(
+    bolero::check!().with_type().with_iterations(effort::scaled(2_000)).cloned().for_each(
         |(seed, steps): (u64, Vec<(u8, u8, u16, u16)>)| {
             let disk =
                 disk(DiskOptions { keep_unsynced_ppm: 0, keep_directory_ppm: 0, ..DiskOptions::default() }, seed);

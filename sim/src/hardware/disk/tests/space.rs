@@ -61,7 +61,7 @@ type Step = (u8, u8, u16, u16);
 /// Compares the space with a model that adds up all files after each step.
 #[test]
 fn space_is_what_all_files_take() {
-    bolero::check!().with_type().with_iterations(3_000).cloned().for_each(
+    bolero::check!().with_type().with_iterations(effort::scaled(3_000)).cloned().for_each(
         |(seed, wide, limit, steps): (u64, bool, u8, Vec<Step>)| {
             let sector: u64 = if wide { 4_096 } else { 512 };
             let capacity = u64::from(limit % 24);
