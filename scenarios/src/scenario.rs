@@ -142,9 +142,6 @@ pub struct EngineOptions {
     /// Whether the nodes start with files that an earlier revision of the engine has written.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub earlier_files: bool,
-    /// Whether a node keeps changes in memory while its disk is full, as the server does. A node without peers then goes on.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub waits_for_space: bool,
 }
 
 /// A distribution of latencies: a minimum plus an exponentially distributed part.
@@ -206,16 +203,6 @@ pub struct DiskOptions {
     pub drop_on_sync_failure_ppm: u32,
     /// How many operations on a disk with unsynced writes meet a power loss.
     pub crash_in_flight_ppm: u32,
-    /// How many files that grew show bytes of a removed file in the sectors that a power loss destroys.
-    #[serde(default, skip_serializing_if = "is_zero")]
-    pub old_blocks_ppm: u32,
-    /// How many reads find that the page cache has evicted what a failed sync has dropped, and return the older data.
-    #[serde(default, skip_serializing_if = "is_zero")]
-    pub evict_ppm: u32,
-}
-
-fn is_zero<T: Default + PartialEq>(number: &T) -> bool {
-    *number == T::default()
 }
 
 /// The error of a node's clock.

@@ -67,13 +67,12 @@ impl Scenario {
         let outcomes =
             self.engine.outcome_retention.map_or(String::new(), |n| format!("; outcomes expire after {n} positions"));
         let files = if self.engine.earlier_files { "; files of an earlier revision" } else { "" };
-        let waits = if self.engine.waits_for_space { "; changes wait for space on a full disk" } else { "" };
         let retention = match self.engine.retention {
             None => "all versions kept".to_owned(),
             Some(positions) => format!("versions kept for {positions} positions"),
         };
         format!(
-            "{}; flushed every {}; {retention}{log}{outcomes}{files}{waits}; {} parsed statements kept{}",
+            "{}; flushed every {}; {retention}{log}{outcomes}{files}; {} parsed statements kept{}",
             self.engine.storage,
             entries(self.engine.flush_every),
             self.engine.cached_statements,
@@ -122,12 +121,6 @@ impl Scenario {
         }
         if !lost.is_empty() {
             parts.push(format!("a power failure loses {}", lost.join(" and ")));
-        }
-        if disk.old_blocks_ppm > 0 && disk.lose_unsynced_ppm > 0 {
-            parts.push("lost sectors can show old blocks".to_owned());
-        }
-        if disk.evict_ppm > 0 && disk.drop_on_sync_failure_ppm > 0 {
-            parts.push("dropped pages can be evicted".to_owned());
         }
         if disk.tear_ppm > 0 {
             parts.push("a write can survive in part".to_owned());

@@ -197,8 +197,6 @@ impl DiskOptions {
         rate("disk.rot_read_ppm", self.rot_read_ppm)?;
         rate("disk.misdirect_read_ppm", self.misdirect_read_ppm)?;
         rate("disk.drop_on_sync_failure_ppm", self.drop_on_sync_failure_ppm)?;
-        rate("disk.old_blocks_ppm", self.old_blocks_ppm)?;
-        rate("disk.evict_ppm", self.evict_ppm)?;
         rate("disk.crash_in_flight_ppm", self.crash_in_flight_ppm)
     }
 }

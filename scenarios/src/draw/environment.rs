@@ -4,6 +4,7 @@
 
 use super::Size;
 use super::region::{Record, Region};
+use crate::faults::FaultKind;
 use crate::knobs::Knobs;
 use crate::scenario::{Clock, DiskOptions, EngineOptions, FaultsMode, Latency, NetworkOptions};
 use crate::storage::StorageOptions;
@@ -68,9 +69,20 @@ pub(super) fn disk(record: &mut Record<160>, mode: FaultsMode) -> DiskOptions {
         misdirect_read_ppm: rate(record, mode, 500),
         drop_on_sync_failure_ppm: lost(record, mode),
         crash_in_flight_ppm: rate(record, mode, 4_000),
-        old_blocks_ppm: lost(record, mode),
-        evict_ppm: lost(record, mode),
     }
+}
+
+/// Draws the faults that let a `disk` show older data in place of what it has lost.
+pub(super) fn old_data(record: &mut Record<160>, mode: FaultsMode, disk: &DiskOptions) -> Vec<FaultKind> {
+    let (old_blocks_ppm, evict_ppm) = (lost(record, mode), lost(record, mode));
+    let mut faults = Vec::new();
+    if old_blocks_ppm > 0 && disk.lose_unsynced_ppm > 0 {
+        faults.push(FaultKind::OldBlocks { ppm: old_blocks_ppm });
+    }
+    if evict_ppm > 0 && disk.drop_on_sync_failure_ppm > 0 {
+        faults.push(FaultKind::Evictions { ppm: evict_ppm });
+    }
+    faults
 }
 
 /// Draws a rate in parts per million for what a power loss or a failed sync destroys: nothing, some or all.
@@ -145,7 +157,6 @@ pub(super) fn engine(
         log_margin: None,
         outcome_retention: None,
         earlier_files: false,
-        waits_for_space: false,
     }
 }
 

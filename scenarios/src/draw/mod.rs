@@ -80,7 +80,9 @@ impl Scenario {
         let mut options: Record<192> = region("options").record();
         let size = Size::draw(&mut options, overrides);
         let network = environment::network(&mut region("network").record(), faults_mode);
-        let disk = environment::disk(&mut region("disk").record(), faults_mode);
+        let mut of_disks = region("disk").record();
+        let disk = environment::disk(&mut of_disks, faults_mode);
+        let old_data = environment::old_data(&mut of_disks, faults_mode, &disk);
         let clocks = environment::clocks(&mut region("clocks"), size.nodes, faults_mode);
         let mut engine = environment::engine(&mut options, &size, &network, &disk);
         let election_us = u64::from(engine.tick_ms) * u64::from(engine.election_ticks) * 1_000;
@@ -113,9 +115,14 @@ impl Scenario {
         let clients = (1..=size.clients)
             .map(|id| plan.program(id, size.share(id), &mut Region::client(input, seed, id)))
             .collect();
-        let faults = faults::schedule(&mut region("faults"), &size, faults_mode);
-        let fills_a_disk = faults.iter().any(|fault| matches!(fault.kind, crate::FaultKind::DiskFull { .. }));
-        engine.waits_for_space = options.percent(50) && fills_a_disk;
+        let mut faults = faults::schedule(&mut region("faults"), &size, faults_mode, old_data);
+        if options.percent(50) {
+            for fault in &mut faults {
+                if let crate::FaultKind::DiskFull { node, free, for_us } = fault.kind {
+                    fault.kind = crate::FaultKind::WaitForSpace { node, free, for_us };
+                }
+            }
+        }
 
         Self {
             seed,

@@ -113,12 +113,7 @@ fn a_changed_byte_changes_one_component() {
 fn an_override_shifts_nothing_else() {
     for seed in 0..effort::scaled(50) {
         let original = draw(seed);
-        let other = |overrides: Overrides| {
-            let mut other = Scenario::draw(seed, &overrides);
-            // Only runs with a full disk have this option, so it follows the faults.
-            other.engine.waits_for_space = original.engine.waits_for_space;
-            other
-        };
+        let other = |overrides: Overrides| Scenario::draw(seed, &overrides);
 
         let more = other(Overrides { ops: Some(original.operations() * 2), ..Overrides::default() });
         assert!(original.faults.iter().all(|fault| more.faults.contains(fault)));
@@ -252,8 +247,6 @@ fn everything_is_drawn_in_a_few_hundred_seeds() {
             ("rotten reads", |s| s.disk.rot_read_ppm > 0),
             ("misdirected reads", |s| s.disk.misdirect_read_ppm > 0),
             ("power lost in flight", |s| s.disk.crash_in_flight_ppm > 0),
-            ("old blocks", |s| s.disk.old_blocks_ppm > 0),
-            ("evicted pages", |s| s.disk.evict_ppm > 0),
             ("large sectors", |s| s.disk.sector == 4_096),
             ("one statement kept", |s| s.engine.cached_statements == 1),
             ("storage in memory", |s| s.engine.storage == StorageOptions::Memory),

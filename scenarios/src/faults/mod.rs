@@ -23,6 +23,7 @@ mod hand_over;
 mod latency_spike;
 mod lose_kind;
 mod members;
+mod old_data;
 mod older_image;
 mod outage;
 mod partition;
@@ -65,13 +66,13 @@ pub struct Fault {
 }
 
 /// Lists the files. Their order decides which bytes of a seed or of a fuzzing corpus select a fault, so new files go to
-/// the end.
+/// the end. The files after the semicolon have no [`Class`], because their faults are drawn with the environment.
 macro_rules! registry {
-    ($($file:ident)*) => {
+    ($($file:ident)*; $($without_class:ident)*) => {
         /// How seeds draw the faults of each file.
         static CLASSES: [&Class; [$(stringify!($file)),*].len()] = [$(&$file::CLASS),*];
 
-        collect! { [$($file)*] }
+        collect! { [$($file)* $($without_class)*] }
     };
 }
 
@@ -150,7 +151,8 @@ macro_rules! define {
 
 registry! {
     crash pause partition disk_stall disk_errors latency_spike short_reigns swizzle lose_kind crash_loop clock_jump disk_full
-    damage wipe older_image stutter members hand_over outage upgrade bad_link shut_down
+    damage wipe older_image stutter members hand_over outage upgrade bad_link shut_down;
+    old_data
 }
 
 /// What differs between kinds of faults. `self` has the fields.

@@ -61,7 +61,10 @@ pub(super) struct Draft<'a> {
     faults: &'a mut Vec<Fault>,
 }
 
-pub(crate) fn schedule(region: &mut Region<'_>, size: &Size, mode: FaultsMode) -> Vec<Fault> {
+/// Draws all faults of a run. The `lasting` ones begin before the others.
+pub(crate) fn schedule(region: &mut Region<'_>, size: &Size, mode: FaultsMode, lasting: Vec<FaultKind>) -> Vec<Fault> {
+    let mut faults: Vec<Fault> =
+        lasting.into_iter().map(|kind| Fault { when: When::Time { us: QUIET_US }, kind }).collect();
     let mut all: Record<FAULTS_HEADER> = region.record();
     let (first, later) = CLASSES.split_at(IN_HEADER);
     let mut weights: Vec<u64> = first.iter().map(|of| of.draw_weight(&mut all, mode)).collect();
@@ -77,10 +80,10 @@ pub(crate) fn schedule(region: &mut Region<'_>, size: &Size, mode: FaultsMode) -
     let (has_later, mut more) = (all.percent(60), all.more::<FAULTS_HEADER>());
     weights.extend(later.iter().filter(|_| has_later).map(|of| of.draw_weight(&mut more, mode)));
     if weights.iter().all(|&weight| weight == 0) {
-        return Vec::new();
+        return faults;
     }
     let round = Round { size, mode, weights, count, longest_us, messages };
-    let mut faults = round.draw(region);
+    faults.extend(round.draw(region));
     for start_us in later_starts(size, count) {
         // Events are counted from the start of the run, so those of a later round would come in the first one.
         let delayed = |Fault { when, kind }| Some(Fault { when: When::Time { us: start_us + When::us(when)? }, kind });

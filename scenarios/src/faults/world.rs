@@ -53,6 +53,12 @@ pub trait World {
     /// added.
     fn fail_disk(&self, node: u8, read_ppm: u32, write_ppm: u32, sync_ppm: u32);
 
+    /// From now on, this many files of a million show old blocks where a power loss destroys sectors.
+    fn show_old_blocks(&self, _ppm: u32) {}
+
+    /// From now on, this many reads of a million find that pages which a failed sync has dropped are evicted.
+    fn evict_dropped_pages(&self, _ppm: u32) {}
+
     /// Leaves a disk this many free bytes. `None` removes the limit.
     fn fill_disk(&self, node: u8, free: Option<u64>);
 

@@ -10,7 +10,7 @@ use engine::node::{self, Config, Decided, Error, GatewayOptions, Job, Ready};
 use engine::raft::{self, Entry, Members, Payload, Plan};
 use engine::sql::Locking;
 use engine::storage;
-use scenarios::{AnyStorage, EngineOptions, Scenario};
+use scenarios::{AnyStorage, EngineOptions, FaultKind, Scenario};
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::disk::NodeDisk;
@@ -51,12 +51,13 @@ pub struct OrreryNode {
 impl OrreryNode {
     pub fn open(scenario: &Scenario, id: u8, seed: u64, disk: &SimDisk) -> Result<Self, Death> {
         let storage = &scenario.engine.storage;
-        let seen = if scenario.engine.waits_for_space {
+        let waits_for_space = scenario.faults.iter().any(|fault| matches!(fault.kind, FaultKind::WaitForSpace { .. }));
+        let seen = if waits_for_space {
             NodeDisk::Deferring(DeferringDisk::new(disk.clone()))
         } else {
             NodeDisk::Direct(disk.clone())
         };
-        let survives_full_disk = scenario.engine.waits_for_space && scenario.nodes == 1;
+        let survives_full_disk = waits_for_space && scenario.nodes == 1;
         let open = |freshness| storage.open(seen.clone(), "store", freshness);
         let mut node = node::Node::open(config(scenario, id), seen.clone(), seed, open)
             .map_err(|error| death(check_space(error, survives_full_disk)))?;

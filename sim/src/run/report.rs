@@ -203,8 +203,19 @@ fn evidence(finding: &Finding) -> String {
 }
 
 /// The kinds of faults that are counted by their effects instead of their names.
-const BY_EFFECT: [&str; 9] =
-    ["clock jump", "crash", "lose kind", "lose sector", "misdirect", "restore image", "rot", "save image", "wipe"];
+const BY_EFFECT: [&str; 11] = [
+    "clock jump",
+    "crash",
+    "evictions",
+    "lose kind",
+    "lose sector",
+    "misdirect",
+    "old blocks",
+    "restore image",
+    "rot",
+    "save image",
+    "wipe",
+];
 
 /// Everything that can be counted as a fault.
 pub fn countable() -> impl Iterator<Item = &'static str> {

@@ -92,8 +92,6 @@ pub fn disk(scenario: &Scenario, id: u8, format: impl FnOnce(&SimDisk)) -> SimDi
         crash_in_flight_ppm: options.crash_in_flight_ppm,
     };
     let disk = SimDisk::on_device(disk_options(scenario), device, stream(scenario.seed, "disk", u64::from(id)));
-    disk.set_old_blocks(options.old_blocks_ppm);
-    disk.set_evictions(options.evict_ppm);
     // Formatting meets no faults and takes no time.
     disk.set_faults_enabled(false);
     format(&disk);

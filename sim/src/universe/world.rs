@@ -83,6 +83,18 @@ impl<S: System> World for Universe<S> {
         self.node(node).disk.set_more_errors(read_ppm, write_ppm, sync_ppm);
     }
 
+    fn show_old_blocks(&self, ppm: u32) {
+        for node in 1..=self.scenario.nodes {
+            self.node(node).disk.set_old_blocks(ppm);
+        }
+    }
+
+    fn evict_dropped_pages(&self, ppm: u32) {
+        for node in 1..=self.scenario.nodes {
+            self.node(node).disk.set_evictions(ppm);
+        }
+    }
+
     fn fill_disk(&self, node: u8, free: Option<u64>) {
         let disk = &self.node(node).disk;
         // The limit is for all files together, so what they take now is added.
