@@ -8,7 +8,7 @@ use super::routine::named;
 use super::{Binder, Result, Typed};
 use crate::algebra::Is;
 use crate::error::{Error, SqlState};
-use crate::names;
+use crate::names::{self, QualifiedName};
 use crate::schema::Declared;
 use crate::syntax::ast;
 use crate::types::{DataType, Value};
@@ -56,7 +56,7 @@ impl Binder<'_> {
         let given: Option<Vec<Declared>> = args.iter().map(|arg| arg.argument().map(Declared::Plain)).collect();
         let Some(given) = given else { return Ok(None) };
         for schema in self.catalog.searched_for_routines() {
-            let routines = self.routines(&names::join(&schema, &(call.name.clone() + names::ROUTINES)))?;
+            let routines = self.routines(&QualifiedName::of_routine(&schema, &call.name))?;
             if routines.iter().any(|routine| routine.signature().eq(&given)) {
                 return self.spelled_routine(&ast::Call { schema: Some(schema), ..call.clone() }, args);
             }
@@ -69,14 +69,14 @@ impl Binder<'_> {
         if name.schema.is_some() || !self.catalog.finds_in_information(&name.name)? {
             return Ok(name.schema.as_deref());
         }
-        self.spell(name.position, names::qualified(&names::join(names::INFORMATION, &name.name)));
+        self.spell(name.position, QualifiedName::new(names::INFORMATION, &name.name).to_sql());
         Ok(Some(names::INFORMATION))
     }
 
     fn spelled_routine(&self, call: &ast::Call, args: &[Typed]) -> Result<Option<Typed>> {
         let typed = self.user_function(call, args)?;
         if typed.is_some() {
-            self.spell(call.position, names::qualified(&self.routine_name(call)?));
+            self.spell(call.position, self.routine_name(call)?.to_sql());
         }
         Ok(typed)
     }

@@ -11,7 +11,7 @@ use crate::error::{Error, SqlState};
 use crate::functions::window::WindowFunction;
 use crate::functions::{self, Function, Resolved, is_any_aggregate};
 use crate::names::spelling::nearest;
-use crate::names::{TEMPORARY, is_system, qualified};
+use crate::names::{TEMPORARY, is_system};
 use crate::schema::Modifiers;
 use crate::syntax::ast;
 use crate::types::{DataType, Value};
@@ -72,10 +72,8 @@ impl Scoped<'_, '_> {
         if let ("nextval" | "setval" | "currval", [Typed { expr: Expr::Constant(Value::Text(text)), .. }, ..]) =
             (name, &mut args[..])
         {
-            *text = qualified(
-                &self.binder.catalog.resolve(&ast::Name { position: call.position, ..ast::Name::parse(text) })?,
-            )
-            .into();
+            let sequence = ast::Name { position: call.position, ..ast::Name::parse(text) };
+            *text = self.binder.catalog.resolve(&sequence)?.to_sql().into();
             self.binder.catalog.amend(|mention| mention.is_string = true);
         }
         let typed = self.call_with_bounds(call, args)?;

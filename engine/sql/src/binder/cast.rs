@@ -64,7 +64,7 @@ impl Binder<'_> {
     /// The domain of a column, and those that it rests on.
     pub(super) fn domains(&self, column: &Column) -> Result<Vec<Table>> {
         let mut all: Vec<Table> = Vec::new();
-        while let Some(name) = &all.last().map_or(column, |domain| &domain.columns[0]).details.domain {
+        while let Some(name) = &all.last().map_or(column, |domain| &domain.columns[0]).details.domain_name() {
             let Some(Object::Domain(domain)) = self.catalog.object(name)? else {
                 unreachable!("a domain in use cannot be dropped")
             };
@@ -81,7 +81,7 @@ impl Binder<'_> {
     /// The constraints of a column's domain, as conditions on the first column of a row. They have PostgreSQL's order: NOT
     /// NULL, and then the checks of each domain by name, beginning with the innermost domain.
     pub fn domain_checks(&self, column: &Column) -> Result<Vec<Check>> {
-        let Some(name) = &column.details.domain else { return Ok(Vec::new()) };
+        let Some(name) = column.details.domain_name() else { return Ok(Vec::new()) };
         let mut checks = Vec::new();
         if self.forbids_null(column)? {
             let condition = Expr::Is { expr: Box::new(Expr::Column(0)), what: Is::Null, negated: true };
@@ -138,7 +138,8 @@ impl Binder<'_> {
         put_value(&mut violated, &typed.expr);
         let violated = Typed::new(violated, Some(DataType::Text));
         let forbids_null = Typed::constant(self.forbids_null(&to)?.into());
-        built_in("check domain", [typed, violated, Typed::constant(to.details.domain.into()), forbids_null])
+        let domain = Typed::constant(to.details.domain_name().map(|name| name.to_short_sql()).into());
+        built_in("check domain", [typed, violated, domain, forbids_null])
     }
 }
 

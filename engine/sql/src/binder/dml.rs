@@ -10,7 +10,6 @@ use super::{Binder, Check, Context, Result};
 use crate::algebra::{Expr, JoinKind, Node};
 use crate::error::{Error, SqlState};
 use crate::functions::Function;
-use crate::names::bare;
 use crate::schema::{Identity, Privilege, Rule, Table, column, primary_key_name};
 use crate::syntax::ast;
 use crate::types::Column;
@@ -88,7 +87,7 @@ impl Binder<'_> {
         }
         for check in &table.checks {
             let condition = crate::parse::parse_expression(&check.condition)?;
-            let rule = Rule::TableCheck { table: table.name.clone(), name: check.name.clone() };
+            let rule = Rule::TableCheck { table: table.qualified_name(), name: check.name.clone() };
             let is_unvalidated = table.options(&check.name).is_unvalidated;
             checks.push(Check { rule, condition: self.check(&table, &condition)?, is_unvalidated });
         }
@@ -185,7 +184,7 @@ impl Binder<'_> {
                 super::select::project(query.node, exprs)
             }
         };
-        let alias = insert.alias.as_deref().unwrap_or(bare(&table.name));
+        let alias = insert.alias.as_deref().unwrap_or(table.bare_name());
         let scope = Scope::of_table(&table, alias);
         let conflict = insert.conflict.as_ref().map(|conflict| self.conflict(conflict, &table, alias)).transpose()?;
         let returning = self.returning(insert.returning.as_deref(), &table, &scope)?;
@@ -219,7 +218,8 @@ impl Binder<'_> {
                     }
                 }
                 if keys.is_empty() {
-                    let message = format!("table {:?} has no unique key over {}", table.name, names.join(", "));
+                    let message =
+                        format!("table {:?} has no unique key over {}", table.qualified_name(), names.join(", "));
                     return Err(Error::new(SqlState::INVALID_COLUMN_REFERENCE, message).into());
                 }
                 keys
@@ -230,7 +230,7 @@ impl Binder<'_> {
             ast::ConflictTarget::Constraint(name) => {
                 let index = table.indexes.iter().position(|index| index.unique && index.name == *name);
                 if index.is_none() && (table.primary_key.is_empty() || *name != primary_key_name(table)) {
-                    let message = format!("table {:?} has no unique constraint {name:?}", table.name);
+                    let message = format!("table {:?} has no unique constraint {name:?}", table.qualified_name());
                     return Err(Error::new(SqlState::UNDEFINED_OBJECT, message).into());
                 }
                 vec![index]
@@ -277,7 +277,7 @@ impl Binder<'_> {
 
     pub fn update(&self, update: &ast::Update) -> Result<Update> {
         let table = self.table(&update.table, [(Privilege::Update, true)])?;
-        let alias = update.alias.as_deref().unwrap_or(bare(&table.name));
+        let alias = update.alias.as_deref().unwrap_or(table.bare_name());
         let width = table.columns.len();
         let (source, (columns, scope)) = self.with(&update.with, update.recursive, Context::default(), &|context| {
             let others = (&update.from[..], update.filter.as_ref());
@@ -300,7 +300,7 @@ impl Binder<'_> {
 
     pub fn delete(&self, delete: &ast::Delete) -> Result<Delete> {
         let table = self.table(&delete.table, [(Privilege::Delete, true)])?;
-        let alias = delete.alias.as_deref().unwrap_or(bare(&table.name));
+        let alias = delete.alias.as_deref().unwrap_or(table.bare_name());
         let (source, scope) = self.with(&delete.with, delete.recursive, Context::default(), &|context| {
             let others = (&delete.using[..], delete.filter.as_ref());
             let From { node, scope } = self.joined(&table, alias, others, context)?;
@@ -343,7 +343,7 @@ impl Binder<'_> {
         for expr in exprs {
             expr.for_each_column(&mut |column| reads |= column < table.columns.len());
         }
-        if reads { self.catalog.require(Privilege::Select, table.id, &table.name) } else { Ok(()) }
+        if reads { self.catalog.require(Privilege::Select, table.id, table.qualified_name()) } else { Ok(()) }
     }
 
     fn returning(&self, items: Option<&[ast::Item]>, table: &Table, scope: &Scope) -> Result<Option<Returning>> {

@@ -8,6 +8,7 @@ use super::{Binder, Commons, Context, MAX_VIEWS, Outer, Output, Query, Result};
 use crate::algebra::{Binary, Expr, Is, Join, JoinKind, JoinMethod, Node, RowLock, Scan};
 use crate::catalog::{Object, Relation, system_table};
 use crate::error::{Error, SqlState};
+use crate::names::QualifiedName;
 use crate::schema::{Modifiers, Privilege, Table};
 use crate::syntax::ast;
 use crate::types::DataType;
@@ -129,7 +130,7 @@ impl Binder<'_> {
             {
                 let error = Error::new(
                     SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE,
-                    format!("the materialized view {:?} has not been populated", table.name),
+                    format!("the materialized view {:?} has not been populated", table.qualified_name()),
                 );
                 Err(error.with_hint("use REFRESH MATERIALIZED VIEW").into())
             }
@@ -139,10 +140,10 @@ impl Binder<'_> {
             }
             Some(Relation::Table(table)) => {
                 let mut scope = Scope::of_table(&table, called);
-                scope.hide_added(&table.name, context);
+                scope.hide_added(&table.qualified_name(), context);
                 rename(&mut scope.columns, called, alias)?;
                 if let Some((mode, wait)) = context.locks.of(called) {
-                    self.catalog.require(Privilege::Update, table.id, &table.name)?;
+                    self.catalog.require(Privilege::Update, table.id, table.qualified_name())?;
                     self.has_locks.set(true);
                     let node = target(&table, called).node;
                     scope.locks.push((table.columns.len(), RowLock { table, mode, wait }));
@@ -371,8 +372,8 @@ pub(super) fn target(table: &Arc<Table>, alias: &str) -> From {
 }
 
 /// A sequence as a table of one row.
-fn state_of(sequence: &str) -> Result<Query> {
-    let call = |function| super::call::built_in(function, [Typed::constant(crate::names::qualified(sequence).into())]);
+fn state_of(sequence: &QualifiedName) -> Result<Query> {
+    let call = |function| super::call::built_in(function, [Typed::constant(sequence.to_sql().into())]);
     let all = [
         ("last_value", call("last value")?),
         ("log_cnt", Typed::constant(0.into())),

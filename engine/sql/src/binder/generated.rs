@@ -4,7 +4,6 @@ use super::volatility::volatility;
 use super::{Binder, Context, Result, Scope, Typed, typed};
 use crate::algebra::{Binary, Expr, JoinKind, Node};
 use crate::error::{Error, SqlState};
-use crate::names::bare;
 use crate::parse::parse_expression;
 use crate::schema::{Index, Table};
 use crate::syntax::ast;
@@ -12,7 +11,7 @@ use crate::types::{DataType, Volatility};
 
 impl Binder<'_> {
     fn over_row(&self, table: &Table, text: &str) -> Result<Typed> {
-        let scope = Scope::of_table(table, bare(&table.name));
+        let scope = Scope::of_table(table, table.bare_name());
         self.in_dialect(table.dialect, || {
             self.scoped(&scope, Context::default(), "a definition").bind(&parse_expression(text)?)
         })
@@ -122,7 +121,10 @@ impl Binder<'_> {
         if found.is_empty() {
             return Err(Error::new(
                 SqlState::INVALID_COLUMN_REFERENCE,
-                format!("no unique index of table {:?} has the keys and the condition of ON CONFLICT", table.name),
+                format!(
+                    "no unique index of table {:?} has the keys and the condition of ON CONFLICT",
+                    table.qualified_name()
+                ),
             )
             .into());
         }

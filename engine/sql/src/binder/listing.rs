@@ -7,7 +7,7 @@ use super::trigger::old_and_new;
 use super::{Binder, Context, Output, Result, Scope, Text};
 use crate::catalog::{Listing, Mention};
 use crate::error::Failure;
-use crate::names::bare;
+use crate::names::QualifiedName;
 use crate::parse::{parse_expression, parse_query};
 use crate::schema::{Column, Table};
 
@@ -55,7 +55,7 @@ impl Binder<'_> {
     }
 
     fn read_by(&self, text: &str, table: &Table) -> Result<Vec<usize>> {
-        let (mut scope, mut reads) = (Scope::of_table(table, bare(&table.name)), Vec::new());
+        let (mut scope, mut reads) = (Scope::of_table(table, table.bare_name()), Vec::new());
         // It may be the condition of a trigger.
         if !table.extras.triggers.is_empty() {
             scope.append(old_and_new(table), table.columns.len());
@@ -69,7 +69,7 @@ impl Binder<'_> {
         Ok(reads)
     }
 
-    fn returned_by(&self, text: &str, shapes: &[(String, usize)]) -> Result<Vec<Column>> {
+    fn returned_by(&self, text: &str, shapes: &[(QualifiedName, usize)]) -> Result<Vec<Column>> {
         let context = Context { shapes: Some(shapes), ..Context::default() };
         let columns = self.bind_query(&parse_query(text)?, context)?.columns;
         // The dialect of the library shows the columns of a view without modifiers.

@@ -45,7 +45,7 @@ use crate::catalog::{Catalog, Listing, View};
 use crate::error::{Error, Failure, SqlState};
 use crate::functions::Registry;
 use crate::locking::need_listing;
-use crate::names::bare;
+use crate::names::QualifiedName;
 use crate::parse::parse_query;
 use crate::schema::{Modifiers, Privilege, Table};
 use crate::settings::Variables;
@@ -59,7 +59,7 @@ pub(crate) use load::Load;
 pub(crate) use locals::Locals;
 pub(crate) use merge::{Merge, Merging};
 pub(crate) use routine::Invocation;
-pub(crate) use stored::Text;
+pub(crate) use stored::{Rename, Text};
 pub(crate) use trigger::{Armed, Reaction, TSVECTOR_TRIGGER, Triggers};
 
 use locks::Locks;
@@ -146,7 +146,7 @@ struct Context<'c> {
     /// The visible common tables, innermost first.
     commons: Option<&'c Commons<'c>>,
     /// Inside a view: the numbers of columns that its tables had when it was created. `*` expands to these.
-    shapes: Option<&'c [(String, usize)]>,
+    shapes: Option<&'c [(QualifiedName, usize)]>,
     locks: Locks<'c>,
 }
 
@@ -277,7 +277,7 @@ impl<'a> Binder<'a> {
 
     /// Binds a CHECK condition over the columns of its table.
     pub fn check(&self, table: &Table, condition: &ast::Expr) -> Result<Expr> {
-        let scope = Scope::of_table(table, bare(&table.name));
+        let scope = Scope::of_table(table, table.bare_name());
         let scoped = self.scoped(&scope, Context::default(), "CHECK");
         let bound = self.in_dialect(table.dialect, || scoped.condition(condition, "CHECK"))?;
         Self::without_query(&bound, "CHECK")?;
@@ -286,7 +286,7 @@ impl<'a> Binder<'a> {
 
     /// Binds the USING expression of ALTER COLUMN TYPE: over the columns of `before`, converted to the new type.
     pub fn conversion(&self, before: &Table, after: &Table, column: usize, using: &ast::Expr) -> Result<Expr> {
-        let scope = Scope::of_table(before, bare(&before.name));
+        let scope = Scope::of_table(before, before.bare_name());
         let bound = self.scoped(&scope, Context::default(), "USING").bind(using)?;
         let bound = typed::assign(bound, after, column)?;
         Self::without_query(&bound, "USING")?;
@@ -323,11 +323,12 @@ impl<'a> Binder<'a> {
     fn table(&self, name: &ast::Name, needs: impl IntoIterator<Item = (Privilege, bool)>) -> Result<Arc<Table>> {
         let table = self.catalog.must_table(name)?;
         if table.extras.view.is_some() {
-            let error = Error::new(SqlState::WRONG_OBJECT_TYPE, format!("{:?} is a materialized view", table.name));
+            let error =
+                Error::new(SqlState::WRONG_OBJECT_TYPE, format!("{:?} is a materialized view", table.qualified_name()));
             return Err(error.with_hint("only REFRESH changes its rows").into());
         }
         for (privilege, _) in needs.into_iter().filter(|(_, is_needed)| *is_needed) {
-            self.catalog.require(privilege, table.id, &table.name)?;
+            self.catalog.require(privilege, table.id, table.qualified_name())?;
         }
         Ok(table)
     }

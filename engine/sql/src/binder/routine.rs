@@ -13,7 +13,7 @@ use crate::algebra::Expr;
 use crate::catalog::Object;
 use crate::error::{Error, SqlState, fail};
 use crate::functions::Function;
-use crate::names::{self, ROUTINES};
+use crate::names::QualifiedName;
 use crate::parse::parse_expression;
 use crate::routine::Called;
 use crate::schema::{Declared, Modifiers, ParameterMode, Privilege, Routine, Type};
@@ -74,15 +74,15 @@ pub(super) fn field(row: Expr, position: usize, datatype: Option<DataType>) -> R
 }
 
 impl Binder<'_> {
-    /// The overloads of a full name.
-    pub fn routines(&self, name: &str) -> Result<Vec<Routine>> {
+    /// The overloads of a name.
+    pub fn routines(&self, name: &QualifiedName) -> Result<Vec<Routine>> {
         Ok(if let Some(Object::Routines(all)) = self.catalog.object(name)? { all } else { Vec::new() })
     }
 
-    pub(super) fn routine_name(&self, call: &ast::Call) -> Result<String> {
-        self.catalog.resolve(&Name {
+    pub(super) fn routine_name(&self, call: &ast::Call) -> Result<QualifiedName> {
+        self.catalog.resolve_routine(&Name {
             schema: call.schema.clone(),
-            name: call.name.clone() + ROUTINES,
+            name: call.name.clone(),
             position: call.position,
         })
     }
@@ -130,7 +130,7 @@ impl Binder<'_> {
         }
         let mut fits = Vec::new();
         for schema in &schemas {
-            for routine in self.routines(&names::join(schema, &(call.name.clone() + ROUTINES)))? {
+            for routine in self.routines(&QualifiedName::of_routine(schema, &call.name))? {
                 fits.extend(self.fit(&routine, call, args)?.map(|fit| (fit.cost, schema)));
             }
         }

@@ -5,6 +5,7 @@ use std::ops::Range;
 use super::{Context, Outer, Output, Typed};
 use crate::algebra::{Expr, RowLock};
 use crate::error::{Error, SqlState};
+use crate::names::QualifiedName;
 use crate::names::spelling::nearest;
 use crate::schema::{Modifiers, Table};
 use crate::types::DataType;
@@ -111,7 +112,7 @@ impl Scope {
     }
 
     /// Hides the columns that a table or view has got since the view that reads it was created.
-    pub fn hide_added(&mut self, relation: &str, context: Context<'_>) {
+    pub fn hide_added(&mut self, relation: &QualifiedName, context: Context<'_>) {
         if let Some((_, count)) = context.shapes.into_iter().flatten().find(|(name, _)| name == relation) {
             self.added = self.columns.extract_if(.., |column| column.position >= *count).collect();
         }

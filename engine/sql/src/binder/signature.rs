@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::{Binder, MAX_VIEWS, Result};
 use crate::catalog::Object;
 use crate::error::{Error, SqlState, fail};
-use crate::names::bare;
+use crate::names::QualifiedName;
 use crate::routine::Called;
 use crate::schema::{Declared, Routine, Shape, Type};
 use crate::syntax::ast::{BaseType, Name, RoutineType, TypeName};
@@ -18,7 +18,7 @@ impl Binder<'_> {
             return Ok(special);
         }
         Ok(match &self.variable_type(datatype)? {
-            Type::Limited(column) if let Some(domain) = &column.details.domain => Declared::Domain(domain.clone()),
+            Type::Limited(column) if let Some(domain) = column.details.domain_name() => Declared::Domain(domain),
             other => Declared::Plain(match other.datatype() {
                 Some(DataType::Char(_)) => DataType::Char(0),
                 other => other.unwrap_or(DataType::Text),
@@ -60,7 +60,7 @@ impl Binder<'_> {
         Ok(match declared {
             Declared::Plain(datatype) => (*datatype).into(),
             Declared::Domain(name) => {
-                let name = TypeName { base: BaseType::Named(Name::new(name)), ..DataType::Text.into() };
+                let name = TypeName { base: BaseType::Named(Name::of(name)), ..DataType::Text.into() };
                 (&self.catalog.in_stored(|| self.column_of(&name))?).into()
             }
             Declared::Row(name) => Type::Row(self.shape_of(name)?),
@@ -71,7 +71,7 @@ impl Binder<'_> {
         })
     }
 
-    fn shape_of(&self, relation: &str) -> Result<Arc<Shape>> {
+    fn shape_of(&self, relation: &QualifiedName) -> Result<Arc<Shape>> {
         match self.catalog.object(relation)? {
             Some(Object::Table(table)) => Ok(Shape::of_table(&table)),
             Some(Object::View(view)) => {
@@ -96,7 +96,7 @@ impl Binder<'_> {
         bound
     }
 
-    pub fn called(&self, name: &str, routine: Routine, element: Option<DataType>) -> Result<Called> {
+    pub fn called(&self, name: &QualifiedName, routine: Routine, element: Option<DataType>) -> Result<Called> {
         let types = routine.parameters.iter().map(|parameter| self.actual(&parameter.datatype, element));
         let types = types.collect::<Result<Vec<_>>>()?;
         let outputs = routine.parameters.iter().zip(&types).filter(|(parameter, _)| parameter.mode.is_output());
@@ -109,7 +109,7 @@ impl Binder<'_> {
             (Some(declared), _) => Some(self.actual(declared, element)?),
         };
         self.uses.routines.borrow_mut().push(routine.id);
-        let (name, gives_rows) = (bare(name).into(), routine.returns_set);
+        let (name, gives_rows) = (name.name.as_str().into(), routine.returns_set);
         Ok(Called {
             name,
             routine: Arc::new(routine),

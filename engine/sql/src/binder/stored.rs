@@ -10,11 +10,14 @@ use super::{Binder, Context, Result, Scope};
 use crate::algebra::Expr;
 use crate::catalog::Mention;
 use crate::error::Failure;
-use crate::names;
+use crate::names::QualifiedName;
 use crate::names::quote;
 use crate::parse::{parse_expression, parse_query};
 use crate::schema::Table;
 use crate::types::{DataType, Value};
+
+/// The new name of an object; `None` if it keeps its name.
+pub(crate) type Rename<'r> = &'r dyn Fn(&QualifiedName) -> Option<QualifiedName>;
 
 /// What a text is.
 #[derive(Clone, Copy)]
@@ -22,16 +25,16 @@ pub(crate) enum Text<'t> {
     /// Over the columns of a table.
     Expression(&'t Table),
     /// With the shapes of its view.
-    Query(&'t [(String, usize)]),
+    Query(&'t [(QualifiedName, usize)]),
 }
 
 impl Binder<'_> {
-    /// Writes the full names that `rename` returns in place of the old ones. A text with an error is only changed up to that.
-    pub fn rename_in(&self, text: &str, kind: Text<'_>, rename: &dyn Fn(&str) -> Option<String>) -> Result<String> {
+    /// Writes the names that `rename` returns in place of the old ones. A text with an error is only changed up to that.
+    pub fn rename_in(&self, text: &str, kind: Text<'_>, rename: Rename<'_>) -> Result<String> {
         self.catalog.mentions.replace(Some(Vec::new()));
         let bound = match kind {
             Text::Expression(table) => {
-                let mut scope = Scope::of_table(table, names::bare(&table.name));
+                let mut scope = Scope::of_table(table, table.bare_name());
                 // The text may be the condition of a trigger.
                 scope.append(super::trigger::old_and_new(table), table.columns.len());
                 self.scoped(&scope, Context::default(), "").bind(&parse_expression(text)?).map(drop)
@@ -79,7 +82,7 @@ impl Binder<'_> {
         };
         match kind {
             Text::Expression(table) => {
-                let mut scope = Scope::of_table(table, names::bare(&table.name));
+                let mut scope = Scope::of_table(table, table.bare_name());
                 scope.append(super::trigger::old_and_new(table), table.columns.len());
                 let typed = self.scoped(&scope, Context::default(), "").bind(&parse_expression(text)?)?;
                 match column {
@@ -98,11 +101,11 @@ impl Binder<'_> {
 }
 
 /// What a text has in place of a mention, if the object has a new name.
-fn renamed(mention: &Mention, new: &str) -> String {
-    let (old, written) = (names::bare(&mention.name), names::qualified(new));
+fn renamed(mention: &Mention, new: &QualifiedName) -> String {
+    let (old, written) = (&mention.name.name, new.to_sql());
     if mention.is_string {
         quote::text(&written)
-    } else if mention.is_alias && old != names::bare(new) {
+    } else if mention.is_alias && *old != new.name {
         format!("{written} AS {}", quote::name(old))
     } else {
         written

@@ -6,7 +6,7 @@ use super::call::built_in;
 use super::{Binder, Context, Result, Scope, Target, Typed};
 use crate::algebra::Expr;
 use crate::error::{SqlState, fail};
-use crate::names::{self, bare};
+use crate::names::{self, QualifiedName};
 use crate::parse::parse_expression;
 use crate::routine::Called;
 use crate::schema::{Declared, Routine, Shape, Table, Trigger, Type, column};
@@ -61,10 +61,11 @@ impl Binder<'_> {
     }
 
     pub fn arm(&self, table: &Table, trigger: &Trigger) -> Result<Armed> {
-        let reaction = if names::is_system(names::split(&trigger.function).0) {
+        let function = trigger.function_name();
+        let reaction = if names::is_system(&function.schema) {
             tsvector_update(table, trigger)?
         } else {
-            let mut called = self.called(&trigger.function, self.trigger_function(&trigger.function)?, None)?;
+            let mut called = self.called(&function, self.trigger_function(&function)?, None)?;
             if trigger.is_before && trigger.is_for_each_row {
                 // Without lengths and domains, because the write checks them.
                 let columns: Vec<_> = Shape::of_table(table).columns().collect();
@@ -98,11 +99,11 @@ impl Binder<'_> {
         Ok(found.map(|at| table.columns[at].name.as_str()))
     }
 
-    pub fn trigger_function(&self, name: &str) -> Result<Routine> {
+    pub fn trigger_function(&self, name: &QualifiedName) -> Result<Routine> {
         match self.routines(name)?.into_iter().find(|routine| routine.signature().next().is_none()) {
             Some(routine) if routine.returns == Some(Declared::Trigger) => Ok(routine),
-            Some(_) => fail(SqlState::INVALID_OBJECT_DEFINITION, format!("{}() must return trigger", bare(name))),
-            None => fail(SqlState::UNDEFINED_FUNCTION, format!("there is no function {}()", bare(name))),
+            Some(_) => fail(SqlState::INVALID_OBJECT_DEFINITION, format!("{}() must return trigger", name.name)),
+            None => fail(SqlState::UNDEFINED_FUNCTION, format!("there is no function {}()", name.name)),
         }
     }
 }

@@ -6,8 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Catalog, Object, Result, put};
 use crate::error::{Error, SqlState};
-use crate::names;
-use crate::names::quote;
+use crate::names::QualifiedName;
 use crate::schema::sequence::Sequence;
 use crate::schema::{Table, column};
 use crate::syntax::ast::Name;
@@ -20,7 +19,7 @@ const LABELS: u8 = 4;
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Enumeration {
     pub id: u32,
-    pub name: String,
+    pub name: QualifiedName,
     /// In their order.
     pub labels: Vec<Arc<Label>>,
 }
@@ -44,7 +43,7 @@ impl Enumeration {
                 SqlState::INVALID_TEXT_REPRESENTATION,
                 format!("{name:?} is not a value of the enum {:?}", self.name),
             )
-            .with_hint(format!("enum_range(NULL::{}) lists its values", quote::name(&self.name)))
+            .with_hint(format!("enum_range(NULL::{}) lists its values", self.name.to_short_sql()))
         })
     }
 
@@ -85,10 +84,10 @@ impl Catalog<'_> {
                 self.object(&self.in_stored(|| self.resolve(&Name::parse(named)))?)?
             && sequence.owner == Some((table.id, position))
         {
-            return Ok(Some(names::qualified(&sequence.name)));
+            return Ok(Some(sequence.name.to_sql()));
         }
         let owned = self.owned(&table, Some(position))?;
-        Ok(owned.first().map(|sequence| names::qualified(&sequence.name)))
+        Ok(owned.first().map(|sequence| sequence.name.to_sql()))
     }
 
     /// The sequences of a table, or of one of its columns. A change of owner writes the table, so this needs no validation.

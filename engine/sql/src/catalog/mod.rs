@@ -4,7 +4,7 @@
 //! | key | value |
 //! |---|---|
 //! | `0` | the number of the next table |
-//! | `1`, [full name](crate::names) | an [`Object`] |
+//! | `1`, [name](QualifiedName) | an [`Object`] |
 //! | `2`, … | rows and index entries: see [`crate::schema::keys`] |
 //! | `3`, table number | the statistics that ANALYZE collected |
 //! | `4`, enum number | its labels |
@@ -30,8 +30,9 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use crate::error::{Error, Failure, SqlState};
+use crate::names::QualifiedName;
 use crate::names::spelling::nearest;
-use crate::schema::{Materialized, Options, Table};
+use crate::schema::{Options, Table};
 use crate::settings::Variables;
 use crate::syntax::ast;
 use crate::types::Dialect;
@@ -56,12 +57,12 @@ const NEXT_TABLE: &[u8] = &[SCHEMA];
 pub(crate) struct View {
     /// Unique among tables and views.
     pub id: u32,
-    pub name: String,
+    pub name: QualifiedName,
     pub columns: Vec<String>,
     pub query: String,
     /// The tables and views that the query reads, each with its number of columns when the view was created. `*` in
     /// the query still stands for these columns only.
-    pub shapes: Vec<(String, usize)>,
+    pub shapes: Vec<(QualifiedName, usize)>,
     #[serde(skip)]
     pub dialect: Dialect,
 }
@@ -71,11 +72,12 @@ impl View {
     pub fn of(object: &Object) -> Option<Self> {
         match object {
             Object::View(view) => Some(view.clone()),
-            Object::Table(Table { id, name, columns, dialect, extras, .. }) => {
-                let Materialized { query, shapes, .. } = extras.view.clone()?;
+            Object::Table(table @ Table { id, columns, dialect, extras, .. }) => {
+                let view = extras.view.as_ref()?;
+                let (query, shapes) = (view.query.clone(), view.relations());
                 let columns =
                     columns.iter().filter(|column| !column.dropped).map(|column| column.name.clone()).collect();
-                Some(Self { id: *id, name: name.clone(), columns, query, shapes, dialect: *dialect })
+                Some(Self { id: *id, name: table.qualified_name(), columns, query, shapes, dialect: *dialect })
             }
             _ => None,
         }
@@ -112,7 +114,7 @@ pub(crate) type Seen = Vec<(Vec<u8>, Option<Vec<u8>>)>;
 pub(crate) struct Catalog<'a> {
     txn: &'a dyn Transaction,
     seen: RefCell<Seen>,
-    relations: RefCell<BTreeMap<String, Relation>>,
+    relations: RefCell<BTreeMap<QualifiedName, Relation>>,
     /// `None` searches `public` only, and may do everything.
     variables: Option<&'a Variables>,
     /// Whether names come from a stored text, where they have their schema unless that is `public`.
@@ -165,8 +167,8 @@ impl<'a> Catalog<'a> {
         self.seen.into_inner()
     }
 
-    pub fn object(&self, name: &str) -> Result<Option<Object>> {
-        let key = object_key(name);
+    pub fn object(&self, name: &QualifiedName) -> Result<Option<Object>> {
+        let key = object_key(&name.encode());
         let bytes = self.txn.get(&key, Read::Schema)?;
         let object = bytes.as_deref().map(Object::decode).transpose()?;
         self.remember(key, bytes);
@@ -194,7 +196,7 @@ impl<'a> Catalog<'a> {
         self.relation_named(&self.resolve(name)?)
     }
 
-    fn relation_named(&self, name: &str) -> Result<Option<Relation>> {
+    fn relation_named(&self, name: &QualifiedName) -> Result<Option<Relation>> {
         if let Some(relation) = self.relations.borrow().get(name) {
             return Ok(Some(relation.clone()));
         }
@@ -203,11 +205,11 @@ impl<'a> Catalog<'a> {
             Some(Object::View(view)) => Relation::View(Arc::new(view)),
             _ => return Ok(None),
         };
-        self.relations.borrow_mut().insert(name.into(), relation.clone());
+        self.relations.borrow_mut().insert(name.clone(), relation.clone());
         Ok(Some(relation))
     }
 
-    pub fn table(&self, name: &str) -> Result<Option<Arc<Table>>> {
+    pub fn table(&self, name: &QualifiedName) -> Result<Option<Arc<Table>>> {
         Ok(match self.relation_named(name)? {
             Some(Relation::Table(table)) => Some(table),
             _ => None,
@@ -234,17 +236,17 @@ impl<'a> Catalog<'a> {
         // The names only serve the hint, so later schema changes must not conflict with this read.
         let objects = self.objects(Read::Data)?;
         let names = objects.iter().filter(|(_, object)| matches!(object, Object::Table(_) | Object::View(_)));
-        let names = names.map(|(name, _)| name.as_str()).chain(others);
-        Ok(match nearest(&name.name, names) {
+        let names: Vec<String> = names.map(|(name, _)| name.to_string()).collect();
+        Ok(match nearest(&name.resolved().to_string(), names.iter().map(String::as_str).chain(others)) {
             Some(nearest) => error.with_hint(format!("did you mean {nearest:?}?")),
             None => error,
         })
     }
 
     /// The tables and views that have been read so far, with their numbers of columns.
-    pub fn shapes(&self) -> Vec<(String, usize)> {
+    pub fn shapes(&self) -> Vec<(QualifiedName, usize)> {
         let relations = self.relations.borrow();
-        let shape = |(name, relation): (&String, &Relation)| match relation {
+        let shape = |(name, relation): (&QualifiedName, &Relation)| match relation {
             Relation::Table(table) => (name.clone(), table.columns.len()),
             Relation::View(view) => (name.clone(), view.columns.len()),
         };
@@ -252,19 +254,23 @@ impl<'a> Catalog<'a> {
     }
 
     /// All objects, by name. Unlike other reads, this scan is not recorded for cached plans.
-    pub fn objects(&self, read: Read) -> Result<Vec<(String, Object)>> {
+    pub fn objects(&self, read: Read) -> Result<Vec<(QualifiedName, Object)>> {
         let range = keycode::prefix_range(&[OBJECT]);
         let mut objects = Vec::new();
         for pair in self.txn.scan(range, read)? {
             let (key, bytes) = pair?;
-            let name = String::from_utf8_lossy(&key[1..]).into_owned();
-            objects.push((name, Object::decode(&bytes)?));
+            let (name, object) = (String::from_utf8_lossy(&key[1..]), Object::decode(&bytes)?);
+            let is_routine = matches!(object, Object::Routines(_));
+            objects.push((
+                if is_routine { QualifiedName::decode_routine(&name) } else { QualifiedName::decode(&name) },
+                object,
+            ));
         }
         Ok(objects)
     }
 
     /// All tables and views, by name.
-    pub fn relations(&self) -> Result<BTreeMap<String, Relation>> {
+    pub fn relations(&self) -> Result<BTreeMap<QualifiedName, Relation>> {
         let relations = self.objects(self.to_show())?.into_iter().filter_map(|(name, object)| match object {
             Object::Table(table) => Some((name, Relation::Table(Arc::new(table)))),
             Object::View(view) => Some((name, Relation::View(Arc::new(view)))),
@@ -274,7 +280,7 @@ impl<'a> Catalog<'a> {
     }
 
     /// The views that directly read a table or view.
-    pub fn dependents(&self, name: &str) -> Result<Vec<View>> {
+    pub fn dependents(&self, name: &QualifiedName) -> Result<Vec<View>> {
         let views = self.objects(Read::Schema)?.into_iter().filter_map(|(_, object)| View::of(&object));
         Ok(views.filter(|view| view.shapes.iter().any(|(shape, _)| shape == name)).collect())
     }
@@ -291,20 +297,19 @@ pub(crate) fn is_unchanged(seen: &Seen, txn: &dyn Transaction) -> Result<bool> {
     Ok(true)
 }
 
-pub(crate) fn put(txn: &mut dyn Transaction, name: &str, object: Object) -> Result<()> {
-    Ok(txn.set(object_key(name), object.encode()?)?)
+pub(crate) fn put(txn: &mut dyn Transaction, name: &QualifiedName, object: Object) -> Result<()> {
+    Ok(txn.set(object_key(&name.encode()), object.encode()?)?)
 }
 
 pub(crate) fn put_table(txn: &mut dyn Transaction, mut table: Table) -> Result<()> {
     let mut options = std::mem::take(&mut table.extras.options);
     options.retain(|name, options| table.has_part(name) && *options != Options::default());
     table.extras.options = options;
-    let name = table.name.clone();
-    put(txn, &name, Object::Table(table))
+    put(txn, &table.qualified_name(), Object::Table(table))
 }
 
-pub(crate) fn remove(txn: &mut dyn Transaction, name: &str) -> Result<()> {
-    Ok(txn.delete(object_key(name))?)
+pub(crate) fn remove(txn: &mut dyn Transaction, name: &QualifiedName) -> Result<()> {
+    Ok(txn.delete(object_key(&name.encode()))?)
 }
 
 /// Allocates the number of a new table or view. Concurrent allocations conflict, so numbers are unique.
@@ -320,6 +325,7 @@ pub(crate) fn next_table(txn: &mut dyn Transaction) -> Result<u32> {
     Ok(id)
 }
 
+/// The key of an object, from the stored form of its name.
 pub(crate) fn object_key(name: &str) -> Vec<u8> {
     let mut key = Vec::with_capacity(name.len() + 1);
     key.push(OBJECT);

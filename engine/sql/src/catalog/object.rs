@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::{OBJECT, Result, View};
+use crate::names::QualifiedName;
 use crate::schema::sequence::Sequence;
 use crate::schema::{Column, Details, Extras, Routine, Table};
 use crate::types::Dialect;
@@ -14,7 +15,7 @@ pub(crate) enum Object {
     Table(Table),
     View(View),
     /// An index, as the name of its table; the index itself is stored there.
-    Index(String),
+    Index(QualifiedName),
     Sequence(Sequence),
     /// The number under which its labels are stored.
     Enum(u32),
@@ -32,7 +33,7 @@ pub(crate) enum Object {
 enum Stored {
     Table(Table),
     View(View),
-    Index(String),
+    Index(QualifiedName),
     /// A table with a named primary key. The name is stored beside the table, whose `key_name` is not serialized.
     Named(Table, String),
     /// Format 2 of a table. One that format 1 can hold is still stored in that.

@@ -7,6 +7,7 @@
 //! dropped role has only the privileges of PUBLIC. A transaction in the past is checked against the present keys.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 use std::ops::Bound;
 
 use serde::de::DeserializeOwned;
@@ -303,7 +304,7 @@ impl Catalog<'_> {
         Ok(true)
     }
 
-    pub fn require(&self, privilege: Privilege, id: u32, name: &str) -> Result<()> {
+    pub fn require(&self, privilege: Privilege, id: u32, name: impl fmt::Debug) -> Result<()> {
         let user = self.user()?;
         if self.permits(&user, privilege, id)? {
             return Ok(());
@@ -314,7 +315,7 @@ impl Catalog<'_> {
         ))
     }
 
-    pub fn require_owner(&self, id: u32, name: &str) -> Result<()> {
+    pub fn require_owner(&self, id: u32, name: impl fmt::Debug) -> Result<()> {
         let user = self.user()?;
         if user.has("superuser") || self.groups(&user, true)?.contains(&self.properties(id)?.owner) {
             return Ok(());

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 
 use super::{Catalog, Object, Result};
 use crate::error::{Error, SqlState};
-use crate::names::{self, CATALOG, INFORMATION, PUBLIC, ROUTINES, TEMPORARY};
+use crate::names::{self, CATALOG, INFORMATION, PUBLIC, QualifiedName, TEMPORARY};
 use crate::schema::Privilege;
 use crate::settings::Variables;
 use crate::syntax::ast::{Name, Position};
@@ -15,7 +15,7 @@ use crate::types::Dialect;
 /// A place where an SQL text names an object.
 pub(crate) struct Mention {
     pub position: (u64, u64),
-    pub name: String,
+    pub name: QualifiedName,
     /// Whether the name stands in the next string, as in `nextval('name')`.
     pub is_string: bool,
     /// Whether it is a table without an alias, whose columns are qualified with this name.
@@ -112,7 +112,7 @@ impl Catalog<'_> {
         let path = self.with_temporary(self.whole_path());
         let Some(place) = path.iter().position(|schema| schema == INFORMATION) else { return Ok(false) };
         for earlier in &path[..place] {
-            if self.object(&names::join(earlier, name))?.is_some() {
+            if self.object(&QualifiedName::new(earlier, name))?.is_some() {
                 return Ok(false);
             }
         }
@@ -121,7 +121,11 @@ impl Catalog<'_> {
 
     /// The number of a schema. `public` is not stored, and has 0.
     pub fn schema(&self, name: &str) -> Result<Option<u32>> {
-        Ok(if name == PUBLIC { Some(0) } else { self.object(&names::join(name, ""))?.as_ref().and_then(Object::id) })
+        Ok(if name == PUBLIC {
+            Some(0)
+        } else {
+            self.object(&QualifiedName::of_schema(name))?.as_ref().and_then(Object::id)
+        })
     }
 
     pub fn must_schema(&self, name: &str) -> Result<u32> {
@@ -130,17 +134,27 @@ impl Catalog<'_> {
             .ok_or_else(|| Error::new(SqlState::INVALID_SCHEMA_NAME, format!("there is no schema {name:?}")))?)
     }
 
-    /// The full name of the object that a name means. If there is none, no object has the result either.
-    pub fn resolve(&self, name: &Name) -> Result<String> {
+    /// The object that a name means, unless it is a routine. If there is none, no object has the result either.
+    pub fn resolve(&self, name: &Name) -> Result<QualifiedName> {
+        self.search(name, &QualifiedName::new(PUBLIC, &name.name))
+    }
+
+    /// Like [`Catalog::resolve`], for a function or a procedure.
+    pub fn resolve_routine(&self, name: &Name) -> Result<QualifiedName> {
+        self.search(name, &QualifiedName::of_routine(PUBLIC, &name.name))
+    }
+
+    /// Moves `wanted` to the first schema that has it, of those that `name` can mean.
+    fn search(&self, name: &Name, wanted: &QualifiedName) -> Result<QualifiedName> {
         let schemas = match name.schema.as_deref() {
             Some(TEMPORARY) => self.temporary().into_iter().collect(),
             Some(schema) => vec![schema.into()],
-            None if name.name.ends_with(ROUTINES) => self.searched_for_routines(),
+            None if wanted.is_routine() => self.searched_for_routines(),
             None => self.searched(),
         };
         let mut schema = schemas.last().map_or(CATALOG, String::as_str);
         for earlier in &schemas[..schemas.len().saturating_sub(1)] {
-            if self.object(&names::join(earlier, &name.name))?.is_some() {
+            if self.object(&wanted.in_schema(earlier))?.is_some() {
                 schema = earlier;
                 break;
             }
@@ -151,7 +165,7 @@ impl Catalog<'_> {
         {
             self.require(Privilege::Usage, id, schema)?;
         }
-        let full = names::join(schema, &name.name);
+        let full = wanted.in_schema(schema);
         if let (Some(mentions), Position(Some(position)), false) =
             (&mut *self.mentions.borrow_mut(), name.position, self.is_in_stored.get())
         {
@@ -177,8 +191,8 @@ impl Catalog<'_> {
         Ok(None)
     }
 
-    /// The full name for a new object.
-    pub fn place(&self, name: &Name) -> Result<String> {
+    /// The name for a new object.
+    pub fn place(&self, name: &Name) -> Result<QualifiedName> {
         let schema = match name.schema.clone().map_or_else(|| self.default_schema(), |schema| Ok(Some(schema)))? {
             Some(schema) if schema == TEMPORARY => {
                 let inputs = self
@@ -199,6 +213,6 @@ impl Catalog<'_> {
             self.must_schema(&schema).map_err(|error| error.at(name.position.0))?,
             &schema,
         )?;
-        Ok(names::join(&schema, &name.name))
+        Ok(QualifiedName::new(&schema, &name.name))
     }
 }

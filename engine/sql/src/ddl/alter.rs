@@ -27,12 +27,12 @@ struct Conversion {
 
 impl Change<'_> {
     pub(super) fn alter_table(&mut self, alter: &ast::AlterTable) -> Result<()> {
-        match self.object(&alter.table.name)? {
+        match self.object(&alter.table.resolved())? {
             None if alter.if_exists => return Ok(()),
             Some(Object::View(view)) => return self.alter_view(view, alter),
             _ => {}
         }
-        let before = self.meanings(&alter.table.name)?;
+        let before = self.meanings(&alter.table.resolved())?;
         let mut table = self.table(&alter.table)?;
         claim_table(self.txn, &table, Mode::AccessExclusive);
         let suits_view = |operation| matches!(operation, &Alteration::RenameColumn { .. } | &Alteration::Tune(_));
@@ -47,7 +47,7 @@ impl Change<'_> {
         }
         let cascades =
             alter.operations.iter().any(|operation| matches!(operation, Alteration::DropColumn { cascade: true, .. }));
-        self.keep_meanings(&table.name, &before, cascades)
+        self.keep_meanings(&table.qualified_name(), &before, cascades)
     }
 
     /// Runs operations in the order of their [passes]. All changes of types read the rows as they were before.
@@ -62,7 +62,7 @@ impl Change<'_> {
                 self.set_types(table, conversion)?;
             }
             put_table(self.txn, table.clone())?;
-            *table = self.table_named(&table.name)?;
+            *table = self.table_named(&table.qualified_name())?;
         }
         Ok(())
     }
@@ -236,11 +236,12 @@ impl Change<'_> {
     fn set_type(&mut self, table: &mut Table, position: usize, new: Column) -> Result<bool> {
         let foreign = table.foreign_keys.iter().any(|key| key.columns.contains(&position))
             || self.references_to(table)?.iter().any(|(_, key)| key.referenced.contains(&position));
-        let changed = &mut table.columns[position];
-        if foreign && new.datatype.widest() != changed.datatype.widest() {
-            let message = format!("column {:?} of table {:?} is in a foreign key", changed.name, table.name);
+        let old = &table.columns[position];
+        if foreign && new.datatype.widest() != old.datatype.widest() {
+            let message = format!("column {:?} of table {:?} is in a foreign key", old.name, table.qualified_name());
             return Err(Error::new(SqlState::DEPENDENT_OBJECTS, message).with_hint("drop that first").into());
         }
+        let changed = &mut table.columns[position];
         // All rows are rewritten, so none will be older than the column.
         (changed.datatype, changed.max_length, changed.missing) = (new.datatype, new.max_length, Value::Null);
         changed.details = Details { identity: changed.details.identity, ..new.details };
@@ -320,7 +321,7 @@ impl Change<'_> {
         if table.primary_key.contains(&position) && self.is_postgres() {
             self.drop_constraint(table, &primary_key_name(table), false, cascade)?;
         } else if table.primary_key.contains(&position) {
-            let message = format!("column {name:?} is in the primary key of table {:?}", table.name);
+            let message = format!("column {name:?} is in the primary key of table {:?}", table.qualified_name());
             return Err(dependent(message).with_hint("drop the primary key first").into());
         }
         for (child, key) in self.references_to(table)? {
@@ -340,8 +341,7 @@ impl Change<'_> {
             .map(|key| key.name.clone())
             .collect();
         for key in own {
-            let table_name = table.name.clone();
-            self.drop_foreign_key(table, &table_name, &key)?;
+            self.drop_foreign_key(table, &table.qualified_name(), &key)?;
         }
         // CHECK constraints and indexes that use the column are dropped with it, even without CASCADE, as in
         // PostgreSQL.
@@ -393,7 +393,7 @@ impl Change<'_> {
     fn rename_column(&mut self, table: &mut Table, from: &str, to: &str) -> Result<()> {
         let position = column(table, from)?;
         if table.columns.iter().any(|column| !column.dropped && column.name == to) {
-            let message = format!("column {to:?} of table {:?} already exists", table.name);
+            let message = format!("column {to:?} of table {:?} already exists", table.qualified_name());
             return Err(Error::new(SqlState::DUPLICATE_COLUMN, message).into());
         }
         // The text of each condition is rewritten word by word, which might also hit something else of that name. The
@@ -406,7 +406,7 @@ impl Change<'_> {
         let after = self.target(table)?;
         let same = before.checks.iter().zip(&after.checks).all(|(a, b)| a.condition == b.condition);
         if !same || before.generated != after.generated {
-            let message = format!("a CHECK constraint of table {:?} names column {from:?}", table.name);
+            let message = format!("a CHECK constraint of table {:?} names column {from:?}", table.qualified_name());
             return Err(Error::new(SqlState::DEPENDENT_OBJECTS, message).with_hint("drop it first").into());
         }
         Ok(())

@@ -4,16 +4,20 @@ use super::{Change, Result};
 use crate::catalog::{Object, put, put_table, remove};
 use crate::dml::{deferred, has_key, refers, rows_of, violation};
 use crate::error::{Error, SqlState};
-use crate::names::beside;
+use crate::names::QualifiedName;
 use crate::schema::{Deferral, Index, Options, Row, Table, primary_key_name};
-use crate::syntax::ast::{self, Constraint, ConstraintDef};
+use crate::syntax::ast::{Constraint, ConstraintDef};
 use crate::types::Value;
 
 pub(super) fn must_have(table: &Table, name: &str) -> Result<()> {
     if table.has_part(name) {
         Ok(())
     } else {
-        Err(Error::new(SqlState::UNDEFINED_OBJECT, format!("table {:?} has no constraint {name:?}", table.name)).into())
+        Err(Error::new(
+            SqlState::UNDEFINED_OBJECT,
+            format!("table {:?} has no constraint {name:?}", table.qualified_name()),
+        )
+        .into())
     }
 }
 
@@ -42,7 +46,7 @@ impl Change<'_> {
     /// Checks a constraint for all rows.
     pub(super) fn validate(&self, table: &Table, name: &str) -> Result<()> {
         if let Some(key) = table.foreign_keys.iter().find(|key| key.name == name) {
-            let parent = if key.table == table.name { table.clone() } else { self.table_named(&key.table)? };
+            let parent = if key.table == table.name { table.clone() } else { self.table_named(&key.parent())? };
             for row in rows_of(table, &*self.txn)? {
                 let values = values(&row?.1, key.columns.iter().copied());
                 if refers(table, key, &values) && !has_key(&parent, &key.referenced, &values, &*self.txn)? {
@@ -73,7 +77,7 @@ impl Change<'_> {
             .foreign_keys
             .iter()
             .filter(|key| key.columns.contains(&column))
-            .map(|key| (table.name.clone(), key.clone()));
+            .map(|key| (table.qualified_name(), key.clone()));
         for (child, key) in
             self.references_to(table)?.into_iter().filter(|(_, key)| key.referenced.contains(&column)).chain(own)
         {
@@ -96,7 +100,7 @@ impl Change<'_> {
         let position = table.indexes.iter().position(fits).ok_or_else(|| {
             Error::new(
                 SqlState::UNDEFINED_OBJECT,
-                format!("table {:?} has no plain unique index {index:?}", table.name),
+                format!("table {:?} has no plain unique index {index:?}", table.qualified_name()),
             )
         })?;
         let columns = table.indexes[position].columns.iter().map(|by| table.columns[by.column].name.clone()).collect();
@@ -122,14 +126,14 @@ impl Change<'_> {
         // A deferred violation knows its constraint by name.
         deferred::check(&[from.into()], self.txn)?;
         if is_index && table.all_indexes().any(|index| index.name == from) {
-            self.must_be_free(&ast::Name::new(&beside(&table.name, to)))?;
-            remove(self.txn, &beside(&table.name, from))?;
-            put(self.txn, &beside(&table.name, to), Object::Index(table.name.clone()))?;
+            self.must_be_free(&table.name_of_part(to))?;
+            remove(self.txn, &table.name_of_part(from))?;
+            put(self.txn, &table.name_of_part(to), Object::Index(table.qualified_name()))?;
         }
         if table.has_part(to) {
             return Err(Error::new(
                 SqlState::DUPLICATE_OBJECT,
-                format!("table {:?} already has a constraint {to:?}", table.name),
+                format!("table {:?} already has a constraint {to:?}", table.qualified_name()),
             )
             .into());
         }
@@ -152,12 +156,13 @@ impl Change<'_> {
 
     /// Drops the foreign key `name` of the table `child`: either `child` refers to `table`, or it is `table` itself.
     /// Changes to `table` are left for the caller to store, and those to other tables are stored here.
-    pub(super) fn drop_foreign_key(&mut self, table: &mut Table, child: &str, name: &str) -> Result<()> {
-        let mut other = if child == table.name { table.clone() } else { self.table_named(child)? };
+    pub(super) fn drop_foreign_key(&mut self, table: &mut Table, child: &QualifiedName, name: &str) -> Result<()> {
+        let is_own = *child == table.qualified_name();
+        let mut other = if is_own { table.clone() } else { self.table_named(child)? };
         let Some(position) = other.foreign_keys.iter().position(|key| key.name == name) else { return Ok(()) };
         let key = other.foreign_keys.remove(position);
         let last = !other.foreign_keys.iter().any(|others| others.table == key.table);
-        if child == table.name {
+        if is_own {
             *table = other;
         } else {
             put_table(self.txn, other)?;
@@ -165,10 +170,10 @@ impl Change<'_> {
         // `referenced_by` lists tables, not keys, so it changes with the last key only.
         if last {
             if key.table == table.name {
-                table.referenced_by.retain(|referring| referring != child);
+                table.referenced_by.retain(|referring| *referring != child.encode());
             } else {
-                let mut parent = self.table_named(&key.table)?;
-                parent.referenced_by.retain(|referring| referring != child);
+                let mut parent = self.table_named(&key.parent())?;
+                parent.referenced_by.retain(|referring| *referring != child.encode());
                 put_table(self.txn, parent)?;
             }
         }
@@ -185,8 +190,7 @@ impl Change<'_> {
         if let Some(position) = table.checks.iter().position(|check| check.name == name) {
             table.checks.remove(position);
         } else if table.foreign_keys.iter().any(|key| key.name == name) {
-            let child = table.name.clone();
-            self.drop_foreign_key(table, &child, name)?;
+            self.drop_foreign_key(table, &table.qualified_name(), name)?;
         } else if let Some(position) = table.indexes.iter().position(|index| index.constraint && index.name == name) {
             if cascade {
                 let columns: Vec<usize> = table.indexes[position].columns.iter().map(|by| by.column).collect();
@@ -211,7 +215,7 @@ impl Change<'_> {
             table.key_name = None;
             self.rewrite(&before, table, |_, _| Ok(()))?;
         } else if !if_exists {
-            let message = format!("table {:?} has no constraint {name:?}", table.name);
+            let message = format!("table {:?} has no constraint {name:?}", table.qualified_name());
             return Err(Error::new(SqlState::UNDEFINED_OBJECT, message).into());
         }
         Ok(())

@@ -104,7 +104,7 @@ impl Change<'_> {
     /// CREATE TABLE AS, or CREATE MATERIALIZED VIEW.
     pub(super) fn create_from(&mut self, create: &CreateTable, rows: &Rows) -> Result<Output> {
         let mut tag = if rows.text.is_some() { "CREATE MATERIALIZED VIEW" } else { "CREATE TABLE AS" }.to_string();
-        if create.if_not_exists && self.object(&create.name.name)?.is_some() {
+        if create.if_not_exists && self.object(&create.name.resolved())?.is_some() {
             return Ok(Output::Define { tag });
         }
         let mut table = self.new_table(create)?;
@@ -120,11 +120,9 @@ impl Change<'_> {
             push_column(&mut table, Column { name, ..column_for(output)? })?;
         }
         if let Some(text) = &rows.text {
-            table.extras.view = Some(Materialized {
-                query: self.qualify_query(text)?,
-                shapes: catalog.shapes(),
-                is_populated: rows.with_data,
-            });
+            let view =
+                Materialized { query: self.qualify_query(text)?, shapes: Vec::new(), is_populated: rows.with_data };
+            table.extras.view.insert(view).set_relations(&catalog.shapes());
         }
         if rows.with_data {
             tag = format!("SELECT {}", self.insert_all(&table, |binder| binder.query(&rows.query))?);
@@ -136,7 +134,7 @@ impl Change<'_> {
         self.find(&mut name, None)?;
         let mut table = self.table(&name)?;
         let view = View::of(&Object::Table(table.clone())).ok_or_else(|| {
-            Error::new(SqlState::WRONG_OBJECT_TYPE, format!("{:?} is not a materialized view", name.name))
+            Error::new(SqlState::WRONG_OBJECT_TYPE, format!("{:?} is not a materialized view", name.resolved()))
         })?;
         claim_table(self.txn, &table, Mode::Exclusive);
         let before = table.clone();

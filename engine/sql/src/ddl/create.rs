@@ -6,7 +6,7 @@ use crate::catalog::{Object, View, put, put_table};
 use crate::dml::deferred::Note;
 use crate::error::{Error, SqlState};
 use crate::executor;
-use crate::names::{TEMPORARY, bare};
+use crate::names::TEMPORARY;
 use crate::schema::{Check, Column, Deferral, ForeignKey, IndexColumn, Table, column, primary_key_name};
 use crate::syntax::ast::{self, Constraint, ConstraintDef};
 
@@ -15,7 +15,7 @@ const MAX_COLUMNS: usize = 1600;
 
 impl Change<'_> {
     pub(super) fn create_table(&mut self, create: &ast::CreateTable) -> Result<()> {
-        if create.if_not_exists && matches!(self.object(&create.name.name)?, Some(Object::Table(_))) {
+        if create.if_not_exists && matches!(self.object(&create.name.resolved())?, Some(Object::Table(_))) {
             return Ok(());
         }
         let (mut table, mut copied) = (self.new_table(create)?, Vec::new());
@@ -37,7 +37,7 @@ impl Change<'_> {
         let (keys, others): (Vec<_>, Vec<_>) = create.constraints.iter().partition(is_key);
         let primary = |def: &&&ConstraintDef| matches!(def.constraint, Constraint::PrimaryKey(_));
         if keys.iter().filter(primary).count() > 1 {
-            let message = format!("table {:?} has two primary keys", table.name);
+            let message = format!("table {:?} has two primary keys", table.qualified_name());
             return Err(Error::new(SqlState::INVALID_TABLE_DEFINITION, message).into());
         }
         for definition in keys.iter().filter(primary) {
@@ -68,8 +68,9 @@ impl Change<'_> {
     }
 
     pub(super) fn new_table(&mut self, create: &ast::CreateTable) -> Result<Table> {
-        self.must_be_free(&create.name)?;
-        let mut table = Table { id: self.new_id()?, ..Table::new(&create.name.name, self.environment.dialect()) };
+        self.must_be_new(&create.name)?;
+        let mut table =
+            Table { id: self.new_id()?, ..Table::new(&create.name.resolved().encode(), self.environment.dialect()) };
         table.extras.is_unlogged = create.is_unlogged;
         if create.ends_at_commit {
             Note::Drop(table.id).add(self.txn)?;
@@ -160,7 +161,7 @@ impl Change<'_> {
         if !table.primary_key.is_empty() {
             return Err(Error::new(
                 SqlState::INVALID_TABLE_DEFINITION,
-                format!("table {:?} already has a primary key", table.name),
+                format!("table {:?} already has a primary key", table.qualified_name()),
             )
             .into());
         }
@@ -169,7 +170,7 @@ impl Change<'_> {
             && name != primary_key_name(table)
         {
             if table.has_part(name) {
-                let message = format!("table {:?} has two constraints named {name:?}", table.name);
+                let message = format!("table {:?} has two constraints named {name:?}", table.qualified_name());
                 return Err(Error::new(SqlState::DUPLICATE_OBJECT, message).into());
             }
             table.key_name = Some(name.to_string());
@@ -197,7 +198,7 @@ impl Change<'_> {
         let given = |change: &Self, columns: &[usize], suffix: &str, table: &Table| match &definition.name {
             None => change.free_name(table, columns, suffix),
             Some(name) if table.has_part(name) => {
-                let message = format!("table {:?} already has a constraint {name:?}", table.name);
+                let message = format!("table {:?} already has a constraint {name:?}", table.qualified_name());
                 Err(Error::new(SqlState::DUPLICATE_OBJECT, message).into())
             }
             Some(name) => Ok(name.clone()),
@@ -239,17 +240,15 @@ impl Change<'_> {
                 let columns = distinct_columns(table, columns, "FOREIGN KEY")?;
                 let name = given(self, &columns, "fkey", table)?;
                 table.options_mut(&name).clone_from(&definition.options);
-                if parent.name.starts_with(TEMPORARY)
-                    && !table.name.starts_with(TEMPORARY)
-                    && bare(&parent.name) != parent.name
-                {
+                let parent_name = parent.resolved();
+                if parent_name.schema.starts_with(TEMPORARY) && !table.schema_name().starts_with(TEMPORARY) {
                     return Err(Error::new(
                         SqlState::INVALID_TABLE_DEFINITION,
                         "only a temporary table can refer to a temporary table",
                     )
                     .into());
                 }
-                let own = parent.name == table.name;
+                let own = parent_name == table.qualified_name();
                 let mut other = if own { table.clone() } else { self.table(parent)? };
                 let referenced = referenced_columns(&other, referenced)?;
                 check_reference(table, &columns, &other, &referenced)?;
@@ -263,8 +262,8 @@ impl Change<'_> {
                     other.referenced_by.push(table.name.clone());
                     put_table(self.txn, other)?;
                 }
-                let table_name = parent.name.clone();
-                let key = ForeignKey { name, columns, table: table_name, referenced, on_delete, on_update };
+
+                let key = ForeignKey { name, columns, table: parent_name.encode(), referenced, on_delete, on_update };
                 if let Some(column) = table.sets_generated(&key) {
                     let message = format!("foreign key {:?} cannot set the generated column {column:?}", key.name);
                     let hint = "use NO ACTION, RESTRICT or ON DELETE CASCADE";
@@ -277,12 +276,12 @@ impl Change<'_> {
     }
 
     pub(super) fn create_view(&mut self, create: &ast::CreateView) -> Result<()> {
-        let name = &create.name.name;
+        let name = &create.name.resolved();
         let before = match self.object(name)? {
             Some(Object::View(_)) if create.if_not_exists => return Ok(()),
             Some(Object::View(view)) if create.or_replace => Some(view),
             _ => {
-                self.must_be_free(&create.name)?;
+                self.must_be_new(&create.name)?;
                 None
             }
         };
@@ -342,7 +341,7 @@ impl Change<'_> {
 pub(super) fn push_column(table: &mut Table, new: Column) -> Result<usize> {
     let name = &new.name;
     if table.columns.iter().any(|column| !column.dropped && column.name == *name) {
-        let message = format!("column {name:?} of table {:?} already exists", table.name);
+        let message = format!("column {name:?} of table {:?} already exists", table.qualified_name());
         return Err(Error::new(SqlState::DUPLICATE_COLUMN, message).into());
     }
     if table.columns.len() == MAX_COLUMNS {
@@ -373,7 +372,7 @@ fn referenced_columns(table: &Table, names: &[String]) -> Result<Vec<usize>> {
         return distinct_columns(table, names, "REFERENCES");
     }
     if table.primary_key.is_empty() {
-        let message = format!("table {:?} has no primary key to refer to", table.name);
+        let message = format!("table {:?} has no primary key to refer to", table.qualified_name());
         return Err(Error::new(SqlState::INVALID_FOREIGN_KEY, message).into());
     }
     Ok(table.primary_key.clone())
@@ -397,7 +396,10 @@ fn check_reference(table: &Table, columns: &[usize], other: &Table, referenced: 
             .iter()
             .any(|index| index.unique && sorted(index.columns.iter().map(|by| by.column).collect()) == wanted);
     if !is_key {
-        return invalid(format!("a foreign key must refer to a primary key or unique columns of {:?}", other.name));
+        return invalid(format!(
+            "a foreign key must refer to a primary key or unique columns of {:?}",
+            other.qualified_name()
+        ));
     }
     for (&column, &referenced) in columns.iter().zip(referenced) {
         let (column, referenced) = (&table.columns[column], &other.columns[referenced]);

@@ -4,7 +4,7 @@ use super::{Change, Result};
 use crate::catalog::{Object, Statistics, View, put_table, remove};
 use crate::error::{Error, SqlState};
 use crate::locking::claim_table;
-use crate::names::{beside, join, split};
+use crate::names::QualifiedName;
 use crate::schema::{Privilege, Table};
 use crate::syntax::ast::{self, ObjectKind};
 use engine_mvcc::Read;
@@ -15,7 +15,9 @@ impl Change<'_> {
         match drop.what {
             ObjectKind::View | ObjectKind::MaterializedView if drop.names.len() > 1 => self.drop_views(drop),
             ObjectKind::Table | ObjectKind::MaterializedView => self.drop_tables(drop),
-            ObjectKind::Schema => drop.names.iter().try_for_each(|name| self.drop_schema(split(&name.name).0, drop)),
+            ObjectKind::Schema => {
+                drop.names.iter().try_for_each(|name| self.drop_schema(&name.resolved().schema, drop))
+            }
             ObjectKind::Role => drop.names.iter().try_for_each(|name| self.drop_role(&name.name, drop.if_exists)),
             ObjectKind::Routine => unreachable!("routines have their own statement"),
             ObjectKind::Extension | ObjectKind::Sequence | ObjectKind::Type | ObjectKind::Domain => {
@@ -32,7 +34,8 @@ impl Change<'_> {
 
     /// The views may read each other, so the newest one goes first.
     fn drop_views(&mut self, drop: &ast::Drop) -> Result<()> {
-        let with_id = |name: &ast::Name| Ok((self.object(&name.name)?.as_ref().and_then(Object::id), name.clone()));
+        let with_id =
+            |name: &ast::Name| Ok((self.object(&name.resolved())?.as_ref().and_then(Object::id), name.clone()));
         let mut views = drop.names.iter().map(with_id).collect::<Result<Vec<_>>>()?;
         views.sort_by_key(|(id, _)| *id);
         views.into_iter().rev().try_for_each(|(id, name)| {
@@ -43,12 +46,12 @@ impl Change<'_> {
     fn drop_tables(&mut self, drop: &ast::Drop) -> Result<()> {
         let mut tables: Vec<Table> = Vec::with_capacity(drop.names.len());
         for name in &drop.names {
-            match self.object(&name.name)? {
+            match self.object(&name.resolved())? {
                 None if drop.if_exists => {}
                 Some(object @ Object::Table(_)) if !object.kind().eq_ignore_ascii_case(drop.what.words()) => {
                     return Err(Error::new(
                         SqlState::WRONG_OBJECT_TYPE,
-                        format!("{:?} is a {}", name.name, object.kind()),
+                        format!("{:?} is a {}", name.resolved(), object.kind()),
                     )
                     .into());
                 }
@@ -57,16 +60,17 @@ impl Change<'_> {
         }
         // Tables of one statement may refer to each other, so all outside references are checked before any table is
         // dropped.
-        let dropped: Vec<String> = tables.iter().map(|table| table.name.clone()).collect();
+        let dropped: Vec<QualifiedName> = tables.iter().map(Table::qualified_name).collect();
         for name in &dropped {
-            let others = self.catalog().table(name)?.map(|table| table.referenced_by.clone()).unwrap_or_default();
+            let others: Vec<_> =
+                self.catalog().table(name)?.map(|table| table.children().collect()).unwrap_or_default();
             for child in others.iter().filter(|child| !dropped.contains(child)) {
                 if !drop.cascade {
                     let message = format!("table {child:?} has a foreign key to table {name:?}");
                     return Err(dependent(message).into());
                 }
                 let mut child = self.table_named(child)?;
-                child.foreign_keys.retain(|key| key.table != *name);
+                child.foreign_keys.retain(|key| key.parent() != *name);
                 put_table(self.txn, child)?;
             }
             self.drop_dependents(name, drop.cascade)?;
@@ -81,22 +85,22 @@ impl Change<'_> {
 
     fn drop_table(&mut self, table: &Table) -> Result<()> {
         for key in table.foreign_keys.iter().filter(|key| key.table != table.name) {
-            if let Some(Object::Table(mut parent)) = self.object(&key.table)? {
+            if let Some(Object::Table(mut parent)) = self.object(&key.parent())? {
                 parent.referenced_by.retain(|child| *child != table.name);
                 put_table(self.txn, parent)?;
             }
         }
         self.clear(table.whole_range())?;
         for index in table.all_indexes() {
-            remove(self.txn, &beside(&table.name, &index.name))?;
+            remove(self.txn, &table.name_of_part(&index.name))?;
         }
 
         Statistics::remove(self.txn, table.id)?;
-        self.erase(&table.name)
+        self.erase(&table.qualified_name())
     }
 
     /// Drops the views that read `name`, and those that read them; without `cascade`, fails if there are any.
-    fn drop_dependents(&mut self, name: &str, cascade: bool) -> Result<()> {
+    fn drop_dependents(&mut self, name: &QualifiedName, cascade: bool) -> Result<()> {
         self.drop_routines_of_type(name, cascade)?;
         let views = self.catalog().dependents(name)?;
         for View { name: view, .. } in views {
@@ -109,7 +113,7 @@ impl Change<'_> {
     }
 
     /// Drops a view or a materialized view. One that reads several others may have been dropped with one of them.
-    pub(super) fn drop_with_dependents(&mut self, view: &str) -> Result<()> {
+    pub(super) fn drop_with_dependents(&mut self, view: &QualifiedName) -> Result<()> {
         let Some(object) = self.object(view)? else { return Ok(()) };
         self.drop_dependents(view, true)?;
         if let Object::Table(table) = object { self.drop_table(&table) } else { self.erase(view) }
@@ -121,10 +125,10 @@ impl Change<'_> {
             return Ok(());
         }
         self.session().require_owner(self.catalog().must_schema(schema)?, schema)?;
-        let is_in = |name: &str, object: &Object| match object {
+        let is_in = |name: &QualifiedName, object: &Object| match object {
             Object::Schema(_) => false,
             Object::Extension(_, own) => own == schema,
-            _ => split(name).0 == schema,
+            _ => name.schema == schema,
         };
         if let Some((name, object)) =
             self.catalog().objects(Read::Schema)?.iter().find(|(name, object)| !drop.cascade && is_in(name, object))
@@ -132,11 +136,11 @@ impl Change<'_> {
             return Err(dependent(format!("schema {schema:?} has the {} {name:?}", object.kind())).into());
         }
         self.drop_all(&is_in)?;
-        self.erase(&join(schema, ""))
+        self.erase(&QualifiedName::of_schema(schema))
     }
 
     /// Drops some objects with all that depends on them.
-    pub(super) fn drop_all(&mut self, is_meant: &dyn Fn(&str, &Object) -> bool) -> Result<()> {
+    pub(super) fn drop_all(&mut self, is_meant: &dyn Fn(&QualifiedName, &Object) -> bool) -> Result<()> {
         let mut objects = self.catalog().objects(self.catalog().to_show())?;
         objects.retain(|(name, object)| is_meant(name, object));
         // Each object goes before those that it can use.
@@ -149,25 +153,25 @@ impl Change<'_> {
             } else if let Some((_, what)) =
                 ObjectKind::ALL.into_iter().find(|(words, _)| words.eq_ignore_ascii_case(object.kind()))
             {
-                self.drop(&ast::Drop { what, names: vec![ast::Name::new(&name)], if_exists: true, cascade: true })?;
+                self.drop(&ast::Drop { what, names: vec![ast::Name::of(&name)], if_exists: true, cascade: true })?;
             }
         }
         Ok(())
     }
 
     pub(super) fn drop_view(&mut self, name: &ast::Name, if_exists: bool, cascade: bool) -> Result<()> {
-        match self.object(&name.name)? {
+        match self.object(&name.resolved())? {
             Some(Object::View(_)) => {
-                self.drop_dependents(&name.name, cascade)?;
-                self.erase(&name.name)
+                self.drop_dependents(&name.resolved(), cascade)?;
+                self.erase(&name.resolved())
             }
             Some(_) => {
-                let message = format!("{:?} is not a view", name.name);
+                let message = format!("{:?} is not a view", name.resolved());
                 Err(Error::new(SqlState::WRONG_OBJECT_TYPE, message).at(name.position.0).into())
             }
             None if if_exists => Ok(()),
             None => {
-                let message = format!("there is no view {:?}", name.name);
+                let message = format!("there is no view {:?}", name.resolved());
                 Err(Error::new(SqlState::UNDEFINED_TABLE, message).at(name.position.0).into())
             }
         }
@@ -179,12 +183,13 @@ impl Change<'_> {
         let mut next = 0;
         while let Some(table) = tables.get(next) {
             next += 1;
-            for child in table.referenced_by.clone() {
-                if tables.iter().any(|other| other.name == child) {
+            for child in table.children().collect::<Vec<_>>() {
+                if tables.iter().any(|other| other.qualified_name() == child) {
                     continue;
                 }
                 if !truncate.cascade {
-                    let message = format!("table {child:?} has a foreign key to table {:?}", tables[next - 1].name);
+                    let message =
+                        format!("table {child:?} has a foreign key to table {:?}", tables[next - 1].qualified_name());
                     let error = Error::new(SqlState::FEATURE_NOT_SUPPORTED, message);
                     return Err(error.with_hint("truncate both, or use CASCADE").into());
                 }
@@ -192,11 +197,11 @@ impl Change<'_> {
             }
         }
         for table in &tables {
-            self.check_access(&table.name, Some(Privilege::Truncate))?;
+            self.check_access(&table.qualified_name(), Some(Privilege::Truncate))?;
             if table.extras.view.is_some() {
                 return Err(Error::new(
                     SqlState::WRONG_OBJECT_TYPE,
-                    format!("{:?} is a materialized view", table.name),
+                    format!("{:?} is a materialized view", table.qualified_name()),
                 )
                 .into());
             }

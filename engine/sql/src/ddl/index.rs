@@ -6,7 +6,7 @@ use crate::catalog::{Object, put, put_table, remove};
 use crate::dml::put_entry;
 use crate::error::{Error, SqlState};
 use crate::locking::claim_table;
-use crate::names::{bare, beside};
+use crate::names::QualifiedName;
 use crate::schema::{Column, Index, IndexColumn, Options, Table, Unbuilt, column};
 use crate::syntax::ast::{self, Expr};
 use crate::types::DataType;
@@ -19,7 +19,7 @@ impl Change<'_> {
         let name = match &create.name {
             Some(name)
                 if create.if_not_exists
-                    && matches!(self.object(&beside(&table.name, name))?, Some(Object::Index(_))) =>
+                    && matches!(self.object(&table.name_of_part(name))?, Some(Object::Index(_))) =>
             {
                 return Ok(());
             }
@@ -123,17 +123,17 @@ impl Change<'_> {
 
     /// Takes the name and a number for an index.
     fn new_index(&mut self, table: &Table, name: &str, columns: Vec<IndexColumn>) -> Result<Index> {
-        let full = beside(&table.name, name);
-        self.must_be_free(&ast::Name::new(&full))?;
+        let full = table.name_of_part(name);
+        self.must_be_free(&full)?;
         // The table may not be stored yet, so the check above does not find it.
-        if full == table.name {
+        if full == table.qualified_name() {
             return Err(Error::new(
                 SqlState::DUPLICATE_TABLE,
                 format!("index {name:?} cannot have the same name as its table"),
             )
             .into());
         }
-        put(self.txn, &full, Object::Index(table.name.clone()))?;
+        put(self.txn, &full, Object::Index(table.qualified_name()))?;
         // The number of a dropped index may be reused, since its entries were deleted.
         let id = table.all_indexes().map(|index| index.id + 1).max().unwrap_or(0);
         Ok(Index { id, name: name.to_string(), columns, unique: false, constraint: false })
@@ -169,29 +169,33 @@ impl Change<'_> {
             }
         }
         self.clear(table.range(Some(&index)))?;
-        remove(self.txn, &beside(&table.name, &index.name))
+        remove(self.txn, &table.name_of_part(&index.name))
     }
 
     pub(super) fn drop_index(&mut self, name: &ast::Name, if_exists: bool, cascade: bool) -> Result<()> {
-        let table = match self.object(&name.name)? {
+        let table = match self.object(&name.resolved())? {
             Some(Object::Index(table)) => table,
             Some(_) => {
-                let message = format!("{:?} is not an index", name.name);
+                let message = format!("{:?} is not an index", name.resolved());
                 return Err(Error::new(SqlState::WRONG_OBJECT_TYPE, message).at(name.position.0).into());
             }
             None if if_exists => return Ok(()),
             None => {
-                let message = format!("there is no index {:?}", name.name);
+                let message = format!("there is no index {:?}", name.resolved());
                 return Err(Error::new(SqlState::UNDEFINED_OBJECT, message).at(name.position.0).into());
             }
         };
         let mut table = self.table_named(&table)?;
-        let position = table.all_indexes().position(|index| index.name == bare(&name.name)).ok_or_else(|| {
-            let message = format!("table {:?} does not have its index {:?}", table.name, name.name);
+        let position = table.all_indexes().position(|index| index.name == name.name).ok_or_else(|| {
+            let message = format!("table {:?} does not have its index {:?}", table.qualified_name(), name.resolved());
             Error::new(SqlState::INTERNAL_ERROR, message)
         })?;
         if table.indexes.get(position).is_some_and(|index| index.constraint) {
-            let message = format!("index {:?} belongs to a UNIQUE constraint of table {:?}", name.name, table.name);
+            let message = format!(
+                "index {:?} belongs to a UNIQUE constraint of table {:?}",
+                name.resolved(),
+                table.qualified_name()
+            );
             let error = Error::new(SqlState::DEPENDENT_OBJECTS, message);
             return Err(error.with_hint("use ALTER TABLE ... DROP CONSTRAINT").into());
         }
@@ -239,10 +243,10 @@ impl Change<'_> {
     }
 
     /// The foreign keys that refer to a table, each with the name of its own table.
-    pub(super) fn references_to(&self, table: &Table) -> Result<Vec<(String, crate::schema::ForeignKey)>> {
+    pub(super) fn references_to(&self, table: &Table) -> Result<Vec<(QualifiedName, crate::schema::ForeignKey)>> {
         let mut found = Vec::new();
-        for name in &table.referenced_by {
-            let child = if *name == table.name { table.clone() } else { self.table_named(name)? };
+        for name in table.children() {
+            let child = if name == table.qualified_name() { table.clone() } else { self.table_named(&name)? };
             let keys = child.foreign_keys.into_iter().filter(|key| key.table == table.name);
             found.extend(keys.map(|key| (name.clone(), key)));
         }

@@ -67,11 +67,10 @@ impl Change<'_> {
                             .iter_mut()
                             .try_for_each(|text| self.respell(text, Text::Expression(old), Some(at), edit))?;
                     }
-                    table
-                        .extras
-                        .view
-                        .iter_mut()
-                        .try_for_each(|view| self.respell(&mut view.query, Text::Query(&view.shapes), None, edit))?;
+                    if let Some(view) = &mut table.extras.view {
+                        let shapes = view.relations();
+                        self.respell(&mut view.query, Text::Query(&shapes), None, edit)?;
+                    }
                 }
                 _ => {}
             }

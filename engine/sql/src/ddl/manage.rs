@@ -7,7 +7,7 @@ use crate::catalog::{Object, put, put_table};
 use crate::dml::deferred::{self, Note};
 use crate::error::{Error, SqlState};
 use crate::executor::output::Output;
-use crate::names::{self, EXTENSIONS, PUBLIC, ROUTINES, TEMPORARY, bare, beside};
+use crate::names::{self, PUBLIC, QualifiedName, TEMPORARY};
 use crate::schema::{Deferral, column, primary_key_name};
 use crate::syntax::ast::{Managed, Management, Name, ObjectKind, Part, Subject};
 use engine_mvcc::Read;
@@ -30,7 +30,7 @@ const KNOWN: [&str; 12] = [
 
 /// An object that the user owns.
 pub(super) struct Owned {
-    pub name: String,
+    pub name: QualifiedName,
     /// For an index, that of its table.
     pub id: u32,
     pub object: Object,
@@ -101,7 +101,7 @@ impl Change<'_> {
         let name = self.full_name(subject.kind, &subject.name)?;
         let object = match self.object(&name)? {
             Some(object) => object,
-            None if name.is_empty() => Object::Schema(0),
+            None if name == QualifiedName::of_schema(PUBLIC) => Object::Schema(0),
             None if subject.kind == ObjectKind::Index
                 && let Some(table) = self.table_of_key(&subject.name)? =>
             {
@@ -129,21 +129,20 @@ impl Change<'_> {
     }
 
     /// The table whose primary key has a name. Such a key is no object, because it needs no index.
-    fn table_of_key(&self, key: &Name) -> Result<Option<String>> {
+    fn table_of_key(&self, key: &Name) -> Result<Option<QualifiedName>> {
         let schemas = key.schema.clone().map_or_else(|| self.session().schemas(), |schema| Ok(vec![schema]))?;
         let has_it = |object: &Object| match object {
             Object::Table(table) => !table.primary_key.is_empty() && primary_key_name(table) == key.name,
             _ => false,
         };
         let mut objects = self.catalog().objects(Read::Data)?.into_iter();
-        Ok(objects
-            .find(|(name, object)| has_it(object) && schemas.iter().any(|schema| schema == names::split(name).0))
-            .map(|(name, _)| name))
+        Ok(objects.find(|(name, object)| has_it(object) && schemas.contains(&name.schema)).map(|(name, _)| name))
     }
 
     fn check_new_schema(&self, name: &str) -> Result<()> {
         self.session().require_superuser("a new schema")?;
-        if name.starts_with("pg_") || name == "main" || names::is_system(name) || bare(name) != name {
+        if name.starts_with("pg_") || name == "main" || names::is_system(name) || !QualifiedName::can_store_schema(name)
+        {
             return Err(
                 Error::new(SqlState::INVALID_SCHEMA_NAME, format!("the schema name {name:?} is reserved")).into()
             );
@@ -156,7 +155,7 @@ impl Change<'_> {
     fn create_schema(&mut self, name: &str, owner: Option<&str>) -> Result<()> {
         self.check_new_schema(name)?;
         let id = self.new_id()?;
-        put(self.txn, &names::join(name, ""), Object::Schema(id))?;
+        put(self.txn, &QualifiedName::of_schema(name), Object::Schema(id))?;
         owner.map_or(Ok(()), |owner| self.set_owner(id, owner))
     }
 
@@ -166,7 +165,7 @@ impl Change<'_> {
                 .with_hint(format!("these are known: {}", KNOWN.join(", ")))
                 .into());
         }
-        let (full, schema) = (names::join(EXTENSIONS, name), schema.as_deref().unwrap_or(PUBLIC));
+        let (full, schema) = (QualifiedName::of_extension(name), schema.as_deref().unwrap_or(PUBLIC));
         match self.object(&full)? {
             Some(_) if is_optional => return Ok(()),
             Some(_) => {
@@ -187,7 +186,7 @@ impl Change<'_> {
         let position = match (part, object) {
             (Part::Whole, Object::Index(table)) => {
                 let mut table = self.table_named(&table)?;
-                table.options_mut(bare(&name)).comment = text;
+                table.options_mut(&name.name).comment = text;
                 return put_table(self.txn, table);
             }
             (Part::Constraint(name), Object::Table(mut table)) => {
@@ -221,7 +220,7 @@ impl Change<'_> {
         match object {
             Object::Index(table) => {
                 let mut table = self.table_named(&table)?;
-                self.rename_part(&mut table, bare(&name), to, true)?;
+                self.rename_part(&mut table, &name.name, to, true)?;
                 put_table(self.txn, table)
             }
             Object::Schema(0) | Object::Extension(..) => {
@@ -229,19 +228,20 @@ impl Change<'_> {
             }
             Object::Schema(_) => {
                 self.check_new_schema(to)?;
-                self.rename_all(&|other| other.strip_prefix(&name).map(|rest| names::join(to, rest)))
+                self.rename_all(&|other| (other.schema == name.schema).then(|| other.in_schema(to)))
             }
             Object::Routines(all) if all.len() > 1 => {
                 Err(Error::unsupported("a new name for an overloaded routine").into())
             }
-            Object::Routines(_) => self.move_object(&name, &(beside(&name, to) + ROUTINES)),
-            _ => self.move_object(&name, &beside(&name, to)),
+
+            _ => self.move_object(&name, &name.beside(to)),
         }
     }
 
     fn set_schema(&mut self, subject: &Subject, schema: &str) -> Result<()> {
         let Owned { name, object, .. } = self.must_subject(subject)?;
-        let to = self.session().place(&Name { schema: Some(schema.into()), ..Name::new(names::split(&name).1) })?;
+        let to = name
+            .in_schema(&self.session().place(&Name { schema: Some(schema.into()), ..Name::new(&name.name) })?.schema);
         match object {
             Object::Extension(id, _) => put(self.txn, &name, Object::Extension(id, schema.into())),
             Object::Routines(all) if all.len() > 1 => {
@@ -282,14 +282,13 @@ impl Change<'_> {
         }
         let own = self.session().temporary();
         self.drop_all(&|name, _| {
-            let (schema, _) = names::split(name);
-            schema.starts_with(TEMPORARY) && (Some(schema) != own.as_deref()) == of_others
+            name.schema.starts_with(TEMPORARY) && (Some(&name.schema) != own.as_ref()) == of_others
         })
     }
 
     fn maintain(&mut self, objects: &[Name], analyzes: bool) -> Result<()> {
         let find = |name: &Name| {
-            Ok(Name::new(
+            Ok(Name::of(
                 &self.must_subject(&Subject { kind: ObjectKind::Table, name: name.clone(), arguments: None })?.name,
             ))
         };

@@ -34,7 +34,7 @@ use crate::error::{Error, Failure, SqlState};
 use crate::executor::Context;
 use crate::executor::output::Output;
 use crate::functions::Registry;
-use crate::names::{bare, beside};
+use crate::names::QualifiedName;
 use crate::plan::Environment;
 use crate::schema::Table;
 use crate::settings::Options;
@@ -140,7 +140,7 @@ impl Change<'_> {
     }
 
     /// Removes an object with its properties.
-    fn erase(&mut self, name: &str) -> Result<()> {
+    fn erase(&mut self, name: &QualifiedName) -> Result<()> {
         if let Some(id) = self.object(name)?.as_ref().and_then(Object::id) {
             self.change_properties(id, |properties| *properties = Properties::default())?;
         }
@@ -154,7 +154,7 @@ impl Change<'_> {
         if new == old { Ok(()) } else { new.put(id, self.txn) }
     }
 
-    /// The catalog for full names.
+    /// The catalog for names that are resolved.
     fn catalog(&self) -> Catalog<'_> {
         Catalog::new(&*self.txn)
     }
@@ -177,22 +177,25 @@ impl Change<'_> {
         Ok(Table::clone(&*self.catalog().must_table(name)?))
     }
 
-    fn table_named(&self, name: &str) -> Result<Table> {
-        let name = ast::Name::new(name);
-        self.table(&name)
+    fn table_named(&self, name: &QualifiedName) -> Result<Table> {
+        self.table(&ast::Name::of(name))
     }
 
-    fn object(&self, name: &str) -> Result<Option<Object>> {
+    fn object(&self, name: &QualifiedName) -> Result<Option<Object>> {
         self.catalog().object(name)
     }
 
     /// Fails if an object has the name.
-    fn must_be_free(&self, name: &ast::Name) -> Result<()> {
-        let Some(what) = self.object(&name.name)?.as_ref().map(Object::kind) else { return Ok(()) };
+    fn must_be_free(&self, name: &QualifiedName) -> Result<()> {
+        let Some(what) = self.object(name)?.as_ref().map(Object::kind) else { return Ok(()) };
         let state =
             if matches!(what, "type" | "domain") { SqlState::DUPLICATE_OBJECT } else { SqlState::DUPLICATE_TABLE };
-        let error = Error::new(state, format!("{what} {:?} already exists", name.name));
-        Err(error.at(name.position.0).into())
+        Err(Error::new(state, format!("{what} {name:?} already exists")).into())
+    }
+
+    /// Like [`Change::must_be_free`], for a name in the statement.
+    fn must_be_new(&self, name: &ast::Name) -> Result<()> {
+        self.must_be_free(&name.resolved()).map_err(|failure| failure.at(name.position.0))
     }
 
     /// An unused name for an index or constraint: the parts joined by underscores, and a number if that name is
@@ -206,7 +209,7 @@ impl Change<'_> {
         let mut number = 0;
         loop {
             let digits = if number == 0 { String::new() } else { number.to_string() };
-            let mut parts = [bare(&table.name), columns, suffix].map(String::from);
+            let mut parts = [table.bare_name(), columns, suffix].map(String::from);
             // Migrations name constraints as PostgreSQL shortens them.
             while self.is_postgres() && parts.concat().len() + digits.len() + usize::from(!columns.is_empty()) > 62 {
                 parts[usize::from(parts[0].len() <= parts[1].len())].pop();
@@ -214,7 +217,7 @@ impl Change<'_> {
             let parts: Vec<_> = parts.into_iter().filter(|part| !part.is_empty()).collect();
             // Leaves room for a number within the maximum length of a name.
             let name = parts.join("_").chars().take(100).collect::<String>() + &digits;
-            if self.object(&beside(&table.name, &name))?.is_none() && !table.has_part(&name) {
+            if self.object(&table.name_of_part(&name))?.is_none() && !table.has_part(&name) {
                 return Ok(name);
             }
             number += 1;
@@ -231,7 +234,7 @@ impl Change<'_> {
         let mut target = self.target(table)?;
         target.checks.retain(|check| !check.is_unvalidated || check.rule.of_table().is_none());
         if target.checks.iter().any(|check| check.is_unvalidated)
-            && let Some(Object::Table(stored)) = self.object(&table.name)?
+            && let Some(Object::Table(stored)) = self.object(&table.qualified_name())?
         {
             let domain = |table: &Table, column: usize| table.columns.get(column)?.details.domain.clone();
             target.checks.retain(|check| !check.spares(|column| domain(&stored, column) == domain(table, column)));

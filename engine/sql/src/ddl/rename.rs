@@ -1,22 +1,18 @@
 //! RENAME TO and SET SCHEMA.
 //!
-//! Objects refer to each other by full names, also in SQL texts. So one pass over the catalog changes a name everywhere. As in
+//! Objects refer to each other by their names, also in SQL texts. So one pass over the catalog changes a name everywhere. As in
 //! PostgreSQL, the bodies of routines stay as they are.
 
 use super::{Change, Result};
-use crate::binder::Text;
+use crate::binder::{Rename, Text};
 use crate::catalog::{Object, put, remove};
 use crate::dml::deferred;
-use crate::names::{self, bare, beside};
+use crate::names::QualifiedName;
 use crate::schema::{Table, primary_key_name};
-use crate::syntax::ast::Name;
 use crate::types::Dialect;
 use engine_mvcc::Read;
 
-/// The new full name of an object; `None` if it keeps its name.
-type Rename<'r> = &'r dyn Fn(&str) -> Option<String>;
-
-fn apply(rename: Rename<'_>, name: &mut String) {
+fn apply(rename: Rename<'_>, name: &mut QualifiedName) {
     if let Some(new) = rename(name) {
         *name = new;
     }
@@ -24,18 +20,14 @@ fn apply(rename: Rename<'_>, name: &mut String) {
 
 impl Change<'_> {
     /// The indexes and sequences of a table move to its new schema with it.
-    pub(super) fn move_object(&mut self, from: &str, to: &str) -> Result<()> {
+    pub(super) fn move_object(&mut self, from: &QualifiedName, to: &QualifiedName) -> Result<()> {
         let mut parts = Vec::new();
-        if let Some(Object::Table(table)) = self.object(from)?.filter(|_| names::split(from).0 != names::split(to).0) {
-            parts.extend(table.all_indexes().map(|index| beside(from, &index.name)));
+        if let Some(Object::Table(table)) = self.object(from)?.filter(|_| from.schema != to.schema) {
+            parts.extend(table.all_indexes().map(|index| from.beside(&index.name)));
             parts.extend(self.catalog().owned(&table, None)?.into_iter().map(|sequence| sequence.name));
         }
         self.rename_all(&|name| {
-            if name == from {
-                Some(to.into())
-            } else {
-                parts.iter().any(|part| part == name).then(|| beside(to, bare(name)))
-            }
+            if name == from { Some(to.clone()) } else { parts.contains(name).then(|| name.in_schema(&to.schema)) }
         })
     }
 
@@ -54,7 +46,7 @@ impl Change<'_> {
         }
         for (mut name, object) in changed.clone() {
             if let Some(to) = rename(&name) {
-                self.must_be_free(&Name::new(&to))?;
+                self.must_be_free(&to)?;
                 remove(self.txn, &std::mem::replace(&mut name, to))?;
             }
             if let Object::Enum(id) = object {
@@ -79,8 +71,8 @@ impl Change<'_> {
             Object::Sequence(sequence) => apply(rename, &mut sequence.name),
             Object::Index(table) => apply(rename, table),
             Object::Extension(_, schema) => {
-                if let Some(new) = rename(&names::join(schema, "")) {
-                    *schema = names::split(&new).0.into();
+                if let Some(new) = rename(&QualifiedName::of_schema(schema)) {
+                    *schema = new.schema;
                 }
             }
             Object::Routines(all) => all.iter_mut().try_for_each(|routine| self.rename_in_routine(routine, rename))?,
@@ -92,7 +84,7 @@ impl Change<'_> {
     fn rename_in_query(
         &self,
         query: &mut String,
-        shapes: &mut [(String, usize)],
+        shapes: &mut [(QualifiedName, usize)],
         dialect: Dialect,
         rename: Rename<'_>,
     ) -> Result<()> {
@@ -110,17 +102,28 @@ impl Change<'_> {
         table.expressions_mut().try_for_each(in_text)?;
         table.columns.iter_mut().flat_map(|column| &mut column.default).try_for_each(in_text)?;
         if let Some(view) = &mut table.extras.view {
-            self.rename_in_query(&mut view.query, &mut view.shapes, table.dialect, rename)?;
+            let mut shapes = view.relations();
+            self.rename_in_query(&mut view.query, &mut shapes, table.dialect, rename)?;
+            view.set_relations(&shapes);
         }
         let domains = table.columns.iter_mut().flat_map(|column| &mut column.details.domain);
-        let functions = table.extras.triggers.iter_mut().map(|trigger| &mut trigger.function);
+
         let tables = table
             .foreign_keys
             .iter_mut()
             .map(|key| &mut key.table)
             .chain(&mut table.referenced_by)
             .chain([&mut table.name]);
-        domains.chain(functions).chain(tables).for_each(|name| apply(rename, name));
+        for stored in domains.chain(tables) {
+            if let Some(new) = rename(&QualifiedName::decode(stored)) {
+                *stored = new.encode();
+            }
+        }
+        for trigger in &mut table.extras.triggers {
+            if let Some(new) = rename(&trigger.function_name()) {
+                trigger.function = new.encode();
+            }
+        }
         // In PostgreSQL, the primary key keeps its name.
         if self.is_postgres() && table.name != old.name && !table.primary_key.is_empty() {
             table.key_name = Some(primary_key_name(&old));

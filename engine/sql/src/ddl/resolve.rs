@@ -1,17 +1,22 @@
-//! The first step of a schema change: its names become full names, and the user's privileges are checked.
+//! The first step of a schema change: its names are resolved, and the user's privileges are checked.
 
 use super::{Change, Result};
 use crate::binder::Text;
 use crate::catalog::Object;
-use crate::names::{self, EXTENSIONS, PUBLIC, ROUTINES};
+use crate::names::{PUBLIC, QualifiedName};
 use crate::parse::parse_expression;
 use crate::schema::{Privilege, Table};
 use crate::syntax::ast::{
     Alteration, Constraint, ConstraintDef, Defined, Expr, Name, Node, ObjectKind, SequenceOption,
 };
 
-fn unless_public(name: &str) -> Option<String> {
-    (names::split(name).0 != PUBLIC).then(|| name.into())
+fn unless_public(name: &QualifiedName) -> Option<QualifiedName> {
+    (name.schema != PUBLIC).then(|| name.clone())
+}
+
+/// Replaces a name by what it has resolved to, which [`Name::resolved`] then returns.
+fn settle(name: &mut Name, resolved: &QualifiedName) {
+    *name = Name { position: name.position, ..Name::of(resolved) };
 }
 
 impl Change<'_> {
@@ -20,17 +25,18 @@ impl Change<'_> {
             Node::CreateTable(table) => {
                 self.place(&mut table.name)?;
                 table.likes.iter_mut().try_for_each(|like| self.find(&mut like.table, Some(Privilege::Select)))?;
-                self.find_parents(&mut table.constraints, &table.name.name)?;
+                self.find_parents(&mut table.constraints, &table.name.resolved())?;
             }
             Node::CreateView(view) => {
                 self.place(&mut view.name)?;
-                self.check_access(&view.name.name, None)?;
+                self.check_access(&view.name.resolved(), None)?;
             }
             Node::CreateIndex(index) => self.find(&mut index.table, None)?,
-            Node::Drop(drop) => {
+            // A role is in no schema.
+            Node::Drop(drop) if drop.what != ObjectKind::Role => {
                 for name in &mut drop.names {
-                    (name.name, name.schema) = (self.full_name(drop.what, name)?, None);
-                    self.check_access(&name.name, None)?;
+                    settle(name, &self.full_name(drop.what, name)?);
+                    self.check_access(&name.resolved(), None)?;
                 }
             }
             Node::AlterTable(alter) => {
@@ -38,10 +44,10 @@ impl Change<'_> {
                 for operation in &mut alter.operations {
                     match operation {
                         Alteration::AddColumn { constraints, .. } => {
-                            self.find_parents(constraints, &alter.table.name)?;
+                            self.find_parents(constraints, &alter.table.resolved())?;
                         }
                         Alteration::AddConstraint(one) => {
-                            self.find_parents(std::slice::from_mut(one), &alter.table.name)?;
+                            self.find_parents(std::slice::from_mut(one), &alter.table.resolved())?;
                         }
                         _ => {}
                     }
@@ -70,28 +76,28 @@ impl Change<'_> {
         Ok(node)
     }
 
-    pub(super) fn full_name(&self, kind: ObjectKind, name: &Name) -> Result<String> {
+    pub(super) fn full_name(&self, kind: ObjectKind, name: &Name) -> Result<QualifiedName> {
         match kind {
-            ObjectKind::Schema => Ok(names::join(&name.name, "")),
-            ObjectKind::Extension => Ok(names::join(EXTENSIONS, &name.name)),
-            ObjectKind::Role => Ok(name.name.clone()),
-            ObjectKind::Routine => self.session().resolve(&Name { name: name.name.clone() + ROUTINES, ..name.clone() }),
+            ObjectKind::Schema => Ok(QualifiedName::of_schema(&name.name)),
+            ObjectKind::Extension => Ok(QualifiedName::of_extension(&name.name)),
+            ObjectKind::Role => unreachable!("a role is in no schema"),
+            ObjectKind::Routine => self.session().resolve_routine(name),
             _ => self.session().resolve(name),
         }
     }
 
     fn place(&self, name: &mut Name) -> Result<()> {
-        (name.name, name.schema) = (self.session().place(name)?, None);
+        settle(name, &self.session().place(name)?);
         Ok(())
     }
 
     pub(super) fn find(&self, name: &mut Name, needs: Option<Privilege>) -> Result<()> {
-        (name.name, name.schema) = (self.session().resolve(name)?, None);
-        self.check_access(&name.name, needs)
+        settle(name, &self.session().resolve(name)?);
+        self.check_access(&name.resolved(), needs)
     }
 
     /// Fails unless the user has a privilege on an object. `None` asks for its owner.
-    pub(super) fn check_access(&self, name: &str, needs: Option<Privilege>) -> Result<()> {
+    pub(super) fn check_access(&self, name: &QualifiedName, needs: Option<Privilege>) -> Result<()> {
         if self.session().is_superuser()? {
             return Ok(());
         }
@@ -106,26 +112,25 @@ impl Change<'_> {
     }
 
     /// Whether a name will find a table that may not be stored yet.
-    fn means_itself(&self, name: &Name, table: &str) -> Result<bool> {
-        let (schema, bare) = names::split(table);
-        if name.schema.is_some() || name.name != bare {
+    fn means_itself(&self, name: &Name, table: &QualifiedName) -> Result<bool> {
+        if name.schema.is_some() || name.name != table.name {
             return Ok(false);
         }
         let session = self.session();
         for tried in session.temporary().into_iter().chain(session.schemas()?) {
-            if tried == schema || self.object(&names::join(&tried, bare))?.is_some() {
-                return Ok(tried == schema);
+            if tried == table.schema || self.object(&table.in_schema(&tried))?.is_some() {
+                return Ok(tried == table.schema);
             }
         }
         Ok(false)
     }
 
-    fn find_parents(&self, constraints: &mut [ConstraintDef], child: &str) -> Result<()> {
+    fn find_parents(&self, constraints: &mut [ConstraintDef], child: &QualifiedName) -> Result<()> {
         for definition in constraints {
             match &mut definition.constraint {
                 // A new table can refer to itself.
                 Constraint::ForeignKey { table, .. } if self.means_itself(table, child)? => {
-                    table.name = child.into();
+                    settle(table, child);
                 }
                 Constraint::ForeignKey { table, .. } => self.find(table, Some(Privilege::References))?,
                 _ => {}

@@ -4,7 +4,6 @@ use super::manage::Owned;
 use super::{Change, Result};
 use crate::catalog::{Caller, EVERYBODY, Object, Role, WITHHELD, next_table};
 use crate::error::{Error, SqlState};
-use crate::names;
 use crate::schema::Privilege;
 use crate::syntax::ast::{Grant, ObjectKind, Setting};
 use engine_mvcc::Read;
@@ -209,11 +208,8 @@ impl Change<'_> {
         let mut all = Vec::new();
         for schema in &grant.subjects {
             self.catalog().must_schema(&schema.name.name)?;
-            for (name, object) in self
-                .catalog()
-                .objects(Read::Data)?
-                .into_iter()
-                .filter(|(name, _)| names::split(name).0 == schema.name.name)
+            for (name, object) in
+                self.catalog().objects(Read::Data)?.into_iter().filter(|(name, _)| name.schema == schema.name.name)
             {
                 let ids = match (schema.kind, &object) {
                     (ObjectKind::Table, Object::Table(_) | Object::View(_))

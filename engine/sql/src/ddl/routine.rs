@@ -5,14 +5,14 @@
 
 use super::drop::dependent;
 use super::{Change, Result};
-use crate::binder::Text;
+use crate::binder::{Rename, Text};
 use crate::catalog::{Object, Properties, View, put, remove};
 use crate::error::{Error, SqlState, fail};
 use crate::executor::output::Output;
-use crate::names::{ROUTINES, bare};
+use crate::names::QualifiedName;
 use crate::parse::parse_expression;
 use crate::schema::{Attributes, Declared, Language, Parameter, ParameterMode, Routine, Table};
-use crate::syntax::ast::{Attribute, CreateRoutine, Name, ObjectKind, RoutineAction, RoutineChange, Setting, Subject};
+use crate::syntax::ast::{Attribute, CreateRoutine, ObjectKind, RoutineAction, RoutineChange, Setting, Subject};
 use crate::types::{DataType, Dialect, Value};
 use engine_mvcc::Read;
 
@@ -52,12 +52,12 @@ impl Change<'_> {
         Ok(Output::Define { tag: format!("{verb} {noun}") })
     }
 
-    fn overloads(&self, name: &str) -> Result<Vec<Routine>> {
+    fn overloads(&self, name: &QualifiedName) -> Result<Vec<Routine>> {
         self.bind(|binder| binder.routines(name))
     }
 
     /// The overload that a statement names.
-    pub(super) fn overload(&self, name: &str, subject: &Subject) -> Result<Routine> {
+    pub(super) fn overload(&self, name: &QualifiedName, subject: &Subject) -> Result<Routine> {
         let mut all = self.overloads(name)?;
         if let Some(types) = &subject.arguments {
             let types = types.iter().map(|of| self.bind(|binder| binder.declared(of))).collect::<Result<Vec<_>>>()?;
@@ -67,13 +67,11 @@ impl Change<'_> {
             let error = Error::new(SqlState::AMBIGUOUS_FUNCTION, format!("several routines are called {name:?}"));
             return Err(error.with_hint("add the types of the arguments").into());
         }
-        all.pop().map_or_else(
-            || fail(SqlState::UNDEFINED_FUNCTION, format!("there is no such routine {:?}", bare(name))),
-            Ok,
-        )
+        all.pop()
+            .map_or_else(|| fail(SqlState::UNDEFINED_FUNCTION, format!("there is no such routine {:?}", name.name)), Ok)
     }
 
-    fn own_routine(&self, subject: &Subject, noun: &str) -> Result<(String, Routine)> {
+    fn own_routine(&self, subject: &Subject, noun: &str) -> Result<(QualifiedName, Routine)> {
         let name = self.full_name(ObjectKind::Routine, &subject.name)?;
         let routine = self.overload(&name, subject)?;
         if noun == if routine.returns.is_some() { "PROCEDURE" } else { "FUNCTION" } {
@@ -83,14 +81,14 @@ impl Change<'_> {
     }
 
     /// Adds, replaces or removes an overload.
-    fn put_routine(&mut self, name: &str, id: u32, routine: Option<Routine>) -> Result<()> {
+    fn put_routine(&mut self, name: &QualifiedName, id: u32, routine: Option<Routine>) -> Result<()> {
         let mut all: Vec<_> = self.overloads(name)?.into_iter().filter(|other| other.id != id).chain(routine).collect();
         all.sort_by_key(|routine| routine.id);
         if all.is_empty() { remove(self.txn, name) } else { put(self.txn, name, Object::Routines(all)) }
     }
 
     fn create_routine(&mut self, create: &CreateRoutine, is_procedure: bool, replaces: bool) -> Result<()> {
-        let name = self.session().place(&Name { name: create.name.name.clone() + ROUTINES, ..create.name.clone() })?;
+        let name = QualifiedName::of_routine(&self.session().place(&create.name)?.schema, &create.name.name);
         let mut routine = self.definition(create, is_procedure)?;
         routine.id = match self.overloads(&name)?.iter().find(|old| old.signature().eq(routine.signature())) {
             None => self.new_id()?,
@@ -160,11 +158,7 @@ impl Change<'_> {
     }
 
     /// Lets the types and defaults of a routine follow renamed objects.
-    pub(super) fn rename_in_routine(
-        &self,
-        routine: &mut Routine,
-        rename: &dyn Fn(&str) -> Option<String>,
-    ) -> Result<()> {
+    pub(super) fn rename_in_routine(&self, routine: &mut Routine, rename: Rename<'_>) -> Result<()> {
         let (catalog, nothing) = (self.catalog(), Table::new("", routine.dialect));
         for text in routine.parameters.iter_mut().flat_map(|parameter| &mut parameter.default) {
             *text = self.binder(&catalog).with_dialect(routine.dialect).rename_in(
@@ -182,12 +176,12 @@ impl Change<'_> {
     }
 
     /// Drops all overloads, with all that depends on them.
-    pub(super) fn drop_overloads(&mut self, name: &str) -> Result<()> {
+    pub(super) fn drop_overloads(&mut self, name: &QualifiedName) -> Result<()> {
         self.overloads(name)?.iter().try_for_each(|routine| self.drop_routine(name, routine, true))
     }
 
     /// Drops the routines whose signatures have an object as a type; without `cascade`, fails if there are any.
-    pub(super) fn drop_routines_of_type(&mut self, object: &str, cascade: bool) -> Result<()> {
+    pub(super) fn drop_routines_of_type(&mut self, object: &QualifiedName, cascade: bool) -> Result<()> {
         let enumeration =
             if let Some(Object::Enum(id)) = self.object(object)? { Some(DataType::Enum(id)) } else { None };
         let is_it = |declared: &mut Declared| match declared {
@@ -205,8 +199,9 @@ impl Change<'_> {
         Ok(())
     }
 
-    fn drop_routine(&mut self, name: &str, routine: &Routine, cascade: bool) -> Result<()> {
-        let is_in_use = |user: &str| Err(dependent(format!("{user:?} depends on the routine {name:?}")).into());
+    fn drop_routine(&mut self, name: &QualifiedName, routine: &Routine, cascade: bool) -> Result<()> {
+        let is_in_use =
+            |user: &QualifiedName| Err(dependent(format!("{user:?} depends on the routine {name:?}")).into());
         let mut views = Vec::new();
         for (user, object) in self.catalog().objects(Read::Schema)? {
             if let Some(view) = View::of(&object)
@@ -237,13 +232,16 @@ impl Change<'_> {
     }
 
     /// Removes the parts of a table that call a routine. Returns whether there are any.
-    fn release(&mut self, table: &mut Table, name: &str, routine: &Routine) -> Result<bool> {
+    fn release(&mut self, table: &mut Table, name: &QualifiedName, routine: &Routine) -> Result<bool> {
         let (old, mut callers) = (table.clone(), Vec::new());
         for text in table.expressions_mut().map(|text| &*text).chain(old.columns.iter().flat_map(|own| &own.default)) {
             callers.extend(self.calls(text, Text::Expression(&old), old.dialect, routine)?.then(|| text.clone()));
         }
         let (calls, is_trigger) = (|text: &String| callers.contains(text), routine.returns == Some(Declared::Trigger));
-        table.extras.triggers.retain(|own| !(is_trigger && own.function == name || own.condition.iter().any(calls)));
+        table
+            .extras
+            .triggers
+            .retain(|own| !(is_trigger && own.function_name() == *name || own.condition.iter().any(calls)));
         table.checks.retain(|check| !calls(&check.condition));
         for (at, column) in old.columns.iter().enumerate() {
             table.columns[at].default.take_if(|text| calls(text));

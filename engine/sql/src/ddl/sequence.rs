@@ -3,7 +3,7 @@
 use super::{Change, Result};
 use crate::catalog::{Caller, Object, put, put_table};
 use crate::error::{Error, SqlState};
-use crate::names::{PUBLIC, bare, beside, join, name_parts, qualified, quote};
+use crate::names::{QualifiedName, quote};
 use crate::parse::parse_expression;
 use crate::schema::sequence::{Sequence, Steps};
 use crate::schema::{Column, Identity, Table, column};
@@ -15,18 +15,17 @@ fn invalid<T>(message: impl Into<String>) -> Result<T> {
 }
 
 /// The default that takes the values of a sequence.
-fn next_value(name: &str) -> String {
-    let name = if bare(name) == name { quote::name(name) } else { qualified(name) };
-    format!("nextval({}::regclass)", quote::text(&name))
+fn next_value(name: &QualifiedName) -> String {
+    format!("nextval({}::regclass)", quote::text(&name.to_short_sql()))
 }
 
 /// Whether a text may name an object. It saves parsing the others.
-pub(super) fn mentions(text: &str, name: &str) -> bool {
-    name.contains(['"', '\'']) || text.to_lowercase().contains(&bare(name).to_lowercase())
+pub(super) fn mentions(text: &str, QualifiedName { name, .. }: &QualifiedName) -> bool {
+    name.contains(['"', '\'']) || text.to_lowercase().contains(&name.to_lowercase())
 }
 
 /// Whether the default of a column is the next value of a sequence.
-pub(super) fn draws_from(column: &Column, sequence: &str) -> bool {
+pub(super) fn draws_from(column: &Column, sequence: &QualifiedName) -> bool {
     let Some(Ok(Expr::Call(mut call))) =
         column.default.as_deref().filter(|text| mentions(text, sequence)).map(parse_expression)
     else {
@@ -36,8 +35,7 @@ pub(super) fn draws_from(column: &Column, sequence: &str) -> bool {
         match call.args.pop() {
             Some(Expr::Call(inner)) => call = inner,
             Some(Expr::Literal(Value::Text(name))) => {
-                let (schema, name) = name_parts(&name);
-                return join(schema.as_deref().unwrap_or(PUBLIC), &name) == sequence;
+                return QualifiedName::from_sql(&name) == *sequence;
             }
             _ => break,
         }
@@ -70,11 +68,11 @@ impl Change<'_> {
         owner: Option<(u32, usize)>,
         options: &[SequenceOption],
     ) -> Result<()> {
-        self.must_be_free(name)?;
+        self.must_be_new(name)?;
         let (id, steps) = (self.new_id()?, Steps { increment: 1, min: 1, max: i64::MAX, cycles: false });
         let sequence = Sequence {
             id,
-            name: name.name.clone(),
+            name: name.resolved(),
             instance: 0,
             first: 1,
             start: 1,
@@ -150,7 +148,7 @@ impl Change<'_> {
             .iter()
             .find_map(|option| if let SequenceOption::Name(name) = option { Some(name.clone()) } else { None });
         let name = given.map_or_else(|| self.free_name(table, &[position], "seq"), Ok)?;
-        let name = beside(&table.name, &name);
+        let name = table.name_of_part(&name);
         let column = &mut table.columns[position];
         if column.default.replace(next_value(&name)).is_some() {
             return Err(
@@ -159,7 +157,7 @@ impl Change<'_> {
         }
         (column.nullable, column.details.identity) = (false, identity);
         let options = [&[SequenceOption::Type(column.datatype)], options].concat();
-        self.create_sequence(&ast::Name::new(&name), Some((table.id, position)), &options)
+        self.create_sequence(&ast::Name::of(&name), Some((table.id, position)), &options)
     }
 
     /// Changes the sequences of a table, or of one of its columns.
@@ -176,7 +174,9 @@ impl Change<'_> {
     pub(super) fn drop_owned(&mut self, table: &Table, column: Option<usize>, cascade: bool) -> Result<()> {
         let owned = self.catalog().owned(table, column)?;
         for sequence in owned {
-            for user in self.users(&Object::Sequence(sequence.clone()))?.iter().filter(|user| **user != table.name) {
+            for user in
+                self.users(&Object::Sequence(sequence.clone()))?.iter().filter(|user| **user != table.qualified_name())
+            {
                 if !cascade {
                     return Err(super::drop::dependent(format!(
                         "table {user:?} uses the sequence {:?}",

@@ -9,13 +9,14 @@ use crate::binder::TSVECTOR_TRIGGER;
 use crate::catalog::put_table;
 use crate::dml::Writing;
 use crate::error::{Error, SqlState, fail};
-use crate::names::{self, ROUTINES};
+use crate::names::{self, QualifiedName};
 use crate::parse::parse_expression;
 use crate::schema::{Event, Privilege, Table, Trigger, column};
 use crate::syntax::ast::{Name, ObjectKind};
 
 fn position(table: &Table, name: &str) -> Result<usize> {
-    let missing = || fail(SqlState::UNDEFINED_OBJECT, format!("table {:?} has no trigger {name:?}", table.name));
+    let missing =
+        || fail(SqlState::UNDEFINED_OBJECT, format!("table {:?} has no trigger {name:?}", table.qualified_name()));
     table.extras.triggers.iter().position(|trigger| trigger.name == name).map_or_else(missing, Ok)
 }
 
@@ -56,11 +57,12 @@ impl Change<'_> {
         let mut table = self.table_of_trigger(table, Some(Privilege::Trigger))?;
         trigger.columns = columns.iter().map(|name| column(&table, name)).collect::<Result<_>>()?;
         if function.name == TSVECTOR_TRIGGER && function.schema.as_deref().is_none_or(names::is_system) {
-            trigger.function = names::join("pg_catalog", TSVECTOR_TRIGGER) + ROUTINES;
+            trigger.function = QualifiedName::of_routine(names::CATALOG, TSVECTOR_TRIGGER).encode();
         } else {
-            trigger.function = self.full_name(ObjectKind::Routine, function)?;
-            let routine = self.bind(|binder| binder.trigger_function(&trigger.function))?;
-            self.session().require(Privilege::Execute, routine.id, &trigger.function)?;
+            let function = self.full_name(ObjectKind::Routine, function)?;
+            let routine = self.bind(|binder| binder.trigger_function(&function))?;
+            self.session().require(Privilege::Execute, routine.id, &function)?;
+            trigger.function = function.encode();
         }
         if let Some(text) = trigger.condition.take() {
             trigger.condition = Some(self.qualify(&table, &(parse_expression(&text)?, text))?.1);
@@ -108,7 +110,7 @@ impl Change<'_> {
         let Err(at) = table.extras.triggers.binary_search_by(|other| other.name.cmp(&trigger.name)) else {
             return fail(
                 SqlState::DUPLICATE_OBJECT,
-                format!("trigger {:?} of table {:?} already exists", trigger.name, table.name),
+                format!("trigger {:?} of table {:?} already exists", trigger.name, table.qualified_name()),
             );
         };
         table.extras.triggers.insert(at, trigger);

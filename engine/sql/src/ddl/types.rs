@@ -8,6 +8,7 @@ use super::sequence::{draws_from, mentions};
 use super::{Change, Result};
 use crate::catalog::{Enumeration, Object, Statistics, View, put, put_table};
 use crate::error::{Error, Failure, SqlState};
+use crate::names::QualifiedName;
 use crate::parse::parse_expression;
 use crate::schema::{Column, Table};
 use crate::syntax::ast::{self, Constraint, Defined, Definition, ObjectKind};
@@ -17,7 +18,7 @@ use engine_mvcc::Read;
 pub(super) fn missing(kind: &str, name: &ast::Name) -> Failure {
     let kind = kind.rsplit(' ').next().unwrap_or(kind).to_lowercase();
     let state = if kind == "sequence" { SqlState::UNDEFINED_TABLE } else { SqlState::UNDEFINED_OBJECT };
-    Error::new(state, format!("there is no {kind} {:?}", name.name)).at(name.position.0).into()
+    Error::new(state, format!("there is no {kind} {:?}", name.resolved())).at(name.position.0).into()
 }
 
 /// Whether a column needs a sequence or a type.
@@ -78,15 +79,15 @@ fn relabel(value: &mut Value, new: &Arc<Label>) {
 
 impl Change<'_> {
     pub(super) fn define(&mut self, Definition { tag, name, is_optional, what }: &Definition) -> Result<()> {
-        match (what, self.object(&name.name)?) {
+        match (what, self.object(&name.resolved())?) {
             (Defined::Sequence(_), Some(_)) | (Defined::SequenceOptions(_), None) if *is_optional => Ok(()),
             (Defined::Sequence(options), _) => self.create_sequence(name, None, options),
             (Defined::SequenceOptions(options), Some(Object::Sequence(sequence))) => {
                 self.alter_sequence(sequence, false, options)
             }
             (Defined::Enum(labels), _) => {
-                self.must_be_free(name)?;
-                let mut new = Enumeration { id: self.new_id()?, name: name.name.clone(), labels: Vec::new() };
+                self.must_be_new(name)?;
+                let mut new = Enumeration { id: self.new_id()?, name: name.resolved(), labels: Vec::new() };
                 labels.iter().enumerate().try_for_each(|(position, label)| add_label(&mut new, label, position))?;
                 new.put(self.txn)
             }
@@ -112,11 +113,12 @@ impl Change<'_> {
         column: &ast::ColumnDef,
         constraints: &[ast::ConstraintDef],
     ) -> Result<()> {
-        self.must_be_free(name)?;
-        let mut domain = Table { id: self.new_id()?, ..Table::new(&name.name, self.environment.dialect()) };
+        self.must_be_new(name)?;
+        let mut domain =
+            Table { id: self.new_id()?, ..Table::new(&name.resolved().encode(), self.environment.dialect()) };
         self.add_column(&mut domain, column)?;
         constraints.iter().try_for_each(|definition| self.constrain(&mut domain, definition.clone()))?;
-        put(self.txn, &name.name, Object::Domain(domain))
+        put(self.txn, &name.resolved(), Object::Domain(domain))
     }
 
     fn constrain(&mut self, domain: &mut Table, mut definition: ast::ConstraintDef) -> Result<()> {
@@ -136,7 +138,7 @@ impl Change<'_> {
             }
             change => self.alter(&mut domain, change)?,
         }
-        put(self.txn, &domain.name.clone(), Object::Domain(domain))?;
+        put(self.txn, &domain.qualified_name(), Object::Domain(domain))?;
         // Another domain may rest on this one.
         for (_, object) in self.catalog().objects(Read::Schema)? {
             if let Object::Table(table) = object
@@ -149,7 +151,7 @@ impl Change<'_> {
     }
 
     /// The names of the tables with a column that needs an object.
-    pub(super) fn users(&self, object: &Object) -> Result<Vec<String>> {
+    pub(super) fn users(&self, object: &Object) -> Result<Vec<QualifiedName>> {
         let all = self.catalog().objects(Read::Schema)?.into_iter();
         let users = all.filter(
             |(_, user)| matches!(user, Object::Table(table) if table.columns.iter().any(|column| uses(column, object))),
@@ -183,9 +185,9 @@ impl Change<'_> {
     }
 
     pub(super) fn drop_definition(&mut self, name: &ast::Name, drop: &ast::Drop) -> Result<()> {
-        let object = match (self.object(&name.name)?, drop.what) {
+        let object = match (self.object(&name.resolved())?, drop.what) {
             (None, _) if drop.if_exists => return Ok(()),
-            (Some(Object::Extension(..)), ObjectKind::Extension) => return self.erase(&name.name),
+            (Some(Object::Extension(..)), ObjectKind::Extension) => return self.erase(&name.resolved()),
             (Some(object @ Object::Sequence(_)), ObjectKind::Sequence)
             | (Some(object @ Object::Enum(_)), ObjectKind::Type)
             | (Some(object @ Object::Domain(_)), ObjectKind::Type | ObjectKind::Domain) => object,
@@ -194,17 +196,22 @@ impl Change<'_> {
         let domains = self.catalog().definitions()?.domains;
         for domain in domains.iter().filter(|domain| uses(&domain.columns[0], &object)) {
             if !drop.cascade || drop.what == ObjectKind::Sequence {
-                return Err(dependent(format!("domain {:?} depends on {:?}", domain.name, name.name)).into());
+                return Err(dependent(format!(
+                    "domain {:?} depends on {:?}",
+                    domain.qualified_name(),
+                    name.resolved()
+                ))
+                .into());
             }
             self.drop_definition(
-                &ast::Name::new(&domain.name),
+                &ast::Name::of(&domain.qualified_name()),
                 &ast::Drop { what: ObjectKind::Domain, ..drop.clone() },
             )?;
         }
-        self.drop_routines_of_type(&name.name, drop.cascade)?;
+        self.drop_routines_of_type(&name.resolved(), drop.cascade)?;
         for user in self.users(&object)? {
             if !drop.cascade {
-                return Err(dependent(format!("table {user:?} depends on {:?}", name.name)).into());
+                return Err(dependent(format!("table {user:?} depends on {:?}", name.resolved())).into());
             }
             let Some(Object::Table(mut table)) = self.object(&user)? else { continue };
             if table.extras.view.is_some() {
@@ -225,7 +232,7 @@ impl Change<'_> {
         if let Object::Enum(id) = object {
             self.txn.delete(Enumeration::key(id))?;
         }
-        self.erase(&name.name)?;
+        self.erase(&name.resolved())?;
         self.check_texts(name, drop.cascade)
     }
 
@@ -244,7 +251,7 @@ impl Change<'_> {
     pub(super) fn check_texts(&mut self, gone: &ast::Name, cascades: bool) -> Result<()> {
         let objects = self.catalog().objects(Read::Schema)?;
         for (name, mut object) in objects {
-            if !mentions(&texts_of(object.clone()), &gone.name) {
+            if !mentions(&texts_of(object.clone()), &gone.resolved()) {
                 continue;
             }
             if let (Object::Table(table), true) = (&mut object, cascades) {
@@ -264,7 +271,7 @@ impl Change<'_> {
                     self.drop_with_dependents(&name)?;
                 }
                 Err(Failure::Sql(_)) => {
-                    return Err(dependent(format!("{} {name:?} depends on {:?}", object.kind(), gone.name))
+                    return Err(dependent(format!("{} {name:?} depends on {:?}", object.kind(), gone.resolved()))
                         .with_hint("change that first")
                         .into());
                 }

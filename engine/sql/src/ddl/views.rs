@@ -4,6 +4,7 @@ use super::{Change, Result};
 use crate::algebra::Expr;
 use crate::catalog::{Object, View, put};
 use crate::error::{Error, Failure, SqlState};
+use crate::names::QualifiedName;
 use crate::syntax::ast::{AlterTable, Alteration};
 use crate::types::DataType;
 
@@ -12,7 +13,7 @@ type Meaning = (Vec<Option<DataType>>, usize);
 
 impl Change<'_> {
     /// The views that read a table, with their meanings.
-    pub(super) fn meanings(&self, table: &str) -> Result<Vec<(String, Meaning)>> {
+    pub(super) fn meanings(&self, table: &QualifiedName) -> Result<Vec<(QualifiedName, Meaning)>> {
         let mut all = Vec::new();
         for view in self.catalog().dependents(table)? {
             let query = match self.bind(|binder| binder.view(&view)) {
@@ -34,7 +35,12 @@ impl Change<'_> {
     }
 
     /// Like [`Change::check_views`], also for views whose meanings have changed.
-    pub(super) fn keep_meanings(&mut self, table: &str, before: &[(String, Meaning)], cascades: bool) -> Result<()> {
+    pub(super) fn keep_meanings(
+        &mut self,
+        table: &QualifiedName,
+        before: &[(QualifiedName, Meaning)],
+        cascades: bool,
+    ) -> Result<()> {
         if before.is_empty() {
             return Ok(());
         }
@@ -73,13 +79,13 @@ impl Change<'_> {
             })?
             .clone_from(to);
         let before = self.meanings(&view.name)?;
-        put(self.txn, &alter.table.name, Object::View(view))?;
-        self.keep_meanings(&alter.table.name, &before, false)
+        put(self.txn, &alter.table.resolved(), Object::View(view))?;
+        self.keep_meanings(&alter.table.resolved(), &before, false)
     }
 
     /// Fails if a view that reads `name`, directly or through other views, is no longer valid. `cascades` drops it instead.
-    pub(super) fn check_views(&mut self, name: &str, cascades: bool) -> Result<()> {
-        let (mut names, mut next) = (vec![name.to_string()], 0);
+    pub(super) fn check_views(&mut self, name: &QualifiedName, cascades: bool) -> Result<()> {
+        let (mut names, mut next) = (vec![name.clone()], 0);
         while let Some(name) = names.get(next) {
             next += 1;
             let views = self.catalog().dependents(name)?;

@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::{Result, foreign, write};
 use crate::catalog::Catalog;
 use crate::error::{Error, Failure};
+use crate::names::QualifiedName;
 use crate::schema::{Deferral, Index, Table};
 use crate::types::Value;
 use engine_mvcc::Transaction;
@@ -21,7 +22,7 @@ pub(crate) enum Note {
         defers: bool,
     },
     Violation {
-        table: String,
+        table: QualifiedName,
         constraint: String,
         values: Vec<Value>,
     },
@@ -62,7 +63,7 @@ pub(super) fn postpone(
     if !is_deferred(table, constraint, txn)? {
         return Err(error);
     }
-    Note::Violation { table: table.name.clone(), constraint: constraint.into(), values: values.to_vec() }.add(txn)
+    Note::Violation { table: table.qualified_name(), constraint: constraint.into(), values: values.to_vec() }.add(txn)
 }
 
 /// The error if several rows have these values in the index of a deferrable UNIQUE constraint.

@@ -16,7 +16,7 @@ use crate::catalog::Catalog;
 use crate::error::{Error, Failure, Field, SqlState};
 use crate::executor;
 use crate::locking::claim_table;
-use crate::names::bare;
+use crate::names::QualifiedName;
 use crate::schema::keys::{RowKey, encode_into};
 use crate::schema::{Action, Column, Event, ForeignKey, Identity, Row, Table};
 use crate::types::Value;
@@ -162,8 +162,8 @@ impl References {
             std::mem::take(&mut writing.references.gone).into_iter().partition(|(table, _, _)| table.id == parent.id);
         writing.references.gone = rest;
         let gone: Vec<(Arc<Table>, Row, Option<Row>)> = gone;
-        for name in &parent.referenced_by {
-            let child = Catalog::new(&*writing.txn).table(name)?.ok_or_else(|| missing_table(name))?;
+        for name in parent.children() {
+            let child = Catalog::new(&*writing.txn).table(&name)?.ok_or_else(|| missing_table(&name))?;
             let mut consequences = Consequences { target: None, rows: BTreeMap::new() };
             for (position, key) in child.foreign_keys.iter().enumerate() {
                 if key.table == parent.name {
@@ -324,14 +324,14 @@ pub(super) fn dangling(
     is_deferred: bool,
     txn: &dyn Transaction,
 ) -> Result<Option<Failure>> {
-    let parent = Catalog::new(txn).table(&key.table)?.ok_or_else(|| missing_table(&key.table))?;
+    let parent = Catalog::new(txn).table(&key.parent())?.ok_or_else(|| missing_table(&key.parent()))?;
     // The row that made this reference may itself have been changed or deleted since.
     let dangles = !has_key(&parent, &key.referenced, values, txn)?
         && (is_deferred || !matching(table, &key.columns, values, txn)?.is_empty());
     Ok(dangles.then(|| violation(table, key, values, &parent)))
 }
 
-fn missing_table(name: &str) -> Failure {
+fn missing_table(name: &QualifiedName) -> Failure {
     Error::new(SqlState::INTERNAL_ERROR, format!("a foreign key refers to table {name:?}, which does not exist")).into()
 }
 
@@ -340,13 +340,14 @@ fn still_referred_to(parent: &Table, child: &Table, key: &ForeignKey, values: &[
     let message = format!(
         "the row ({}) of table {:?} is still referenced by foreign key constraint {:?} of table {:?}",
         values.join(", "),
-        parent.name,
+        parent.qualified_name(),
         key.name,
-        child.name
+        child.qualified_name()
     );
     let key_text = key_detail(parent, &key.referenced, &values);
-    let detail = format!("{key_text} is still referenced from table \"{}\".", bare(&child.name));
-    let error = Error::new(SqlState::FOREIGN_KEY_VIOLATION, message).with_constraint(&child.name, &key.name);
+    let detail = format!("{key_text} is still referenced from table \"{}\".", child.bare_name());
+    let error =
+        Error::new(SqlState::FOREIGN_KEY_VIOLATION, message).with_constraint(&child.qualified_name(), &key.name);
     error.with_field(Field::Detail, detail).into()
 }
 
@@ -356,15 +357,16 @@ pub(crate) fn violation(table: &Table, key: &ForeignKey, values: &[Value], paren
     let values: Vec<String> = values.iter().map(ToString::to_string).collect();
     let message = format!(
         "table {:?} violates foreign key constraint {:?}: ({}) = ({}) is not present in table {:?}",
-        table.name,
+        table.qualified_name(),
         key.name,
         names.join(", "),
         values.join(", "),
-        parent.name
+        parent.qualified_name()
     );
     let key_text = key_detail(table, &key.columns, &values);
-    let detail = format!("{key_text} is not present in table \"{}\".", bare(&parent.name));
-    let error = Error::new(SqlState::FOREIGN_KEY_VIOLATION, message).with_constraint(&table.name, &key.name);
+    let detail = format!("{key_text} is not present in table \"{}\".", parent.bare_name());
+    let error =
+        Error::new(SqlState::FOREIGN_KEY_VIOLATION, message).with_constraint(&table.qualified_name(), &key.name);
     error.with_field(Field::Detail, detail).into()
 }
 
@@ -390,7 +392,7 @@ pub(crate) fn has_key(table: &Table, columns: &[usize], values: &[Value], txn: &
             return Ok(txn.exists(&key)?);
         }
     }
-    let message = format!("a foreign key refers to columns of table {:?} that are no key", table.name);
+    let message = format!("a foreign key refers to columns of table {:?} that are no key", table.qualified_name());
     Err(Error::new(SqlState::INTERNAL_ERROR, message).into())
 }
 
@@ -424,7 +426,7 @@ pub(crate) fn matching(
     let range = KeyRange { prefix, low: Bound::Unbounded, high: Bound::Unbounded };
     let scan = Scan {
         table: Arc::new(table.clone()),
-        alias: table.name.clone(),
+        alias: table.bare_name().into(),
         // The column after the last one is the row's key.
         columns: (0..=width).collect(),
         access: Access { index, ranges: vec![range], only: false },

@@ -5,7 +5,6 @@ use crate::binder::Load;
 use crate::error::{Error, Failure, Field, SqlState};
 use crate::executor::{self, Context};
 use crate::locking::claim_table;
-use crate::names::bare;
 use crate::schema::{Event, Row, RowKey};
 use crate::types::Value;
 use engine_mvcc::locks::Mode;
@@ -55,5 +54,5 @@ fn at(failure: Failure, load: &Load, line: i64, column: Option<usize>) -> Failur
     let Failure::Sql(error) = failure else { return failure };
     let table = &load.target.table;
     let column = column.map(|column| format!(", column {}", table.columns[column].name)).unwrap_or_default();
-    error.with_field(Field::Context, format!("COPY {}, line {line}{column}", bare(&table.name))).into()
+    error.with_field(Field::Context, format!("COPY {}, line {line}{column}", table.bare_name())).into()
 }

@@ -246,7 +246,7 @@ fn conflicting(
     // DO NOTHING does not depend on the values of the row, so it need not lock them.
     let read = if conflict.update.is_none() && txn.claims().is_some() { Read::Data } else { Read::Constraint };
     let bytes = txn.get(&table.row_key(&key), read)?.ok_or_else(|| {
-        Error::new(SqlState::INTERNAL_ERROR, format!("an index entry of table {:?} has no row", table.name))
+        Error::new(SqlState::INTERNAL_ERROR, format!("an index entry of table {:?} has no row", table.qualified_name()))
     })?;
     Ok(Some((key, table.decode_row(&bytes)?)))
 }

@@ -9,7 +9,6 @@ use super::{Result, Writing};
 use crate::binder::{Armed, Reaction, Target, Triggers};
 use crate::catalog::oid_of_table;
 use crate::executor;
-use crate::names;
 use crate::routine::{Firing, TransitionTable, Variable};
 use crate::schema::{Event, Row, Table, Trigger, Type};
 use crate::types::{DataType, Value};
@@ -69,7 +68,7 @@ impl Group {
     #[inline(never)]
     fn firing(&self, trigger: &Trigger, rows: &Pair) -> Firing {
         let Triggers { table, shape, .. } = &*self.triggers;
-        let (schema, name) = names::split(&table.name);
+        let (schema, name) = (table.schema_name(), table.bare_name());
         let texts = [
             ("tg_name", &*trigger.name),
             ("tg_when", if trigger.is_before { "BEFORE" } else { "AFTER" }),

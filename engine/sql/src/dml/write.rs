@@ -4,7 +4,7 @@ use super::References;
 use crate::binder::{Check, Target};
 use crate::error::{Error, Failure, Field, SqlState};
 use crate::executor;
-use crate::names::{bare, quote};
+use crate::names::quote;
 use crate::schema::keys::{RowKey, encode_into};
 use crate::schema::{Column, Index, Privilege, Row, Table, primary_key_name, row};
 use crate::types::Value;
@@ -40,7 +40,7 @@ pub(crate) fn rows_of<'a>(
 pub(crate) fn check_row<'c>(target: &Target, mut row: Row, context: impl Fn() -> executor::Context<'c>) -> Result<Row> {
     match constrain(target, &mut row, &context) {
         Ok(()) => Ok(row),
-        Err(Failure::Sql(error)) if error.field(Field::Table) == Some(bare(&target.table.name)) => {
+        Err(Failure::Sql(error)) if error.field(Field::Table) == Some(target.table.bare_name()) => {
             Err(with_failing_row(error, &target.table, &row, &context())?.into())
         }
         Err(failure) => Err(failure),
@@ -106,9 +106,11 @@ fn check_value(table: &Table, column: &Column, value: &mut Value) -> Result<()> 
         Value::Null if !column.nullable => {
             let message = format!(
                 "null value in column {:?} of table {:?} violates not-null constraint",
-                column.name, table.name
+                column.name,
+                table.qualified_name()
             );
-            let error = Error::new(SqlState::NOT_NULL_VIOLATION, message).with_object(Field::Table, &table.name);
+            let error =
+                Error::new(SqlState::NOT_NULL_VIOLATION, message).with_object(Field::Table, &table.qualified_name());
             return Err(error.with_field(Field::Column, &column.name).into());
         }
         Value::Null | Value::Integer(_) => {}
@@ -204,9 +206,9 @@ pub(super) fn duplicate(table: &Table, columns: &[usize], row: &Row, name: &str)
     let (names, values) = (names.join(", "), values.join(", "));
     let message = format!(
         "duplicate key value violates unique constraint {name:?} of table {:?}: ({names}) = ({values}) already exists",
-        table.name
+        table.qualified_name()
     );
-    let error = Error::new(SqlState::UNIQUE_VIOLATION, message).with_constraint(&table.name, name);
+    let error = Error::new(SqlState::UNIQUE_VIOLATION, message).with_constraint(&table.qualified_name(), name);
     error.with_field(Field::Detail, detail).into()
 }
 

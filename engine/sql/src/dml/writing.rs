@@ -204,8 +204,10 @@ impl<'a> Writing<'a> {
         }
         rows[1] = rows[1].take().map(|new| self.check_row(target, new)).transpose()?;
         if !self.is_stored(table, &key, rows[0].as_ref())? {
-            let message =
-                format!("a trigger or function has changed a row of {:?} that its statement changes", table.name);
+            let message = format!(
+                "a trigger or function has changed a row of {:?} that its statement changes",
+                table.qualified_name()
+            );
             return Err(Error::new(SqlState::TRIGGERED_DATA_CHANGE, message).with_hint("use an AFTER trigger").into());
         }
         let old = if self.is_interleaved() { rows[0].clone() } else { rows[0].take() };
@@ -252,9 +254,11 @@ impl<'a> Writing<'a> {
 
     fn end_writes(&mut self) -> Result<()> {
         for table in std::mem::take(&mut self.tables) {
-            if Catalog::new(&*self.txn).table(&table.name)?.as_ref() != Some(&table) {
-                let message =
-                    format!("a trigger or function cannot alter {:?} while its statement writes to it", table.name);
+            if Catalog::new(&*self.txn).table(&table.qualified_name())?.as_ref() != Some(&table) {
+                let message = format!(
+                    "a trigger or function cannot alter {:?} while its statement writes to it",
+                    table.qualified_name()
+                );
                 return fail(SqlState::OBJECT_IN_USE, message);
             }
         }

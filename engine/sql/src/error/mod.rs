@@ -7,6 +7,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
+use crate::names::QualifiedName;
 use engine_mvcc as mvcc;
 use engine_storage as storage;
 
@@ -303,8 +304,7 @@ pub struct Fields(Option<Box<[Option<String>; Field::Constraint as usize + 1]>>)
 
 impl Error {
     pub fn new(state: SqlState, message: impl Into<String>) -> Self {
-        let message = crate::names::with_dots(message.into());
-        Self { state, message, position: None, hint: None, fields: Fields::default() }
+        Self { state, message: message.into(), position: None, hint: None, fields: Fields::default() }
     }
 
     /// The value of a field, if the error has it.
@@ -318,17 +318,16 @@ impl Error {
         self
     }
 
-    /// Sets [`Field::Schema`] and another field from the full name of a table or a domain.
+    /// Sets [`Field::Schema`] and another field from the name of a table or a domain.
     #[must_use]
-    pub(crate) fn with_object(self, field: Field, full_name: &str) -> Self {
-        let (schema, name) = crate::names::split(full_name);
+    pub(crate) fn with_object(self, field: Field, QualifiedName { schema, name, .. }: &QualifiedName) -> Self {
         self.with_field(Field::Schema, schema).with_field(field, name)
     }
 
     /// Names the violated constraint and its table.
     #[must_use]
-    pub(crate) fn with_constraint(self, table: &str, constraint: &str) -> Self {
-        self.with_object(Field::Table, table).with_field(Field::Constraint, crate::names::bare(constraint))
+    pub(crate) fn with_constraint(self, table: &QualifiedName, constraint: &str) -> Self {
+        self.with_object(Field::Table, table).with_field(Field::Constraint, constraint)
     }
 
     /// The error for a construct that is not supported.

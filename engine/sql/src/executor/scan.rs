@@ -242,7 +242,8 @@ impl Source {
         let found = values.iter().filter_map(|(_, slot)| *slot).chain(row.iter().filter_map(|slot| *slot)).count();
         let wanted = columns.iter().filter(|&&column| column < way.table.columns.len()).count();
         if found != wanted {
-            let message = format!("an index of table {:?} does not have all columns that are read", way.table.name);
+            let message =
+                format!("an index of table {:?} does not have all columns that are read", way.table.qualified_name());
             return Err(Error::new(SqlState::INTERNAL_ERROR, message).into());
         }
         Ok(Self::Keys { values, row })

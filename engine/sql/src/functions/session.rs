@@ -2,6 +2,7 @@
 
 use super::{Caller, Scalar, functions};
 use crate::error::{Error, Failure, SqlState};
+use crate::names::QualifiedName;
 use crate::schema::sequence::{Position, Sequence};
 use crate::schema::{Privilege, Rule};
 use crate::syntax::ast::Setting;
@@ -108,10 +109,11 @@ fn to_set(name: &str, caller: Caller<'_>) -> Result<Sequence, Failure> {
 
 /// `violated` is the name of the first CHECK that is false, or NULL.
 fn check_domain(value: &Value, violated: &Value, domain: &Value, forbids_null: &Value) -> Result<Value, Error> {
+    let domain = || QualifiedName::from_sql(&domain.to_string());
     match (value, violated, forbids_null) {
-        (Value::Null, _, Value::Boolean(true)) => Err(Rule::DomainNotNull { domain: domain.to_string() }.violation()),
+        (Value::Null, _, Value::Boolean(true)) => Err(Rule::DomainNotNull { domain: domain() }.violation()),
         (_, Value::Null, _) => Ok(value.clone()),
-        _ => Err(Rule::DomainCheck { domain: domain.to_string(), name: violated.to_string() }.violation()),
+        _ => Err(Rule::DomainCheck { domain: domain(), name: violated.to_string() }.violation()),
     }
 }
 

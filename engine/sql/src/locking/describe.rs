@@ -2,6 +2,7 @@
 
 use crate::catalog::{Catalog, Relation};
 use crate::error::{Error, Failure, SqlState};
+use crate::names::QualifiedName;
 use crate::schema::{Table, keys};
 use engine_mvcc::locks::Lock;
 use engine_mvcc::space::{ADVISORY, OBJECT};
@@ -23,8 +24,8 @@ pub(crate) fn target(lock: &Lock, table: Option<&Table>) -> String {
         return format!("advisory lock {}", list(&numbers));
     }
     match (lock.key.strip_prefix(&[OBJECT]), table) {
-        (Some(name), _) => format!("table {:?}", String::from_utf8_lossy(name)),
-        (None, Some(table)) if lock.end.is_some() => format!("a range of table {:?}", table.name),
+        (Some(name), _) => format!("table {:?}", QualifiedName::decode(&String::from_utf8_lossy(name))),
+        (None, Some(table)) if lock.end.is_some() => format!("a range of table {:?}", table.qualified_name()),
         (None, Some(table)) => row(table, &lock.key),
         (None, None) => "the schema".to_owned(),
     }
@@ -38,8 +39,8 @@ pub(super) fn row(table: &Table, key: &[u8]) -> String {
     let values: Vec<_> = columns.iter().map_while(|column| keys::decode(&mut rest, column.descending).ok()).collect();
     match index {
         Some(index) => format!("entry ({}) of index {:?}", list(&values), index.name),
-        None if values.is_empty() => format!("a row of table {:?}", table.name),
-        None => format!("row ({}) of table {:?}", list(&values), table.name),
+        None if values.is_empty() => format!("a row of table {:?}", table.qualified_name()),
+        None => format!("row ({}) of table {:?}", list(&values), table.qualified_name()),
     }
 }
 

@@ -104,7 +104,7 @@ pub(crate) fn lock_tables(
         catalog.require(
             if statement.mode == Mode::AccessShare { Privilege::Select } else { Privilege::Update },
             table.id,
-            &table.name,
+            table.qualified_name(),
         )?;
         let key = object_key(&table.name);
         let mut claims = claims(txn)?;

@@ -1,10 +1,10 @@
-//! The full names of objects, and what a session resolves names with.
-//!
-//! The full name of an object in `public` is its bare name, as it was before there were schemas. Any other one has its schema
-//! and a control character in front, because a name in quotes can contain a dot.
+//! The names of objects, and what a session resolves names with.
 
+mod qualified;
 pub(crate) mod quote;
 pub(crate) mod spelling;
+
+pub use qualified::QualifiedName;
 
 pub const PUBLIC: &str = "public";
 pub const CATALOG: &str = "pg_catalog";
@@ -13,11 +13,8 @@ pub const INFORMATION: &str = "information_schema";
 pub const SUPERUSER: &str = "orrery";
 /// How the schemas of temporary tables begin. Alone, it means that of the session.
 pub const TEMPORARY: &str = "pg_temp";
-/// Ends the full name of routines, so that a table can have the same name.
-pub const ROUTINES: &str = "\u{1e}";
 /// Extensions are stored like the objects of this schema.
 pub const EXTENSIONS: &str = "pg_extension";
-const SEPARATOR: char = '\u{1f}';
 
 /// The settings that decide which objects a statement finds and may use.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -70,38 +67,6 @@ impl Lookup {
 
 pub fn is_system(schema: &str) -> bool {
     matches!(schema, CATALOG | INFORMATION)
-}
-
-/// The full name of an object. A schema is stored as its own object with an empty name.
-pub fn join(schema: &str, name: &str) -> String {
-    if schema == PUBLIC { name.into() } else { format!("{schema}{SEPARATOR}{name}") }
-}
-
-/// The schema and the bare name.
-pub fn split(full: &str) -> (&str, &str) {
-    full.split_once(SEPARATOR).unwrap_or((PUBLIC, full))
-}
-
-pub fn bare(full: &str) -> &str {
-    split(full).1.trim_end_matches(ROUTINES)
-}
-
-/// The full name of another object in the same schema.
-pub fn beside(full: &str, name: &str) -> String {
-    join(split(full).0, name)
-}
-
-/// A full name as SQL, always with its schema.
-pub fn qualified(full: &str) -> String {
-    format!("{}.{}", quote::name(split(full).0), quote::name(bare(full)))
-}
-
-/// Makes the full names in a text readable, also those that `Debug` has written.
-pub fn with_dots(text: String) -> String {
-    if !text.contains(['\\', SEPARATOR]) {
-        return text;
-    }
-    text.replace(SEPARATOR, ".").replace("\\u{1f}", ".").replace("\\u{1e}", "")
 }
 
 /// Splits a name that may have quotes at its dots.

@@ -10,7 +10,6 @@ use crate::dml::{self, Writing, Written};
 use crate::error::Error;
 use crate::executor::output::{Output, Write};
 use crate::executor::{self, Profile};
-use crate::names::with_dots;
 use crate::optimizer::{self, Facts};
 use crate::plan::explain::explain;
 use crate::routine::anonymous;
@@ -151,7 +150,7 @@ impl Body {
             Self::Load(load) => return Ok(Output::Insert { count: dml::load(load, writing)? }),
             Self::Merge(merge) => return Ok(Output::Merge { count: dml::merge(merge, writing)? }),
             Self::Explain { analyze, body } => {
-                return Ok(Output::Explain { text: with_dots(body.explain(*analyze, writing)?) });
+                return Ok(Output::Explain { text: body.explain(*analyze, writing)? });
             }
             Self::Call(invocation, columns) => return call(invocation, columns.as_deref(), writing),
             Self::Staged { stages, first, body } => {
@@ -175,15 +174,15 @@ impl Body {
         let (environment, savepoint) = (writing.environment, writing.txn.savepoint());
         let (title, node) = match self {
             Self::Query { node, .. } => (None, node),
-            Self::Insert(insert) => (Some(format!("Insert: {}", insert.target.table.name)), &insert.source),
+            Self::Insert(insert) => (Some(format!("Insert: {}", insert.target.table.qualified_name())), &insert.source),
             Self::Update(update) => {
                 let table = &update.target.table;
                 let names: Vec<&str> =
                     update.columns.iter().map(|&column| table.columns[column].name.as_str()).collect();
-                (Some(format!("Update: {} ({})", table.name, names.join(", "))), &update.source)
+                (Some(format!("Update: {} ({})", table.qualified_name(), names.join(", "))), &update.source)
             }
-            Self::Delete(delete) => (Some(format!("Delete: {}", delete.target.table.name)), &delete.source),
-            Self::Merge(merge) => (Some(format!("Merge: {}", merge.target.table.name)), &merge.source),
+            Self::Delete(delete) => (Some(format!("Delete: {}", delete.target.table.qualified_name())), &delete.source),
+            Self::Merge(merge) => (Some(format!("Merge: {}", merge.target.table.qualified_name())), &merge.source),
             Self::Load(_) | Self::Call(..) | Self::Staged { .. } | Self::Explain { .. } | Self::Direct(_) => {
                 return Err(Error::unsupported("EXPLAIN of this statement").into());
             }
@@ -230,7 +229,7 @@ fn show(what: &str, catalog: &Catalog<'_>, environment: Environment<'_>) -> Resu
         "tables" => {
             let objects = catalog.objects(catalog.to_show())?;
             let names = objects.into_iter().filter(|(_, object)| matches!(object, Object::Table(_) | Object::View(_)));
-            (vec![text("table_name")], names.map(|(name, _)| vec![with_dots(name).into()]).collect())
+            (vec![text("table_name")], names.map(|(name, _)| vec![name.to_string().into()]).collect())
         }
         "storage" => {
             let rows = catalog.storage()?.into_iter().map(|(name, value)| vec![name.into(), value.into()]);

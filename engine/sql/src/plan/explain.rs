@@ -110,7 +110,10 @@ fn describe(node: &Node) -> String {
         Node::Window { input, calls } => format!("Window: {}", list(calls, &names(input))),
         Node::Expand { input, calls } => format!("Expand: {}", list(calls, &names(input))),
         Node::Lock { locks, .. } => {
-            format!("Lock rows: {}", locks.iter().map(|lock| &*lock.table.name).collect::<Vec<_>>().join(", "))
+            format!(
+                "Lock rows: {}",
+                locks.iter().map(|lock| lock.table.qualified_name().to_string()).collect::<Vec<_>>().join(", ")
+            )
         }
         Node::Limit { offset, limit, .. } => {
             let part =
@@ -148,8 +151,9 @@ fn scan(scan: &Scan) -> String {
         Some(_) if *only => "Index-only lookup",
         Some(_) => "Index lookup",
     };
-    let _ = write!(line, "{way}: {}", table.name);
-    if scan.alias != table.name {
+    let name = table.qualified_name().to_string();
+    let _ = write!(line, "{way}: {name}");
+    if scan.alias != name {
         let _ = write!(line, " as {}", scan.alias);
     }
     if let Some(index) = index {

@@ -7,6 +7,7 @@
 mod extras;
 pub mod keys;
 mod modifiers;
+mod names;
 mod privilege;
 mod routine;
 pub mod row;
@@ -18,7 +19,6 @@ mod trigger;
 use serde::{Deserialize, Serialize};
 
 use crate::error::{Error, Failure, SqlState};
-use crate::names::bare;
 use crate::names::spelling::nearest;
 use crate::types::{DataType, Dialect, Value};
 
@@ -38,6 +38,8 @@ pub type Row = Vec<Value>;
 pub struct Table {
     /// The number in its storage keys; never reused.
     pub id: u32,
+    /// As it is stored: outside of `public`, the schema and the character 1F come first. So it is in the other fields that
+    /// name a table, a domain or a function.
     pub name: String,
     /// In the order of creation. A dropped column keeps its place, without a name, because stored rows still contain
     /// it.
@@ -198,7 +200,7 @@ impl Column {
 
 /// The name of the primary key constraint; PostgreSQL's default if the user gave none.
 pub(crate) fn primary_key_name(table: &Table) -> String {
-    table.key_name.clone().unwrap_or_else(|| format!("{}_pkey", bare(&table.name)))
+    table.key_name.clone().unwrap_or_else(|| format!("{}_pkey", table.bare_name()))
 }
 
 /// The position of a column; an error with a suggestion if the table has no such column.

@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::names::QualifiedName;
 use crate::types::{DataType, Dialect, Volatility};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -48,14 +49,14 @@ pub enum ParameterMode {
     Table,
 }
 
-/// The type of a parameter or a result. Names are full names.
+/// The type of a parameter or a result.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Declared {
     /// Also `record`.
     Plain(DataType),
-    Domain(String),
+    Domain(QualifiedName),
     /// A row of a table or a view.
-    Row(String),
+    Row(QualifiedName),
     Void,
     Trigger,
     AnyElement,
@@ -69,7 +70,7 @@ pub enum Language {
 }
 
 impl Declared {
-    pub fn name_mut(&mut self) -> Option<&mut String> {
+    pub fn name_mut(&mut self) -> Option<&mut QualifiedName> {
         if let Self::Domain(name) | Self::Row(name) = self { Some(name) } else { None }
     }
 }

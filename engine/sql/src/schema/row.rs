@@ -371,7 +371,7 @@ impl Table {
         let mut rest = bytes;
         let count = length(&mut rest)?;
         if count > self.columns.len() {
-            return Err(Error::Value(format!("a row of table {:?} has {count} columns", self.name)));
+            return Err(Error::Value(format!("a row of table {:?} has {count} columns", self.qualified_name())));
         }
         let mut row = Vec::with_capacity(self.columns.len());
         for _ in 0..count {

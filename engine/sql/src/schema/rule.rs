@@ -1,15 +1,15 @@
 //! The constraints of tables and domains that a single row or value can violate, and their errors.
 
 use crate::error::{Error, Field, SqlState};
-use crate::names::bare;
+use crate::names::QualifiedName;
 
 /// A constraint with a condition. As in PostgreSQL, `domain` is the type of the value, even if the constraint
 /// belongs to a domain that this type rests on.
 #[derive(Clone, Debug)]
 pub(crate) enum Rule {
-    TableCheck { table: String, name: String },
-    DomainCheck { domain: String, name: String },
-    DomainNotNull { domain: String },
+    TableCheck { table: QualifiedName, name: String },
+    DomainCheck { domain: QualifiedName, name: String },
+    DomainNotNull { domain: QualifiedName },
 }
 
 impl Rule {
@@ -27,7 +27,7 @@ impl Rule {
             Self::DomainCheck { domain, name } => {
                 let message = format!("a value of domain {domain:?} violates the constraint {name:?}");
                 let error = Error::new(SqlState::CHECK_VIOLATION, message).with_object(Field::DataType, domain);
-                error.with_field(Field::Constraint, bare(name))
+                error.with_field(Field::Constraint, name)
             }
             Self::DomainNotNull { domain } => {
                 let message = format!("domain {domain:?} does not allow null values");

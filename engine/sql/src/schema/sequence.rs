@@ -11,6 +11,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use crate::error::{Error, SqlState};
+use crate::names::QualifiedName;
 use crate::types::DataType;
 use engine_base::latch::Latch;
 use engine_mvcc::{self as mvcc, Store, Version};
@@ -29,7 +30,7 @@ const STATE: Format = Format { what: "the state of a sequence", number: 1 };
 pub struct Sequence {
     /// Unique among tables, views, sequences and types.
     pub id: u32,
-    pub name: String,
+    pub name: QualifiedName,
     /// A random number that names its state. RESTART draws another one, so a rollback can undo a restart.
     pub instance: u64,
     /// The first value of this instance.

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Trigger {
     pub name: String,
-    /// The full name of its function, as the catalog has it. A built-in one is in `pg_catalog`.
+    /// The qualified name of its function, as the catalog has it. A built-in one is in `pg_catalog`.
     pub function: String,
     pub arguments: Vec<String>,
     pub is_before: bool,

@@ -14,7 +14,6 @@ use crate::dml::{check_row, rows_of};
 use crate::error::Failure;
 use crate::executor::{self, Context};
 use crate::functions::{Function, Registry};
-use crate::names::with_dots;
 use crate::parse::parse_expression;
 use crate::schema::{Index, Row, Table};
 use engine_mvcc::{Read, Transaction};
@@ -48,7 +47,7 @@ pub fn outdated_objects(txn: &dyn Transaction, functions: &Registry) -> Result<V
 
 fn examine(table: &Table, binder: &Binder<'_>, found: &mut Vec<Outdated>) -> Result<(), Failure> {
     let mut add = |kind, name: &str, reason, remedy| {
-        found.push(Outdated { kind, name: name.into(), table: with_dots(table.name.clone()), reason, remedy });
+        found.push(Outdated { kind, name: name.into(), table: table.qualified_name().to_string(), reason, remedy });
     };
     for key in &table.foreign_keys {
         if let Some(column) = table.sets_generated(key) {
@@ -98,7 +97,7 @@ fn examine_rows(
     found: &mut Vec<Outdated>,
 ) -> Result<(), Failure> {
     let mut add = |kind, name: &str, reason: &String, remedy| {
-        let (name, table, reason) = (name.into(), with_dots(table.name.clone()), reason.clone());
+        let (name, table, reason) = (name.into(), table.qualified_name().to_string(), reason.clone());
         found.push(Outdated { kind, name, table, reason, remedy });
     };
     let context = || Context::new(txn, &[]).with_functions(functions);

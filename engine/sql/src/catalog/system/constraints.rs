@@ -35,7 +35,7 @@ pub(super) fn find(listing: &Listing, oid: i64) -> Option<Constraint<'_>> {
 
 /// The index that makes the referenced columns unique.
 pub(super) fn referenced<'l>(listing: &'l Listing, key: &ForeignKey) -> Option<Key<'l>> {
-    keys(listing.table(&key.table)?).into_iter().find(|index| {
+    keys(listing.table(&key.parent())?).into_iter().find(|index| {
         let positions = index.positions();
         index.is_unique
             && index.condition.is_none()
@@ -97,8 +97,9 @@ impl Constraint<'_> {
     }
 
     fn references(&self, listing: &Listing, key: &ForeignKey) -> String {
-        let columns = listing.table(&key.table).map_or_else(String::new, |table| column_names(table, &key.referenced));
-        let mut text = format!(" REFERENCES {}({columns})", listing.shown(&key.table));
+        let columns =
+            listing.table(&key.parent()).map_or_else(String::new, |table| column_names(table, &key.referenced));
+        let mut text = format!(" REFERENCES {}({columns})", listing.shown(&key.parent()));
         text += when(self.options().matches_fully, " MATCH FULL");
         for (event, (letter, action)) in [" ON UPDATE ", " ON DELETE "].into_iter().zip(self.actions(key)) {
             if letter != "a" {
@@ -115,7 +116,7 @@ impl Constraint<'_> {
         let (options, (kind, _)) = (self.options(), self.kind());
         let (table, domain) = if self.of.table().is_some() { (self.of.oid, 0) } else { (0, self.of.oid) };
         let mut row = row! {
-            oid: self.oid, conname: &*self.name, connamespace: reader.namespace(&self.of.name), contype: kind,
+            oid: self.oid, conname: &*self.name, connamespace: reader.namespace(self.of.schema()), contype: kind,
             condeferrable: options.deferral != Deferral::Never,
             condeferred: options.deferral == Deferral::InitiallyDeferred, convalidated: !options.is_unvalidated,
             conrelid: table, contypid: domain, confupdtype: " ", confdeltype: " ", confmatchtype: " ", conislocal: true,
@@ -126,10 +127,10 @@ impl Constraint<'_> {
             What::Check(condition) => row! { conbin: *condition },
             What::Foreign(key) => row! {
                 conindid: referenced(&reader, key).map_or(0, |index| index.oid),
-                confrelid: reader.named(&key.table).map_or(0, |item| item.oid),
+                confrelid: reader.named(&key.parent()).map_or(0, |item| item.oid),
                 confupdtype: self.actions(key)[0].0, confdeltype: self.actions(key)[1].0,
                 confmatchtype: if options.matches_fully { "f" } else { "s" },
-                confkey: reader.table(&key.table).and_then(|table| numbers(table, &key.referenced)),
+                confkey: reader.table(&key.parent()).and_then(|table| numbers(table, &key.referenced)),
             },
         });
         Ok(row)

@@ -14,7 +14,6 @@ use super::{
 };
 use crate::binder::Described;
 use crate::catalog::View;
-use crate::names;
 use crate::schema::{Routine, Table};
 
 /// The OID of a system table, that of an object in it, and the number of a column or 0.
@@ -103,7 +102,7 @@ impl Graph<'_> {
         if matches!(item.kind, Kind::Table(_) | Kind::View) {
             self.add(whole(Class::Type, item.oid + ROW_TYPE), own, INTERNAL);
         }
-        self.add(own, whole(Class::Schema, listing.namespace(&names::join(schema, ""))), NORMAL);
+        self.add(own, whole(Class::Schema, listing.namespace(schema)), NORMAL);
         item.view.iter().try_for_each(|view| self.view(own, view))?;
         self.constraints(item)
     }
@@ -162,7 +161,9 @@ impl Graph<'_> {
             self.on_type((own.0, own.1, number), types::of(&reader, column).0.oid);
         }
         for table in view.shapes.iter().filter_map(|(name, _)| reader.table(name)) {
-            if described.mentions.iter().any(|mention| mention.name == table.name) && reader.needs_key(view, table)? {
+            if described.mentions.iter().any(|mention| mention.name == table.qualified_name())
+                && reader.needs_key(view, table)?
+            {
                 self.add(rule, whole(Class::Constraint, oid(table.id) + KEY + 1), NORMAL);
             }
         }

@@ -1,7 +1,7 @@
 //! Extensions. Their functions and types are built in, but a dump must name them with the schema of their extension.
 
 use super::{Item, Kind, Known, Listing, OWNER, PG_CATALOG};
-use crate::names::{self, EXTENSIONS};
+use crate::names::QualifiedName;
 
 /// The name, the version in PostgreSQL 15, and the types, functions and operator classes.
 const ALL: [(&str, &str, &str); 12] = [
@@ -28,7 +28,7 @@ const ALL: [(&str, &str, &str); 12] = [
 const PLPGSQL: i64 = 13_560;
 
 fn created<'l>(listing: &'l Listing, name: &str) -> Option<(&'l Item, &'l str)> {
-    let item = listing.named(&names::join(EXTENSIONS, name))?;
+    let item = listing.named(&QualifiedName::of_extension(name))?;
     if let Kind::Extension(schema) = &item.kind { Some((item, schema)) } else { None }
 }
 
@@ -41,7 +41,7 @@ pub(super) fn of<'l>(listing: &'l Listing, member: &str) -> Option<(&'l Item, &'
 /// The name of a member, with its schema if the session needs that.
 pub(super) fn shown(listing: &Listing, member: &str) -> Option<String> {
     let (_, schema) = of(listing, member)?;
-    Some(if listing.is_in_path(schema) { member.into() } else { names::qualified(&names::join(schema, member)) })
+    Some(if listing.is_in_path(schema) { member.into() } else { QualifiedName::new(schema, member).to_sql() })
 }
 
 /// `pg_extension`.
@@ -49,7 +49,7 @@ pub(super) fn installed(listing: &Listing) -> Vec<Known> {
     let row = |(name, version, _)| {
         let (oid, owner, schema) = match created(listing, name) {
             _ if name == "plpgsql" => listing.is_postgres.then_some((PLPGSQL, OWNER, PG_CATALOG))?,
-            Some((item, schema)) => (item.oid, listing.owner(item), listing.namespace(&names::join(schema, ""))),
+            Some((item, schema)) => (item.oid, listing.owner(item), listing.namespace(schema)),
             None => return None,
         };
         Some(row! {

@@ -10,20 +10,20 @@ use super::relations::{self, numbered};
 use super::types::{self, Type};
 use super::{DATABASE, Item, Kind, Known, Listing, Reader, Result, access, definitions, routines, triggers};
 use crate::catalog::View;
-use crate::names::{self, SUPERUSER, TEMPORARY};
+use crate::names::{PUBLIC, QualifiedName, SUPERUSER, TEMPORARY};
 use crate::schema::sequence::Sequence;
 use crate::schema::{Column, Deferral, Event, ForeignKey, Identity, Parameter, Privilege, Routine, Table};
 use crate::types::{DataType, Value, Volatility};
 
-/// The three columns that name an object, from their prefix and its full name.
+/// The three columns that name an object, from their prefix and its name.
 macro_rules! named {
     ($prefix:literal, $full:expr) => {
         name([concat!($prefix, "_catalog"), concat!($prefix, "_schema"), concat!($prefix, "_name")], &$full)
     };
 }
 
-fn name(columns: [&'static str; 3], full: &str) -> Known {
-    columns.into_iter().zip([DATABASE, names::split(full).0, names::bare(full)].map(Value::from)).collect()
+fn name(columns: [&'static str; 3], full: &QualifiedName) -> Known {
+    columns.into_iter().zip([DATABASE, &full.schema, &full.name].map(Value::from)).collect()
 }
 
 fn yes(truth: bool) -> &'static str {
@@ -98,7 +98,7 @@ fn identities(listing: &Listing) -> Identities<'_> {
 fn columns(reader: Reader<'_>, table: &Table, identities: &Identities<'_>) -> Result<Vec<Known>> {
     let mut rows = Vec::new();
     for ((number, own, generated), nth) in numbered(table).filter(|(_, column, _)| !column.dropped).zip(1..) {
-        let mut row = column(&reader, &table.name, if reader.is_postgres { number } else { nth }, own);
+        let mut row = column(&reader, &table.qualified_name(), if reader.is_postgres { number } else { nth }, own);
         row.extend(match (generated, identities.get(&(table.id, number))) {
             (Some(text), _) => {
                 row! { is_generated: "ALWAYS", generation_expression: reader.expression(Some(table), text, false)? }
@@ -117,27 +117,27 @@ fn columns(reader: Reader<'_>, table: &Table, identities: &Identities<'_>) -> Re
     Ok(rows)
 }
 
-fn column(listing: &Listing, table: &str, position: i64, column: &Column) -> Known {
-    let domain = column.details.domain.as_ref().and_then(|name| listing.named(name)?.table_or_domain());
+fn column(listing: &Listing, table: &QualifiedName, position: i64, column: &Column) -> Known {
+    let domain = column.details.domain_name().and_then(|name| listing.named(&name)?.table_or_domain());
     let is_nullable = column.nullable && domain.is_none_or(|domain| domain.columns[0].nullable);
     row! {
         named!("table", table),
         row! { column_name: &*column.name, ordinal_position: position, is_nullable: yes(is_nullable) },
-        column_type(listing, column), domain.map_or_else(Vec::new, |domain| named!("domain", domain.name));
+        column_type(listing, column), domain.map_or_else(Vec::new, |domain| named!("domain", domain.qualified_name()));
         dtd_identifier: position, is_self_referencing: "NO", is_identity: "NO", identity_cycle: "NO",
         is_generated: "NEVER", is_updatable: "NO",
     }
 }
 
-/// The column `data_type`, and the full name of the type.
-fn type_names<'t>(listing: &Listing, of: &'t Type) -> (&'t str, String) {
+/// The column `data_type`, and the name of the type.
+fn type_names<'t>(listing: &Listing, of: &'t Type) -> (&'t str, QualifiedName) {
     let schema = of.schema(listing);
     let kind = match schema {
         _ if of.element != 0 => "ARRAY",
         "pg_catalog" => &of.sql,
         _ => "USER-DEFINED",
     };
-    (kind, names::join(schema, &of.name))
+    (kind, QualifiedName::new(schema, &of.name))
 }
 
 fn column_type(listing: &Listing, column: &Column) -> Known {
@@ -193,7 +193,7 @@ fn sequence(listing: &Listing, of: &Sequence) -> Option<Known> {
 
 /// The name that tells a routine from its overloads.
 fn specific(item: &Item) -> Known {
-    named!("specific", names::beside(&item.name, &format!("{}_{}", item.bare(), item.oid)))
+    named!("specific", item.name.beside(&format!("{}_{}", item.bare(), item.oid)))
 }
 
 fn routine(listing: &Listing, item: &Item, routine: &Routine) -> Known {
@@ -220,7 +220,8 @@ fn routine(listing: &Listing, item: &Item, routine: &Routine) -> Known {
 fn parameters(reader: Reader<'_>, item: &Item, routine: &Routine) -> Result<Vec<Known>> {
     let row = |(Parameter { name: called, mode, datatype, default }, position): (&Parameter, i64)| {
         let of = types::find(&reader, routines::type_oid(&reader, datatype));
-        let (kind, full) = of.map(|of| type_names(&reader, of)).unwrap_or_default();
+        let unknown = || ("", QualifiedName::of_schema(PUBLIC));
+        let (kind, full) = of.map_or_else(unknown, |of| type_names(&reader, of));
         Ok(row! {
             specific(item), named!("udt", full);
             ordinal_position: position,
@@ -242,8 +243,8 @@ fn triggers(reader: Reader<'_>, table: &Table) -> Result<Vec<Known>> {
         for event in trigger.events.iter().filter(|event| **event != Event::Truncate) {
             let order = orders.entry((event, timing, level)).and_modify(|order| *order += 1).or_insert(1_i64);
             rows.push(row! {
-                named!("trigger", names::beside(&table.name, &trigger.name)),
-                name(["event_object_catalog", "event_object_schema", "event_object_table"], &table.name);
+                named!("trigger", table.name_of_part(&trigger.name)),
+                name(["event_object_catalog", "event_object_schema", "event_object_table"], &table.qualified_name());
                 event_manipulation: event.word(), action_order: *order, action_condition: condition.as_deref(),
                 action_statement: &*action, action_orientation: level, action_timing: timing,
                 action_reference_old_table: old.as_deref(), action_reference_new_table: new.as_deref(),
@@ -276,31 +277,31 @@ fn of_constraint(reader: Reader<'_>, of: &str, constraint: &Constraint<'_>) -> R
     let used = |table: &Table, positions: &[usize]| {
         positions
             .iter()
-            .map(|&at| row! { named!("table", table.name); column_name: &*table.columns[at].name })
+            .map(|&at| row! { named!("table", table.qualified_name()); column_name: &*table.columns[at].name })
             .collect()
     };
     let rows = match (of, what) {
         ("table_constraints", _) if is_of_table => vec![row! {
-            named!("table", table.name), timing;
+            named!("table", table.qualified_name()), timing;
             constraint_type: constraint.kind().1, enforced: "YES",
             nulls_distinct: (constraint.kind().0 == "u").then_some("YES"),
         }],
-        ("domain_constraints", _) if !is_of_table => vec![row! { named!("domain", table.name), timing; }],
+        ("domain_constraints", _) if !is_of_table => vec![row! { named!("domain", table.qualified_name()), timing; }],
         ("check_constraints", What::Check(_)) if reader.is_postgres => {
             vec![row! { check_clause: constraint.definition(reader, false)?.strip_prefix("CHECK ") }]
         }
         ("check_constraints", What::Check(condition)) => vec![row! { check_clause: *condition }],
         ("key_column_usage", What::Key(_) | What::Foreign(_)) => key_columns(reader, constraint)?,
         ("constraint_column_usage", What::Foreign(key)) => {
-            reader.table(&key.table).map_or_else(Vec::new, |table| used(table, &key.referenced))
+            reader.table(&key.parent()).map_or_else(Vec::new, |table| used(table, &key.referenced))
         }
         ("constraint_column_usage", _) => used(table, &constraint.columns(reader)?),
-        ("constraint_table_usage", What::Foreign(key)) => vec![named!("table", key.table)],
-        ("constraint_table_usage", What::Key(_)) => vec![named!("table", table.name)],
+        ("constraint_table_usage", What::Foreign(key)) => vec![named!("table", key.parent())],
+        ("constraint_table_usage", What::Key(_)) => vec![named!("table", table.qualified_name())],
         ("referential_constraints", What::Foreign(key)) => vec![referential(&reader, constraint, key)],
         _ => Vec::new(),
     };
-    let full = names::beside(&table.name, &constraint.name);
+    let full = table.name_of_part(&constraint.name);
     Ok(rows.into_iter().map(|rest| row! { named!("constraint", full), rest; }).collect())
 }
 
@@ -311,7 +312,7 @@ fn key_columns(reader: Reader<'_>, constraint: &Constraint<'_>) -> Result<Vec<Kn
     };
     let row = |(nth, at): (usize, usize)| {
         row! {
-            named!("table", constraint.table.name);
+            named!("table", constraint.table.qualified_name());
             column_name: &*constraint.table.columns[at].name, ordinal_position: nth as i64 + 1,
             position_in_unique_constraint: in_unique(nth).map(|nth| nth as i64 + 1),
         }
@@ -325,6 +326,6 @@ fn referential(listing: &Listing, constraint: &Constraint<'_>, key: &ForeignKey)
     row! {
         unique.map_or_else(Vec::new, |index| named!("unique_constraint", index.full_name()));
         match_option: if constraint.options().matches_fully { "FULL" } else { "NONE" }, update_rule: on_update,
-        delete_rule: on_delete, referenced_table_name: names::bare(&key.table),
+        delete_rule: on_delete, referenced_table_name: key.parent().name,
     }
 }

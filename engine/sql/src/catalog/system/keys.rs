@@ -2,7 +2,7 @@
 
 use super::relations::{column_names, number};
 use super::{INDEXES, KEY, Known, Listing, Reader, Result, extensions, methods, oid, texts, types, vector, when};
-use crate::names;
+use crate::names::QualifiedName;
 use crate::names::{name_parts, quote};
 use crate::schema::{Column, Deferral, Index, Options, Table, Unbuilt, primary_key_name};
 use crate::types::DataType;
@@ -95,8 +95,8 @@ impl<'t> Key<'t> {
         Self { parts: keys.iter().map(part).collect(), condition: condition.as_deref(), ..Self::built(table, index) }
     }
 
-    pub fn full_name(&self) -> String {
-        names::beside(&self.table.name, &self.name)
+    pub fn full_name(&self) -> QualifiedName {
+        self.table.name_of_part(&self.name)
     }
 
     fn options(&self) -> &'t Options {
@@ -169,7 +169,7 @@ impl<'t> Key<'t> {
             "CREATE {}INDEX {} ON {} USING {} ({}){}{}",
             when(self.is_unique, "UNIQUE "),
             quote::name(&self.name),
-            if is_pretty { reader.shown(&self.table.name) } else { names::qualified(&self.table.name) },
+            if is_pretty { reader.shown(&self.table.qualified_name()) } else { self.table.qualified_name().to_sql() },
             self.method(),
             self.parts.iter().enumerate().map(part).collect::<Result<Vec<_>>>()?.join(", "),
             self.included(),
@@ -205,7 +205,8 @@ pub(super) fn indexes(listing: &Listing) -> Vec<Known> {
 /// `pg_indexes`.
 pub(super) fn definitions(reader: Reader<'_>) -> Result<Vec<Known>> {
     let row = |key: Key<'_>| {
-        let ((schema, table), definition) = (names::split(&key.table.name), key.definition(reader, false)?);
+        let ((schema, table), definition) =
+            ((key.table.schema_name(), key.table.bare_name()), key.definition(reader, false)?);
         Ok(row! { schemaname: schema, tablename: table, indexname: key.name, indexdef: definition })
     };
     reader.tables().flat_map(keys).map(row).collect()

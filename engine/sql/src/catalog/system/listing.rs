@@ -11,7 +11,7 @@ use super::comments::Comments;
 use super::{BLOCK, Class, FIRST, INFORMATION, PG_CATALOG, ROW_TYPE, Result, TEMPORARY_SCHEMA, find, keys, oid, types};
 use crate::catalog::{Caller, Catalog, Enumeration, Object, Properties, Role, View};
 use crate::functions::Registry;
-use crate::names::{self, EXTENSIONS, ROUTINES, bare, quote};
+use crate::names::{self, EXTENSIONS, PUBLIC, QualifiedName, quote};
 use crate::schema::sequence::Sequence;
 use crate::schema::{Routine, Table};
 use crate::settings::{Shown, Variables};
@@ -37,8 +37,8 @@ pub struct Listing {
     /// Whether the session has PostgreSQL's dialect. Only then do the tables imitate its quirks.
     pub(super) is_postgres: bool,
     pub(super) depth: AtomicUsize,
-    /// The OIDs of indexes, by their full names.
-    indexes: OnceLock<BTreeMap<String, i64>>,
+    /// The OIDs of indexes, by their names.
+    indexes: OnceLock<BTreeMap<QualifiedName, i64>>,
     pub(super) types: OnceLock<BTreeMap<i64, types::Type>>,
     pub(super) comments: OnceLock<Comments>,
 }
@@ -47,8 +47,7 @@ pub struct Listing {
 pub(super) struct Item {
     pub id: u32,
     pub oid: i64,
-    /// The full name.
-    pub name: String,
+    pub name: QualifiedName,
     pub kind: Kind,
     /// Of a view or a materialized view.
     pub view: Option<View>,
@@ -84,11 +83,11 @@ impl Deref for Reader<'_> {
 
 impl Item {
     pub fn schema(&self) -> &str {
-        names::split(&self.name).0
+        &self.name.schema
     }
 
     pub fn bare(&self) -> &str {
-        bare(&self.name)
+        &self.name.name
     }
 
     pub fn table(&self) -> Option<&Table> {
@@ -125,7 +124,9 @@ impl Item {
 
 fn items(catalog: &Catalog<'_>) -> Result<Vec<Item>> {
     let (mut items, mut properties) = (Vec::new(), catalog.all_properties(catalog.to_show())?);
-    for (name, object) in [(String::new(), Object::Schema(0))].into_iter().chain(catalog.objects(catalog.to_show())?) {
+    for (name, object) in
+        [(QualifiedName::of_schema(PUBLIC), Object::Schema(0))].into_iter().chain(catalog.objects(catalog.to_show())?)
+    {
         let mut view = View::of(&object);
         let mut add = |id, kind| {
             let properties = properties.remove(&id).unwrap_or_default();
@@ -183,21 +184,21 @@ impl Listing {
         self.items.iter().filter_map(Item::table)
     }
 
-    /// The items with a full name. Only routines share one.
-    pub(super) fn all_named(&self, name: &str) -> &[Item] {
-        let rest = &self.items[self.items.partition_point(|item| *item.name < *name)..];
-        &rest[..rest.iter().take_while(|item| item.name == name).count()]
+    /// The items with a name. Only routines share one.
+    pub(super) fn all_named(&self, name: &QualifiedName) -> &[Item] {
+        let rest = &self.items[self.items.partition_point(|item| item.name < *name)..];
+        &rest[..rest.iter().take_while(|item| item.name == *name).count()]
     }
 
-    pub(super) fn named(&self, name: &str) -> Option<&Item> {
+    pub(super) fn named(&self, name: &QualifiedName) -> Option<&Item> {
         self.all_named(name).first()
     }
 
-    pub(super) fn table(&self, name: &str) -> Option<&Table> {
+    pub(super) fn table(&self, name: &QualifiedName) -> Option<&Table> {
         self.named(name)?.table()
     }
 
-    pub(super) fn index(&self, name: &str) -> Option<i64> {
+    pub(super) fn index(&self, name: &QualifiedName) -> Option<i64> {
         let of_table = |table| keys::keys(table).into_iter().map(|key| (key.full_name(), key.oid));
         self.indexes.get_or_init(|| self.tables().flat_map(of_table).collect()).get(name).copied()
     }
@@ -211,9 +212,9 @@ impl Listing {
         if oid < FIRST { None } else { self.item(oid - (oid - FIRST) % BLOCK) }
     }
 
-    /// The OID of the schema in a full name.
-    pub(super) fn namespace(&self, name: &str) -> i64 {
-        self.schemas.get(names::split(name).0).copied().unwrap_or(PG_CATALOG)
+    /// The OID of a schema.
+    pub(super) fn namespace(&self, schema: &str) -> i64 {
+        self.schemas.get(schema).copied().unwrap_or(PG_CATALOG)
     }
 
     pub(super) fn is_in_path(&self, schema: &str) -> bool {
@@ -225,10 +226,15 @@ impl Listing {
         schema.starts_with(names::TEMPORARY) && self.temporary.as_deref() != Some(schema)
     }
 
-    /// The full name of the item or index that a name means.
-    pub(super) fn resolve(&self, schema: Option<&str>, name: &str) -> Option<String> {
+    /// The item or index that a name means. `new` makes the names of the namespace in which to look.
+    pub(super) fn resolve(
+        &self,
+        schema: Option<&str>,
+        name: &str,
+        new: fn(&str, &str) -> QualifiedName,
+    ) -> Option<QualifiedName> {
         let within = |schema: &str| {
-            Some(names::join(schema, name)).filter(|full| self.named(full).is_some() || self.index(full).is_some())
+            Some(new(schema, name)).filter(|full| self.named(full).is_some() || self.index(full).is_some())
         };
         match schema {
             Some(names::TEMPORARY) => within(self.temporary.as_ref()?),
@@ -237,15 +243,16 @@ impl Listing {
         }
     }
 
-    /// Whether the search path finds the object with a full name.
-    pub(super) fn is_visible(&self, full: &str) -> bool {
-        let (schema, name) = names::split(full);
-        schema == "pg_catalog" || find(None, name).is_none() && self.resolve(None, name).as_deref() == Some(full)
+    /// Whether the search path finds the object with a name.
+    pub(super) fn is_visible(&self, full: &QualifiedName) -> bool {
+        let is_hidden = !full.is_routine() && find(None, &full.name).is_some();
+        let new = if full.is_routine() { QualifiedName::of_routine } else { QualifiedName::new };
+        full.schema == "pg_catalog" || !is_hidden && self.resolve(None, &full.name, new).as_ref() == Some(full)
     }
 
-    /// A full name as SQL, with its schema if the session needs that.
-    pub(super) fn shown(&self, full: &str) -> String {
-        let is_hidden = full.ends_with(ROUTINES) && self.functions.is_scalar(bare(full));
-        if self.is_visible(full) && !is_hidden { quote::name(bare(full)) } else { names::qualified(full) }
+    /// A name as SQL, with its schema if the session needs that.
+    pub(super) fn shown(&self, full: &QualifiedName) -> String {
+        let is_hidden = full.is_routine() && self.functions.is_scalar(&full.name);
+        if self.is_visible(full) && !is_hidden { quote::name(&full.name) } else { full.to_sql() }
     }
 }

@@ -4,7 +4,7 @@ use super::routines::{Native, type_oid};
 use super::tables::TABLES;
 use super::{Class, Item, Listing, Result, find, keys, types};
 use crate::error::{Error, SqlState};
-use crate::names::{self, ROUTINES, name_parts, quote};
+use crate::names::{QualifiedName, name_parts, quote};
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Reference {
@@ -66,13 +66,14 @@ fn relation(listing: &Listing, text: &str) -> Option<i64> {
     if let Some(table) = find(schema.as_deref(), &name) {
         return Some(table.oid);
     }
-    let full = listing.resolve(schema.as_deref(), &name)?;
+    let full = listing.resolve(schema.as_deref(), &name, QualifiedName::new)?;
     listing.named(&full).filter(|item| is_relation(item)).map(|item| item.oid).or_else(|| listing.index(&full))
 }
 
 /// The full name of a table, a view, a sequence or an index.
-pub(super) fn relation_name(listing: &Listing, oid: i64) -> Option<String> {
-    let system = || TABLES.iter().find(|table| table.oid == oid).map(|table| names::join(table.schema, table.name));
+pub(super) fn relation_name(listing: &Listing, oid: i64) -> Option<QualifiedName> {
+    let system =
+        || TABLES.iter().find(|table| table.oid == oid).map(|table| QualifiedName::new(table.schema, table.name));
     match listing.item(oid) {
         Some(item) => is_relation(item).then(|| item.name.clone()),
         None => keys::find(listing, oid).map(|key| key.full_name()).or_else(system),
@@ -97,7 +98,7 @@ fn routine(listing: &Listing, text: &str) -> Option<i64> {
         None => (text, None),
     };
     let (schema, name) = name_parts(name);
-    let mut all: Vec<i64> = match listing.resolve(schema.as_deref(), &format!("{name}{ROUTINES}")) {
+    let mut all: Vec<i64> = match listing.resolve(schema.as_deref(), &name, QualifiedName::of_routine) {
         Some(full) => listing.all_named(&full).iter().map(|item| item.oid).collect(),
         None => Native::all(listing).filter(|native| native.name == name).map(|native| native.oid).collect(),
     };

@@ -57,7 +57,7 @@ pub(super) fn classes(reader: Reader<'_>) -> Result<Vec<Known>> {
             _ => "p",
         };
         let place = row! {
-            relnamespace: reader.namespace(&item.name), relowner: reader.owner(item), relpersistence: persistence,
+            relnamespace: reader.namespace(item.schema()), relowner: reader.owner(item), relpersistence: persistence,
         };
         rows.push(row! {
             own, place.clone();

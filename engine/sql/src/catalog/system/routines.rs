@@ -126,7 +126,7 @@ fn row(listing: &Listing, item: &Item, routine: &Routine) -> Known {
     let settings = attributes.settings.iter().map(|(name, value)| format!("{name}={value}"));
     let of_procedure = if routine.outputs().next().is_some() { types::RECORD } else { VOID };
     row! {
-        oid: item.oid, proname: item.bare(), pronamespace: listing.namespace(&item.name), proowner: listing.owner(item),
+        oid: item.oid, proname: item.bare(), pronamespace: listing.namespace(item.schema()), proowner: listing.owner(item),
         prolang: language(routine).0, procost: 100.0, prorows: if routine.returns_set { 1000.0 } else { 0.0 },
         provariadic: variadic.and_then(|each| types::find(listing, of(&each.datatype))).map_or(0, |of| of.element),
         prokind: if routine.returns.is_some() { "f" } else { "p" }, prosecdef: attributes.is_security_definer,
@@ -184,7 +184,7 @@ pub(super) fn definition(reader: Reader<'_>, oid: i64) -> Result<Option<String>>
     };
     let (kind, attributes) = (if routine.returns.is_some() { "FUNCTION" } else { "PROCEDURE" }, &routine.attributes);
     let arguments = arguments(reader, oid, true)?.unwrap_or_default();
-    let mut lines = vec![format!("CREATE OR REPLACE {kind} {}({arguments})", names::qualified(&item.name))];
+    let mut lines = vec![format!("CREATE OR REPLACE {kind} {}({arguments})", item.name.to_sql())];
     lines.extend(result(&reader, oid).map(|result| format!(" RETURNS {result}")));
     lines.push(format!(" LANGUAGE {}", language(routine).1));
     let definer = when(attributes.is_security_definer, " SECURITY DEFINER");

@@ -10,7 +10,7 @@ use std::sync::atomic::Ordering;
 use super::{Item, Listing, Reader, Result, extensions, types, when, with_commas};
 use crate::binder::{Binder, Described, Text};
 use crate::catalog::{Catalog, Mention, Relation, View};
-use crate::names;
+use crate::names::QualifiedName;
 use crate::names::{name_parts, quote};
 use crate::schema::{Column, Table};
 use crate::types::{DataType, Dialect, Value};
@@ -64,7 +64,7 @@ impl Reader<'_> {
             return Ok(false);
         }
         let (catalog, without) = (self.catalog()?, Table { primary_key: Vec::new(), ..table.clone() });
-        catalog.relations.borrow_mut().insert(table.name.clone(), Relation::Table(Arc::new(without)));
+        catalog.relations.borrow_mut().insert(table.qualified_name(), Relation::Table(Arc::new(without)));
         Ok(self.bind(&catalog, &view.query, Text::Query(&view.shapes), view.dialect)?.columns.is_empty())
     }
 
@@ -75,11 +75,10 @@ impl Reader<'_> {
         let today = self.bind(&self.catalog()?, &view.query, Text::Query(&[]), view.dialect)?;
         let query = self.renamed(&view.query, &mentions, |mention| {
             // A common table could hide a bare name.
-            let name =
-                if view.query.contains("WITH ") { names::qualified(&mention.name) } else { self.shown(&mention.name) };
+            let name = if view.query.contains("WITH ") { mention.name.to_sql() } else { self.shown(&mention.name) };
             match self.named(&mention.name).and_then(|item| earlier_columns(view, item)) {
                 Some(earlier) if today.columns.len() != columns.len() => {
-                    let alias = format!(" AS {}", quote::name(names::bare(&mention.name)));
+                    let alias = format!(" AS {}", quote::name(&mention.name.name));
                     format!("(SELECT {earlier} FROM {name}){}", when(mention.is_alias, &alias))
                 }
                 _ => name,
@@ -89,7 +88,7 @@ impl Reader<'_> {
             return Ok(query);
         }
         let all = with_commas(view.columns.iter().map(|name| quote::name(name)));
-        Ok(format!("SELECT {all} FROM ({query}) AS {} ({all})", quote::name(names::bare(&view.name))))
+        Ok(format!("SELECT {all} FROM ({query}) AS {} ({all})", quote::name(&view.name.name)))
     }
 
     /// An expression, or several with commas. `is_pretty` leaves the outer parentheses out.
@@ -137,8 +136,7 @@ fn references(text: &str) -> Vec<Mention> {
     let mention = |pieces: &[Piece<'_>]| {
         let is_cast = pieces[1].text == ":" && pieces[3].text.eq_ignore_ascii_case("regclass");
         let literal = pieces[0].text.strip_prefix('\'')?.strip_suffix('\'').filter(|_| is_cast)?;
-        let (schema, name) = name_parts(&literal.replace("''", "'"));
-        let name = names::join(schema.as_deref().unwrap_or(names::PUBLIC), &name);
+        let name = QualifiedName::from_sql(&literal.replace("''", "'"));
         Some(Mention { position: pieces[0].position, name, is_string: true, is_alias: false })
     };
     pieces(text).windows(4).filter_map(mention).collect()
@@ -174,7 +172,7 @@ pub(super) fn typed_default(listing: &Listing, column: &Column) -> Option<String
             value.cast(DataType::Text).ok()?.to_string()
         }
         (of, DataType::Enum(id)) => {
-            format!("{text}::{}{}", names::qualified(&listing.item(super::oid(id))?.name), when(of.is_array(), "[]"))
+            format!("{text}::{}{}", listing.item(super::oid(id))?.name.to_sql(), when(of.is_array(), "[]"))
         }
         _ => format!("{text}::{}", types::format(listing, types::base(listing, column).oid, Some(-1))),
     })

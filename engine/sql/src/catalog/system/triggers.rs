@@ -2,7 +2,6 @@
 
 use super::relations::{column_names, number};
 use super::{Item, Known, Listing, Reader, Result, TRIGGERS, oid, vector, with_commas};
-use crate::names;
 use crate::names::quote;
 use crate::schema::{Event, Table, Trigger};
 use crate::types::Value;
@@ -15,7 +14,7 @@ pub(super) fn of(table: &Table) -> impl Iterator<Item = (i64, &Trigger)> {
 /// `None` for a built-in function.
 pub(super) fn function<'l>(listing: &'l Listing, trigger: &Trigger) -> Option<&'l Item> {
     let has_no_arguments = |item: &&Item| item.routine().is_some_and(|routine| routine.signature().next().is_none());
-    listing.all_named(&trigger.function).iter().find(has_no_arguments)
+    listing.all_named(&trigger.function_name()).iter().find(has_no_arguments)
 }
 
 /// When it fires, for what, and what it does, in SQL.
@@ -24,7 +23,7 @@ pub(super) fn words(listing: &Listing, trigger: &Trigger) -> (&'static str, &'st
     (
         if trigger.is_before { "BEFORE" } else { "AFTER" },
         if trigger.is_for_each_row { "ROW" } else { "STATEMENT" },
-        format!("EXECUTE FUNCTION {}({arguments})", listing.shown(&trigger.function)),
+        format!("EXECUTE FUNCTION {}({arguments})", listing.shown(&trigger.function_name())),
     )
 }
 
@@ -37,7 +36,7 @@ pub(super) fn definition(reader: Reader<'_>, oid: i64, is_pretty: bool) -> Resul
         event => event.word().into(),
     });
     let ((timing, level, action), events) = (words(&reader, trigger), events.collect::<Vec<_>>().join(" OR "));
-    let on = if is_pretty { reader.shown(&table.name) } else { names::qualified(&table.name) };
+    let on = if is_pretty { reader.shown(&table.qualified_name()) } else { table.qualified_name().to_sql() };
     let mut clauses = vec![format!("CREATE TRIGGER {} {timing} {events} ON {on}", quote::name(&trigger.name))];
     clauses.extend(trigger.transition_tables.iter().any(Option::is_some).then(|| "REFERENCING".into()));
     for (age, name) in ["OLD", "NEW"].into_iter().zip(&trigger.transition_tables) {

@@ -7,7 +7,7 @@ use std::sync::LazyLock;
 use super::{BLOCK, FIRST, Item, Kind, Known, Listing, OWNER, Reader, extensions, oid, texts};
 use crate::catalog::Catalog;
 use crate::error::Failure;
-use crate::names;
+use crate::names::QualifiedName;
 use crate::names::{name_parts, quote};
 use crate::parse::parse_expression;
 use crate::schema::Column;
@@ -205,7 +205,9 @@ pub fn of_sql(listing: &Listing, text: &str) -> Option<i64> {
         (of.sql == name || of.name == name || of.name == "varchar" && [&*of.name, &of.sql].contains(&stem))
             && schema.as_ref().is_none_or(|schema| schema == of.schema(listing))
     };
-    let own = |name| find(listing, listing.named(&listing.resolve(schema.as_deref(), name)?)?.type_oid()?);
+    let own = |name| {
+        find(listing, listing.named(&listing.resolve(schema.as_deref(), name, QualifiedName::new)?)?.type_oid()?)
+    };
     let spelled = || match parse_expression(&format!("NULL::{element}")).ok()? {
         Expr::Cast(_, to) if let BaseType::BuiltIn(datatype) = to.base => Some(built_in(datatype)),
         _ => None,
@@ -296,10 +298,8 @@ pub(crate) fn type_in_sql(datatype: Option<DataType>, catalog: &Catalog<'_>) -> 
         None => "unknown".into(),
         Some(DataType::Array(element)) => type_in_sql(Some(element.into()), catalog)? + "[]",
         Some(DataType::Enum(id)) => match catalog.enumeration(id)?.name {
-            full if catalog.schemas()?.iter().any(|schema| schema == names::split(&full).0) => {
-                quote::name(names::bare(&full))
-            }
-            full => names::qualified(&full),
+            full if catalog.schemas()?.contains(&full.schema) => quote::name(&full.name),
+            full => full.to_sql(),
         },
         Some(other) => built_in(other).sql.clone(),
     })
@@ -327,7 +327,7 @@ pub fn base<'l>(listing: &'l Listing, column: &Column) -> &'l Type {
 
 /// The type of a column, and its modifier.
 pub fn of<'l>(listing: &'l Listing, column: &Column) -> (&'l Type, i64) {
-    let domain = column.details.domain.as_ref().and_then(|name| find(listing, listing.named(name)?.oid));
+    let domain = column.details.domain_name().and_then(|name| find(listing, listing.named(&name)?.oid));
     domain.map_or_else(|| (base(listing, column), modifier(column)), |domain| (domain, -1))
 }
 
@@ -349,7 +349,7 @@ pub fn format(listing: &Listing, oid: i64, modifier: Option<i64>) -> String {
     };
     match (&*of.name, modifier) {
         _ if of.element != 0 => format(listing, of.element, modifier) + "[]",
-        (name, _) if !of.is_visible(listing) => names::qualified(&names::join(of.schema(listing), name)),
+        (name, _) if !of.is_visible(listing) => QualifiedName::new(of.schema(listing), name).to_sql(),
         (name, _) if oid >= FIRST => quote::name(name),
         // `character` would mean a length of 1.
         ("bpchar", Some(-1)) => of.name.clone(),
@@ -389,7 +389,7 @@ fn row(reader: Reader<'_>, own: &Type) -> Result<Known, Failure> {
         None => (if own.category == "P" { "p" } else { "b" }, &*own.name, Vec::new()),
     };
     let common = row! {
-        oid: own.oid, typname: &*own.name, typnamespace: reader.namespace(&names::join(own.schema(&reader), "")),
+        oid: own.oid, typname: &*own.name, typnamespace: reader.namespace(own.schema(&reader)),
         typowner: item.map_or(OWNER, |item| reader.owner(item)), typlen: own.length, typbyval: own.is_by_value(),
         typtype: kind, typcategory: own.category, typisdefined: true, typdelim: ",", typelem: own.element,
         typarray: own.array, typinput: format!("{prefix}in"), typoutput: format!("{prefix}out"),

@@ -15,6 +15,7 @@ pub(crate) use routine::*;
 pub use setting::Setting;
 pub(crate) use setting::UserSetting;
 
+use crate::names::{PUBLIC, QualifiedName};
 use crate::syntax::as_of::AsOf;
 use crate::types::Value;
 use engine_mvcc::Isolation;
@@ -485,6 +486,16 @@ impl Expr {
 impl Name {
     pub fn new(name: &str) -> Self {
         Self { schema: None, name: name.into(), position: Position::default() }
+    }
+
+    /// What the name means without a search path: in a stored text, or after a schema change has resolved it.
+    pub fn resolved(&self) -> QualifiedName {
+        QualifiedName::new(self.schema.as_deref().unwrap_or(PUBLIC), &self.name)
+    }
+
+    /// The reverse of [`Name::resolved`].
+    pub fn of(QualifiedName { schema, name, .. }: &QualifiedName) -> Self {
+        Self { schema: (schema != PUBLIC).then(|| schema.clone()), ..Self::new(name) }
     }
 
     /// Reads a name from a string, as for `regclass`.

@@ -1,0 +1,59 @@
+//! The names within a table's definition. Its public fields hold them in their stored form, which these methods decode.
+
+use super::{Details, ForeignKey, Materialized, Table, Trigger};
+use crate::names::QualifiedName;
+
+impl Table {
+    pub(crate) fn qualified_name(&self) -> QualifiedName {
+        QualifiedName::decode(&self.name)
+    }
+
+    pub(crate) fn schema_name(&self) -> &str {
+        QualifiedName::split(&self.name).0
+    }
+
+    /// The name without the schema.
+    pub(crate) fn bare_name(&self) -> &str {
+        QualifiedName::split(&self.name).1
+    }
+
+    /// The qualified name of one of its indexes, constraints or sequences, which are in the same schema.
+    pub(crate) fn name_of_part(&self, name: &str) -> QualifiedName {
+        QualifiedName::new(self.schema_name(), name)
+    }
+
+    /// The tables with foreign keys to this one; perhaps itself.
+    pub(crate) fn children(&self) -> impl Iterator<Item = QualifiedName> {
+        self.referenced_by.iter().map(|child| QualifiedName::decode(child))
+    }
+}
+
+impl ForeignKey {
+    /// The referenced table.
+    pub(crate) fn parent(&self) -> QualifiedName {
+        QualifiedName::decode(&self.table)
+    }
+}
+
+impl Details {
+    pub(crate) fn domain_name(&self) -> Option<QualifiedName> {
+        self.domain.as_deref().map(QualifiedName::decode)
+    }
+}
+
+impl Trigger {
+    pub(crate) fn function_name(&self) -> QualifiedName {
+        QualifiedName::decode_routine(&self.function)
+    }
+}
+
+impl Materialized {
+    /// The tables and views that the query reads, with their numbers of columns.
+    pub(crate) fn relations(&self) -> Vec<(QualifiedName, usize)> {
+        self.shapes.iter().map(|(name, width)| (QualifiedName::decode(name), *width)).collect()
+    }
+
+    pub(crate) fn set_relations(&mut self, relations: &[(QualifiedName, usize)]) {
+        self.shapes = relations.iter().map(|(name, width)| (name.encode(), *width)).collect();
+    }
+}
