@@ -269,7 +269,9 @@ impl Binder<'_> {
         let args = args.collect::<Result<_>>()?;
         self.has_locks.update(|has| has || function.may_wait());
         if function.reads_catalog() {
-            self.prepare_listing(function.name())?;
+            if function.shows_locks() {
+                self.need_locks()?;
+            }
             function = function.with(self.listing()?);
         }
         if result == DataType::Integer

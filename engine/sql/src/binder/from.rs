@@ -105,7 +105,9 @@ impl Binder<'_> {
             return named(query, called, alias);
         }
         if let Some(table) = system_table(self.system_schema(name)?, &name.name) {
-            self.prepare_listing(table.name)?;
+            if table.name == "pg_locks" {
+                self.need_locks()?;
+            }
             let rows = table.rows(&*self.listing()?, self.catalog)?;
             let output = |(name, datatype): (&str, DataType)| Output {
                 name: name.to_string(),

@@ -238,10 +238,10 @@ impl<'a> Binder<'a> {
         self.has_locks.get()
     }
 
-    /// Makes sure that the listing will have the locks, if a system table or function shows them. Only a statement that runs has
+    /// Makes sure that the listing will have the locks, for a system table or function that shows them. Only a statement that runs has
     /// the settings of its session: the definition of a view needs no rows.
-    fn prepare_listing(&self, name: &str) -> Result<()> {
-        if self.variables.is_some() && matches!(name, "pg_locks" | "pg_blocking_pids") {
+    fn need_locks(&self) -> Result<()> {
+        if self.variables.is_some() {
             need_listing(self.catalog.txn())?;
         }
         Ok(())

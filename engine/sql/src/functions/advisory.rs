@@ -11,10 +11,10 @@ use engine_mvcc::space::ADVISORY;
 
 /// Each function takes one number or two.
 macro_rules! functions {
-    ($($name:literal: $result:ident = $call:ident($mode:ident),)*) => {
+    ($($name:literal: $result:ident = $call:ident($mode:ident) $(.$flag:ident())*,)*) => {
         pub(crate) static FUNCTIONS: &[Scalar] = &[
-            $(Scalar::of_session($name, &[Argument::INTEGER], DataType::$result, |claims, args| $call(claims, named(args, $mode))),
-            Scalar::of_session($name, &[Argument::INTEGER; 2], DataType::$result, |claims, args| $call(claims, named(args, $mode))),)*
+            $(Scalar::of_session($name, &[Argument::INTEGER], DataType::$result, |claims, args| $call(claims, named(args, $mode)))$(.$flag())*,
+            Scalar::of_session($name, &[Argument::INTEGER; 2], DataType::$result, |claims, args| $call(claims, named(args, $mode)))$(.$flag())*,)*
             Scalar::of_session("pg_advisory_unlock_all", &[], DataType::Text, |claims, _| {
                 of_session(claims).clear();
                 void()
@@ -33,10 +33,10 @@ functions! {
     "pg_try_advisory_lock_shared": Boolean = try_lock(Share),
     "pg_advisory_unlock": Boolean = unlock(Exclusive),
     "pg_advisory_unlock_shared": Boolean = unlock(Share),
-    "pg_advisory_xact_lock": Text = lock_for_transaction(Exclusive),
-    "pg_advisory_xact_lock_shared": Text = lock_for_transaction(Share),
-    "pg_try_advisory_xact_lock": Boolean = try_lock_for_transaction(Exclusive),
-    "pg_try_advisory_xact_lock_shared": Boolean = try_lock_for_transaction(Share),
+    "pg_advisory_xact_lock": Text = lock_for_transaction(Exclusive).locks_for_transaction(),
+    "pg_advisory_xact_lock_shared": Text = lock_for_transaction(Share).locks_for_transaction(),
+    "pg_try_advisory_xact_lock": Boolean = try_lock_for_transaction(Exclusive).locks_for_transaction(),
+    "pg_try_advisory_xact_lock_shared": Boolean = try_lock_for_transaction(Share).locks_for_transaction(),
 }
 
 fn named(args: &[&Value], mode: Mode) -> Lock {

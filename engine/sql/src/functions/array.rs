@@ -46,7 +46,7 @@ pub(super) static FUNCTIONS: &[Scalar] = functions! {
     "@>"(all: Array, some: Array) -> Boolean = found(some, all).all(|is_found| is_found);
     "<@"(some: Array, all: Array) -> Boolean = found(some, all).all(|is_found| is_found);
     "&&"(a: Array, b: Array) -> Boolean = found(a, b).any(|is_found| is_found);
-    "= ANY"(value: Common, values: ArrayOrNull) -> Boolean, with_nulls = any(value, values, Ordering::is_eq);
+    "= ANY"(value: Common, values: ArrayOrNull) -> Boolean, with_nulls, total = any(value, values, Ordering::is_eq);
     "<> ANY"(value: Common, values: ArrayOrNull) -> Boolean, with_nulls = any(value, values, Ordering::is_ne);
     "< ANY"(value: Common, values: ArrayOrNull) -> Boolean, with_nulls = any(value, values, Ordering::is_lt);
     "<= ANY"(value: Common, values: ArrayOrNull) -> Boolean, with_nulls = any(value, values, Ordering::is_le);

@@ -21,14 +21,14 @@ static BASE64: GeneralPurpose =
 
 pub(super) static FUNCTIONS: &[Scalar] = functions! {
     "||"(a: Bytes, b: Bytes) -> Bytes = join(&[a, b])?;
-    "length"(bytes: Bytes) -> Int4 = bytes.len() as i64;
-    "octet_length"(bytes: Bytes) -> Int4 = bytes.len() as i64;
+    "length"(bytes: Bytes) -> Int4, total = bytes.len() as i64;
+    "octet_length"(bytes: Bytes) -> Int4, total = bytes.len() as i64;
     "bit_length"(bytes: Bytes) -> Int4 = bytes.len() as i64 * 8;
     "substr"(bytes: Bytes, from: Integer) -> Bytes = bytes[offset(from, bytes.len())..].to_vec();
     "substr"(bytes: Bytes, from: Integer, count: Integer) -> Bytes = slice(bytes, from, count)?;
     "substring"(bytes: Bytes, from: Integer) -> Bytes = bytes[offset(from, bytes.len())..].to_vec();
     "substring"(bytes: Bytes, from: Integer, count: Integer) -> Bytes = slice(bytes, from, count)?;
-    "strpos"(bytes: Bytes, part: Bytes) -> Int4 = position(bytes, part);
+    "strpos"(bytes: Bytes, part: Bytes) -> Int4, total = position(bytes, part);
     "btrim"(bytes: Bytes, set: Bytes) -> Bytes = trim(bytes, set);
     "overlay"(text: Text, new: Text, from: Integer) -> Text =
         overlay_text(text, new, from, new.chars().count() as i64)?;

@@ -1,8 +1,57 @@
-//! Tells from the functions that a statement names whether it may write. A session must know that before it binds the statement.
+//! What functions declare about themselves, and what follows from that for a statement.
+//!
+//! A function has its flags on its line, as in `"nextval"[caller](name: Text) -> Integer, volatile, changes_sequence = …`.
+//! A session must know whether a statement may write before it binds the statement, so it looks the calls up by name.
+
+use std::sync::LazyLock;
 
 use super::registry::is_built_in;
+use super::{Registry, Scalar};
 use crate::names::is_system;
 use crate::syntax::ast::{Managed, Name, Node, Statement};
+
+/// For which arguments a function has a result. The planner evaluates a call early, or for more rows, only if it cannot fail.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Totality {
+    /// Some arguments are an error. That is assumed of each function that declares nothing else.
+    Partial,
+    Total,
+    /// Only an invalid regular expression is an error, so a call with a valid constant one cannot fail.
+    WithValidPattern,
+}
+
+/// What a session must know of a function before a statement calls it.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Effect {
+    ChangesSequence,
+    /// Takes an advisory lock that ends with the transaction.
+    LocksForTransaction,
+    /// Reads the lock table of the cluster.
+    ShowsLocks,
+}
+
+/// The flags on the line of a function.
+impl Scalar {
+    pub(crate) const fn total(self) -> Self {
+        Self { totality: Totality::Total, ..self }
+    }
+
+    pub(crate) const fn total_with_valid_pattern(self) -> Self {
+        Self { totality: Totality::WithValidPattern, ..self }
+    }
+
+    pub(crate) const fn changes_sequence(self) -> Self {
+        Self { effect: Some(Effect::ChangesSequence), ..self }
+    }
+
+    pub(crate) const fn locks_for_transaction(self) -> Self {
+        Self { effect: Some(Effect::LocksForTransaction), ..self }
+    }
+
+    pub(crate) const fn shows_locks(self) -> Self {
+        Self { effect: Some(Effect::ShowsLocks), ..self }
+    }
+}
 
 impl Statement {
     /// Whether the statement certainly writes nothing. A query that takes locks for its transaction counts as a write.
@@ -35,7 +84,12 @@ fn may_be_routine(call: &Name) -> bool {
     }
 }
 
-/// Whether the built-in function with this name changes a sequence, or takes a lock that ends with the transaction.
+/// Whether a built-in function with this name changes a sequence, or takes a lock that ends with the transaction.
 fn counts_as_write(name: &str) -> bool {
-    matches!(name, "nextval" | "setval") || name.contains("advisory_xact")
+    static NAMES: LazyLock<Vec<&str>> = LazyLock::new(|| {
+        let writes =
+            |function: &&Scalar| matches!(function.effect, Some(Effect::ChangesSequence | Effect::LocksForTransaction));
+        Registry::default().all().filter(writes).map(Scalar::name).collect()
+    });
+    NAMES.contains(&name)
 }

@@ -15,17 +15,21 @@ pub(super) static FUNCTIONS: &[Scalar] = &[
         [a, b] if a.compare(b).is_some_and(Ordering::is_eq) => Ok(Value::Null),
         [a, _] => Ok((*a).clone()),
         _ => Err(mismatch("nullif", args)),
-    }),
-    Scalar::general("greatest", &[COMMON], Some(COMMON), Output::Common, |args| Ok(extreme(args, Ordering::Greater))),
-    Scalar::general("least", &[COMMON], Some(COMMON), Output::Common, |args| Ok(extreme(args, Ordering::Less))),
-    Scalar::general("typeof", &[Argument::Any], None, Output::Is(DataType::Text), type_name),
-    Scalar::general("pg_typeof", &[Argument::Any], None, Output::Is(DataType::Text), type_name).stable(),
+    })
+    .total(),
+    Scalar::general("greatest", &[COMMON], Some(COMMON), Output::Common, |args| Ok(extreme(args, Ordering::Greater)))
+        .total(),
+    Scalar::general("least", &[COMMON], Some(COMMON), Output::Common, |args| Ok(extreme(args, Ordering::Less))).total(),
+    Scalar::general("typeof", &[Argument::Any], None, Output::Is(DataType::Text), type_name).total(),
+    Scalar::general("pg_typeof", &[Argument::Any], None, Output::Is(DataType::Text), type_name).total().stable(),
     Scalar::general("num_nulls", &[Argument::Any], Some(Argument::Any), Output::Is(DataType::Int4), |args| {
         Ok(Value::Integer(args.iter().filter(|value| matches!(value, Value::Null)).count() as i64))
-    }),
+    })
+    .total(),
     Scalar::general("num_nonnulls", &[Argument::Any], Some(Argument::Any), Output::Is(DataType::Int4), |args| {
         Ok(Value::Integer(args.iter().filter(|value| !matches!(value, Value::Null)).count() as i64))
-    }),
+    })
+    .total(),
 ];
 
 fn first_known(args: &[&Value]) -> Result<Value, crate::error::Error> {

@@ -47,6 +47,7 @@ use engine_mvcc::Claims;
 
 pub use aggregate::{AggregateFunction, AggregateResolved, aggregate, is_aggregate};
 pub(crate) use aggregate::{OF_PAIRS, is_any_aggregate, names as aggregate_names};
+use effects::{Effect, Totality};
 pub use registry::{Registry, scalar};
 use table::functions;
 pub use text::MAX_TEXT;
@@ -80,6 +81,8 @@ pub struct Scalar {
     /// Whether the result is NULL if any argument is. The function is not called then.
     strict: bool,
     volatility: Volatility,
+    totality: Totality,
+    effect: Option<Effect>,
     /// Whether it uses the texts of its arguments, which depend on the settings of the session.
     reads_texts: bool,
     code: Code,
@@ -132,7 +135,18 @@ impl Scalar {
             Code::Catalog(_) | Code::Caller(_) => Volatility::Stable,
             Code::Session(_) => Volatility::Volatile,
         };
-        Self { name, arguments, rest, result, strict: true, volatility, reads_texts: false, code }
+        Self {
+            name,
+            arguments,
+            rest,
+            result,
+            strict: true,
+            volatility,
+            totality: Totality::Partial,
+            effect: None,
+            reads_texts: false,
+            code,
+        }
     }
 
     const fn immutable(self) -> Self {
@@ -384,7 +398,15 @@ impl Function {
 
     /// Whether a statement that calls the function may have to run again, for locks or for values of a sequence.
     pub(crate) fn may_wait(&self) -> bool {
-        matches!(self, Self::Scalar(Scalar { code: Code::Session(_), .. } | Scalar { name: "nextval" | "setval", .. }))
+        matches!(
+            self,
+            Self::Scalar(Scalar { code: Code::Session(_), .. } | Scalar { effect: Some(Effect::ChangesSequence), .. })
+        )
+    }
+
+    /// Whether the session must fetch the lock table before the function runs.
+    pub(crate) fn shows_locks(&self) -> bool {
+        matches!(self, Self::Scalar(Scalar { effect: Some(Effect::ShowsLocks), .. }))
     }
 
     /// Whether the function needs [`Function::rows`].
@@ -437,54 +459,17 @@ impl Function {
 
     /// Whether the function never fails, whatever the values of its arguments are.
     pub fn is_total(&self) -> bool {
-        const TOTAL: [&str; 35] = [
-            "= ANY",
-            "now",
-            "current_schema",
-            "current_schemas",
-            "current_date",
-            "current_timestamp",
-            "col_description",
-            "format_type",
-            "has_schema_privilege",
-            "has_table_privilege",
-            "obj_description",
-            "pg_encoding_to_char",
-            "pg_function_is_visible",
-            "pg_get_constraintdef",
-            "pg_get_expr",
-            "pg_get_function_arguments",
-            "pg_get_function_result",
-            "pg_get_indexdef",
-            "pg_get_userbyid",
-            "pg_table_is_visible",
-            "pg_type_is_visible",
-            "nullif",
-            "greatest",
-            "least",
-            "typeof",
-            "pg_typeof",
-            "num_nulls",
-            "num_nonnulls",
-            "length",
-            "char_length",
-            "character_length",
-            "octet_length",
-            "starts_with",
-            "strpos",
-            "sign",
-        ];
         match self {
             Self::Coalesce => true,
             Self::Window(_) | Self::Routine(_) => false,
-            Self::Scalar(scalar) | Self::Catalog(scalar, _) => TOTAL.contains(&scalar.name) && scalar.is_built_in(),
+            Self::Scalar(scalar) | Self::Catalog(scalar, _) => scalar.totality == Totality::Total,
         }
     }
 
     /// Whether the function never fails with these arguments, where `None` is one that is not constant.
     pub fn is_total_with(&self, args: &[Option<&Value>]) -> bool {
         self.is_total()
-            || matches!(self, Self::Scalar(scalar) if scalar.name == "regexp_like" && scalar.is_built_in())
+            || matches!(self, Self::Scalar(Scalar { totality: Totality::WithValidPattern, .. }))
                 && pattern::is_valid(args)
     }
 

@@ -14,10 +14,11 @@ pub(super) static FUNCTIONS: &[Scalar] = &[
         integer("abs", args, |n| n.checked_abs().ok_or_else(overflow))
     }),
     Scalar::new("abs", &[FLOAT], DataType::Float, |args| float("abs", args, f64::abs)),
-    Scalar::new("sign", &[INTEGER], DataType::Integer, |args| integer("sign", args, |n| Ok(n.signum()))),
+    Scalar::new("sign", &[INTEGER], DataType::Integer, |args| integer("sign", args, |n| Ok(n.signum()))).total(),
     Scalar::new("sign", &[FLOAT], DataType::Float, |args| {
         float("sign", args, |x| if x == 0.0 || x.is_nan() { x } else { x.signum() })
-    }),
+    })
+    .total(),
     Scalar::new("ceil", &[INTEGER], DataType::Integer, |args| integer("ceil", args, Ok)),
     Scalar::new("ceil", &[FLOAT], DataType::Float, |args| float("ceil", args, f64::ceil)),
     Scalar::new("ceiling", &[INTEGER], DataType::Integer, |args| integer("ceiling", args, Ok)),

@@ -15,10 +15,10 @@ pub(super) static FUNCTIONS: &[Scalar] = functions! {
     "statement_timestamp"[caller]() -> TimestampTz = caller.inputs()?.statement_time()?;
     // The time does not advance while a statement runs.
     "clock_timestamp"[caller]() -> TimestampTz, volatile = caller.inputs()?.statement_time()?;
-    "nextval"[caller](name: Text) -> Integer, volatile = caller.inputs()?.next_value(to_change(name, caller)?)?;
-    "setval"[caller](name: Text, last: Integer) -> Integer, volatile =
+    "nextval"[caller](name: Text) -> Integer, volatile, changes_sequence = caller.inputs()?.next_value(to_change(name, caller)?)?;
+    "setval"[caller](name: Text, last: Integer) -> Integer, volatile, changes_sequence =
         caller.inputs()?.set_value(to_set(name, caller)?, Position { last, is_used: true })?;
-    "setval"[caller](name: Text, last: Integer, is_used: Boolean) -> Integer, volatile =
+    "setval"[caller](name: Text, last: Integer, is_used: Boolean) -> Integer, volatile, changes_sequence =
         caller.inputs()?.set_value(to_set(name, caller)?, Position { last, is_used })?;
     "currval"[caller](name: Text) -> Integer, volatile =
         caller.inputs()?.current_value(Some(&to_use(name, &[Privilege::Usage, Privilege::Select], caller)?))?;
@@ -28,8 +28,8 @@ pub(super) static FUNCTIONS: &[Scalar] = functions! {
     "current_setting"[caller](name: Text, is_optional: Boolean) -> Text = setting(caller, name, is_optional)?;
     "set_config"[caller](name: Text, value: Text, local: Boolean) -> Text, volatile =
         set(caller, name, value, local)?;
-    "current_schema"[caller]() -> Text = caller.catalog()?.current_schemas(false)?.into_iter().next();
-    "current_schemas"[caller](with_implicit: Boolean) -> Texts =
+    "current_schema"[caller]() -> Text, total = caller.catalog()?.current_schemas(false)?.into_iter().next();
+    "current_schemas"[caller](with_implicit: Boolean) -> Texts, total =
         caller.catalog()?.current_schemas(with_implicit)?.into_iter().map(Value::from).collect::<Vec<_>>();
     "current_query"[caller]() -> Text, volatile = caller.inputs()?.query().map(|text| Value::from(&*text));
     "current_user"[caller]() -> Text = caller.catalog()?.user()?.name;

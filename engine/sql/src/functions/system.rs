@@ -23,7 +23,7 @@ pub(super) static FUNCTIONS: &[Scalar] = &[
     Scalar::new("pg_ts_parser_is_visible", &[INTEGER], DataType::Boolean, yes).stable(),
     Scalar::new("pg_ts_template_is_visible", &[INTEGER], DataType::Boolean, yes).stable(),
     Scalar::new("pg_relation_is_publishable", &[ANY], DataType::Boolean, yes).stable(),
-    Scalar::new("pg_encoding_to_char", &[INTEGER], DataType::Text, |_| Ok("UTF8".into())).stable(),
+    Scalar::new("pg_encoding_to_char", &[INTEGER], DataType::Text, |_| Ok("UTF8".into())).total().stable(),
     Scalar::new("pg_char_to_encoding", &[TEXT], DataType::Int4, |args| {
         Ok(if matches!(args, [Value::Text(name)] if name.replace('-', "").eq_ignore_ascii_case("utf8")) {
             6

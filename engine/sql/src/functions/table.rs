@@ -10,7 +10,7 @@
 //! get their elements. `..rest` takes any further arguments. The result is anything that converts to a `Value`. An operator is a
 //! function whose name is its symbol. A function that returns rows has `Rows` before its parameters, and gives an iterator of
 //! results. A function with a caller is stable, and one without is immutable, unless it is marked `immutable`, `stable` or `volatile`.
-//! One that writes its arguments as texts is marked `of_texts`.
+//! One that writes its arguments as texts is marked `of_texts`. [`super::effects`] has further flags, such as `total`.
 
 macro_rules! functions {
     ($($name:literal $($rows:ident)? $([$caller:pat])? ($($arg:ident: $kind:ident),* $(,)? $(..$rest:ident: $more:ident)?)

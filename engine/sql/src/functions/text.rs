@@ -11,14 +11,16 @@ const TEXT: Argument = Argument::TEXT;
 const INTEGER: Argument = Argument::INTEGER;
 
 pub(super) static FUNCTIONS: &[Scalar] = &[
-    Scalar::new("length", &[TEXT], DataType::Int4, |args| counted("length", args, |text| text.chars().count())),
+    Scalar::new("length", &[TEXT], DataType::Int4, |args| counted("length", args, |text| text.chars().count())).total(),
     Scalar::new("char_length", &[TEXT], DataType::Int4, |args| {
         counted("char_length", args, |text| text.chars().count())
-    }),
+    })
+    .total(),
     Scalar::new("character_length", &[TEXT], DataType::Int4, |args| {
         counted("character_length", args, |text| text.chars().count())
-    }),
-    Scalar::new("octet_length", &[TEXT], DataType::Int4, |args| counted("octet_length", args, str::len)),
+    })
+    .total(),
+    Scalar::new("octet_length", &[TEXT], DataType::Int4, |args| counted("octet_length", args, str::len)).total(),
     Scalar::new("bit_length", &[TEXT], DataType::Int4, |args| counted("bit_length", args, |text| text.len() * 8)),
     Scalar::new("lower", &[TEXT], DataType::Text, |args| mapped("lower", args, str::to_lowercase)),
     Scalar::new("upper", &[TEXT], DataType::Text, |args| mapped("upper", args, str::to_uppercase)),
@@ -53,7 +55,8 @@ pub(super) static FUNCTIONS: &[Scalar] = &[
     Scalar::new("strpos", &[TEXT, TEXT], DataType::Int4, |args| match args {
         [Value::Text(text), Value::Text(part)] => Ok(position(text, part)),
         _ => Err(mismatch("strpos", args)),
-    }),
+    })
+    .total(),
     Scalar::new("instr", &[TEXT, TEXT], DataType::Int4, |args| match args {
         [Value::Text(text), Value::Text(part)] => Ok(position(text, part)),
         _ => Err(mismatch("instr", args)),
@@ -86,7 +89,8 @@ pub(super) static FUNCTIONS: &[Scalar] = &[
     Scalar::new("starts_with", &[TEXT, TEXT], DataType::Boolean, |args| match args {
         [Value::Text(text), Value::Text(part)] => Ok(Value::Boolean(text.starts_with(part.as_str()))),
         _ => Err(mismatch("starts_with", args)),
-    }),
+    })
+    .total(),
     Scalar::new("ascii", &[TEXT], DataType::Int4, |args| match args {
         [Value::Text(text)] => Ok(Value::Integer(text.chars().next().map_or(0, |c| i64::from(u32::from(c))))),
         _ => Err(mismatch("ascii", args)),

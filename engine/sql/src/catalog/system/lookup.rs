@@ -21,18 +21,27 @@ const TEXTS: DataType = DataType::Array(Element::Text);
 const BOOLEANS: DataType = DataType::Array(Element::Boolean);
 const OIDS: DataType = DataType::Array(Element::Oid);
 
-/// A table of functions. Each has one or more lists of parameters. The expressions after `..` are further entries.
+/// A table of functions. Each has one or more lists of parameters, and may have flags such as `total`. The
+/// expressions after `..` are further entries.
 macro_rules! lookups {
     (
         |$reader:ident, $args:ident|
-        $($name:literal $([$($kind:ident),*])+ -> $result:ident = $body:expr;)* .. $($other:expr,)*
+        $($name:literal $([$($kind:ident),*])+ -> $result:ident $(, $flag:ident)* = $body:expr;)* .. $($other:expr,)*
     ) => {
-        &[$($(Scalar::of_catalog($name, &[$($kind),*], $result, |listing, caller, args| {
+        // The flags become one token tree, which can be repeated for each list of parameters.
+        lookups!(@table $reader $args $(($name $([$($kind),*])+ $result ($($flag)*) $body))* .. $($other,)*)
+    };
+    (
+        @table $reader:ident $args:ident
+        $(($name:literal $([$($kind:ident),*])+ $result:ident $flags:tt $body:expr))* .. $($other:expr,)*
+    ) => {
+        &[$($(lookups!(@flags $flags Scalar::of_catalog($name, &[$($kind),*], $result, |listing, caller, args| {
             #[allow(unused_variables, reason = "one has no arguments")]
             let ($reader, $args) = (Reader { listing, caller }, Arguments(args));
             Ok(Into::into($body))
-        }),)+)* $($other),*]
+        })),)+)* $($other),*]
     };
+    (@flags ($($flag:ident)*) $scalar:expr) => { $scalar$(.$flag())* };
 }
 
 /// A cast to a type such as `regclass` has two directions: from a name to the OID, and from an OID to the name. The first
@@ -62,18 +71,18 @@ pub static FUNCTIONS: &[Scalar] = lookups! {
         with_commas(args.text(0).split(' ').flat_map(str::parse).map(|oid| types::format(&reader, oid, None)));
     "pg_describe_object"[INTEGER, INTEGER, INTEGER] -> Text = description(&reader, args.oid(), args.integer(1));
 
-    "pg_table_is_visible"[INTEGER] -> Boolean = relation_name(&reader, args.oid()).map(|name| reader.is_visible(&name));
-    "pg_type_is_visible"[INTEGER] -> Boolean = types::find(&reader, args.oid()).map(|of| of.is_visible(&reader));
-    "pg_function_is_visible"[INTEGER] -> Boolean =
+    "pg_table_is_visible"[INTEGER] -> Boolean, total = relation_name(&reader, args.oid()).map(|name| reader.is_visible(&name));
+    "pg_type_is_visible"[INTEGER] -> Boolean, total = types::find(&reader, args.oid()).map(|of| of.is_visible(&reader));
+    "pg_function_is_visible"[INTEGER] -> Boolean, total =
         reader.item(args.oid()).map(|item| reader.is_visible(&item.name)).or((args.oid() < FIRST).then_some(true));
     "pg_my_temp_schema"[] -> Oid = *reader.temporary.as_ref().and_then(|own| reader.schemas.get(own)).unwrap_or(&0);
     "pg_is_other_temp_schema"[INTEGER] -> Boolean =
         reader.around(args.oid()).is_some_and(|item| reader.is_of_others(item.schema()));
 
-    "pg_get_expr"[TEXT, INTEGER][TEXT, INTEGER, BOOLEAN] -> Text =
+    "pg_get_expr"[TEXT, INTEGER][TEXT, INTEGER, BOOLEAN] -> Text, total =
         reader.expression(reader.item(args.integer(1)).and_then(Item::table_or_domain), args.text(0), args.is_pretty())?;
-    "pg_get_indexdef"[INTEGER][INTEGER, INTEGER, BOOLEAN] -> Text = index(reader, args)?;
-    "pg_get_constraintdef"[INTEGER][INTEGER, BOOLEAN] -> Text =
+    "pg_get_indexdef"[INTEGER][INTEGER, INTEGER, BOOLEAN] -> Text, total = index(reader, args)?;
+    "pg_get_constraintdef"[INTEGER][INTEGER, BOOLEAN] -> Text, total =
         constraints::find(&reader, args.oid()).map(|found| found.definition(reader, args.is_pretty())).transpose()?;
     "pg_get_viewdef"[ANY][ANY, BOOLEAN][ANY, INTEGER] -> Text = match args.relation(&reader)? {
         Some(Item { view: Some(view), .. }) => Some(reader.query(view)? + ";"),
@@ -81,28 +90,28 @@ pub static FUNCTIONS: &[Scalar] = lookups! {
     };
     "pg_get_triggerdef"[INTEGER][INTEGER, BOOLEAN] -> Text = triggers::definition(reader, args.oid(), args.is_pretty())?;
     "pg_get_functiondef"[INTEGER] -> Text = routines::definition(reader, args.oid())?;
-    "pg_get_function_arguments"[INTEGER] -> Text = routines::arguments(reader, args.oid(), true)?;
+    "pg_get_function_arguments"[INTEGER] -> Text, total = routines::arguments(reader, args.oid(), true)?;
     "pg_get_function_identity_arguments"[INTEGER] -> Text = routines::arguments(reader, args.oid(), false)?;
-    "pg_get_function_result"[INTEGER] -> Text = routines::result(&reader, args.oid());
+    "pg_get_function_result"[INTEGER] -> Text, total = routines::result(&reader, args.oid());
     "pg_sequence_last_value"[ANY] -> Integer = match args.relation(&reader)? {
         Some(Item { kind: Kind::Sequence(sequence), .. }) => definitions::last_value(reader, sequence)?,
         _ => None,
     };
-    "obj_description"[INTEGER][INTEGER, TEXT] -> Text = comment(&reader, args);
-    "col_description"[INTEGER, INTEGER] -> Text = comment(&reader, args);
+    "obj_description"[INTEGER][INTEGER, TEXT] -> Text, total = comment(&reader, args);
+    "col_description"[INTEGER, INTEGER] -> Text, total = comment(&reader, args);
 
-    "pg_get_userbyid"[INTEGER] -> Text =
+    "pg_get_userbyid"[INTEGER] -> Text, total =
         reader.role_name(args.oid()).map_or_else(|| format!("unknown (OID={})", args.oid()), String::from);
     "acldefault"[TEXT, INTEGER] -> TEXTS = reader.default_acl(args.text(0), args.integer(1));
     "acl grantor"[ACL] -> OIDS = access::exploded(&reader, args.0[0], 0);
     "acl grantee"[ACL] -> OIDS = access::exploded(&reader, args.0[0], 1);
     "acl privilege_type"[ACL] -> TEXTS = access::exploded(&reader, args.0[0], 2);
     "acl is_grantable"[ACL] -> BOOLEANS = access::exploded(&reader, args.0[0], 3);
-    "has_table_privilege"[ANY, TEXT][ANY, ANY, TEXT] -> Boolean =
+    "has_table_privilege"[ANY, TEXT][ANY, ANY, TEXT] -> Boolean, total =
         access::on_object(reader, args.0, Relation, "SELECT INSERT UPDATE DELETE TRUNCATE REFERENCES TRIGGER RULE")?;
     "has_sequence_privilege"[ANY, TEXT][ANY, ANY, TEXT] -> Boolean =
         access::on_object(reader, args.0, Relation, "SELECT UPDATE USAGE")?;
-    "has_schema_privilege"[ANY, TEXT][ANY, ANY, TEXT] -> Boolean =
+    "has_schema_privilege"[ANY, TEXT][ANY, ANY, TEXT] -> Boolean, total =
         access::on_object(reader, args.0, Schema, "CREATE USAGE")?;
     "has_function_privilege"[ANY, TEXT][ANY, ANY, TEXT] -> Boolean =
         access::on_object(reader, args.0, Signature, "EXECUTE")?;
@@ -116,11 +125,11 @@ pub static FUNCTIONS: &[Scalar] = lookups! {
         [Value::Integer(oid), Value::Integer(modifier)] => Ok(types::format(listing, *oid, Some(*modifier)).into()),
         [Value::Integer(oid), _] => Ok(types::format(listing, *oid, None).into()),
         _ => Ok(Value::Null),
-    })
+    }).total()
     .with_nulls(),
     Scalar::of_catalog("pg_blocking_pids", &[INTEGER], DataType::Array(Element::Integer), |listing, _, args| {
         Ok(args.first().map_or(Value::Null, |session| locks::blocking(listing, session)))
-    }),
+    }).shows_locks(),
     Scalar::new("parse_ident", &[TEXT], TEXTS, |args| Ok(array(all_parts(Arguments(args).text(0))))),
 };
 

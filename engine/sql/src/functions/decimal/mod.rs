@@ -17,7 +17,7 @@ const MAX_FACTORIAL: i64 = 32_177;
 
 pub(super) static FUNCTIONS: &[Scalar] = functions! {
     "abs"(x: Numeric) -> Numeric = x.abs();
-    "sign"(x: Numeric) -> Numeric = if x.is_nan() { x.clone() } else { x.signum().into() };
+    "sign"(x: Numeric) -> Numeric, total = if x.is_nan() { x.clone() } else { x.signum().into() };
     "ceil"(x: Numeric) -> Numeric = x.ceil();
     "ceiling"(x: Numeric) -> Numeric = x.ceil();
     "floor"(x: Numeric) -> Numeric = x.floor();

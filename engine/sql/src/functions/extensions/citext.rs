@@ -7,7 +7,7 @@ use crate::functions::{Scalar, Values, functions, scalar};
 use crate::types::{DataType, Value};
 
 pub static FUNCTIONS: &[Scalar] = functions! {
-    "strpos"(text: CiText, part: CiText) -> Int4 = call("strpos", [&text.to_lowercase(), &part.to_lowercase()])?;
+    "strpos"(text: CiText, part: CiText) -> Int4, total = call("strpos", [&text.to_lowercase(), &part.to_lowercase()])?;
     "replace"(text: CiText, old: CiText, new: CiText) -> Text =
         call("regexp_replace", [text, &literal(old), new, "gi"])?;
     "split_part"(text: CiText, separator: CiText, n: Integer) -> Text = {
@@ -18,7 +18,7 @@ pub static FUNCTIONS: &[Scalar] = functions! {
         let text = call("translate", [text, &from.to_lowercase(), to])?.to_string();
         call("translate", [&text, &from.to_uppercase(), to])?
     };
-    "regexp_like"(text: CiText, pattern: Text) -> Boolean = call("regexp_like", [text, pattern, "i"])?;
+    "regexp_like"(text: CiText, pattern: Text) -> Boolean, total_with_valid_pattern = call("regexp_like", [text, pattern, "i"])?;
     "regexp_match"(text: CiText, pattern: CiText, ..flags: Text) -> Texts =
         call("regexp_match", [text, pattern, &insensitive(flags)])?;
     "regexp_matches" Rows [caller](text: CiText, pattern: CiText, ..flags: Text) -> Texts =

@@ -28,8 +28,8 @@ const MAX_PATTERN: usize = 1 << 18;
 const KEPT: usize = 16;
 
 pub(super) static FUNCTIONS: &[Scalar] = functions! {
-    "regexp_like"(text: Text, pattern: Text) -> Boolean = matches(text, pattern, false)?;
-    "regexp_like"(text: Text, pattern: Text, flags: Text) -> Boolean =
+    "regexp_like"(text: Text, pattern: Text) -> Boolean, total_with_valid_pattern = matches(text, pattern, false)?;
+    "regexp_like"(text: Text, pattern: Text, flags: Text) -> Boolean, total_with_valid_pattern =
         compiled(pattern, Flags::parse(flags)?)?.is_match(text);
 };
 

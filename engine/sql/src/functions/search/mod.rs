@@ -32,7 +32,7 @@ pub(super) static FUNCTIONS: &[Scalar] = functions! {
     "websearch_to_tsquery"[caller](text: Text) -> TsQuery = SearchConfig::of(caller)?.web_query(text)?;
     "websearch_to_tsquery"(config: Text, text: Text) -> TsQuery = SearchConfig::named(config)?.web_query(text)?;
 
-    "length"(vector: TsVector) -> Int4 = vector.lexemes().len() as i64;
+    "length"(vector: TsVector) -> Int4, total = vector.lexemes().len() as i64;
     "strip"(vector: TsVector) -> TsVector = TsVector::new(map_positions(vector, |_| None))?;
     "setweight"(vector: TsVector, weight: Text) -> TsVector = set_weight(vector, weight)?;
     "||"(a: TsVector, b: TsVector) -> TsVector = concat(a, b)?;

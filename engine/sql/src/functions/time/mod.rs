@@ -77,11 +77,11 @@ pub(super) static FUNCTIONS: &[Scalar] = functions! {
     "*"(factor: Float, interval: Interval) -> Interval = scale(interval, |x| x * factor)?;
     "/"(interval: Interval, divisor: Float) -> Interval = arithmetic::divide(interval, divisor)?;
 
-    "now"[caller]() -> TimestampTz = caller.now()?;
+    "now"[caller]() -> TimestampTz, total = caller.now()?;
     "transaction_timestamp"[caller]() -> TimestampTz = caller.now()?;
-    "current_timestamp"[caller]() -> TimestampTz = caller.now()?;
-    "current_timestamp"[caller](digits: Integer) -> TimestampTz = make::rounded(caller.now()?, digits)?;
-    "current_date"[caller]() -> Date = caller.now()?.local(caller.zone()?)?.date();
+    "current_timestamp"[caller]() -> TimestampTz, total = caller.now()?;
+    "current_timestamp"[caller](digits: Integer) -> TimestampTz, total = make::rounded(caller.now()?, digits)?;
+    "current_date"[caller]() -> Date, total = caller.now()?.local(caller.zone()?)?.date();
     "current_time"[caller]() -> TimeTz = TimeTz::at(caller.now()?, caller.zone()?)?;
     "current_time"[caller](digits: Integer) -> TimeTz =
         TimeTz::at(make::rounded(caller.now()?, digits)?, caller.zone()?)?;
