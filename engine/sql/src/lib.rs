@@ -38,6 +38,7 @@ pub mod schema;
 mod session;
 mod settings;
 mod syntax;
+mod system;
 pub mod types;
 
 pub use catalog::{ColumnStatistics, Statistics, stored_table};

@@ -11,6 +11,7 @@ use crate::error::{Error, SqlState};
 use crate::names::{self, QualifiedName};
 use crate::schema::Declared;
 use crate::syntax::ast;
+use crate::system::system_table;
 use crate::types::{DataType, Value};
 
 /// The functions and aggregates that PostgreSQL has only with an extension, or not at all.
@@ -66,7 +67,8 @@ impl Binder<'_> {
 
     /// The schema in which a name may mean a system table. A stored text has no search path, so it must name that schema.
     pub(super) fn system_schema<'n>(&self, name: &'n ast::Name) -> Result<Option<&'n str>> {
-        if name.schema.is_some() || !self.catalog.finds_in_information(&name.name)? {
+        let is_in_information = || system_table(Some(names::INFORMATION), &name.name).is_some();
+        if name.schema.is_some() || !is_in_information() || !self.catalog.reaches_information(&name.name)? {
             return Ok(name.schema.as_deref());
         }
         self.spell(name.position, QualifiedName::new(names::INFORMATION, &name.name).to_sql());

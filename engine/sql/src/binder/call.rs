@@ -6,7 +6,6 @@ use super::routine::named;
 use super::select::returns_rows;
 use super::{Binder, Result, Typed, records};
 use crate::algebra::Expr;
-use crate::catalog::type_in_sql;
 use crate::error::{Error, SqlState};
 use crate::functions::window::WindowFunction;
 use crate::functions::{self, Function, Resolved, is_any_aggregate};
@@ -14,6 +13,7 @@ use crate::names::spelling::nearest;
 use crate::names::{TEMPORARY, is_system};
 use crate::schema::Modifiers;
 use crate::syntax::ast;
+use crate::system::type_in_sql;
 use crate::types::{DataType, Value};
 
 /// The functions of integers whose result is as wide as their arguments.

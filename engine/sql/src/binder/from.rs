@@ -6,11 +6,12 @@ use super::scope::{Named, Scope};
 use super::typed::{Typed, adapt, comparable};
 use super::{Binder, Commons, Context, MAX_VIEWS, Outer, Output, Query, Result};
 use crate::algebra::{Binary, Expr, Is, Join, JoinKind, JoinMethod, Node, RowLock, Scan};
-use crate::catalog::{Object, Relation, system_table};
+use crate::catalog::{Object, Relation};
 use crate::error::{Error, SqlState};
 use crate::names::QualifiedName;
 use crate::schema::{Modifiers, Privilege, Table};
 use crate::syntax::ast;
+use crate::system::system_table;
 use crate::types::DataType;
 
 /// A plan with the names of its columns.

@@ -4,23 +4,32 @@ use std::cell::{Cell, OnceCell};
 use std::sync::Arc;
 
 use super::trigger::old_and_new;
-use super::{Binder, Context, Output, Result, Scope, Text};
-use crate::catalog::{Listing, Mention};
+use super::{Binder, Context, Output, Result, Scope};
+use crate::catalog::Catalog;
 use crate::error::Failure;
+use crate::functions::Registry;
 use crate::names::QualifiedName;
 use crate::parse::{parse_expression, parse_query};
 use crate::schema::{Column, Table};
+use crate::system::{Described, Listing, Text, TextBinder};
+use crate::types::Dialect;
 
-/// What binding tells of a stored text. With an error, it has only the mentions before that.
-#[derive(Default)]
-pub(crate) struct Described {
-    pub mentions: Vec<Mention>,
-    /// The numbers of the routines that it calls, also through views.
-    pub routines: Vec<u32>,
-    /// The positions of the columns that an expression reads.
-    pub reads: Vec<usize>,
-    /// The columns that a query returns.
-    pub columns: Vec<Column>,
+/// Binds stored texts for the system tables, with the functions of the statement that reads these tables.
+struct StoredTexts {
+    functions: Registry,
+}
+
+impl TextBinder for StoredTexts {
+    fn describe(
+        &self,
+        catalog: &Catalog<'_>,
+        text: &str,
+        kind: Text<'_>,
+        dialect: Dialect,
+        depth: usize,
+    ) -> Result<Described> {
+        Binder::new(catalog, &self.functions, &[]).with_dialect(dialect).describe(text, kind, depth)
+    }
 }
 
 impl Binder<'_> {
@@ -29,16 +38,21 @@ impl Binder<'_> {
         self.momentary.set(true);
         let listing = match self.listing.get() {
             Some(listing) => Arc::clone(listing),
-            None => Arc::new(Listing::new(self.catalog, self.functions, self.variables)?),
+            None => Arc::new(Listing::new(self.catalog, self.functions.natives(), self.text_binder(), self.variables)?),
         };
         listing.use_at(self.depth.get());
         Ok(Arc::clone(self.listing.get_or_init(|| listing)))
     }
 
+    fn text_binder(&self) -> Box<dyn TextBinder> {
+        Box::new(StoredTexts { functions: self.functions.clone() })
+    }
+
     /// Binds a stored text, from a depth of nesting on.
-    pub fn describe(self, text: &str, kind: Text<'_>, depth: usize) -> Result<Described> {
+    fn describe(self, text: &str, kind: Text<'_>, depth: usize) -> Result<Described> {
         // A view of system tables has the same types if these are empty.
-        let binder = Self { depth: Cell::new(depth), listing: OnceCell::from(Arc::default()), ..self };
+        let empty = Listing::empty(self.functions.natives(), Some(self.text_binder()));
+        let binder = Self { depth: Cell::new(depth), listing: OnceCell::from(Arc::new(empty)), ..self };
         let mut described = Described::default();
         binder.catalog.mentions.replace(Some(Vec::new()));
         let bound = match kind {

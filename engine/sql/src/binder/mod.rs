@@ -41,7 +41,7 @@ use std::cell::{Cell, OnceCell};
 use std::sync::Arc;
 
 use crate::algebra::{Expr, Node};
-use crate::catalog::{Catalog, Listing, View};
+use crate::catalog::{Catalog, View};
 use crate::error::{Error, Failure, SqlState};
 use crate::functions::Registry;
 use crate::locking::need_listing;
@@ -50,16 +50,16 @@ use crate::parse::parse_query;
 use crate::schema::{Modifiers, Privilege, Table};
 use crate::settings::Variables;
 use crate::syntax::ast;
+use crate::system::Listing;
 use crate::types::{Column, DataType, Dialect};
 
 pub(crate) use check::Check;
 pub(crate) use dml::{Delete, Insert, OnConflict, Returning, Target, Update};
-pub(crate) use listing::Described;
 pub(crate) use load::Load;
 pub(crate) use locals::Locals;
 pub(crate) use merge::{Merge, Merging};
 pub(crate) use routine::Invocation;
-pub(crate) use stored::{Rename, Text};
+pub(crate) use stored::Rename;
 pub(crate) use trigger::{Armed, Reaction, TSVECTOR_TRIGGER, Triggers};
 
 use locks::Locks;

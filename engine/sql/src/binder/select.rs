@@ -14,11 +14,11 @@ use super::scope::{Named, table_columns};
 use super::window::{add_rows, add_windows, ranking};
 use super::{Binder, Context, Output, Query, Result, Typed};
 use crate::algebra::{Binary, Expr, Node, SortKey};
-use crate::catalog::type_in_catalog;
 use crate::error::{Error, SqlState};
 use crate::functions::Function;
 use crate::functions::window::WindowFunction;
 use crate::syntax::ast::{self, Item};
+use crate::system::type_in_catalog;
 use crate::types::{DataType, Value};
 
 struct Selected {

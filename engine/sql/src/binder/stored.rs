@@ -13,20 +13,11 @@ use crate::error::Failure;
 use crate::names::QualifiedName;
 use crate::names::quote;
 use crate::parse::{parse_expression, parse_query};
-use crate::schema::Table;
+use crate::system::Text;
 use crate::types::{DataType, Value};
 
 /// The new name of an object; `None` if it keeps its name.
 pub(crate) type Rename<'r> = &'r dyn Fn(&QualifiedName) -> Option<QualifiedName>;
-
-/// What a text is.
-#[derive(Clone, Copy)]
-pub(crate) enum Text<'t> {
-    /// Over the columns of a table.
-    Expression(&'t Table),
-    /// With the shapes of its view.
-    Query(&'t [(QualifiedName, usize)]),
-}
 
 impl Binder<'_> {
     /// Writes the names that `rename` returns in place of the old ones. A text with an error is only changed up to that.

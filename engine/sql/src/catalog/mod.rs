@@ -20,8 +20,7 @@ mod definitions;
 mod object;
 mod privileges;
 mod resolve;
-mod statistics;
-mod system;
+pub(crate) mod statistics;
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
@@ -48,8 +47,6 @@ pub use object::stored_table;
 pub(crate) use privileges::{EVERYBODY, Properties, Role, WITHHELD, has_privileges};
 pub(crate) use resolve::Mention;
 pub use statistics::{ColumnStatistics, Statistics};
-pub use system::{FUNCTIONS, Listing};
-pub(crate) use system::{find as system_table, oid as oid_of_table, type_in_catalog, type_in_sql};
 
 const NEXT_TABLE: &[u8] = &[SCHEMA];
 
@@ -138,6 +135,11 @@ impl<'a> Catalog<'a> {
         Self { txn, seen, relations, variables, is_in_stored, deputy, mentions }
     }
 
+    /// The settings of the session, if the catalog serves one.
+    pub fn variables(&self) -> Option<&'a Variables> {
+        self.variables
+    }
+
     pub fn txn(&self) -> &'a dyn Transaction {
         self.txn
     }
@@ -207,6 +209,11 @@ impl<'a> Catalog<'a> {
         };
         self.relations.borrow_mut().insert(name.clone(), relation.clone());
         Ok(Some(relation))
+    }
+
+    /// Lets this catalog find another definition of a table than the stored one.
+    pub fn pretend(&self, table: Table) {
+        self.relations.borrow_mut().insert(table.qualified_name(), Relation::Table(Arc::new(table)));
     }
 
     pub fn table(&self, name: &QualifiedName) -> Result<Option<Arc<Table>>> {

@@ -104,11 +104,8 @@ impl Catalog<'_> {
         Ok(existing)
     }
 
-    /// Whether the search path finds a table with this name in `information_schema`, and no object before it.
-    pub fn finds_in_information(&self, name: &str) -> Result<bool> {
-        if super::system::find(Some(INFORMATION), name).is_none() {
-            return Ok(false);
-        }
+    /// Whether the search path has `information_schema`, and no object with this name before it.
+    pub fn reaches_information(&self, name: &str) -> Result<bool> {
         let path = self.with_temporary(self.whole_path());
         let Some(place) = path.iter().position(|schema| schema == INFORMATION) else { return Ok(false) };
         for earlier in &path[..place] {

@@ -59,7 +59,7 @@ impl Statistics {
         Self::decode(bytes.as_deref())
     }
 
-    pub(super) fn decode(bytes: Option<&[u8]>) -> Result<Option<Self>, Failure> {
+    pub(crate) fn decode(bytes: Option<&[u8]>) -> Result<Option<Self>, Failure> {
         Ok(bytes.map(value::deserialize).transpose()?)
     }
 
@@ -159,7 +159,7 @@ fn is_small(value: &Value) -> bool {
     value.heap_size() <= 4 * MAX_BOUND
 }
 
-pub(super) fn key(table: u32) -> Vec<u8> {
+pub(crate) fn key(table: u32) -> Vec<u8> {
     let mut key = vec![STATISTICS];
     key.extend_from_slice(&table.to_be_bytes());
     key

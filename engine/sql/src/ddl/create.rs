@@ -1,7 +1,6 @@
 //! CREATE TABLE and CREATE VIEW, with columns and constraints.
 
 use super::{Change, Result};
-use crate::binder::Text;
 use crate::catalog::{Object, View, put, put_table};
 use crate::dml::deferred::Note;
 use crate::error::{Error, SqlState};
@@ -9,6 +8,7 @@ use crate::executor;
 use crate::names::TEMPORARY;
 use crate::schema::{Check, Column, Deferral, ForeignKey, IndexColumn, Table, column, primary_key_name};
 use crate::syntax::ast::{self, Constraint, ConstraintDef};
+use crate::system::Text;
 
 /// The maximum number of columns of a table, as in PostgreSQL.
 const MAX_COLUMNS: usize = 1600;

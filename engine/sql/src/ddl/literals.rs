@@ -1,10 +1,10 @@
 //! Literals in stored texts whose meaning could change: a time depends on the time zone, an interval on its style, and a label on its enum.
 
 use super::{Change, Result};
-use crate::binder::Text;
 use crate::catalog::{Caller, Object, put};
 use crate::error::{Error, Failure};
 use crate::names::quote;
+use crate::system::Text;
 use crate::types::{DataType, Value};
 use engine_mvcc::Read;
 

@@ -4,11 +4,12 @@
 //! PostgreSQL, the bodies of routines stay as they are.
 
 use super::{Change, Result};
-use crate::binder::{Rename, Text};
+use crate::binder::Rename;
 use crate::catalog::{Object, put, remove};
 use crate::dml::deferred;
 use crate::names::QualifiedName;
 use crate::schema::{Table, primary_key_name};
+use crate::system::Text;
 use crate::types::Dialect;
 use engine_mvcc::Read;
 

@@ -1,7 +1,6 @@
 //! The first step of a schema change: its names are resolved, and the user's privileges are checked.
 
 use super::{Change, Result};
-use crate::binder::Text;
 use crate::catalog::Object;
 use crate::names::{PUBLIC, QualifiedName};
 use crate::parse::parse_expression;
@@ -9,6 +8,7 @@ use crate::schema::{Privilege, Table};
 use crate::syntax::ast::{
     Alteration, Constraint, ConstraintDef, Defined, Expr, Name, Node, ObjectKind, SequenceOption,
 };
+use crate::system::Text;
 
 fn unless_public(name: &QualifiedName) -> Option<QualifiedName> {
     (name.schema != PUBLIC).then(|| name.clone())

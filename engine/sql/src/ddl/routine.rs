@@ -5,7 +5,7 @@
 
 use super::drop::dependent;
 use super::{Change, Result};
-use crate::binder::{Rename, Text};
+use crate::binder::Rename;
 use crate::catalog::{Object, Properties, View, put, remove};
 use crate::error::{Error, SqlState, fail};
 use crate::executor::output::Output;
@@ -13,6 +13,7 @@ use crate::names::QualifiedName;
 use crate::parse::parse_expression;
 use crate::schema::{Attributes, Declared, Language, Parameter, ParameterMode, Routine, Table};
 use crate::syntax::ast::{Attribute, CreateRoutine, ObjectKind, RoutineAction, RoutineChange, Setting, Subject};
+use crate::system::Text;
 use crate::types::{DataType, Dialect, Value};
 use engine_mvcc::Read;
 

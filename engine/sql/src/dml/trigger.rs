@@ -7,10 +7,10 @@ use std::sync::Arc;
 
 use super::{Result, Writing};
 use crate::binder::{Armed, Reaction, Target, Triggers};
-use crate::catalog::oid_of_table;
 use crate::executor;
 use crate::routine::{Firing, TransitionTable, Variable};
 use crate::schema::{Event, Row, Table, Trigger, Type};
+use crate::system;
 use crate::types::{DataType, Value};
 
 /// The old row and the new one.
@@ -80,7 +80,7 @@ impl Group {
         ];
         let arguments: Arc<[Value]> = trigger.arguments.iter().map(|text| text.as_str().into()).collect();
         let mut variables = vec![
-            Variable::new("tg_relid", DataType::Oid.into(), oid_of_table(table.id).into()),
+            Variable::new("tg_relid", DataType::Oid.into(), system::oid(table.id).into()),
             Variable::new("tg_nargs", DataType::Int4.into(), Value::Integer(arguments.len() as i64)),
             Variable::new(
                 "tg_argv",

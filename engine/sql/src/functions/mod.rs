@@ -19,6 +19,7 @@ mod extensions;
 mod format;
 mod general;
 mod json;
+mod lookup;
 mod network;
 mod numeric;
 pub(crate) mod operators;
@@ -38,15 +39,16 @@ pub mod window;
 use std::fmt;
 use std::sync::Arc;
 
-use crate::catalog::{Caller, Listing};
+use crate::catalog::Caller;
 use crate::error::{Error, Failure, SqlState};
 use crate::locking;
 use crate::routine::Called;
+use crate::system::Listing;
 use crate::types::{DataType, Value, Volatility};
 use engine_mvcc::Claims;
 
 pub use aggregate::{AggregateFunction, AggregateResolved, aggregate, is_aggregate};
-pub(crate) use aggregate::{OF_PAIRS, is_any_aggregate, names as aggregate_names};
+pub(crate) use aggregate::{OF_PAIRS, is_any_aggregate};
 use effects::{Effect, Totality};
 pub use registry::{Registry, scalar};
 use table::functions;
@@ -254,9 +256,13 @@ impl Scalar {
             Code::Plain(call) => call(args),
             // Outside of a statement there is nothing in the catalog, and no storage that could fail.
             Code::Catalog(call) => {
-                call(listing.unwrap_or(&Listing::default()), Caller::ANYBODY, args).map_err(|failure| match failure {
-                    Failure::Sql(error) => error,
-                    Failure::Storage(error) => Error::new(SqlState::INTERNAL_ERROR, error.to_string()),
+                let empty = || Listing::empty(Registry::default().natives(), None);
+                let mut spare = None;
+                call(listing.unwrap_or_else(|| spare.insert(empty())), Caller::ANYBODY, args).map_err(|failure| {
+                    match failure {
+                        Failure::Sql(error) => error,
+                        Failure::Storage(error) => Error::new(SqlState::INTERNAL_ERROR, error.to_string()),
+                    }
                 })
             }
             Code::Session(_) | Code::Caller(_) | Code::Rows(_) => {

@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, LazyLock};
 
 use super::{
-    Argument, Resolved, Scalar, advisory, array, bytes, collected, decimal, extensions, format, general, is_aggregate,
-    json, network, numeric, pattern, regexp, search, session, system, text, time,
+    Argument, Resolved, Scalar, advisory, aggregate, array, bytes, collected, decimal, extensions, format, general,
+    is_aggregate, json, lookup, network, numeric, pattern, regexp, search, session, system, text, time,
 };
-use crate::catalog;
 use crate::error::{Error, SqlState};
 use crate::routine::Run;
+use crate::system::{NativeScalar, Natives};
 use crate::types::DataType;
 
 /// The built-in functions, and those that an embedding program has added.
@@ -27,7 +27,7 @@ static BUILT_IN: &[&[Scalar]] = &[
     system::FUNCTIONS,
     format::FUNCTIONS,
     pattern::FUNCTIONS,
-    catalog::FUNCTIONS,
+    lookup::FUNCTIONS,
 ];
 
 /// A program may have added functions with these signatures before they were built in. Its own ones then count.
@@ -105,6 +105,12 @@ impl Registry {
     /// The names of all scalar functions, in no particular order. A name occurs once for each of its signatures.
     pub fn names(&self) -> impl Iterator<Item = &'static str> {
         self.all().map(|function| function.name)
+    }
+
+    /// All functions, for `pg_proc`.
+    pub(crate) fn natives(&self) -> Natives {
+        let scalars = self.all().map(|scalar| scalar as &dyn NativeScalar).collect();
+        Natives { scalars, aggregates: aggregate::names().collect() }
     }
 
     fn named(&self, name: &str) -> impl Iterator<Item = &'static Scalar> {

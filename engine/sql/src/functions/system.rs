@@ -1,5 +1,5 @@
 //! Functions of PostgreSQL's system catalog, as `psql` and drivers call them. Those that read the catalog are in
-//! `catalog::system::lookup`.
+//! `functions::lookup`.
 
 use super::{Argument, Output, Scalar, mismatch};
 use crate::error::Error;

@@ -8,9 +8,11 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use super::comments::Comments;
-use super::{BLOCK, Class, FIRST, INFORMATION, PG_CATALOG, ROW_TYPE, Result, TEMPORARY_SCHEMA, find, keys, oid, types};
+use super::{
+    BLOCK, Class, FIRST, INFORMATION, Natives, PG_CATALOG, ROW_TYPE, Result, TEMPORARY_SCHEMA, TextBinder, keys, oid,
+    system_table, types,
+};
 use crate::catalog::{Caller, Catalog, Enumeration, Object, Properties, Role, View};
-use crate::functions::Registry;
 use crate::names::{self, EXTENSIONS, PUBLIC, QualifiedName, quote};
 use crate::schema::sequence::Sequence;
 use crate::schema::{Routine, Table};
@@ -26,12 +28,14 @@ pub struct Listing {
     /// The positions of the items, by their OIDs.
     positions: BTreeMap<i64, usize>,
     /// The OIDs of all schemas, also of those that are not stored.
-    pub(super) schemas: BTreeMap<String, i64>,
+    pub(crate) schemas: BTreeMap<String, i64>,
     /// The search path, after the temporary schema.
     path: Vec<String>,
-    pub(super) temporary: Option<String>,
+    pub(crate) temporary: Option<String>,
     pub(super) roles: Vec<Role>,
-    pub(super) functions: Registry,
+    pub(super) natives: Natives,
+    /// `None` outside of a statement.
+    pub(super) binder: Option<Box<dyn TextBinder>>,
     pub(super) settings: Vec<Shown>,
     pub(super) locks: Arc<[Entry]>,
     /// Whether the session has PostgreSQL's dialect. Only then do the tables imitate its quirks.
@@ -44,7 +48,7 @@ pub struct Listing {
 }
 
 /// An object with a number.
-pub(super) struct Item {
+pub(crate) struct Item {
     pub id: u32,
     pub oid: i64,
     pub name: QualifiedName,
@@ -54,7 +58,7 @@ pub(super) struct Item {
     pub properties: Properties,
 }
 
-pub(super) enum Kind {
+pub(crate) enum Kind {
     Table(Table),
     View,
     Sequence(Sequence),
@@ -68,7 +72,7 @@ pub(super) enum Kind {
 
 /// A listing, with a transaction in which to look up more.
 #[derive(Clone, Copy)]
-pub(super) struct Reader<'a> {
+pub(crate) struct Reader<'a> {
     pub listing: &'a Listing,
     pub caller: Caller<'a>,
 }
@@ -148,7 +152,17 @@ fn items(catalog: &Catalog<'_>) -> Result<Vec<Item>> {
 }
 
 impl Listing {
-    pub(crate) fn new(catalog: &Catalog<'_>, functions: &Registry, variables: Option<&Variables>) -> Result<Self> {
+    /// A listing without objects.
+    pub(crate) fn empty(natives: Natives, binder: Option<Box<dyn TextBinder>>) -> Self {
+        Self { natives, binder, ..Self::default() }
+    }
+
+    pub(crate) fn new(
+        catalog: &Catalog<'_>,
+        natives: Natives,
+        binder: Box<dyn TextBinder>,
+        variables: Option<&Variables>,
+    ) -> Result<Self> {
         let (items, temporary) = (items(catalog)?, catalog.temporary());
         let mut schemas =
             BTreeMap::from([("pg_catalog".into(), PG_CATALOG), ("information_schema".into(), INFORMATION)]);
@@ -158,7 +172,7 @@ impl Listing {
             schemas.entry(item.schema().to_string()).or_insert(item.oid + offset);
         }
         // The catalog may be within a view, whose names do not use the search path.
-        let path = Catalog::of_session(catalog.txn, catalog.variables).searched();
+        let path = Catalog::of_session(catalog.txn(), catalog.variables()).searched();
         Ok(Self {
             positions: items.iter().map(|item| item.oid).zip(0..).collect(),
             items,
@@ -166,11 +180,10 @@ impl Listing {
             path,
             temporary,
             roles: catalog.roles()?,
-            functions: functions.clone(),
             settings: variables.map_or_else(Vec::new, |variables| variables.listed(catalog.modes())),
             locks: catalog.locks().unwrap_or_default(),
             is_postgres: variables.is_some_and(|variables| variables.dialect() == Dialect::Postgres),
-            ..Self::default()
+            ..Self::empty(natives, Some(binder))
         })
     }
 
@@ -203,12 +216,12 @@ impl Listing {
         self.indexes.get_or_init(|| self.tables().flat_map(of_table).collect()).get(name).copied()
     }
 
-    pub(super) fn item(&self, oid: i64) -> Option<&Item> {
+    pub(crate) fn item(&self, oid: i64) -> Option<&Item> {
         self.items.get(*self.positions.get(&oid)?)
     }
 
     /// The item in whose block an OID is.
-    pub(super) fn around(&self, oid: i64) -> Option<&Item> {
+    pub(crate) fn around(&self, oid: i64) -> Option<&Item> {
         if oid < FIRST { None } else { self.item(oid - (oid - FIRST) % BLOCK) }
     }
 
@@ -222,7 +235,7 @@ impl Listing {
     }
 
     /// Whether a schema has the temporary tables of another session.
-    pub(super) fn is_of_others(&self, schema: &str) -> bool {
+    pub(crate) fn is_of_others(&self, schema: &str) -> bool {
         schema.starts_with(names::TEMPORARY) && self.temporary.as_deref() != Some(schema)
     }
 
@@ -244,15 +257,15 @@ impl Listing {
     }
 
     /// Whether the search path finds the object with a name.
-    pub(super) fn is_visible(&self, full: &QualifiedName) -> bool {
-        let is_hidden = !full.is_routine() && find(None, &full.name).is_some();
+    pub(crate) fn is_visible(&self, full: &QualifiedName) -> bool {
+        let is_hidden = !full.is_routine() && system_table(None, &full.name).is_some();
         let new = if full.is_routine() { QualifiedName::of_routine } else { QualifiedName::new };
         full.schema == "pg_catalog" || !is_hidden && self.resolve(None, &full.name, new).as_ref() == Some(full)
     }
 
     /// A name as SQL, with its schema if the session needs that.
     pub(super) fn shown(&self, full: &QualifiedName) -> String {
-        let is_hidden = full.is_routine() && self.functions.is_scalar(&full.name);
+        let is_hidden = full.is_routine() && self.natives.scalars.iter().any(|scalar| scalar.name() == &full.name);
         if self.is_visible(full) && !is_hidden { quote::name(&full.name) } else { full.to_sql() }
     }
 }

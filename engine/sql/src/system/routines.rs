@@ -1,8 +1,9 @@
 //! `pg_proc`: built-in functions and aggregates, and the routines of users with their definitions in SQL.
 
 use super::types::{self, ANY_ARRAY, ANY_ELEMENT, TRIGGER, VOID};
-use super::{Item, Known, Listing, OWNER, PG_CATALOG, PUBLIC, Reader, Result, array, vector, when, with_commas};
-use crate::functions::{Argument, Scalar, aggregate_names};
+use super::{
+    Item, Known, Listing, NativeScalar, OWNER, PG_CATALOG, PUBLIC, Reader, Result, array, vector, when, with_commas,
+};
 use crate::names;
 use crate::names::quote;
 use crate::schema::{Declared, Language, Parameter, ParameterMode, Routine};
@@ -23,18 +24,13 @@ pub(super) struct Native {
     pub name: &'static str,
     pub arguments: Vec<i64>,
     result: i64,
-    scalar: Option<&'static Scalar>,
+    scalar: Option<&'static dyn NativeScalar>,
 }
 
 impl Native {
-    fn scalar((function, oid): (&'static Scalar, i64)) -> Self {
-        let arguments = function.parameters().map(|argument| match argument {
-            Argument::Is(datatype) => datatype.oid().into(),
-            Argument::Any | Argument::Common => ANY_ELEMENT,
-            Argument::Array => ANY_ARRAY,
-        });
-        let result = function.returns().map_or(ANY_ELEMENT, |datatype| datatype.oid().into());
-        Self { oid, name: function.name(), arguments: arguments.collect(), result, scalar: Some(function) }
+    fn scalar((function, oid): (&'static dyn NativeScalar, i64)) -> Self {
+        let result = function.result_type().map_or(ANY_ELEMENT, |datatype| datatype.oid().into());
+        Self { oid, name: function.name(), arguments: function.parameter_types(), result, scalar: Some(function) }
     }
 
     fn aggregate((name, oid): (&'static str, i64)) -> Self {
@@ -42,25 +38,25 @@ impl Native {
     }
 
     pub fn all(listing: &Listing) -> impl Iterator<Item = Self> {
-        let aggregates = aggregate_names().zip(AGGREGATES..).map(Self::aggregate);
-        listing.functions.all().zip(SCALARS..).map(Self::scalar).chain(aggregates)
+        let aggregates = listing.natives.aggregates.iter().copied().zip(AGGREGATES..).map(Self::aggregate);
+        listing.natives.scalars.iter().copied().zip(SCALARS..).map(Self::scalar).chain(aggregates)
     }
 
     pub fn find(listing: &Listing, oid: i64) -> Option<Self> {
         let nth = |first: i64| usize::try_from(oid.checked_sub(first)?).ok();
         Some(match nth(SCALARS) {
-            Some(nth) => Self::scalar((listing.functions.all().nth(nth)?, oid)),
-            None => Self::aggregate((aggregate_names().nth(nth(AGGREGATES)?)?, oid)),
+            Some(nth) => Self::scalar((*listing.natives.scalars.get(nth)?, oid)),
+            None => Self::aggregate((*listing.natives.aggregates.get(nth(AGGREGATES)?)?, oid)),
         })
     }
 
     fn row(self) -> Known {
         row! {
             oid: self.oid, proname: self.name,
-            pronamespace: if self.scalar.is_none_or(Scalar::is_built_in) { PG_CATALOG } else { PUBLIC },
+            pronamespace: if self.scalar.is_none_or(NativeScalar::is_built_in) { PG_CATALOG } else { PUBLIC },
             proowner: OWNER, prolang: INTERNAL.0, procost: 1.0, prokind: self.scalar.map_or("a", |_| "f"),
-            proisstrict: self.scalar.is_some_and(Scalar::is_strict), proparallel: "s",
-            provolatile: self.scalar.map_or(Volatility::Immutable, Scalar::volatility).letter(),
+            proisstrict: self.scalar.is_some_and(NativeScalar::is_strict), proparallel: "s",
+            provolatile: self.scalar.map_or(Volatility::Immutable, NativeScalar::volatility).letter(),
             pronargs: self.arguments.len() as i64, prorettype: self.result,
             proargtypes: vector(self.arguments.into_iter()), prosrc: self.name,
         }
@@ -148,7 +144,7 @@ fn declaration(listing: &Listing, parameter: &Parameter) -> String {
 }
 
 /// `pg_get_function_arguments`.
-pub(super) fn arguments(reader: Reader<'_>, oid: i64, with_defaults: bool) -> Result<Option<String>> {
+pub(crate) fn arguments(reader: Reader<'_>, oid: i64, with_defaults: bool) -> Result<Option<String>> {
     let Some(routine) = reader.item(oid).and_then(Item::routine) else {
         let format = |oid| types::format(&reader, oid, None);
         return Ok(Native::find(&reader, oid).map(|native| with_commas(native.arguments.into_iter().map(format))));
@@ -166,7 +162,7 @@ pub(super) fn arguments(reader: Reader<'_>, oid: i64, with_defaults: bool) -> Re
 }
 
 /// `pg_get_function_result`.
-pub(super) fn result(listing: &Listing, oid: i64) -> Option<String> {
+pub(crate) fn result(listing: &Listing, oid: i64) -> Option<String> {
     let Some(routine) = listing.item(oid).and_then(Item::routine) else {
         return Some(types::format(listing, Native::find(listing, oid)?.result, None));
     };
@@ -178,7 +174,7 @@ pub(super) fn result(listing: &Listing, oid: i64) -> Option<String> {
 }
 
 /// `pg_get_functiondef`.
-pub(super) fn definition(reader: Reader<'_>, oid: i64) -> Result<Option<String>> {
+pub(crate) fn definition(reader: Reader<'_>, oid: i64) -> Result<Option<String>> {
     let Some((item, routine)) = reader.item(oid).and_then(|item| Some((item, item.routine()?))) else {
         return Ok(None);
     };

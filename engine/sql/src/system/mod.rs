@@ -3,6 +3,8 @@
 //! They are computed from a [`Listing`] of the database. `tables.txt` has the columns of each table; a row names those
 //! of which something is known, and the others are empty. Tables of features that Orrery lacks have no rows.
 //!
+//! The functions that look at the same listing, such as `pg_get_viewdef`, are in `functions::lookup`.
+//!
 //! Object identifiers (OIDs) are computed, not stored. Each object owns a block of them, in which its parts have fixed
 //! offsets.
 
@@ -16,37 +18,41 @@ macro_rules! row {
     };
 }
 
-mod access;
-mod comments;
-mod constraints;
-mod definitions;
+pub(crate) mod access;
+pub(crate) mod comments;
+pub(crate) mod constraints;
+pub(crate) mod definitions;
 mod dependencies;
 mod extensions;
 mod globals;
 mod information;
-mod keys;
+pub(crate) mod keys;
 mod listing;
-mod locks;
-mod lookup;
+pub(crate) mod locks;
 mod methods;
-mod references;
+mod natives;
+pub(crate) mod references;
 mod relations;
-mod routines;
+pub(crate) mod routines;
 mod tables;
 mod texts;
-mod triggers;
-mod types;
+pub(crate) mod triggers;
+pub(crate) mod types;
 
-use super::{Catalog, Result};
 use crate::catalog::Caller;
+use crate::catalog::Catalog;
+use crate::error::Failure;
 use crate::types::{DataType, Value};
-use listing::{Item, Kind, Reader};
+pub(crate) use listing::{Item, Kind, Reader};
+pub(crate) use natives::{NativeScalar, Natives};
 use tables::Known;
+pub(crate) use texts::{Described, Text, TextBinder};
 
 pub use listing::Listing;
-pub use lookup::FUNCTIONS;
 pub use tables::SystemTable;
 pub(crate) use types::{type_in_catalog, type_in_sql};
+
+type Result<T> = std::result::Result<T, Failure>;
 
 /// The name of the only database.
 const DATABASE: &str = "orrery";
@@ -59,7 +65,7 @@ const PUBLIC: i64 = 2_200;
 const INFORMATION: i64 = 13_000;
 
 /// The first OID of user objects, as in PostgreSQL.
-const FIRST: i64 = 16_384;
+pub(crate) const FIRST: i64 = 16_384;
 /// How many OIDs each object has.
 const BLOCK: i64 = 8_192;
 /// Offsets within a block. The constraint of an index has the OID after that of the index, and an array type the one after
@@ -76,7 +82,7 @@ const FOREIGN: i64 = 7_168;
 
 /// The OID of the system table that lists a kind of object.
 #[derive(Clone, Copy)]
-enum Class {
+pub(crate) enum Class {
     Type = 1_247,
     Routine = 1_255,
     Relation = 1_259,
@@ -89,7 +95,7 @@ enum Class {
 }
 
 /// Finds a system table. The search path includes `pg_catalog`, so its tables need no schema.
-pub fn find(schema: Option<&str>, name: &str) -> Option<&'static SystemTable> {
+pub(crate) fn system_table(schema: Option<&str>, name: &str) -> Option<&'static SystemTable> {
     if schema.is_none() && !name.starts_with("pg_") {
         return None;
     }
@@ -105,7 +111,7 @@ impl SystemTable {
 
     /// Each row ends with one more value: `tableoid`.
     pub(crate) fn rows(&self, listing: &Listing, catalog: &Catalog<'_>) -> Result<Vec<Vec<Value>>> {
-        let reader = Reader { listing, caller: Caller::new(catalog.txn, catalog.variables) };
+        let reader = Reader { listing, caller: Caller::new(catalog.txn(), catalog.variables()) };
         Ok(self.complete(self.known(reader)?))
     }
 
@@ -152,7 +158,7 @@ pub(crate) fn oid(id: u32) -> i64 {
     if id == 0 { PUBLIC } else { FIRST + i64::from(id) * BLOCK }
 }
 
-fn array(values: impl IntoIterator<Item = impl Into<Value>>) -> Value {
+pub(crate) fn array(values: impl IntoIterator<Item = impl Into<Value>>) -> Value {
     Value::Array(values.into_iter().map(Into::into).collect())
 }
 
@@ -161,7 +167,7 @@ fn vector(numbers: impl Iterator<Item = i64>) -> String {
     numbers.map(|number| number.to_string()).collect::<Vec<_>>().join(" ")
 }
 
-fn with_commas(texts: impl Iterator<Item = String>) -> String {
+pub(crate) fn with_commas(texts: impl Iterator<Item = String>) -> String {
     texts.collect::<Vec<_>>().join(", ")
 }
 

@@ -8,7 +8,7 @@ use crate::schema::{Column, Deferral, Index, Options, Table, Unbuilt, primary_ke
 use crate::types::DataType;
 
 /// An index, or the primary key, which PostgreSQL shows as an index too.
-pub(super) struct Key<'t> {
+pub(crate) struct Key<'t> {
     pub table: &'t Table,
     pub oid: i64,
     pub name: String,
@@ -20,14 +20,14 @@ pub(super) struct Key<'t> {
 }
 
 #[derive(Clone, Copy)]
-pub(super) struct Part<'t> {
+pub(crate) struct Part<'t> {
     pub source: Source<'t>,
     is_descending: bool,
     datatype: DataType,
 }
 
 #[derive(Clone, Copy)]
-pub(super) enum Source<'t> {
+pub(crate) enum Source<'t> {
     Column(usize),
     Expression(&'t str),
 }
@@ -64,7 +64,7 @@ pub(super) fn keys(table: &Table) -> Vec<Key<'_>> {
     primary.into_iter().chain(table.indexes.iter().map(|index| Key::built(table, index))).chain(unbuilt).collect()
 }
 
-pub(super) fn find(listing: &Listing, oid: i64) -> Option<Key<'_>> {
+pub(crate) fn find(listing: &Listing, oid: i64) -> Option<Key<'_>> {
     keys(listing.around(oid)?.table()?).into_iter().find(|key| key.oid == oid)
 }
 

@@ -1,15 +1,18 @@
 //! Functions that look something up in the system catalog: names, definitions, comments and privileges.
 
-use super::references::Reference::{self, Relation, Role, Routine, Schema, Signature, Type};
-use super::references::relation_name;
-use super::{
-    Class, FIRST, Item, Kind, Listing, Reader, Result, access, array, comments, constraints, definitions, find, keys,
-    locks, routines, triggers, types, with_commas,
-};
-use crate::functions::{Argument, Scalar};
+use super::{Argument, Scalar};
+use crate::error::Failure;
 use crate::names::all_parts;
+use crate::system::references::Reference::{self, Relation, Role, Routine, Schema, Signature, Type};
+use crate::system::references::relation_name;
+use crate::system::{
+    Class, FIRST, Item, Kind, Listing, NativeScalar, Reader, access, array, comments, constraints, definitions, keys,
+    locks, routines, system_table, triggers, types, with_commas,
+};
 use crate::types::DataType::{self, Boolean, Integer, Oid, Text};
-use crate::types::{Element, Value};
+use crate::types::{Element, Value, Volatility};
+
+type Result<T> = std::result::Result<T, Failure>;
 
 const INTEGER: Argument = Argument::INTEGER;
 const TEXT: Argument = Argument::TEXT;
@@ -46,7 +49,7 @@ macro_rules! lookups {
 
 /// A cast to a type such as `regclass` has two directions: from a name to the OID, and from an OID to the name. The first
 /// one comes first, because it is also meant for a literal.
-pub static FUNCTIONS: &[Scalar] = lookups! {
+pub(super) static FUNCTIONS: &[Scalar] = lookups! {
     |reader, args|
     "regclass"[TEXT] -> Integer = Relation.must_find(&reader, args.text(0))?;
     "regclass"[INTEGER] -> Text = name(&reader, Relation, args.oid());
@@ -190,7 +193,7 @@ fn description(listing: &Listing, class: i64, oid: i64) -> Option<String> {
 /// The second argument is the number of a column, or the system table that lists the object.
 fn comment<'l>(listing: &'l Listing, args: Arguments<'_>) -> Option<&'l str> {
     let (class, text) = comments::all(listing).get(&(args.oid(), args.integer(1)))?;
-    (args.text(1).is_empty() || find(None, args.text(1))?.oid == *class as i64).then_some(text)
+    (args.text(1).is_empty() || system_table(None, args.text(1))?.oid == *class as i64).then_some(text)
 }
 
 /// `pg_get_indexdef`: the whole definition, or one column.
@@ -202,4 +205,35 @@ fn index(reader: Reader<'_>, args: Arguments<'_>) -> Result<Option<String>> {
         None if args.integer(1) == 0 => key.definition(reader, args.is_pretty())?,
         None => String::new(),
     }))
+}
+
+impl NativeScalar for Scalar {
+    fn name(&self) -> &'static str {
+        self.name
+    }
+
+    fn parameter_types(&self) -> Vec<i64> {
+        let oid = |argument| match argument {
+            Argument::Is(datatype) => datatype.oid().into(),
+            Argument::Any | Argument::Common => types::ANY_ELEMENT,
+            Argument::Array => types::ANY_ARRAY,
+        };
+        self.parameters().map(oid).collect()
+    }
+
+    fn result_type(&self) -> Option<DataType> {
+        self.returns()
+    }
+
+    fn is_built_in(&self) -> bool {
+        Scalar::is_built_in(self)
+    }
+
+    fn is_strict(&self) -> bool {
+        Scalar::is_strict(self)
+    }
+
+    fn volatility(&self) -> Volatility {
+        Scalar::volatility(self)
+    }
 }

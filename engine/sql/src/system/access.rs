@@ -26,7 +26,7 @@ pub(super) fn role_oid(id: u32) -> i64 {
 }
 
 impl Listing {
-    pub(super) fn role_name(&self, oid: i64) -> Option<&str> {
+    pub(crate) fn role_name(&self, oid: i64) -> Option<&str> {
         let stored = self.roles.iter().find(|role| role_oid(role.id) == oid).map(|role| &*role.name);
         stored.or((oid == DATABASE_OWNER.0).then_some(DATABASE_OWNER.1))
     }
@@ -73,7 +73,7 @@ impl Listing {
     }
 
     /// `acldefault`.
-    pub(super) fn default_acl(&self, kind: &str, owner: i64) -> Option<Value> {
+    pub(crate) fn default_acl(&self, kind: &str, owner: i64) -> Option<Value> {
         let (own, public) = initial(kind)?;
         Some(self.entries(owner, [(0, public), (owner, own)].into_iter().filter(|(_, letters)| !letters.is_empty())))
     }
@@ -103,7 +103,7 @@ fn initial(kind: &str) -> Option<(&'static str, &'static str)> {
 }
 
 /// A column of `aclexplode` as an array.
-pub(super) fn exploded(listing: &Listing, acl: &Value, column: usize) -> Value {
+pub(crate) fn exploded(listing: &Listing, acl: &Value, column: usize) -> Value {
     let (Value::Array(entries), mut values) = (acl, Vec::new()) else { return Value::Null };
     let all = Privilege::OF_TABLES.into_iter().chain([Privilege::Execute, Privilege::Usage, Privilege::Create]);
     let role = |name: &str| listing.role_named(&name.trim_matches('"').replace("\"\"", "\"")).unwrap_or(0).into();
@@ -224,22 +224,22 @@ impl<'a> Question<'a> {
     }
 }
 
-pub(super) fn on_object(reader: Reader<'_>, args: &[&Value], kind: Reference, known: &str) -> Result<Option<bool>> {
+pub(crate) fn on_object(reader: Reader<'_>, args: &[&Value], kind: Reference, known: &str) -> Result<Option<bool>> {
     Question::new(reader, args, 1, known)?.about(reader, kind)
 }
 
 /// Columns have the privileges of their table. `count` is 2 if the arguments name one.
-pub(super) fn on_columns(reader: Reader<'_>, args: &[&Value], count: usize) -> Result<Option<bool>> {
+pub(crate) fn on_columns(reader: Reader<'_>, args: &[&Value], count: usize) -> Result<Option<bool>> {
     Question::new(reader, args, count, "SELECT INSERT UPDATE REFERENCES")?.about(reader, Reference::Relation)
 }
 
 /// Every name means the only database.
-pub(super) fn on_database(reader: Reader<'_>, args: &[&Value]) -> Result<bool> {
+pub(crate) fn on_database(reader: Reader<'_>, args: &[&Value]) -> Result<bool> {
     Ok(Question::new(reader, args, 1, "CONNECT CREATE TEMP TEMPORARY")?.among(&["CONNECT", "TEMP", "TEMPORARY"]))
 }
 
 /// `pg_has_role`.
-pub(super) fn on_role(reader: Reader<'_>, args: &[&Value]) -> Result<bool> {
+pub(crate) fn on_role(reader: Reader<'_>, args: &[&Value]) -> Result<bool> {
     let (question, catalog) = (Question::new(reader, args, 1, "MEMBER USAGE")?, reader.caller.catalog()?);
     let group = match question.object[0] {
         Value::Integer(oid) => *oid,

@@ -4,12 +4,12 @@
 //! also get PostgreSQL's spelling and outer parentheses, because tools match them with patterns. Unlike PostgreSQL, this
 //! adds no inner parentheses and no implicit casts.
 
-use std::sync::Arc;
+use std::panic::RefUnwindSafe;
 use std::sync::atomic::Ordering;
 
 use super::{Item, Listing, Reader, Result, extensions, types, when, with_commas};
-use crate::binder::{Binder, Described, Text};
-use crate::catalog::{Catalog, Mention, Relation, View};
+use crate::catalog::{Catalog, Mention, View};
+use crate::error::no_session;
 use crate::names::QualifiedName;
 use crate::names::{name_parts, quote};
 use crate::schema::{Column, Table};
@@ -18,10 +18,44 @@ use crate::types::{DataType, Dialect, Value};
 /// The words that continue the name of a type.
 const OF_TYPES: [&str; 6] = ["precision", "time", "varying", "with", "without", "zone"];
 
+/// What a text is.
+#[derive(Clone, Copy)]
+pub(crate) enum Text<'t> {
+    /// Over the columns of a table.
+    Expression(&'t Table),
+    /// With the shapes of its view.
+    Query(&'t [(QualifiedName, usize)]),
+}
+
+/// What binding tells of a stored text. With an error, it has only the mentions before that.
+#[derive(Default)]
+pub(crate) struct Described {
+    pub mentions: Vec<Mention>,
+    /// The numbers of the routines that it calls, also through views.
+    pub routines: Vec<u32>,
+    /// The positions of the columns that an expression reads.
+    pub reads: Vec<usize>,
+    /// The columns that a query returns.
+    pub columns: Vec<Column>,
+}
+
+/// Binds stored texts. The binder reads system tables, so it is in a higher layer, and hands this to each [`Listing`].
+pub(crate) trait TextBinder: Send + Sync + RefUnwindSafe {
+    /// `depth` is how deeply the statement is nested already.
+    fn describe(
+        &self,
+        catalog: &Catalog<'_>,
+        text: &str,
+        kind: Text<'_>,
+        dialect: Dialect,
+        depth: usize,
+    ) -> Result<Described>;
+}
+
 impl Reader<'_> {
     fn bind(self, catalog: &Catalog<'_>, text: &str, kind: Text<'_>, dialect: Dialect) -> Result<Described> {
-        let binder = Binder::new(catalog, &self.functions, &[]).with_dialect(dialect);
-        let mut described = binder.describe(text, kind, self.depth.load(Ordering::Relaxed))?;
+        let binder = self.binder.as_ref().ok_or_else(no_session)?;
+        let mut described = binder.describe(catalog, text, kind, dialect, self.depth.load(Ordering::Relaxed))?;
         described.mentions.extend(references(text));
         described.mentions.sort_by_key(|mention| mention.position);
         described.mentions.retain(|mention| self.named(&mention.name).is_some());
@@ -64,7 +98,7 @@ impl Reader<'_> {
             return Ok(false);
         }
         let (catalog, without) = (self.catalog()?, Table { primary_key: Vec::new(), ..table.clone() });
-        catalog.relations.borrow_mut().insert(table.qualified_name(), Relation::Table(Arc::new(without)));
+        catalog.pretend(without);
         Ok(self.bind(&catalog, &view.query, Text::Query(&view.shapes), view.dialect)?.columns.is_empty())
     }
 

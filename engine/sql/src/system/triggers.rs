@@ -28,7 +28,7 @@ pub(super) fn words(listing: &Listing, trigger: &Trigger) -> (&'static str, &'st
 }
 
 /// `pg_get_triggerdef`.
-pub(super) fn definition(reader: Reader<'_>, oid: i64, is_pretty: bool) -> Result<Option<String>> {
+pub(crate) fn definition(reader: Reader<'_>, oid: i64, is_pretty: bool) -> Result<Option<String>> {
     let Some(table) = reader.around(oid).and_then(Item::table) else { return Ok(None) };
     let Some((_, trigger)) = of(table).find(|(own, _)| *own == oid) else { return Ok(None) };
     let events = Event::ALL.into_iter().filter(|event| trigger.events.contains(event)).map(|event| match event {

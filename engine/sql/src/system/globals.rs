@@ -1,7 +1,7 @@
 //! What each database has: schemas, collations, settings and the like.
 
 use super::{DATABASE, Known, Listing, OWNER, PG_CATALOG, Reader, Result, access};
-use crate::functions;
+use crate::locking;
 use crate::settings::Shown;
 
 /// The encoding UTF-8, as PostgreSQL numbers it.
@@ -27,9 +27,10 @@ pub(super) fn rows(listing: &Listing, table: &str) -> Vec<Known> {
 /// `pg_stat_activity`. The engine knows only the session that asks.
 pub(super) fn activity(Reader { caller, .. }: Reader<'_>) -> Result<Option<Known>> {
     let Ok(catalog) = caller.catalog() else { return Ok(None) };
-    let (user, pid) = (catalog.session_user()?, functions::scalar("pg_backend_pid", &[])?.function);
+    let user = catalog.session_user()?;
+    let pid = locking::claims(catalog.txn()).ok().map(|claims| claims.attempt.known.session as i64);
     Ok(Some(row! {
-        datid: 1, datname: DATABASE, pid: pid.call_for(caller, &[]).ok(), usesysid: access::role_oid(user.id),
+        datid: 1, datname: DATABASE, pid: pid, usesysid: access::role_oid(user.id),
         usename: user.name, application_name: caller.setting("application_name"), state: "active",
         backend_type: "client backend",
     }))

@@ -40,13 +40,13 @@ pub(super) fn sequences(listing: &Listing) -> Vec<Known> {
 }
 
 /// `None` if the sequence is unused, or if the user may not read it.
-pub(super) fn last_value(reader: Reader<'_>, of: &Sequence) -> Result<Option<i64>> {
+pub(crate) fn last_value(reader: Reader<'_>, of: &Sequence) -> Result<Option<i64>> {
     let catalog = reader.caller.catalog()?;
     let (Ok(inputs), true) = (reader.caller.inputs(), catalog.permits(&catalog.user()?, Privilege::Select, of.id)?)
     else {
         return Ok(None);
     };
-    let position = inputs.position(of, catalog.txn)?;
+    let position = inputs.position(of, catalog.txn())?;
     Ok(position.is_used.then_some(position.last))
 }
 

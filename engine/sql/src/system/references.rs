@@ -2,12 +2,12 @@
 
 use super::routines::{Native, type_oid};
 use super::tables::TABLES;
-use super::{Class, Item, Listing, Result, find, keys, types};
+use super::{Class, Item, Listing, Result, keys, system_table, types};
 use crate::error::{Error, SqlState};
 use crate::names::{QualifiedName, name_parts, quote};
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Reference {
+pub(crate) enum Reference {
     Relation,
     Type,
     Schema,
@@ -63,7 +63,7 @@ fn is_relation(item: &Item) -> bool {
 
 fn relation(listing: &Listing, text: &str) -> Option<i64> {
     let (schema, name) = name_parts(text);
-    if let Some(table) = find(schema.as_deref(), &name) {
+    if let Some(table) = system_table(schema.as_deref(), &name) {
         return Some(table.oid);
     }
     let full = listing.resolve(schema.as_deref(), &name, QualifiedName::new)?;
@@ -71,7 +71,7 @@ fn relation(listing: &Listing, text: &str) -> Option<i64> {
 }
 
 /// The full name of a table, a view, a sequence or an index.
-pub(super) fn relation_name(listing: &Listing, oid: i64) -> Option<QualifiedName> {
+pub(crate) fn relation_name(listing: &Listing, oid: i64) -> Option<QualifiedName> {
     let system =
         || TABLES.iter().find(|table| table.oid == oid).map(|table| QualifiedName::new(table.schema, table.name));
     match listing.item(oid) {

@@ -2,10 +2,11 @@ use std::collections::BTreeSet;
 
 use super::tables::TABLES;
 use super::*;
+use crate::functions::Registry;
 
 #[test]
 fn each_row_fits_its_table() {
-    let listing = Listing::default();
+    let listing = Listing::empty(Registry::default().natives(), None);
     let mut oids = BTreeSet::new();
     for table in TABLES.iter() {
         assert!(oids.insert(table.oid), "{} has the OID of another table", table.name);

@@ -9,10 +9,9 @@ use super::constraints::{self, What};
 use super::keys::{Part, keys};
 use super::relations::{defaults_of, number, numbered};
 use super::{
-    Class, DEFAULTS, FIRST, Item, KEY, Kind, Known, ROW_TYPE, RULE, Reader, Result, definitions, extensions, oid,
-    routines, triggers, types,
+    Class, DEFAULTS, Described, FIRST, Item, KEY, Kind, Known, ROW_TYPE, RULE, Reader, Result, definitions, extensions,
+    oid, routines, triggers, types,
 };
-use crate::binder::Described;
 use crate::catalog::View;
 use crate::schema::{Routine, Table};
 

@@ -5,7 +5,7 @@ use super::relations::{column_names, number};
 use super::{CHECKS, FOREIGN, Item, Known, Listing, Reader, Result, array, when};
 use crate::schema::{Action, Deferral, ForeignKey, Options, Table};
 
-pub(super) struct Constraint<'t> {
+pub(crate) struct Constraint<'t> {
     pub of: &'t Item,
     pub table: &'t Table,
     pub oid: i64,
@@ -13,7 +13,7 @@ pub(super) struct Constraint<'t> {
     pub what: What<'t>,
 }
 
-pub(super) enum What<'t> {
+pub(crate) enum What<'t> {
     Key(Key<'t>),
     Check(&'t str),
     Foreign(&'t ForeignKey),
@@ -29,7 +29,7 @@ pub(super) fn of(item: &Item) -> Vec<Constraint<'_>> {
     all.map(|(oid, (name, what))| Constraint { of: item, table, oid, name, what }).collect()
 }
 
-pub(super) fn find(listing: &Listing, oid: i64) -> Option<Constraint<'_>> {
+pub(crate) fn find(listing: &Listing, oid: i64) -> Option<Constraint<'_>> {
     of(listing.around(oid)?).into_iter().find(|constraint| constraint.oid == oid)
 }
 

@@ -6,9 +6,9 @@ use super::relations::number;
 use super::{Class, Known, Listing, PUBLIC, constraints, keys, triggers};
 
 /// By the OID of the object, and the number of its column or 0.
-pub(super) type Comments = BTreeMap<(i64, i64), (Class, String)>;
+pub(crate) type Comments = BTreeMap<(i64, i64), (Class, String)>;
 
-pub(super) fn all(listing: &Listing) -> &Comments {
+pub(crate) fn all(listing: &Listing) -> &Comments {
     listing.comments.get_or_init(|| {
         let mut all = Comments::new();
         // Without it, `pg_dump` removes the comment from the target.
