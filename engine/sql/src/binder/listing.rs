@@ -45,7 +45,8 @@ impl Binder<'_> {
     }
 
     fn text_binder(&self) -> Box<dyn TextBinder> {
-        Box::new(StoredTexts { functions: self.functions.clone() })
+        // A run keeps the plans of its routines. If one of these kept the run, neither would ever be freed.
+        Box::new(StoredTexts { functions: self.functions.with_run(None) })
     }
 
     /// Binds a stored text, from a depth of nesting on.

@@ -10,7 +10,7 @@ use super::scope::table_columns;
 use super::{Binder, Output, Query, Result, Typed};
 use crate::algebra::{Binary, Expr, Node};
 use crate::error::{Error, SqlState, fail};
-use crate::routine::{Place, Precedence, Stack};
+use crate::functions::routine::{Place, Precedence, Stack};
 use crate::schema::Modifiers;
 use crate::syntax::ast;
 

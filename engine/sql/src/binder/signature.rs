@@ -5,8 +5,8 @@ use std::sync::Arc;
 use super::{Binder, MAX_VIEWS, Result};
 use crate::catalog::Object;
 use crate::error::{Error, SqlState, fail};
+use crate::functions::routine::Called;
 use crate::names::QualifiedName;
-use crate::routine::Called;
 use crate::schema::{Declared, Routine, Shape, Type};
 use crate::syntax::ast::{BaseType, Name, RoutineType, TypeName};
 use crate::types::DataType;
@@ -117,7 +117,7 @@ impl Binder<'_> {
             returns,
             gives_rows,
             conforming: Vec::new(),
-            programs: Arc::default(),
+            interpreter: self.functions.new_interpreter(),
         })
     }
 }

@@ -6,9 +6,9 @@ use super::call::built_in;
 use super::{Binder, Context, Result, Scope, Target, Typed};
 use crate::algebra::Expr;
 use crate::error::{SqlState, fail};
+use crate::functions::routine::Called;
 use crate::names::{self, QualifiedName};
 use crate::parse::parse_expression;
-use crate::routine::Called;
 use crate::schema::{Declared, Routine, Shape, Table, Trigger, Type, column};
 use crate::types::DataType;
 

@@ -4,8 +4,8 @@
 
 use super::{Change, Result, execute};
 use crate::error::{Error, SqlState};
+use crate::functions::environment::Environment;
 use crate::names::{TEMPORARY, quote};
-use crate::plan::Environment;
 use crate::syntax::ast::{CreateTable, Defined, Managed, Name, Node, RoutineAction};
 
 /// The kinds of objects, in the order in which PostgreSQL creates them. So a view can stand before its table.

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use super::{Result, Writing};
 use crate::binder::{Armed, Reaction, Target, Triggers};
 use crate::executor;
-use crate::routine::{Firing, TransitionTable, Variable};
+use crate::functions::routine::{Firing, TransitionTable, Variable};
 use crate::schema::{Event, Row, Table, Trigger, Type};
 use crate::system;
 use crate::types::{DataType, Value};

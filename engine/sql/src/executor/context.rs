@@ -9,16 +9,16 @@ use std::time::Duration;
 
 use super::batch::Batch;
 use super::hash::AddressMap;
-use super::spill::Spill;
+
 use super::store::Store;
 use super::subquery::Memos;
-use super::{Boxed, Operator, Outer};
+use super::{Boxed, Clock, Operator, Outer, Spill};
 use crate::algebra::Node;
 use crate::catalog::Caller;
 use crate::error::{Error, Failure, SqlState};
 use crate::functions::Registry;
-use crate::plan::Environment;
-use crate::routine::Called;
+use crate::functions::environment::Environment;
+use crate::functions::routine::Called;
 use crate::settings::{Options, Settings, Variables};
 use crate::types::Value;
 use engine_mvcc::{Read, Transaction};
@@ -115,8 +115,7 @@ impl<'a> Context<'a> {
 
     /// The results of a routine.
     pub(super) fn call(&self, called: &Called, args: Vec<Value>) -> Result<Vec<Value>, Failure> {
-        let error = || Error::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, "a routine can only run in a statement");
-        let (txn, functions) = self.txn.zip(self.functions).ok_or_else(error)?;
+        let (txn, functions) = self.txn.zip(self.functions).ok_or_else(Called::outside_of_statement)?;
         let options = Options { settings: self.settings, ..self.variables.map(Variables::options).unwrap_or_default() };
         called.evaluate(
             args,
@@ -273,6 +272,19 @@ impl<'a> Context<'a> {
     }
 }
 
+impl<'a> Environment<'a> {
+    pub fn context(&self, txn: &'a dyn Transaction, params: &'a [Value]) -> Context<'a> {
+        let context = Context::new(txn, params)
+            .with_settings(self.options.settings)
+            .with_variables(self.variables)
+            .with_functions(self.functions);
+        match self.spill {
+            Some(spill) => context.with_spill(spill),
+            None => context,
+        }
+    }
+}
+
 /// The memory of one operator. Dropping it returns the memory.
 pub(super) struct Memory<'a> {
     ctx: &'a Context<'a>,
@@ -327,9 +339,6 @@ pub struct Profile {
     tallies: RefCell<BTreeMap<usize, Tally>>,
     clock: Option<Clock>,
 }
-
-/// Returns the time since an arbitrary fixed moment.
-pub type Clock = fn() -> Duration;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Tally {

@@ -10,7 +10,7 @@ use crate::algebra::{Binary, Expr, Is, Unary};
 use crate::error::{Error, Failure, SqlState};
 use crate::functions::Function;
 use crate::functions::operators::{and, binary, comparison, integers, is_comparison, or, unary};
-use crate::routine::Called;
+use crate::functions::routine::Called;
 use crate::types::{DataType, Value};
 
 /// How deep [`Env::integer`] looks. Each level of an expression may look again, so this bounds the work.

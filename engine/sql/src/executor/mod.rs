@@ -57,13 +57,14 @@ use crate::error::{Error, Failure, SqlState};
 use crate::schema::Row;
 use crate::types::Value;
 
+pub use crate::functions::environment::{Clock, Spill, SpillFile};
 pub use crate::functions::operators::{binary, comparison, unary};
 pub use crate::settings::{STEPS_PER_MILLISECOND, Settings};
 pub use batch::Batch;
 use batch::WANTED;
-pub use context::{Clock, Context, Profile, Tally};
+pub use context::{Context, Profile, Tally};
 pub(crate) use point::is_point;
-pub use spill::{DiskSpill, Spill, SpillFile};
+pub use spill::DiskSpill;
 pub(crate) use spool::Spool;
 
 use evaluate::{Env, Tuple};

@@ -8,23 +8,12 @@ use std::cell::Cell;
 use std::rc::Rc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use super::{Batch, Context, leftovers};
+use super::{Batch, Context, Spill, SpillFile, leftovers};
 use crate::error::{Error, Failure, SqlState};
 use crate::schema::row;
 use crate::types::Value;
 use engine_base::disk::{self, Disk, ErrorKind, READ_TRIES};
 use engine_storage as storage;
-
-pub trait Spill {
-    /// Creates an empty file. Dropping it frees its space.
-    fn create(&self) -> Result<Box<dyn SpillFile>, disk::Error>;
-}
-
-pub trait SpillFile {
-    fn write_at(&self, data: &[u8], offset: u64) -> Result<(), disk::Error>;
-    /// Fills the buffer with the bytes at `offset`.
-    fn read_at(&self, buffer: &mut [u8], offset: u64) -> Result<(), disk::Error>;
-}
 
 /// Keeps temporary files in a directory of a disk. Other files there are not touched.
 pub struct DiskSpill<D: Disk> {

@@ -3,12 +3,12 @@
 use std::collections::BTreeSet;
 use std::sync::{Arc, LazyLock};
 
+use super::routine::{Interpreter, NewInterpreter, Run};
 use super::{
     Argument, Resolved, Scalar, advisory, aggregate, array, bytes, collected, decimal, extensions, format, general,
     is_aggregate, json, lookup, network, numeric, pattern, regexp, search, session, system, text, time,
 };
 use crate::error::{Error, SqlState};
-use crate::routine::Run;
 use crate::system::{NativeScalar, Natives};
 use crate::types::DataType;
 
@@ -16,6 +16,8 @@ use crate::types::DataType;
 #[derive(Clone, Default)]
 pub struct Registry {
     added: Vec<&'static Scalar>,
+    /// Plans add it to the registry of their host.
+    new_interpreter: Option<NewInterpreter>,
     /// A statement that calls routines has its own copy of the registry, with their state.
     pub(crate) run: Option<Arc<Run>>,
 }
@@ -43,7 +45,7 @@ static REPLACEABLE: &[&[Scalar]] = &[
     collected::FUNCTIONS,
     super::variadic::FUNCTIONS,
     session::FUNCTIONS,
-    super::routine::FUNCTIONS,
+    super::routine::built_in::FUNCTIONS,
     advisory::FUNCTIONS,
     search::FUNCTIONS,
     network::FUNCTIONS,
@@ -56,8 +58,16 @@ static REPLACEABLE: &[&[Scalar]] = &[
 ];
 
 impl Registry {
-    pub(crate) fn with_run(&self, run: Arc<Run>) -> Self {
-        Self { added: self.added.clone(), run: Some(run) }
+    pub(crate) fn with_interpreter(&self, new: NewInterpreter) -> Self {
+        Self { new_interpreter: Some(new), ..self.clone() }
+    }
+
+    pub(crate) fn new_interpreter(&self) -> Option<Arc<dyn Interpreter>> {
+        self.new_interpreter.map(|new| new())
+    }
+
+    pub(crate) fn with_run(&self, run: Option<Arc<Run>>) -> Self {
+        Self { run, ..self.clone() }
     }
 
     /// Adds a function. Fails (42723) if one with the same name and parameters exists, or an aggregate with the name.

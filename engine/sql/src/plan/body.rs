@@ -10,9 +10,9 @@ use crate::dml::{self, Writing, Written};
 use crate::error::Error;
 use crate::executor::output::{Output, Write};
 use crate::executor::{self, Profile};
+use crate::functions::routine::Called;
 use crate::optimizer::{self, Facts};
 use crate::plan::explain::explain;
-use crate::routine::anonymous;
 use crate::schema::Modifiers;
 use crate::settings::Variables;
 use crate::syntax::ast;
@@ -86,7 +86,7 @@ impl Body {
                 Self::Call(invocation, columns)
             }
             ast::Node::Do(body) => Self::Call(
-                Invocation { called: anonymous(body, environment), args: Vec::new(), outputs: Vec::new() },
+                Invocation { called: Called::anonymous(body, environment), args: Vec::new(), outputs: Vec::new() },
                 None,
             ),
             ast::Node::Staged(stages, body) => Self::Staged {

@@ -4,7 +4,6 @@ mod body;
 pub(crate) mod explain;
 mod types;
 
-use std::borrow::Cow;
 use std::sync::Arc;
 
 use self::body::Body;
@@ -14,54 +13,19 @@ use crate::catalog::{Catalog, Seen, has_privileges, is_unchanged};
 use crate::dml::Writing;
 use crate::error::Failure;
 use crate::executor::output::Output;
-use crate::executor::{self, Clock, Rows, Spill};
-use crate::functions::Registry;
+use crate::executor::{self, Rows};
+use crate::functions::environment::Environment;
+use crate::functions::routine::{Interpreter, NewInterpreter, Run};
 use crate::names::Lookup;
 use crate::optimizer::Facts;
-use crate::routine::{Programs, Run};
 use crate::schema::Modifiers;
 use crate::settings::inputs::Inputs;
-use crate::settings::{Options, Settings, Variables};
+use crate::settings::{Options, Variables};
 use crate::syntax::ast::{self, Statement};
 use crate::types::{Column, DataType, Dialect, Value};
 use crate::{ddl, locking};
 use engine_base::latch::Latch;
 use engine_mvcc::{Snapshot, Transaction, with_writers};
-
-/// What a statement needs besides its transaction.
-#[derive(Clone, Copy)]
-pub struct Environment<'a> {
-    pub functions: &'a Registry,
-    pub options: Options,
-    /// The session's settings, for SHOW; `None` shows those of a new session.
-    pub variables: Option<&'a Variables>,
-    /// Where to put temporary files; `None` limits statements to memory.
-    pub spill: Option<&'a dyn Spill>,
-    /// The clock for EXPLAIN ANALYZE; without one it shows no times.
-    pub clock: Option<Clock>,
-}
-
-impl<'a> Environment<'a> {
-    pub(crate) fn variables(&self) -> Cow<'a, Variables> {
-        let fresh = || Variables::new(self.options, Settings::UNLIMITED);
-        self.variables.map_or_else(|| Cow::Owned(fresh()), Cow::Borrowed)
-    }
-
-    pub(crate) fn dialect(&self) -> Dialect {
-        self.variables.map_or(Dialect::Orrery, Variables::dialect)
-    }
-
-    pub fn context(&self, txn: &'a dyn Transaction, params: &'a [Value]) -> executor::Context<'a> {
-        let context = executor::Context::new(txn, params)
-            .with_settings(self.options.settings)
-            .with_variables(self.variables)
-            .with_functions(self.functions);
-        match self.spill {
-            Some(spill) => context.with_spill(spill),
-            None => context,
-        }
-    }
-}
 
 /// A planned statement. It fits certain parameter types and a certain schema, see [`Plan::is_valid`].
 #[derive(Clone, Debug)]
@@ -82,8 +46,10 @@ pub struct Plan {
     lookup: (Arc<Lookup>, Option<u64>),
     /// Whether it asks for explicit locks, or uses a sequence.
     has_locks: bool,
-    /// The bodies of its routines and triggers; `None` if it has none.
-    programs: Option<Arc<Programs>>,
+    /// It keeps the bodies of the routines and triggers; `None` if the plan has none.
+    interpreter: Option<Arc<dyn Interpreter>>,
+    /// For what is bound only while the plan runs: a schema change, or the action of a foreign key.
+    new_interpreter: NewInterpreter,
     /// Whether an expression calls a function that may write.
     calls_volatile: bool,
     /// Whether it may call `current_query`: itself, in a routine, or in a schema change, which is bound when it runs.
@@ -96,52 +62,18 @@ pub struct Plan {
 
 type Result<T> = std::result::Result<T, Failure>;
 
-/// Plans and runs a statement. If it fails, its writes are rolled back, but not those of earlier statements.
-///
-/// # Panics
-/// If the statement controls the transaction (BEGIN, COMMIT and the like); sessions handle those.
-pub fn execute(statement: &Statement, params: &[Value], txn: &mut impl Transaction) -> Result<Output> {
-    execute_with(Options::default(), statement, params, txn)
-}
-
-/// Like [`execute`], with options.
-///
-/// # Panics
-/// As [`execute`].
-pub fn execute_with(
-    options: Options,
-    statement: &Statement,
-    params: &[Value],
-    txn: &mut impl Transaction,
-) -> Result<Output> {
-    let functions = Registry::default();
-    let types: Vec<Option<DataType>> = params.iter().map(Value::datatype).collect();
-    let environment = Environment { functions: &functions, options, variables: None, spill: None, clock: None };
-    Plan::new(statement, &types, txn, environment)?.execute(params, txn, environment)
-}
-
 impl Plan {
-    /// Plans a statement for these parameter types; `None` is the type of NULL.
-    ///
-    /// # Panics
-    /// If the statement controls the transaction.
-    pub fn new(
-        statement: &Statement,
-        params: &[Option<DataType>],
-        txn: &dyn Transaction,
-        environment: Environment<'_>,
-    ) -> Result<Self> {
-        Self::with_locals(statement, params, None, txn, environment)
-    }
-
-    /// Like [`Plan::new`]. A statement of a routine has `locals` instead of parameters.
-    pub(crate) fn with_locals(
+    /// Like [`Plan::new`], with the interpreter for the routines that it calls. A statement of a routine has `locals` instead of parameters.
+    pub(crate) fn with_interpreter(
+        new_interpreter: NewInterpreter,
         Statement { node, .. }: &Statement,
         params: &[Option<DataType>],
         locals: Option<&Locals<'_>>,
         txn: &dyn Transaction,
         environment: Environment<'_>,
     ) -> Result<Self> {
+        let functions = &environment.functions.with_interpreter(new_interpreter);
+        let environment = Environment { functions, ..environment };
         let catalog = Catalog::of_session(txn, environment.variables);
         let variables = environment.variables();
         let binder =
@@ -156,8 +88,8 @@ impl Plan {
         let momentary = binder.is_momentary() || computed || matches!(body, Body::Direct(_));
         let (optimized, has_locks) = (environment.options.optimize, binder.has_locks());
         let uses = binder.uses;
-        let programs = (!uses.routines.take().is_empty() || matches!(body, Body::Call(..))).then(Arc::default);
-        let may_read_query = uses.reads_query.get() || programs.is_some() || matches!(body, Body::Direct(_));
+        let interpreter = (!uses.routines.take().is_empty() || matches!(body, Body::Call(..))).then(new_interpreter);
+        let may_read_query = uses.reads_query.get() || interpreter.is_some() || matches!(body, Body::Direct(_));
         let seen = catalog.into_seen();
         let current = Latch::new(txn.schema().filter(|_| txn.present().is_none() || !has_privileges(&seen)));
         Ok(Self {
@@ -170,7 +102,8 @@ impl Plan {
             dialect: variables.dialect(),
             lookup: (Arc::clone(variables.lookup()), variables.temporary()),
             has_locks,
-            programs,
+            interpreter,
+            new_interpreter,
             calls_volatile: uses.may_write.get(),
             may_read_query,
             is_nested: locals.is_some(),
@@ -228,8 +161,8 @@ impl Plan {
     /// Runs the plan. If it fails, its writes are rolled back, but not those of earlier statements.
     pub fn execute(&self, params: &[Value], txn: &mut dyn Transaction, environment: Environment<'_>) -> Result<Output> {
         let savepoint = txn.savepoint();
-        let mut result = match &self.programs {
-            Some(programs) => Run::within(environment, programs, |run, environment| {
+        let mut result = match &self.interpreter {
+            Some(interpreter) => Run::within(environment, interpreter, |run, environment| {
                 let _nested = run.enter(self.levels)?;
                 if self.calls_volatile {
                     with_writers(txn, |txn| self.run(params, txn, environment))
@@ -256,6 +189,8 @@ impl Plan {
             let rows = executor::collect(node, &environment.context(&*txn, params))?;
             return Ok(Output::Select { columns: columns.clone(), rows });
         }
+        let functions = &environment.functions.with_interpreter(self.new_interpreter);
+        let environment = Environment { functions, ..environment };
         let mut writer;
         let mut writing = if self.calls_volatile {
             let reader = &*txn;
@@ -286,14 +221,14 @@ impl Plan {
     #[doc(hidden)]
     pub fn point(&self) -> Option<&Node> {
         let Body::Query { node, .. } = &self.body else { return None };
-        (!self.has_locks && self.programs.is_none() && executor::is_point(node)).then_some(node)
+        (!self.has_locks && self.interpreter.is_none() && executor::is_point(node)).then_some(node)
     }
 
     /// Whether the rows of a query may leave for the client while it runs. The statement then cannot run again, so it
     /// needs its locks first.
     #[doc(hidden)]
     pub fn streams(&self, txn: &dyn Transaction) -> Result<bool> {
-        let streams = !self.has_locks && self.programs.is_none() && matches!(self.body, Body::Query { .. });
+        let streams = !self.has_locks && self.interpreter.is_none() && matches!(self.body, Body::Query { .. });
         match txn.claims().filter(|_| streams) {
             Some(claims) if claims.lacks_locks() => return Err(locking::locks_first().into()),
             Some(mut claims) => claims.attempt.has_streamed = true,

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use super::Result;
 use super::frame::{Frame, Outcome};
 use super::program::Target;
-use super::variable::Place;
 use crate::error::{Error, SqlState, fail};
 use crate::executor;
+use crate::functions::routine::Place;
 use crate::schema::{Column, Modifiers, Row, Shape, Type};
 use crate::types::{DataType, Value};
 

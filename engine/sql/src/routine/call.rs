@@ -1,166 +1,83 @@
 //! Calls a routine: from an expression, for CALL and DO, or for a trigger.
 
-use std::sync::Arc;
-use std::sync::atomic::Ordering::Relaxed;
-
 use super::frame::{Frame, Outcome, Sql};
 use super::parser::Parser;
 use super::program::Program;
-use super::variable::{Stack, TransitionTable, Variable};
-use super::{Programs, Result, Run};
+use super::{Programs, Result};
 use crate::catalog::Catalog;
 use crate::error::{Error, Failure, SqlState, fail};
-use crate::plan::Environment;
-use crate::schema::{Attributes, Declared, Language, Routine, Row, Shape, Type};
+use crate::functions::environment::Environment;
+use crate::functions::routine::{Called, Firing, Interpreter, Run, Task};
+use crate::functions::routine::{Stack, Variable};
+use crate::schema::{Declared, Language, Routine, Row, Type};
 use crate::syntax::ast::{Node, Setting};
-use crate::types::{DataType, SmolStr, Value, Volatility};
-use engine_mvcc::{Transaction, without_writes};
-
-/// A routine in a plan, with its types resolved.
-#[derive(Clone, Debug)]
-pub struct Called {
-    pub(crate) name: SmolStr,
-    pub(crate) routine: Arc<Routine>,
-    /// Those of all parameters.
-    pub(crate) types: Vec<Type>,
-    /// `None` is `void`.
-    pub(crate) returns: Option<Type>,
-    /// Whether the plan takes its results as rows. In FROM, a single result is a row too.
-    pub(crate) gives_rows: bool,
-    /// The positions of the arguments that are known to have the domain of their parameter. They may be the NULL of an outer join.
-    pub(crate) conforming: Vec<usize>,
-    /// For a statement without a [`Run`], such as CREATE INDEX.
-    pub(crate) programs: Arc<Programs>,
-}
-
-impl PartialEq for Called {
-    fn eq(&self, other: &Self) -> bool {
-        (self.routine.id, &self.types, self.gives_rows) == (other.routine.id, &other.types, other.gives_rows)
-    }
-}
-
-/// What a trigger function gets instead of arguments.
-#[derive(Default)]
-pub(crate) struct Firing {
-    pub table: u32,
-    pub variables: Vec<Variable>,
-    pub tables: Vec<TransitionTable>,
-}
+use crate::types::{DataType, Value};
+use engine_mvcc::Transaction;
 
 pub(super) fn parse(routine: &Routine, checks: bool) -> Result<Program> {
     let parser = Parser::new(&routine.body, checks)?;
     Ok(if routine.language == Language::Sql { parser.sql_body() } else { parser.plpgsql_body() }?)
 }
 
-/// The procedure for DO.
-pub(crate) fn anonymous(body: &str, environment: Environment<'_>) -> Called {
-    let routine = Arc::new(Routine {
-        id: 0,
-        parameters: Vec::new(),
-        returns: None,
-        returns_set: false,
-        language: Language::PlPgSql,
-        body: body.into(),
-        dialect: environment.dialect(),
-        attributes: Attributes::default(),
-    });
-    Called {
-        name: "DO".into(),
-        routine,
-        types: Vec::new(),
-        returns: None,
-        gives_rows: false,
-        conforming: Vec::new(),
-        programs: Arc::default(),
-    }
-}
-
-impl Called {
-    pub(crate) fn is_volatile(&self) -> bool {
-        self.routine.attributes.volatility == Volatility::Volatile
-    }
-
-    /// The columns of its result, if they have names.
-    pub(crate) fn columns(&self) -> Option<Arc<Shape>> {
-        let returns = self.returns.as_ref()?;
-        returns.shape().cloned().or_else(|| {
-            let only = self.routine.outputs().find(|output| !output.name.is_empty())?;
-            Some(Shape::new([(&*only.name, returns.clone())].into_iter()))
-        })
-    }
-
-    /// Like [`Called::call`], from an expression. Only a volatile function sees the writes of its statement.
-    pub(crate) fn evaluate(
+impl Interpreter for Programs {
+    fn interpret(
         &self,
-        args: Row,
-        txn: &dyn Transaction,
+        called: &Called,
+        task: Task,
+        txn: &mut dyn Transaction,
+        run: &Run,
         environment: Environment<'_>,
     ) -> Result<Vec<Value>> {
-        match txn.writer().filter(|_| self.is_volatile()) {
-            Some(mut writer) => self.call(args, &mut *writer, environment),
-            None => without_writes(txn, |txn| self.call(args, txn, environment)),
-        }
-    }
-
-    /// Returns a value for each row of a set, and otherwise exactly one.
-    pub(crate) fn call(
-        &self,
-        args: Row,
-        txn: &mut dyn Transaction,
-        environment: Environment<'_>,
-    ) -> Result<Vec<Value>> {
-        if self.routine.attributes.is_strict && args.contains(&Value::Null) {
-            // The arguments must fit their domains, even though the body does not run.
-            if self.types.iter().any(|datatype| matches!(datatype, Type::Limited(_))) {
-                self.in_frame(args, txn, environment, |_| Ok(()))?;
+        let frame = &mut Frame::new(txn, run, environment);
+        let results = match task {
+            Task::Call(args) if called.routine.attributes.is_strict && args.contains(&Value::Null) => {
+                called.skip(args, frame)
             }
-            return Ok(Value::nulls((!self.routine.returns_set).into()).collect());
-        }
-        self.in_frame(args, txn, environment, |frame| self.run(frame, Firing::default()))
-    }
-
-    pub(crate) fn fire(
-        &self,
-        firing: Firing,
-        txn: &mut dyn Transaction,
-        environment: Environment<'_>,
-    ) -> Result<Value> {
-        self.in_frame(Vec::new(), txn, environment, |frame| {
-            frame.run.triggers.fetch_add(1, Relaxed);
-            let results = self.run(frame, firing);
-            frame.run.triggers.fetch_sub(1, Relaxed);
-            Ok(results?.pop().into())
-        })
-    }
-
-    fn in_frame<T>(
-        &self,
-        args: Row,
-        txn: &mut dyn Transaction,
-        environment: Environment<'_>,
-        work: impl FnOnce(&mut Frame<'_>) -> Result<T>,
-    ) -> Result<T> {
-        let result = Run::within(environment, &self.programs, |run, environment| {
-            let _nested = run.enter(4)?;
-            let mut frame = Frame::new(txn, run, environment);
-            self.pass(args, &mut frame)?;
-            self.configure(&mut frame)?;
-            let before = frame.changes.pending.clone();
-            let result = work(&mut frame);
-            // SET LOCAL ends with a routine that has a SET clause for the same setting.
-            for (name, _) in &self.routine.attributes.settings {
-                frame.undo_settings(&before, |setting| setting.local && setting.name.as_ref() == Some(name));
+            Task::Call(args) => called.in_frame(args, frame, |frame| called.run(self, frame, Firing::default())),
+            Task::Fire(firing) => {
+                called.in_frame(Vec::new(), frame, |frame| run.in_trigger(|| called.run(self, frame, firing)))
             }
-            result
-        });
-        result.map_err(|failure| match failure {
+            Task::Check => called.in_frame(Vec::new(), frame, |frame| called.check_body(frame)).map(|()| Vec::new()),
+        };
+        results.map_err(|failure| match failure {
             // The client would look for the position in its own statement.
             Failure::Sql(error) if error.position.is_some() => {
-                Error { position: None, message: format!("{} in the body of {}", error.message, self.name), ..error }
+                Error { position: None, message: format!("{} in the body of {}", error.message, called.name), ..error }
                     .into()
             }
             other => other,
         })
+    }
+}
+
+impl Called {
+    /// The results of a strict routine that gets a NULL.
+    #[inline(never)]
+    fn skip<'a>(&'a self, args: Row, frame: &mut Frame<'a>) -> Result<Vec<Value>> {
+        // The arguments must fit their domains, even though the body does not run.
+        if self.types.iter().any(|datatype| matches!(datatype, Type::Limited(_))) {
+            self.in_frame(args, frame, |_| Ok(()))?;
+        }
+        Ok(Value::nulls((!self.routine.returns_set).into()).collect())
+    }
+
+    /// Runs `work` with the arguments and the settings of the routine.
+    fn in_frame<'a, T>(
+        &'a self,
+        args: Row,
+        frame: &mut Frame<'a>,
+        work: impl FnOnce(&mut Frame<'a>) -> Result<T>,
+    ) -> Result<T> {
+        let _nested = frame.run.enter(4)?;
+        self.pass(args, frame)?;
+        self.configure(frame)?;
+        let before = frame.changes.pending.clone();
+        let result = work(frame);
+        // SET LOCAL ends with a routine that has a SET clause for the same setting.
+        for (name, _) in &self.routine.attributes.settings {
+            frame.undo_settings(&before, |setting| setting.local && setting.name.as_ref() == Some(name));
+        }
+        result
     }
 
     #[inline(never)]
@@ -204,8 +121,8 @@ impl Called {
         frame.step()
     }
 
-    fn run(&self, frame: &mut Frame<'_>, firing: Firing) -> Result<Vec<Value>> {
-        match &*frame.run.programs.get(&self.routine, firing.table)? {
+    fn run(&self, programs: &Programs, frame: &mut Frame<'_>, firing: Firing) -> Result<Vec<Value>> {
+        match &*programs.get(&self.routine, firing.table)? {
             Program::Sql(statements) => {
                 let mut last = statements.iter().try_fold(Outcome::default(), |_, sql| frame.execute(sql))?;
                 last.rows.truncate(if frame.returns_set { usize::MAX } else { 1 });
@@ -233,13 +150,12 @@ impl Called {
         Ok(std::mem::take(&mut frame.results))
     }
 
-    /// `check_function_bodies`: the syntax, and for the language SQL also the names and types.
-    pub(crate) fn check(&self, txn: &mut dyn Transaction, environment: Environment<'_>) -> Result<()> {
+    fn check_body(&self, frame: &mut Frame<'_>) -> Result<()> {
         let is_generic = self.routine.signature().any(|of| matches!(of, Declared::AnyElement | Declared::AnyArray));
-        self.in_frame(Vec::new(), txn, environment, |frame| match parse(&self.routine, true)? {
+        match parse(&self.routine, true)? {
             Program::Sql(statements) if !is_generic => self.check_sql(&statements, frame),
             _ => Ok(()),
-        })
+        }
     }
 
     fn check_sql(&self, statements: &[Sql], frame: &mut Frame<'_>) -> Result<()> {

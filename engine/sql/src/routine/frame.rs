@@ -4,16 +4,17 @@
 
 use std::sync::Arc;
 
+use super::Result;
 use super::lexer::with_plain_fields;
 use super::settings::{Changes, pending};
-use super::variable::{Place, Stack, Variable};
-use super::{Result, Run};
 use crate::binder::{Binder, Locals};
 use crate::catalog::{Caller, Catalog};
 use crate::error::{Error, SqlState, fail};
 use crate::executor::output::Output;
+use crate::functions::environment::Environment;
+use crate::functions::routine::{Place, Run, Stack, Variable};
 use crate::parse::{parse, parse_all};
-use crate::plan::{Environment, Plan};
+use crate::plan::Plan;
 use crate::schema::{Row, Shape, Type};
 use crate::settings::Variables;
 use crate::syntax::ast::{Kind, Node, Statement};
@@ -210,7 +211,14 @@ impl<'a> Frame<'a> {
             _ => return Err(Error::unsupported("control of the transaction within a routine").into()),
         }
         let locals = Locals::new(&self.variables);
-        let plan = Plan::with_locals(statement, &[], Some(&locals), &*self.txn, self.environment())?;
+        let plan = Plan::with_interpreter(
+            super::new_interpreter,
+            statement,
+            &[],
+            Some(&locals),
+            &*self.txn,
+            self.environment(),
+        )?;
         let typed = |place: Place| (place, self.variables[place.slot].datatype.clone());
         let places = locals.into_places().into_iter().map(typed).collect();
         Ok(Some(Arc::new(Planned {

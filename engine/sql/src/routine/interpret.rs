@@ -7,9 +7,9 @@ use super::program::{
     Block, Command, Declaration, Destination, Diagnostic, Level, Loop, OPERAND, Over, Raise, RaiseOption, Statement,
     Target,
 };
-use super::variable::Variable;
 use super::{Result, conditions};
 use crate::error::{Error, Failure, Field, SqlState, fail};
+use crate::functions::routine::Variable;
 use crate::schema::Type;
 use crate::syntax::ast::RoutineType;
 use crate::types::{DataType, Value};

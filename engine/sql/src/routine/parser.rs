@@ -7,9 +7,9 @@ use super::program::{
     Block, Command, Declaration, Destination, Diagnostic, Level, Loop, OPERAND, Over, Program, Raise, RaiseOption,
     Statement, Target,
 };
-use super::variable::Precedence;
 use crate::error::notice::Severity;
 use crate::error::{Error, Field, SqlState};
+use crate::functions::routine::Precedence;
 use crate::parse::{parse, parse_expression, parse_type};
 use crate::syntax::ast::Expr;
 use crate::types::Value;

@@ -1,9 +1,9 @@
 //! The syntax tree of the body of a routine. Its SQL stays text until it runs, because its tables may not exist before.
 
 use super::frame::Sql;
-use super::variable::Precedence;
 use crate::error::notice::Severity;
 use crate::error::{Field, SqlState};
+use crate::functions::routine::Precedence;
 use crate::syntax::ast::RoutineType;
 
 pub(super) enum Program {

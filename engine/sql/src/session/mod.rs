@@ -4,6 +4,7 @@
 //! differ in where snapshots come from and how transactions commit. [`SessionState::step`] leaves those parts to them.
 
 pub(crate) mod block;
+pub(crate) mod execute;
 pub(crate) mod outdated;
 pub(crate) mod prepared;
 

@@ -15,6 +15,7 @@ use crate::error::Failure;
 use crate::executor::{self, Context};
 use crate::functions::{Function, Registry};
 use crate::parse::parse_expression;
+use crate::routine::new_interpreter;
 use crate::schema::{Index, Row, Table};
 use engine_mvcc::{Read, Transaction};
 
@@ -34,6 +35,7 @@ pub struct Outdated {
 
 /// The outdated objects of a database, by the names of their tables. `functions` are those that its program has added.
 pub fn outdated_objects(txn: &dyn Transaction, functions: &Registry) -> Result<Vec<Outdated>, Failure> {
+    let functions = &functions.with_interpreter(new_interpreter);
     let (catalog, mut found) = (Catalog::new(txn), Vec::new());
     let binder = Binder::new(&catalog, functions, &[]);
     for (_, object) in catalog.objects(Read::Schema)? {

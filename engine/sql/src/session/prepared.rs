@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use crate::error::{Error, Failure, Field, SqlState};
 use crate::executor::output::Output;
-use crate::plan::{Environment, Plan};
+use crate::functions::environment::Environment;
+use crate::plan::Plan;
 use crate::settings::Variables;
 use crate::settings::inputs::Inputs;
 use crate::syntax::ast::Statement;

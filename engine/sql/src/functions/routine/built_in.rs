@@ -1,10 +1,10 @@
 //! Built-in functions that serve routines and triggers.
 
-use super::{Scalar, functions};
 use crate::error::{Error, SqlState};
+use crate::functions::{Scalar, functions};
 use crate::types::Value;
 
-pub(super) static FUNCTIONS: &[Scalar] = functions! {
+pub(in crate::functions) static FUNCTIONS: &[Scalar] = functions! {
     "pg_trigger_depth"[caller]() -> Int4 = caller.txn().map(|_| i64::from(caller.trigger_depth))?;
     // The binder calls it, and knows the type of the result.
     "field at"(row: Any, position: Integer) -> First = row.parts().get(position as usize).cloned();

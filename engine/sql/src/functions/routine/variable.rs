@@ -36,7 +36,7 @@ impl Variable {
         Self { name: name.into(), label: None, datatype, value, alias_of: None, is_constant: false, is_not_null: false }
     }
 
-    pub(super) fn check_assignment(&self, value: &Value) -> Result<()> {
+    pub fn check_assignment(&self, value: &Value) -> Result<()> {
         match () {
             () if self.is_constant => fail(SqlState::ERROR_IN_ASSIGNMENT, format!("{:?} is CONSTANT", self.name)),
             () if self.is_not_null && matches!(value, Value::Null) => {
@@ -47,7 +47,7 @@ impl Variable {
     }
 
     /// Lets a `record` take on the fields of its value.
-    pub(super) fn reshape(&mut self) {
+    pub fn reshape(&mut self) {
         if let (Type::Record(shape), Value::Record(record)) = (&mut self.datatype, &self.value) {
             *shape = Some(Shape::of_record(record));
         }
@@ -105,7 +105,7 @@ impl Stack {
         self.all.push(variable);
     }
 
-    pub(super) fn truncate(&mut self, count: usize) {
+    pub fn truncate(&mut self, count: usize) {
         self.all.truncate(count);
     }
 
@@ -136,7 +136,7 @@ impl Stack {
         Ok(Some(Place { slot, field }))
     }
 
-    pub(super) fn must_find(&self, qualifier: Option<&str>, name: &str) -> Result<Place> {
+    pub fn must_find(&self, qualifier: Option<&str>, name: &str) -> Result<Place> {
         let missing = || fail(SqlState::SYNTAX_ERROR, format!("there is no variable {:?}", qualifier.unwrap_or(name)));
         self.find(qualifier, name)?.map_or_else(missing, Ok)
     }
@@ -146,7 +146,7 @@ impl Stack {
         whole.shape().zip(field).map_or(whole, |(shape, field)| &shape.types[field])
     }
 
-    pub(super) fn value(&self, Place { slot, field }: Place) -> Value {
+    pub fn value(&self, Place { slot, field }: Place) -> Value {
         let whole = &self[slot].value;
         field.map_or(Some(whole), |field| whole.parts().get(field)).cloned().into()
     }

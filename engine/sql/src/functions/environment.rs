@@ -1,0 +1,49 @@
+//! What the host of a statement provides. A routine passes it on to the statements of its body.
+
+use std::borrow::Cow;
+use std::time::Duration;
+
+use engine_base::disk;
+
+use super::Registry;
+use crate::settings::{Options, Settings, Variables};
+use crate::types::Dialect;
+
+/// What a statement needs besides its transaction.
+#[derive(Clone, Copy)]
+pub struct Environment<'a> {
+    pub functions: &'a Registry,
+    pub options: Options,
+    /// The session's settings, for SHOW; `None` shows those of a new session.
+    pub variables: Option<&'a Variables>,
+    /// Where to put temporary files; `None` limits statements to memory.
+    pub spill: Option<&'a dyn Spill>,
+    /// The clock for EXPLAIN ANALYZE; without one it shows no times.
+    pub clock: Option<Clock>,
+}
+
+impl<'a> Environment<'a> {
+    pub(crate) fn variables(&self) -> Cow<'a, Variables> {
+        let fresh = || Variables::new(self.options, Settings::UNLIMITED);
+        self.variables.map_or_else(|| Cow::Owned(fresh()), Cow::Borrowed)
+    }
+
+    pub(crate) fn dialect(&self) -> Dialect {
+        self.variables.map_or(Dialect::Orrery, Variables::dialect)
+    }
+}
+
+/// Creates temporary files for data that does not fit in memory.
+pub trait Spill {
+    /// Creates an empty file. Dropping it frees its space.
+    fn create(&self) -> Result<Box<dyn SpillFile>, disk::Error>;
+}
+
+pub trait SpillFile {
+    fn write_at(&self, data: &[u8], offset: u64) -> Result<(), disk::Error>;
+    /// Fills the buffer with the bytes at `offset`.
+    fn read_at(&self, buffer: &mut [u8], offset: u64) -> Result<(), disk::Error>;
+}
+
+/// Returns the time since an arbitrary fixed moment.
+pub type Clock = fn() -> Duration;
