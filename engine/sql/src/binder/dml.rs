@@ -10,7 +10,7 @@ use super::{Binder, Check, Context, Result};
 use crate::algebra::{Expr, JoinKind, Node};
 use crate::error::{Error, SqlState};
 use crate::functions::Function;
-use crate::schema::{Identity, Privilege, Rule, Table, column, primary_key_name};
+use crate::schema::{Identity, Privilege, Rule, Table};
 use crate::syntax::ast;
 use crate::types::Column;
 
@@ -121,7 +121,7 @@ impl Binder<'_> {
         )?;
         let mut positions = Vec::with_capacity(insert.columns.len());
         for name in &insert.columns {
-            let position = column(&table, name)?;
+            let position = table.column_position(name)?;
             if positions.contains(&position) {
                 let message = format!("column {name:?} is named twice");
                 return Err(Error::new(SqlState::DUPLICATE_COLUMN, message).into());
@@ -201,7 +201,7 @@ impl Binder<'_> {
             ast::ConflictTarget::Any => Vec::new(),
             ast::ConflictTarget::Columns(names) => {
                 // The columns may be listed in any order, and several unique keys may consist of them.
-                let mut wanted = names.iter().map(|name| column(table, name)).collect::<Result<Vec<_>>>()?;
+                let mut wanted = names.iter().map(|name| table.column_position(name)).collect::<Result<Vec<_>>>()?;
                 wanted.sort_unstable();
                 wanted.dedup();
                 let same = |mut columns: Vec<usize>| {
@@ -229,7 +229,7 @@ impl Binder<'_> {
             }
             ast::ConflictTarget::Constraint(name) => {
                 let index = table.indexes.iter().position(|index| index.unique && index.name == *name);
-                if index.is_none() && (table.primary_key.is_empty() || *name != primary_key_name(table)) {
+                if index.is_none() && (table.primary_key.is_empty() || *name != table.primary_key_name()) {
                     let message = format!("table {:?} has no unique constraint {name:?}", table.qualified_name());
                     return Err(Error::new(SqlState::UNDEFINED_OBJECT, message).into());
                 }
@@ -257,7 +257,7 @@ impl Binder<'_> {
     ) -> Result<Vec<(usize, Expr)>> {
         let mut set: Vec<(usize, Expr)> = Vec::with_capacity(assignments.len());
         for (name, value) in assignments {
-            let position = column(table, name)?;
+            let position = table.column_position(name)?;
             if set.iter().any(|(other, _)| *other == position) {
                 let message = format!("column {name:?} is set twice");
                 return Err(Error::new(SqlState::DUPLICATE_COLUMN, message).into());

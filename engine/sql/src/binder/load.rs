@@ -4,7 +4,7 @@ use super::typed::{Typed, assign};
 use super::{Binder, Result, Target};
 use crate::algebra::Expr;
 use crate::error::{Error, SqlState};
-use crate::schema::{Privilege, column};
+use crate::schema::Privilege;
 use crate::syntax::ast;
 use crate::types::DataType;
 
@@ -32,7 +32,7 @@ impl Binder<'_> {
         let is_generated = |position: usize| table.extras.generated.contains_key(&position);
         let mut columns = Vec::new();
         for name in names {
-            let position = column(&table, name)?;
+            let position = table.column_position(name)?;
             if columns.contains(&position) {
                 return Err(Error::new(SqlState::DUPLICATE_COLUMN, format!("column {name:?} is named twice")).into());
             }

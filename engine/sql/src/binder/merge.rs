@@ -52,7 +52,7 @@ impl Binder<'_> {
             MergeAction::Update(all) => &all[..],
             _ => &[],
         });
-        let columns = assigned.map(|(name, _)| crate::schema::column(&table, name)).collect::<Result<_>>()?;
+        let columns = assigned.map(|(name, _)| table.column_position(name)).collect::<Result<_>>()?;
         Ok(Merge { target: self.written(table)?, source, columns, clauses: clauses.collect() })
     }
 

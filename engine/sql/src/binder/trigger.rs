@@ -9,7 +9,7 @@ use crate::error::{SqlState, fail};
 use crate::functions::routine::Called;
 use crate::names::{self, QualifiedName};
 use crate::parse::parse_expression;
-use crate::schema::{Declared, Routine, Shape, Table, Trigger, Type, column};
+use crate::schema::{Declared, Routine, Shape, Table, Trigger, Type};
 use crate::types::DataType;
 
 /// The only built-in trigger function.
@@ -110,13 +110,13 @@ impl Binder<'_> {
 
 fn tsvector_update(table: &Table, trigger: &Trigger) -> Result<Reaction> {
     if let [vector, configuration, texts @ ..] = &trigger.arguments[..]
-        && let vector = column(table, vector)?
+        && let vector = table.column_position(vector)?
         && trigger.is_before
         && trigger.is_for_each_row
     {
         let mut parts = vec![Typed::constant(" ".into())];
         for name in texts {
-            let at = column(table, name)?;
+            let at = table.column_position(name)?;
             parts.push(Typed::new(Expr::Column(at), Some(table.columns[at].datatype)).cast(DataType::Text)?);
         }
         let words =

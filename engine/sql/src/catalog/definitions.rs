@@ -7,8 +7,8 @@ use serde::{Deserialize, Serialize};
 use super::{Catalog, Object, Result, put};
 use crate::error::{Error, SqlState};
 use crate::names::QualifiedName;
+use crate::schema::Table;
 use crate::schema::sequence::Sequence;
-use crate::schema::{Table, column};
 use crate::syntax::ast::Name;
 use crate::types::{Label, Value};
 use engine_mvcc::{Read, Transaction};
@@ -77,7 +77,7 @@ impl Catalog<'_> {
     /// `pg_get_serial_sequence`.
     pub fn sequence_of(&self, table: &str, name: &str) -> Result<Option<String>> {
         let table = self.must_table(&Name::parse(table))?;
-        let position = column(&table, name)?;
+        let position = table.column_position(name)?;
         // Tools ask this for each column. Mostly the default names the sequence, which saves a scan of the catalog.
         if let Some(named) = table.columns[position].default.as_ref().and_then(|default| default.split('\'').nth(1))
             && let Some(Object::Sequence(sequence)) =

@@ -12,7 +12,7 @@ use crate::dml::{check_row, deferred, put_row, rows_of};
 use crate::error::{Error, SqlState};
 use crate::executor;
 use crate::locking::claim_table;
-use crate::schema::{Column, Details, IndexColumn, Row, Table, column, primary_key_name};
+use crate::schema::{Column, Details, IndexColumn, Row, Table};
 use crate::syntax::ast::{self, Alteration};
 use crate::types::{DataType, Value};
 use engine_mvcc::locks::Mode;
@@ -107,7 +107,7 @@ impl Change<'_> {
                 Ok(())
             }
             Alteration::DropExpression(name) => {
-                column(table, name).map(|position| _ = table.extras.generated.remove(&position))
+                table.column_position(name).map(|position| _ = table.extras.generated.remove(&position))
             }
             Alteration::SetIdentity(name, identity) => {
                 identity_column(table, name).map(|position| table.columns[position].details.identity = Some(*identity))
@@ -117,27 +117,27 @@ impl Change<'_> {
                 Ok(())
             }
             Alteration::SetDefault { column: name, .. } | Alteration::SetNullable { column: name, nullable: true }
-                if table.columns[column(table, name)?].details.identity.is_some() =>
+                if table.columns[table.column_position(name)?].details.identity.is_some() =>
             {
                 Err(Error::new(SqlState::SYNTAX_ERROR, format!("{name:?} is an identity column"))
                     .with_hint("use DROP IDENTITY")
                     .into())
             }
             Alteration::SetDefault { column: name, .. }
-                if table.extras.generated.contains_key(&column(table, name)?) =>
+                if table.extras.generated.contains_key(&table.column_position(name)?) =>
             {
                 Err(Error::new(SqlState::SYNTAX_ERROR, format!("{name:?} is a generated column"))
                     .with_hint("use DROP EXPRESSION")
                     .into())
             }
             Alteration::SetDefault { column: name, default } => {
-                self.set_default(table, column(table, name)?, default.as_ref())
+                self.set_default(table, table.column_position(name)?, default.as_ref())
             }
             Alteration::AdoptIndex { name, index, is_primary } => {
                 self.adopt_index(table, name.as_ref().unwrap_or(index), index, *is_primary)
             }
             Alteration::SetNullable { column: name, nullable } => {
-                let position = column(table, name)?;
+                let position = table.column_position(name)?;
                 if *nullable && table.primary_key.contains(&position) {
                     let message = format!("column {name:?} is in the primary key, so it cannot be NULL");
                     return Err(Error::new(SqlState::INVALID_TABLE_DEFINITION, message).into());
@@ -147,7 +147,7 @@ impl Change<'_> {
             }
             Alteration::SetType { .. } => unreachable!("all types of a statement change together"),
             Alteration::AddIdentity { column: name, identity, options } => {
-                let position = column(table, name)?;
+                let position = table.column_position(name)?;
                 self.add_sequence(table, position, Some(*identity), options)?;
                 self.check_rows(table)
             }
@@ -155,7 +155,7 @@ impl Change<'_> {
                 self.alter_owned(table, Some(identity_column(table, name)?), options)
             }
             Alteration::DropIdentity { column: name, if_exists: true }
-                if table.columns[column(table, name)?].details.identity.is_none() =>
+                if table.columns[table.column_position(name)?].details.identity.is_none() =>
             {
                 Ok(())
             }
@@ -202,7 +202,7 @@ impl Change<'_> {
         let (mut after, mut columns, mut values) = (table.clone(), Vec::new(), Vec::new());
         for operation in operations {
             let Alteration::SetType { column: name, datatype, using } = operation else { continue };
-            let (position, new) = (column(table, name)?, self.bind(|binder| binder.column_of(datatype))?);
+            let (position, new) = (table.column_position(name)?, self.bind(|binder| binder.column_of(datatype))?);
             if values.iter().any(|(other, _)| *other == position) {
                 return Err(Error::unsupported(format!("changing the type of column {name:?} twice")).into());
             }
@@ -260,7 +260,7 @@ impl Change<'_> {
     fn set_types(&mut self, table: &mut Table, Conversion { columns, rows }: Conversion) -> Result<()> {
         let (before, mut in_foreign_keys) = (table.clone(), Vec::new());
         for (name, new) in columns {
-            let position = column(table, &name)?;
+            let position = table.column_position(&name)?;
             if self.set_type(table, position, new)? {
                 in_foreign_keys.push(position);
             }
@@ -316,10 +316,10 @@ impl Change<'_> {
     }
 
     pub(super) fn drop_column(&mut self, table: &mut Table, name: &str, cascade: bool) -> Result<()> {
-        let position = column(table, name)?;
+        let position = table.column_position(name)?;
         let dependent = |message: String| Error::new(SqlState::DEPENDENT_OBJECTS, message);
         if table.primary_key.contains(&position) && self.is_postgres() {
-            self.drop_constraint(table, &primary_key_name(table), false, cascade)?;
+            self.drop_constraint(table, &table.primary_key_name(), false, cascade)?;
         } else if table.primary_key.contains(&position) {
             let message = format!("column {name:?} is in the primary key of table {:?}", table.qualified_name());
             return Err(dependent(message).with_hint("drop the primary key first").into());
@@ -391,7 +391,7 @@ impl Change<'_> {
     }
 
     fn rename_column(&mut self, table: &mut Table, from: &str, to: &str) -> Result<()> {
-        let position = column(table, from)?;
+        let position = table.column_position(from)?;
         if table.columns.iter().any(|column| !column.dropped && column.name == to) {
             let message = format!("column {to:?} of table {:?} already exists", table.qualified_name());
             return Err(Error::new(SqlState::DUPLICATE_COLUMN, message).into());

@@ -5,7 +5,7 @@ use crate::catalog::{Object, put, put_table, remove};
 use crate::dml::{deferred, has_key, refers, rows_of, violation};
 use crate::error::{Error, SqlState};
 use crate::names::QualifiedName;
-use crate::schema::{Deferral, Index, Options, Row, Table, primary_key_name};
+use crate::schema::{Deferral, Index, Options, Row, Table};
 use crate::syntax::ast::{Constraint, ConstraintDef};
 use crate::types::Value;
 
@@ -137,7 +137,7 @@ impl Change<'_> {
             )
             .into());
         }
-        if primary_key_name(table) == from {
+        if table.primary_key_name() == from {
             table.key_name = Some(to.into());
         }
         *table.options_mut(to) = table.options(from).clone();
@@ -198,7 +198,7 @@ impl Change<'_> {
             }
             self.check_referenced(table, position)?;
             self.remove_index(table, position)?;
-        } else if !table.primary_key.is_empty() && name == primary_key_name(table) {
+        } else if !table.primary_key.is_empty() && name == table.primary_key_name() {
             let columns = table.primary_key.clone();
             if cascade {
                 self.drop_references(table, &columns)?;

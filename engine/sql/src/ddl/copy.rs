@@ -15,7 +15,7 @@ use crate::executor::output::Output;
 use crate::locking::claim_table;
 use crate::optimizer::{Facts, optimize};
 use crate::schema::sequence::Sequence;
-use crate::schema::{Column, IndexColumn, Materialized, Modifiers, Table, column};
+use crate::schema::{Column, IndexColumn, Materialized, Modifiers, Table};
 use crate::syntax::ast::SequenceOption::{Cache, Cycle, Increment, Max, Min, Start};
 use crate::syntax::ast::{CreateTable, Like, Name, Rows};
 use crate::types::{DataType, Value};
@@ -85,7 +85,7 @@ impl Change<'_> {
                 let column = if from.dropped {
                     self.hide(table, &model.extras.generated[&by.column])
                 } else {
-                    column(table, &from.name)
+                    table.column_position(&from.name)
                 }?;
                 columns.insert(0, IndexColumn { column, ..*by });
             }
@@ -93,8 +93,11 @@ impl Change<'_> {
                 columns.iter().map(|by| by.column).filter(|&at| !table.columns[at].dropped).collect();
             let name = self.free_name(table, &named, if index.constraint { "key" } else { "idx" })?;
             let mut options = model.options(&index.name).clone();
-            options.included =
-                options.included.iter().map(|&at| column(table, &model.columns[at].name)).collect::<Result<_>>()?;
+            options.included = options
+                .included
+                .iter()
+                .map(|&at| table.column_position(&model.columns[at].name))
+                .collect::<Result<_>>()?;
             *table.options_mut(&name) = options;
             self.add_index(table, &name, columns, index.unique, index.constraint)?;
         }

@@ -6,7 +6,7 @@ use crate::dml::deferred::Note;
 use crate::error::{Error, SqlState};
 use crate::executor;
 use crate::names::TEMPORARY;
-use crate::schema::{Check, Column, Deferral, ForeignKey, IndexColumn, Table, column, primary_key_name};
+use crate::schema::{Check, Column, Deferral, ForeignKey, IndexColumn, Table};
 use crate::syntax::ast::{self, Constraint, ConstraintDef};
 use crate::system::Text;
 
@@ -52,7 +52,7 @@ impl Change<'_> {
             self.copy_constraints(like, &model, &mut table)?;
         }
         for name in &create.indexes {
-            let column = column(&table, name)?;
+            let column = table.column_position(name)?;
             // A key over the column already has an index.
             let first = |columns: &[IndexColumn]| columns.len() == 1 && columns[0].column == column;
             if table.primary_key != [column] && !table.indexes.iter().any(|index| first(&index.columns)) {
@@ -81,7 +81,7 @@ impl Change<'_> {
     /// Makes a new column a generated one, if its definition says so.
     pub(super) fn generate(&self, table: &mut Table, definition: &ast::ColumnDef) -> Result<()> {
         let Some(expr) = &definition.generated else { return Ok(()) };
-        let (position, text) = (column(table, &definition.name)?, self.qualify(table, expr)?.1);
+        let (position, text) = (table.column_position(&definition.name)?, self.qualify(table, expr)?.1);
         self.bind(|binder| binder.immutable(table, &text))?;
         table.extras.generated.insert(position, text);
         for (_, text) in table.extras.generated.iter().filter(|(position, _)| !table.columns[**position].dropped) {
@@ -167,7 +167,7 @@ impl Change<'_> {
         }
         // The default name is not stored: it follows from the name of the table.
         if let Some(name) = name
-            && name != primary_key_name(table)
+            && name != table.primary_key_name()
         {
             if table.has_part(name) {
                 let message = format!("table {:?} has two constraints named {name:?}", table.qualified_name());
@@ -176,7 +176,7 @@ impl Change<'_> {
             table.key_name = Some(name.to_string());
         }
         for name in columns {
-            let position = column(table, name)?;
+            let position = table.column_position(name)?;
             if table.primary_key.contains(&position) {
                 let message = format!("column {name:?} appears twice in the primary key");
                 return Err(Error::new(SqlState::DUPLICATE_COLUMN, message).into());
@@ -224,7 +224,7 @@ impl Change<'_> {
                 let (condition, text) = self.qualify(table, &(condition.clone(), text.clone()))?;
                 let bound = self.bind(|binder| binder.check(table, &condition))?;
                 let mut columns: Vec<usize> =
-                    column_name.iter().map(|name| column(table, name)).collect::<Result<_>>()?;
+                    column_name.iter().map(|name| table.column_position(name)).collect::<Result<_>>()?;
                 // PostgreSQL names a check after its column if it reads only one.
                 if self.is_postgres() {
                     columns.clear();
@@ -356,7 +356,7 @@ pub(super) fn push_column(table: &mut Table, new: Column) -> Result<usize> {
 fn distinct_columns(table: &Table, names: &[String], what: &str) -> Result<Vec<usize>> {
     let mut columns = Vec::with_capacity(names.len());
     for name in names {
-        let position = column(table, name)?;
+        let position = table.column_position(name)?;
         if columns.contains(&position) {
             let message = format!("column {name:?} appears twice in {what}");
             return Err(Error::new(SqlState::DUPLICATE_COLUMN, message).into());

@@ -7,7 +7,7 @@ use crate::dml::put_entry;
 use crate::error::{Error, SqlState};
 use crate::locking::claim_table;
 use crate::names::QualifiedName;
-use crate::schema::{Column, Index, IndexColumn, Options, Table, Unbuilt, column};
+use crate::schema::{Column, Index, IndexColumn, Options, Table, Unbuilt};
 use crate::syntax::ast::{self, Expr};
 use crate::types::DataType;
 use engine_mvcc::locks::Mode;
@@ -35,7 +35,7 @@ impl Change<'_> {
                 self.free_name_of(&table, &parts.join("_"), "idx")?
             }
         };
-        let included = create.included.iter().map(|name| column(&table, name)).collect::<Result<_>>()?;
+        let included = create.included.iter().map(|name| table.column_position(name)).collect::<Result<_>>()?;
         // A foreign key may have the same name, and so shares the options.
         let Options { deferral, is_unvalidated, matches_fully, restricts, .. } = *table.options(&name);
         *table.options_mut(&name) =
@@ -67,7 +67,7 @@ impl Change<'_> {
         let mut columns: Vec<IndexColumn> = Vec::with_capacity(create.keys.len());
         for (key, descending) in &create.keys {
             let column = match &key.0 {
-                Expr::Column { name, .. } => column(table, name)?,
+                Expr::Column { name, .. } => table.column_position(name)?,
                 _ => self.hide(table, &self.qualify(table, key)?.1)?,
             };
             if columns.iter().any(|other| other.column == column) {

@@ -8,7 +8,7 @@ use crate::dml::deferred::{self, Note};
 use crate::error::{Error, SqlState};
 use crate::executor::output::Output;
 use crate::names::{self, PUBLIC, QualifiedName, TEMPORARY};
-use crate::schema::{Deferral, column, primary_key_name};
+use crate::schema::Deferral;
 use crate::syntax::ast::{Managed, Management, Name, ObjectKind, Part, Subject};
 use engine_mvcc::Read;
 
@@ -132,7 +132,7 @@ impl Change<'_> {
     fn table_of_key(&self, key: &Name) -> Result<Option<QualifiedName>> {
         let schemas = key.schema.clone().map_or_else(|| self.session().schemas(), |schema| Ok(vec![schema]))?;
         let has_it = |object: &Object| match object {
-            Object::Table(table) => !table.primary_key.is_empty() && primary_key_name(table) == key.name,
+            Object::Table(table) => !table.primary_key.is_empty() && table.primary_key_name() == key.name,
             _ => false,
         };
         let mut objects = self.catalog().objects(Read::Data)?.into_iter();
@@ -200,7 +200,7 @@ impl Change<'_> {
                 return put_table(self.txn, table);
             }
             (Part::Whole, _) => None,
-            (Part::Column(name), Object::Table(table)) => Some(column(&table, name)?),
+            (Part::Column(name), Object::Table(table)) => Some(table.column_position(name)?),
             (Part::Column(name), Object::View(view)) => Some(
                 view.columns.iter().position(|own| own == name).ok_or_else(|| missing("column", &Name::new(name)))?,
             ),

@@ -3,7 +3,7 @@
 //! As in PostgreSQL, they run by kind and not as they are written. So `ALTER a SET NOT NULL, ALTER a TYPE int USING coalesce(a, 0)`
 //! checks the converted rows, and `ADD CONSTRAINT c …, DROP CONSTRAINT c` replaces a constraint.
 
-use crate::schema::{Table, column};
+use crate::schema::Table;
 use crate::syntax::ast::{Alteration, Constraint, ConstraintDef};
 
 /// The kinds of operations, in their order.
@@ -56,7 +56,7 @@ pub(super) fn together(table: &Table, operations: &[Alteration]) -> usize {
         | Alteration::DropIdentity { column: name, .. }
         | Alteration::SetDefault { column: name, default: None }
         | Alteration::SetNullable { column: name, nullable: true }
-        | Alteration::SetType { column: name, .. } => column(table, name).is_err(),
+        | Alteration::SetType { column: name, .. } => table.column_position(name).is_err(),
         Alteration::DropConstraint { name, if_exists: false, .. } => !table.has_part(name),
         _ => false,
     };

@@ -8,7 +8,7 @@ use crate::binder::Rename;
 use crate::catalog::{Object, put, remove};
 use crate::dml::deferred;
 use crate::names::QualifiedName;
-use crate::schema::{Table, primary_key_name};
+use crate::schema::Table;
 use crate::system::Text;
 use crate::types::Dialect;
 use engine_mvcc::Read;
@@ -127,7 +127,7 @@ impl Change<'_> {
         }
         // In PostgreSQL, the primary key keeps its name.
         if self.is_postgres() && table.name != old.name && !table.primary_key.is_empty() {
-            table.key_name = Some(primary_key_name(&old));
+            table.key_name = Some(old.primary_key_name());
         }
         Ok(())
     }

@@ -6,7 +6,7 @@ use crate::error::{Error, SqlState};
 use crate::names::{QualifiedName, quote};
 use crate::parse::parse_expression;
 use crate::schema::sequence::{Sequence, Steps};
-use crate::schema::{Column, Identity, Table, column};
+use crate::schema::{Column, Identity, Table};
 use crate::syntax::ast::{self, Expr, SequenceOption};
 use crate::types::{DataType, Value};
 
@@ -44,7 +44,7 @@ pub(super) fn draws_from(column: &Column, sequence: &QualifiedName) -> bool {
 }
 
 pub(super) fn identity_column(table: &Table, name: &str) -> Result<usize> {
-    let position = column(table, name)?;
+    let position = table.column_position(name)?;
     let error =
         || Error::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, format!("column {name:?} is not an identity column"));
     Ok(table.columns[position].details.identity.map(|_| position).ok_or_else(error)?)
@@ -113,7 +113,7 @@ impl Change<'_> {
                 SequenceOption::Owner(None) => sequence.owner = None,
                 SequenceOption::Owner(Some((table, name))) => {
                     let table = self.table(table)?;
-                    sequence.owner = Some((table.id, column(&table, name)?));
+                    sequence.owner = Some((table.id, table.column_position(name)?));
                     put_table(self.txn, table)?;
                 }
             }

@@ -11,7 +11,7 @@ use crate::dml::Writing;
 use crate::error::{Error, SqlState, fail};
 use crate::names::{self, QualifiedName};
 use crate::parse::parse_expression;
-use crate::schema::{Event, Privilege, Table, Trigger, column};
+use crate::schema::{Event, Privilege, Table, Trigger};
 use crate::syntax::ast::{Name, ObjectKind};
 
 fn position(table: &Table, name: &str) -> Result<usize> {
@@ -55,7 +55,7 @@ impl Change<'_> {
         replaces: bool,
     ) -> Result<()> {
         let mut table = self.table_of_trigger(table, Some(Privilege::Trigger))?;
-        trigger.columns = columns.iter().map(|name| column(&table, name)).collect::<Result<_>>()?;
+        trigger.columns = columns.iter().map(|name| table.column_position(name)).collect::<Result<_>>()?;
         if function.name == TSVECTOR_TRIGGER && function.schema.as_deref().is_none_or(names::is_system) {
             trigger.function = QualifiedName::of_routine(names::CATALOG, TSVECTOR_TRIGGER).encode();
         } else {

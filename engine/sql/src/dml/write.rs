@@ -6,7 +6,7 @@ use crate::error::{Error, Failure, Field, SqlState};
 use crate::executor;
 use crate::names::quote;
 use crate::schema::keys::{RowKey, encode_into};
-use crate::schema::{Column, Index, Privilege, Row, Table, primary_key_name, row};
+use crate::schema::{Column, Index, Privilege, Row, Table, row};
 use crate::types::Value;
 use engine_mvcc::locks::Mode;
 use engine_mvcc::{Read, Transaction};
@@ -170,7 +170,7 @@ pub(crate) fn put_row(table: &Table, row: &Row, txn: &mut dyn Transaction) -> Re
     let row_key = table.row_key(&key);
     // A fresh row number cannot exist, so that case needs no read, which would also be validated at commit.
     if !table.primary_key.is_empty() && txn.exists(&row_key)? {
-        return Err(duplicate(table, &table.primary_key, row, &primary_key_name(table)));
+        return Err(duplicate(table, &table.primary_key, row, &table.primary_key_name()));
     }
     for index in &table.indexes {
         put_entry(table, index, row, &key, txn)?;

@@ -93,7 +93,7 @@ impl Table {
         self.checks.iter().any(|check| check.name == name)
             || self.foreign_keys.iter().any(|key| key.name == name)
             || self.all_indexes().any(|index| index.name == name)
-            || super::primary_key_name(self) == name
+            || self.primary_key_name() == name
     }
 
     /// The generated column that an action of a foreign key would have to set, which no action can.

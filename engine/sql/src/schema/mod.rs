@@ -18,8 +18,6 @@ mod trigger;
 
 use serde::{Deserialize, Serialize};
 
-use crate::error::{Error, Failure, SqlState};
-use crate::names::spelling::nearest;
 use crate::types::{DataType, Dialect, Value};
 
 pub use extras::{Deferral, Extras, Materialized, Options, Unbuilt};
@@ -196,23 +194,4 @@ impl Column {
             details,
         }
     }
-}
-
-/// The name of the primary key constraint; PostgreSQL's default if the user gave none.
-pub(crate) fn primary_key_name(table: &Table) -> String {
-    table.key_name.clone().unwrap_or_else(|| format!("{}_pkey", table.bare_name()))
-}
-
-/// The position of a column; an error with a suggestion if the table has no such column.
-pub(crate) fn column(table: &Table, name: &str) -> Result<usize, Failure> {
-    let columns = || table.columns.iter().enumerate().filter(|(_, column)| !column.dropped);
-    let found = columns().find(|(_, column)| column.name == name);
-    Ok(found.map(|(position, _)| position).ok_or_else(|| {
-        let message = format!("table {:?} has no column {name:?}", table.name);
-        let error = Error::new(SqlState::UNDEFINED_COLUMN, message);
-        match nearest(name, columns().map(|(_, column)| column.name.as_str())) {
-            Some(nearest) => error.with_hint(format!("did you mean {nearest:?}?")),
-            None => error,
-        }
-    })?)
 }

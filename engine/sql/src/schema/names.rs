@@ -1,7 +1,9 @@
 //! The names within a table's definition. Its public fields hold them in their stored form, which these methods decode.
 
 use super::{Details, ForeignKey, Materialized, Table, Trigger};
+use crate::error::{Error, Failure, SqlState};
 use crate::names::QualifiedName;
+use crate::names::spelling::nearest;
 
 impl Table {
     pub(crate) fn qualified_name(&self) -> QualifiedName {
@@ -20,6 +22,25 @@ impl Table {
     /// The qualified name of one of its indexes, constraints or sequences, which are in the same schema.
     pub(crate) fn name_of_part(&self, name: &str) -> QualifiedName {
         QualifiedName::new(self.schema_name(), name)
+    }
+
+    /// The name of the primary key constraint; PostgreSQL's default if the user gave none.
+    pub(crate) fn primary_key_name(&self) -> String {
+        self.key_name.clone().unwrap_or_else(|| format!("{}_pkey", self.bare_name()))
+    }
+
+    /// The position of a column; an error with a suggestion if the table has no such column.
+    pub(crate) fn column_position(&self, name: &str) -> Result<usize, Failure> {
+        let columns = || self.columns.iter().enumerate().filter(|(_, column)| !column.dropped);
+        let found = columns().find(|(_, column)| column.name == name);
+        Ok(found.map(|(position, _)| position).ok_or_else(|| {
+            let message = format!("table {:?} has no column {name:?}", self.name);
+            let error = Error::new(SqlState::UNDEFINED_COLUMN, message);
+            match nearest(name, columns().map(|(_, column)| column.name.as_str())) {
+                Some(nearest) => error.with_hint(format!("did you mean {nearest:?}?")),
+                None => error,
+            }
+        })?)
     }
 
     /// The tables with foreign keys to this one; perhaps itself.

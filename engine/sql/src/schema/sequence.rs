@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::error::{Error, SqlState};
+use crate::error::{Error, Failure, SqlState};
 use crate::names::QualifiedName;
 use crate::types::DataType;
 use engine_base::latch::Latch;
@@ -176,7 +176,7 @@ impl Blocks {
     }
 
     /// The last value that anybody may have used.
-    pub fn position(&self, sequence: &Sequence, txn: &dyn mvcc::Transaction) -> Result<Position, crate::Failure> {
+    pub fn position(&self, sequence: &Sequence, txn: &dyn mvcc::Transaction) -> Result<Position, Failure> {
         let Some(bytes) = txn.meta(&State::key(sequence.instance))? else {
             return Ok(Position { last: sequence.first, is_used: false });
         };

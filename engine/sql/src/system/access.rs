@@ -8,7 +8,7 @@ use super::references::Reference;
 use super::{Item, Kind, Known, Listing, OWNER, Reader, Result, array, oid};
 use crate::catalog::{EVERYBODY, Role, WITHHELD};
 use crate::error::{Error, Failure, SqlState};
-use crate::schema::{Privilege, column};
+use crate::schema::Privilege;
 use crate::types::Value;
 
 /// In PostgreSQL this role owns `public`. With another owner, `pg_dump` would change that schema in its target.
@@ -210,7 +210,7 @@ impl<'a> Question<'a> {
             return Ok(Some(self.among(&["SELECT", "USAGE", "EXECUTE"])));
         };
         if let ([_, Value::Text(name)], Some(table)) = (self.object, item.table()) {
-            column(table, name)?;
+            table.column_position(name)?;
         }
         let catalog = reader.caller.catalog()?;
         let is_open = kind == Reference::Type && (item.properties.grants.is_none() || item.table().is_some());

@@ -4,7 +4,7 @@ use super::relations::{column_names, number};
 use super::{INDEXES, KEY, Known, Listing, Reader, Result, extensions, methods, oid, texts, types, vector, when};
 use crate::names::QualifiedName;
 use crate::names::{name_parts, quote};
-use crate::schema::{Column, Deferral, Index, Options, Table, Unbuilt, primary_key_name};
+use crate::schema::{Column, Deferral, Index, Options, Table, Unbuilt};
 use crate::types::DataType;
 
 /// An index, or the primary key, which PostgreSQL shows as an index too.
@@ -53,7 +53,7 @@ pub(super) fn keys(table: &Table) -> Vec<Key<'_>> {
     let primary = (!table.primary_key.is_empty()).then(|| Key {
         table,
         oid: oid(table.id) + KEY,
-        name: primary_key_name(table),
+        name: table.primary_key_name(),
         parts: table.primary_key.iter().map(|&position| Part::new(table, position, false)).collect(),
         condition: None,
         is_unique: true,
