@@ -6,7 +6,7 @@
 //!
 //! A reader accepts arbitrary bytes. It returns a well-formed history, or the first wrong line with the reason. It
 //! never panics and never guesses missing parts of a history. It does not judge the answers that clients got.
-//! `docs/simulator/checkers.md` describes the formats, and `checkers/schema` has JSON schemas.
+//! `docs/simulator/history-formats.md` describes the formats, and `checkers/schema` has JSON schemas.
 
 mod assemble;
 mod edn;
