@@ -8,6 +8,7 @@ mod html_report;
 mod inspecting;
 mod kept_digests;
 mod long_queries;
+mod manual;
 mod plants;
 mod reports;
 mod shrinking;
