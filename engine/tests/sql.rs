@@ -1,5 +1,5 @@
 //! SQL scripts in the format of sqllogictest (`tests/sql/*.slt`), each on an embedded database. The comment at the head
-//! of each script names the rows of the checklist that it proves.
+//! of each script says what it covers.
 
 #[path = "support/slt.rs"]
 mod slt;
