@@ -31,7 +31,6 @@ pub mod functions;
 pub mod locking;
 mod names;
 mod optimizer;
-mod parse;
 mod plan;
 mod routine;
 pub mod schema;
@@ -50,7 +49,6 @@ pub use error::panics::catch_panic;
 pub use error::{Error, Failure, Field, Fields, SqlState};
 pub use executor::output::{Output, Write};
 pub use functions::environment::Environment;
-pub use parse::{Limits, parse, parse_all, parse_all_within, parse_within};
 pub use plan::Plan;
 pub use schema::sequence;
 pub use session::block::Block;
@@ -64,6 +62,7 @@ pub use settings::{Locking, Options, Reported, Variables};
 pub use syntax::as_of::AsOf;
 pub use syntax::ast::{Kind, Setting, Statement};
 pub use syntax::parsed::ParsedStatements;
+pub use syntax::{Limits, parse, parse_all, parse_all_within, parse_within};
 pub use types::description::Description;
 
 /// The version that clients see. They derive from PostgreSQL's number which of its features they can use.

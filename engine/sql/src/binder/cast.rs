@@ -6,9 +6,9 @@ use super::{Binder, Check, MAX_DEPTH, Result, Typed};
 use crate::algebra::{Expr, Is};
 use crate::catalog::Object;
 use crate::error::{Error, SqlState};
-use crate::parse::parse_expression;
 use crate::schema::{Column, Modifiers, Rule, Table};
 use crate::syntax::ast::{self, BaseType, TypeName};
+use crate::syntax::parse_expression;
 use crate::types::{DataType, Value};
 
 fn integer(n: impl Into<i64>) -> Typed {

@@ -86,7 +86,7 @@ impl Binder<'_> {
             }
         }
         for check in &table.checks {
-            let condition = crate::parse::parse_expression(&check.condition)?;
+            let condition = crate::syntax::parse_expression(&check.condition)?;
             let rule = Rule::TableCheck { table: table.qualified_name(), name: check.name.clone() };
             let is_unvalidated = table.options(&check.name).is_unvalidated;
             checks.push(Check { rule, condition: self.check(&table, &condition)?, is_unvalidated });
@@ -108,7 +108,7 @@ impl Binder<'_> {
                     None => Ok(Expr::Constant(crate::types::Value::Null)),
                 }
             }
-            Some(text) => self.default(table, column, &crate::parse::parse_expression(text)?),
+            Some(text) => self.default(table, column, &crate::syntax::parse_expression(text)?),
         }
     }
 

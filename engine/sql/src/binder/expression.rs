@@ -56,7 +56,7 @@ impl Scoped<'_, '_> {
             ast::Expr::NumberWord { name, .. } => self.number_word(expr, name),
             ast::Expr::Unary(op, operand) => self
                 .bind(operand)
-                .and_then(|typed| operator::unary(*op, typed))
+                .and_then(|typed| self.binder.unary(*op, typed))
                 .map_err(|error| error.at(operand.position())),
             ast::Expr::Binary(op, a, b) => self.binary(*op, a, b),
             ast::Expr::Is { expr, what, negated } => self.is(expr, *what, *negated),

@@ -4,9 +4,9 @@ use super::volatility::volatility;
 use super::{Binder, Context, Result, Scope, Typed, typed};
 use crate::algebra::{Binary, Expr, JoinKind, Node};
 use crate::error::{Error, SqlState};
-use crate::parse::parse_expression;
 use crate::schema::{Index, Table};
 use crate::syntax::ast;
+use crate::syntax::parse_expression;
 use crate::types::{DataType, Volatility};
 
 impl Binder<'_> {

@@ -9,7 +9,6 @@ use crate::catalog::Catalog;
 use crate::error::Failure;
 use crate::functions::Registry;
 use crate::names::QualifiedName;
-use crate::parse::{parse_expression, parse_query};
 use crate::schema::{Column, Table};
 use crate::system::{Described, Listing, Text, TextBinder};
 use crate::types::Dialect;

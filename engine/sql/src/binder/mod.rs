@@ -46,7 +46,6 @@ use crate::error::{Error, Failure, SqlState};
 use crate::functions::Registry;
 use crate::locking::need_listing;
 use crate::names::QualifiedName;
-use crate::parse::parse_query;
 use crate::schema::{Modifiers, Privilege, Table};
 use crate::settings::Variables;
 use crate::syntax::ast;

@@ -17,7 +17,7 @@ pub(super) fn unary(op: Unary, typed: Typed) -> Result<Typed> {
     let datatype = typed.datatype;
     Ok(match op {
         Unary::Not => Typed::boolean(Expr::Unary(op, Box::new(typed.condition("NOT")?))),
-        // As in SQLite, a plus sign takes any type and does nothing.
+        // As in SQLite, a plus sign also takes other types than numbers, and does nothing.
         Unary::Plus => Typed::new(typed.expr, datatype),
         Unary::Minus if datatype == Some(DataType::Interval) => built_in("-", [typed])?,
         Unary::Minus if datatype.is_none_or(DataType::is_number) => match &typed.expr {
@@ -40,6 +40,16 @@ pub(super) fn unary(op: Unary, typed: Typed) -> Result<Typed> {
 }
 
 impl Binder<'_> {
+    /// Like [`unary`], but `+TRUE` is an error. Revision 12b0a83 has accepted it, so a stored text or a routine still can have it.
+    #[inline(never)]
+    pub(super) fn unary(&self, op: Unary, typed: Typed) -> Result<Typed> {
+        let is_stored = self.is_in_stored.get() || self.locals.is_some();
+        if op == Unary::Plus && typed.datatype == Some(DataType::Boolean) && !is_stored {
+            return Err(no_operator("+", &[&typed]).into());
+        }
+        unary(op, typed)
+    }
+
     #[inline(never)]
     pub(super) fn binary(&self, op: Binary, a: Typed, b: Typed) -> Result<Typed> {
         match op {

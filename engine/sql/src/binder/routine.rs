@@ -15,9 +15,9 @@ use crate::error::{Error, SqlState, fail};
 use crate::functions::Function;
 use crate::functions::routine::Called;
 use crate::names::QualifiedName;
-use crate::parse::parse_expression;
 use crate::schema::{Declared, Modifiers, ParameterMode, Privilege, Routine, Type};
 use crate::syntax::ast::{self, IN_FROM, Item, NAMED_ARGUMENT, Name};
+use crate::syntax::parse_expression;
 use crate::types::{DataType, Value};
 
 /// What a plan needs for its routines.

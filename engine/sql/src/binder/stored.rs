@@ -12,7 +12,7 @@ use crate::catalog::Mention;
 use crate::error::Failure;
 use crate::names::QualifiedName;
 use crate::names::quote;
-use crate::parse::{parse_expression, parse_query};
+use crate::syntax::{parse_expression, parse_query};
 use crate::system::Text;
 use crate::types::{DataType, Value};
 

@@ -8,8 +8,8 @@ use crate::algebra::Expr;
 use crate::error::{SqlState, fail};
 use crate::functions::routine::Called;
 use crate::names::{self, QualifiedName};
-use crate::parse::parse_expression;
 use crate::schema::{Declared, Routine, Shape, Table, Trigger, Type};
+use crate::syntax::parse_expression;
 use crate::types::DataType;
 
 /// The only built-in trigger function.

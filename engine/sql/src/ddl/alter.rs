@@ -1,8 +1,5 @@
 //! ALTER TABLE.
 
-use sqlparser::dialect::GenericDialect;
-use sqlparser::tokenizer::{Token, Tokenizer};
-
 use super::passes::{self, Pass};
 use super::sequence::identity_column;
 use super::{Change, Result};
@@ -14,6 +11,7 @@ use crate::executor;
 use crate::locking::claim_table;
 use crate::schema::{Column, Details, IndexColumn, Row, Table};
 use crate::syntax::ast::{self, Alteration};
+use crate::syntax::{Lexer, Token};
 use crate::types::{DataType, Value};
 use engine_mvcc::locks::Mode;
 
@@ -250,7 +248,7 @@ impl Change<'_> {
         }
         // The stored text of the default must also be valid for the new type.
         if let Some(default) = &table.columns[position].default {
-            let default = crate::parse::parse_expression(default)?;
+            let default = crate::syntax::parse_expression(default)?;
             self.check_default(table, position, &default)?;
         }
         Ok(foreign)
@@ -416,30 +414,19 @@ impl Change<'_> {
 /// Renames a column in the text of a condition: every identifier of that name, unless it is a function, a type,
 /// a table or a schema.
 pub(super) fn rename_in(condition: &str, from: &str, to: &str) -> String {
-    // Without unescaping, tokens are written back exactly as they were.
-    let tokens = Tokenizer::new(&GenericDialect {}, condition).with_unescape(false).tokenize();
-    let Ok(tokens) = tokens else { return condition.to_string() };
-    let mut text = String::with_capacity(condition.len());
-    for (position, token) in tokens.iter().enumerate() {
-        let named = match token {
-            Token::Word(word) if word.quote_style.is_some() => word.value.replace("\"\"", "\"") == from,
-            Token::Word(word) => word.value.to_ascii_lowercase() == from,
-            _ => false,
-        };
-        let next = tokens[position + 1..].iter().find(|token| !matches!(token, Token::Whitespace(_)));
-        let before = tokens[..position].iter().rfind(|token| !matches!(token, Token::Whitespace(_)));
-        let in_name = |token: &&Token| matches!(token, Token::Word(_) | Token::Period);
-        let is_type = before.is_some_and(|token| token.to_string() == "AS")
-            || tokens[..position].iter().rfind(|token| !in_name(token)) == Some(&Token::DoubleColon);
-        if named && !is_type && !matches!(next, Some(Token::LParen | Token::Period)) {
-            text.push('"');
-            text.push_str(&to.replace('"', "\"\""));
-            text.push('"');
-        } else {
-            text.push_str(&token.to_string());
+    let tokens: Vec<Token<'_>> = Lexer::new(condition).collect();
+    let (mut text, mut copied) = (String::with_capacity(condition.len()), 0);
+    for (at, token) in tokens.iter().enumerate().filter(|(_, token)| token.name().as_deref() == Some(from)) {
+        // The token before the whole of `schema.name`.
+        let qualifiers = tokens[..at].rchunks_exact(2).take_while(|pair| pair[1].is(".")).count();
+        let is_type = tokens[..at - 2 * qualifiers].last().is_some_and(|before| before.is("::") || before.text == "AS");
+        let is_other = tokens.get(at + 1).is_some_and(|next| next.is("(") || next.is("."));
+        if !is_type && !is_other {
+            text.extend([&condition[copied..token.offset], "\"", &to.replace('"', "\"\""), "\""]);
+            copied = token.end();
         }
     }
-    text
+    text + &condition[copied..]
 }
 
 pub(super) fn retire(table: &mut Table, position: usize) {

@@ -3,7 +3,6 @@
 use super::{Change, Result};
 use crate::catalog::Object;
 use crate::names::{PUBLIC, QualifiedName};
-use crate::parse::parse_expression;
 use crate::schema::{Privilege, Table};
 use crate::syntax::ast::{
     Alteration, Constraint, ConstraintDef, Defined, Expr, Name, Node, ObjectKind, SequenceOption,

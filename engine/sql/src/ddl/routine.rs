@@ -10,7 +10,6 @@ use crate::catalog::{Object, Properties, View, put, remove};
 use crate::error::{Error, SqlState, fail};
 use crate::executor::output::Output;
 use crate::names::QualifiedName;
-use crate::parse::parse_expression;
 use crate::schema::{Attributes, Declared, Language, Parameter, ParameterMode, Routine, Table};
 use crate::syntax::ast::{Attribute, CreateRoutine, ObjectKind, RoutineAction, RoutineChange, Setting, Subject};
 use crate::system::Text;

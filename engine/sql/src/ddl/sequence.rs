@@ -4,10 +4,10 @@ use super::{Change, Result};
 use crate::catalog::{Caller, Object, put, put_table};
 use crate::error::{Error, SqlState};
 use crate::names::{QualifiedName, quote};
-use crate::parse::parse_expression;
 use crate::schema::sequence::{Sequence, Steps};
 use crate::schema::{Column, Identity, Table};
 use crate::syntax::ast::{self, Expr, SequenceOption};
+use crate::syntax::parse_expression;
 use crate::types::{DataType, Value};
 
 fn invalid<T>(message: impl Into<String>) -> Result<T> {

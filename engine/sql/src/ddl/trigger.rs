@@ -10,9 +10,9 @@ use crate::catalog::put_table;
 use crate::dml::Writing;
 use crate::error::{Error, SqlState, fail};
 use crate::names::{self, QualifiedName};
-use crate::parse::parse_expression;
 use crate::schema::{Event, Privilege, Table, Trigger};
 use crate::syntax::ast::{Name, ObjectKind};
+use crate::syntax::parse_expression;
 
 fn position(table: &Table, name: &str) -> Result<usize> {
     let missing =

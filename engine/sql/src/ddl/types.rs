@@ -9,9 +9,9 @@ use super::{Change, Result};
 use crate::catalog::{Enumeration, Object, Statistics, View, put, put_table};
 use crate::error::{Error, Failure, SqlState};
 use crate::names::QualifiedName;
-use crate::parse::parse_expression;
 use crate::schema::{Column, Table};
 use crate::syntax::ast::{self, Constraint, Defined, Definition, ObjectKind};
+use crate::syntax::parse_expression;
 use crate::types::{DataType, Label, Value};
 use engine_mvcc::Read;
 

@@ -163,7 +163,7 @@ impl Called {
         frame.is_volatile = true;
         let mut last = None;
         for sql in statements {
-            let statement = crate::parse::parse(&sql.text)?;
+            let statement = crate::syntax::parse_in_routine(&sql.text)?;
             last = if matches!(statement.node, Node::Transaction(_)) { None } else { frame.plan(&statement)? };
         }
         let given = last.as_ref().and_then(|last| last.shape.as_ref()).map_or(&[][..], |shape| &shape.types);

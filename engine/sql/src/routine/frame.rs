@@ -5,7 +5,6 @@
 use std::sync::Arc;
 
 use super::Result;
-use super::lexer::with_plain_fields;
 use super::settings::{Changes, pending};
 use crate::binder::{Binder, Locals};
 use crate::catalog::{Caller, Catalog};
@@ -13,11 +12,11 @@ use crate::error::{Error, SqlState, fail};
 use crate::executor::output::Output;
 use crate::functions::environment::Environment;
 use crate::functions::routine::{Place, Run, Stack, Variable};
-use crate::parse::{parse, parse_all};
 use crate::plan::Plan;
 use crate::schema::{Row, Shape, Type};
 use crate::settings::Variables;
 use crate::syntax::ast::{Kind, Node, Statement};
+use crate::syntax::{parse_all_in_routine, parse_in_routine};
 use crate::types::{DataType, Value};
 use engine_base::latch::Latch;
 use engine_mvcc::Transaction;
@@ -169,7 +168,7 @@ impl<'a> Frame<'a> {
         {
             return Ok(Some(planned));
         }
-        let planned = self.plan(&parse(&sql.text)?)?;
+        let planned = self.plan(&parse_in_routine(&sql.text)?)?;
         sql.planned.write().clone_from(&planned);
         Ok(planned)
     }
@@ -183,7 +182,7 @@ impl<'a> Frame<'a> {
         let Some((Value::Text(text), _)) = values.next() else {
             return fail(SqlState::NULL_NOT_ALLOWED, "the text of EXECUTE is NULL");
         };
-        let statements = parse_all(&with_plain_fields(&text))?;
+        let statements = parse_all_in_routine(&text)?;
         let mut using = Stack::of_parameters(values.map(|(value, datatype)| Variable::new("", datatype, value)));
         using.tables.clone_from(&self.variables.tables);
         let own = std::mem::replace(&mut self.variables, using);

@@ -105,25 +105,6 @@ impl<'t> Tokens<'t> {
     }
 }
 
-/// Writes `(row).field`, `($1).*` and `$1.field` as qualified names, which is how the binder finds the fields of variables.
-pub(super) fn with_plain_fields(sql: &str) -> String {
-    // The SQL parser reports an open quote.
-    let Ok(mut tokens) = Tokens::new(sql) else { return sql.into() };
-    let (mut plain, mut copied) = (String::new(), 0);
-    for start in 0..tokens.all.len() {
-        tokens.at = start;
-        let is_enclosed = tokens.take("(");
-        let row = tokens.peek();
-        let quote = if row.starts_with('$') { "\"" } else { "" };
-        tokens.at += 1;
-        if (is_enclosed && tokens.take(")") || !is_enclosed && !quote.is_empty()) && tokens.is(".") {
-            plain.extend([&sql[copied..tokens.all[start].0], " ", quote, row, quote]);
-            copied = tokens.all[tokens.at].0;
-        }
-    }
-    plain + &sql[copied..]
-}
-
 fn is_letter(c: char) -> bool {
     c.is_ascii_alphanumeric() || c == '_' || !c.is_ascii()
 }

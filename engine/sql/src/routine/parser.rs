@@ -2,7 +2,7 @@
 
 use super::conditions;
 use super::frame::Sql;
-use super::lexer::{Tokens, with_plain_fields};
+use super::lexer::Tokens;
 use super::program::{
     Block, Command, Declaration, Destination, Diagnostic, Level, Loop, OPERAND, Over, Program, Raise, RaiseOption,
     Statement, Target,
@@ -10,8 +10,8 @@ use super::program::{
 use crate::error::notice::Severity;
 use crate::error::{Error, Field, SqlState};
 use crate::functions::routine::Precedence;
-use crate::parse::{parse, parse_expression, parse_type};
 use crate::syntax::ast::Expr;
+use crate::syntax::{parse_expression, parse_in_routine, parse_type};
 use crate::types::Value;
 
 type Result<T> = std::result::Result<T, Error>;
@@ -71,9 +71,9 @@ impl<'t> Parser<'t> {
     }
 
     fn sql(&self, text: impl AsRef<str>) -> Result<Sql> {
-        let text = with_plain_fields(text.as_ref());
+        let text = text.as_ref().to_string();
         // What is only unsupported may be in a branch that never runs.
-        match self.checks.then(|| parse(&text)) {
+        match self.checks.then(|| parse_in_routine(&text)) {
             Some(Err(error)) if error.state == SqlState::SYNTAX_ERROR => {
                 Err(Error { message: format!("{} in {text:?}", error.message), position: None, ..error })
             }

@@ -14,9 +14,9 @@ use crate::dml::{check_row, rows_of};
 use crate::error::Failure;
 use crate::executor::{self, Context};
 use crate::functions::{Function, Registry};
-use crate::parse::parse_expression;
 use crate::routine::new_interpreter;
 use crate::schema::{Index, Row, Table};
+use crate::syntax::parse_expression;
 use engine_mvcc::{Read, Transaction};
 
 /// A stored object that could not be created today.

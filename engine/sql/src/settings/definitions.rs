@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use super::{Definition, Form, Number, Slot, Unit};
-use crate::parse;
 use crate::settings::Settings;
+use crate::syntax;
 
 const fn unbounded(_: &Settings) -> u64 {
     u64::MAX
@@ -68,7 +68,7 @@ pub(super) const DEFINITIONS: [Definition; 22] = [
         name: "max_expression_depth",
         form: Form::Number(Number {
             unit: Unit::None,
-            range: (10, parse::MAX_DEPTH as u64),
+            range: (10, syntax::MAX_DEPTH as u64),
             unlimited: false,
             get: |values| Slot::Size(&mut values.text.depth),
             most: unbounded,

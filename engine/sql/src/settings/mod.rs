@@ -23,9 +23,9 @@ use crate::VERSION;
 use crate::error::{Error, SqlState};
 use crate::names::spelling::nearest;
 use crate::names::{Lookup, PUBLIC};
-use crate::parse::{self, Limits};
 use crate::settings::inputs::Inputs;
 use crate::syntax::ast::{Kind, Setting, UserSetting};
+use crate::syntax::{self, Limits};
 use crate::types::{Dialect, Value, Zone};
 use engine_mvcc::Isolation;
 
@@ -317,7 +317,7 @@ impl Variables {
                 (number.get)(&mut self.values).put(n);
             }
             (Form::Isolation(get), Some(value)) => {
-                let level = parse::isolation(value);
+                let level = syntax::isolation(value);
                 let hint = "it must be read committed, snapshot, repeatable read or serializable";
                 *get(&mut self.values) = level.ok_or_else(|| invalid(name, value, hint))?;
             }

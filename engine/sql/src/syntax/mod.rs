@@ -1,5 +1,137 @@
-//! The syntax of statements: what a text says, before any name in it is resolved.
+//! Syntax: turns a text into a [`Statement`]. The result depends on nothing but the text.
+//!
+//! 1. The `lexer` splits the text into tokens.
+//! 2. The `grammar` reads them through a [`Parser`], by recursive descent, and builds the syntax tree of [`ast`].
+//! 3. On the way, `rewrite` replaces constructs that are short for others, such as the comparison of two rows.
+//!
+//! A construct of PostgreSQL that is missing is refused by its name, with SQLSTATE 0A000.
+//!
+//! The schema stores views, defaults and conditions as texts, which `stored` writes. They are parsed again whenever they
+//! are used, so a text that an earlier version has stored must keep its meaning.
 
 pub(crate) mod as_of;
 pub(crate) mod ast;
+mod grammar;
+mod keyword;
+mod lexer;
+mod message;
 pub(crate) mod parsed;
+mod parser;
+mod rewrite;
+mod stored;
+mod strings;
+
+pub(crate) use grammar::transaction::isolation;
+pub(crate) use lexer::{Lexer, Token, TokenKind};
+pub(crate) use parser::Parser;
+pub(crate) use rewrite::row::compare_rows;
+
+use crate::error::{Error, SqlState};
+use as_of::AsOf;
+use ast::{Expr, Query, RoutineType, Statement};
+use parser::Origin;
+
+type Result<T> = std::result::Result<T, Error>;
+
+/// The maximum number of operators and parentheses along any path into an expression. It bounds the recursion of all
+/// code that walks expressions, well within a thread's stack.
+pub(crate) const MAX_DEPTH: usize = 200;
+
+/// Limits for the text of statements.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Limits {
+    /// In bytes.
+    pub length: usize,
+    /// The maximum number of operators and parentheses along any path into an expression; at most 200.
+    pub depth: usize,
+}
+
+impl Default for Limits {
+    fn default() -> Self {
+        Self { length: 1 << 20, depth: MAX_DEPTH }
+    }
+}
+
+/// Parses exactly one statement. Semicolons may follow it.
+pub fn parse(sql: &str) -> Result<Statement> {
+    parse_within(sql, Limits::default())
+}
+
+pub fn parse_within(sql: &str, limits: Limits) -> Result<Statement> {
+    only_statement(&mut Parser::new(sql, limits)?)
+}
+
+/// Parses any number of statements, separated by semicolons.
+pub fn parse_all(sql: &str) -> Result<Vec<Statement>> {
+    parse_all_within(sql, Limits::default())
+}
+
+pub fn parse_all_within(sql: &str, limits: Limits) -> Result<Vec<Statement>> {
+    statements(&mut Parser::new(sql, limits)?)
+}
+
+/// Like [`parse`], for a statement in the body of a routine.
+pub(crate) fn parse_in_routine(text: &str) -> Result<Statement> {
+    stored(text, Origin::Routine, only_statement)
+}
+
+/// Like [`parse_all`], for the body of a routine.
+pub(crate) fn parse_all_in_routine(text: &str) -> Result<Vec<Statement>> {
+    stored(text, Origin::Routine, statements)
+}
+
+/// Parses the type of a variable.
+pub(crate) fn parse_type(text: &str) -> Result<RoutineType> {
+    stored(text, Origin::Routine, grammar::routine::datatype)
+}
+
+/// Parses an expression that the schema stores as text.
+pub(crate) fn parse_expression(text: &str) -> Result<Expr> {
+    stored(text, Origin::Schema, grammar::expression::expression)
+}
+
+/// Parses a query that the schema stores as text.
+pub(crate) fn parse_query(text: &str) -> Result<Query> {
+    stored(text, Origin::Schema, grammar::query::query)
+}
+
+/// Parses a whole stored text. Its length was checked when it was stored, perhaps by a session with higher limits.
+fn stored<T>(text: &str, origin: Origin, whole: fn(&mut Parser<'_>) -> Result<T>) -> Result<T> {
+    let mut parser = Parser::new(text, Limits { length: usize::MAX, depth: MAX_DEPTH })?;
+    parser.origin = origin;
+    let whole = whole(&mut parser)?;
+    parser.finish().map(|()| whole)
+}
+
+fn only_statement(parser: &mut Parser<'_>) -> Result<Statement> {
+    let statement = statement(parser)?;
+    if parser.peek().kind != TokenKind::End {
+        let error = syntax("a second statement begins").at(parser.peek().position());
+        return Err(error.with_hint("send one statement at a time"));
+    }
+    Ok(statement)
+}
+
+fn statements(parser: &mut Parser<'_>) -> Result<Vec<Statement>> {
+    while parser.eat(";") {}
+    let mut all = Vec::new();
+    while parser.peek().kind != TokenKind::End {
+        all.push(statement(parser)?);
+    }
+    Ok(all)
+}
+
+/// A statement, and the semicolons behind it.
+fn statement(parser: &mut Parser<'_>) -> Result<Statement> {
+    let node = grammar::statement::statement(parser)?;
+    if !parser.at_end() {
+        return Err(parser.unexpected());
+    }
+    while parser.eat(";") {}
+    let (calls, locks_rows) = (rewrite::commons::calls(&node), std::mem::take(&mut parser.locks_rows));
+    Ok(Statement { node, as_of: parser.as_of.take(), locks_rows, calls })
+}
+
+fn syntax(message: impl Into<String>) -> Error {
+    Error::new(SqlState::SYNTAX_ERROR, message)
+}

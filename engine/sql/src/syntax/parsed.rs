@@ -7,8 +7,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::error::Error;
-use crate::parse::{Limits, parse_within};
 use crate::syntax::ast::Statement;
+use crate::syntax::{Limits, parse_within};
 use engine_base::latch::Latch;
 
 /// By text, and by the limits that applied to parsing.

@@ -9,9 +9,9 @@ use crate::catalog::Catalog;
 use crate::error::Failure;
 use crate::names::QualifiedName;
 use crate::names::{name_parts, quote};
-use crate::parse::parse_expression;
 use crate::schema::Column;
 use crate::syntax::ast::{BaseType, Expr};
+use crate::syntax::parse_expression;
 use crate::types::{DataType, Element};
 
 pub const RECORD: i64 = 2_249;

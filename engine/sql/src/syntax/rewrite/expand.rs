@@ -1,0 +1,114 @@
+//! Functions in FROM, and the fields of rows. A function in FROM becomes a lateral query that calls one function for each
+//! of its columns.
+
+use super::{cast, check_size, column, function, plain, select};
+use crate::error::Error;
+use crate::names::quote;
+use crate::syntax::Result;
+use crate::syntax::ast::{Alias, Body, Call, Expr, FIELD, From, IN_FROM, Item, Name, Query, Select, Window};
+use crate::types::{DataType, Value};
+
+/// The columns of `aclexplode`.
+const ACL: [&str; 4] = ["grantor", "grantee", "privilege_type", "is_grantable"];
+
+/// One of these, as a function that returns rows.
+fn exploded(column: &str, args: Vec<Expr>) -> Expr {
+    function("unnest", vec![function(&format!("acl {column}"), args)])
+}
+
+/// A field of a row: of a table, of `ROW(…)`, or `x` (the element) and `n` (its number) of `_pg_expandarray`.
+pub(in crate::syntax) fn field(row: Expr, name: String) -> Result<Expr> {
+    let place = name.strip_prefix('f').and_then(|digits| digits.parse::<usize>().ok()?.checked_sub(1));
+    match row {
+        Expr::Call(ref call)
+            if call.name == "row"
+                && !call.args.iter().any(|arg| matches!(arg, Expr::Column { name, .. } if name == "*"))
+                && let Some(field) = place.and_then(|place| call.args.get(place)) =>
+        {
+            Ok(field.clone())
+        }
+        Expr::Call(call) if call.name == "aclexplode" && ACL.contains(&&*name) => Ok(exploded(&name, call.args)),
+        Expr::Call(ref call) if call.name != "_pg_expandarray" => {
+            Ok(function(FIELD, vec![row, Expr::Literal(name.into())]))
+        }
+        row if name == "x" || name == "n" => {
+            let inside = function("btrim", vec![row, Expr::Literal("()".into())]);
+            let place = Expr::Literal(Value::Integer(if name == "x" { 1 } else { 2 }));
+            Ok(cast(function("split_part", vec![inside, Expr::Literal(",".into()), place]), DataType::Integer))
+        }
+        Expr::Column { table: None, name: table, position } => Ok(Expr::Column { table: Some(table), name, position }),
+        _ => Err(Error::unsupported("a field of a row")),
+    }
+}
+
+pub(in crate::syntax) fn from(call: Call, ordinality: bool, alias: Option<Alias>) -> Result<From> {
+    if call.star || call.distinct || !call.order_by.is_empty() {
+        return Err(Error::unsupported("*, DISTINCT or ORDER BY in a function in FROM").at(call.position.0));
+    }
+    let name = &*call.name.clone();
+    let calls = |calls: Vec<Expr>| plain(select(calls, Vec::new(), None));
+    let (called, given) = alias.map_or_else(|| (name.into(), Vec::new()), |alias| (alias.name, alias.columns));
+    let called = called.as_str();
+    let (mut query, columns) = match name {
+        // There are no partitions or foreign objects, so these return no rows.
+        "pg_partition_ancestors" => (nothing(&[DataType::Integer]), vec![called]),
+        "pg_partition_tree" => (
+            nothing(&[DataType::Oid, DataType::Oid, DataType::Boolean, DataType::Int4]),
+            vec!["relid", "parentrelid", "isleaf", "level"],
+        ),
+        "pg_options_to_table" => (nothing(&[DataType::Text; 2]), vec!["option_name", "option_value"]),
+        "pg_available_extensions" => {
+            let (columns, from) =
+                (["name", "default_version", "comment"], From::Table { name: Name::new(name), alias: None });
+            (plain(select(columns.map(column).into(), vec![from], None)), columns.into())
+        }
+        "aclexplode" => {
+            check_size(&call.args, ACL.len())?;
+            (calls(ACL.map(|column| exploded(column, call.args.clone())).into()), ACL.into())
+        }
+        "pg_get_keywords" => {
+            let row = |word: &str| vec![Expr::Literal(word.into()), Expr::Literal("R".into())];
+            (plain(Body::Values(quote::KEYWORDS.split(' ').map(row).collect())), vec!["word", "catcode"])
+        }
+        "unnest" if call.args.len() > 1 => {
+            (calls(call.args.into_iter().map(|array| function(name, vec![array])).collect()), Vec::new())
+        }
+        _ if let Some((json @ ("json" | "jsonb"), "each" | "each_text")) = name.split_once('_') => {
+            check_size(&call.args, 2)?;
+            let keys = function(&format!("{json}_object_keys"), call.args.clone());
+            (calls(vec![keys, function(&format!("{name} value"), call.args)]), vec!["key", "value"])
+        }
+        // As in PostgreSQL, the only column of other functions has the name of the function, or its alias.
+        _ => {
+            let items = vec![Item::Expr { expr: Expr::Call(Box::new(call)), alias: Some(IN_FROM.into()) }];
+            (
+                plain(Body::Select(Box::new(Select { items, ..Select::default() }))),
+                vec![if name.contains("_array_elements") { "value" } else { called }],
+            )
+        }
+    };
+    if ordinality {
+        let number = Call { name: "row_number".into(), over: Some(Window::default()), ..Call::default() };
+        let items = vec![
+            Item::All { table: None },
+            Item::Expr { expr: Expr::Call(Box::new(number)), alias: Some("ordinality".into()) },
+        ];
+        let from = vec![From::Query { query: Box::new(query), lateral: false, alias: None }];
+        query = plain(Body::Select(Box::new(Select { items, from, ..Select::default() })));
+    }
+    let is_scalar = columns.len() == 1 && !ordinality;
+    let columns = given.iter().cloned().chain(columns.into_iter().skip(given.len()).map(String::from)).collect();
+    Ok(From::Query {
+        query: Box::new(query),
+        lateral: true,
+        alias: Some(Alias { name: called.into(), columns, whole: is_scalar }),
+    })
+}
+
+fn nothing(types: &[DataType]) -> Query {
+    plain(select(
+        types.iter().map(|datatype| cast(Expr::Literal(Value::Null), *datatype)).collect(),
+        Vec::new(),
+        Some(Expr::Literal(false.into())),
+    ))
+}
