@@ -7,6 +7,7 @@ use crate::schema::{Privilege, Table};
 use crate::syntax::ast::{
     Alteration, Constraint, ConstraintDef, Defined, Expr, Name, Node, ObjectKind, SequenceOption,
 };
+use crate::syntax::parse_expression;
 use crate::system::Text;
 
 fn unless_public(name: &QualifiedName) -> Option<QualifiedName> {

@@ -12,6 +12,7 @@ use crate::executor::output::Output;
 use crate::names::QualifiedName;
 use crate::schema::{Attributes, Declared, Language, Parameter, ParameterMode, Routine, Table};
 use crate::syntax::ast::{Attribute, CreateRoutine, ObjectKind, RoutineAction, RoutineChange, Setting, Subject};
+use crate::syntax::parse_expression;
 use crate::system::Text;
 use crate::types::{DataType, Dialect, Value};
 use engine_mvcc::Read;
