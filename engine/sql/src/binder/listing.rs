@@ -10,6 +10,7 @@ use crate::error::Failure;
 use crate::functions::Registry;
 use crate::names::QualifiedName;
 use crate::schema::{Column, Table};
+use crate::syntax::{parse_expression, parse_query};
 use crate::system::{Described, Listing, Text, TextBinder};
 use crate::types::Dialect;
 
