@@ -6,7 +6,7 @@
 
 #![expect(clippy::print_stdout, clippy::disallowed_methods, reason = "a command")]
 
-#[path = "../tests/support/slt.rs"]
+#[path = "../tests/engine/slt.rs"]
 mod slt;
 
 use std::collections::BTreeMap;

@@ -116,8 +116,10 @@ mod tests {
 
     #[test]
     fn holds_exactly_what_was_added() {
-        check!().with_type::<(Vec<u8>, Vec<(u8, u8, u8, u8)>, Vec<u8>)>().with_iterations(20_000).for_each(
-            |(before, ranges, after)| {
+        check!()
+            .with_type::<(Vec<u8>, Vec<(u8, u8, u8, u8)>, Vec<u8>)>()
+            .with_iterations(effort::scaled(20_000))
+            .for_each(|(before, ranges, after)| {
                 let key = |index: &u8| KEYS[usize::from(*index) % KEYS.len()];
                 let ranges: Vec<KeyRange> = ranges.iter().map(|(a, b, c, d)| (bound(*a, *b), bound(*c, *d))).collect();
                 let mut reads = Reads::default();
@@ -145,8 +147,7 @@ mod tests {
                     };
                     assert!(end < start, "ranges overlap or touch: {merged:x?}");
                 }
-            },
-        );
+            });
     }
 
     #[test]

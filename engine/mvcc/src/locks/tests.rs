@@ -100,7 +100,7 @@ fn holders_never_conflict_and_all_waits_end() {
         let mode = [Mode::AccessShare, Mode::RowExclusive, Mode::Share, Mode::AccessExclusive][usize::from(mode % 4)];
         Lock { end: (length % 4 == 0).then(|| [key % 5 + 2].into()), ..Lock::new([key % 5], mode) }
     };
-    check!().with_type::<Vec<(u8, u8, [(u8, u8, u8); 2])>>().with_iterations(3_000).for_each(|steps| {
+    check!().with_type::<Vec<(u8, u8, [(u8, u8, u8); 2])>>().with_iterations(effort::scaled(3_000)).for_each(|steps| {
         let table = &mut Table::default();
         for (session, kind, locks) in steps {
             let (session, locks) = (u64::from(session % 6), Vec::from(locks.each_ref().map(lock)));

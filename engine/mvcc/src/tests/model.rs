@@ -262,13 +262,13 @@ fn play(steps: &[Step]) {
 
 #[test]
 fn transactions_behave_as_the_model() {
-    check!().with_type::<Vec<Step>>().with_iterations(3_000).for_each(|steps| play(steps));
+    check!().with_type::<Vec<Step>>().with_iterations(effort::scaled(3_000)).for_each(|steps| play(steps));
 }
 
 /// Many steps of a few kinds in a useful order, which arbitrary steps rarely give.
 #[test]
 fn busy_transactions_behave_as_the_model() {
-    check!().with_type::<Vec<(Key, u8, bool, u8)>>().with_iterations(3_000).for_each(|rounds| {
+    check!().with_type::<Vec<(Key, u8, bool, u8)>>().with_iterations(effort::scaled(3_000)).for_each(|rounds| {
         let mut steps = Vec::new();
         for (key, value, delete, age) in rounds {
             steps.push(Step::Begin { serializable: value % 2 == 0, age: 0 });
@@ -287,28 +287,30 @@ fn busy_transactions_behave_as_the_model() {
 /// One long transaction that spills often, beside short ones.
 #[test]
 fn transactions_that_spill_behave_as_the_model() {
-    check!().with_type::<(u8, Vec<(u8, Key, Limits)>)>().with_iterations(3_000).for_each(|(first, rounds)| {
-        spill::CHUNK.set(1 + usize::from(*first));
-        let begin = Step::Begin { serializable: first % 2 == 0, age: 0 };
-        let mut steps = vec![begin.clone()];
-        for (value, key, limits) in rounds.iter().cloned() {
-            steps.extend(match value % 32 {
-                0..8 => vec![Step::Set(0, key, value)],
-                8..11 => vec![Step::Delete(0, key)],
-                11..16 => vec![Step::Spill(0)],
-                16..19 => vec![Step::Savepoint(0)],
-                19..22 => vec![Step::Rollback(0)],
-                22..25 => vec![Step::Get(0, key)],
-                25 => vec![Step::Past(0, limits)],
-                26 => vec![Step::Scan(0, limits, vec![value > 99, true, false, false])],
-                27 => vec![begin.clone(), Step::Set(1, key, value), Step::Commit(1)],
-                28 => vec![begin.clone(), Step::Delete(1, key), Step::Spill(1), Step::Commit(1)],
-                29 => vec![begin.clone(), Step::Set(1, key, value), Step::GiveUp(1, value)],
-                _ => vec![Step::Commit(0), begin.clone()],
-            });
-        }
-        play(&steps);
-    });
+    check!().with_type::<(u8, Vec<(u8, Key, Limits)>)>().with_iterations(effort::scaled(3_000)).for_each(
+        |(first, rounds)| {
+            spill::CHUNK.set(1 + usize::from(*first));
+            let begin = Step::Begin { serializable: first % 2 == 0, age: 0 };
+            let mut steps = vec![begin.clone()];
+            for (value, key, limits) in rounds.iter().cloned() {
+                steps.extend(match value % 32 {
+                    0..8 => vec![Step::Set(0, key, value)],
+                    8..11 => vec![Step::Delete(0, key)],
+                    11..16 => vec![Step::Spill(0)],
+                    16..19 => vec![Step::Savepoint(0)],
+                    19..22 => vec![Step::Rollback(0)],
+                    22..25 => vec![Step::Get(0, key)],
+                    25 => vec![Step::Past(0, limits)],
+                    26 => vec![Step::Scan(0, limits, vec![value > 99, true, false, false])],
+                    27 => vec![begin.clone(), Step::Set(1, key, value), Step::Commit(1)],
+                    28 => vec![begin.clone(), Step::Delete(1, key), Step::Spill(1), Step::Commit(1)],
+                    29 => vec![begin.clone(), Step::Set(1, key, value), Step::GiveUp(1, value)],
+                    _ => vec![Step::Commit(0), begin.clone()],
+                });
+            }
+            play(&steps);
+        },
+    );
 }
 
 #[test]

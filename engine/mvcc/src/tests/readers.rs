@@ -82,11 +82,13 @@ fn play(storage: impl Storage, before: &[Writes], steps: &[Step]) {
 fn an_interrupted_reader_sees_its_snapshot() {
     // Compacts after each batch.
     let options = BitCaskOptions { compact_garbage_bytes: 0, compact_garbage_percent: 0, compact_on_open: false };
-    check!().with_type::<(Vec<Writes>, Vec<Step>)>().with_iterations(500).for_each(|(before, steps)| {
-        play(Memory::new(), before, steps);
-        play(Recorder::default(), before, steps);
-        play(BitCask::open(MemDisk::new(), "store", options).unwrap(), before, steps);
-    });
+    check!().with_type::<(Vec<Writes>, Vec<Step>)>().with_iterations(effort::scaled(500)).for_each(
+        |(before, steps)| {
+            play(Memory::new(), before, steps);
+            play(Recorder::default(), before, steps);
+            play(BitCask::open(MemDisk::new(), "store", options).unwrap(), before, steps);
+        },
+    );
 }
 
 /// Two keys, of which the second has many versions and then none. They fill more than one block, so the first block ends

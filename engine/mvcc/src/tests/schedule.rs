@@ -135,7 +135,7 @@ fn any_schedule_reads_what_was_committed() {
     // Several steps for a few pairs.
     let record = knob::all().into_iter().find(|knob| knob.name == "bitcask.compacted_record").unwrap();
     record.set(record.least);
-    check!().with_type::<Vec<Life>>().with_iterations(300).with_max_len(400).for_each(|lives| {
+    check!().with_type::<Vec<Life>>().with_iterations(effort::scaled(300)).with_max_len(400).for_each(|lives| {
         let (disk, mut commits, mut durable) = (FaultyDisk::default(), Vec::new(), 0);
         for (steps, seed) in lives {
             durable = live(&disk, &mut commits, durable, steps);

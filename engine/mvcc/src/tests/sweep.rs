@@ -83,43 +83,45 @@ fn writes(commits: &[Commit]) -> impl Iterator<Item = BTreeMap<Vec<u8>, Option<V
 #[test]
 fn an_interrupted_sweep_is_finished() {
     let mut most = 0;
-    check!().with_type::<(Vec<Commit>, u8, u8)>().with_iterations(1_000).for_each(|(commits, first, second)| {
-        let mut store = Store::new(Recorder::default()).unwrap();
-        for (version, writes) in (1..).zip(writes(commits)) {
-            store.commit(version, writes, []).unwrap();
-        }
-        for chosen in [first, second] {
-            let watermark = (store.applied() * u64::from(*chosen) / 255).max(store.watermark());
-            let positions = watermark..=store.applied();
-            let before = readable(&store, positions.clone());
-            store.storage().states.borrow_mut().clear();
-            store.collect(store.applied() + 1, watermark).unwrap();
-            assert_eq!(readable(&store, positions.clone()), before);
-            let states = store.storage().states.borrow().clone();
-            most = most.max(states.len());
-            for state in states {
-                let mut reopened = Store::new(Recorder::of(state)).unwrap();
-                assert_eq!(reopened.watermark(), watermark);
-                assert_eq!(reopened.digest().unwrap(), store.digest().unwrap());
-                while reopened.maintain().unwrap() {
-                    assert_eq!(readable(&reopened, positions.clone()), before);
-                }
-                assert_eq!(reopened.uncollected().unwrap(), 0);
-                for state in reopened.storage().states.borrow().iter() {
-                    let again = Store::new(Recorder::of(state.clone())).unwrap();
-                    assert_eq!(readable(&again, positions.clone()), before);
-                    assert_eq!(again.digest().unwrap(), store.digest().unwrap());
+    check!().with_type::<(Vec<Commit>, u8, u8)>().with_iterations(effort::scaled(1_000).max(200)).for_each(
+        |(commits, first, second)| {
+            let mut store = Store::new(Recorder::default()).unwrap();
+            for (version, writes) in (1..).zip(writes(commits)) {
+                store.commit(version, writes, []).unwrap();
+            }
+            for chosen in [first, second] {
+                let watermark = (store.applied() * u64::from(*chosen) / 255).max(store.watermark());
+                let positions = watermark..=store.applied();
+                let before = readable(&store, positions.clone());
+                store.storage().states.borrow_mut().clear();
+                store.collect(store.applied() + 1, watermark).unwrap();
+                assert_eq!(readable(&store, positions.clone()), before);
+                let states = store.storage().states.borrow().clone();
+                most = most.max(states.len());
+                for state in states {
+                    let mut reopened = Store::new(Recorder::of(state)).unwrap();
+                    assert_eq!(reopened.watermark(), watermark);
+                    assert_eq!(reopened.digest().unwrap(), store.digest().unwrap());
+                    while reopened.maintain().unwrap() {
+                        assert_eq!(readable(&reopened, positions.clone()), before);
+                    }
+                    assert_eq!(reopened.uncollected().unwrap(), 0);
+                    for state in reopened.storage().states.borrow().iter() {
+                        let again = Store::new(Recorder::of(state.clone())).unwrap();
+                        assert_eq!(readable(&again, positions.clone()), before);
+                        assert_eq!(again.digest().unwrap(), store.digest().unwrap());
+                    }
                 }
             }
-        }
-    });
+        },
+    );
     assert!(most >= 3, "no sweep needed several batches");
 }
 
 /// Garbage collection keeps only the versions that a readable position sees.
 #[test]
 fn a_sweep_leaves_no_garbage() {
-    check!().with_type::<(Vec<Commit>, u8)>().with_iterations(2_000).for_each(|(commits, chosen)| {
+    check!().with_type::<(Vec<Commit>, u8)>().with_iterations(effort::scaled(2_000)).for_each(|(commits, chosen)| {
         let mut store = Store::new(Memory::new()).unwrap();
         let mut versions = BTreeSet::new();
         for (version, writes) in (1..).zip(writes(commits)) {

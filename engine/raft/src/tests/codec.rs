@@ -91,7 +91,7 @@ impl AnyEnvelope {
 
 #[test]
 fn envelopes_survive_encoding() {
-    bolero::check!().with_type::<AnyEnvelope>().with_iterations(2_000).for_each(|any| {
+    bolero::check!().with_type::<AnyEnvelope>().with_iterations(effort::scaled(2_000)).for_each(|any| {
         let envelope = any.envelope(1);
         let bytes = value::serialize(&envelope).unwrap();
         assert_eq!(value::deserialize::<Envelope>(&bytes).unwrap(), envelope);
@@ -108,43 +108,46 @@ fn a_payload_is_encoded_as_bytes() {
 /// No sequence of messages makes a node panic, or changes a committed entry.
 #[test]
 fn nonsense_neither_panics_nor_changes_committed_entries() {
-    bolero::check!().with_type::<(u8, Vec<AnyEnvelope>)>().with_iterations(2_000).for_each(|(status, all)| {
-        let (leads, recovers) = (status % 3 == 0, status % 3 == 1);
-        let entry = |index| Entry { index, term: 1 + index / 3, payload: Payload::Empty };
-        let hard_state = HardState { term: 2, vote: None, recovering: recovers.then_some(near(3)) };
-        let recovered = Recovered { hard_state, entries: (1..=4).map(entry).collect() };
-        let mut raft = Raft::new(1, [2, 3].into(), Options::default(), 7, recovered);
-        let ready = |raft: &mut Raft| {
-            while raft.unpersisted().is_some() {
+    bolero::check!().with_type::<(u8, Vec<AnyEnvelope>)>().with_iterations(effort::scaled(2_000)).for_each(
+        |(status, all)| {
+            let (leads, recovers) = (status % 3 == 0, status % 3 == 1);
+            let entry = |index| Entry { index, term: 1 + index / 3, payload: Payload::Empty };
+            let hard_state = HardState { term: 2, vote: None, recovering: recovers.then_some(near(3)) };
+            let recovered = Recovered { hard_state, entries: (1..=4).map(entry).collect() };
+            let mut raft = Raft::new(1, [2, 3].into(), Options::default(), 7, recovered);
+            let ready = |raft: &mut Raft| {
+                while raft.unpersisted().is_some() {
+                    raft.persisted();
+                }
+                raft.take_messages();
+                raft.take_reads();
+            };
+            let step =
+                |raft: &mut Raft, from, term, message| raft.step(Envelope { from, to: 1, term, message }).unwrap();
+            if leads {
+                while raft.vote() != Some(1) {
+                    raft.tick();
+                    let term = raft.term() + 1;
+                    step(&mut raft, 2, term, Message::PreVoteGranted);
+                }
                 raft.persisted();
+                step(&mut raft, 2, 3, Message::VoteGranted);
+                ready(&mut raft);
+                step(&mut raft, 2, 3, Message::AppendAccepted { matched: 4, round: 0, recovering: None });
+            } else {
+                let append = Append { prev_index: 4, prev_term: 2, entries: vec![], commit: 3, round: 0, matched: 0 };
+                step(&mut raft, 2, 2, Message::Append(append));
             }
-            raft.take_messages();
-            raft.take_reads();
-        };
-        let step = |raft: &mut Raft, from, term, message| raft.step(Envelope { from, to: 1, term, message }).unwrap();
-        if leads {
-            while raft.vote() != Some(1) {
+            for any in all {
+                let committed = raft.entries(1, raft.commit_index()).to_vec();
+                // A peer can also make the node believe that it has lost its log. That error is no failure here.
+                let _ = raft.step(any.envelope(raft.term()));
                 raft.tick();
-                let term = raft.term() + 1;
-                step(&mut raft, 2, term, Message::PreVoteGranted);
+                raft.read(1);
+                let _ = raft.propose([1].into());
+                ready(&mut raft);
+                assert!(raft.entries(1, raft.commit_index()).starts_with(&committed));
             }
-            raft.persisted();
-            step(&mut raft, 2, 3, Message::VoteGranted);
-            ready(&mut raft);
-            step(&mut raft, 2, 3, Message::AppendAccepted { matched: 4, round: 0, recovering: None });
-        } else {
-            let append = Append { prev_index: 4, prev_term: 2, entries: vec![], commit: 3, round: 0, matched: 0 };
-            step(&mut raft, 2, 2, Message::Append(append));
-        }
-        for any in all {
-            let committed = raft.entries(1, raft.commit_index()).to_vec();
-            // A peer can also make the node believe that it has lost its log. That error is no failure here.
-            let _ = raft.step(any.envelope(raft.term()));
-            raft.tick();
-            raft.read(1);
-            let _ = raft.propose([1].into());
-            ready(&mut raft);
-            assert!(raft.entries(1, raft.commit_index()).starts_with(&committed));
-        }
-    });
+        },
+    );
 }

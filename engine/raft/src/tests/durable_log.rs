@@ -369,7 +369,7 @@ enum Step {
 
 #[test]
 fn crashes_lose_only_what_was_not_synced() {
-    bolero::check!().with_type::<Vec<Step>>().with_iterations(2_000).for_each(|steps| {
+    bolero::check!().with_type::<Vec<Step>>().with_iterations(effort::scaled(2_000)).for_each(|steps| {
         let disk = formatted();
         let (mut log, mut state) = open(&disk);
         // The contents that a crash may leave: those at the last sync, or after any record since then.
@@ -426,18 +426,20 @@ fn crashes_lose_only_what_was_not_synced() {
 fn arbitrary_files_do_not_panic() {
     let (disk, _) = synced();
     let bytes = disk.bytes(PATH).unwrap();
-    bolero::check!().with_type::<(Vec<u8>, u16, bool)>().with_iterations(2_000).for_each(|(noise, at, valid)| {
-        if *valid {
-            // Arbitrary contents with valid checksums.
-            let mut file = Vec::new();
-            record::encode(&mut file, 0, 0, 0, |content| content.extend_from_slice(noise)).unwrap();
-            drop(recover(&file));
-        } else {
-            let mut file = bytes.clone();
-            let at = usize::from(*at) % file.len();
-            let end = (at + noise.len()).min(file.len());
-            file[at..end].copy_from_slice(&noise[..end - at]);
-            drop(recover(&file));
-        }
-    });
+    bolero::check!().with_type::<(Vec<u8>, u16, bool)>().with_iterations(effort::scaled(2_000)).for_each(
+        |(noise, at, valid)| {
+            if *valid {
+                // Arbitrary contents with valid checksums.
+                let mut file = Vec::new();
+                record::encode(&mut file, 0, 0, 0, |content| content.extend_from_slice(noise)).unwrap();
+                drop(recover(&file));
+            } else {
+                let mut file = bytes.clone();
+                let at = usize::from(*at) % file.len();
+                let end = (at + noise.len()).min(file.len());
+                file[at..end].copy_from_slice(&noise[..end - at]);
+                drop(recover(&file));
+            }
+        },
+    );
 }

@@ -128,13 +128,13 @@ fn bytes(max_len: usize) -> impl ValueGenerator<Output = Vec<u8>> {
 
 #[test]
 fn schedules_are_safe_and_recover() {
-    bolero::check!().with_generator(bytes(1_500)).with_iterations(1_500).for_each(|bytes| play(bytes));
+    bolero::check!().with_generator(bytes(1_500)).with_iterations(effort::scaled(1_500)).for_each(|bytes| play(bytes));
 }
 
 /// Partitions that change between short phases of work, which leaves many different logs.
 #[test]
 fn moving_partitions_are_safe() {
-    bolero::check!().with_generator(bytes(400)).with_iterations(400).for_each(|bytes| {
+    bolero::check!().with_generator(bytes(400)).with_iterations(effort::scaled(400)).for_each(|bytes| {
         let mut schedule = vec![1];
         for phase in bytes.chunks_exact(4) {
             // Sometimes time stands still on one side only.
@@ -148,7 +148,7 @@ fn moving_partitions_are_safe() {
 /// Leaders that crash soon after their election, as in figure 8 of the Raft paper.
 #[test]
 fn short_reigns_are_safe() {
-    bolero::check!().with_generator(bytes(150)).with_iterations(2_500).for_each(|bytes| {
+    bolero::check!().with_generator(bytes(150)).with_iterations(effort::scaled(2_500)).for_each(|bytes| {
         let options =
             Options { election_ticks: 4, heartbeat_ticks: 1, max_entries_per_append: 1, ..Options::default() };
         let mut cluster = Cluster::new(5, options);
@@ -162,7 +162,7 @@ fn short_reigns_are_safe() {
 /// The same with nodes that lose their disks at any moment, and then receive old messages.
 #[test]
 fn short_reigns_of_forgetful_nodes_are_safe() {
-    bolero::check!().with_generator(bytes(200)).with_iterations(2_500).for_each(|bytes| {
+    bolero::check!().with_generator(bytes(200)).with_iterations(effort::scaled(2_500)).for_each(|bytes| {
         let options =
             Options { election_ticks: 4, heartbeat_ticks: 1, max_entries_per_append: 1, ..Options::default() };
         let Some((&size, schedule)) = bytes.split_first() else { return };
@@ -196,7 +196,7 @@ fn short_reigns_of_forgetful_nodes_are_safe() {
 /// leader to another, while messages from before are still on their way.
 #[test]
 fn forgetful_nodes_between_leaders_are_safe() {
-    bolero::check!().with_generator(bytes(150)).with_iterations(15_000).for_each(|bytes| {
+    bolero::check!().with_generator(bytes(150)).with_iterations(effort::scaled(15_000)).for_each(|bytes| {
         let options = Options { election_ticks: 4, heartbeat_ticks: 1, ..Options::default() };
         let Some((&size, schedule)) = bytes.split_first() else { return };
         let mut cluster = Cluster::new([3, 3, 5][usize::from(size % 3)], options);

@@ -222,7 +222,7 @@ mod tests {
 
     #[test]
     fn keys_have_the_numbers_in_which_they_came() {
-        check!().with_type::<(bool, Vec<Run>)>().with_iterations(2_000).for_each(|(two, runs)| {
+        check!().with_type::<(bool, Vec<Run>)>().with_iterations(effort::scaled(2_000)).for_each(|(two, runs)| {
             let width = if *two { 2 } else { 1 };
             let columns: Vec<usize> = (0..width).collect();
             let mut table = KeyTable::new(width);

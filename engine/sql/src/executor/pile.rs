@@ -138,7 +138,7 @@ mod tests {
 
     #[test]
     fn rows_are_where_the_pile_says() {
-        check!().with_type::<(bool, u8, Vec<(bool, u16)>)>().with_iterations(2_000).for_each(
+        check!().with_type::<(bool, u8, Vec<(bool, u16)>)>().with_iterations(effort::scaled(2_000)).for_each(
             |(by_row, width, steps)| {
                 let (width, mut integers) = (usize::from(width % 3), true);
                 let (mut pile, mut size, mut places, mut rows) = (Pile::new(width), 0, Vec::new(), Vec::new());

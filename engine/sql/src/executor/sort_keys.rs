@@ -143,24 +143,32 @@ mod tests {
 
     #[test]
     fn prefixes_and_what_comes_after_them_order_as_the_keys_do() {
-        check!().with_type::<(u8, bool, Vec<(u8, u8, u8)>)>().with_iterations(20_000).for_each(|(only, one, rows)| {
-            let mut keys = Keys::default();
-            for (kind, first, second) in rows.iter().take(usize::from(only % 8)) {
-                let kind = if *one { only >> 3 } else { *kind };
-                key_into(keys.next(), &value(kind, *first), only & 64 > 0, false);
-                if only & 128 > 0 {
-                    key_into(keys.next(), &value(kind, *second), false, false);
+        check!().with_type::<(u8, bool, Vec<(u8, u8, u8)>)>().with_iterations(effort::scaled(20_000)).for_each(
+            |(only, one, rows)| {
+                let mut keys = Keys::default();
+                for (kind, first, second) in rows.iter().take(usize::from(only % 8)) {
+                    let kind = if *one { only >> 3 } else { *kind };
+                    key_into(keys.next(), &value(kind, *first), only & 64 > 0, false);
+                    if only & 128 > 0 {
+                        key_into(keys.next(), &value(kind, *second), false, false);
+                    }
+                    keys.end();
                 }
-                keys.end();
-            }
-            let prefixes = keys.prefixes();
-            for a in 0..keys.ends.len() as u32 {
-                for b in 0..a {
-                    let rest = |key| if prefixes.are_all { &[] } else { prefixes.rest(key) };
-                    let found = prefixes.get(a).cmp(&prefixes.get(b)).then_with(|| rest(a).cmp(rest(b)));
-                    assert_eq!(found, keys.get(a).cmp(keys.get(b)), "{:02x?} and {:02x?}", keys.get(a), keys.get(b));
+                let prefixes = keys.prefixes();
+                for a in 0..keys.ends.len() as u32 {
+                    for b in 0..a {
+                        let rest = |key| if prefixes.are_all { &[] } else { prefixes.rest(key) };
+                        let found = prefixes.get(a).cmp(&prefixes.get(b)).then_with(|| rest(a).cmp(rest(b)));
+                        assert_eq!(
+                            found,
+                            keys.get(a).cmp(keys.get(b)),
+                            "{:02x?} and {:02x?}",
+                            keys.get(a),
+                            keys.get(b)
+                        );
+                    }
                 }
-            }
-        });
+            },
+        );
     }
 }

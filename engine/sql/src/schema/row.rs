@@ -443,30 +443,32 @@ mod tests {
 
     #[test]
     fn wanted_columns_come_back_in_any_order() {
-        check!().with_type::<(Vec<Any>, u8, Vec<u8>)>().with_iterations(30_000).for_each(|(row, newer, wanted)| {
-            let row: Row = row.iter().map(Any::value).collect();
-            let table = table(row.len() + usize::from(newer % 3));
-            let bytes = encode(&row);
-            let mut full = row.clone();
-            full.extend((row.len()..table.columns.len()).map(|n| Value::Integer(1000 + n as i64)));
-            assert_eq!(table.decode_row(&bytes).unwrap(), full);
-            // One beyond the last column stands for what is not in the row.
-            let wanted: Vec<usize> = wanted.iter().map(|n| usize::from(*n) % (table.columns.len() + 1)).collect();
-            // Nothing is written there, so what was in the output stays.
-            full.push(Value::Null);
-            for before in [Value::from("before"), Value::Integer(7)] {
-                *full.last_mut().unwrap() = before.clone();
-                let expected: Vec<Value> = wanted.iter().map(|column| full[*column].clone()).collect();
-                let mut out = vec![before; wanted.len()];
-                decoder(&table, &wanted).decode(&bytes, &mut out).unwrap();
-                assert_eq!(out, expected, "{row:?} {wanted:?}");
-            }
-        });
+        check!().with_type::<(Vec<Any>, u8, Vec<u8>)>().with_iterations(effort::scaled(30_000)).for_each(
+            |(row, newer, wanted)| {
+                let row: Row = row.iter().map(Any::value).collect();
+                let table = table(row.len() + usize::from(newer % 3));
+                let bytes = encode(&row);
+                let mut full = row.clone();
+                full.extend((row.len()..table.columns.len()).map(|n| Value::Integer(1000 + n as i64)));
+                assert_eq!(table.decode_row(&bytes).unwrap(), full);
+                // One beyond the last column stands for what is not in the row.
+                let wanted: Vec<usize> = wanted.iter().map(|n| usize::from(*n) % (table.columns.len() + 1)).collect();
+                // Nothing is written there, so what was in the output stays.
+                full.push(Value::Null);
+                for before in [Value::from("before"), Value::Integer(7)] {
+                    *full.last_mut().unwrap() = before.clone();
+                    let expected: Vec<Value> = wanted.iter().map(|column| full[*column].clone()).collect();
+                    let mut out = vec![before; wanted.len()];
+                    decoder(&table, &wanted).decode(&bytes, &mut out).unwrap();
+                    assert_eq!(out, expected, "{row:?} {wanted:?}");
+                }
+            },
+        );
     }
 
     #[test]
     fn every_cut_is_an_error() {
-        check!().with_type::<Vec<Any>>().with_iterations(500).for_each(|row| {
+        check!().with_type::<Vec<Any>>().with_iterations(effort::scaled(500)).for_each(|row| {
             let row: Row = row.iter().map(Any::value).collect();
             let table = table(row.len());
             let mut bytes = encode(&row);
@@ -480,11 +482,13 @@ mod tests {
 
     #[test]
     fn bytes_from_outside_never_panic() {
-        check!().with_type::<(Vec<u8>, Vec<u8>)>().with_iterations(50_000).for_each(|(bytes, wanted)| {
-            let table = table(5);
-            let wanted: Vec<usize> = wanted.iter().map(|n| usize::from(n % 6)).collect();
-            let _ = table.decode_row(bytes);
-            let _ = decoder(&table, &wanted).decode(bytes, &mut vec![Value::Null; wanted.len()]);
-        });
+        check!().with_type::<(Vec<u8>, Vec<u8>)>().with_iterations(effort::scaled(50_000)).for_each(
+            |(bytes, wanted)| {
+                let table = table(5);
+                let wanted: Vec<usize> = wanted.iter().map(|n| usize::from(n % 6)).collect();
+                let _ = table.decode_row(bytes);
+                let _ = decoder(&table, &wanted).decode(bytes, &mut vec![Value::Null; wanted.len()]);
+            },
+        );
     }
 }

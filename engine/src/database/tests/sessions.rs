@@ -27,7 +27,7 @@ fn forgetful() -> Database<Memory> {
 /// Each row of the query lets another session write, and collect what it has written over.
 #[test]
 fn a_query_returns_its_snapshot_whatever_happens_between_its_rows() {
-    check!().with_type::<Vec<(u8, u8)>>().with_iterations(50).for_each(|writes| {
+    check!().with_type::<Vec<(u8, u8)>>().with_iterations(effort::scaled(50)).for_each(|writes| {
         let database = forgetful();
         let (mut reader, mut writer) = (database.session(), database.session());
         writer.execute("CREATE TABLE t (id INTEGER PRIMARY KEY, v INTEGER); CREATE INDEX i ON t (v)").unwrap();

@@ -370,7 +370,7 @@ mod tests {
     /// Inserts and removes keys with a shared beginning, in one node and in a sorted list.
     #[test]
     fn a_node_is_a_sorted_list() {
-        check!().with_type::<Vec<(u8, u8, u8)>>().with_iterations(1_000).for_each(|steps| {
+        check!().with_type::<Vec<(u8, u8, u8)>>().with_iterations(effort::scaled(1_000)).for_each(|steps| {
             let mut node = Page::new(512);
             node.pack(0, &[]);
             let mut list: Vec<(Vec<u8>, Vec<u8>)> = Vec::new();

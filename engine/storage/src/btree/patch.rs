@@ -57,27 +57,29 @@ mod tests {
 
     #[test]
     fn a_patch_turns_one_page_into_the_other() {
-        check!().with_type::<(Vec<(u8, u8)>, Vec<(u8, u8)>)>().with_iterations(1_000).for_each(|(old, new)| {
-            let page = |sets: &[(u8, u8)]| {
-                let mut page = vec![0; 256];
-                for &(at, byte) in sets {
-                    page[usize::from(at).max(HEADER)] = byte;
+        check!().with_type::<(Vec<(u8, u8)>, Vec<(u8, u8)>)>().with_iterations(effort::scaled(1_000)).for_each(
+            |(old, new)| {
+                let page = |sets: &[(u8, u8)]| {
+                    let mut page = vec![0; 256];
+                    for &(at, byte) in sets {
+                        page[usize::from(at).max(HEADER)] = byte;
+                    }
+                    page
+                };
+                let (old, new) = (page(old), page(new));
+                let mut patch = Vec::new();
+                diff(&old, &new, &mut patch);
+                assert_eq!(patch.is_empty(), old == new);
+                let mut patched = old;
+                for _ in 0..2 {
+                    apply(&patch, &mut patched).expect("valid");
+                    assert_eq!(patched, new);
                 }
-                page
-            };
-            let (old, new) = (page(old), page(new));
-            let mut patch = Vec::new();
-            diff(&old, &new, &mut patch);
-            assert_eq!(patch.is_empty(), old == new);
-            let mut patched = old;
-            for _ in 0..2 {
-                apply(&patch, &mut patched).expect("valid");
-                assert_eq!(patched, new);
-            }
-            if !patch.is_empty() {
-                assert_eq!(apply(&patch[..patch.len() - 1], &mut patched), None);
-                assert_eq!(apply(&patch, &mut patched[..HEADER]), None);
-            }
-        });
+                if !patch.is_empty() {
+                    assert_eq!(apply(&patch[..patch.len() - 1], &mut patched), None);
+                    assert_eq!(apply(&patch, &mut patched[..HEADER]), None);
+                }
+            },
+        );
     }
 }

@@ -60,7 +60,7 @@ mod tests {
 
     #[test]
     fn values_come_back() {
-        check!().with_type::<Value>().with_iterations(4_000).for_each(|value| {
+        check!().with_type::<Value>().with_iterations(effort::scaled(4_000)).for_each(|value| {
             assert_eq!(&deserialize::<Value>(&serialize(value).unwrap()).unwrap(), value);
         });
     }
@@ -83,7 +83,7 @@ mod tests {
 
     #[test]
     fn every_cut_and_every_addition_is_an_error() {
-        check!().with_type::<(Value, u8)>().with_iterations(2_000).for_each(|(value, byte)| {
+        check!().with_type::<(Value, u8)>().with_iterations(effort::scaled(2_000)).for_each(|(value, byte)| {
             let mut bytes = serialize(value).unwrap();
             for len in 0..bytes.len() {
                 assert!(deserialize::<Value>(&bytes[..len]).is_err());
@@ -95,7 +95,7 @@ mod tests {
 
     #[test]
     fn bytes_from_outside_never_panic() {
-        check!().with_type::<Vec<u8>>().with_iterations(20_000).for_each(|bytes| {
+        check!().with_type::<Vec<u8>>().with_iterations(effort::scaled(20_000)).for_each(|bytes| {
             let _: Result<Value, Error> = deserialize(bytes);
             let _: Result<Vec<Vec<String>>, Error> = deserialize(bytes);
         });

@@ -234,7 +234,7 @@ mod tests {
 
     #[test]
     fn leaves_stay_in_order_and_few() {
-        check!().with_type::<Vec<Step>>().with_iterations(300).for_each(|steps| {
+        check!().with_type::<Vec<Step>>().with_iterations(effort::scaled(300)).for_each(|steps| {
             let (mut memory, mut model) = (Memory::new(), BTreeMap::new());
             for step in steps {
                 let batch = step.batch();

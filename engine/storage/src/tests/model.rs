@@ -126,7 +126,10 @@ fn play(mut subject: impl Subject, steps: &[Step]) {
 
 /// Compares a store with a map while arbitrary operations run on both.
 pub(crate) fn compare<S: Subject>(subject: impl Fn() -> S + std::panic::RefUnwindSafe, iterations: usize) {
-    check!().with_type::<Vec<Step>>().with_iterations(iterations).for_each(|steps| play(subject(), steps));
+    check!()
+        .with_type::<Vec<Step>>()
+        .with_iterations(effort::scaled(iterations))
+        .for_each(|steps| play(subject(), steps));
 }
 
 #[test]
@@ -149,7 +152,7 @@ fn bitcask_is_a_map_while_it_compacts() {
 /// Without a compaction, the sizes are the same after reopening.
 #[test]
 fn bitcask_counts_the_same_after_reopening() {
-    check!().with_type::<Vec<Vec<(Key, Option<Value>)>>>().with_iterations(500).for_each(|batches| {
+    check!().with_type::<Vec<Vec<(Key, Option<Value>)>>>().with_iterations(effort::scaled(500)).for_each(|batches| {
         let mut subject = OnDisk(MemDisk::new(), lazy());
         let mut store = subject.open();
         for operations in batches {

@@ -151,7 +151,7 @@ fn bag(rows: &[Row]) -> Vec<String> {
 
 #[test]
 fn plans_give_what_they_mean() {
-    check!().with_type::<Vec<u8>>().with_iterations(30_000).with_max_len(400).for_each(|bytes| {
+    check!().with_type::<Vec<u8>>().with_iterations(effort::scaled(30_000)).with_max_len(400).for_each(|bytes| {
         let mut dice = Dice::new(bytes);
         let depth = 1 + dice.below(3);
         let node = plan(&mut dice, depth, Choice { rows: 12, order: true });
@@ -182,25 +182,27 @@ fn has_limit(node: &Node) -> bool {
 
 #[test]
 fn plans_give_the_same_with_next_to_no_memory() {
-    check!().with_type::<(Vec<u8>, u16)>().with_iterations(6_000).with_max_len(3000).for_each(|(bytes, limit)| {
-        let mut dice = Dice::new(bytes);
-        let depth = 1 + dice.below(3);
-        let node = plan(&mut dice, depth, Choice { rows: 100, order: false });
-        let disk = MemDisk::new();
-        let spill = DiskSpill::open(disk.clone(), "tmp").unwrap();
-        let settings = Settings { memory: usize::from(limit % 8192), ..Settings::default() };
-        let given = {
-            let ctx = Context::without_data(&[]).with_settings(settings).with_spill(&spill);
-            collect(&node, &ctx).unwrap()
-        };
-        assert_eq!(bag(&given), bag(&super::run(&node)), "{node:#?}");
-        assert_eq!(disk.list("tmp").unwrap(), Vec::<String>::new(), "no temporary file stays");
-    });
+    check!().with_type::<(Vec<u8>, u16)>().with_iterations(effort::scaled(6_000)).with_max_len(3000).for_each(
+        |(bytes, limit)| {
+            let mut dice = Dice::new(bytes);
+            let depth = 1 + dice.below(3);
+            let node = plan(&mut dice, depth, Choice { rows: 100, order: false });
+            let disk = MemDisk::new();
+            let spill = DiskSpill::open(disk.clone(), "tmp").unwrap();
+            let settings = Settings { memory: usize::from(limit % 8192), ..Settings::default() };
+            let given = {
+                let ctx = Context::without_data(&[]).with_settings(settings).with_spill(&spill);
+                collect(&node, &ctx).unwrap()
+            };
+            assert_eq!(bag(&given), bag(&super::run(&node)), "{node:#?}");
+            assert_eq!(disk.list("tmp").unwrap(), Vec::<String>::new(), "no temporary file stays");
+        },
+    );
 }
 
 #[test]
 fn each_method_of_a_join_gives_the_same() {
-    check!().with_type::<Vec<u8>>().with_iterations(10_000).with_max_len(400).for_each(|bytes| {
+    check!().with_type::<Vec<u8>>().with_iterations(effort::scaled(10_000)).with_max_len(400).for_each(|bytes| {
         let mut dice = Dice::new(bytes);
         let (left, right) = (rows(dice.rows(40)), rows(dice.rows(40)));
         let kind = KINDS[dice.below(6)];

@@ -129,7 +129,7 @@ fn within(row: &Row, columns: &[usize], range: &KeyRange) -> bool {
 
 #[test]
 fn scans_give_what_is_in_their_ranges() {
-    check!().with_type::<Vec<u8>>().with_iterations(30_000).with_max_len(200).for_each(|bytes| {
+    check!().with_type::<Vec<u8>>().with_iterations(effort::scaled(30_000)).with_max_len(200).for_each(|bytes| {
         let mut dice = Dice::new(bytes);
         let numbered = dice.flip();
         let table = Arc::new(table(numbered));

@@ -47,7 +47,7 @@ fn condition(dice: &mut Dice<'_>) -> Expr {
 
 #[test]
 fn a_filter_gives_the_same_within_a_scan_as_behind_it() {
-    check!().with_type::<Vec<u8>>().with_iterations(20_000).with_max_len(100).for_each(|bytes| {
+    check!().with_type::<Vec<u8>>().with_iterations(effort::scaled(20_000)).with_max_len(100).for_each(|bytes| {
         let mut dice = Dice::new(bytes);
         let value = |dice: &mut Dice<'_>| match dice.below(10) {
             0 => Value::Null,

@@ -29,7 +29,7 @@ fn matching(table: &[Row], by: usize) -> Node {
 
 #[test]
 fn subqueries_give_what_they_mean() {
-    check!().with_type::<Vec<u8>>().with_iterations(10_000).with_max_len(200).for_each(|bytes| {
+    check!().with_type::<Vec<u8>>().with_iterations(effort::scaled(10_000)).with_max_len(200).for_each(|bytes| {
         let mut dice = Dice::new(bytes);
         let (left, right) = (dice.rows(10), dice.rows(10));
         let ops = [Binary::Equal, Binary::NotEqual, Binary::Less, Binary::GreaterOrEqual];

@@ -62,7 +62,7 @@ fn encoded(values: &[(Value, bool)]) -> Vec<u8> {
 
 #[test]
 fn bytes_compare_as_values_do() {
-    check!().with_type::<Vec<(u8, bool, Any, Any)>>().with_iterations(50_000).for_each(|columns| {
+    check!().with_type::<Vec<(u8, bool, Any, Any)>>().with_iterations(effort::scaled(50_000)).for_each(|columns| {
         let values = |second: bool| -> Vec<(Value, bool)> {
             let value = |(datatype, descending, a, b): &(u8, bool, Any, Any)| {
                 let any = if second { b } else { a };
@@ -80,7 +80,7 @@ fn bytes_compare_as_values_do() {
 
 #[test]
 fn values_come_back() {
-    check!().with_type::<Vec<(Any, bool)>>().with_iterations(20_000).for_each(|values| {
+    check!().with_type::<Vec<(Any, bool)>>().with_iterations(effort::scaled(20_000)).for_each(|values| {
         let values: Vec<_> = values.iter().map(|(any, descending)| (any.value(), *descending)).collect();
         let bytes = encoded(&values);
         let (mut rest, mut skipped) = (bytes.as_slice(), bytes.as_slice());
@@ -101,7 +101,7 @@ fn values_come_back() {
 
 #[test]
 fn bytes_from_outside_never_panic() {
-    check!().with_type::<(Vec<u8>, bool)>().with_iterations(50_000).for_each(|(bytes, descending)| {
+    check!().with_type::<(Vec<u8>, bool)>().with_iterations(effort::scaled(50_000)).for_each(|(bytes, descending)| {
         let mut rest = bytes.as_slice();
         while decode(&mut rest, *descending).is_ok() {}
         let mut rest = bytes.as_slice();
@@ -150,34 +150,36 @@ fn within(values: &[Value], equal: &[Value], low: &Bound<Value>, high: &Bound<Va
 #[test]
 fn ranges_hold_what_compares_so() {
     type Case = ([(u8, bool); 2], Vec<(Any, Any)>, Vec<Any>, (u8, Any), (u8, Any));
-    check!().with_type::<Case>().with_iterations(50_000).for_each(|(columns, rows, equal, low, high)| {
-        let columns: Vec<KeyColumn> = columns
-            .iter()
-            .enumerate()
-            .map(|(column, (datatype, descending))| KeyColumn {
-                column,
-                datatype: TYPES[usize::from(*datatype) % 4],
-                descending: *descending,
-            })
-            .collect();
-        let equal: Vec<Value> = equal.iter().take(2).map(Any::value).collect();
-        let (low, high) = (bound(low.0, &low.1), bound(high.0, &high.1));
-        let range = bounded(vec![ROWS], &columns, &equal, &low, &high);
-        for (a, b) in rows {
-            let values = [a.of(columns[0].datatype), b.of(columns[1].datatype)];
-            let mut key = vec![ROWS];
-            for (value, column) in values.iter().zip(&columns) {
-                encode_into(&mut key, value, column.descending);
+    check!().with_type::<Case>().with_iterations(effort::scaled(50_000)).for_each(
+        |(columns, rows, equal, low, high)| {
+            let columns: Vec<KeyColumn> = columns
+                .iter()
+                .enumerate()
+                .map(|(column, (datatype, descending))| KeyColumn {
+                    column,
+                    datatype: TYPES[usize::from(*datatype) % 4],
+                    descending: *descending,
+                })
+                .collect();
+            let equal: Vec<Value> = equal.iter().take(2).map(Any::value).collect();
+            let (low, high) = (bound(low.0, &low.1), bound(high.0, &high.1));
+            let range = bounded(vec![ROWS], &columns, &equal, &low, &high);
+            for (a, b) in rows {
+                let values = [a.of(columns[0].datatype), b.of(columns[1].datatype)];
+                let mut key = vec![ROWS];
+                for (value, column) in values.iter().zip(&columns) {
+                    encode_into(&mut key, value, column.descending);
+                }
+                key.push(7);
+                let found = range.as_ref().is_some_and(|range| range.contains(&key));
+                assert_eq!(
+                    found,
+                    within(&values, &equal, &low, &high),
+                    "{values:?} {equal:?} {low:?} {high:?} {columns:?}"
+                );
             }
-            key.push(7);
-            let found = range.as_ref().is_some_and(|range| range.contains(&key));
-            assert_eq!(
-                found,
-                within(&values, &equal, &low, &high),
-                "{values:?} {equal:?} {low:?} {high:?} {columns:?}"
-            );
-        }
-    });
+        },
+    );
 }
 
 fn table() -> Table {

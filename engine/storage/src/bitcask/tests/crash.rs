@@ -156,7 +156,7 @@ fn recovers(disk: &FaultyDisk, options: BitCaskOptions, mut possible: Possible, 
 fn power_is_lost_at_every_operation() {
     take_small_steps();
     for options in [LAZY, BUSY] {
-        for seed in 0..10 {
+        for seed in 0..effort::scaled(10) {
             with_each_fault(Fault::PowerLoss, options, |disk, possible, at| {
                 let mut random = Random(seed << 32 | at);
                 disk.lose_power(&mut random);
@@ -169,8 +169,8 @@ fn power_is_lost_at_every_operation() {
 #[test]
 fn power_is_lost_again_at_every_operation_of_recovery() {
     take_small_steps();
-    for seed in 0..4 {
-        for again in 0..25 {
+    for seed in 0..effort::scaled(4) {
+        for again in (0..25).step_by(25usize.div_ceil(effort::scaled(25))) {
             with_each_fault(Fault::PowerLoss, BUSY, |disk, possible, at| {
                 let mut random = Random(seed << 32 | again << 16 | at);
                 disk.lose_power(&mut random);
@@ -184,7 +184,7 @@ fn power_is_lost_again_at_every_operation_of_recovery() {
 #[test]
 fn every_failed_operation_ends_the_store() {
     take_small_steps();
-    for seed in 0..4 {
+    for seed in 0..effort::scaled(4) {
         with_each_fault(Fault::Error, BUSY, |disk, possible, at| {
             let mut random = Random(seed << 32 | at);
             // The process ends. The machine continues, or loses power later.
@@ -250,27 +250,29 @@ impl Life {
 #[test]
 fn any_lives_lose_nothing_that_was_flushed() {
     take_small_steps();
-    check!().with_type::<(u64, Vec<Life>)>().with_iterations(3_000).with_max_len(2_000).for_each(|(seed, lives)| {
-        let mut random = Random(*seed);
-        let disk = FaultyDisk::default();
-        let mut possible = Possible::new();
-        for life in lives {
-            disk.fault_at(usize::from(life.crash_at), Fault::PowerLoss);
-            let result = open(&disk, life.options()).and_then(|mut store| {
-                possible.found(contents(&store)?);
-                run(&mut store, &mut possible, &life.steps())
-            });
-            if let Err(error) = result {
-                assert!(disk.is_powerless(), "{error}");
+    check!().with_type::<(u64, Vec<Life>)>().with_iterations(effort::scaled(3_000)).with_max_len(2_000).for_each(
+        |(seed, lives)| {
+            let mut random = Random(*seed);
+            let disk = FaultyDisk::default();
+            let mut possible = Possible::new();
+            for life in lives {
+                disk.fault_at(usize::from(life.crash_at), Fault::PowerLoss);
+                let result = open(&disk, life.options()).and_then(|mut store| {
+                    possible.found(contents(&store)?);
+                    run(&mut store, &mut possible, &life.steps())
+                });
+                if let Err(error) = result {
+                    assert!(disk.is_powerless(), "{error}");
+                }
+                if disk.is_powerless() || life.power_loss {
+                    disk.lose_power(&mut random);
+                } else {
+                    disk.restart_process();
+                }
             }
-            if disk.is_powerless() || life.power_loss {
-                disk.lose_power(&mut random);
-            } else {
-                disk.restart_process();
-            }
-        }
-        possible.found(contents(&open(&disk, LAZY).expect("opens")).expect("reads"));
-    });
+            possible.found(contents(&open(&disk, LAZY).expect("opens")).expect("reads"));
+        },
+    );
 }
 
 /// Cuts the file at each byte of its unsynced part. All whole batches must be there, and nothing of the torn one.

@@ -106,7 +106,7 @@ fn every_flipped_bit_is_noticed_on_reading() {
 #[test]
 fn any_damage_is_noticed_or_harmless() {
     let fixture = fixture();
-    check!().with_type::<Vec<(u16, u8)>>().with_iterations(3_000).for_each(|writes| {
+    check!().with_type::<Vec<(u16, u8)>>().with_iterations(effort::scaled(3_000)).for_each(|writes| {
         let mut bytes = fixture.bytes.clone();
         let mut first = bytes.len();
         for &(at, byte) in writes {
@@ -125,11 +125,11 @@ fn any_damage_is_noticed_or_harmless() {
 
 #[test]
 fn any_bytes_are_no_store() {
-    check!().with_iterations(2_000).for_each(|bytes| {
+    check!().with_iterations(effort::scaled(2_000)).for_each(|bytes| {
         corrupt_at(open(&disk_with(bytes), LAZY));
     });
     // After a valid header, arbitrary bytes are a torn tail.
-    check!().with_iterations(2_000).for_each(|bytes| {
+    check!().with_iterations(effort::scaled(2_000)).for_each(|bytes| {
         let header = FileHeader { generation: 7, base: FILE_HEADER as u64 };
         let disk = disk_with(&[&header.encode(), bytes].concat());
         assert_eq!(contents(&open(&disk, LAZY).expect("opens")).expect("reads"), Map::new());

@@ -78,7 +78,7 @@ mod tests {
 
     #[test]
     fn victims_are_in_the_pool() {
-        check!().with_type::<Vec<u8>>().with_iterations(500).for_each(|uses| {
+        check!().with_type::<Vec<u8>>().with_iterations(effort::scaled(500)).for_each(|uses| {
             for replacement in ALL {
                 misses(replacement, uses.iter().map(|page| PageNo::from(page % 12)));
             }

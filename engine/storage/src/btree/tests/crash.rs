@@ -157,7 +157,7 @@ fn recovers(disk: &FaultyDisk, options: BTreeOptions, mut possible: Possible, ra
 
 #[test]
 fn power_is_lost_at_every_operation() {
-    for (options, seeds) in [(TINY, 0..2), (SMALL, 0..6)] {
+    for (options, seeds) in [(TINY, 0..effort::scaled(2)), (SMALL, 0..effort::scaled(6))] {
         for seed in seeds {
             with_each_fault(Fault::PowerLoss, options, |disk, possible, at| {
                 let mut random = Random(seed << 32 | at);
@@ -173,7 +173,7 @@ fn power_is_lost_at_every_operation() {
 #[test]
 fn torn_pages_are_made_again() {
     let options = BTreeOptions { page_size: 1 << 10, memory: 6 << 10, log_bytes: 3_000, ..SMALL };
-    for seed in 0..4 {
+    for seed in 0..effort::scaled(4) {
         with_each_fault(Fault::PowerLoss, options, |disk, possible, at| {
             let mut random = Random(seed << 32 | at);
             disk.lose_power(&mut random);
@@ -184,7 +184,7 @@ fn torn_pages_are_made_again() {
 
 #[test]
 fn power_is_lost_again_during_recovery() {
-    for seed in 0..4 {
+    for seed in 0..effort::scaled(4) {
         with_each_fault(Fault::PowerLoss, TINY, |disk, possible, at| {
             let mut random = Random(seed << 32 | at);
             disk.lose_power(&mut random);
@@ -232,7 +232,7 @@ fn every_failed_operation_ends_the_store() {
 /// survive a power failure.
 #[test]
 fn what_recovery_found_is_durable() {
-    for seed in 0..50 {
+    for seed in 0..effort::scaled(50) {
         let disk = FaultyDisk::default();
         let mut random = Random(seed);
         let mut store = open(&disk, SMALL).unwrap();
@@ -303,7 +303,7 @@ impl Life {
 /// Arbitrary processes, one after the other, on the same disk.
 #[test]
 fn any_lives_lose_nothing_that_was_flushed() {
-    check!().with_type::<(u64, bool, Vec<Life>)>().with_iterations(1_000).with_max_len(2_000).for_each(
+    check!().with_type::<(u64, bool, Vec<Life>)>().with_iterations(effort::scaled(1_000)).with_max_len(2_000).for_each(
         |(seed, small, lives)| {
             if *small {
                 set_knobs(|knob| knob.least);

@@ -1,12 +1,8 @@
-//! One long run beside a map for each policy, on a tree that grows and shrinks. `OPERATIONS=10000000` makes it longer.
+//! One long run beside a map for each policy, on a tree that grows and shrinks. `TEST_EFFORT=25000` gives it ten
+//! million operations.
 
 use super::faulty::Random;
 use super::*;
-
-#[expect(clippy::disallowed_methods, reason = "sets the length of a test")]
-fn operations() -> u64 {
-    std::env::var("OPERATIONS").map_or(40_000, |count| count.parse().expect("OPERATIONS is a number"))
-}
 
 /// One key in a hundred is too long for its cell.
 fn key(number: u64) -> Vec<u8> {
@@ -30,7 +26,7 @@ fn run(replacement: Replacement) {
     let options = BTreeOptions { page_size: 1 << 10, memory: 64 << 10, replacement, log_bytes: 1 << 20 };
     let (disk, mut random) = (MemDisk::new(), Random(replacement as u64));
     let (mut store, mut model) = (open(&disk, options).unwrap(), Map::new());
-    let (mut done, all) = (0, operations());
+    let (mut done, all) = (0u64, effort::scaled(40_000u64));
     while done < all {
         let (key, owned) = (key(random.next()), |(key, value): (&Vec<u8>, &Vec<u8>)| Ok((key.clone(), value.clone())));
         done += 1;

@@ -74,31 +74,33 @@ fn finds_neighbours(store: &BTree<MemDisk>, model: &Map, key: &[u8]) {
 
 #[test]
 fn the_tree_stays_in_shape() {
-    check!().with_type::<(u8, Vec<Step>)>().with_iterations(60).with_max_len(60).for_each(|(options, steps)| {
-        let (disk, options) = (MemDisk::new(), ALL[usize::from(*options) % ALL.len()]);
-        let (mut store, mut model) = (open(&disk, options).unwrap(), Map::new());
-        for step in steps {
-            if matches!(step, Step::Reopen) {
-                drop(store);
-                store = open(&disk, options).unwrap();
+    check!().with_type::<(u8, Vec<Step>)>().with_iterations(effort::scaled(60)).with_max_len(60).for_each(
+        |(options, steps)| {
+            let (disk, options) = (MemDisk::new(), ALL[usize::from(*options) % ALL.len()]);
+            let (mut store, mut model) = (open(&disk, options).unwrap(), Map::new());
+            for step in steps {
+                if matches!(step, Step::Reopen) {
+                    drop(store);
+                    store = open(&disk, options).unwrap();
+                }
+                let batch = step.batch();
+                model = after(model, &batch);
+                store.apply(batch).unwrap();
+                store.survey().unwrap();
             }
-            let batch = step.batch();
-            model = after(model, &batch);
-            store.apply(batch).unwrap();
-            store.survey().unwrap();
-        }
-        assert_eq!(contents(&store).unwrap(), model);
-        for key in (0..512).step_by(37).flat_map(|number| (0..7).map(move |kind| key(number, kind))) {
-            finds_neighbours(&store, &model, &key);
-        }
-        let keys: Vec<Vec<u8>> = model.into_keys().collect();
-        for some in keys.chunks(20) {
-            store.apply(Batch { operations: some.iter().map(|key| (key.clone(), None)).collect() }).unwrap();
-            store.survey().unwrap();
-        }
-        let Survey { long, levels, .. } = store.survey().unwrap();
-        assert_eq!((long, levels.len(), levels[0].nodes), (0, 1, 1), "an empty tree is its root");
-    });
+            assert_eq!(contents(&store).unwrap(), model);
+            for key in (0..512).step_by(37).flat_map(|number| (0..7).map(move |kind| key(number, kind))) {
+                finds_neighbours(&store, &model, &key);
+            }
+            let keys: Vec<Vec<u8>> = model.into_keys().collect();
+            for some in keys.chunks(20) {
+                store.apply(Batch { operations: some.iter().map(|key| (key.clone(), None)).collect() }).unwrap();
+                store.survey().unwrap();
+            }
+            let Survey { long, levels, .. } = store.survey().unwrap();
+            assert_eq!((long, levels.len(), levels[0].nodes), (0, 1, 1), "an empty tree is its root");
+        },
+    );
 }
 
 /// Sets this many keys in the order of `at`.

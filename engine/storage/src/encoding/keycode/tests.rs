@@ -26,7 +26,7 @@ macro_rules! order_and_round_trip {
     ($($name:ident: $type:ty),* $(,)?) => {
         $(#[test]
         fn $name() {
-            check!().with_type::<($type, $type)>().with_iterations(4_000).for_each(|(a, b)| check_pair(a, b));
+            check!().with_type::<($type, $type)>().with_iterations(effort::scaled(4_000)).for_each(|(a, b)| check_pair(a, b));
         })*
     };
 }
@@ -58,14 +58,14 @@ fn floats_follow_the_total_order() {
             check(a, b);
         }
     }
-    check!().with_type::<(u64, u64)>().with_iterations(4_000).for_each(|(a, b)| {
+    check!().with_type::<(u64, u64)>().with_iterations(effort::scaled(4_000)).for_each(|(a, b)| {
         check(f64::from_bits(*a), f64::from_bits(*b));
     });
 }
 
 #[test]
 fn byte_strings_with_zeros_keep_their_order() {
-    check!().with_type::<(Vec<u8>, Vec<u8>)>().with_iterations(4_000).for_each(|(a, b)| {
+    check!().with_type::<(Vec<u8>, Vec<u8>)>().with_iterations(effort::scaled(4_000)).for_each(|(a, b)| {
         let encode = |content: &[u8]| {
             let mut bytes = Vec::new();
             escape_into(&mut bytes, content);
@@ -79,7 +79,7 @@ fn byte_strings_with_zeros_keep_their_order() {
 
 #[test]
 fn prefix_ranges_hold_exactly_the_keys_with_the_prefix() {
-    check!().with_type::<(Vec<u8>, Vec<u8>)>().with_iterations(4_000).for_each(|(prefix, key)| {
+    check!().with_type::<(Vec<u8>, Vec<u8>)>().with_iterations(effort::scaled(4_000)).for_each(|(prefix, key)| {
         assert_eq!(prefix_range(prefix).contains(key), key.starts_with(prefix));
         let longer = [prefix.as_slice(), key].concat();
         assert!(prefix_range(prefix).contains(&longer));
@@ -95,7 +95,7 @@ fn prefix_ranges_hold_exactly_the_keys_with_the_prefix() {
 
 #[test]
 fn bytes_from_outside_never_panic() {
-    check!().with_type::<Vec<u8>>().with_iterations(20_000).for_each(|bytes| {
+    check!().with_type::<Vec<u8>>().with_iterations(effort::scaled(20_000)).for_each(|bytes| {
         let _: Result<Key, Error> = deserialize(bytes);
         let _: Result<(u64, String, Vec<Option<i64>>), Error> = deserialize(bytes);
         let _: Result<f64, Error> = deserialize(bytes);

@@ -1,15 +1,14 @@
 //! SQL scripts in the format of sqllogictest (`tests/sql/*.slt`), each on an embedded database. The comment at the head
 //! of each script says what it covers.
 
-#[path = "support/slt.rs"]
-mod slt;
-
 use engine::Database;
 use engine::database::DatabaseOptions;
 use engine::disk::{Disk, File, MemDisk};
 use engine::sql::functions::{Argument, Scalar};
 use engine::sql::types::{DataType, Value};
 use engine::storage::Storage;
+
+use crate::slt;
 
 /// Runs a script. All its records must pass.
 fn run<S: Storage>(script: &str, database: &Database<S>) {
@@ -27,7 +26,7 @@ macro_rules! scripts {
     ($($name:ident),* $(,)?) => {
         $(#[test]
         fn $name() {
-            run(include_str!(concat!("sql/", stringify!($name), ".slt")), &Database::in_memory());
+            run(include_str!(concat!("../sql/", stringify!($name), ".slt")), &Database::in_memory());
         })*
     };
 }
@@ -49,18 +48,18 @@ fn embedded() {
     });
     let database = Database::on_disk(MemDisk::new(), DatabaseOptions::default()).expect("the disk is empty");
     database.add_function(&COLLATZ).expect("there is no other of this name");
-    run(include_str!("sql/embedded.slt"), &database);
+    run(include_str!("../sql/embedded.slt"), &database);
 }
 
 /// A database that was stored in format 1 opens with all its data, and can be changed.
 #[test]
 fn stored_in_format_1() {
-    run_on_stored(include_bytes!("stored/format-1/data"), include_str!("stored/format-1.slt"));
+    run_on_stored(include_bytes!("../stored/format-1/data"), include_str!("../stored/format-1.slt"));
 }
 
 #[test]
 fn stored_with_catalog_3() {
-    run_on_stored(include_bytes!("stored/catalog-3/data"), include_str!("stored/catalog-3.slt"));
+    run_on_stored(include_bytes!("../stored/catalog-3/data"), include_str!("../stored/catalog-3.slt"));
 }
 
 fn run_on_stored(data: &[u8], script: &str) {
