@@ -1,15 +1,62 @@
 //! SQL: executes statements within a [`Transaction`].
 //!
-//! A statement passes through these stages:
+//! # The way of a statement
 //!
-//! 1. [`parse()`] turns text into syntax. It depends on nothing but the text.
-//! 2. The `binder` resolves names against the schema that the transaction sees, and checks types. The result is a
-//!    plan in relational [`algebra`].
-//! 3. The `optimizer` rewrites the plan into one that gives the same rows with less work.
-//! 4. The [`executor`] runs the plan with operators that pull batches of rows from each other.
+//! Take `SELECT name FROM t WHERE id = 1 + 2`, where `id` is the primary key.
 //!
-//! INSERT, UPDATE and DELETE take their rows from such a plan (`dml`). The schema is stored in the same versioned
-//! store as the rows (`catalog`, [`schema`]), so statements that change it are transactional too (`ddl`).
+//! 1. **Parse** (`syntax`). [`parse()`] turns the text into a [`Statement`]. It needs nothing but the text, so `t` and `id` are
+//!    only names so far.
+//! 2. **Bind** (`binder`). The binder finds these names in the catalog that the transaction sees, and checks types and
+//!    privileges. It builds the plainest tree of relational [`algebra`] that gives the right rows:
+//!
+//!    ```text
+//!    Project: t.name
+//!    └─ Filter: (t.id = CAST((1 + 2) AS INT4))
+//!       └─ Scan: t
+//!    ```
+//! 3. **Optimize** (`optimizer`). The optimizer computes `1 + 2`, pushes the filter into the scan, and chooses the primary key.
+//!    The tree becomes `Key lookup: t (id = 3)`. A [`Plan`] keeps it, and can run until the schema changes.
+//! 4. **Execute** ([`executor`]). Each node of the tree becomes an operator that pulls batches of rows from those below it.
+//!    Here one operator reads one key from the transaction.
+//!
+//! [`execute`] does steps 2 to 4. INSERT, UPDATE and DELETE take their rows from such a tree. The catalog is in the same
+//! versioned store as the rows, so statements that change the schema are transactional too.
+//!
+//! # Layers
+//!
+//! Each folder is a layer, and uses only those that come before it in this table. The test `layers` enforces that.
+//!
+//! | layer | what it has |
+//! |---|---|
+//! | `names` | qualified names, quoting, and hints for misspelled names |
+//! | `error` | errors with their SQLSTATEs, and notices |
+//! | [`types`] | values, their types, and casts |
+//! | [`schema`] | definitions of tables, sequences and routines; the encoding of rows and keys |
+//! | **`syntax`** | the lexer, the parser and the syntax tree |
+//! | `settings` | what SET changes, and a session's clock and random numbers |
+//! | `catalog` | stores definitions, roles and statistics, and resolves names |
+//! | `locking` | the locks that a statement claims |
+//! | `system` | the tables of `pg_catalog` and `information_schema` |
+//! | [`functions`] | operators and built-in functions |
+//! | [`algebra`] | the trees of queries and expressions |
+//! | **`binder`** | from syntax to algebra |
+//! | **[`executor`]** | runs algebra |
+//! | **`optimizer`** | rewrites algebra; it follows the executor because it evaluates constant expressions |
+//! | `dml` | writes rows, checks constraints, and fires triggers |
+//! | `ddl` | changes the schema |
+//! | `plan` | takes a statement through the binder, the optimizer and the executor; EXPLAIN |
+//! | `routine` | interprets functions and procedures in SQL and PL/pgSQL |
+//! | `session` | transaction blocks, prepared statements, and the entry points |
+//!
+//! SQL itself is recursive in places: a query calls a routine, whose body runs a query. The lower layer then declares a trait,
+//! and the higher one implements it:
+//!
+//! | trait | lets | implemented in |
+//! |---|---|---|
+//! | `types::CastContext` | a cast ask for the time zone, the time or the labels of an enum | `catalog` |
+//! | `system::NativeScalar` | `pg_proc` list the built-in functions | `functions` |
+//! | `system::TextBinder` | a system table show the columns of a view, which is stored as text | `binder` |
+//! | `functions::routine::Interpreter` | an expression, a trigger or CALL run a routine | `routine` |
 //!
 //! [`Transaction`]: engine_mvcc::Transaction
 

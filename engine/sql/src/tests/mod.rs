@@ -3,6 +3,7 @@
 mod database;
 mod generate;
 mod golden;
+mod layers;
 mod model;
 mod parsing;
 mod queries;
