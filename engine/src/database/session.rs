@@ -176,7 +176,8 @@ impl<S: Storage> Session<S> {
         self.inputs.begin(self.shared.now(), is_open);
         loop {
             let locks = &self.shared.locks;
-            let waits = takes_locks && !is_open && if is_reading { locks.blocks_queries() } else { locks.is_used() };
+            let may_meet_locks = || if is_reading { locks.blocks_queries() } else { locks.is_used() };
+            let waits = takes_locks && !is_open && may_meet_locks();
             let result = match () {
                 () if is_open => self.in_open(prepared, &mut work),
                 () if waits || self.locker.is_needed() => self.alone_with_locks(prepared, &mut work),

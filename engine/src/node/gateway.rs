@@ -457,7 +457,9 @@ impl Gateway {
         let variables = session.state.variables().clone();
         let (isolation, read_only) = variables.modes();
         // A subquery may lock rows, which a read-only transaction refuses.
-        let read_only = read_only || past.is_some() || !writes && !session.locker.is_needed() && !self.blocks_queries;
+        let may_lock = session.locker.is_needed() || self.blocks_queries;
+        let is_plain_read = !writes && !may_lock;
+        let read_only = read_only || past.is_some() || is_plain_read;
         let mut txn = Txn::new(past.unwrap_or(snapshot), isolation, read_only).identified(client, transaction);
         if past.is_some() {
             txn = txn.in_the_past();

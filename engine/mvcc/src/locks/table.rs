@@ -115,8 +115,8 @@ impl Table {
     fn acquire(&mut self, owner: Owner, wanted: Wanted, since_ms: u64) -> bool {
         // A statement that has had its turn keeps it. But it waits without the locks of its earlier runs, because it may have
         // taken those out of order.
-        let overtakes = self.holders.get(&owner).is_some_and(|held| held.transaction.len() > wanted.keep)
-            && self.replace(owner, wanted.keep, Vec::new(), None);
+        let holds_more = self.holders.get(&owner).is_some_and(|held| held.transaction.len() > wanted.keep);
+        let overtakes = if holds_more { self.replace(owner, wanted.keep, Vec::new(), None) } else { false };
         let mut waiter = Waiter { wanted, arrival: self.steps, since_ms, overtakes };
         if let Some(answer) = self.decide(owner, &waiter) {
             self.answer(owner, waiter.wanted, answer);
@@ -126,7 +126,8 @@ impl Table {
         waiter.overtakes = false;
         waiter.wanted.patient().for_each(|lock| self.queued.insert((waiter.arrival, owner), lock));
         self.waiters.insert(owner, waiter);
-        self.is_waited_for(owner) && self.break_cycles(owner) || overtakes
+        let broke_cycle = if self.is_waited_for(owner) { self.break_cycles(owner) } else { false };
+        broke_cycle || overtakes
     }
 
     /// Whether a request conflicts with a lock of the owner. If none does, that saves the search for a cycle.
