@@ -178,11 +178,14 @@ impl<S: Storage> Session<S> {
             let locks = &self.shared.locks;
             let may_meet_locks = || if is_reading { locks.blocks_queries() } else { locks.is_used() };
             let waits = takes_locks && !is_open && may_meet_locks();
-            let result = match () {
-                () if is_open => self.in_open(prepared, &mut work),
-                () if waits || self.locker.is_needed() => self.alone_with_locks(prepared, &mut work),
-                () if is_reading => self.read_alone(prepared, &mut work),
-                () => self.write_alone(&mut work),
+            let result = if is_open {
+                self.in_open(prepared, &mut work)
+            } else if waits || self.locker.is_needed() {
+                self.alone_with_locks(prepared, &mut work)
+            } else if is_reading {
+                self.read_alone(prepared, &mut work)
+            } else {
+                self.write_alone(&mut work)
             };
             match result {
                 Ok(Some(output)) => return Ok(output),

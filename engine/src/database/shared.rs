@@ -118,7 +118,6 @@ impl<S: Storage> Shared<S> {
         let spills = store.storage().room_to_spill()?.is_some();
         let syncs = options.sync && !store.storage().is_volatile();
         let snapshots = Snapshots::new(store.applied(), store.watermark());
-        let (committing, syncing, functions, sessions, passed, files) = Default::default();
         Ok(Self {
             head: Head::of(&store),
             store: Box::new(Latch::new(store)),
@@ -127,14 +126,14 @@ impl<S: Storage> Shared<S> {
             locks: Locks::default(),
             blocks: Arc::default(),
             begins: AtomicU64::new(0),
-            committing,
-            syncing,
-            functions,
+            committing: Latch::default(),
+            syncing: Latch::default(),
+            functions: Latch::default(),
             options,
-            sessions,
-            passed,
+            sessions: AtomicU64::default(),
+            passed: AtomicU64::default(),
             temporary,
-            files,
+            files: AtomicU64::default(),
             spills,
             syncs,
         })

@@ -77,23 +77,21 @@ impl Gateway {
         // Connect.
         let next_connection = seed.wrapping_add(1).wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1;
         let statements = Statements::new(options.cached_statements);
-        let (now, time, space, leader) = (0, None, Space::default(), None);
-        let (sessions, reads, proposals, times) = Default::default();
         Self {
             idle_check: 0,
             outcome_retention: None,
             router: Router::new(raft),
             options,
-            now,
+            now: 0,
             next_connection,
-            sessions,
+            sessions: BTreeMap::new(),
             statements,
-            reads,
-            proposals,
-            time,
-            space,
-            times,
-            leader,
+            reads: Reads::default(),
+            proposals: Proposals::default(),
+            time: None,
+            space: Space::default(),
+            times: Times::default(),
+            leader: None,
             link: None,
             sequences: Sequences::new(splitmix64(seed) ^ u64::from(id) << 56),
             links: splitmix64(seed) ^ u64::from(id) << 56,

@@ -180,25 +180,23 @@ struct Commons<'c> {
 
 impl<'a> Binder<'a> {
     pub fn new(catalog: &'a Catalog<'a>, functions: &'a Registry, params: &'a [Option<DataType>]) -> Self {
-        let (next_common, depth, views, momentary, has_locks, listing) = Default::default();
-        let (locals, stages, is_in_stored, is_internal, uses) = Default::default();
         Self {
             catalog,
             functions,
             params,
-            next_common,
-            depth,
-            views,
-            momentary,
-            has_locks,
+            next_common: Cell::default(),
+            depth: Cell::default(),
+            views: Cell::default(),
+            momentary: Cell::default(),
+            has_locks: Cell::default(),
             variables: None,
             dialect: Cell::default(),
-            listing,
-            locals,
-            stages,
-            is_in_stored,
-            is_internal,
-            uses,
+            listing: OnceCell::new(),
+            locals: None,
+            stages: stages::Stages::default(),
+            is_in_stored: Cell::default(),
+            is_internal: Cell::default(),
+            uses: routine::Uses::default(),
         }
     }
 

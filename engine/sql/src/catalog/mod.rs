@@ -131,8 +131,15 @@ impl<'a> Catalog<'a> {
 
     /// With the search path and the user of a session.
     pub fn of_session(txn: &'a dyn Transaction, variables: Option<&'a Variables>) -> Self {
-        let (seen, relations, is_in_stored, deputy, mentions) = Default::default();
-        Self { txn, seen, relations, variables, is_in_stored, deputy, mentions }
+        Self {
+            txn,
+            seen: RefCell::default(),
+            relations: RefCell::default(),
+            variables,
+            is_in_stored: Cell::default(),
+            deputy: RefCell::default(),
+            mentions: RefCell::default(),
+        }
     }
 
     /// The settings of the session, if the catalog serves one.

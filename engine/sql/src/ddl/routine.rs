@@ -281,25 +281,20 @@ fn check_parameters(routine: &Routine) -> Result<()> {
     let is_misplaced = |(after, own): (usize, &&Parameter)| {
         own.mode == ParameterMode::Variadic && (after > 0 || !is_array(&own.datatype))
     };
-    match () {
-        () if arguments.len() > MAX_ARGUMENTS || all.len() > MAX_PARAMETERS => {
-            invalid(&format!("a routine has at most {MAX_ARGUMENTS} arguments and {MAX_PARAMETERS} parameters"))
-        }
-        () if (0..all.len()).any(|at| all[..at].iter().any(|other| clash(other, &all[at]))) => {
-            invalid("two parameters have the same name")
-        }
-        () if !arguments.is_sorted_by_key(|own| own.default.is_some()) => {
-            invalid("only the last parameters can have defaults")
-        }
-        () if arguments.iter().rev().enumerate().any(is_misplaced) => {
-            invalid("VARIADIC must be an array, and the last input")
-        }
-        () if routine.returns == Some(Declared::Trigger)
-            && (!all.is_empty() || routine.returns_set || routine.language == Language::Sql) =>
-        {
-            invalid("a trigger function must be in PL/pgSQL, and cannot have parameters or return a set")
-        }
-        () => Ok(()),
+    if arguments.len() > MAX_ARGUMENTS || all.len() > MAX_PARAMETERS {
+        invalid(&format!("a routine has at most {MAX_ARGUMENTS} arguments and {MAX_PARAMETERS} parameters"))
+    } else if (0..all.len()).any(|at| all[..at].iter().any(|other| clash(other, &all[at]))) {
+        invalid("two parameters have the same name")
+    } else if !arguments.is_sorted_by_key(|own| own.default.is_some()) {
+        invalid("only the last parameters can have defaults")
+    } else if arguments.iter().rev().enumerate().any(is_misplaced) {
+        invalid("VARIADIC must be an array, and the last input")
+    } else if routine.returns == Some(Declared::Trigger)
+        && (!all.is_empty() || routine.returns_set || routine.language == Language::Sql)
+    {
+        invalid("a trigger function must be in PL/pgSQL, and cannot have parameters or return a set")
+    } else {
+        Ok(())
     }
 }
 

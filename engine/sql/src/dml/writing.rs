@@ -47,19 +47,18 @@ pub(crate) struct Writing<'a> {
 
 impl<'a> Writing<'a> {
     pub fn new(txn: &'a mut dyn Transaction, params: &'a [Value], environment: Environment<'a>) -> Self {
-        let (reader, is_nested, is_staged, start, start_of_checks, tables, references, queue) = Default::default();
         Self {
             txn,
-            reader,
+            reader: None,
             params: params.into(),
             environment,
-            is_nested,
-            is_staged,
-            start,
-            start_of_checks,
-            tables,
-            references,
-            queue,
+            is_nested: false,
+            is_staged: false,
+            start: None,
+            start_of_checks: None,
+            tables: Vec::new(),
+            references: References::default(),
+            queue: Queue::default(),
         }
     }
 

@@ -85,8 +85,7 @@ impl Chains {
 impl Table {
     pub fn new(condition: &Condition<'_>, keys: usize) -> Self {
         let rows = Batch::new(condition.shape.right);
-        let (chains, unknown, partnered) = Default::default();
-        Self { rows, keys: KeyTable::new(keys), chains, unknown, partnered }
+        Self { rows, keys: KeyTable::new(keys), chains: None, unknown: Vec::new(), partnered: Vec::new() }
     }
 
     /// Adds rows, and returns their approximate size in bytes. Drops rows that equal nothing if nobody needs them.

@@ -240,8 +240,19 @@ impl<'a> Lateral<'a> {
             return Err(Error::new(SqlState::INVALID_COLUMN_REFERENCE, message).into());
         }
         let (on, node) = (join.on.as_ref(), &join.right);
-        let (rows, next, right, idle, done) = Default::default();
-        Ok(Self { ctx, shape, on, node, depth, left, rows, next, right, idle, done })
+        Ok(Self {
+            ctx,
+            shape,
+            on,
+            node,
+            depth,
+            left,
+            rows: Batch::default(),
+            next: 0,
+            right: None,
+            idle: None,
+            done: false,
+        })
     }
 
     /// The right side, ready for the next left row.

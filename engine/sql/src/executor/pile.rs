@@ -26,8 +26,7 @@ pub(super) struct Pile {
 
 impl Pile {
     pub fn new(width: usize) -> Self {
-        let (integers, batches, taken) = Default::default();
-        Self { width, integers, rows: 0, batches, size: 0, taken }
+        Self { width, integers: Vec::new(), rows: 0, batches: Vec::new(), size: 0, taken: Vec::new() }
     }
 
     /// Adds a batch, and returns the positions of its rows.

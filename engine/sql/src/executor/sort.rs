@@ -48,8 +48,15 @@ pub(super) struct Sorter<'a> {
 
 impl<'a> Sorter<'a> {
     pub fn new(ctx: &'a Context<'a>, width: usize) -> Self {
-        let (keys, entries, runs) = Default::default();
-        Self { ctx, memory: Memory::new(ctx), width, rows: Pile::new(width), keys, entries, runs }
+        Self {
+            ctx,
+            memory: Memory::new(ctx),
+            width,
+            rows: Pile::new(width),
+            keys: Keys::default(),
+            entries: Vec::new(),
+            runs: Vec::new(),
+        }
     }
 
     /// Adds rows. `key` appends the key of a row to the bytes it is given.

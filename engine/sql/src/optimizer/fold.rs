@@ -83,19 +83,29 @@ fn simpler(expr: &mut Expr) -> Option<Expr> {
     }
     let take = |expr: &mut Expr| std::mem::replace(expr, Expr::Constant(Value::Null));
     match expr {
-        Expr::Binary(Binary::And, a, b) => match () {
+        Expr::Binary(Binary::And, a, b) => {
             // AND evaluates its left side first, so `a AND FALSE` folds only if `a` cannot fail.
-            () if is(a, false) || is(b, false) && !can_fail(a) => Some(Expr::Constant(Value::Boolean(false))),
-            () if is(a, true) => Some(take(b)),
-            () if is(b, true) => Some(take(a)),
-            () => None,
-        },
-        Expr::Binary(Binary::Or, a, b) => match () {
-            () if is(a, true) || is(b, true) && !can_fail(a) => Some(Expr::Constant(Value::Boolean(true))),
-            () if is(a, false) => Some(take(b)),
-            () if is(b, false) => Some(take(a)),
-            () => as_list(a, b),
-        },
+            if is(a, false) || is(b, false) && !can_fail(a) {
+                Some(Expr::Constant(Value::Boolean(false)))
+            } else if is(a, true) {
+                Some(take(b))
+            } else if is(b, true) {
+                Some(take(a))
+            } else {
+                None
+            }
+        }
+        Expr::Binary(Binary::Or, a, b) => {
+            if is(a, true) || is(b, true) && !can_fail(a) {
+                Some(Expr::Constant(Value::Boolean(true)))
+            } else if is(a, false) {
+                Some(take(b))
+            } else if is(b, false) {
+                Some(take(a))
+            } else {
+                as_list(a, b)
+            }
+        }
         // One bound is NULL, so this is never true; it is false if the other bound excludes the value. As a filter,
         // `NULL AND …` skips the other comparison; as a value, it still needs it.
         Expr::Between { expr, low, high, negated: false } if is_null(low) || is_null(high) => {

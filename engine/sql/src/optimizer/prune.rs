@@ -59,11 +59,15 @@ fn keep(node: Node, needed: &[bool]) -> (Node, Places) {
         Node::Scan(mut scan) => {
             // The filter runs on the scan's rows, so its columns stay too.
             let mut needed = needed.to_vec();
-            scan.filter.iter().for_each(|filter| mark(filter, &mut needed));
+            if let Some(filter) = &scan.filter {
+                mark(filter, &mut needed);
+            }
             let places = without_gaps(&needed);
             let mut column = 0..;
             scan.columns.retain(|_| column.next().is_some_and(|column| needed[column]));
-            scan.filter.iter_mut().for_each(|filter| moved(filter, &places));
+            if let Some(filter) = &mut scan.filter {
+                moved(filter, &places);
+            }
             (Node::Scan(scan), places)
         }
         Node::Filter { input, mut predicate } => {
@@ -102,7 +106,9 @@ fn keep(node: Node, needed: &[bool]) -> (Node, Places) {
             let left_width = join.left.width();
             let mut both = vec![false; left_width + join.right.width()];
             both[..width].copy_from_slice(needed);
-            join.on.iter().for_each(|on| mark(on, &mut both));
+            if let Some(on) = &join.on {
+                mark(on, &mut both);
+            }
             let (left, right) = both.split_at_mut(left_width);
             if let JoinMethod::Hash { keys, .. } | JoinMethod::Merge { keys, .. } = &join.method {
                 for (a, b) in keys {
@@ -131,7 +137,9 @@ fn keep(node: Node, needed: &[bool]) -> (Node, Places) {
             let offset = join.left.width();
             let right_moved = right_places.iter().map(|place| place.map(|place| place + offset));
             let places: Places = left_places.iter().copied().chain(right_moved).collect();
-            join.on.iter_mut().for_each(|on| moved(on, &places));
+            if let Some(on) = &mut join.on {
+                moved(on, &places);
+            }
             if let JoinMethod::Hash { keys, residual } | JoinMethod::Merge { keys, residual } = &mut join.method {
                 for (a, b) in keys {
                     moved(a, &left_places);

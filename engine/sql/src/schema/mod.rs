@@ -156,17 +156,16 @@ pub enum Action {
 impl Table {
     /// A table without columns.
     pub fn new(name: &str, dialect: Dialect) -> Self {
-        let (columns, primary_key, key_name, indexes, checks, foreign_keys, referenced_by) = Default::default();
         Self {
             id: 0,
             name: name.into(),
-            columns,
-            primary_key,
-            key_name,
-            indexes,
-            checks,
-            foreign_keys,
-            referenced_by,
+            columns: Vec::new(),
+            primary_key: Vec::new(),
+            key_name: None,
+            indexes: Vec::new(),
+            checks: Vec::new(),
+            foreign_keys: Vec::new(),
+            referenced_by: Vec::new(),
             dialect,
             extras: Extras::default(),
         }
@@ -182,16 +181,15 @@ impl Column {
 
     /// A column without constraints.
     pub fn new(name: &str, datatype: DataType) -> Self {
-        let (max_length, default, dropped, details) = Default::default();
         Self {
             name: name.into(),
             datatype,
-            max_length,
+            max_length: None,
             nullable: true,
-            default,
+            default: None,
             missing: Value::Null,
-            dropped,
-            details,
+            dropped: false,
+            details: Details::default(),
         }
     }
 }

@@ -58,8 +58,20 @@ pub(super) struct Pages<D: Disk> {
 
 impl<D: Disk> Pages<D> {
     pub fn new(file: DataFile<D::File>, log: Log<D>, pool: Pool, capacity: usize) -> Self {
-        let (before, record, written, is_undoing, is_watched, checkpoint, streak) = Default::default();
-        Self { file, log, pool, capacity, before, open: 0, is_undoing, record, written, is_watched, checkpoint, streak }
+        Self {
+            file,
+            log,
+            pool,
+            capacity,
+            before: BTreeMap::new(),
+            open: 0,
+            is_undoing: false,
+            record: Builder::default(),
+            written: BTreeMap::new(),
+            is_watched: false,
+            checkpoint: Checkpoint::default(),
+            streak: Streak::default(),
+        }
     }
 
     pub fn page_size(&self) -> usize {

@@ -37,12 +37,12 @@ impl Variable {
     }
 
     pub fn check_assignment(&self, value: &Value) -> Result<()> {
-        match () {
-            () if self.is_constant => fail(SqlState::ERROR_IN_ASSIGNMENT, format!("{:?} is CONSTANT", self.name)),
-            () if self.is_not_null && matches!(value, Value::Null) => {
-                fail(SqlState::NULL_NOT_ALLOWED, format!("the variable {:?} cannot be NULL", self.name))
-            }
-            () => Ok(()),
+        if self.is_constant {
+            fail(SqlState::ERROR_IN_ASSIGNMENT, format!("{:?} is CONSTANT", self.name))
+        } else if self.is_not_null && matches!(value, Value::Null) {
+            fail(SqlState::NULL_NOT_ALLOWED, format!("the variable {:?} cannot be NULL", self.name))
+        } else {
+            Ok(())
         }
     }
 
