@@ -65,7 +65,7 @@ use crate::storage::{self, Storage};
 use compaction::Compaction;
 use gateway::Gateway;
 use leader::Leader;
-use locks::{Keeper, LockMessage};
+use locks::{LockManager, LockMessage};
 use repair::Parts;
 use version::Versions;
 
@@ -196,7 +196,7 @@ pub struct Node<D: Disk, S: Storage> {
     gateway: Gateway,
     leader: Leader,
     /// `None` unless the node leads, and was asked for locks.
-    keeper: Option<Keeper>,
+    lock_manager: Option<LockManager>,
     /// How many replies of this turn have released the locks of their statements.
     released: usize,
     repair: Repair,
@@ -246,7 +246,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
             machine,
             gateway,
             leader,
-            keeper: None,
+            lock_manager: None,
             released: 0,
             repair,
             buggify,
@@ -287,8 +287,8 @@ impl<D: Disk, S: Storage> Node<D, S> {
                 let early = self.buggify.fires(Site::AskEarly);
                 self.gateway.tick(self.raft.leader(), early);
                 self.gateway.tick_locks(&mut self.out)?;
-                if let Some(keeper) = &mut self.keeper {
-                    keeper.tick(&self.config.gateway);
+                if let Some(manager) = &mut self.lock_manager {
+                    manager.tick(&self.config.gateway);
                 }
                 self.propose_collection();
                 self.propose_expiry()?;
@@ -431,7 +431,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
         for reply in &self.out.replies[std::mem::replace(&mut self.released, self.out.replies.len())..] {
             self.gateway.release(reply.client);
         }
-        if self.keeper.take_if(|keeper| !keeper.is_current(&self.raft)).is_some() {
+        if self.lock_manager.take_if(|manager| !manager.is_current(&self.raft)).is_some() {
             self.gateway.blocks_queries = false;
         }
         let mut has_moved = self.gateway.end_waits(&self.raft, &self.machine, &mut self.out)?;
@@ -439,9 +439,9 @@ impl<D: Disk, S: Storage> Node<D, S> {
         if let Some(message) = self.gateway.link.as_mut().and_then(|link| link.send(self.config.id, true)) {
             self.step_locks(message);
         }
-        if let Some(keeper) = &mut self.keeper {
-            self.gateway.blocks_queries = keeper.table.is_contested(&mvcc::space::ALL_TABLES);
-            for message in keeper.send(self.config.id, true) {
+        if let Some(manager) = &mut self.lock_manager {
+            self.gateway.blocks_queries = manager.table.is_contested(&mvcc::space::ALL_TABLES);
+            for message in manager.send(self.config.id, true) {
                 has_moved = true;
                 if let Some(link) = &mut self.gateway.link {
                     link.step(message);
@@ -455,7 +455,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
         match &mut self.gateway.link {
             Some(link) if !message.is_for_leader() => link.step(message),
             _ if self.raft.role() == raft::Role::Leader => {
-                self.keeper.get_or_insert_with(|| Keeper::new(&self.raft)).step(
+                self.lock_manager.get_or_insert_with(|| LockManager::new(&self.raft)).step(
                     message,
                     &mut self.leader,
                     &mut self.raft,
@@ -468,7 +468,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
     fn send_lock_messages(&mut self) {
         let id = self.config.id;
         let calls = self.gateway.link.as_mut().and_then(|link| link.send(id, false));
-        let answers = self.keeper.iter_mut().flat_map(|keeper| keeper.send(id, false));
+        let answers = self.lock_manager.iter_mut().flat_map(|manager| manager.send(id, false));
         self.out.messages.extend(calls.into_iter().chain(answers).map(|message| Message::Locks(Box::new(message))));
     }
 

@@ -1,6 +1,6 @@
 //! What simulators and other observers can see of a node.
 
-use super::locks::Keeper;
+use super::locks::LockManager;
 use super::{Machine, Node, protocol};
 use crate::disk::Disk;
 use crate::raft;
@@ -29,12 +29,12 @@ impl<D: Disk, S: Storage> Node<D, S> {
 
     /// For observers: the content of the lock table, which only a leader has.
     pub fn locks(&self) -> Vec<crate::locks::Entry> {
-        self.keeper.as_ref().map(Keeper::list).unwrap_or_default()
+        self.lock_manager.as_ref().map(LockManager::list).unwrap_or_default()
     }
 
     /// For observers: a number that changes whenever [`Node::locks`] does.
     pub fn lock_steps(&self) -> u64 {
-        self.keeper.as_ref().map_or(0, |keeper| keeper.table.steps())
+        self.lock_manager.as_ref().map_or(0, |manager| manager.table.steps())
     }
 
     /// For observers: the sessions that this node's gateway has, if it is at the end of this link.

@@ -45,7 +45,8 @@ pub(super) struct Waiter {
 }
 
 impl Wanted {
-    fn patient(&self) -> impl Iterator<Item = &Lock> {
+    /// The locks that the request waits for, if others have them.
+    fn blocking_locks(&self) -> impl Iterator<Item = &Lock> {
         self.locks.iter().filter(|lock| !self.at_once.contains(lock))
     }
 }
@@ -124,7 +125,7 @@ impl Table {
         }
         probe!("a request waits for a lock");
         waiter.overtakes = false;
-        waiter.wanted.patient().for_each(|lock| self.queued.insert((waiter.arrival, owner), lock));
+        waiter.wanted.blocking_locks().for_each(|lock| self.queued.insert((waiter.arrival, owner), lock));
         self.waiters.insert(owner, waiter);
         let broke_cycle = if self.is_waited_for(owner) { self.break_cycles(owner) } else { false };
         broke_cycle || overtakes
@@ -160,12 +161,12 @@ impl Table {
     #[doc(hidden)]
     pub fn holding<'a>(&'a self, owner: Owner, wanted: &'a Wanted) -> impl Iterator<Item = (Owner, &'a Lock)> {
         let holders = |lock| self.granted.conflicts(lock).map(move |(other, _)| (other, lock));
-        wanted.patient().flat_map(holders).filter(move |(other, _)| *other != owner)
+        wanted.blocking_locks().flat_map(holders).filter(move |(other, _)| *other != owner)
     }
 
     /// Like [`Table::holding`], for the earlier requests in the queue.
     pub(super) fn ahead<'a>(&'a self, waiter: &'a Waiter) -> impl Iterator<Item = (Owner, &'a Lock)> {
-        let locks = waiter.wanted.patient().filter(|_| !waiter.overtakes && self.has_waiters());
+        let locks = waiter.wanted.blocking_locks().filter(|_| !waiter.overtakes && self.has_waiters());
         locks.flat_map(move |lock| {
             let earlier = self.queued.conflicts(lock).filter(|((arrival, _), _)| *arrival < waiter.arrival);
             earlier.map(move |((_, other), _)| (other, lock))
@@ -205,7 +206,7 @@ impl Table {
 
     pub(super) fn dequeue(&mut self, owner: Owner) -> Option<Wanted> {
         let Waiter { wanted, arrival, .. } = self.waiters.remove(&owner)?;
-        wanted.patient().for_each(|lock| self.queued.remove((arrival, owner), lock));
+        wanted.blocking_locks().for_each(|lock| self.queued.remove((arrival, owner), lock));
         Some(wanted)
     }
 
@@ -229,7 +230,8 @@ impl Table {
             entries.extend(locks.into_iter().map(entry));
         }
         for (&owner, waiter) in &self.waiters {
-            let mut locks: BTreeMap<_, _> = waiter.wanted.patient().map(|lock| (lock, BTreeSet::new())).collect();
+            let mut locks: BTreeMap<_, _> =
+                waiter.wanted.blocking_locks().map(|lock| (lock, BTreeSet::new())).collect();
             for (other, lock) in self.holding(owner, &waiter.wanted).chain(self.ahead(waiter)) {
                 locks.entry(lock).or_default().insert(other);
             }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::scope::{Named, Scope};
 use super::typed::{Typed, adapt, comparable};
-use super::{Binder, Commons, Context, MAX_VIEWS, Outer, Output, Query, Result};
+use super::{Binder, Context, Ctes, MAX_VIEWS, Outer, Output, Query, Result};
 use crate::algebra::{Binary, Expr, Is, Join, JoinKind, JoinMethod, Node, RowLock, Scan};
 use crate::catalog::{Object, Relation};
 use crate::error::{Error, SqlState};
@@ -174,7 +174,7 @@ impl Binder<'_> {
                 from.scope.hide_added(&view.name, context);
                 Ok(from)
             }
-            None => Err(self.catalog.undefined_table(name, commons(context))?.into()),
+            None => Err(self.catalog.undefined_table(name, ctes(context))?.into()),
         }
     }
 
@@ -316,23 +316,23 @@ fn merge(
     Ok(())
 }
 
-fn common<'c>(context: Context<'c>, name: &str) -> Option<&'c Commons<'c>> {
-    let mut commons = context.commons;
-    while let Some(common) = commons {
+fn common<'c>(context: Context<'c>, name: &str) -> Option<&'c Ctes<'c>> {
+    let mut ctes = context.ctes;
+    while let Some(common) = ctes {
         if common.name == name {
             return Some(common);
         }
-        commons = common.parent;
+        ctes = common.parent;
     }
     None
 }
 
 /// The names of all visible common tables.
-fn commons(context: Context<'_>) -> Vec<&str> {
-    let (mut names, mut commons) = (Vec::new(), context.commons);
-    while let Some(common) = commons {
+fn ctes(context: Context<'_>) -> Vec<&str> {
+    let (mut names, mut ctes) = (Vec::new(), context.ctes);
+    while let Some(common) = ctes {
         names.push(common.name);
-        commons = common.parent;
+        ctes = common.parent;
     }
     names
 }

@@ -144,7 +144,7 @@ struct Context<'c> {
     /// The enclosing query, if there is one.
     outer: Option<&'c Outer<'c>>,
     /// The visible common tables, innermost first.
-    commons: Option<&'c Commons<'c>>,
+    ctes: Option<&'c Ctes<'c>>,
     /// Inside a view: the numbers of columns that its tables had when it was created. `*` expands to these.
     shapes: Option<&'c [(QualifiedName, usize)]>,
     locks: Locks<'c>,
@@ -171,11 +171,11 @@ struct Outer<'c> {
 }
 
 /// A visible common table, in a linked list.
-struct Commons<'c> {
+struct Ctes<'c> {
     name: &'c str,
     id: usize,
     columns: &'c [Output],
-    parent: Option<&'c Commons<'c>>,
+    parent: Option<&'c Ctes<'c>>,
 }
 
 impl<'a> Binder<'a> {

@@ -4,7 +4,7 @@ use super::expression::cast_all;
 use super::scope::Scope;
 use super::select::project;
 use super::typed::{Typed, common_of, common_type};
-use super::{Binder, Commons, Context, Locks, Output, Query, Result};
+use super::{Binder, Context, Ctes, Locks, Output, Query, Result};
 use crate::algebra::{Binary, Expr, Node, Recursive, SetOperator, SortKey};
 use crate::error::{Error, SqlState};
 use crate::schema::Modifiers;
@@ -60,8 +60,8 @@ impl Binder<'_> {
             }
         };
         // The visible common tables form a linked list on the stack, so the rest is bound recursively.
-        let commons = Commons { name: &common.name, id, columns: &bound.columns, parent: context.commons };
-        let context = Context { commons: Some(&commons), ..context };
+        let ctes = Ctes { name: &common.name, id, columns: &bound.columns, parent: context.ctes };
+        let context = Context { ctes: Some(&ctes), ..context };
         let (inner, besides) = self.deeper(|| self.with_rest((with, nth + 1), recursive, context, body))?;
         let node = Node::With { id, common: Box::new(bound.node), recursive: step, body: Box::new(inner) };
         Ok((node, besides))
@@ -83,8 +83,8 @@ impl Binder<'_> {
         for column in &mut first.columns {
             (column.adapts, column.modifiers) = (false, Modifiers::default());
         }
-        let commons = Commons { name: &common.name, id, columns: &first.columns, parent: context.commons };
-        let step = self.body(step, Context { commons: Some(&commons), ..context })?;
+        let ctes = Ctes { name: &common.name, id, columns: &first.columns, parent: context.ctes };
+        let step = self.body(step, Context { ctes: Some(&ctes), ..context })?;
         if step.columns.len() != first.columns.len() {
             return Err(different_widths("UNION", first.columns.len(), step.columns.len()).into());
         }

@@ -38,7 +38,7 @@ impl<'a> With<'a> {
     ) -> Result<Self, Failure> {
         // Within a correlated subquery, `With` is built once per outer row.
         let width = common.width();
-        let is_there = ctx.has_common(id) && is_fixed(id, common, recursive);
+        let is_there = ctx.has_cte(id) && is_fixed(id, common, recursive);
         let common = if is_there { None } else { Some(build(common, ctx, depth)?) };
         let body = build(body, ctx, depth)?;
         Ok(Self { ctx, id, width, common, recursive, depth, memory: Memory::new(ctx), body })
@@ -80,7 +80,7 @@ impl<'a> With<'a> {
             if count == 0 {
                 return rows.finish();
             }
-            self.ctx.set_common(self.id, Rc::new(newest.finish()?));
+            self.ctx.set_cte(self.id, Rc::new(newest.finish()?));
             common = build(&recursive.step, self.ctx, self.depth)?;
             // The step scans the rows in `newest` during the next round, so their memory counts until that round ends.
             _previous = memory;
@@ -106,7 +106,7 @@ impl Operator for With<'_> {
                 Some(recursive) => self.recur(common, recursive, outer)?,
                 None => StoreWriter::new(self.ctx, self.width).drain(&mut *common, outer, &mut self.memory)?,
             };
-            self.ctx.set_common(self.id, Rc::new(store));
+            self.ctx.set_cte(self.id, Rc::new(store));
         }
         self.body.next(outer, want)
     }
@@ -128,7 +128,7 @@ impl Operator for Common<'_> {
     fn next(&mut self, _: Option<&Outer<'_>>, _: usize) -> Result<Option<Batch>, Failure> {
         let reader = match &mut self.reader {
             Some(reader) => reader,
-            None => self.reader.insert(StoreReader::new(self.ctx.common(self.id)?)),
+            None => self.reader.insert(StoreReader::new(self.ctx.cte(self.id)?)),
         };
         while let Some(rows) = reader.next()? {
             self.ctx.step(rows.len())?;

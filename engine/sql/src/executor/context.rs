@@ -39,7 +39,7 @@ pub struct Context<'a> {
     /// Bytes of temporary files. Shared with the files, which subtract their length when they are dropped.
     temporary: OnceCell<Rc<Cell<u64>>>,
     /// The rows of common table expressions by id, each with the value of `made` when they were computed.
-    commons: RefCell<BTreeMap<usize, (Rc<Store>, u64)>>,
+    ctes: RefCell<BTreeMap<usize, (Rc<Store>, u64)>>,
     /// How many times any common table expression was computed.
     made: Cell<u64>,
     pub(super) memos: RefCell<Memos>,
@@ -72,7 +72,7 @@ impl<'a> Context<'a> {
             most_steps: u64::MAX,
             memory: Cell::new(0),
             temporary: OnceCell::new(),
-            commons: RefCell::default(),
+            ctes: RefCell::default(),
             made: Cell::new(0),
             memos: RefCell::default(),
             variables: None,
@@ -251,24 +251,24 @@ impl<'a> Context<'a> {
 
     /// A number that changes when any of these common table expressions is computed again. It invalidates cached
     /// answers.
-    pub(super) fn generation(&self, commons: &[usize]) -> u64 {
-        let made = self.commons.borrow();
-        commons.iter().filter_map(|id| made.get(id)).map(|(_, generation)| *generation).max().unwrap_or(0)
+    pub(super) fn generation(&self, ctes: &[usize]) -> u64 {
+        let made = self.ctes.borrow();
+        ctes.iter().filter_map(|id| made.get(id)).map(|(_, generation)| *generation).max().unwrap_or(0)
     }
 
     /// Stores the rows of a common table expression, replacing those of an earlier round or outer row.
-    pub(super) fn set_common(&self, id: usize, rows: Rc<Store>) {
+    pub(super) fn set_cte(&self, id: usize, rows: Rc<Store>) {
         self.made.set(self.made.get() + 1);
-        self.commons.borrow_mut().insert(id, (rows, self.made.get()));
+        self.ctes.borrow_mut().insert(id, (rows, self.made.get()));
     }
 
-    pub(super) fn has_common(&self, id: usize) -> bool {
-        self.commons.borrow().contains_key(&id)
+    pub(super) fn has_cte(&self, id: usize) -> bool {
+        self.ctes.borrow().contains_key(&id)
     }
 
-    pub(super) fn common(&self, id: usize) -> Result<Rc<Store>, Failure> {
+    pub(super) fn cte(&self, id: usize) -> Result<Rc<Store>, Failure> {
         let error = || Error::new(SqlState::INTERNAL_ERROR, format!("there is no common table {id}"));
-        Ok(self.commons.borrow().get(&id).map(|(rows, _)| Rc::clone(rows)).ok_or_else(error)?)
+        Ok(self.ctes.borrow().get(&id).map(|(rows, _)| Rc::clone(rows)).ok_or_else(error)?)
     }
 }
 

@@ -24,7 +24,7 @@ pub(super) struct Memos(AddressMap<Rc<RefCell<Memo>>>);
 /// The cached results of one subquery.
 struct Memo {
     /// The common table expressions from outside that the subquery reads.
-    commons: Vec<usize>,
+    ctes: Vec<usize>,
     /// Which computation of these the results belong to, see `Context::generation`.
     generation: u64,
     /// The values of the outer columns; a key's number is the position of its result in `answers`.
@@ -95,7 +95,7 @@ impl Env<'_> {
         let image = key.image();
         {
             let mut memo = memo.borrow_mut();
-            let generation = self.ctx.generation(&memo.commons);
+            let generation = self.ctx.generation(&memo.ctes);
             if memo.generation != generation {
                 memo.forget(generation);
             }
@@ -111,7 +111,7 @@ impl Env<'_> {
         let answer = self.run(subquery, row)?;
         let mut memo = memo.borrow_mut();
         let worthwhile = memo.asked < TRIAL.get() as u64 || memo.keys.len() as u64 <= memo.asked - memo.asked / 8;
-        let is_current = memo.generation == self.ctx.generation(&memo.commons);
+        let is_current = memo.generation == self.ctx.generation(&memo.ctes);
         if is_current && worthwhile && memo.keys.find(image, key).is_none() {
             let size = KeyTable::size_of(key) + size_of::<Answer>() + answer.size();
             if !self.ctx.take_shared(size) {
@@ -169,8 +169,8 @@ impl Env<'_> {
 
 impl Memo {
     fn new(subquery: &Subquery) -> Self {
-        let commons = subquery.plan.outer_commons();
-        Self { commons, generation: 0, keys: KeyTable::new(subquery.outer.len()), answers: Vec::new(), asked: 0 }
+        let ctes = subquery.plan.outer_commons();
+        Self { ctes, generation: 0, keys: KeyTable::new(subquery.outer.len()), answers: Vec::new(), asked: 0 }
     }
 
     /// Empties the cache, because a common table expression has changed.

@@ -21,13 +21,13 @@ knob! {
     EXHAUSTIVE = "optimizer.exhaustive_joins", 8, at least 1
 }
 /// The most relations in one graph.
-const MOST: usize = Relations::BITS as usize;
+const MAX_RELATIONS: usize = Relations::BITS as usize;
 
 impl Facts<'_> {
     /// Plans a join and its inputs.
     pub fn join(&self, join: Join) -> Node {
         let count = count(&join);
-        if count > MOST {
+        if count > MAX_RELATIONS {
             return self.far(join);
         }
         if !is_free(&join) {
@@ -37,7 +37,7 @@ impl Facts<'_> {
         let mut graph = Graph::default();
         let columns = self.flatten(Node::Join(Box::new(join)), &mut graph);
         let best = self.best(&graph);
-        let whole = Relations::MAX >> (MOST - graph.relations.len());
+        let whole = Relations::MAX >> (MAX_RELATIONS - graph.relations.len());
         let last = std::mem::take(&mut graph.last);
         // `layout` has the original number of each column of the result. Restore the order of the statement.
         let (node, layout) = self.build(&mut graph, &best, whole);

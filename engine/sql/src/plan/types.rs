@@ -13,7 +13,7 @@ use crate::syntax::ast;
 use crate::types::{Column, DataType, Value};
 
 /// The most parameters of a statement, as in PostgreSQL.
-const MOST: usize = 65_535;
+const MAX_PARAMETERS: usize = 65_535;
 
 /// Plans EXPLAIN (TYPES). Its result is computed here and stored in the plan. `given` are the types of the values that
 /// came with it, `None` for NULL; each of them is taken as it is.
@@ -26,7 +26,7 @@ pub(super) fn explain(
     let mut rows = Vec::new();
     // The session handles these itself. They have neither parameters nor results.
     if !matches!(statement, ast::Node::Transaction(_)) {
-        let mut params = vec![Some(DataType::Text); MOST];
+        let mut params = vec![Some(DataType::Text); MAX_PARAMETERS];
         for (param, given) in params.iter_mut().zip(given) {
             *param = given.or(*param);
         }
@@ -71,7 +71,7 @@ impl Body {
         self.walk(&mut |_, expr| {
             let (position, to) = match expr {
                 // Further ones are the rows of stages.
-                Expr::Parameter(position @ ..MOST) => (*position, None),
+                Expr::Parameter(position @ ..MAX_PARAMETERS) => (*position, None),
                 Expr::Cast(operand, to) => match **operand {
                     Expr::Parameter(position) => (position, Some(*to)),
                     _ => return,

@@ -1,4 +1,4 @@
-//! Locks on a cluster. The leader keeps the lock table in memory (`keeper`), and each gateway has a *link* to it (`link`).
+//! Locks on a cluster. The leader keeps the lock table in memory (`manager`), and each gateway has a *link* to it (`link`).
 //!
 //! A link is an ordered stream of requests, and one of answers (`stream`). It ends when the leader changes, or when the leader
 //! has not heard from the gateway for a while. All locks of its sessions end with it (`waits`).
@@ -7,8 +7,8 @@
 //! locks, and a gateway need not notice a loss in time. Each grant names a log index that covers the commits of all earlier
 //! holders, and the statement continues when its replica has applied that index.
 
-mod keeper;
 mod link;
+mod manager;
 mod stream;
 mod waits;
 
@@ -17,8 +17,8 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-pub(super) use keeper::Keeper;
 pub(super) use link::Link;
+pub(super) use manager::LockManager;
 use stream::Segment;
 pub(super) use waits::LockWait;
 

@@ -79,7 +79,7 @@ impl<D: Disk> Pages<D> {
     }
 
     pub fn read(&mut self, number: PageNo) -> Result<Page, Error> {
-        let known = if self.is_watched { self.pool.look(number) } else { self.pool.request(number) };
+        let known = if self.is_watched { self.pool.peek(number) } else { self.pool.request(number) };
         if let Some(page) = known {
             return Ok(page.clone());
         }
@@ -198,7 +198,7 @@ impl<D: Disk> Pages<D> {
         let lsn = log.append(record, kind)?;
         self.checkpoint.changed += before.len();
         for number in std::mem::take(before).into_keys() {
-            pool.soil(number, lsn);
+            pool.mark_dirty(number, lsn);
         }
         Ok(Some(lsn))
     }
@@ -249,7 +249,7 @@ impl<D: Disk> Pages<D> {
             }
             let page = self.pool.get(number).expect("just read");
             patch::apply(redo, page.bytes_mut()).ok_or_else(|| self.log.corrupt(record))?;
-            self.pool.soil(number, record.lsn);
+            self.pool.mark_dirty(number, record.lsn);
         }
         Ok(())
     }

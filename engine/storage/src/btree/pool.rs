@@ -61,7 +61,7 @@ impl Pool {
     }
 
     /// Like [`Pool::get`], but does not count as a use.
-    pub fn look(&self, number: PageNo) -> Option<&Page> {
+    pub fn peek(&self, number: PageNo) -> Option<&Page> {
         self.frames.get(&number).map(|frame| &frame.page)
     }
 
@@ -73,7 +73,7 @@ impl Pool {
     }
 
     /// Notes that a record has changed a page.
-    pub fn soil(&mut self, number: PageNo, lsn: Lsn) {
+    pub fn mark_dirty(&mut self, number: PageNo, lsn: Lsn) {
         let frame = self.frames.get_mut(&number).expect("a changed page is in the pool");
         frame.page.set_lsn(lsn);
         if frame.dirty.is_none() {

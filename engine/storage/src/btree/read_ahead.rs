@@ -50,7 +50,7 @@ impl<D: Disk> Pages<D> {
         let next = streak.requested.max(passed + 1)..count.min(passed + 1 + window);
         streak.requested = next.end;
         let children = next.map(|passed| branch.cell(directed(passed)).child());
-        let mut missing: Vec<PageNo> = children.filter(|&child| self.pool.look(child).is_none()).collect();
+        let mut missing: Vec<PageNo> = children.filter(|&child| self.pool.peek(child).is_none()).collect();
         missing.sort_unstable();
         for run in missing.chunk_by(|a, b| b - a == 1) {
             probe!("a scan reads leaves ahead");

@@ -11,7 +11,7 @@ use super::{Answered, Call, Content, LockMessage};
 use crate::locks::{Entry, Owner, Request, Table};
 use crate::raft::{Index, NodeId, Raft, Role, Term};
 
-pub(in crate::node) struct Keeper {
+pub(in crate::node) struct LockManager {
     term: Term,
     pub table: Table,
     peers: BTreeMap<u64, Peer>,
@@ -30,7 +30,7 @@ struct Peer {
     sessions: BTreeMap<ClientId, (u64, Index)>,
 }
 
-impl Keeper {
+impl LockManager {
     /// The log of a leader has every commit that the holders of earlier terms can still get.
     pub fn new(raft: &Raft) -> Self {
         let (table, peers) = (Table::at(raft.last_index()), BTreeMap::new());
