@@ -23,6 +23,7 @@ pub(super) struct Checkpoint {
 impl<D: Disk> Pages<D> {
     /// Does the next step of a checkpoint. Begins one if the log has reached this size. No transaction may be open.
     pub fn checkpoint(&mut self, log_bytes: u64) -> Result<(), Error> {
+        assert!(!self.is_in_transaction(), "a checkpoint could drop the log records that undo the open transaction");
         let changed = std::mem::take(&mut self.checkpoint.changed);
         let is_due = self.log.is_due(log_bytes)?;
         if !self.log.has_old() {

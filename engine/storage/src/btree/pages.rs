@@ -74,6 +74,11 @@ impl<D: Disk> Pages<D> {
         }
     }
 
+    /// Whether pages have changed since the last commit or abort.
+    pub fn is_in_transaction(&self) -> bool {
+        self.open != 0 || !self.before.is_empty()
+    }
+
     pub fn page_size(&self) -> usize {
         self.file.page_size()
     }
