@@ -16,6 +16,9 @@
 //! includes the longest prefix that has an order, and the operation that cannot be placed. [`minimal`] reduces such a
 //! history to its core, and [`partial`] finds for every operation the longest order with it. [`tester`] offers the same
 //! decisions behind stateright's interface, and [`online`] decides while a history is made.
+//!
+//! Code that is generic over the model sorts with `sort_by_cached_key`. That sort is compiled once for each type of key,
+//! whereas `sort_by_key` is compiled again for each call and each model.
 
 use std::fmt::Debug;
 

@@ -53,15 +53,15 @@ pub(super) fn parts<'a, M: Model, H: Hints<M>>(
     let keys: Option<Vec<H::Key>> =
         if options.split { operations.iter().map(|one| H::key(&one.input)).collect() } else { None };
     let mut keys = keys.map(Vec::into_iter);
-    let mut parts: BTreeMap<Option<H::Key>, Vec<Call<'a, M>>> = BTreeMap::new();
-    for (place, operation) in operations.iter().enumerate() {
+    let mut parts: BTreeMap<Option<H::Key>, Vec<usize>> = BTreeMap::new();
+    for place in 0..operations.len() {
         let key = keys.as_mut().and_then(Iterator::next);
-        parts.entry(key).or_default().push(Call::new(place, operation));
+        parts.entry(key).or_default().push(place);
     }
-    let part = |(key, calls): (Option<H::Key>, _)| Part {
+    let part = |(key, places): (Option<H::Key>, Vec<usize>)| Part {
         name: key.map(|key| format!("{key:?}")),
         model: model.clone(),
-        calls,
+        calls: places.into_iter().map(|place| Call::new(place, &operations[place])).collect(),
     };
     parts.into_iter().map(part).collect()
 }
@@ -264,7 +264,7 @@ impl<'a, M: Model + 'a, H: Hints<M> + 'a> Decider<'a, M, H> {
             }
         }
         // The sort is stable, so the order within a part stays.
-        moments.sort_by_key(|(now, _)| *now);
+        moments.sort_by_cached_key(|(now, _)| *now);
         moments.into_iter().map(|(_, place)| place).collect()
     }
 }

@@ -69,7 +69,7 @@ pub(super) fn illegal<M: Model, H: Hints<M>>(
 ) -> Illegal<M> {
     let explored = refuted.explored;
     let mut returns: Vec<Call<'_, M>> = part.calls.iter().filter(|call| call.ret.is_some()).copied().collect();
-    returns.sort_by_key(|call| (call.complete, call.place));
+    returns.sort_by_cached_key(|call| (call.complete, call.place));
     let deepest = refuted.deepest.min(returns.len() - 1);
     if !options.evidence {
         let (stuck, part) = (returns[deepest].place, part.name.clone());
@@ -135,11 +135,12 @@ fn frontier<M: Model, H: Hints<M>>(
         return (Vec::new(), Vec::new(), false);
     };
     let mut state = part.model.clone();
-    let ops: BTreeMap<usize, &M::Op> = calls.iter().map(|call| (call.place, call.op)).collect();
+    let mut positions = BTreeMap::new();
+    positions.extend(calls.iter().map(|call| call.place).zip(0_usize..));
     // The operation that cannot be placed may be in that order with another answer. Then the state before it matters.
     for place in order.iter().take_while(|place| **place != returns[bad].place) {
-        if let Some(op) = ops.get(place) {
-            state.invoke(op);
+        if let Some(&at) = positions.get(place) {
+            state.invoke(calls[at].op);
         }
     }
     (order, vec![state], false)

@@ -156,7 +156,7 @@ impl<'a, M: Model + 'a, H: Hints<M> + 'a> Shrinker<'a, '_, M, H> {
             return;
         }
         let mut latest = self.all();
-        latest.sort_by_key(|at| std::cmp::Reverse((self.part.calls[*at].complete, self.part.calls[*at].place)));
+        latest.sort_by_cached_key(|at| std::cmp::Reverse((self.part.calls[*at].complete, self.part.calls[*at].place)));
         let mut count = 1;
         while count < latest.len() && !self.is_spent() {
             let mut kept = vec![false; self.kept.len()];

@@ -95,11 +95,11 @@ pub(super) struct Plan<'a, M: SequentialSpec> {
 impl<'a, M: Model> Plan<'a, M> {
     pub(super) fn new<H: Hints<M>>(calls: &[Call<'a, M>]) -> Self {
         let mut completed: Vec<&Call<'a, M>> = calls.iter().filter(|call| call.ret.is_some()).collect();
-        completed.sort_by_key(|call| (call.complete, call.place));
+        completed.sort_by_cached_key(|call| (call.complete, call.place));
         // A crashed operation that never changes anything says nothing at all.
         let mut crashed: Vec<&Call<'a, M>> =
             calls.iter().filter(|call| call.ret.is_none() && !H::read_only(call.op, None)).collect();
-        crashed.sort_by_key(|call| (call.invoke, call.place));
+        crashed.sort_by_cached_key(|call| (call.invoke, call.place));
 
         let mut classes = Classes::new(calls.len());
         let class: Vec<u32> = completed.iter().map(|call| classes.of::<H>(call)).collect();
@@ -108,7 +108,7 @@ impl<'a, M: Model> Plan<'a, M> {
 
         let count = completed.len() as u32;
         let mut by_call: Vec<u32> = (0..count).collect();
-        by_call.sort_by_key(|rank| (completed[*rank as usize].invoke, *rank));
+        by_call.sort_by_cached_key(|rank| (completed[*rank as usize].invoke, *rank));
         // At equal times the call comes first, because the two operations are concurrent.
         let called_by = |limit: u64, invoke: &dyn Fn(usize) -> u64, from: &mut usize, all: usize| {
             while *from < all && invoke(*from) <= limit {

@@ -79,7 +79,7 @@ pub(super) fn decide<M: Model, H: Hints<M>>(model: &M, calls: &[Call<'_, M>]) ->
     // be earliest. The initial value precedes everything.
     let key =
         |cluster: &Cluster<'_, '_, M>| (cluster.write.is_some(), cluster.first.min(cluster.last), cluster.forward());
-    clusters.sort_by_key(key);
+    clusters.sort_by_cached_key(key);
     // Of the forward zones so far, the one that ends last.
     let mut latest: Option<&Cluster<'_, '_, M>> = None;
     for cluster in &clusters {
@@ -93,7 +93,7 @@ pub(super) fn decide<M: Model, H: Hints<M>>(model: &M, calls: &[Call<'_, M>]) ->
     let mut order = Vec::with_capacity(calls.len());
     for cluster in &mut clusters {
         order.extend(cluster.write.map(|write| write.place));
-        cluster.reads.sort_by_key(|read| (read.invoke, read.place));
+        cluster.reads.sort_by_cached_key(|read| (read.invoke, read.place));
         order.extend(cluster.reads.iter().map(|read| read.place));
     }
     Unique::Legal(order)

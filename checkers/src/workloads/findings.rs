@@ -61,7 +61,8 @@ impl<'a> Findings<'a> {
         if examples.len() < MAX_EXAMPLES {
             let (message, operations) = describe();
             let mut operations: Vec<&Operation> = operations.into_iter().take(MAX_OPERATIONS).collect();
-            operations.sort_by_key(|operation| (operation.line, operation.invoke));
+            // This function is compiled for each caller, but this kind of sort only once.
+            operations.sort_by_cached_key(|operation| (operation.line, operation.invoke));
             operations.dedup_by(|one, other| std::ptr::eq(*one, *other));
             examples.push(Example {
                 message,
