@@ -9,7 +9,7 @@ use engine::sql::types::Value;
 use engine::sql::{self, Description, Kind, Limits, Output, SqlState};
 
 /// The longest statement that a session can allow with the setting `max_statement_length`.
-const LIMITS: Limits = Limits { length: 64 << 20, depth: 200 };
+pub const LIMITS: Limits = Limits { length: 64 << 20, depth: 200 };
 
 /// An SQL statement as the client sent it, and what the server has to know of it.
 #[derive(Clone, Debug)]
@@ -41,6 +41,11 @@ impl Statement {
     pub fn parse_part(sql: &str) -> Result<Self, sql::Error> {
         Self::parse(sql).map_err(|error| sql::Error { position: None, ..error })
     }
+}
+
+/// Writes a name or a string for a statement.
+pub fn quoted(text: &str, quote: &str) -> String {
+    format!("{quote}{}{quote}", text.replace(quote, &quote.repeat(2)))
 }
 
 /// The state of a client's transaction.

@@ -1,13 +1,15 @@
 //! What a client can ask for: an SQL statement, or something that the server itself does.
 
-use engine::sql;
+use std::fmt::Debug;
 
-use crate::client::Statement;
+use engine::sql;
+use engine::sql::client::{self as syntax, Execute};
+
+use crate::client::{LIMITS, Statement};
 use crate::copy::Copy;
 use crate::cursor::Cursor;
-use crate::prepare::{Call, Preparation};
+use crate::prepare::Preparation;
 use crate::script;
-use crate::words::Words;
 
 #[derive(Clone, Debug)]
 pub enum Command {
@@ -17,7 +19,7 @@ pub enum Command {
     Copy(Box<Copy>),
     Cursor(Cursor),
     Preparation(Preparation),
-    Execute(Call),
+    Execute(Execute),
 }
 
 impl Command {
@@ -25,36 +27,27 @@ impl Command {
         if script::is_empty(text) {
             return Ok(Self::Empty);
         }
-        let words = &mut Words(text);
-        let command = match words.next().unwrap_or_default().to_ascii_lowercase().as_str() {
-            "copy" => Self::Copy(Box::new(Copy::parse(words)?)),
-            "declare" => Self::Cursor(Cursor::parse_declare(words)?),
-            word @ ("fetch" | "move") => Self::Cursor(Cursor::parse_fetch(words, word == "fetch")?),
-            "close" => Self::Cursor(Cursor::Close(name_or_all(words)?)),
-            "prepare" => Self::Preparation(Preparation::parse(words)?),
-            "execute" => Self::Execute(Call::parse(words)?),
-            "deallocate" => {
-                words.eat("PREPARE");
-                Self::Preparation(Preparation::Deallocate(name_or_all(words)?))
+        let Some(command) = syntax::parse(text, LIMITS)? else { return Statement::parse(text).map(Self::Statement) };
+        Ok(match command {
+            syntax::Command::Copy(copy) => Self::Copy(Box::new(Copy::new(*copy)?)),
+            syntax::Command::Declare(declare) => {
+                let query = Statement::parse_part(&declare.query)?;
+                Self::Cursor(Cursor::Declare(declare, query))
             }
-            "unlisten" => {
-                if !words.eat("*") {
-                    words.name()?;
-                }
-                Self::Preparation(Preparation::Unlisten)
-            }
-            "discard" if words.eat("ALL") => Self::Preparation(Preparation::DiscardAll),
-            "discard" if words.eat("PLANS") => Self::Preparation(Preparation::DiscardPlans),
-            // DISCARD ORPHANED TEMP would drop the tables of other clients.
-            "discard" if !["TEMP", "TEMPORARY", "SEQUENCES"].iter().any(|what| words.eat(what)) => {
-                return Err(words.expected("ALL, PLANS, SEQUENCES or TEMP"));
-            }
-            _ => return Statement::parse(text).map(Self::Statement),
-        };
-        words.end().map(|()| command)
+            syntax::Command::Fetch(fetch) => Self::Cursor(Cursor::Fetch(fetch)),
+            syntax::Command::Close(name) => Self::Cursor(Cursor::Close(name)),
+            syntax::Command::Prepare(prepare) => Self::Preparation(Preparation::new(prepare)?),
+            syntax::Command::Execute(execute) => Self::Execute(execute),
+            syntax::Command::Deallocate(name) => Self::Preparation(Preparation::Deallocate(name)),
+            syntax::Command::DiscardAll => Self::Preparation(Preparation::DiscardAll),
+            syntax::Command::DiscardPlans => Self::Preparation(Preparation::DiscardPlans),
+            syntax::Command::Unlisten => Self::Preparation(Preparation::Unlisten),
+            other => return Err(unknown(&other)),
+        })
     }
 }
 
-fn name_or_all(words: &mut Words<'_>) -> Result<Option<String>, sql::Error> {
-    if words.eat("ALL") { Ok(None) } else { words.name().map(Some) }
+/// The error for syntax that the grammar has, and that the server cannot run yet.
+pub fn unknown(syntax: &impl Debug) -> sql::Error {
+    sql::Error::unsupported(format!("{syntax:?}"))
 }

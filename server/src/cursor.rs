@@ -3,95 +3,26 @@
 //! A cursor is a portal whose query has started, so the node knows no cursors. A plain one takes its rows as they come,
 //! and moves forward only. One with SCROLL or WITH HOLD takes all of them into memory when it is declared.
 
+use engine::sql::client::{Declare, Fetch, Motion};
 use engine::sql::types::Value;
-use engine::sql::{self, Output, SqlState};
+use engine::sql::{Output, SqlState};
 
 use crate::client::{Statement, Status};
-use crate::command::Command;
+use crate::command::{Command, unknown};
 use crate::connection::Connection;
 use crate::extended::{Life, Portal};
 use crate::failure::Failure;
 use crate::report::Report;
 use crate::rows::Results;
 use crate::value::Formats;
-use crate::words::Words;
 
 #[derive(Clone, Debug)]
 pub enum Cursor {
-    Declare(Declaration),
-    Fetch {
-        name: String,
-        motion: Motion,
-        /// False for MOVE.
-        sends: bool,
-    },
+    /// With its query.
+    Declare(Declare, Statement),
+    Fetch(Fetch),
     /// `None` closes all.
     Close(Option<String>),
-}
-
-#[derive(Clone, Debug)]
-pub struct Declaration {
-    name: String,
-    pub query: Statement,
-    is_binary: bool,
-    /// `None` without SCROLL and NO SCROLL.
-    scrolls: Option<bool>,
-    holds: bool,
-}
-
-#[derive(Clone, Copy, Debug)]
-pub enum Motion {
-    /// So many rows, backward if it is negative.
-    Rows(i64),
-    /// The row with this number, from the end if it is negative.
-    Absolute(i64),
-    /// The row at this distance.
-    Relative(i64),
-}
-
-impl Cursor {
-    /// Parses what follows DECLARE.
-    pub fn parse_declare(words: &mut Words<'_>) -> Result<Self, sql::Error> {
-        let (name, mut is_binary, mut scrolls) = (words.name()?, false, None);
-        while !words.eat("CURSOR") {
-            match () {
-                () if words.eat("BINARY") => is_binary = true,
-                () if scrolls.is_none() && words.eat("SCROLL") => scrolls = Some(true),
-                () if scrolls.is_none() && words.eat("NO SCROLL") => scrolls = Some(false),
-                // No cursor sees later changes.
-                () if words.eat("INSENSITIVE") || words.eat("ASENSITIVE") => {}
-                () => return Err(words.expected("CURSOR")),
-            }
-        }
-        let holds = !words.eat("WITHOUT HOLD") && words.eat("WITH HOLD");
-        words.expect("FOR")?;
-        if !["select", "values", "with", "table", "("].iter().any(|start| words.peek().eq_ignore_ascii_case(start)) {
-            return Err(words.expected("a query"));
-        }
-        let query = Statement::parse_part(std::mem::take(&mut words.0))?;
-        Ok(Self::Declare(Declaration { name, query, is_binary, scrolls, holds }))
-    }
-
-    /// Parses what follows FETCH or MOVE.
-    pub fn parse_fetch(words: &mut Words<'_>, sends: bool) -> Result<Self, sql::Error> {
-        let count = |words: &mut Words<'_>| if words.eat("ALL") { i64::MAX } else { words.integer().unwrap_or(1) };
-        let number = |words: &mut Words<'_>| words.integer().ok_or_else(|| words.expected("an integer"));
-        let motion = match () {
-            () if words.eat("NEXT") => Motion::Rows(1),
-            () if words.eat("PRIOR") => Motion::Rows(-1),
-            () if words.eat("FIRST") => Motion::Absolute(1),
-            () if words.eat("LAST") => Motion::Absolute(-1),
-            () if words.eat("ABSOLUTE") => Motion::Absolute(number(words)?),
-            () if words.eat("RELATIVE") => Motion::Relative(number(words)?),
-            () if words.eat("BACKWARD") => Motion::Rows(-count(words)),
-            () => {
-                words.eat("FORWARD");
-                Motion::Rows(count(words))
-            }
-        };
-        _ = words.eat("FROM") || words.eat("IN");
-        Ok(Self::Fetch { name: words.name()?, motion, sends })
-    }
 }
 
 impl Connection<'_> {
@@ -104,11 +35,11 @@ impl Connection<'_> {
     ) -> Result<(), Failure> {
         self.session.check_failed()?;
         let tag = match cursor {
-            Cursor::Declare(declaration) => {
-                self.declare(declaration, params).await.map_err(Failure::without_position)?;
+            Cursor::Declare(declare, query) => {
+                self.declare(declare, query, params).await.map_err(Failure::without_position)?;
                 "DECLARE CURSOR".into()
             }
-            Cursor::Fetch { name, motion, sends } => {
+            Cursor::Fetch(Fetch { name, motion, sends, .. }) => {
                 let mut portal = self.take_portal(name)?;
                 let count = self.fetch(&mut portal, *motion, *sends, formats).await;
                 self.portals.insert(name.clone(), portal);
@@ -126,8 +57,8 @@ impl Connection<'_> {
         self.complete(tag)
     }
 
-    async fn declare(&mut self, declaration: &Declaration, params: &[Value]) -> Result<(), Failure> {
-        let Declaration { name, query, is_binary, scrolls, holds } = declaration;
+    async fn declare(&mut self, declare: &Declare, query: &Statement, params: &[Value]) -> Result<(), Failure> {
+        let Declare { name, is_binary, scrolls, holds, .. } = declare;
         if self.session.status() == Status::Idle && !holds {
             let error =
                 Report::error(SqlState::NO_ACTIVE_TRANSACTION, "a cursor ends with its transaction, and none is open");
@@ -198,6 +129,7 @@ impl Connection<'_> {
             Motion::Rows(distance) | Motion::Relative(distance) => at.saturating_add(distance),
             Motion::Absolute(row @ 0..) => row,
             Motion::Absolute(row) => length + 1 + row,
+            other => return Err(unknown(&other).into()),
         };
         let (mut row, step) = match motion {
             Motion::Rows(count) => (at + count.signum(), count.signum()),

@@ -6,6 +6,7 @@
 use std::borrow::Cow;
 use std::sync::{Arc, OnceLock};
 
+use engine::sql::client::Fetch;
 use engine::sql::types::{Column, DataType, Value};
 use engine::sql::{Description, Kind, Output, SqlState};
 use pgwire::messages::PgWireFrontendMessage as Message;
@@ -243,11 +244,11 @@ impl Connection<'_> {
     async fn types(&mut self, command: &Command, params: &[Value]) -> Result<Types, Failure> {
         let columns = match command {
             Command::Statement(statement) => return self.explain(statement, params).await,
-            Command::Cursor(Cursor::Declare(declaration)) => {
-                let types = self.explain(&declaration.query, params).await.map_err(Failure::without_position)?;
+            Command::Cursor(Cursor::Declare(_, query)) => {
+                let types = self.explain(query, params).await.map_err(Failure::without_position)?;
                 return Ok(Types { columns: None, ..types });
             }
-            Command::Cursor(Cursor::Fetch { name, sends: true, .. }) => {
+            Command::Cursor(Cursor::Fetch(Fetch { name, sends: true, .. })) => {
                 self.portal(name)?.results.as_ref().and_then(Results::columns).map(Cow::into_owned)
             }
             Command::Execute(call) => {

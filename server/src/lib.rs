@@ -34,7 +34,6 @@ mod startup;
 mod stream;
 mod value;
 mod wire;
-mod words;
 
 pub use failure::Error;
 pub use hub::STACK;

@@ -5,6 +5,7 @@
 
 use std::fmt::Write as _;
 
+use engine::sql::client::{Execute, ParameterUse, Prepare};
 use engine::sql::types::{DataType, Value};
 use engine::sql::{self, Output, SqlState};
 
@@ -15,7 +16,6 @@ use crate::failure::Failure;
 use crate::report::Report;
 use crate::rows::Results;
 use crate::value::Parameter;
-use crate::words::Words;
 
 #[derive(Clone, Debug)]
 pub enum Preparation {
@@ -32,63 +32,23 @@ pub enum Preparation {
     Unlisten,
 }
 
-/// EXECUTE
-#[derive(Clone, Debug)]
-pub struct Call {
-    pub name: String,
-    arguments: Vec<String>,
-}
-
 impl Preparation {
-    /// Parses what follows PREPARE.
-    pub fn parse(words: &mut Words<'_>) -> Result<Self, sql::Error> {
-        let name = words.name()?;
-        if name == "transaction" && words.peek().starts_with('\'') {
-            return Err(sql::Error::unsupported("PREPARE TRANSACTION"));
-        }
-        let types = words.list()?.into_iter().map(without_limit).collect::<Result<Vec<_>, _>>()?;
-        words.expect("AS")?;
-        let starts = ["select", "insert", "update", "delete", "merge", "values", "with", "table", "("];
-        if !starts.iter().any(|start| words.peek().eq_ignore_ascii_case(start)) {
-            return Err(words.expected("a query, INSERT, UPDATE, DELETE or MERGE"));
-        }
-        let statement = Statement::parse_part(&with_casts(words, &types))?;
-        Ok(Self::Prepare { name, declared: types.len(), statement })
+    pub fn new(prepare: Prepare) -> Result<Self, sql::Error> {
+        let statement = Statement::parse_part(&with_casts(&prepare))?;
+        Ok(Self::Prepare { name: prepare.name, declared: prepare.types.len(), statement })
     }
 }
 
-/// The type of a parameter has no length or precision, so its cast must not cut values.
-fn without_limit(datatype: &str) -> Result<String, sql::Error> {
-    let (mut words, mut tokens) = (Words(datatype), Vec::new());
-    while let Some(token) = words.next() {
-        tokens.push(token);
-        words.list()?;
-    }
-    let name = tokens.join(" ");
-    Ok(if matches!(&name.to_ascii_lowercase()[..], "char" | "character") { "bpchar".into() } else { name })
-}
-
-fn with_casts(words: &mut Words<'_>, types: &[String]) -> String {
-    let mut text = String::new();
-    loop {
-        let before = words.0;
-        let Some(token) = words.next() else { return text };
-        let number = (token == "$").then(|| words.next()?.parse::<usize>().ok()).flatten();
-        let read = &before[..before.len() - words.0.len()];
-        match number.and_then(|number| types.get(number.checked_sub(1)?)) {
-            Some(datatype) if !datatype.eq_ignore_ascii_case("unknown") => {
-                write!(text, " (CAST({read} AS {datatype}))").expect("the text grows");
-            }
-            _ => text += read,
+fn with_casts(Prepare { types, statement, uses, .. }: &Prepare) -> String {
+    let (mut text, mut copied) = (String::new(), 0);
+    for ParameterUse { index, place, .. } in uses {
+        if let Some(Some(datatype)) = types.get(*index) {
+            let (before, parameter) = (&statement[copied..place.start], &statement[place.clone()]);
+            write!(text, "{before} (CAST({parameter} AS {datatype}))").expect("the text grows");
+            copied = place.end;
         }
     }
-}
-
-impl Call {
-    /// Parses what follows EXECUTE.
-    pub fn parse(words: &mut Words<'_>) -> Result<Self, sql::Error> {
-        Ok(Self { name: words.name()?, arguments: words.list()?.into_iter().map(str::to_owned).collect() })
-    }
+    text + &statement[copied..]
 }
 
 impl Connection<'_> {
@@ -133,7 +93,7 @@ impl Connection<'_> {
     }
 
     /// Runs EXECUTE.
-    pub async fn call(&mut self, call: &Call, last: bool) -> Result<Results, Failure> {
+    pub async fn call(&mut self, call: &Execute, last: bool) -> Result<Results, Failure> {
         self.session.check_failed()?;
         let Command::Statement(statement) = self.prepared(&call.name)?.command.clone() else {
             return Err(sql::Error::unsupported("EXECUTE of this kind of statement").into());
@@ -143,7 +103,11 @@ impl Connection<'_> {
         self.execute_prepared(&statement, &known, &params, last).await.map_err(Failure::without_position)
     }
 
-    async fn arguments(&mut self, Call { name, arguments }: &Call, last: bool) -> Result<Vec<Value>, Failure> {
+    async fn arguments(
+        &mut self,
+        Execute { name, arguments, .. }: &Execute,
+        last: bool,
+    ) -> Result<Vec<Value>, Failure> {
         if self.prepared(name)?.params.len() != arguments.len() {
             // The message Parse need not declare all parameters.
             self.types_of_statement(name).await?;

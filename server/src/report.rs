@@ -1,9 +1,8 @@
 //! Errors and notices for the client, and the tags of completed statements.
 
+use engine::sql::client::begins_with;
 use engine::sql::{self, Field, Output, SqlState, Write};
 use pgwire::messages::response::{ErrorResponse, NoticeResponse};
-
-use crate::words::Words;
 
 /// An error or a notice, as the protocol has it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -125,9 +124,9 @@ pub fn tag(sql: &str, output: &Output, rows: usize) -> String {
         }
         Output::Merge { count } => return format!("MERGE {count}"),
         Output::Define { tag } => tag,
-        Output::Begin if Words(sql).eat("START") => "START TRANSACTION",
-        Output::Set if Words(sql).eat("RESET") => "RESET",
-        Output::Set if Words(sql).eat("SET CONSTRAINTS") => "SET CONSTRAINTS",
+        Output::Begin if begins_with(sql, "START") => "START TRANSACTION",
+        Output::Set if begins_with(sql, "RESET") => "RESET",
+        Output::Set if begins_with(sql, "SET CONSTRAINTS") => "SET CONSTRAINTS",
         Output::Begin => "BEGIN",
         Output::Commit => "COMMIT",
         Output::Rollback => "ROLLBACK",

@@ -11,12 +11,11 @@ use pgwire::messages::startup::{
 };
 use pgwire::messages::{PgWireFrontendMessage as Message, SslNegotiationMetaMessage as Encryption};
 
-use crate::client::Statement;
+use crate::client::{Statement, quoted};
 use crate::failure::Failure;
 use crate::report::Report;
 use crate::session::Session;
 use crate::wire::Wire;
-use crate::words::quoted;
 
 /// A client that says nothing for so long is disconnected.
 const PATIENCE: Duration = Duration::from_mins(1);

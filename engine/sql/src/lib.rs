@@ -108,6 +108,8 @@ pub use settings::inputs;
 pub use settings::{Locking, Options, Reported, Variables};
 pub use syntax::as_of::AsOf;
 pub use syntax::ast::{Kind, Setting, Statement};
+#[doc(hidden)]
+pub use syntax::client;
 pub use syntax::parsed::ParsedStatements;
 pub use syntax::{Limits, parse, parse_all, parse_all_within, parse_within};
 pub use types::description::Description;

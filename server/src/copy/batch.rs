@@ -3,10 +3,11 @@
 //! To the client, a COPY is one statement. Several statements bound the memory, and serve wherever nobody can tell the
 //! difference: unless a trigger or a constraint acts at the end of each statement.
 
+use engine::sql::client::CopyTable;
 use engine::sql::types::Value;
 use engine::sql::{Output, SqlState};
 
-use super::statement::{Table, joined};
+use super::statement::{joined, name_of};
 use crate::client::Statement;
 use crate::failure::Failure;
 use crate::report::Report;
@@ -37,7 +38,8 @@ pub struct Batch {
 }
 
 impl Batch {
-    pub async fn new(Table { name, columns }: &Table, session: &mut Session) -> Result<Self, Failure> {
+    pub async fn new(table: &CopyTable, session: &mut Session) -> Result<Self, Failure> {
+        let (name, columns) = (name_of(table), &table.columns);
         let list = if columns.is_empty() { String::new() } else { format!("({})", joined(columns, ", ")) };
         let sql = format!("COPY {name} {list} FROM PARAMETERS");
         let answer = session.run(&Statement::parse(&format!("EXPLAIN (TYPES) {sql}"))?, &[], false).await?;

@@ -1,6 +1,7 @@
 //! The text and CSV formats of COPY.
 
 use engine::sql::SqlState;
+use engine::sql::client::CopyHeader;
 use engine::sql::types::Value;
 
 use crate::report::Report;
@@ -12,18 +13,8 @@ pub struct Format {
     pub delimiter: u8,
     /// What stands for NULL.
     pub null: String,
-    pub header: Header,
+    pub header: CopyHeader,
     pub fields: Vec<Field>,
-}
-
-/// Whether the first line has the names of the columns.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Header {
-    #[default]
-    Absent,
-    Present,
-    /// The names are checked.
-    Match,
 }
 
 /// A column and its options.
@@ -43,7 +34,7 @@ impl Format {
         let names: Vec<Value> = self.fields.iter().map(|field| field.name.as_str().into()).collect();
         let mut line = Vec::new();
         Self { fields: Vec::new(), ..self.clone() }.write(&names, &mut line);
-        (self.header != Header::Absent).then_some(line)
+        (self.header != CopyHeader::Absent).then_some(line)
     }
 
     /// Writes a row and its end.
@@ -153,7 +144,7 @@ impl Reader {
                 let hint = "within a value, quote a line break in CSV, and write \\r or \\n in the text format";
                 return Err(wrong("has another line end than the first row").with_hint(hint));
             }
-            if self.row == 1 && self.format.header == Header::Present {
+            if self.row == 1 && self.format.header == CopyHeader::Present {
                 continue;
             }
             let row = match self.format.quotes {
@@ -162,7 +153,7 @@ impl Reader {
                 Some(quotes) => self.format.read_csv(line, quotes),
             };
             let row = row.map_err(wrong)?;
-            if self.row > 1 || self.format.header == Header::Absent {
+            if self.row > 1 || self.format.header == CopyHeader::Absent {
                 return Ok(Some(row));
             }
             let names: Vec<&str> = self.format.fields.iter().map(|field| field.name.as_str()).collect();
@@ -305,7 +296,7 @@ mod tests {
 
     fn text_format() -> Format {
         let field = Field { name: "a".into(), force_quote: false, force_null: false, force_not_null: false };
-        Format { quotes: None, delimiter: b'\t', null: "\\N".into(), header: Header::Absent, fields: vec![field] }
+        Format { quotes: None, delimiter: b'\t', null: "\\N".into(), header: CopyHeader::Absent, fields: vec![field] }
     }
 
     fn csv(escape: u8) -> Format {

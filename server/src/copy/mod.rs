@@ -8,31 +8,26 @@ mod binary;
 mod format;
 mod statement;
 
+use engine::sql::client::{CopyHeader, CopyTable, Direction};
 use engine::sql::types::{Column, Value};
 use engine::sql::{Kind, SqlState};
 use pgwire::messages::PgWireFrontendMessage as Message;
 use pgwire::messages::copy::{CopyData, CopyDone, CopyInResponse, CopyOutResponse};
 
 use crate::client::Statement;
+use crate::command::unknown;
 use crate::connection::Connection;
 use crate::encoding::Encoding;
 use crate::failure::Failure;
 use crate::report::Report;
 use crate::rows::table;
 use crate::value::Formats;
-use crate::words::Words;
 use batch::Batch;
 pub use statement::Copy;
-use statement::{Direction, Options, Table, joined};
+use statement::{Options, joined, name_of};
 
 const GENERATED: &str =
     "SELECT attname FROM pg_catalog.pg_attribute WHERE attrelid = $1::regclass AND attgenerated = 's'";
-
-/// Whether a statement is a COPY FROM STDIN, valid or not. In a script, its data follows it.
-pub fn takes_data(sql: &str) -> bool {
-    let words = &mut Words(sql);
-    words.eat("COPY") && matches!(Direction::parse(words), Ok(Direction::In(_))) && words.eat("STDIN")
-}
 
 impl Connection<'_> {
     /// `last` says that the client waits for the result before it sends more.
@@ -44,10 +39,11 @@ impl Connection<'_> {
         let count = match &copy.direction {
             Direction::In(table) => self.copy_in(table, &copy.options).await?,
             Direction::Out(table) => {
-                let query = format!("SELECT {} FROM {}", names(&self.columns(table).await?), table.name);
+                let query = format!("SELECT {} FROM {}", names(&self.columns(table).await?), name_of(table));
                 self.copy_out(&query, &copy.options).await?
             }
             Direction::Query(query) => self.copy_out(query, &copy.options).await?,
+            other => return Err(unknown(other).into()),
         };
         if last {
             self.session.finish().await?;
@@ -56,7 +52,8 @@ impl Connection<'_> {
     }
 
     /// The columns that COPY TO reads.
-    async fn columns(&mut self, Table { name, columns: listed }: &Table) -> Result<Vec<Column>, Failure> {
+    async fn columns(&mut self, copied: &CopyTable) -> Result<Vec<Column>, Failure> {
+        let (name, listed) = (name_of(copied), &copied.columns);
         let list = if listed.is_empty() { "*".into() } else { joined(listed, ", ") };
         let query = Statement::parse(&format!("SELECT {list} FROM {name} LIMIT 0"))?;
         let answer = self.session.run(&query, &[], false).await?;
@@ -69,11 +66,11 @@ impl Connection<'_> {
         Ok(columns)
     }
 
-    async fn copy_in(&mut self, table: &Table, options: &Options) -> Result<usize, Failure> {
+    async fn copy_in(&mut self, table: &CopyTable, options: &Options) -> Result<usize, Failure> {
         let mut batch = Batch::new(table, &mut self.session).await?;
         let (code, mut reader) = match options.format(&batch.names)? {
             Some(format) => {
-                batch.next_line += i64::from(format.header != format::Header::Absent);
+                batch.next_line += i64::from(format.header != CopyHeader::Absent);
                 (0, Reader::Text(format::Reader::new(format), options.encoding.unwrap_or(self.wire.encoding)))
             }
             None => (1, Reader::Binary(binary::Reader::new(&batch.oids, self.wire.encoding))),

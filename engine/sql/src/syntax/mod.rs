@@ -11,6 +11,7 @@
 
 pub(crate) mod as_of;
 pub(crate) mod ast;
+pub mod client;
 mod grammar;
 mod keyword;
 mod lexer;
@@ -18,6 +19,7 @@ mod message;
 pub(crate) mod parsed;
 mod parser;
 mod rewrite;
+mod script;
 mod stored;
 mod strings;
 
