@@ -103,9 +103,8 @@ impl Call {
     fn run(&self, command: &mut Command) {
         let output = command.args(&self.arguments).output().unwrap_or_else(|error| panic!("{command:?}: {error}"));
         let (printed, errors) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
-        // The simulator exits with 1 if it finds a bug, which is what the tutorial wants.
-        let quotes_failure = self.quoted.as_ref().is_some_and(|quoted| quoted.contains("\nFAIL "));
-        let is_expected = output.status.success() || quotes_failure && output.status.code() == Some(1);
+        // The simulator exits with 1 if a universe fails. Where the page quotes the output, that says which is right.
+        let is_expected = output.status.success() || self.quoted.is_some() && output.status.code() == Some(1);
         assert!(is_expected, "{command:?} ended with {}:\n{printed}{errors}", output.status);
         self.compare(&printed);
     }
