@@ -164,17 +164,17 @@ fn attempt(text: &str, params: &[Value]) {
 
 #[test]
 fn any_text_is_a_statement_or_an_error() {
-    check!().with_type::<String>().with_iterations(3_000).for_each(|text| attempt(text, &[]));
+    check!().with_type::<String>().with_iterations(effort::scaled(3_000)).for_each(|text| attempt(text, &[]));
     check!()
         .with_type::<Vec<u8>>()
-        .with_iterations(3_000)
+        .with_iterations(effort::scaled(3_000))
         .for_each(|bytes| attempt(&String::from_utf8_lossy(bytes), &[]));
 }
 
 #[test]
 fn any_sequence_of_words_is_a_statement_or_an_error() {
     let params = [Value::Integer(1), Value::Null];
-    check!().with_type::<Vec<u8>>().with_iterations(2_000).for_each(|choices| {
+    check!().with_type::<Vec<u8>>().with_iterations(effort::scaled(2_000)).for_each(|choices| {
         let words: Vec<&str> = choices.iter().map(|&choice| WORDS[usize::from(choice) % WORDS.len()]).collect();
         attempt(&words.join(" "), &params);
         attempt(&format!("SELECT {}", words.join(" ")), &params);
@@ -185,7 +185,7 @@ fn any_sequence_of_words_is_a_statement_or_an_error() {
 #[test]
 fn a_damaged_statement_is_a_statement_or_an_error() {
     let bytes = bolero::produce::<Vec<u8>>().with().len(0..400usize);
-    check!().with_generator(bytes).with_iterations(3_000).for_each(|bytes| {
+    check!().with_generator(bytes).with_iterations(effort::scaled(3_000)).for_each(|bytes| {
         let mut u = Unstructured::new(bytes);
         let Ok(columns) = generate::table(&mut u) else { return };
         let Ok(statement) = (Generator { u: &mut u, columns: &columns }).statement() else { return };

@@ -252,7 +252,8 @@ fn queries_give_the_same_rows_optimized() {
     let met: Vec<AtomicUsize> = WANTED.iter().map(|_| AtomicUsize::new(0)).collect();
     let (compared, failed) = (AtomicUsize::new(0), AtomicUsize::new(0));
     let bytes = bolero::produce::<Vec<u8>>().with().len(100..2_000usize);
-    let check = check!().with_generator(bytes).with_iterations(600).with_max_len(4_096);
+    // With fewer cases, the counts that are asserted below would sometimes be missed by chance.
+    let check = check!().with_generator(bytes).with_iterations(effort::scaled(600).max(600)).with_max_len(4_096);
     check.with_shrink_time(Duration::ZERO).for_each(|bytes| {
         let mut u = Unstructured::new(bytes);
         let Ok(database) = tables(&mut u) else { return };

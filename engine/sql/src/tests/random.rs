@@ -165,7 +165,8 @@ fn statements_do_as_the_model_does() {
     let met = Met::default();
     let bytes = bolero::produce::<Vec<u8>>().with().len(0..3_000usize);
     // Failing runs are short enough to read as they are, and shrinking input of this size takes minutes.
-    let check = check!().with_generator(bytes).with_iterations(300).with_max_len(4_096);
+    // With fewer cases, the counts that are asserted below would sometimes be missed by chance.
+    let check = check!().with_generator(bytes).with_iterations(effort::scaled(300).max(300)).with_max_len(4_096);
     check.with_shrink_time(Duration::ZERO).for_each(|bytes| {
         let mut u = Unstructured::new(bytes);
         let Ok(columns) = generate::table(&mut u) else { return };
