@@ -45,7 +45,8 @@ const MAX_CONFLICT_RETRIES: u32 = 5;
 impl Scenario {
     /// Reads a scenario from JSON and validates it.
     pub fn from_json(text: &str) -> Result<Self, Error> {
-        let scenario: Self = serde_json::from_str(text).map_err(|error| Error::Json(error.to_string()))?;
+        // Traces are read from bytes too, so an unoptimised build compiles the reader of scenarios only once.
+        let scenario: Self = serde_json::from_slice(text.as_bytes()).map_err(|error| Error::Json(error.to_string()))?;
         scenario.validate()?;
         Ok(scenario)
     }

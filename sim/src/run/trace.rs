@@ -80,6 +80,12 @@ pub(crate) fn without_mark(json: &[u8]) -> &[u8] {
     json.strip_prefix("\u{feff}".as_bytes()).unwrap_or(json)
 }
 
+/// The lines and columns of a converted trace mean nothing to the user, so its error only names the field.
+fn without_position(error: &serde_json::Error) -> serde_json::Error {
+    let text = error.to_string();
+    serde::de::Error::custom(text.rsplit_once(" at line ").map_or(text.as_str(), |(reason, _)| reason))
+}
+
 impl Trace {
     /// A trace of a run of this version.
     pub fn new(scenario: Scenario, digest: String, outcome: Verdict) -> Self {
@@ -122,9 +128,8 @@ impl Trace {
         } else {
             let mut value: serde_json::Value = serde_json::from_slice(json).map_err(malformed)?;
             migrate(&mut value, format);
-            // The lines and columns of the converted trace mean nothing to the user, so this error only names the
-            // field.
-            serde_json::from_value(value).map_err(malformed)?
+            // `from_value` would compile the readers of all workloads and faults a second time.
+            serde_json::from_slice(value.to_string().as_bytes()).map_err(|error| malformed(without_position(&error)))?
         };
         trace.scenario.validate().map_err(|reason| Error::Invalid { path: path.into(), reason })?;
         Ok(trace)
