@@ -81,6 +81,7 @@ fn with_schedules(schedules: usize, test: impl Fn() + Send + Sync + 'static) {
 /// reported is durable, and everybody sees it from then on.
 #[test]
 fn any_schedule_keeps_the_sum_and_what_was_committed() {
+    static CONFLICTS: AtomicU64 = AtomicU64::new(0);
     let every_commit = knob::all().into_iter().find(|knob| knob.name == "database.collect_after").unwrap();
     every_commit.set(1);
     with_schedules(effort::scaled(300), || {
@@ -104,7 +105,10 @@ fn any_schedule_keeps_the_sum_and_what_was_committed() {
                 );
                 match session.execute(&block) {
                     Ok(_) => {}
-                    Err(Failure::Sql(error)) => assert_eq!(error.state, SqlState::SERIALIZATION_FAILURE),
+                    Err(Failure::Sql(error)) => {
+                        assert_eq!(error.state, SqlState::SERIALIZATION_FAILURE);
+                        CONFLICTS.fetch_add(1, Ordering::SeqCst);
+                    }
                     Err(error) => panic!("{error}"),
                 }
                 session.execute(&format!("INSERT INTO t VALUES ({from} + 2, 0)")).unwrap();
@@ -119,4 +123,6 @@ fn any_schedule_keeps_the_sum_and_what_was_committed() {
         }
         assert_eq!(sum(&mut session, "SELECT SUM(v) + COUNT(*) FROM t"), 14);
     });
+    // Only latches switch between threads. If they did not, one writer would run after the other.
+    assert!(CONFLICTS.load(Ordering::SeqCst) > 0, "no schedule has interleaved the writers");
 }
