@@ -1,5 +1,6 @@
-//! Tests of the engine from outside: SQL scripts on an embedded database, and rules for its source.
+//! Tests of the engine from outside: SQL scripts on an embedded database, its released paths, and rules for its source.
 
 mod constants;
+mod released;
 mod slt;
 mod sql;
