@@ -34,7 +34,7 @@ impl Table {
         let columns = || self.columns.iter().enumerate().filter(|(_, column)| !column.dropped);
         let found = columns().find(|(_, column)| column.name == name);
         Ok(found.map(|(position, _)| position).ok_or_else(|| {
-            let message = format!("table {:?} has no column {name:?}", self.name);
+            let message = format!("table {:?} has no column {name:?}", self.qualified_name());
             let error = Error::new(SqlState::UNDEFINED_COLUMN, message);
             match nearest(name, columns().map(|(_, column)| column.name.as_str())) {
                 Some(nearest) => error.with_hint(format!("did you mean {nearest:?}?")),
