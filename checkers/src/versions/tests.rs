@@ -90,6 +90,22 @@ fn reads_see_the_newest_commit_of_their_snapshot() {
 }
 
 #[test]
+fn evidence_names_the_writer_of_what_was_read() {
+    let named = |first, second, read| {
+        let verdict = check_versions(&[
+            txn(1, (1, 2), (0, Some(1)), vec![first]),
+            txn(2, (3, 4), (1, Some(2)), vec![second]),
+            txn(3, (5, 6), (2, None), vec![read]),
+        ]);
+        let evidence = &verdict.violation().expect("the read is wrong").evidence;
+        evidence.iter().map(|line| line[..2].to_owned()).collect::<Vec<_>>()
+    };
+    assert_eq!(named(w(1, 7), w(1, 8), r(1, 7)), ["T3", "T2", "T1"]);
+    assert_eq!(named(w(1, 7), w(1, 8), r(1, 9)), ["T3", "T2"]);
+    assert_eq!(named(a(1, 7), a(1, 8), l(1, &[7, 8, 7])), ["T3", "T1"]);
+}
+
+#[test]
 fn transactions_read_their_own_writes() {
     let own = |operations| [txn(1, (1, 2), (0, Some(1)), operations)];
     legal(&own(vec![absent(1), w(1, 1), r(1, 1), Micro::Write { key: 1, value: None }, absent(1)]));

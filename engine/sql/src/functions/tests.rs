@@ -242,3 +242,14 @@ fn there_is_one_nan() {
         assert_eq!(same.to_bits(), x.to_bits());
     }
 }
+
+#[test]
+fn declared_effects_decide_whether_a_query_writes() {
+    let is_read_only = |sql: &str| crate::parse(sql).unwrap().is_read_only();
+    for call in ["nextval('s')", "pg_catalog.setval('s', 1)", "pg_try_advisory_xact_lock_shared(1, 2)"] {
+        assert!(!is_read_only(&format!("SELECT 1 WHERE EXISTS (SELECT {call})")), "{call}");
+    }
+    for item in ["currval('s')", "pg_advisory_lock(1)", "pg_blocking_pids(1)", "nextval", "advisory_xact"] {
+        assert!(is_read_only(&format!("SELECT {item} FROM t")), "{item}");
+    }
+}
