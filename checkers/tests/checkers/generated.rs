@@ -46,10 +46,11 @@ fn no_correct_history_is_rejected() {
 /// that the positions explain, because they describe one possible execution.
 #[test]
 fn mutated_histories_are_found_without_and_with_positions() {
+    let seeds = effort::scaled(40).max(20);
     let (mut bad, mut without, mut decided, mut with) = (0, 0, 0, 0);
     for level in Level::ALL {
         for mutation in Mutation::ALL {
-            for seed in 0..effort::scaled(40) {
+            for seed in 0..seeds {
                 let mut generated = small(level, seed);
                 let Some(done) = mutate(&mut generated, mutation, &mut Random::new(seed)) else { continue };
                 let what = || format!("{level}, seed {seed}: {}\n{:#?}", done.what, generated.history.transactions);
@@ -68,6 +69,6 @@ fn mutated_histories_are_found_without_and_with_positions() {
             }
         }
     }
-    assert!(bad > effort::scaled(200) && without * 100 > bad * 95, "{without} of {bad} found without positions");
+    assert!(bad > 5 * seeds as u32 && without * 100 > bad * 95, "{without} of {bad} found without positions");
     assert!(with == decided, "{with} of {decided} found with positions");
 }

@@ -169,7 +169,7 @@ fn the_judge_agrees_with_the_definition() {
         let options = versions::Options::of(level).unwrap();
         let (mut bad, mut found, mut good) = (0, 0, 0);
         for mutation in [None].into_iter().chain(Mutation::ALL.map(Some)) {
-            for seed in 0..effort::scaled(300) {
+            for seed in 0..effort::scaled(300).max(40) {
                 let shape = Options { transactions: 3 + seed as usize % 13, ..Options::varied(level, seed) };
                 let mut generated = generate(&shape, seed);
                 let what = match mutation {
