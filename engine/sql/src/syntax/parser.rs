@@ -22,6 +22,7 @@ const MAX_NAME: usize = 128;
 
 /// The tokens of a text, and a place among them.
 #[derive(Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub struct Parser<'t> {
     text: &'t str,
     /// The last one is [`TokenKind::End`].
@@ -34,6 +35,8 @@ pub struct Parser<'t> {
     pub(super) origin: Origin,
     /// Whether NOT NULL and COLLATE are options of a column here, and no operators.
     pub(super) is_in_column_default: bool,
+    /// Whether CREATE and GRANT begin the next object of CREATE SCHEMA here, and are no aliases.
+    pub(super) is_in_schema: bool,
     /// The exceptions from the regular spelling, each with its token, while a text for the schema is parsed.
     pub(super) notes: Option<Vec<(usize, Note)>>,
     /// How many parameters were written as `?`.
@@ -78,6 +81,7 @@ impl<'t> Parser<'t> {
             max_height: limits.depth.min(MAX_DEPTH),
             origin: Origin::Client,
             is_in_column_default: false,
+            is_in_schema: false,
             notes: None,
             question_marks: 0,
             has_numbered_parameter: false,

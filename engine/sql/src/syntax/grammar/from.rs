@@ -1,9 +1,9 @@
 //! The items of FROM: tables, subqueries, functions and joins.
 
 use super::expression::expression;
-use super::{call, names, query};
+use super::{call, names, query, types};
 use crate::error::{Error, SqlState};
-use crate::syntax::ast::{Alias, From, JoinCondition, JoinKind};
+use crate::syntax::ast::{Alias, From, JoinCondition, JoinKind, Name};
 use crate::syntax::keyword::Keyword;
 use crate::syntax::rewrite::{self, expand};
 use crate::syntax::{Origin, Parser, Result, syntax};
@@ -113,15 +113,35 @@ fn table(parser: &mut Parser<'_>) -> Result<From> {
         parser.nested(|parser| parenthesized(parser, lateral))?
     } else {
         let name = names::object(parser)?;
-        if lateral || parser.at("(") {
-            let call = call::with_arguments(parser, name)?;
-            let ordinality = parser.eat("WITH ORDINALITY");
-            expand::from(call, ordinality, alias(parser)?)?
-        } else {
-            From::Table { name, alias: alias(parser)? }
-        }
+        if lateral || parser.at("(") { function(parser, name)? } else { From::Table { name, alias: alias(parser)? } }
     };
     parser.refuse(&["TABLESAMPLE"]).map(|()| table)
+}
+
+/// What follows the name of a function. If that returns records, the alias defines their columns: `AS r (n int, s text)`.
+fn function(parser: &mut Parser<'_>, name: Name) -> Result<From> {
+    let mut call = call::with_arguments(parser, name)?;
+    let ordinality = parser.eat("WITH ORDINALITY");
+    let before_list = usize::from(parser.at("AS")) + usize::from(!parser.at("AS ("));
+    if !defines_columns(parser, before_list) || !parser.at("AS") && parser.keyword().is_some_and(Keyword::follows_table)
+    {
+        return expand::from(call, ordinality, alias(parser)?);
+    }
+    if ordinality {
+        return Err(parser.expected("no column types behind WITH ORDINALITY"));
+    }
+    parser.eat("AS");
+    let name = if parser.at("(") { call.name.clone() } else { parser.identifier()? };
+    call.defined_columns = parser.parenthesized_list(|parser| Ok((parser.identifier()?, types::type_name(parser)?)))?;
+    Ok(expand::with_defined_columns(call, name))
+}
+
+/// Whether a parenthesis, a name and a type stand behind the next `skipped` tokens.
+fn defines_columns(parser: &Parser<'_>, skipped: usize) -> bool {
+    (0..skipped).all(|nth| parser.peek_nth(nth).is_name())
+        && parser.at_nth(skipped, "(")
+        && parser.peek_nth(skipped + 1).is_name()
+        && parser.peek_nth(skipped + 2).is_name()
 }
 
 /// A subquery or a join in parentheses.
@@ -145,7 +165,7 @@ fn parenthesized(parser: &mut Parser<'_>, lateral: bool) -> Result<From> {
 /// The alias of a table, if one comes next.
 pub(super) fn alias(parser: &mut Parser<'_>) -> Result<Option<Alias>> {
     let Some(name) = names::alias(parser, follows_table)? else { return Ok(None) };
-    if parser.at("(") && parser.peek_nth(1).is_name() && parser.peek_nth(2).is_name() {
+    if defines_columns(parser, 0) {
         return Err(parser.unsupported("a typed alias"));
     }
     Ok(Some(Alias { name, columns: names::columns(parser)?, whole: false }))

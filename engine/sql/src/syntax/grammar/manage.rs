@@ -124,17 +124,21 @@ fn drop(parser: &mut Parser<'_>) -> Result<Option<Node>> {
     Ok(Some(Node::Drop(Drop { what, names, if_exists, cascade: cascades(parser) })))
 }
 
+/// The words with which an object of CREATE SCHEMA begins.
+pub(super) const SCHEMA_OBJECTS: [&str; 2] = ["CREATE", "GRANT"];
+
 fn schema(parser: &mut Parser<'_>) -> Result<Managed> {
     let (name, owner) = match parser.after("AUTHORIZATION", Parser::identifier)? {
         Some(name) => (name.clone(), Some(name)),
         None => (parser.identifier()?, parser.after("AUTHORIZATION", Parser::identifier)?),
     };
-    if parser.eat("CREATE") {
-        return Err(parser
-            .unsupported("CREATE SCHEMA with objects")
-            .with_hint("create them in statements of their own"));
+    let was_in_schema = std::mem::replace(&mut parser.is_in_schema, true);
+    let mut objects = Vec::new();
+    while parser.at_any(&SCHEMA_OBJECTS) {
+        objects.push(parser.nested(super::statement::statement)?);
     }
-    Ok(Managed::CreateSchema { name, owner, objects: Vec::new() })
+    parser.is_in_schema = was_in_schema;
+    Ok(Managed::CreateSchema { name, owner, objects })
 }
 
 fn extension(parser: &mut Parser<'_>) -> Result<Managed> {

@@ -108,6 +108,7 @@ pub(super) fn alias(
             if is_missing { Err(parser.expected("a name after AS")) } else { parser.identifier().map(Some) }
         }
         Some(word) if begins_clause(parser, word) => Ok(None),
+        _ if parser.is_in_schema && parser.at_any(&super::manage::SCHEMA_OBJECTS) => Ok(None),
         // A string is an alias in other databases, and `identifier` explains that it is none here.
         _ if parser.peek().is_name() || parser.peek().kind == TokenKind::String => parser.identifier().map(Some),
         _ => Ok(None),

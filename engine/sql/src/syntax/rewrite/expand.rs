@@ -105,6 +105,12 @@ pub(in crate::syntax) fn from(call: Call, ordinality: bool, alias: Option<Alias>
     })
 }
 
+/// A function whose columns are `call.defined_columns`. The binder gives them their names.
+pub(in crate::syntax) fn with_defined_columns(call: Call, alias: String) -> From {
+    let query = Box::new(plain(select(vec![Expr::Call(Box::new(call))], Vec::new(), None)));
+    From::Query { query, lateral: true, alias: Some(Alias { name: alias, columns: Vec::new(), whole: false }) }
+}
+
 fn nothing(types: &[DataType]) -> Query {
     plain(select(
         types.iter().map(|datatype| cast(Expr::Literal(Value::Null), *datatype)).collect(),
