@@ -1,6 +1,7 @@
 //! Tests of the server, through its socket.
 
 mod clients;
+mod commands;
 mod copying;
 mod isolation;
 mod protocol;

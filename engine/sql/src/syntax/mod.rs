@@ -125,10 +125,14 @@ fn statements(parser: &mut Parser<'_>) -> Result<Vec<Statement>> {
 
 /// A statement, and the semicolons behind it.
 fn statement(parser: &mut Parser<'_>) -> Result<Statement> {
-    let node = grammar::statement::statement(parser)?;
-    if !parser.at_end() {
-        return Err(parser.unexpected());
-    }
+    let start = parser.mark();
+    let node = grammar::statement::statement(parser);
+    let node = node.and_then(|node| if parser.at_end() { Ok(node) } else { Err(parser.unexpected()) });
+    // Some commands begin like others. For example, a family takes CREATE USER MAPPING for CREATE USER, and then fails.
+    let node = node.map_err(|error| {
+        parser.rewind(start);
+        grammar::missing::command(parser).unwrap_or(error)
+    })?;
     while parser.eat(";") {}
     let (calls, locks_rows) = (rewrite::commons::calls(&node), std::mem::take(&mut parser.locks_rows));
     Ok(Statement { node, as_of: parser.as_of.take(), locks_rows, calls })

@@ -262,6 +262,9 @@ impl<'t> Parser<'t> {
                 error
             });
         };
+        if self.origin == Origin::Client && token.is("U") && self.text[token.end()..].starts_with("&\"") {
+            return Err(self.unsupported("a name with Unicode escapes"));
+        }
         if name.is_empty() {
             return Err(syntax("a name is empty").at(token.position()));
         }

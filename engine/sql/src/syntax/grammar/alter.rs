@@ -3,13 +3,14 @@
 use super::expression::{expression, stored_expression};
 use super::{column, define, manage, names, table, trigger, types};
 use crate::error::Error;
-use crate::schema::Identity;
+use crate::schema::{Deferral, Identity};
 use crate::syntax::ast::{AlterTable, Alteration, Constraint, Node};
 use crate::syntax::{Parser, Result};
 
 /// Changes that PostgreSQL or MySQL has.
-const MISSING: [&str; 19] = [
+const MISSING: [&str; 21] = [
     "CHANGE",
+    "DEPENDS ON EXTENSION",
     "DISABLE ROW LEVEL SECURITY",
     "DISABLE RULE",
     "DROP FOREIGN KEY",
@@ -21,6 +22,7 @@ const MISSING: [&str; 19] = [
     "FORCE ROW LEVEL SECURITY",
     "INHERIT",
     "MODIFY",
+    "NO DEPENDS ON EXTENSION",
     "NO FORCE ROW LEVEL SECURITY",
     "NO INHERIT",
     "NOT OF",
@@ -64,7 +66,14 @@ fn alteration(parser: &mut Parser<'_>) -> Result<Alteration> {
         Some("DROP") => drop(parser)?,
         Some("RENAME") => rename(parser)?,
         Some("ALTER CONSTRAINT") => Alteration::SetDeferral(parser.identifier()?, column::deferral(parser)?),
-        Some("ALTER") => of_column(parser)?,
+        Some("ALTER") => {
+            let change = of_column(parser)?;
+            if parser.at_any(&["SET", "RESTART"]) {
+                let error = parser.unsupported("a second change in one ALTER COLUMN");
+                return Err(error.with_hint("write a comma, and ALTER COLUMN again"));
+            }
+            change
+        }
         Some("VALIDATE CONSTRAINT") => Alteration::ValidateConstraint(parser.identifier()?),
         Some("OWNER TO") => Alteration::SetOwner(parser.identifier()?),
         Some(verb) => Alteration::SetLogged(verb == "SET LOGGED"),
@@ -77,7 +86,11 @@ fn add(parser: &mut Parser<'_>) -> Result<Alteration> {
     let start = parser.mark();
     let name = parser.after("CONSTRAINT", Parser::identifier)?;
     if let Some(is_primary) = parser.choose(&[("PRIMARY KEY USING INDEX", true), ("UNIQUE USING INDEX", false)]) {
-        return Ok(Alteration::AdoptIndex { name, index: parser.identifier()?, is_primary });
+        let index = parser.identifier()?;
+        if column::deferral(parser)? != Deferral::Never {
+            return Err(parser.unsupported("USING INDEX with DEFERRABLE"));
+        }
+        return Ok(Alteration::AdoptIndex { name, index, is_primary });
     }
     parser.rewind(start);
     if let Some(mut definition) = column::constraint(parser)? {
@@ -118,6 +131,7 @@ fn rename(parser: &mut Parser<'_>) -> Result<Alteration> {
 fn of_column(parser: &mut Parser<'_>) -> Result<Alteration> {
     parser.eat("COLUMN");
     let column = parser.identifier()?;
+    parser.refuse(&["OPTIONS"])?;
     if let Some(change) = default_or_null(parser, &column)? {
         return Ok(change);
     }

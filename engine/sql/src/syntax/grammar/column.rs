@@ -118,7 +118,7 @@ fn constraint_of(parser: &mut Parser<'_>, column: Option<&str>, options: &mut Op
 /// The columns of PRIMARY KEY or UNIQUE, and what is said about their index.
 fn key(parser: &mut Parser<'_>, column: Option<&str>, kind: &str) -> Result<Vec<String>> {
     if let Some(column) = column {
-        return Ok(vec![column.into()]);
+        return index_storage(parser).map(|()| vec![column.into()]);
     }
     if parser.at("USING INDEX") {
         return Err(parser.unsupported(format!("{kind} USING INDEX in a new table")));
@@ -134,11 +134,15 @@ fn key(parser: &mut Parser<'_>, column: Option<&str>, kind: &str) -> Result<Vec<
         _ => Err(Error::unsupported(format!("{kind} over an expression")).at(position)),
     };
     let columns = index::keys(parser, &mut Options::default())?.into_iter().map(name).collect::<Result<_>>()?;
-    // These only tune PostgreSQL.
+    // INCLUDE only tunes PostgreSQL.
     parser.after("INCLUDE", names::columns)?;
+    index_storage(parser).map(|()| columns)
+}
+
+/// Skips the clauses that say how PostgreSQL stores the index of a key.
+fn index_storage(parser: &mut Parser<'_>) -> Result<()> {
     parser.after("WITH", table::parameters)?;
-    parser.after("USING INDEX TABLESPACE", Parser::identifier)?;
-    Ok(columns)
+    parser.after("USING INDEX TABLESPACE", Parser::identifier).map(drop)
 }
 
 /// What follows FOREIGN KEY, or the REFERENCES of a column.

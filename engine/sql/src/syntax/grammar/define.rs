@@ -18,6 +18,9 @@ pub(super) fn statement(parser: &mut Parser<'_>) -> Result<Option<Node>> {
     let what = match tag {
         "ALTER DOMAIN" => Defined::DomainChange(alter::of_domain(parser)?.into()),
         "CREATE SEQUENCE" => Defined::Sequence(options(parser)?),
+        "ALTER SEQUENCE" if parser.at_any(&["SET LOGGED", "SET UNLOGGED"]) => {
+            return Err(parser.unsupported("ALTER SEQUENCE with SET LOGGED or SET UNLOGGED"));
+        }
         "ALTER SEQUENCE" => Defined::SequenceOptions(options(parser)?),
         "CREATE DOMAIN" => domain(parser)?,
         "CREATE TYPE" if parser.eat("AS ENUM") => {

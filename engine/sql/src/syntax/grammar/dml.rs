@@ -62,7 +62,7 @@ fn insert(parser: &mut Parser<'_>, recursive: bool, with: Vec<Common>) -> Result
     let has_alias = !parser.at_any(&["(", "VALUES", "DEFAULT", "OVERRIDING", "SELECT", "TABLE", "WITH", "SET"]);
     let alias = if has_alias { names::alias(parser, |_, _| false)? } else { None };
     let has_columns = parser.at("(") && !query::is_enclosed(parser, 0);
-    let columns = if has_columns { parser.parenthesized_list(names::plain)? } else { Vec::new() };
+    let columns = if has_columns { parser.parenthesized_list(assigned_column)? } else { Vec::new() };
     parser.refuse(&["OVERRIDING USER VALUE"])?;
     let overrides = parser.eat("OVERRIDING SYSTEM VALUE");
     let position = parser.peek().position();
@@ -121,7 +121,20 @@ fn conflict_target(parser: &mut Parser<'_>) -> Result<ConflictTarget> {
     if has_only_names && !parser.at_nth(end, "WHERE") {
         return names::columns(parser).map(ConflictTarget::Columns);
     }
-    Ok(ConflictTarget::Expressions(parser.parenthesized_list(expression)?, filter(parser)?))
+    let keys = parser.parenthesized_list(|parser| {
+        let key = expression(parser)?;
+        if parser.peek().is_name() { Err(parser.unsupported("an operator class in ON CONFLICT")) } else { Ok(key) }
+    })?;
+    Ok(ConflictTarget::Expressions(keys, filter(parser)?))
+}
+
+/// A column that gets a value.
+fn assigned_column(parser: &mut Parser<'_>) -> Result<String> {
+    let (position, column) = (parser.peek().position(), names::plain(parser)?);
+    if parser.at("[") {
+        return Err(Error::unsupported("an assignment to an element").at(position).with_hint("assign the whole value"));
+    }
+    Ok(column)
 }
 
 /// SET and its list.
@@ -131,17 +144,12 @@ fn assignments(parser: &mut Parser<'_>) -> Result<Vec<Assignment>> {
     parser.list(|parser| {
         let position = parser.peek().position();
         if !parser.at("(") {
-            let column = names::plain(parser)?;
-            if parser.at("[") {
-                return Err(Error::unsupported("an assignment to an element")
-                    .at(position)
-                    .with_hint("assign the whole value"));
-            }
+            let column = assigned_column(parser)?;
             parser.expect("=")?;
             all.push((column, expression_or_default(parser)?));
             return Ok(());
         }
-        let columns = parser.parenthesized_list(names::plain)?;
+        let columns = parser.parenthesized_list(assigned_column)?;
         parser.expect("=")?;
         let values = assigned_row(parser, columns.len()).map_err(|error| error.at(position))?;
         if values.len() != columns.len() {

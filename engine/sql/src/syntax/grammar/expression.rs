@@ -305,7 +305,8 @@ fn built_in(symbol: &str) -> Result<Binary> {
 /// Parses the right side of an operator whose symbol was taken.
 fn apply(parser: &mut Parser<'_>, left: Operand, symbol: &str, precedence: Precedence) -> Result<Expr> {
     if matches!(parser.keyword(), Some(Keyword::Any | Keyword::Some | Keyword::All)) && parser.at_nth(1, "(") {
-        return quantified(parser, left, built_in(symbol)?);
+        let op = built_in(symbol).map_err(|_| Error::unsupported(format!("ANY or ALL with the operator {symbol}")))?;
+        return quantified(parser, left, op);
     }
     // The right side of `^` takes further powers, so that they group from the right.
     let limit = if precedence == Precedence::Power { Precedence::Product } else { precedence };

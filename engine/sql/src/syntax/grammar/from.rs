@@ -106,6 +106,9 @@ fn condition(parser: &mut Parser<'_>) -> Result<Option<JoinCondition>> {
 fn table(parser: &mut Parser<'_>) -> Result<From> {
     names::only(parser);
     let lateral = parser.eat("LATERAL");
+    if parser.at("CAST (") {
+        return Err(parser.unsupported("CAST in FROM"));
+    }
     if parser.at("ROWS FROM (") {
         return Err(parser.unsupported("ROWS FROM"));
     }
@@ -113,7 +116,12 @@ fn table(parser: &mut Parser<'_>) -> Result<From> {
         parser.nested(|parser| parenthesized(parser, lateral))?
     } else {
         let name = names::object(parser)?;
-        if lateral || parser.at("(") { function(parser, name)? } else { From::Table { name, alias: alias(parser)? } }
+        if lateral || parser.at("(") {
+            function(parser, name)?
+        } else {
+            names::with_heirs(parser);
+            From::Table { name, alias: alias(parser)? }
+        }
     };
     parser.refuse(&["TABLESAMPLE"]).map(|()| table)
 }

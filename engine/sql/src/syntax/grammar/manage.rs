@@ -1,6 +1,6 @@
 //! The statements for schemas and extensions, and those that apply to many kinds of objects.
 
-use super::{names, roles, routine, table};
+use super::{missing, names, roles, routine, table};
 use crate::syntax::ast::{Drop, Managed, Management, Name, Node, ObjectKind, Part, RoutineType, Subject};
 use crate::syntax::{Parser, Result};
 
@@ -144,9 +144,15 @@ fn schema(parser: &mut Parser<'_>) -> Result<Managed> {
 fn extension(parser: &mut Parser<'_>) -> Result<Managed> {
     let name = names::user_object(parser)?;
     parser.eat("WITH");
-    let schema = parser.after("SCHEMA", Parser::identifier)?;
-    parser.after("VERSION", Parser::string)?;
-    parser.eat("CASCADE");
+    let mut schema = None;
+    while let Some(option) = parser.eat_any(&["SCHEMA", "VERSION", "CASCADE"]) {
+        match option {
+            "SCHEMA" => schema = Some(parser.identifier()?),
+            "VERSION" if parser.peek().is_name() => _ = parser.identifier()?,
+            "VERSION" => _ = parser.string()?,
+            _ => {}
+        }
+    }
     Ok(Managed::CreateExtension(Name { schema, ..name }))
 }
 
@@ -160,9 +166,14 @@ fn comment(parser: &mut Parser<'_>) -> Result<Managed> {
     } else if let Some(kind) = parser.eat_any(&["CONSTRAINT", "TRIGGER"]) {
         let part = parser.identifier().map(if kind == "TRIGGER" { Part::Trigger } else { Part::Constraint })?;
         parser.expect("ON")?;
+        if parser.at("DOMAIN") && !parser.at_nth(1, "IS") && !parser.at_nth(1, ".") {
+            return Err(parser.unsupported("COMMENT ON a constraint of a domain"));
+        }
         (subject(parser, ObjectKind::Table)?, part)
     } else {
-        let kind = kind(parser).ok_or_else(|| parser.unsupported(format!("COMMENT ON {}", parser.peek().text)))?;
+        let kind = kind(parser).ok_or_else(|| {
+            parser.unsupported(format!("COMMENT ON {}", missing::object(parser).unwrap_or(parser.peek().text)))
+        })?;
         (subject(parser, kind)?, Part::Whole)
     };
     parser.expect("IS")?;
@@ -171,12 +182,20 @@ fn comment(parser: &mut Parser<'_>) -> Result<Managed> {
 }
 
 fn maintain(parser: &mut Parser<'_>) -> Result<Managed> {
-    let mut options = parser.enclosed(Parser::identifier)?.unwrap_or_default();
+    let option = |parser: &mut Parser<'_>| {
+        let name = parser.identifier()?;
+        let has_value = !parser.at_end() && !parser.at_any(&[",", ")"]);
+        if has_value { Err(parser.unsupported(format!("a value for the option {name}"))) } else { Ok(name) }
+    };
+    let mut options = parser.enclosed(option)?.unwrap_or_default();
     while let Some(option) = parser.eat_any(&["full", "freeze", "verbose", "analyze", "table", "index", "concurrently"])
     {
         options.push(option.into());
     }
     let objects = if parser.at_end() { Vec::new() } else { parser.list(names::user_object)? };
+    if let Some(form) = parser.choose(&[("(", "VACUUM of single columns"), ("ON", "CLUSTER index ON table")]) {
+        return Err(parser.unsupported(form));
+    }
     parser.after("USING", Parser::identifier)?;
     Ok(Managed::Maintain { objects, analyzes: options.iter().any(|option| option == "analyze") })
 }

@@ -13,6 +13,7 @@ mod from;
 mod grouping;
 mod index;
 mod manage;
+pub(super) mod missing;
 mod names;
 mod primary;
 pub(super) mod query;

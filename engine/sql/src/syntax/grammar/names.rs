@@ -52,7 +52,12 @@ pub(super) fn of_user(name: Name) -> Result<Name> {
 /// A table that the statement changes.
 pub(super) fn user_table(parser: &mut Parser<'_>) -> Result<Name> {
     only(parser);
-    user_object(parser)
+    user_object(parser).inspect(|_| with_heirs(parser))
+}
+
+/// Skips the star behind a table. It includes the tables that inherit, and there are none.
+pub(super) fn with_heirs(parser: &mut Parser<'_>) {
+    parser.eat_as("*", "");
 }
 
 /// Skips ONLY before a table. It changes nothing, because there is no inheritance.

@@ -161,6 +161,9 @@ fn string(parser: &mut Parser<'_>) -> Result<String> {
         last = parser.advance();
         text += &last.string()?;
     }
+    if parser.peek_nth(1).kind == TokenKind::String {
+        parser.refuse(&["UESCAPE"])?;
+    }
     parser.respell(start, || crate::names::quote::text(&text));
     Ok(text)
 }
@@ -330,6 +333,9 @@ fn named(parser: &mut Parser<'_>) -> Result<Operand> {
         parser.rewind(start);
         return types::literal(parser).map(Operand::Plain);
     }
+    if let Some(construct) = missing_form(parser, &first) {
+        return Err(Error::unsupported(construct).at(first.position()));
+    }
     if parser.at("(") {
         let called = match qualifier {
             Some((schema, _)) => names::in_schema(schema, name, position),
@@ -343,6 +349,37 @@ fn named(parser: &mut Parser<'_>) -> Result<Operand> {
         None if is_number_word(&first) => Expr::NumberWord { name, position },
         None => Expr::Column { table: None, name, position },
     }))
+}
+
+/// The name of a missing construct, if it begins like a column or a function. `first` is that name, and has been taken.
+fn missing_form(parser: &Parser<'_>, first: &Token<'_>) -> Option<String> {
+    /// Any other name before a string is more likely a column with an alias in the wrong quotes.
+    const TYPES: [&str; 12] = [
+        "box",
+        "cidr",
+        "circle",
+        "daterange",
+        "inet",
+        "int4range",
+        "macaddr",
+        "money",
+        "point",
+        "polygon",
+        "tsrange",
+        "xml",
+    ];
+    let next = parser.peek();
+    Some(match next.text {
+        _ if next.kind == TokenKind::String && TYPES.iter().any(|name| first.is(name)) => {
+            format!("a literal behind the type {}", first.text)
+        }
+        "(" if first.is("OPERATOR") && parser.at_nth(2, ".") && !parser.peek_nth(3).is_name() => {
+            "OPERATOR before its operand".into()
+        }
+        "(" if first.is("UNIQUE") && query::is_enclosed(parser, 0) => "UNIQUE of a query".into(),
+        _ if first.is("COLLATION") && parser.at("FOR (") => "COLLATION FOR".into(),
+        _ => return None,
+    })
 }
 
 fn is_number_word(token: &Token<'_>) -> bool {

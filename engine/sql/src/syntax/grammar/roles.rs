@@ -7,6 +7,9 @@ use crate::syntax::{Parser, Result, syntax};
 
 const ATTRIBUTES: [&str; 7] = ["superuser", "createdb", "createrole", "inherit", "login", "replication", "bypassrls"];
 
+const MISSING: [&str; 8] =
+    ["ADD USER", "CONNECTION LIMIT", "DROP USER", "IN DATABASE", "IN GROUP", "RESET", "SET", "VALID UNTIL"];
+
 /// What follows the name in CREATE ROLE or ALTER ROLE. Only a new role has initial `attributes`.
 pub(super) fn role(
     parser: &mut Parser<'_>,
@@ -20,6 +23,8 @@ pub(super) fn role(
             groups = parser.list(Parser::identifier)?;
         } else if parser.eat("PASSWORD") || parser.eat("ENCRYPTED PASSWORD") {
             has_password = !parser.eat("NULL") && parser.string().map(|_| true)?;
+        } else if let Some(words) = MISSING.iter().find(|words| parser.at(words)) {
+            return Err(parser.unsupported(format!("{words} for a role")));
         } else {
             let word = parser.identifier()?;
             let known = ATTRIBUTES.into_iter().find(|known| *known == word.strip_prefix("no").unwrap_or(&word));
@@ -53,7 +58,7 @@ pub(super) fn set_user(parser: &mut Parser<'_>) -> Result<Option<Managed>> {
 
 /// What follows GRANT or REVOKE.
 pub(super) fn grant(parser: &mut Parser<'_>, grants: bool) -> Result<Managed> {
-    parser.refuse(&["GRANT OPTION FOR", "ADMIN OPTION FOR"])?;
+    parser.refuse(&["GRANT OPTION FOR", "ADMIN OPTION FOR", "ALTER SYSTEM"])?;
     let words =
         if parser.eat("ALL PRIVILEGES") || parser.eat("ALL") { Vec::new() } else { parser.list(Parser::identifier)? };
     if parser.at("(") {
@@ -64,6 +69,12 @@ pub(super) fn grant(parser: &mut Parser<'_>, grants: bool) -> Result<Managed> {
     }
     if parser.at("DATABASE") {
         return Err(parser.unsupported("a privilege on the database"));
+    }
+    // Without a name behind it, a word such as `language` is the name of a table.
+    let is_kind = parser.peek_nth(1).is_name() && !parser.at_nth(1, "TO") && !parser.at_nth(1, "FROM");
+    let kinds = ["FOREIGN DATA WRAPPER", "FOREIGN SERVER", "LANGUAGE", "LARGE OBJECT", "PARAMETER", "TABLESPACE"];
+    if let Some(kind) = kinds.iter().find(|kind| is_kind && parser.at(kind)) {
+        return Err(parser.unsupported(format!("a privilege on a {kind}")));
     }
     let mut kinds = ObjectKind::ALL.into_iter();
     let all = kinds.find(|(words, _)| parser.eat(&format!("ALL {words}S IN SCHEMA"))).map(|(_, kind)| kind);
@@ -81,7 +92,13 @@ pub(super) fn grant(parser: &mut Parser<'_>, grants: bool) -> Result<Managed> {
 
 fn grantees(parser: &mut Parser<'_>, grants: bool) -> Result<Vec<String>> {
     parser.expect(if grants { "TO" } else { "FROM" })?;
-    let roles = parser.list(Parser::identifier)?;
+    let roles = parser.list(|parser| {
+        // GROUP before a role is a leftover from the time when PostgreSQL told groups from users.
+        if parser.peek_nth(1).is_name() && !["WITH", "CASCADE", "RESTRICT"].iter().any(|word| parser.at_nth(1, word)) {
+            parser.eat("GROUP");
+        }
+        parser.identifier()
+    })?;
     if parser.at("WITH") {
         return Err(parser.unsupported("WITH GRANT OPTION or WITH ADMIN OPTION"));
     }

@@ -30,7 +30,13 @@ pub(super) fn statement(parser: &mut Parser<'_>) -> Result<Option<Node>> {
     let what = match (verb, noun) {
         (_, "TRIGGER") => trigger::action(parser, verb)?,
         ("CREATE", _) => RoutineAction::Create(create(parser)?),
-        ("ALTER", _) => RoutineAction::Alter(subject(parser)?, attributes(parser)?),
+        ("ALTER", _) => {
+            let action = RoutineAction::Alter(subject(parser)?, attributes(parser)?);
+            parser.refuse(&["DEPENDS ON EXTENSION", "NO DEPENDS ON EXTENSION", "SUPPORT"])?;
+            // The standard wants this word, and it means nothing.
+            parser.eat("RESTRICT");
+            action
+        }
         _ => RoutineAction::Drop { routines: parser.list(subject)?, cascade: manage::cascades(parser) },
     };
     Ok(Some(Node::Routine(Box::new(RoutineChange { verb, noun, is_optional, what }))))
@@ -79,6 +85,7 @@ fn create(parser: &mut Parser<'_>) -> Result<CreateRoutine> {
         attributes.extend(self::attributes(parser)?);
         match parser.eat_any(&["LANGUAGE", "AS", "RETURN", "BEGIN ATOMIC", "WINDOW", "SUPPORT", "TRANSFORM"]) {
             Some("LANGUAGE") => language = Some(self::language(parser)?),
+            Some("AS") if parser.at_nth(1, ",") => return Err(parser.unsupported("a routine from an object file")),
             Some("AS") => body = Some(parser.string()?),
             Some("RETURN") => {
                 body = Some(format!("SELECT {}", stored_expression(parser)?.1));

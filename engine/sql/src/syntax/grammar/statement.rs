@@ -1,6 +1,6 @@
 //! Chooses the family of a statement by its first words. Also parses the statements that belong to none.
 
-use super::{alter, define, dml, index, manage, names, query, routine, table, transaction};
+use super::{alter, define, dml, index, manage, missing, names, query, routine, table, transaction};
 use crate::error::Error;
 use crate::syntax::ast::{LockTables, Node, Truncate};
 use crate::syntax::{Parser, Result, TokenKind, syntax};
@@ -33,32 +33,27 @@ pub(in crate::syntax) fn statement(parser: &mut Parser<'_>) -> Result<Node> {
         }
         parser.rewind(start);
     }
-    Err(missing(parser))
+    Err(missing::command(parser).unwrap_or_else(|| {
+        parser.rewind(start);
+        unknown(parser)
+    }))
 }
 
 /// The error for a statement that no family knows.
-fn missing(parser: &mut Parser<'_>) -> Error {
-    const COMMANDS: &str = "ATTACH CLOSE DEALLOCATE DECLARE DESC DESCRIBE DISCARD EXECUTE FETCH IMPORT KILL LISTEN LOAD \
-        MOVE NOTIFY PRAGMA PREPARE REASSIGN SECURITY UNLISTEN USE";
-    const OBJECTS: &str = "ACCESS AGGREGATE CAST COLLATION CONVERSION DATABASE DEFAULT FOREIGN LANGUAGE OPERATOR OWNED \
-        POLICY PUBLICATION RECURSIVE RULE SCHEMA SERVER STATISTICS SUBSCRIPTION SYSTEM TABLE TABLESPACE TEXT TRANSFORM";
+fn unknown(parser: &mut Parser<'_>) -> Error {
     if parser.peek().kind == TokenKind::End {
         return syntax("there is no statement").at(parser.peek().position());
     }
-    let position = parser.peek().position();
-    let verb = parser.eat_any(&["CREATE OR REPLACE", "CREATE", "ALTER", "DROP"]);
-    match (verb, if verb.is_some() { OBJECTS } else { COMMANDS }.split(' ').find(|word| parser.at(word))) {
-        (Some(verb), Some(object)) => Error::unsupported(format!("{verb} {object}")).at(position),
-        (Some(verb), None) => parser.expected(&format!("TABLE, INDEX, VIEW or another kind of object after {verb}")),
-        (None, Some(command)) => parser.unsupported(command),
-        (None, None) => parser.expected("a statement"),
+    match parser.eat_any(&["CREATE OR REPLACE", "CREATE", "ALTER", "DROP"]) {
+        Some(verb) => parser.expected(&format!("TABLE, INDEX, VIEW or another kind of object after {verb}")),
+        None => parser.expected("a statement"),
     }
 }
 
 fn other(parser: &mut Parser<'_>) -> Result<Option<Node>> {
-    Ok(Some(match parser.eat_any(&["ANALYZE", "COPY", "EXPLAIN", "LOCK", "SHOW", "TRUNCATE"]) {
+    Ok(Some(match parser.eat_any(&["ANALYZE", "ANALYSE", "COPY", "EXPLAIN", "LOCK", "SHOW", "TRUNCATE"]) {
         None => return Ok(None),
-        Some("ANALYZE") => analyze(parser)?,
+        Some("ANALYZE" | "ANALYSE") => analyze(parser)?,
         Some("COPY") => load(parser)?,
         Some("EXPLAIN") => parser.nested(explain)?,
         Some("LOCK") => lock(parser)?,
@@ -98,8 +93,7 @@ fn lock(parser: &mut Parser<'_>) -> Result<Node> {
         ("ACCESS EXCLUSIVE", Mode::AccessExclusive),
     ];
     parser.eat("TABLE");
-    // A star includes the tables that inherit, and there are none.
-    let tables = parser.list(|parser| names::user_table(parser).inspect(|_| _ = parser.eat("*")))?;
+    let tables = parser.list(names::user_table)?;
     let mode = parser.after("IN", |parser| {
         let mode = parser.choose(&MODES).ok_or_else(|| parser.expected("a mode such as SHARE or ACCESS EXCLUSIVE"))?;
         parser.expect("MODE").map(|()| mode)
@@ -147,7 +141,7 @@ fn explain(parser: &mut Parser<'_>) -> Result<Node> {
     if options.types {
         return Ok(Node::Types(Box::new(statement(parser)?)));
     }
-    if let Some(words) = ["VERBOSE", "QUERY PLAN"].iter().find(|words| parser.at(words)) {
+    if let Some(words) = ["VERBOSE", "QUERY PLAN", "EXECUTE", "DECLARE"].iter().find(|words| parser.at(words)) {
         return Err(parser.unsupported(format!("EXPLAIN {words}")));
     }
     let position = parser.peek().position();

@@ -179,6 +179,7 @@ pub(super) fn set(parser: &mut Parser<'_>) -> Result<Kind> {
         name.into()
     } else {
         let name = setting_name(parser)?;
+        parser.refuse(&["FROM CURRENT"])?;
         parser.eat_any(&["=", "TO"]).ok_or_else(|| parser.expected("= or TO"))?;
         name
     };

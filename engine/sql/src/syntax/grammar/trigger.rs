@@ -14,6 +14,7 @@ pub(super) fn action(parser: &mut Parser<'_>, verb: &str) -> Result<RoutineActio
     }
     let table = parser.expect("ON").and_then(|()| names::user_object(parser))?;
     if verb == "ALTER" {
+        parser.refuse(&["DEPENDS ON EXTENSION", "NO DEPENDS ON EXTENSION"])?;
         parser.expect("RENAME TO")?;
         return Ok(RoutineAction::RenameTrigger { table, from: trigger, to: parser.identifier()? });
     }

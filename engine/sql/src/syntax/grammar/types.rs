@@ -106,6 +106,9 @@ fn other(parser: &mut Parser<'_>) -> Result<TypeName> {
     if !parser.peek().is_name() {
         return Err(parser.expected("a type"));
     }
+    if let Some(name) = ["NATIONAL CHARACTER", "NATIONAL CHAR", "NCHAR VARYING"].iter().find(|name| parser.at(name)) {
+        return Err(parser.unsupported(format!("the type {name}")).with_hint("write CHAR or VARCHAR"));
+    }
     let (start, is_missing) = (parser.mark(), parser.at_any(&MISSING));
     let name = names::object(parser)?;
     let has_modifiers = parser.enclosed(|parser| Ok(parser.advance()))?.is_some_and(|all| !all.is_empty());
