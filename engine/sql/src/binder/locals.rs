@@ -10,9 +10,10 @@ use super::scope::table_columns;
 use super::{Binder, Output, Query, Result, Typed};
 use crate::algebra::{Binary, Expr, Node};
 use crate::error::{Error, SqlState, fail};
-use crate::functions::routine::{Place, Precedence, Stack};
+use crate::functions::routine::{Place, Stack};
 use crate::schema::Modifiers;
 use crate::syntax::ast;
+use crate::syntax::ast::program::Precedence;
 
 pub(crate) struct Locals<'v> {
     variables: &'v Stack,

@@ -246,6 +246,21 @@ impl SqlState {
         code.as_bytes().try_into().ok().filter(|_| is_valid).map(Self)
     }
 
+    /// The state that RAISE or a handler means by the name of a condition, or by a code.
+    pub(crate) fn of_program(name: &str) -> Result<Self, Error> {
+        Self::from_condition(name).or_else(|| Self::from_code(name)).filter(|state| !state.is_of_session()).ok_or_else(
+            || {
+                Error::new(Self::UNDEFINED_OBJECT, format!("there is no condition {name:?}"))
+                    .with_hint("write its code, as in SQLSTATE '22012'")
+            },
+        )
+    }
+
+    /// Whether the session handles the state itself, and runs the statement again.
+    pub(crate) fn is_of_session(self) -> bool {
+        matches!(self, Self::LOCKS_FIRST | Self::SEQUENCE_FIRST)
+    }
+
     pub fn code(&self) -> &str {
         std::str::from_utf8(&self.0).unwrap_or_else(|_| Self::INTERNAL_ERROR.code())
     }

@@ -52,8 +52,8 @@ pub struct Plan {
     new_interpreter: NewInterpreter,
     /// Whether an expression calls a function that may write.
     calls_volatile: bool,
-    /// Whether it may call `current_query`: itself, in a routine, or in a schema change, which is bound when it runs.
-    may_read_query: bool,
+    /// Whether it calls `current_query` itself.
+    reads_query: bool,
     /// Whether it belongs to a routine.
     is_nested: bool,
     /// How much of the limit of nesting it takes.
@@ -89,7 +89,6 @@ impl Plan {
         let (optimized, has_locks) = (environment.options.optimize, binder.has_locks());
         let uses = binder.uses;
         let interpreter = (!uses.routines.take().is_empty() || matches!(body, Body::Call(..))).then(new_interpreter);
-        let may_read_query = uses.reads_query.get() || interpreter.is_some() || matches!(body, Body::Direct(_));
         let seen = catalog.into_seen();
         let current = Latch::new(txn.schema().filter(|_| txn.present().is_none() || !has_privileges(&seen)));
         Ok(Self {
@@ -105,7 +104,7 @@ impl Plan {
             interpreter,
             new_interpreter,
             calls_volatile: uses.may_write.get(),
-            may_read_query,
+            reads_query: uses.reads_query.get(),
             is_nested: locals.is_some(),
             levels: 6 + uses.depth.get() + uses.joins.get().min(200),
         })
@@ -204,8 +203,13 @@ impl Plan {
         writing.finish().map(|()| output)
     }
 
+    /// A schema change can, because it binds its expressions when it runs.
+    pub(crate) fn may_call_routines(&self) -> bool {
+        self.interpreter.is_some() || matches!(self.body, Body::Direct(_))
+    }
+
     pub(crate) fn may_read_query(&self) -> bool {
-        self.may_read_query
+        self.reads_query || self.may_call_routines()
     }
 
     pub(crate) fn modifiers(&self) -> &[Modifiers] {

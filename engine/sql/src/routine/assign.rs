@@ -4,11 +4,11 @@ use std::sync::Arc;
 
 use super::Result;
 use super::frame::{Frame, Outcome};
-use super::program::Target;
 use crate::error::{Error, SqlState, fail};
 use crate::executor;
 use crate::functions::routine::Place;
 use crate::schema::{Column, Modifiers, Row, Shape, Type};
+use crate::syntax::ast::program::Target;
 use crate::types::{DataType, Value};
 
 /// The maximum nesting of rows and arrays in a value. A loop could otherwise build one that overflows the stack.

@@ -1,23 +1,19 @@
 //! Calls a routine: from an expression, for CALL and DO, or for a trigger.
 
-use super::frame::{Frame, Outcome, Sql};
-use super::parser::Parser;
-use super::program::Program;
+use super::frame::{Frame, Outcome};
 use super::{Programs, Result};
 use crate::catalog::Catalog;
 use crate::error::{Error, Failure, SqlState, fail};
 use crate::functions::environment::Environment;
+use crate::functions::routine::Site;
 use crate::functions::routine::{Called, Firing, Interpreter, Run, Task};
 use crate::functions::routine::{Stack, Variable};
 use crate::schema::{Declared, Language, Routine, Row, Type};
+use crate::syntax::ast::program::{Body, Sql};
 use crate::syntax::ast::{Node, Setting};
+use crate::syntax::parse_body;
 use crate::types::{DataType, Value};
 use engine_mvcc::Transaction;
-
-pub(super) fn parse(routine: &Routine, checks: bool) -> Result<Program> {
-    let parser = Parser::new(&routine.body, checks)?;
-    Ok(if routine.language == Language::Sql { parser.sql_body() } else { parser.plpgsql_body() }?)
-}
 
 impl Interpreter for Programs {
     fn interpret(
@@ -28,7 +24,7 @@ impl Interpreter for Programs {
         run: &Run,
         environment: Environment<'_>,
     ) -> Result<Vec<Value>> {
-        let frame = &mut Frame::new(txn, run, environment);
+        let frame = &mut Frame::new(called, txn, run, environment);
         let results = match task {
             Task::Call(args) if called.routine.attributes.is_strict && args.contains(&Value::Null) => {
                 called.skip(args, frame)
@@ -72,7 +68,7 @@ impl Called {
         self.pass(args, frame)?;
         self.configure(frame)?;
         let before = frame.changes.pending.clone();
-        let result = work(frame);
+        let result = work(frame).inspect_err(|_| frame.note_failure());
         // SET LOCAL ends with a routine that has a SET clause for the same setting.
         for (name, _) in &self.routine.attributes.settings {
             frame.undo_settings(&before, |setting| setting.local && setting.name.as_ref() == Some(name));
@@ -122,15 +118,20 @@ impl Called {
     }
 
     fn run(&self, programs: &Programs, frame: &mut Frame<'_>, firing: Firing) -> Result<Vec<Value>> {
-        match &*programs.get(&self.routine, firing.table)? {
-            Program::Sql(statements) => {
-                let mut last = statements.iter().try_fold(Outcome::default(), |_, sql| frame.execute(sql))?;
+        let program;
+        (program, frame.plans) = programs.get(&self.routine, firing.table)?;
+        match &program.body {
+            Body::Sql(statements) => {
+                let mut last = statements.iter().try_fold(Outcome::default(), |_, sql| {
+                    frame.site = Site::Sql(sql.number + 1);
+                    frame.execute(sql)
+                })?;
                 last.rows.truncate(if frame.returns_set { usize::MAX } else { 1 });
                 if frame.returns.is_some() {
                     frame.give_rows(last)?;
                 }
             }
-            Program::PlPgSql(block, precedence) => {
+            Body::PlPgSql(block, precedence) => {
                 let variables: &mut Stack = &mut frame.variables;
                 (variables.precedence, variables.tables) = (*precedence, firing.tables);
                 variables.push(Variable::new("found", DataType::Boolean.into(), false.into()));
@@ -152,8 +153,8 @@ impl Called {
 
     fn check_body(&self, frame: &mut Frame<'_>) -> Result<()> {
         let is_generic = self.routine.signature().any(|of| matches!(of, Declared::AnyElement | Declared::AnyArray));
-        match parse(&self.routine, true)? {
-            Program::Sql(statements) if !is_generic => self.check_sql(&statements, frame),
+        match parse_body(&self.routine.body, self.routine.language, true)?.body {
+            Body::Sql(statements) if !is_generic => self.check_sql(&statements, frame),
             _ => Ok(()),
         }
     }

@@ -11,10 +11,12 @@ use crate::catalog::{Caller, Catalog};
 use crate::error::{Error, SqlState, fail};
 use crate::executor::output::Output;
 use crate::functions::environment::Environment;
+use crate::functions::routine::{Called, Site, Trace};
 use crate::functions::routine::{Place, Run, Stack, Variable};
 use crate::plan::Plan;
 use crate::schema::{Row, Shape, Type};
 use crate::settings::Variables;
+use crate::syntax::ast::program::Sql;
 use crate::syntax::ast::{Kind, Node, Statement};
 use crate::syntax::{parse_all_in_routine, parse_in_routine};
 use crate::types::{DataType, Value};
@@ -24,16 +26,14 @@ use engine_mvcc::Transaction;
 /// How often a statement runs again to read behind its locks. One that wants other locks in each run would never end.
 const MAX_REFRESHES: usize = 32;
 
-/// A statement in the body of a routine.
-pub(super) struct Sql {
-    pub text: String,
-    planned: Latch<Option<Arc<Planned>>>,
-}
+/// The plans of a routine, by the numbers of its [`Sql`].
+pub(super) type Plans = Arc<[Latch<Option<Arc<Planned>>>]>;
 
-impl Sql {
-    pub fn new(text: String) -> Self {
-        Self { text, planned: Latch::default() }
-    }
+/// An error whose handler is running.
+pub(super) struct Caught {
+    pub error: Error,
+    /// Where it was raised.
+    pub trace: Trace,
 }
 
 pub(super) struct Planned {
@@ -75,6 +75,9 @@ pub(super) struct Frame<'a> {
     pub txn: &'a mut dyn Transaction,
     pub run: &'a Run,
     outer: Environment<'a>,
+    pub called: &'a Called,
+    pub plans: Plans,
+    pub site: Site,
     pub changes: Changes,
     pub variables: Stack,
     pub is_volatile: bool,
@@ -87,18 +90,20 @@ pub(super) struct Frame<'a> {
     /// The memory of `results`, in bytes.
     pub size: usize,
     pub row_count: u64,
-    /// The error whose handler is running.
-    pub caught: Option<Error>,
+    pub caught: Option<Caught>,
 }
 
 impl<'a> Frame<'a> {
-    pub fn new(txn: &'a mut dyn Transaction, run: &'a Run, outer: Environment<'a>) -> Self {
+    pub fn new(called: &'a Called, txn: &'a mut dyn Transaction, run: &'a Run, outer: Environment<'a>) -> Self {
         let (variables, returns, returns_set, outputs, results, size, row_count, caught) = Default::default();
         let is_volatile = true;
         Self {
             txn,
             run,
             outer,
+            called,
+            plans: Plans::default(),
+            site: Site::Entry,
             changes: Changes { own: None, pending: pending(outer.variables) },
             variables,
             is_volatile,
@@ -159,7 +164,7 @@ impl<'a> Frame<'a> {
 
     #[inline(never)]
     fn planned(&mut self, sql: &Sql) -> Result<Option<Arc<Planned>>> {
-        let cached = sql.planned.read().clone();
+        let cached = self.plans[sql.number].read().clone();
         if let Some(planned) = cached
             && self.variables.tables.is_empty()
             && planned.places.iter().all(|(place, datatype)| self.variables[place.slot].datatype == *datatype)
@@ -169,7 +174,7 @@ impl<'a> Frame<'a> {
             return Ok(Some(planned));
         }
         let planned = self.plan(&parse_in_routine(&sql.text)?)?;
-        sql.planned.write().clone_from(&planned);
+        self.plans[sql.number].write().clone_from(&planned);
         Ok(planned)
     }
 
@@ -239,7 +244,11 @@ impl<'a> Frame<'a> {
         let params: Row = places.iter().map(|(place, _)| self.variables.value(*place)).collect();
         let environment = Environment { variables: self.changes.own.as_deref().or(self.outer.variables), ..self.outer };
         let outcome = Outcome { shape: shape.clone(), outputs: plan.outputs().to_vec(), ..Outcome::default() };
-        let output = plan.execute(&params, self.txn, environment)?;
+        let output = if plan.may_call_routines() {
+            self.run.calls.within(self.activation(), || plan.execute(&params, self.txn, environment))
+        } else {
+            plan.execute(&params, self.txn, environment)
+        }?;
         self.adopt_settings()?;
         Ok(match output {
             Output::Select { rows, .. } => Outcome { count: Some(rows.len() as u64), rows, ..outcome },

@@ -2,16 +2,18 @@
 
 use std::sync::Arc;
 
-use super::frame::{Frame, Outcome, Sql};
-use super::program::{
-    Block, Command, Declaration, Destination, Diagnostic, Level, Loop, OPERAND, Over, Raise, RaiseOption, Statement,
-    Target,
-};
+use super::context::kind_of;
+use super::frame::{Caught, Frame, Outcome};
 use super::{Result, conditions};
 use crate::error::{Error, Failure, Field, SqlState, fail};
+use crate::functions::routine::Site;
 use crate::functions::routine::Variable;
 use crate::schema::Type;
 use crate::syntax::ast::RoutineType;
+use crate::syntax::ast::program::{
+    Block, Command, Declaration, Destination, Diagnostic, Level, Located, Loop, OPERAND, Over, Raise, RaiseOption, Sql,
+    Statement, Statements, Target,
+};
 use crate::types::{DataType, Value};
 
 /// The most NULLs that an assignment adds to an array.
@@ -28,9 +30,12 @@ pub(super) enum Flow<'p> {
 
 impl Frame<'_> {
     pub fn block<'p>(&mut self, block: &'p Block) -> Result<Flow<'p>> {
-        for (name, declaration) in &block.declarations {
+        let site = self.site;
+        for Located { line, item: (name, declaration) } in &block.declarations {
+            self.site = Site::Declaration(*line);
             self.declare(name, block.label.as_deref(), declaration)?;
         }
+        self.site = site;
         let (savepoint, changes) = (self.txn.savepoint(), (!block.handlers.is_empty()).then(|| self.changes.clone()));
         let flow = match self.statements(&block.body) {
             Err(Failure::Sql(error)) if let Some(changes) = changes => {
@@ -41,7 +46,7 @@ impl Frame<'_> {
                 self.txn.rollback_to(savepoint);
                 self.undo_settings(&changes.pending, |_| true);
                 self.changes = changes;
-                self.handle(error, handler)?
+                self.handle(error, handler).inspect(|_| self.site = site)?
             }
             result => result?,
         };
@@ -49,11 +54,11 @@ impl Frame<'_> {
     }
 
     #[inline(never)]
-    fn handle<'p>(&mut self, error: Error, handler: &'p [Statement]) -> Result<Flow<'p>> {
+    fn handle<'p>(&mut self, error: Error, handler: &'p [Located<Statement>]) -> Result<Flow<'p>> {
         for (name, text) in [("sqlstate", error.state.code()), ("sqlerrm", &error.message)] {
             self.variables.push(Variable::new(name, DataType::Text.into(), text.into()));
         }
-        let outer = self.caught.replace(error);
+        let outer = self.caught.replace(Caught { error, trace: self.take_failure() });
         let flow = self.statements(handler);
         self.caught = outer;
         flow
@@ -86,22 +91,26 @@ impl Frame<'_> {
         self.bind(|binder| binder.variable_type(datatype))
     }
 
-    fn statements<'p>(&mut self, statements: &'p [Statement]) -> Result<Flow<'p>> {
+    fn statements<'p>(&mut self, statements: &'p [Located<Statement>]) -> Result<Flow<'p>> {
         let _nested = self.run.enter(2)?;
-        let visible = self.variables.len();
-        for statement in statements {
+        let (visible, outer) = (self.variables.len(), self.site);
+        for Located { line, item: statement } in statements {
+            self.site = Site::Statement(*line, kind_of(statement));
             self.step()?;
             let flow = match statement {
                 Statement::Block(block) => self.block(block),
                 Statement::Loop(repetition) => self.repeat(repetition),
-                Statement::Choose { operand, branches, otherwise } => {
+                Statement::Choose { operand, branches, otherwise, .. } => {
                     self.choose(operand.as_ref(), branches, otherwise.as_deref()).and_then(|body| self.statements(body))
                 }
                 other => self.simple(other),
             };
             self.variables.truncate(visible);
-            if !matches!(flow, Ok(Flow::Next)) {
-                return flow;
+            // After an error, the site stays that of the statement that has failed.
+            let flow = flow?;
+            self.site = outer;
+            if flow != Flow::Next {
+                return Ok(flow);
             }
         }
         Ok(Flow::Next)
@@ -121,11 +130,15 @@ impl Frame<'_> {
             Statement::Run(command, into) => self.run_into(command, into.as_ref())?,
             Statement::Perform(sql) => self.execute(sql).map(|outcome| self.note(&outcome, true))?,
             Statement::Call(sql, targets) => self.call(sql, targets)?,
-            Statement::Diagnostics(items) => {
+            Statement::Diagnostics { items, .. } => {
                 items.iter().try_for_each(|(target, item)| self.assign(target, self.diagnostic(*item)?))?;
             }
             Statement::Raise(raise) => self.raise(raise)?,
-            Statement::RaiseAgain => return Err(self.caught()?.clone().into()),
+            Statement::RaiseAgain => {
+                let Caught { error, trace } = self.caught()?;
+                self.run.calls.fail_at(trace.clone());
+                return Err(error.clone().into());
+            }
             Statement::Assert(condition, message) => {
                 if !self.holds(Some(condition))? {
                     let message = message.as_ref().map(|message| self.text(message)).transpose()?.flatten();
@@ -169,9 +182,9 @@ impl Frame<'_> {
     fn choose<'p>(
         &mut self,
         operand: Option<&Sql>,
-        branches: &'p [(Sql, Vec<Statement>)],
-        otherwise: Option<&'p [Statement]>,
-    ) -> Result<&'p [Statement]> {
+        branches: &'p [(Sql, Statements)],
+        otherwise: Option<&'p [Located<Statement>]>,
+    ) -> Result<&'p [Located<Statement>]> {
         if let Some(operand) = operand {
             let value = self.value(operand)?;
             self.variables.push(Variable::new(OPERAND, value.datatype().into(), value));
@@ -322,7 +335,7 @@ impl Frame<'_> {
         self.assign(target, Value::Array(Arc::from(elements)))
     }
 
-    fn caught(&self) -> Result<&Error> {
+    fn caught(&self) -> Result<&Caught> {
         let message = "RAISE alone and GET STACKED DIAGNOSTICS must be in an exception handler";
         self.caught.as_ref().map_or_else(|| fail(SqlState::NO_ACTIVE_HANDLER, message), Ok)
     }
@@ -330,10 +343,12 @@ impl Frame<'_> {
     fn diagnostic(&self, item: Diagnostic) -> Result<Value> {
         Ok(match item {
             Diagnostic::RowCount => Value::Integer(self.row_count as i64),
-            Diagnostic::State => self.caught()?.state.code().into(),
-            Diagnostic::Message => self.caught()?.message.as_str().into(),
-            Diagnostic::Hint => self.caught()?.hint.as_deref().unwrap_or_default().into(),
-            Diagnostic::Field(field) => self.caught()?.field(field).unwrap_or_default().into(),
+            Diagnostic::Context => self.describe(&self.trace())?.into(),
+            Diagnostic::ErrorContext => self.describe(&self.caught()?.trace)?.into(),
+            Diagnostic::State => self.caught()?.error.state.code().into(),
+            Diagnostic::Message => self.caught()?.error.message.as_str().into(),
+            Diagnostic::Hint => self.caught()?.error.hint.as_deref().unwrap_or_default().into(),
+            Diagnostic::Field(field) => self.caught()?.error.field(field).unwrap_or_default().into(),
         })
     }
 
@@ -357,7 +372,7 @@ impl Frame<'_> {
             };
             match *option {
                 RaiseOption::Message => message = Some(text),
-                RaiseOption::State => condition = Some((conditions::state(&text)?, text)),
+                RaiseOption::State => condition = Some((SqlState::of_program(&text)?, text)),
                 RaiseOption::Hint => hint = Some(text),
                 RaiseOption::Field(field) => fields.push((field, text)),
             }

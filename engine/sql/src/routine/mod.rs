@@ -11,11 +11,9 @@
 mod assign;
 mod call;
 mod conditions;
+mod context;
 mod frame;
 mod interpret;
-mod lexer;
-mod parser;
-mod program;
 mod settings;
 
 use std::collections::BTreeMap;
@@ -27,7 +25,9 @@ use crate::functions::routine::Interpreter;
 use crate::schema::Routine;
 use engine_base::latch::Latch;
 
-use program::Program;
+use crate::syntax::ast::program::Program;
+use crate::syntax::parse_body;
+use frame::Plans;
 
 type Result<T> = std::result::Result<T, Failure>;
 
@@ -40,7 +40,7 @@ pub(crate) fn new_interpreter() -> Arc<dyn Interpreter> {
 #[derive(Default)]
 struct Programs(Latch<BTreeMap<(u32, u32), Parsed>>);
 
-type Parsed = (Arc<Routine>, Arc<Program>);
+type Parsed = (Arc<Routine>, Arc<Program>, Plans);
 
 impl fmt::Debug for Programs {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -49,14 +49,15 @@ impl fmt::Debug for Programs {
 }
 
 impl Programs {
-    fn get(&self, routine: &Arc<Routine>, table: u32) -> Result<Arc<Program>> {
-        if let Some((known, program)) = self.0.read().get(&(routine.id, table))
+    fn get(&self, routine: &Arc<Routine>, table: u32) -> Result<(Arc<Program>, Plans)> {
+        if let Some((known, program, plans)) = self.0.read().get(&(routine.id, table))
             && (Arc::ptr_eq(known, routine) || known == routine)
         {
-            return Ok(Arc::clone(program));
+            return Ok((Arc::clone(program), Arc::clone(plans)));
         }
-        let program = Arc::new(call::parse(routine, false)?);
-        self.0.write().insert((routine.id, table), (Arc::clone(routine), Arc::clone(&program)));
-        Ok(program)
+        let program = Arc::new(parse_body(&routine.body, routine.language, false)?);
+        let plans: Plans = (0..program.queries).map(|_| Latch::default()).collect();
+        self.0.write().insert((routine.id, table), (Arc::clone(routine), Arc::clone(&program), Arc::clone(&plans)));
+        Ok((program, plans))
     }
 }

@@ -18,6 +18,7 @@ mod lexer;
 mod message;
 pub(crate) mod parsed;
 mod parser;
+mod plpgsql;
 mod rewrite;
 mod script;
 mod stored;
@@ -26,11 +27,12 @@ mod strings;
 pub(crate) use grammar::transaction::isolation;
 pub(crate) use lexer::{Lexer, Token, TokenKind};
 pub(crate) use parser::Parser;
+pub(crate) use plpgsql::parse_body;
 pub(crate) use rewrite::row::compare_rows;
 
 use crate::error::{Error, SqlState};
 use as_of::AsOf;
-use ast::{Expr, Query, RoutineType, Statement};
+use ast::{Expr, Query, Statement};
 use parser::Origin;
 
 type Result<T> = std::result::Result<T, Error>;
@@ -80,11 +82,6 @@ pub(crate) fn parse_in_routine(text: &str) -> Result<Statement> {
 /// Like [`parse_all`], for the body of a routine.
 pub(crate) fn parse_all_in_routine(text: &str) -> Result<Vec<Statement>> {
     stored(text, Origin::Routine, statements)
-}
-
-/// Parses the type of a variable.
-pub(crate) fn parse_type(text: &str) -> Result<RoutineType> {
-    stored(text, Origin::Routine, grammar::routine::datatype)
 }
 
 /// Parses an expression that the schema stores as text.

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU16, AtomicU64, AtomicUsize, Ordering::Relaxed};
 
 use engine_mvcc::Transaction;
 
-use super::{Called, Result, TransitionTable, Variable};
+use super::{Called, Calls, Result, TransitionTable, Variable};
 use crate::error::{Error, SqlState};
 use crate::functions::environment::Environment;
 use crate::schema::Row;
@@ -57,6 +57,7 @@ pub(crate) struct Run {
     steps: AtomicU64,
     levels: AtomicUsize,
     triggers: AtomicU16,
+    pub calls: Calls,
 }
 
 /// Levels of nesting that end when it is dropped.
@@ -78,6 +79,7 @@ impl Run {
                 steps: 0.into(),
                 levels: 0.into(),
                 triggers: 0.into(),
+                calls: Calls::default(),
             });
             functions = environment.functions.with_run(Some(Arc::clone(&run)));
             (&run, &functions)

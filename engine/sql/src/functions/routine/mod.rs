@@ -8,10 +8,12 @@
 pub(super) mod built_in;
 mod called;
 mod interpreter;
+mod trace;
 mod variable;
 
 pub use called::Called;
 pub(crate) use interpreter::{Firing, Interpreter, NewInterpreter, Run, Task};
-pub(crate) use variable::{Place, Precedence, Stack, TransitionTable, Variable};
+pub(crate) use trace::{Activation, Calls, Site, Trace};
+pub(crate) use variable::{Place, Stack, TransitionTable, Variable};
 
 type Result<T> = std::result::Result<T, crate::error::Failure>;

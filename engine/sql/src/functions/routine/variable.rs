@@ -9,16 +9,8 @@ use std::sync::Arc;
 use super::Result;
 use crate::error::{SqlState, fail};
 use crate::schema::{Row, Shape, Type};
+use crate::syntax::ast::program::Precedence;
 use crate::types::{SmolStr, Value};
-
-/// What a name means if a column and a variable have it.
-#[derive(Clone, Copy, Default, PartialEq)]
-pub(crate) enum Precedence {
-    None,
-    #[default]
-    Column,
-    Variable,
-}
 
 pub(crate) struct Variable {
     pub name: SmolStr,

@@ -4,6 +4,7 @@ mod ddl;
 mod frame;
 mod manage;
 mod operators;
+pub(crate) mod program;
 mod routine;
 mod setting;
 

@@ -1,58 +1,87 @@
 //! The syntax tree of the body of a routine. Its SQL stays text until it runs, because its tables may not exist before.
 
-use super::frame::Sql;
 use crate::error::notice::Severity;
 use crate::error::{Field, SqlState};
-use crate::functions::routine::Precedence;
 use crate::syntax::ast::RoutineType;
 
-pub(super) enum Program {
+pub(crate) struct Program {
+    pub body: Body,
+    /// How many [`Sql`] it has.
+    pub queries: usize,
+}
+
+pub(crate) enum Body {
     Sql(Vec<Sql>),
     PlPgSql(Block, Precedence),
 }
 
-pub(super) struct Block {
-    pub label: Option<String>,
-    pub declarations: Vec<(String, Declaration)>,
-    pub body: Vec<Statement>,
-    /// Each with the states or classes that it catches. `None` is OTHERS.
-    pub handlers: Vec<(Vec<Option<SqlState>>, Vec<Statement>)>,
+/// A statement of SQL. An expression is written as a query.
+pub(crate) struct Sql {
+    pub text: String,
+    /// Its number within the program, from 0. The interpreter keeps its plan under this number.
+    pub number: usize,
 }
 
-pub(super) enum Declaration {
+/// What a name means if a column and a variable have it.
+#[derive(Clone, Copy, Default, PartialEq)]
+pub(crate) enum Precedence {
+    None,
+    #[default]
+    Column,
+    Variable,
+}
+
+/// A statement or a declaration, with its line in the body, from 1.
+pub(crate) struct Located<T> {
+    pub line: u64,
+    pub item: T,
+}
+
+pub(crate) type Statements = Vec<Located<Statement>>;
+
+pub(crate) struct Block {
+    pub label: Option<String>,
+    pub declarations: Vec<Located<(String, Declaration)>>,
+    pub body: Statements,
+    /// Each with the states or classes that it catches. `None` is OTHERS.
+    pub handlers: Vec<(Vec<Option<SqlState>>, Statements)>,
+}
+
+pub(crate) enum Declaration {
     Alias(String),
-    Variable { datatype: Box<RoutineType>, is_constant: bool, is_not_null: bool, initial: Option<Box<Sql>> },
+    Variable { datatype: Box<RoutineType>, is_constant: bool, is_not_null: bool, initial: Option<Sql> },
 }
 
 /// A variable to assign to. A qualifier is a row variable, or the label of a block.
-pub(super) struct Target {
+pub(crate) struct Target {
     pub qualifier: Option<String>,
     pub name: String,
 }
 
 /// INTO \[STRICT\].
-pub(super) struct Destination {
+pub(crate) struct Destination {
     pub targets: Vec<Target>,
     pub is_strict: bool,
 }
 
-pub(super) enum Command {
+pub(crate) enum Command {
     Static(Sql),
     /// EXECUTE: a query for the text, followed by the values of USING.
     Dynamic(Sql),
 }
 
-pub(super) enum Statement {
+pub(crate) enum Statement {
     Block(Block),
     Assign(Target, Sql),
     /// With the subscript, and the value.
     AssignElement(Target, Sql, Sql),
     /// IF or CASE. Without `otherwise`, one of the conditions must hold.
     Choose {
+        is_case: bool,
         /// The conditions read it as the variable [`OPERAND`].
         operand: Option<Sql>,
-        branches: Vec<(Sql, Vec<Self>)>,
-        otherwise: Option<Vec<Self>>,
+        branches: Vec<(Sql, Statements)>,
+        otherwise: Option<Statements>,
     },
     Loop(Loop),
     /// EXIT or CONTINUE.
@@ -65,7 +94,10 @@ pub(super) enum Statement {
     Perform(Sql),
     /// With the variable that each argument consists of, if it does.
     Call(Sql, Vec<Option<Target>>),
-    Diagnostics(Vec<(Target, Diagnostic)>),
+    Diagnostics {
+        is_stacked: bool,
+        items: Vec<(Target, Diagnostic)>,
+    },
     Raise(Raise),
     RaiseAgain,
     Assert(Sql, Option<Sql>),
@@ -74,15 +106,15 @@ pub(super) enum Statement {
     ReturnQuery(Command),
 }
 
-pub(super) const OPERAND: &str = "$operand";
+pub(crate) const OPERAND: &str = "$operand";
 
-pub(super) struct Loop {
+pub(crate) struct Loop {
     pub label: Option<String>,
     pub over: Over,
-    pub body: Vec<Statement>,
+    pub body: Statements,
 }
 
-pub(super) enum Over {
+pub(crate) enum Over {
     While(Option<Sql>),
     /// The query gives the first number, the last one, and the step.
     Integers {
@@ -95,8 +127,12 @@ pub(super) enum Over {
 }
 
 #[derive(Clone, Copy)]
-pub(super) enum Diagnostic {
+pub(crate) enum Diagnostic {
     RowCount,
+    /// Where the running routines are.
+    Context,
+    /// Where they were when the error was raised.
+    ErrorContext,
     State,
     Message,
     Hint,
@@ -105,7 +141,7 @@ pub(super) enum Diagnostic {
 
 /// What an option after `RAISE ... USING` sets.
 #[derive(Clone, Copy)]
-pub(super) enum RaiseOption {
+pub(crate) enum RaiseOption {
     Message,
     State,
     Hint,
@@ -113,7 +149,7 @@ pub(super) enum RaiseOption {
 }
 
 #[derive(Default)]
-pub(super) struct Raise {
+pub(crate) struct Raise {
     pub level: Level,
     /// With its name, which is the default message.
     pub condition: Option<(SqlState, String)>,
@@ -125,7 +161,7 @@ pub(super) struct Raise {
 }
 
 #[derive(Clone, Copy, Default)]
-pub(super) enum Level {
+pub(crate) enum Level {
     Notice(Severity),
     #[default]
     Exception,
