@@ -46,6 +46,8 @@ enum Stored {
     Schema(u32),
     Extension(u32, String),
     Routines(Vec<Routine>),
+    /// A domain with a check that is NOT VALID.
+    Domain2(Whole, Extras),
 }
 
 /// A table with the fields that it does not serialize itself.
@@ -116,6 +118,10 @@ impl Object {
             Self::View(view @ View { dialect: Dialect::Postgres, .. }) => Stored::View2(view, Dialect::Postgres),
             Self::Sequence(sequence) => Stored::Sequence(sequence),
             Self::Enum(id) => Stored::Enum(id),
+            Self::Domain(mut table) if table.checks.iter().any(|check| table.options(&check.name).is_unvalidated) => {
+                let extras = std::mem::take(&mut table.extras);
+                Stored::Domain2(table.into(), extras)
+            }
             Self::Domain(table) => Stored::Domain(table.into()),
             Self::Table(mut table) => match table.key_name.take() {
                 Some(name) => Stored::Named(table, name),
@@ -141,6 +147,7 @@ impl Object {
             Stored::Extension(id, schema) => Self::Extension(id, schema),
             Stored::Routines(all) => Self::Routines(all),
             Stored::Domain(table) => Self::Domain(table.into()),
+            Stored::Domain2(table, extras) => Self::Domain(Table { extras, ..table.into() }),
         })
     }
 }
