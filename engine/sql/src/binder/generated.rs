@@ -5,8 +5,7 @@ use super::{Binder, Context, Result, Scope, Typed, typed};
 use crate::algebra::{Binary, Expr, JoinKind, Node};
 use crate::error::{Error, SqlState};
 use crate::schema::{Index, Table};
-use crate::syntax::ast;
-use crate::syntax::parse_expression;
+use crate::syntax::{ast, parse_expression};
 use crate::types::{DataType, Volatility};
 
 impl Binder<'_> {

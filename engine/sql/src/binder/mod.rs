@@ -48,8 +48,7 @@ use crate::locking::need_listing;
 use crate::names::QualifiedName;
 use crate::schema::{Modifiers, Privilege, Table};
 use crate::settings::Variables;
-use crate::syntax::ast;
-use crate::syntax::parse_query;
+use crate::syntax::{ast, parse_query};
 use crate::system::Listing;
 use crate::types::{Column, DataType, Dialect};
 

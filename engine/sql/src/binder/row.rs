@@ -10,8 +10,7 @@ use super::expression::Scoped;
 use super::scope::table_columns;
 use super::{Result, Typed};
 use crate::algebra::{Binary, Expr, Is, Unary};
-use crate::syntax::ast;
-use crate::syntax::compare_rows;
+use crate::syntax::{ast, compare_rows};
 use crate::types::Value;
 
 impl Scoped<'_, '_> {

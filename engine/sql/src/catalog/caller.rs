@@ -71,7 +71,7 @@ impl<'a> Caller<'a> {
     }
 
     pub fn zone(self) -> Result<&'a Zone, Error> {
-        self.has_zone.then(|| self.variables.map_or_else(|| Zone::utc(), Variables::zone)).ok_or_else(no_session)
+        self.has_zone.then(|| self.variables.map_or(Zone::utc(), Variables::zone)).ok_or_else(no_session)
     }
 
     /// It is known wherever the time zone is.

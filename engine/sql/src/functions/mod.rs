@@ -257,13 +257,13 @@ impl Scalar {
             Code::Plain(call) => call(args),
             // Outside of a statement there is nothing in the catalog, and no storage that could fail.
             Code::Catalog(call) => {
-                let empty = || Listing::empty(Registry::default().natives(), None);
-                let mut spare = None;
-                call(listing.unwrap_or_else(|| spare.insert(empty())), Caller::ANYBODY, args).map_err(|failure| {
-                    match failure {
-                        Failure::Sql(error) => error,
-                        Failure::Storage(error) => Error::new(SqlState::INTERNAL_ERROR, error.to_string()),
-                    }
+                let result = match listing {
+                    Some(listing) => call(listing, Caller::ANYBODY, args),
+                    None => call(&Listing::empty(Registry::default().natives(), None), Caller::ANYBODY, args),
+                };
+                result.map_err(|failure| match failure {
+                    Failure::Sql(error) => error,
+                    Failure::Storage(error) => Error::new(SqlState::INTERNAL_ERROR, error.to_string()),
                 })
             }
             Code::Session(_) | Code::Caller(_) | Code::Rows(_) => {

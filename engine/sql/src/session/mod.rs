@@ -1,5 +1,6 @@
-//! The state of a session: its settings, and the transaction that it has open.
+//! The topmost layer, through which hosts run statements.
 //!
+//! A [`SessionState`] has the settings of a session, and the transaction that it has open.
 //! Sessions in a process and on a node share it, so that BEGIN, COMMIT, SET and the rest mean the same in both. They
 //! differ in where snapshots come from and how transactions commit. [`SessionState::step`] leaves those parts to them.
 

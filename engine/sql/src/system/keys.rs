@@ -2,8 +2,7 @@
 
 use super::relations::{column_names, number};
 use super::{INDEXES, KEY, Known, Listing, Reader, Result, extensions, methods, oid, texts, types, vector, when};
-use crate::names::QualifiedName;
-use crate::names::{name_parts, quote};
+use crate::names::{QualifiedName, name_parts, quote};
 use crate::schema::{Column, Deferral, Index, Options, Table, Unbuilt};
 use crate::types::DataType;
 

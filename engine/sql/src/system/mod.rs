@@ -39,8 +39,7 @@ mod texts;
 pub(crate) mod triggers;
 pub(crate) mod types;
 
-use crate::catalog::Caller;
-use crate::catalog::Catalog;
+use crate::catalog::{Caller, Catalog};
 use crate::error::Failure;
 use crate::types::{DataType, Value};
 pub(crate) use listing::{Item, Kind, Reader};

@@ -10,8 +10,7 @@ use std::sync::atomic::Ordering;
 use super::{Item, Listing, Reader, Result, extensions, types, when, with_commas};
 use crate::catalog::{Catalog, Mention, View};
 use crate::error::no_session;
-use crate::names::QualifiedName;
-use crate::names::{name_parts, quote};
+use crate::names::{QualifiedName, name_parts, quote};
 use crate::schema::{Column, Table};
 use crate::types::{DataType, Dialect, Value};
 

@@ -1,4 +1,4 @@
-//! What a client knows of a prepared statement.
+//! What a client knows of a prepared statement. `session::prepared` compares descriptions, which takes the OIDs of types.
 
 use super::{Column, DataType};
 

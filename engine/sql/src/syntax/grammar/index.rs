@@ -5,8 +5,7 @@ use super::primary::Operand;
 use super::{names, query, table};
 use crate::schema::Options;
 use crate::syntax::ast::{CreateIndex, Expr, Node};
-use crate::syntax::rewrite;
-use crate::syntax::{Parser, Result};
+use crate::syntax::{Parser, Result, rewrite};
 
 pub(super) fn statement(parser: &mut Parser<'_>) -> Result<Option<Node>> {
     let Some(unique) = parser.choose(&[("CREATE INDEX", false), ("CREATE UNIQUE INDEX", true)]) else {
