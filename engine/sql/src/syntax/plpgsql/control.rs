@@ -19,9 +19,14 @@ impl BodyParser<'_> {
         self.parser.expect(">>").map(|()| Some(label))
     }
 
+    /// The words that end a statement. The error names all of them, because a lone END often belongs to an outer statement.
+    fn close(&mut self, words: &str) -> Result<()> {
+        if self.parser.eat(words) { Ok(()) } else { Err(self.parser.expected(words)) }
+    }
+
     /// The words that end a block or a loop, and perhaps its label again.
     fn end(&mut self, words: &str, label: Option<&str>) -> Result<()> {
-        self.parser.expect(words)?;
+        self.close(words)?;
         if self.parser.at_end() {
             return Ok(());
         }
@@ -118,7 +123,7 @@ impl BodyParser<'_> {
             branches.push((condition, self.statements()?));
         }
         let otherwise = Some(if self.parser.eat("ELSE") { self.statements()? } else { Vec::new() });
-        self.parser.expect("END IF")?;
+        self.close("END IF")?;
         Ok(Statement::Choose { is_case: false, operand: None, branches, otherwise })
     }
 
@@ -133,7 +138,7 @@ impl BodyParser<'_> {
             Ok((this.sql(format!("SELECT {test}({text})"))?, this.statements()?))
         })?;
         let otherwise = self.parser.eat("ELSE").then(|| self.statements()).transpose()?;
-        self.parser.expect("END CASE")?;
+        self.close("END CASE")?;
         Ok(Statement::Choose { is_case: true, operand, branches, otherwise })
     }
 

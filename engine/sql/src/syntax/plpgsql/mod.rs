@@ -126,7 +126,8 @@ impl<'t> BodyParser<'t> {
             if !(follows_dot && self.parser.peek().is_name()) {
                 if depth == 0 && self.parser.at_any(ends) {
                     break;
-                } else if self.parser.at_any(&["(", "[", "CASE"]) {
+                }
+                if self.parser.at_any(&["(", "[", "CASE"]) {
                     depth += 1;
                 } else if self.parser.at_any(&[")", "]", "END"]) {
                     depth = depth.saturating_sub(1);
