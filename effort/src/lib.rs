@@ -9,7 +9,8 @@
 //! | 100 | 300 | CI |
 //! | 1000 | 3,000 | a long search |
 //!
-//! A test that counts what it has seen scales the least count too, as in `assert!(crashes >= effort::scaled(60))`.
+//! A test that counts what it has seen scales the least count too, as in `assert!(crashes >= effort::scaled(60))`. If a
+//! small sample could miss a rare case by chance, the test sets a floor: `effort::scaled(4_000).max(1_000)`.
 
 use std::env::{self, VarError};
 

@@ -192,7 +192,7 @@ fn brute_force(state: &Register, rest: &[Call]) -> bool {
 #[test]
 fn agrees_with_brute_force() {
     let (mut passed, mut failed) = (0, 0);
-    bolero::check!().with_type::<[(u8, u8, u8, u8); 6]>().with_iterations(effort::scaled(4000).max(2000)).for_each(
+    bolero::check!().with_type::<[(u8, u8, u8, u8); 6]>().with_iterations(effort::scaled(4000).max(4000)).for_each(
         |calls| {
             let operations: Vec<Call> = calls
                 .iter()

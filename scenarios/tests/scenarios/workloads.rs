@@ -71,7 +71,7 @@ fn passes<B: Backend + 'static>(kinds: &[WorkloadKind], seeds: u64, database: im
 
 #[test]
 fn a_right_model_passes() {
-    passes(&MODELLED, effort::scaled(60), || Database::new(None));
+    passes(&MODELLED, effort::scaled(60).max(12), || Database::new(None));
 }
 
 #[test]

@@ -61,7 +61,9 @@ fn the_virtual_disk_answers_like_a_real_one() {
     // Syncs and removals are much faster in memory. So most scripts run there, if possible, and only some on a disk.
     let slow = Scratch::below(env!("CARGO_TARGET_TMPDIR"));
     let fast = Path::new(MEMORY).is_dir().then(|| Scratch::below(MEMORY));
-    bolero::check!().with_type().with_iterations(SCRIPTS).cloned().for_each(|(wide, script): (bool, Vec<Step>)| {
+    // With fewer scripts, the rarest results would sometimes be missed by chance.
+    let scripts = effort::scaled(SCRIPTS).max(SCRIPTS);
+    bolero::check!().with_type().with_iterations(scripts).cloned().for_each(|(wide, script): (bool, Vec<Step>)| {
         let script = &script[..script.len().min(STEPS)];
         let (ran, seen) = &mut *tally.borrow_mut();
         let device = DeviceOptions { sector: if wide { 4_096 } else { 512 }, ..DeviceOptions::default() };

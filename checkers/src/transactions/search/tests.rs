@@ -291,7 +291,7 @@ fn agree(problem: &Problem) -> [bool; 2] {
 #[test]
 fn agrees_with_trying_every_order() {
     let mut verdicts = BTreeMap::new();
-    for (seed, unsure) in (0..effort::scaled(4_000)).flat_map(|seed| [(seed, false), (seed, true)]) {
+    for (seed, unsure) in (0..effort::scaled(4_000).max(1_000)).flat_map(|seed| [(seed, false), (seed, true)]) {
         *verdicts.entry(agree(&random(seed, unsure))).or_insert(0) += 1;
     }
     assert!(verdicts.values().all(|count| *count > effort::scaled(100)), "{verdicts:?}");
