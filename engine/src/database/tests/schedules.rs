@@ -84,7 +84,7 @@ fn any_schedule_keeps_the_sum_and_what_was_committed() {
     static CONFLICTS: AtomicU64 = AtomicU64::new(0);
     let every_commit = knob::all().into_iter().find(|knob| knob.name == "database.collect_after").unwrap();
     every_commit.set(1);
-    with_schedules(effort::scaled(300), || {
+    with_schedules(effort::scaled(300).max(60), || {
         let durable = Arc::default();
         let store = Slow { memory: Memory::new(), batches: 0, durable: Arc::clone(&durable) };
         let database = Database::on(store, DatabaseOptions { history: 0, ..DatabaseOptions::default() }).unwrap();
