@@ -174,7 +174,7 @@ impl Binder<'_> {
                 from.scope.hide_added(&view.name, context);
                 Ok(from)
             }
-            None => Err(self.catalog.undefined_table(name, ctes(context))?.into()),
+            None => Err(self.catalog.undefined_table(name, &ctes(context))?.into()),
         }
     }
 

@@ -238,12 +238,12 @@ impl<'a> Catalog<'a> {
                 let error = Error::new(SqlState::WRONG_OBJECT_TYPE, format!("{:?} is a view, not a table", view.name));
                 Err(error.at(name.position.0).into())
             }
-            None => Err(self.undefined_table(name, Vec::new())?.into()),
+            None => Err(self.undefined_table(name, &[])?.into()),
         }
     }
 
     /// The error for an unknown table. It suggests the most similar name in the catalog and in `others`.
-    pub fn undefined_table(&self, name: &ast::Name, others: Vec<&str>) -> Result<Error> {
+    pub fn undefined_table(&self, name: &ast::Name, others: &[&str]) -> Result<Error> {
         let schema = name.schema.as_ref().map_or_else(String::new, |schema| format!("{schema}."));
         let message = format!("there is no table {:?}", format!("{schema}{}", name.name));
         let error = Error::new(SqlState::UNDEFINED_TABLE, message).at(name.position.0);
@@ -251,7 +251,8 @@ impl<'a> Catalog<'a> {
         let objects = self.objects(Read::Data)?;
         let names = objects.iter().filter(|(_, object)| matches!(object, Object::Table(_) | Object::View(_)));
         let names: Vec<String> = names.map(|(name, _)| name.to_string()).collect();
-        Ok(match nearest(&name.resolved().to_string(), names.iter().map(String::as_str).chain(others)) {
+        let similar = |name: &str| nearest(name, names.iter().map(String::as_str).chain(others.iter().copied()));
+        Ok(match similar(&name.resolved().to_string()).or_else(|| similar(&name.name)) {
             Some(nearest) => error.with_hint(format!("did you mean {nearest:?}?")),
             None => error,
         })

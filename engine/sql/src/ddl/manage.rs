@@ -89,7 +89,7 @@ impl Change<'_> {
                 .must_schema(&subject.name.name)
                 .err()
                 .unwrap_or_else(|| missing("schema", &subject.name))),
-            (_, ObjectKind::Table) => Err(self.catalog().undefined_table(&subject.name, Vec::new())?.into()),
+            (_, ObjectKind::Table) => Err(self.catalog().undefined_table(&subject.name, &[])?.into()),
             (_, kind) => Err(missing(kind.words(), &subject.name)),
         }
     }

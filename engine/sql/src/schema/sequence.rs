@@ -217,7 +217,7 @@ mod tests {
         let (steps, datatype) = (Steps { increment: 1, min: 1, max: 70, cycles: false }, DataType::Int2);
         let sequence = Sequence {
             id: 1,
-            name: "s".into(),
+            name: QualifiedName::decode("s"),
             instance: 7,
             first: 1,
             start: 1,
