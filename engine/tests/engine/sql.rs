@@ -62,6 +62,11 @@ fn stored_with_catalog_3() {
     run_on_stored(include_bytes!("../stored/catalog-3/data"), include_str!("../stored/catalog-3.slt"));
 }
 
+#[test]
+fn stored_texts_keep_their_meaning() {
+    run_on_stored(include_bytes!("../stored/texts/data"), include_str!("../stored/texts.slt"));
+}
+
 fn run_on_stored(data: &[u8], script: &str) {
     let disk = MemDisk::new();
     disk.create_dir("data").unwrap();

@@ -4,13 +4,12 @@ use std::cell::{Cell, OnceCell};
 use std::sync::Arc;
 
 use super::trigger::old_and_new;
-use super::{Binder, Context, Output, Result, Scope};
+use super::{Binder, Output, Result, Scope};
 use crate::catalog::Catalog;
 use crate::error::Failure;
 use crate::functions::Registry;
 use crate::names::QualifiedName;
 use crate::schema::{Column, Table};
-use crate::syntax::{parse_expression, parse_query};
 use crate::system::{Described, Listing, Text, TextBinder};
 use crate::types::Dialect;
 
@@ -75,7 +74,7 @@ impl Binder<'_> {
         if !table.extras.triggers.is_empty() {
             scope.append(old_and_new(table), table.columns.len());
         }
-        let bound = self.scoped(&scope, Context::default(), "").bind(&parse_expression(text)?)?;
+        let bound = self.stored_expression(&scope, text)?;
         bound.expr.for_each_column(&mut |at| {
             if at < table.columns.len() && !reads.contains(&at) {
                 reads.push(at);
@@ -85,8 +84,7 @@ impl Binder<'_> {
     }
 
     fn returned_by(&self, text: &str, shapes: &[(QualifiedName, usize)]) -> Result<Vec<Column>> {
-        let context = Context { shapes: Some(shapes), ..Context::default() };
-        let columns = self.bind_query(&parse_query(text)?, context)?.columns;
+        let columns = self.stored_query(text, shapes)?.columns;
         // The dialect of the library shows the columns of a view without modifiers.
         let plain = |column: Column| Column::new(&column.name, column.datatype);
         Ok(columns

@@ -210,10 +210,16 @@ impl<'a> Binder<'a> {
     /// Binds a stored text.
     fn in_dialect<T>(&self, dialect: Dialect, bind: impl FnOnce() -> T) -> T {
         let outer = self.dialect.replace(dialect);
-        let was_in_stored = self.is_in_stored.replace(true);
-        let bound = self.catalog.in_stored(bind);
-        self.is_in_stored.set(was_in_stored);
+        let bound = self.as_stored(|| self.catalog.in_stored(bind));
         self.dialect.set(outer);
+        bound
+    }
+
+    /// Binds a stored text, but leaves the dialect and the search for names as they are.
+    fn as_stored<T>(&self, bind: impl FnOnce() -> T) -> T {
+        let was_in_stored = self.is_in_stored.replace(true);
+        let bound = bind();
+        self.is_in_stored.set(was_in_stored);
         bound
     }
 

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use super::additions::Spelling;
-use super::{Binder, Context, Result, Scope};
+use super::{Binder, Context, Query, Result, Scope, Typed};
 use crate::algebra::Expr;
 use crate::catalog::Mention;
 use crate::error::Failure;
@@ -19,6 +19,14 @@ use crate::types::{DataType, Value};
 pub(crate) type Rename<'r> = &'r dyn Fn(&QualifiedName) -> Option<QualifiedName>;
 
 impl Binder<'_> {
+    pub(super) fn stored_expression(&self, scope: &Scope, text: &str) -> Result<Typed> {
+        self.as_stored(|| self.scoped(scope, Context::default(), "").bind(&parse_expression(text)?))
+    }
+
+    pub(super) fn stored_query(&self, text: &str, shapes: &[(QualifiedName, usize)]) -> Result<Query> {
+        self.as_stored(|| self.bind_query(&parse_query(text)?, Context { shapes: Some(shapes), ..Context::default() }))
+    }
+
     /// Writes the names that `rename` returns in place of the old ones. A text with an error is only changed up to that.
     pub fn rename_in(&self, text: &str, kind: Text<'_>, rename: Rename<'_>) -> Result<String> {
         self.catalog.mentions.replace(Some(Vec::new()));
@@ -27,11 +35,9 @@ impl Binder<'_> {
                 let mut scope = Scope::of_table(table, table.bare_name());
                 // The text may be the condition of a trigger.
                 scope.append(super::trigger::old_and_new(table), table.columns.len());
-                self.scoped(&scope, Context::default(), "").bind(&parse_expression(text)?).map(drop)
+                self.stored_expression(&scope, text).map(drop)
             }
-            Text::Query(shapes) => {
-                self.bind_query(&parse_query(text)?, Context { shapes: Some(shapes), ..Context::default() }).map(drop)
-            }
+            Text::Query(shapes) => self.stored_query(text, shapes).map(drop),
         };
         let mut mentions = self.catalog.mentions.take().unwrap_or_default();
         if let Err(failure @ Failure::Storage(_)) = bound {
@@ -74,17 +80,14 @@ impl Binder<'_> {
             Text::Expression(table) => {
                 let mut scope = Scope::of_table(table, table.bare_name());
                 scope.append(super::trigger::old_and_new(table), table.columns.len());
-                let typed = self.scoped(&scope, Context::default(), "").bind(&parse_expression(text)?)?;
+                let typed = self.stored_expression(&scope, text)?;
                 match column {
                     Some(column) => super::typed::assign(typed, table, column)?,
                     None => typed.expr,
                 }
                 .walk(0, &mut visit);
             }
-            Text::Query(shapes) => self
-                .bind_query(&parse_query(text)?, Context { shapes: Some(shapes), ..Context::default() })?
-                .node
-                .walk(0, &mut visit),
+            Text::Query(shapes) => self.stored_query(text, shapes)?.node.walk(0, &mut visit),
         }
         Ok(all)
     }
