@@ -5,6 +5,7 @@
 
 use std::fmt::Display;
 
+use super::keyword::Keyword;
 use super::lexer::{Token, TokenKind};
 use super::parser::Parser;
 use super::syntax;
@@ -179,7 +180,13 @@ fn hint(before: &[Token<'_>], found: &Token<'_>, is_complete: bool) -> Option<St
         let latest = before.iter().filter_map(clause).max()?;
         return (latest > nth && nth > 0).then(|| format!("write {} before {}", CLAUSES[nth], CLAUSES[latest]));
     }
-    let ends_operand = last.is_name() || matches!(last.kind, TokenKind::Number | TokenKind::String) || last.is(")");
-    (ends_operand && begins_operand(found) && !found.is("("))
+    // Two operands with nothing between them, in a place that has lists or expressions.
+    let has_operands =
+        !open.is_empty() || before.iter().any(|token| ["SELECT", "SET", "WHERE"].iter().any(|word| token.is(word)));
+    let ends_operand = match last.keyword {
+        Some(word) => word.is_type() || matches!(word, Keyword::Null | Keyword::True | Keyword::False | Keyword::End),
+        None => last.is(")") || begins_operand(last) && !last.is("("),
+    };
+    (has_operands && ends_operand && begins_operand(found) && !found.is("("))
         .then(|| "is a comma or an operator missing before it?".into())
 }

@@ -23,6 +23,8 @@ mod rewrite;
 mod script;
 mod stored;
 mod strings;
+#[cfg(test)]
+mod tests;
 
 pub(crate) use grammar::transaction::isolation;
 pub(crate) use lexer::{Lexer, Token, TokenKind};

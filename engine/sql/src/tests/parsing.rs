@@ -219,10 +219,7 @@ fn messages_are_about_the_statement() {
         for (end, _) in statement.char_indices().skip(1).chain([(statement.len(), ' ')]) {
             if let Err(error) = sql::parse(&statement[..end]) {
                 check_message(statement, &error);
-                // The parser loses the position of a text in the place of a name. The message quotes that text
-                // instead.
-                let is_placed = error.position.is_some() || error.message.starts_with("expected a name, found '");
-                if error.state == SqlState::SYNTAX_ERROR && !is_placed {
+                if error.state == SqlState::SYNTAX_ERROR && error.position.is_none() {
                     unplaced.insert(error.to_string());
                 }
                 count += 1;

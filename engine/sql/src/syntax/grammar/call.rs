@@ -74,7 +74,7 @@ pub(super) fn with_arguments(parser: &mut Parser<'_>, called: Name) -> Result<Ca
 fn arguments(parser: &mut Parser<'_>, call: &mut Call) -> Result<()> {
     if !parser.at(")") {
         call.distinct = !parser.eat("ALL") && parser.eat("DISTINCT");
-        call.star = parser.eat("*");
+        call.star = parser.eat("*") || parser.eat_as("( * )", "*");
         if !call.star {
             call.args = parser.list(|parser| {
                 if call.is_variadic {
@@ -136,12 +136,10 @@ pub(super) fn special(parser: &mut Parser<'_>, keyword: Keyword) -> Result<Optio
     parser.parenthesized(inside).map(Some)
 }
 
-/// `CAST(value AS type)`, where a comma can stand for AS.
+/// `CAST(value AS type)`
 fn cast(parser: &mut Parser<'_>) -> Result<Operand> {
     let value = operand(parser, Precedence::Lowest)?;
-    if !parser.eat(",") {
-        parser.expect("AS")?;
-    }
+    parser.expect("AS")?;
     types::cast(parser, value)
 }
 

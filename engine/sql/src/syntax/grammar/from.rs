@@ -128,7 +128,7 @@ fn table(parser: &mut Parser<'_>) -> Result<From> {
 
 /// What follows the name of a function. If that returns records, the alias defines their columns: `AS r (n int, s text)`.
 fn function(parser: &mut Parser<'_>, name: Name) -> Result<From> {
-    let mut call = call::with_arguments(parser, name)?;
+    let mut call = parser.nested(|parser| call::with_arguments(parser, name))?;
     let ordinality = parser.eat("WITH ORDINALITY");
     let before_list = usize::from(parser.at("AS")) + usize::from(!parser.at("AS ("));
     if !defines_columns(parser, before_list) || !parser.at("AS") && parser.keyword().is_some_and(Keyword::follows_table)

@@ -62,7 +62,7 @@ pub(super) fn with_heirs(parser: &mut Parser<'_>) {
 
 /// Skips ONLY before a table. It changes nothing, because there is no inheritance.
 pub(super) fn only(parser: &mut Parser<'_>) {
-    if parser.at("ONLY") && (parser.at_nth(1, "(") || is_table_name(parser, 1)) {
+    if parser.at("ONLY") && (is_table_name(parser, 1) || parser.at_nth(1, "(") && !parser.previous().is("ON")) {
         parser.eat_as("ONLY", "");
     }
 }

@@ -124,17 +124,29 @@ fn primary(parser: &mut Parser<'_>) -> Result<Operand> {
     }))
 }
 
-/// A number, a string or a parameter.
+/// A number, a string, a parameter, NULL, TRUE or FALSE.
 pub(super) fn literal(parser: &mut Parser<'_>) -> Result<Expr> {
-    let token = parser.peek();
+    let token = *parser.peek();
     match token.kind {
         TokenKind::Number => number(parser).map(Expr::Literal),
         TokenKind::String => Ok(Expr::Literal(string(parser)?.into())),
         TokenKind::Parameter => parameter(parser),
         TokenKind::Symbol if token.text == "?" => parameter(parser),
+        TokenKind::Word if let Some(value) = constant(parser) => Ok(Expr::Literal(value)),
+        TokenKind::Symbol
+            if token.text == ":" && parser.peek_nth(1).offset == token.end() && parser.peek_nth(1).is_name() =>
+        {
+            let error = syntax(format!("invalid parameter :{}", parser.peek_nth(1).text));
+            Err(error.at(token.position()).with_hint("write $1, $2, ..."))
+        }
         TokenKind::Bits => Err(parser.unsupported(format!("the literal {}", token.text))),
         _ => Err(parser.expected("an expression")),
     }
+}
+
+fn constant(parser: &mut Parser<'_>) -> Option<Value> {
+    let constants = [("NULL", Value::Null), ("true", true.into()), ("false", false.into())];
+    constants.into_iter().find(|(word, _)| parser.eat_as(word, word)).map(|(_, value)| value)
 }
 
 /// An integer if it fits, else a NUMERIC, and beyond that a float. The dialect may turn a NUMERIC into a float too.
@@ -224,14 +236,8 @@ fn row_or_operand(parser: &mut Parser<'_>) -> Result<Operand> {
 /// What begins with a keyword. Where its form does not follow, the keyword is a name.
 fn keyword_form(parser: &mut Parser<'_>, keyword: Keyword) -> Result<Operand> {
     let is_called = parser.at_nth(1, "(");
-    let constant = |parser: &mut Parser<'_>, spelling, value| {
-        parser.eat_as(spelling, spelling);
-        Ok(Operand::Plain(Expr::Literal(value)))
-    };
     let operand = match keyword {
-        Keyword::Null => return constant(parser, "NULL", Value::Null),
-        Keyword::True => return constant(parser, "true", true.into()),
-        Keyword::False => return constant(parser, "false", false.into()),
+        Keyword::Null | Keyword::True | Keyword::False => return literal(parser).map(Operand::Plain),
         Keyword::Case if is_case(parser) => Operand::Plain(case(parser)?),
         Keyword::Array if parser.at_nth(1, "[") => Operand::Array(elements(parser)?),
         Keyword::Array if query::is_enclosed(parser, 1) => {

@@ -286,8 +286,10 @@ pub(super) fn is_literal(parser: &Parser<'_>) -> bool {
     }
     // Without a precision, units can follow an interval.
     let is_plain_interval = parser.keyword() == Some(Keyword::Interval) && !has_modifiers;
-    !is_plain_interval
-        && matches!(parser.peek_nth(skipped).kind, TokenKind::String | TokenKind::Number | TokenKind::Parameter)
+    let next = parser.peek_nth(skipped + usize::from(parser.at_nth(skipped, "ARRAY")));
+    let is_literal = matches!(next.kind, TokenKind::String | TokenKind::Number | TokenKind::Parameter)
+        || matches!(next.keyword, Some(Keyword::Null | Keyword::True | Keyword::False));
+    is_literal && !is_plain_interval
 }
 
 pub(super) fn literal(parser: &mut Parser<'_>) -> Result<Expr> {
