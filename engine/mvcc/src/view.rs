@@ -48,6 +48,7 @@ impl<'a, S: Storage> View<'a, S> {
 
     /// Saves a use of the store's latch. Garbage collection must keep the snapshot.
     #[doc(hidden)]
+    #[must_use]
     pub fn with_head(self, head: &'a Head) -> Self {
         Self { head: Some(head), ..self }
     }
@@ -63,6 +64,7 @@ impl<'a, S: Storage> View<'a, S> {
 
     /// Calls `pause` before each block that is read. Setting `cancelled` ends the statement at its next step.
     #[doc(hidden)]
+    #[must_use]
     pub fn interrupted(self, pause: &'a dyn Fn(), cancelled: &'a AtomicBool) -> Self {
         Self { reader: self.reader.interrupted(pause, cancelled), ..self }
     }

@@ -50,7 +50,7 @@ pub(super) fn salvage<F: File>(file: &F) -> Result<Salvaged, Error> {
             Ok(Content::Compacted(_, base)) => salvaged.add(base),
             Ok(Content::Entries(entries)) => entries.into_iter().for_each(|entry| salvaged.add(entry)),
             Err(reason) => {
-                tracing::warn!(target: "engine::raft::salvage", position, reason, "a record of the log is left out")
+                tracing::warn!(target: "engine::raft::salvage", position, reason, "a record of the log is left out");
             }
         }
         knows_salt = true;

@@ -20,6 +20,7 @@ impl Packed {
     }
 
     #[doc(hidden)]
+    #[expect(clippy::len_without_is_empty, reason = "no caller needs one")]
     pub fn len(&self) -> usize {
         self.ends.len()
     }

@@ -237,7 +237,7 @@ impl File for OsFile {
             match thread::Builder::new().name("write-back".into()).spawn(move || file.sync_data()) {
                 Ok(thread) => *write_back = Some(thread),
                 Err(error) => {
-                    tracing::debug!(target: "engine::disk::os", path = self.path, %error, "cannot write back, so the next sync does it")
+                    tracing::debug!(target: "engine::disk::os", path = self.path, %error, "cannot write back, so the next sync does it");
                 }
             }
         }

@@ -19,7 +19,7 @@ pub(super) fn remove<D: Disk>(disk: &D, directory: &str) -> Result<(), Error> {
             Ok(false) => {}
             // For example a directory, or a file that belongs to another user.
             Err(error) => {
-                tracing::warn!(target: "engine::sql::executor::leftovers", %error, "cannot read a file among the temporary files, so it is kept")
+                tracing::warn!(target: "engine::sql::executor::leftovers", %error, "cannot read a file among the temporary files, so it is kept");
             }
         }
     }

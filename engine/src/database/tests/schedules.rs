@@ -123,6 +123,6 @@ fn any_schedule_keeps_the_sum_and_what_was_committed() {
         }
         assert_eq!(sum(&mut session, "SELECT SUM(v) + COUNT(*) FROM t"), 14);
     });
-    // Only latches switch between threads. If they did not, one writer would run after the other.
+    // If one writer always ran after the other, the schedules would show nothing.
     assert!(CONFLICTS.load(Ordering::SeqCst) > 0, "no schedule has interleaved the writers");
 }
