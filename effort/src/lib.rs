@@ -19,13 +19,13 @@ const DEFAULT_PERCENT: u64 = 5;
 /// Returns the share of `full` that `TEST_EFFORT` asks for. It is rounded up, so every loop runs at least once.
 pub fn scaled<N: TryFrom<u64> + TryInto<u64>>(full: N) -> N {
     #[expect(clippy::disallowed_methods, reason = "sets the length of tests")]
-    let percent = percent(env::var("TEST_EFFORT"));
+    let percent = percent(&env::var("TEST_EFFORT"));
     let count = full.try_into().ok().and_then(|full| share(full, percent)).and_then(|count| N::try_from(count).ok());
     count.unwrap_or_else(|| panic!("TEST_EFFORT={percent} takes a count of this test out of the range of its type"))
 }
 
-fn percent(variable: Result<String, VarError>) -> u64 {
-    if variable == Err(VarError::NotPresent) {
+fn percent(variable: &Result<String, VarError>) -> u64 {
+    if *variable == Err(VarError::NotPresent) {
         return DEFAULT_PERCENT;
     }
     let percent = variable.as_ref().ok().and_then(|text| text.parse().ok()).filter(|percent| *percent > 0);
@@ -42,8 +42,8 @@ mod tests {
 
     #[test]
     fn a_share_is_rounded_up() {
-        assert_eq!(share(300, percent(Err(VarError::NotPresent))), Some(15));
-        assert_eq!(share(300, percent(Ok("100".into()))), Some(300));
+        assert_eq!(share(300, percent(&Err(VarError::NotPresent))), Some(15));
+        assert_eq!(share(300, percent(&Ok("100".into()))), Some(300));
         assert_eq!(share(300, 1_000), Some(3_000));
         assert_eq!(share(2, 1), Some(1));
     }
@@ -51,6 +51,6 @@ mod tests {
     #[test]
     #[should_panic(expected = "positive number of percent")]
     fn no_effort_would_test_nothing() {
-        percent(Ok("0".into()));
+        percent(&Ok("0".into()));
     }
 }

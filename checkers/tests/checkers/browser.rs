@@ -2,6 +2,8 @@
 //!
 //! This needs Chromium or Chrome on the PATH. So each test that opens a page is marked `#[ignore]`, and `.ci/tools` runs it.
 
+#![expect(clippy::disallowed_methods, reason = "writes the page to a file of the host")]
+
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 use std::process::Command;

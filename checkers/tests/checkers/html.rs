@@ -1,7 +1,5 @@
 //! Tests the HTML report: it needs no other files, it shows hostile texts as plain text, and it works in a browser.
 
-#![expect(clippy::disallowed_methods, reason = "tests files of the host")]
-
 use std::fmt::Write;
 use std::path::PathBuf;
 

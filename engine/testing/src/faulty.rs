@@ -137,6 +137,7 @@ impl FaultyDisk {
     }
 
     /// Another disk in the same state.
+    #[must_use]
     pub fn fork(&self) -> Self {
         Self(Rc::new(RefCell::new(self.0.borrow().clone())))
     }

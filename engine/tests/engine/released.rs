@@ -487,7 +487,7 @@ fn _generic_methods() {
     let _ = storage::BTree::<MemDisk>::unnoticed::<u8>(any(), any::<fn() -> u8>());
     let _ = storage::Block::noted(any(), any::<fn(&storage::Block) -> u64>());
     let _ = storage::Engine::of(any::<&MemDisk>(), any());
-    let _ = storage::Packed::push_with(any(), any::<fn(&mut Vec<u8>)>());
+    storage::Packed::push_with(any(), any::<fn(&mut Vec<u8>)>());
     let _ = storage::Report::of(any::<&Memory>());
 }
 

@@ -108,10 +108,10 @@ impl Binder<'_> {
         if to.details.domain.is_some() && typed.modifiers == modifiers {
             return Ok(typed);
         }
-        Ok(Typed { modifiers, ..self.convert(written, typed, to)? })
+        Ok(Typed { modifiers, ..self.convert(written, typed, &to)? })
     }
 
-    pub(super) fn convert(&self, written: &ast::Expr, typed: Typed, to: Column) -> Result<Typed> {
+    pub(super) fn convert(&self, written: &ast::Expr, typed: Typed, to: &Column) -> Result<Typed> {
         let mut typed = self.before_cast(written, typed, to.datatype)?.cast(to.datatype)?;
         if let Some((precision, scale)) = to.details.digits {
             typed = built_in("with digits", [typed, integer(precision), integer(scale)])?;
@@ -122,7 +122,7 @@ impl Binder<'_> {
             let args = [typed.cast(to.datatype.widest())?, integer(length.try_into().unwrap_or(i64::MAX))];
             typed = built_in(if to.datatype.is_array() { "cut elements" } else { "left" }, args)?.cast(to.datatype)?;
         }
-        let checks = self.domain_checks(&to)?;
+        let checks = self.domain_checks(to)?;
         if checks.is_empty() {
             return Ok(typed);
         }
@@ -137,7 +137,7 @@ impl Binder<'_> {
         let mut violated = first_violated(checks);
         put_value(&mut violated, &typed.expr);
         let violated = Typed::new(violated, Some(DataType::Text));
-        let forbids_null = Typed::constant(self.forbids_null(&to)?.into());
+        let forbids_null = Typed::constant(self.forbids_null(to)?.into());
         let domain = Typed::constant(to.details.domain_name().map(|name| name.to_short_sql()).into());
         built_in("check domain", [typed, violated, domain, forbids_null])
     }

@@ -84,7 +84,7 @@ impl Scoped<'_, '_> {
             let (name, datatype, modifiers) =
                 (column.name.clone(), Some(column.datatype), Modifiers::of_column(&column));
             let member = before_conversion(field(rows.expr.clone(), position, Some(DataType::Json))?, &column)?;
-            let value = self.binder.convert(&ast::Expr::Literal(Value::Null), member, column)?;
+            let value = self.binder.convert(&ast::Expr::Literal(Value::Null), member, &column)?;
             Ok((Output { name, datatype, adapts: false, modifiers }, value.expr))
         };
         columns.into_iter().enumerate().map(convert).collect()

@@ -49,7 +49,7 @@ impl Scanner {
                 "(" => self.parentheses += 1,
                 ")" => self.parentheses = self.parentheses.saturating_sub(1),
                 _ if self.follows_begin && token.is("ATOMIC") || self.blocks > 0 && token.is("CASE") => {
-                    self.blocks += 1
+                    self.blocks += 1;
                 }
                 _ if self.blocks > 0 && token.is("END") => self.blocks -= 1,
                 _ => {}

@@ -265,7 +265,7 @@ impl Listing {
 
     /// A name as SQL, with its schema if the session needs that.
     pub(super) fn shown(&self, full: &QualifiedName) -> String {
-        let is_hidden = full.is_routine() && self.natives.scalars.iter().any(|scalar| scalar.name() == &full.name);
+        let is_hidden = full.is_routine() && self.natives.scalars.iter().any(|scalar| scalar.name() == full.name);
         if self.is_visible(full) && !is_hidden { quote::name(&full.name) } else { full.to_sql() }
     }
 }

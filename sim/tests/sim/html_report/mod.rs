@@ -1,7 +1,5 @@
 //! Tests the HTML report: it loads nothing, texts of the run cannot inject HTML, and it works in a browser.
 
-#![expect(clippy::disallowed_methods, reason = "tests files of the host")]
-
 #[path = "../../../../checkers/tests/checkers/browser.rs"]
 mod browser;
 mod invented;

@@ -7,7 +7,7 @@ use crate::schema::{Deferral, Identity};
 use crate::syntax::ast::{AlterTable, Alteration, Constraint, Node};
 use crate::syntax::{Parser, Result};
 
-/// Changes that PostgreSQL or MySQL has.
+/// Changes that other databases have.
 const MISSING: [&str; 21] = [
     "CHANGE",
     "DEPENDS ON EXTENSION",

@@ -37,7 +37,9 @@ fn product(parser: &mut Parser<'_>, keys: &mut Vec<Expr>) -> Result<Sets> {
 fn times(mut a: Sets, b: &Sets) -> Result<Sets> {
     check(a.len() * b.len())?;
     if let [only] = &b[..] {
-        a.iter_mut().for_each(|set| set.extend(only));
+        for set in &mut a {
+            set.extend(only);
+        }
         return Ok(a);
     }
     Ok(a.iter().flat_map(|a| b.iter().map(move |b| [&a[..], b].concat())).collect())

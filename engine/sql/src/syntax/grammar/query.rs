@@ -23,7 +23,7 @@ pub(super) fn begins(parser: &Parser<'_>, skipped: usize) -> bool {
 /// Whether the parentheses behind the next `skipped` tokens contain a query. `((SELECT 1) UNION SELECT 2)` does, but
 /// `((SELECT 1) + 2)` contains a sum.
 pub(super) fn is_enclosed(parser: &Parser<'_>, skipped: usize) -> bool {
-    let count = (skipped..).take_while(|&nth| parser.peek_nth(nth).text == "(").count();
+    let count = (skipped..usize::MAX).take_while(|&nth| parser.peek_nth(nth).text == "(").count();
     if count == 0 || !begins(parser, skipped + count) {
         return false;
     }
