@@ -232,6 +232,22 @@ mod tests {
         }
     }
 
+    /// A leaf stays responsible for its first key after that key is removed. The key before is then in the leaf before.
+    #[test]
+    fn the_last_key_up_to_a_removed_one_can_be_in_the_leaf_before() {
+        let mut full = Memory::new();
+        for number in 0..300 {
+            full.set(&key(number), &[0; 40]);
+        }
+        assert!(places(&full).count() > 1, "all keys are in one leaf");
+        for number in 1..300 {
+            let mut memory = full.clone();
+            memory.remove(&key(number));
+            let last = memory.last_up_to(&key(number)).unwrap();
+            assert_eq!(last.map(|entry| entry.key.into_owned()), Some(key(number - 1)));
+        }
+    }
+
     #[test]
     fn leaves_stay_in_order_and_few() {
         check!().with_type::<Vec<Step>>().with_iterations(effort::scaled(300)).for_each(|steps| {
