@@ -183,7 +183,9 @@ mod tests {
             (DataType::Record, true, &[0; 4], "0A000"),
         ] {
             let error = Parameter { oid: datatype.oid(), is_declared: true }.decode(is_binary, bytes).unwrap_err();
-            assert!(format!("{error:?}").contains(code), "{error:?}");
+            let Failure::Report(report) = error else { panic!("{error:?}") };
+            let fields = report.into_error().fields;
+            assert!(fields.contains(&(b'C', code.into())), "{fields:?}");
         }
     }
 
