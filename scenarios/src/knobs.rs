@@ -1,4 +1,4 @@
-//! The [knobs](engine::knob) of the engine that a scenario changes.
+//! The [knobs](mod@engine::knob) of the engine that a scenario changes.
 //!
 //! A scenario lists only the knobs with another value than the default. So a trace from before a knob existed gives it
 //! the default, which the engine had then.

@@ -168,7 +168,7 @@ impl Inputs {
         self.query.read().clone()
     }
 
-    /// Notices beyond [`MAX_NOTICES`] are dropped. See also [`crate::Variables::notice`].
+    /// Notices beyond `MAX_NOTICES` are dropped. See also `Variables::notice`.
     pub fn notice(&self, notice: Notice) {
         self.draw(|draws| draws.notices.extend((draws.notices.len() < MAX_NOTICES).then_some(notice)));
     }
