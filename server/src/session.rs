@@ -322,8 +322,10 @@ impl Session {
             }
             self.control("DISCARD TEMP").await?;
         }
+        // The locks go last, as in PostgreSQL: a client that has waited for one of them finds the tables gone.
+        self.finish().await?;
         self.control("SELECT pg_catalog.pg_advisory_unlock_all()").await?;
-        self.finish().await
+        Ok(())
     }
 
     /// Removes what would outlive the session.
