@@ -142,6 +142,9 @@ pub struct EngineOptions {
     /// Whether the nodes start with files that an earlier revision of the engine has written.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub earlier_files: bool,
+    /// Whether sessions start with `dialect = postgresql`, as those of the server do.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub postgres_dialect: bool,
 }
 
 /// A distribution of latencies: a minimum plus an exponentially distributed part.

@@ -67,12 +67,13 @@ impl Scenario {
         let outcomes =
             self.engine.outcome_retention.map_or(String::new(), |n| format!("; outcomes expire after {n} positions"));
         let files = if self.engine.earlier_files { "; files of an earlier revision" } else { "" };
+        let dialect = if self.engine.postgres_dialect { "; PostgreSQL's dialect" } else { "" };
         let retention = match self.engine.retention {
             None => "all versions kept".to_owned(),
             Some(positions) => format!("versions kept for {positions} positions"),
         };
         format!(
-            "{}; flushed every {}; {retention}{log}{outcomes}{files}; {} parsed statements kept{}",
+            "{}; flushed every {}; {retention}{log}{outcomes}{files}; {} parsed statements kept{}{dialect}",
             self.engine.storage,
             entries(self.engine.flush_every),
             self.engine.cached_statements,

@@ -9,6 +9,7 @@ use engine::disk::{DeferringDisk, ErrorKind};
 use engine::node::{self, Config, Decided, Error, GatewayOptions, Job, Ready};
 use engine::raft::{self, Entry, Members, Payload, Plan};
 use engine::sql::Locking;
+use engine::sql::types::Dialect;
 use engine::storage;
 use scenarios::{AnyStorage, EngineOptions, FaultKind, Scenario};
 use xxhash_rust::xxh3::xxh3_64;
@@ -104,6 +105,7 @@ fn config(scenario: &Scenario, id: u8) -> Config {
             // A client that has been silent for twice its timeout has gone to another gateway.
             idle_lock_ticks: u64::from(scenario.client_timeout_ms.div_ceil(options.tick_ms)) * 2,
             locking: if options.locks { Locking::On } else { Locking::Off },
+            dialect: if options.postgres_dialect { Dialect::Postgres } else { Dialect::Orrery },
             ..GatewayOptions::default()
         },
         flush_every: u64::from(options.flush_every),
