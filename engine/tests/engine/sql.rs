@@ -63,6 +63,11 @@ fn stored_with_catalog_3() {
 }
 
 #[test]
+fn stored_with_a_domain_of_format_2() {
+    run_on_stored(include_bytes!("../stored/domain-2/data"), include_str!("../stored/domain-2.slt"));
+}
+
+#[test]
 fn stored_texts_keep_their_meaning() {
     run_on_stored(include_bytes!("../stored/texts/data"), include_str!("../stored/texts.slt"));
 }
