@@ -5,7 +5,7 @@
 //! balance reveals a transfer that acted on an outdated balance. The total says nothing about recency, and one wrong
 //! read may hide another, so this cheap checker complements the [`versions`](crate::versions) checker.
 
-use crate::{Verdict, Violation};
+use crate::{OperationRef, Verdict, Violation};
 
 /// The accounts as one acknowledged transaction saw them: its id, and each account with its balance.
 pub type View = (u64, Vec<(u64, i64)>);
@@ -15,7 +15,15 @@ pub fn check(views: &[View], total: i64) -> Verdict {
     for (id, balances) in views {
         let fail = |anomaly: &str, message: String| {
             let evidence = balances.iter().map(|(account, balance)| format!("account {account}: {balance}")).collect();
-            Verdict::Fail(Violation { checker: "bank", anomaly: anomaly.into(), message, evidence, at: None })
+            let operations = vec![OperationRef::Transaction(*id)];
+            Verdict::Fail(Violation {
+                checker: "bank",
+                anomaly: anomaly.into(),
+                message,
+                evidence,
+                at: None,
+                operations,
+            })
         };
         if let Some(account) = repeated_account(balances) {
             return fail("duplicate-account", format!("T{id} saw account {account} twice"));

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::history::{Micro, Outcome, Transaction};
 use crate::versions::{Options, check as check_versions};
-use crate::{Verdict, Violation};
+use crate::{OperationRef, Verdict, Violation};
 
 /// The id of the transaction that reads the final state.
 const FINAL: u64 = u64::MAX;
@@ -63,11 +63,14 @@ pub fn check(
             let name = |text: String| text.replace(&format!("T{FINAL}"), "the final state");
             let message = name(violation.message);
             let evidence = violation.evidence.into_iter().filter(|line| !line.starts_with(&format!("T{FINAL}")));
+            let operations =
+                violation.operations.into_iter().filter(|named| *named != OperationRef::Transaction(FINAL));
             Verdict::Fail(Violation {
                 checker: "durability",
                 message,
                 evidence: evidence.collect(),
                 at: violation.at.filter(|at| *at != u64::MAX),
+                operations: operations.collect(),
                 ..violation
             })
         }

@@ -15,6 +15,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
+use crate::OperationRef;
+
 /// What the client was told about a transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -40,6 +42,13 @@ pub struct Operation<I, O> {
     pub input: I,
     /// The answer. Without it or without `complete`, the outcome is unknown.
     pub output: Option<O>,
+}
+
+impl<I, O> Operation<I, O> {
+    /// How a [`Violation`](crate::Violation) names it.
+    pub fn reference(&self) -> OperationRef {
+        OperationRef::Call { client: self.client, at: self.invoke }
+    }
 }
 
 /// One step of a transaction, with its result.
@@ -141,6 +150,11 @@ pub struct Transaction {
 }
 
 impl Transaction {
+    /// How a [`Violation`](crate::Violation) names it.
+    pub fn reference(&self) -> OperationRef {
+        OperationRef::Transaction(self.id)
+    }
+
     /// Whether it wrote or appended anything.
     pub fn writes(&self) -> bool {
         self.operations.iter().any(|micro| matches!(micro, Micro::Write { .. } | Micro::Append { .. }))

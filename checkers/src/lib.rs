@@ -39,6 +39,29 @@ pub struct Violation {
     pub evidence: Vec<String>,
     /// When the violation became visible, in nanoseconds of the history's clock, if known.
     pub at: Option<u64>,
+    /// The operations that the message and the evidence are about. Empty if they are about nodes, and not clients.
+    pub operations: Vec<OperationRef>,
+}
+
+/// Names an operation of a history.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum OperationRef {
+    /// The transaction with this id. Texts write it as `T12`.
+    Transaction(u64),
+    /// The last operation that the client has invoked until the time `at`. Calls on objects have no id.
+    Call { client: u64, at: u64 },
+}
+
+impl Violation {
+    /// Lists a transaction that the message names, but that is not in the evidence.
+    fn naming(mut self, id: u64) -> Self {
+        if !self.operations.contains(&OperationRef::Transaction(id)) {
+            self.operations.push(OperationRef::Transaction(id));
+        }
+        self
+    }
 }
 
 impl std::fmt::Display for Violation {

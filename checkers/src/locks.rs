@@ -36,7 +36,14 @@ impl Lock<'_> {
 
 pub fn check(locks: &[Lock<'_>]) -> Result<(), Violation> {
     let fail = |anomaly: &str, message| {
-        Err(Violation { checker: "locks", anomaly: anomaly.to_owned(), message, evidence: Vec::new(), at: None })
+        Err(Violation {
+            checker: "locks",
+            anomaly: anomaly.to_owned(),
+            message,
+            evidence: Vec::new(),
+            at: None,
+            operations: Vec::new(),
+        })
     };
     // For each waiter: the holders that it waits for, and the waiters that it may be behind.
     let mut waiters: BTreeMap<_, [BTreeSet<_>; 2]> = BTreeMap::new();

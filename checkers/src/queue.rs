@@ -38,7 +38,9 @@ pub fn check(transactions: &[Transaction], remaining: Option<&BTreeMap<u64, i64>
     for (key, job) in &jobs {
         if let Some((anomaly, what)) = job.anomaly(remaining.is_some()) {
             let (anomaly, message) = (anomaly.into(), format!("job {key} {what}"));
-            return Verdict::Fail(Violation { checker: "queue", anomaly, message, evidence: job.evidence(), at: None });
+            let evidence = job.evidence();
+            let operations = job.enqueued.iter().chain(&job.taken).map(|transaction| transaction.reference()).collect();
+            return Verdict::Fail(Violation { checker: "queue", anomaly, message, evidence, at: None, operations });
         }
         comparisons += job.deliveries() + u64::from(remaining.is_some());
     }

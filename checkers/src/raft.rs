@@ -450,7 +450,14 @@ fn link(chain: u64, term: u64, content: u64) -> u64 {
 }
 
 fn violation(anomaly: &str, message: String) -> Result<(), Violation> {
-    Err(Violation { checker: "raft", anomaly: anomaly.into(), message, evidence: Vec::new(), at: None })
+    Err(Violation {
+        checker: "raft",
+        anomaly: anomaly.into(),
+        message,
+        evidence: Vec::new(),
+        at: None,
+        operations: Vec::new(),
+    })
 }
 
 #[cfg(test)]

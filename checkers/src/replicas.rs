@@ -24,7 +24,14 @@ pub fn check(digests: &[Digest]) -> Verdict {
             format!("node {node} had state {digest:016x} at position {position}")
         });
         let (checker, anomaly) = ("replicas", anomaly.into());
-        Verdict::Fail(Violation { checker, anomaly, message, evidence: evidence.into(), at: None })
+        Verdict::Fail(Violation {
+            checker,
+            anomaly,
+            message,
+            evidence: evidence.into(),
+            at: None,
+            operations: Vec::new(),
+        })
     };
     let (mut first, mut last): (BTreeMap<u64, &Digest>, BTreeMap<u64, &Digest>) = Default::default();
     for digest in digests {

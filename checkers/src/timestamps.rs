@@ -7,7 +7,7 @@
 //! If nodes report the times of their commits, more can be checked: these times must not decrease along the log, and a
 //! time stands for the last position whose time is not later.
 
-use crate::{Verdict, Violation};
+use crate::{OperationRef, Verdict, Violation};
 
 /// The time of the last commit at or before a position, as a node reports it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -38,8 +38,15 @@ pub fn check(answers: &[Resolved], stamps: &[Stamp]) -> Verdict {
     }
 }
 
-fn violation(anomaly: &str, message: String, evidence: Vec<String>, at: Option<u64>) -> Violation {
-    Violation { checker: "timestamps", anomaly: anomaly.into(), message, evidence, at }
+fn violation(anomaly: &str, message: String, answers: &[&Resolved]) -> Violation {
+    Violation {
+        checker: "timestamps",
+        anomaly: anomaly.into(),
+        message,
+        evidence: answers.iter().copied().map(describe).collect(),
+        at: answers.iter().map(|answer| answer.at).max(),
+        operations: answers.iter().map(|&&Resolved { client, at, .. }| OperationRef::Call { client, at }).collect(),
+    }
 }
 
 fn describe(Resolved { time, position, client, at }: &Resolved) -> String {
@@ -56,7 +63,7 @@ fn check_stamps(answers: &[Resolved], stamps: &[Stamp]) -> Result<(), Violation>
                 "the commit at position {} has the time {}, and that at position {} has {}",
                 one.position, one.time, other.position, other.time
             );
-            return Err(violation("commit-times-disagree", message, Vec::new(), None));
+            return Err(violation("commit-times-disagree", message, &[]));
         }
     }
     for answer in answers {
@@ -72,7 +79,7 @@ fn check_stamps(answers: &[Resolved], stamps: &[Stamp]) -> Result<(), Violation>
             "time {} stood for position {}, but the commit at position {position} has the time {time}",
             answer.time, answer.position
         );
-        return Err(violation(anomaly, message, vec![describe(answer)], Some(answer.at)));
+        return Err(violation(anomaly, message, &[answer]));
     }
     Ok(())
 }
@@ -93,8 +100,7 @@ fn check_answers(answers: &[Resolved]) -> Result<(), Violation> {
         } else {
             continue;
         };
-        let at = Some(one.at.max(other.at));
-        return Err(violation(anomaly, message, vec![describe(one), describe(other)], at));
+        return Err(violation(anomaly, message, &[one, other]));
     }
     Ok(())
 }

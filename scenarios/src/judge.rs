@@ -6,7 +6,9 @@ use crate::workloads::{FinalRead, first_value};
 use checkers::history::{History, Operation};
 use checkers::linearizability::register::{Op, Register, Ret};
 use checkers::transactions::{Level, Options};
-use checkers::{Violation, bank, durability, linearizability, queue, tables, timestamps, transactions, versions};
+use checkers::{
+    OperationRef, Violation, bank, durability, linearizability, queue, tables, timestamps, transactions, versions,
+};
 
 /// How many configurations the linearizability checker may visit for each row.
 const LINEARIZABILITY_BUDGET: u64 = 2_000_000;
@@ -24,6 +26,8 @@ pub struct CheckResult {
     pub verdict: Verdict,
     /// How many comparisons the checker made. Without any, it has tested nothing.
     pub comparisons: u64,
+    /// The operations that a violation is about. [`Recorder::ids`] finds them in the history.
+    pub operations: Vec<OperationRef>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -43,16 +47,15 @@ pub enum Verdict {
 
 impl CheckResult {
     pub(crate) fn new(checker: &'static str, verdict: checkers::Verdict) -> Self {
-        match verdict {
-            checkers::Verdict::Pass { comparisons } => Self { checker, verdict: Verdict::Pass, comparisons },
-            checkers::Verdict::Fail(Violation { anomaly, message, mut evidence, .. }) => {
+        let (verdict, comparisons, operations) = match verdict {
+            checkers::Verdict::Pass { comparisons } => (Verdict::Pass, comparisons, Vec::new()),
+            checkers::Verdict::Fail(Violation { anomaly, message, mut evidence, operations, .. }) => {
                 evidence.insert(0, message);
-                Self { checker, verdict: Verdict::Fail { anomaly, evidence }, comparisons: 1 }
+                (Verdict::Fail { anomaly, evidence }, 1, operations)
             }
-            checkers::Verdict::GaveUp { reason, comparisons } => {
-                Self { checker, verdict: Verdict::GaveUp { reason }, comparisons }
-            }
-        }
+            checkers::Verdict::GaveUp { reason, comparisons } => (Verdict::GaveUp { reason }, comparisons, Vec::new()),
+        };
+        Self { checker, verdict, comparisons, operations }
     }
 }
 
@@ -124,33 +127,36 @@ impl Run<'_> {
     /// Fails if a client found a broken rule of the workload during the run.
     pub(crate) fn rules(&self) -> CheckResult {
         let Recorder { findings, compared, .. } = self.recorder;
-        let verdict = match findings.first() {
-            None => Verdict::Pass,
-            Some(first) => {
-                // A verdict names one anomaly, so only findings of that kind are its evidence.
-                let alike = findings.iter().filter(|finding| finding.anomaly == first.anomaly);
-                let evidence = alike.take(SHOWN).map(ToString::to_string).collect();
-                Verdict::Fail { anomaly: first.anomaly.to_owned(), evidence }
-            }
-        };
-        CheckResult { checker: "rules", verdict, comparisons: *compared }
+        // A verdict names one anomaly, so only findings of that kind are its evidence.
+        let shown = || findings.iter().filter(|finding| finding.anomaly == findings[0].anomaly).take(SHOWN);
+        let verdict = findings.first().map_or(Verdict::Pass, |first| Verdict::Fail {
+            anomaly: first.anomaly.to_owned(),
+            evidence: shown().map(ToString::to_string).collect(),
+        });
+        let operations = shown().map(|finding| OperationRef::Call { client: finding.client, at: finding.at }).collect();
+        CheckResult { checker: "rules", verdict, comparisons: *compared, operations }
     }
 }
 
 /// Fails if a client got an answer that no correct database gives.
 fn answers(recorder: &Recorder) -> CheckResult {
-    let evidence: Vec<String> = recorder.surprises.iter().take(SHOWN).map(ToString::to_string).collect();
+    let shown = || recorder.surprises.iter().take(SHOWN);
+    let evidence: Vec<String> = shown().map(ToString::to_string).collect();
+    let operations = shown().map(|surprise| OperationRef::Call { client: surprise.client, at: surprise.at }).collect();
     let verdict = if evidence.is_empty() {
         Verdict::Pass
     } else {
         Verdict::Fail { anomaly: "impossible-answer".to_owned(), evidence }
     };
-    CheckResult { checker: "answers", verdict, comparisons: recorder.attempts.len() as u64 }
+    CheckResult { checker: "answers", verdict, comparisons: recorder.attempts.len() as u64, operations }
 }
+
+/// An operation, and a line of evidence about it.
+type Named = (OperationRef, String);
 
 /// Names failed operations that explain a violation on a row: if they took effect although their clients were told that
 /// they failed, all answers are legal. Returns as few of them as possible, or none if they do not explain it.
-fn suspects(recorder: &Recorder, row: u64, initial: &Register, operations: Vec<Operation<Op, Ret>>) -> Vec<String> {
+fn suspects(recorder: &Recorder, row: u64, initial: &Register, operations: Vec<Operation<Op, Ret>>) -> Vec<Named> {
     let seen = operations.len();
     let mut all = operations;
     all.extend(recorder.failed_on(row));
@@ -166,19 +172,20 @@ fn suspects(recorder: &Recorder, row: u64, initial: &Register, operations: Vec<O
         }
     }
     let lies = all[seen..].iter().take(SHOWN);
-    lies.map(|Operation { client, invoke, input, .. }| {
+    lies.map(|lie @ Operation { client, invoke, input, .. }| {
         let call = call(row, input, None);
-        format!(
+        let line = format!(
             "all answers would be legal if client {client}'s call ({call}), invoked at {invoke}, had taken effect, \
              but the client was told that it failed"
-        )
+        );
+        (lie.reference(), line)
     })
     .collect()
 }
 
 /// Names the operations that wrote what the operation without a place has seen. They can be long before it, or after it,
 /// so the checker's evidence may lack them. `at` is when that operation completed.
-fn authors(operations: &[Operation<Op, Ret>], at: Option<u64>) -> Vec<String> {
+fn authors(operations: &[Operation<Op, Ret>], at: Option<u64>) -> Vec<Named> {
     let stuck = operations.iter().filter(|operation| operation.complete == at);
     let seen = stuck.filter_map(|operation| match (&operation.input, &operation.output) {
         (Op::Read, Some(Ret::Value(value))) => *value,
@@ -186,9 +193,11 @@ fn authors(operations: &[Operation<Op, Ret>], at: Option<u64>) -> Vec<String> {
         _ => None,
     });
     let seen: Vec<i64> = seen.collect();
-    let authors = operations.iter().filter_map(|Operation { client, invoke, input, .. }| match input {
+    let authors = operations.iter().filter_map(|author @ Operation { client, invoke, input, .. }| match input {
         Op::Write(to) | Op::Insert(to) | Op::CompareAndSet { to, .. } if seen.contains(to) => {
-            Some(format!("{to} comes from client {client}'s call, which was invoked at {invoke}, and did not fail"))
+            let line =
+                format!("{to} comes from client {client}'s call, which was invoked at {invoke}, and did not fail");
+            Some((author.reference(), line))
         }
         _ => None,
     });
@@ -205,8 +214,11 @@ fn linearizable(recorder: &Recorder) -> checkers::Verdict {
             checkers::Verdict::Pass { comparisons } => total += comparisons,
             checkers::Verdict::Fail(mut violation) => {
                 violation.message = format!("row {key}: {}", violation.message);
-                violation.evidence.extend(authors(&operations, violation.at));
-                violation.evidence.extend(suspects(recorder, key, &initial, operations));
+                let authors = authors(&operations, violation.at);
+                for (operation, line) in authors.into_iter().chain(suspects(recorder, key, &initial, operations)) {
+                    violation.operations.push(operation);
+                    violation.evidence.push(line);
+                }
                 return checkers::Verdict::Fail(violation);
             }
             checkers::Verdict::GaveUp { reason, comparisons } => {
@@ -262,6 +274,11 @@ mod tests {
         let checkers::Verdict::Fail(violation) = linearizable(&recorder) else { panic!("2 was overwritten") };
         let named: Vec<&String> = violation.evidence.iter().filter(|line| line.contains("comes from")).collect();
         assert_eq!(named, ["2 comes from client 2's call, which was invoked at 20, and did not fail"]);
+        let ids = recorder.ids(&violation.operations);
+        let invoked: Vec<u64> =
+            recorder.told().iter().filter(|told| ids.contains(&told.id)).map(|told| told.invoke).collect();
+        assert_eq!((invoked.first(), invoked.last()), (Some(&20), Some(&300)), "the writer, and the reader");
+        assert!(!invoked.contains(&10), "{invoked:?}");
     }
 
     #[test]

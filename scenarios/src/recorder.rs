@@ -4,13 +4,14 @@
 //! the client never hears of the operation again: failed until the client sends something that could commit, and
 //! unknown afterwards. So a client can be stopped at any time by dropping its future, and its record is still right.
 
+use checkers::OperationRef;
 use checkers::history::{Micro, Operation, Outcome, Transaction};
 use checkers::linearizability::register::{Op, Ret};
 use checkers::tables::{self, Body};
 use checkers::timestamps::{Resolved, Stamp};
 use engine::sql::{Error, Output, SqlState};
 use serde::Serialize;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 /// The record of one client, or of all clients after [`Recorder::merge`].
@@ -189,6 +190,21 @@ impl Recorder {
             transaction
         });
         named.collect()
+    }
+
+    /// Returns the ids that these operations have in the [history](Self::history), in ascending order.
+    pub fn ids(&self, operations: &[OperationRef]) -> Vec<u64> {
+        let id = |operation: &OperationRef| match *operation {
+            OperationRef::Transaction(id) => Some(id),
+            OperationRef::Call { client, at } => {
+                let until =
+                    |attempt: &Attempt| attempt.transaction.client == client && attempt.transaction.invoke <= at;
+                self.by_name().filter(|(_, attempt)| until(attempt)).map(|(id, _)| id).last()
+            }
+            _ => None,
+        };
+        let ids: BTreeSet<u64> = operations.iter().filter_map(id).collect();
+        ids.into_iter().collect()
     }
 
     /// Returns all operations as text, in the order of invocation.

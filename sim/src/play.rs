@@ -65,7 +65,7 @@ pub fn play_twice(scenario: &Scenario) -> Report {
             evidence,
             event: events,
             time_us: first.counts.virtual_us.min(report.counts.virtual_us),
-            node: None,
+            ..Finding::nothing()
         });
     }
     report.cpu_us += first.cpu_us;

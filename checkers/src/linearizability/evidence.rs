@@ -168,7 +168,8 @@ fn violation<M: Model + Hints<M>>(operations: &[Operation<M::Op, M::Ret>], illeg
     if prefix.len() > SHOWN {
         evidence.push(format!("after {} earlier operations:", prefix.len() - SHOWN));
     }
-    evidence.extend(prefix[prefix.len().saturating_sub(SHOWN)..].iter().map(|at| show(&operations[*at])));
+    let shown = &prefix[prefix.len().saturating_sub(SHOWN)..];
+    evidence.extend(shown.iter().map(|at| show(&operations[*at])));
     evidence.push(format!("cannot be placed: {}", show(&operations[*stuck])));
     let mut answers: Vec<String> = Vec::new();
     for Frontier { answer, .. } in frontier {
@@ -190,5 +191,6 @@ fn violation<M: Model + Hints<M>>(operations: &[Operation<M::Op, M::Ret>], illeg
         message: format!("{key}no order of the operations explains {}", show(&operations[*stuck])),
         evidence,
         at: operations[*stuck].complete,
+        operations: shown.iter().chain([stuck]).map(|at| operations[*at].reference()).collect(),
     }
 }

@@ -202,6 +202,7 @@ impl<'h> Replay<'h> {
             checker: "tables",
             anomaly: anomaly.to_owned(),
             message,
+            operations: evidence.iter().map(|named| named.record.reference()).collect(),
             evidence: evidence.into_iter().map(Transaction::describe).collect(),
             at: transaction.record.complete,
         }

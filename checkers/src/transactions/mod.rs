@@ -111,6 +111,7 @@ impl Judgement {
                     message: message.clone(),
                     evidence: evidence.clone(),
                     at: transactions.iter().filter_map(|at| history.transactions[*at].complete).max(),
+                    operations: transactions.iter().map(|at| history.transactions[*at].reference()).collect(),
                 })
             }
         }

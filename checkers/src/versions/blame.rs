@@ -128,5 +128,6 @@ pub(super) fn with(anomaly: &str, message: String, evidence: &[&Transaction], la
         message,
         evidence: evidence.iter().copied().map(describe).collect(),
         at: last.complete,
+        operations: evidence.iter().map(|transaction| transaction.reference()).collect(),
     }
 }

@@ -31,7 +31,7 @@ impl<T: Deref<Target = Transaction> + Clone> Checker<T> {
         let id = transaction.id;
         if let Some((_, other)) = self.last_commit.filter(|(last, _)| *last == commit) {
             let message = format!("T{other} and T{id} both committed at {commit}");
-            return Err(blame::violation("commit-twice", message, transaction));
+            return Err(blame::violation("commit-twice", message, transaction).naming(other));
         }
         self.last_commit = Some((commit, id));
         self.positions.take(commit);
@@ -113,7 +113,7 @@ impl<T: Deref<Target = Transaction> + Clone> Checker<T> {
             "T{} wrote {key} at {commit} from snapshot {snapshot}, though T{other} wrote it at {before}",
             transaction.id
         );
-        Err(blame::violation("lost-update", message, transaction))
+        Err(blame::violation("lost-update", message, transaction).naming(other))
     }
 
     /// Lets a known writer overwrite those of unknown outcome in one key, and drops those that no longer matter there.
@@ -320,13 +320,14 @@ impl<T: Deref<Target = Transaction> + Clone> Checker<T> {
     fn list(&mut self, reader: &T, key: u64, elements: &[i64], position: u64) -> Result<(), Violation> {
         let fail_with = |anomaly: &str, message: String, author: Option<&Transaction>| {
             let message = format!("T{} read {elements:?} from list {key} at snapshot {position}: {message}", reader.id);
-            Err(blame::with_writers(anomaly, message, reader, &[author]))
+            blame::with_writers(anomaly, message, reader, &[author])
         };
-        let fail = |anomaly: &str, message: String| fail_with(anomaly, message, None);
+        // `writer` is the id of the transaction that the message is about.
+        let fail = |anomaly: &str, message: String, writer: u64| Err(fail_with(anomaly, message, None).naming(writer));
         let Some(list) = self.lists.get(&key) else {
             let Some(&element) = elements.first() else { return Ok(()) };
             let (anomaly, message) = self.wrong_element(key, element, position);
-            return fail_with(anomaly, message, self.author_of(&Micro::Append { key, element }));
+            return Err(fail_with(anomaly, message, self.author_of(&Micro::Append { key, element })));
         };
         let mut shown = Vec::new();
         // Most reads equal the content and need no closer look.
@@ -338,7 +339,9 @@ impl<T: Deref<Target = Transaction> + Clone> Checker<T> {
             };
             match walk {
                 Walk::Shows(found) => shown = found,
-                Walk::Lost(piece) => return fail("lost-append", format!("{} is missing", at(piece))),
+                Walk::Lost(piece) => {
+                    return fail("lost-append", format!("{} is missing", at(piece)), list.pieces[piece].id);
+                }
                 Walk::Ambiguous(place) => {
                     let reason = format!(
                         "element {} of list {key} was appended more than once, and one of its writers may not have \
@@ -351,15 +354,17 @@ impl<T: Deref<Target = Transaction> + Clone> Checker<T> {
                 Walk::Strange(place, expected) => {
                     let element = elements[place];
                     let author = self.author_of(&Micro::Append { key, element });
-                    let fail = |anomaly: &str, message: String| fail_with(anomaly, message, author);
+                    let fail = |anomaly: &str, message: String, piece: usize| {
+                        Err(fail_with(anomaly, message, author).naming(list.pieces[piece].id))
+                    };
                     if elements[..place].contains(&element) {
-                        return fail("duplicate-element", format!("{element} occurs twice"));
+                        return Err(fail_with("duplicate-element", format!("{element} occurs twice"), author));
                     }
                     // The name of the anomaly depends on who appended the unexpected element.
                     let owner = (0..list.pieces.len()).find(|piece| list.elements(*piece).contains(&element));
                     let Some(owner) = owner else {
                         let (anomaly, message) = self.wrong_element(key, element, position);
-                        return fail(anomaly, message);
+                        return Err(fail_with(anomaly, message, author));
                     };
                     let missing = expected.filter(|piece| *piece < owner);
                     return match missing {
@@ -369,12 +374,13 @@ impl<T: Deref<Target = Transaction> + Clone> Checker<T> {
                                 elements.windows(all.len()).any(|part| part == all)
                             } =>
                         {
-                            fail("impossible-read", format!("{} was before {element}", at(piece)))
+                            fail("impossible-read", format!("{} was before {element}", at(piece)), piece)
                         }
-                        Some(piece) => fail("lost-append", format!("{} is not before {element}", at(piece))),
+                        Some(piece) => fail("lost-append", format!("{} is not before {element}", at(piece)), piece),
                         None => fail(
                             "G1b",
                             format!("{element} is out of place among the appends of T{}", list.pieces[owner].id),
+                            owner,
                         ),
                     };
                 }
@@ -384,12 +390,12 @@ impl<T: Deref<Target = Transaction> + Clone> Checker<T> {
         for one in &shown {
             let name = list.pending[one.pending].0;
             let Some(writer) = self.unknown.get(name) else {
-                return fail("impossible-read", "one of its writers cannot have committed".to_owned());
+                return Err(fail_with("impossible-read", "one of its writers cannot have committed".to_owned(), None));
             };
             let (id, bounds, invoke) =
                 (writer.transaction.id, writer.bounds.and(one.bounds), writer.transaction.invoke);
             if self.options.recency == Recency::RealTime && reader.complete.is_some_and(|complete| invoke > complete) {
-                return fail("future-read", format!("the append of T{id} was not invoked yet"));
+                return fail("future-read", format!("the append of T{id} was not invoked yet"), id);
             }
             // A writer whose append is shown has committed, somewhere within these bounds.
             if !self.unknown.see(name, one.bounds, &self.positions) {
@@ -397,7 +403,7 @@ impl<T: Deref<Target = Transaction> + Clone> Checker<T> {
                     "T{id} cannot have committed between {} and {}, where its append must be",
                     bounds.after, bounds.upto
                 );
-                return fail("impossible-read", message);
+                return fail("impossible-read", message, id);
             }
             ids.push(id);
         }
@@ -412,6 +418,7 @@ impl<T: Deref<Target = Transaction> + Clone> Checker<T> {
                     return fail(
                         "lost-append",
                         format!("the append of T{id}, which committed at {upto} at the latest, is missing"),
+                        id,
                     );
                 }
             }

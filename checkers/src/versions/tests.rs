@@ -60,6 +60,12 @@ fn legal(transactions: &[Transaction]) {
 fn illegal(transactions: &[Transaction], anomaly: &str) {
     let verdict = check_versions(transactions);
     assert_eq!(verdict.violation().map(|violation| violation.anomaly.as_str()), Some(anomaly), "{verdict:#?}");
+    let violation = verdict.violation().expect("it has an anomaly");
+    let text = violation.to_string();
+    for transaction in transactions {
+        let is_named = text.split(|c: char| !c.is_alphanumeric()).any(|word| word == format!("T{}", transaction.id));
+        assert_eq!(violation.operations.contains(&transaction.reference()), is_named, "T{} in {text}", transaction.id);
+    }
 }
 
 #[test]

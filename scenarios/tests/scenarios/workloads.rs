@@ -47,7 +47,8 @@ fn passes<B: Backend + 'static>(kinds: &[WorkloadKind], seeds: u64, database: im
             let until_us = if seed % 2 == 0 { u64::MAX } else { 3_000_000 };
             let run = run(&scenario, database(), lossy, until_us).unwrap();
             let stats = run.recorder.stats();
-            for CheckResult { checker, verdict, comparisons } in judge(&scenario, &run.recorder, Some(&run.final_read))
+            for CheckResult { checker, verdict, comparisons, .. } in
+                judge(&scenario, &run.recorder, Some(&run.final_read))
             {
                 match verdict {
                     Verdict::Pass => assert!(comparisons > 0, "{kind}, seed {seed}: {checker}"),

@@ -3,7 +3,7 @@
 //! The decisive moment is the mistake of a node that explains the finding best. If the film shows no mistake, it is the
 //! moment at which a monitor reported the violation. Otherwise, it is the last answer in the evidence.
 //!
-//! These are heuristics on the texts of the checkers and of the film. They do not influence the verdict.
+//! A finding lists its operations. The rest are heuristics on the texts of the film, which do not influence the verdict.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -40,16 +40,11 @@ pub struct Decisive {
     pub text: String,
 }
 
-/// Returns the ids of the operations to blame, with the reasons: those that the evidence names, which include the writers
+/// Returns the ids of the operations to blame, with the reasons: those that the finding lists, which include the writers
 /// of the values in question, and operations that the state machine decided wrongly.
 pub fn blame(film: &[Event], told: &[Told], finding: &Finding) -> BTreeMap<u64, String> {
-    let mut blamed = BTreeMap::new();
-    let lines = || finding.evidence.iter().chain([&finding.message]);
-    for Told { id, .. } in told {
-        if lines().any(|line| mentions(line, *id)) {
-            blamed.insert(*id, "part of the evidence".to_string());
-        }
-    }
+    let listed = told.iter().filter(|told| finding.operations.contains(&told.id));
+    let mut blamed: BTreeMap<u64, String> = listed.map(|told| (told.id, "part of the evidence".to_string())).collect();
     // All nodes apply the same entries, so only the first wrong decision about each operation counts.
     let mut wrong: Vec<(&Told, String)> = Vec::new();
     for event in film {
@@ -236,8 +231,10 @@ mod tests {
     }
 
     fn finding(message: &str, evidence: &[&str]) -> Finding {
+        let operations =
+            (1..=3).filter(|id| evidence.iter().chain([&message]).any(|line| mentions(line, *id))).collect();
         let evidence = evidence.iter().map(ToString::to_string).collect();
-        Finding { message: message.into(), evidence, time_us: 9, event: 900, ..Finding::nothing() }
+        Finding { message: message.into(), evidence, operations, time_us: 9, event: 900, ..Finding::nothing() }
     }
 
     fn judged(film: &[Event], finding: &Finding) -> (Vec<u64>, Decisive) {

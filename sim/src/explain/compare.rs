@@ -248,7 +248,7 @@ mod tests {
 
     #[test]
     fn the_first_difference_that_matters_is_found_behind_those_that_do_not() {
-        let finding = Finding { message: "T2 wrote twice".into(), ..Finding::nothing() };
+        let finding = Finding { message: "T2 wrote twice".into(), operations: vec![2], ..Finding::nothing() };
         let fault = |text: &str| What::Stops { why: text.into() };
         let common = |late: u64| {
             vec![

@@ -290,7 +290,8 @@ mod tests {
         let mut film = vec![applies(320, 5, 2), applies(325, 5, 2)];
         film.extend((0..1_000).map(|at| event(at, 1, What::Probe { name: "rare".into(), count: at + 1 })));
         film.sort_by_key(|event| event.at_ns);
-        let finding = Finding { message: "T2 is lost".into(), time_us: 9, event: 900, ..Finding::nothing() };
+        let finding =
+            Finding { message: "T2 is lost".into(), operations: vec![2], time_us: 9, event: 900, ..Finding::nothing() };
         let told = vec![told(1, "0 is 7"), told(2, "0 := 7"), told(3, "1 := 8")];
         let account = Account::new(&film, told, Some(&finding));
         let story = account.story();

@@ -21,6 +21,7 @@ pub fn check(OrreryNode { node, .. }: &OrreryNode) -> Result<(), Violation> {
             message,
             evidence: Vec::new(),
             at: None,
+            operations: Vec::new(),
         });
     }
     if entries.iter().all(|entry| entry.owner == entries[0].owner && entry.waited_ms.is_none()) {

@@ -44,6 +44,9 @@ pub struct Finding {
     pub time_us: u64,
     /// The node that it was found on, if it concerns a single one.
     pub node: Option<u8>,
+    /// The ids of the operations that the message and the evidence are about, in ascending order.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub operations: Vec<u64>,
 }
 
 impl Finding {
@@ -57,6 +60,7 @@ impl Finding {
             event: 0,
             time_us: 0,
             node: None,
+            operations: Vec::new(),
         }
     }
 }
@@ -153,6 +157,7 @@ mod tests {
             event: 18_204,
             time_us: 41_207_000,
             node: Some(2),
+            operations: vec![1],
         }
     }
 

@@ -349,7 +349,7 @@ impl<S: System> Universe<S> {
     }
 
     fn judge(&self, result: Result<(), Violation>, node: u8) {
-        let Err(Violation { checker, anomaly, message, evidence, at: _ }) = result else { return };
+        let Err(Violation { checker, anomaly, message, evidence, .. }) = result else { return };
         self.film_breach(node, &anomaly, &message);
         self.report(checker, &anomaly, message, evidence, Some(node));
     }

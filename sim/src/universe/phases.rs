@@ -101,6 +101,7 @@ pub fn wreck_of<S: System>(message: String) -> Played {
         event,
         time_us: last_ns / 1_000,
         node,
+        operations: Vec::new(),
     };
     Played {
         outcome: Verdict::Panic(finding),
@@ -351,7 +352,8 @@ impl<S: System> Universe<S> {
                 scenarios::Verdict::Fail { anomaly, mut evidence } => {
                     // The first line summarizes the rest.
                     let message = if evidence.is_empty() { String::new() } else { evidence.remove(0) };
-                    return Verdict::Safety(finding(&anomaly, message, evidence));
+                    let operations = recorder.ids(&check.operations);
+                    return Verdict::Safety(Finding { operations, ..finding(&anomaly, message, evidence) });
                 }
                 scenarios::Verdict::GaveUp { reason } => {
                     // The next checkers still run, because a violation matters more than a check that gave up.
@@ -398,6 +400,7 @@ impl<S: System> Universe<S> {
             event: self.digest.borrow().events(),
             time_us: tasks::now_ns() / 1_000,
             node: None,
+            operations: Vec::new(),
         }
     }
 

@@ -9,7 +9,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use checkers::{Verdict, Violation};
+use checkers::{OperationRef, Verdict, Violation};
 use engine::sql::types::Value;
 
 use super::compare::{Answer, fits, heading, rows_fit};
@@ -75,7 +75,7 @@ pub(super) fn check(recorder: &Recorder, final_read: Option<&FinalRead>, has_clo
     // The tables of all clients are known now, so any other table is wrong.
     if let Some(table) = final_read.and_then(|read| read.tables.keys().find(|table| !known.contains(*table))) {
         let message = format!("the final tables include {table:?}, which no script created");
-        return violation("unknown-table", message, Vec::new());
+        return violation("unknown-table", message, Vec::new(), None);
     }
     Verdict::Pass { comparisons }
 }
@@ -88,7 +88,7 @@ impl Case<'_> {
         // It may stay open which world is right. So the tables of each count as known, and it is enough that one agrees.
         let differences: Vec<Option<String>> = worlds.iter().map(|world| world.difference(read, &mut passed)).collect();
         match differences.into_iter().collect::<Option<Vec<String>>>() {
-            Some(all) => Err(violation("other-table", format!("client {}: {}", self.client, all[0]), Vec::new())),
+            Some(all) => Err(violation("other-table", format!("client {}: {}", self.client, all[0]), Vec::new(), None)),
             None => Ok(passed),
         }
     }
@@ -127,7 +127,12 @@ impl Case<'_> {
                     at / 1_000_000,
                     at / 1_000 % 1_000
                 );
-                return Err(violation("other-answer", message, first.unwrap_or_default()));
+                return Err(violation(
+                    "other-answer",
+                    message,
+                    first.unwrap_or_default(),
+                    Some(OperationRef::Call { client, at }),
+                ));
             }
         }
         Ok(worlds)
@@ -192,6 +197,7 @@ fn text(answer: &Answer) -> String {
     }
 }
 
-fn violation(anomaly: &str, message: String, evidence: Vec<String>) -> Verdict {
-    Verdict::Fail(Violation { checker: "sql", anomaly: anomaly.to_owned(), message, evidence, at: None })
+fn violation(anomaly: &str, message: String, evidence: Vec<String>, script: Option<OperationRef>) -> Verdict {
+    let operations = script.into_iter().collect();
+    Verdict::Fail(Violation { checker: "sql", anomaly: anomaly.to_owned(), message, evidence, at: None, operations })
 }

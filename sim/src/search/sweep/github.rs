@@ -85,7 +85,7 @@ mod tests {
                 evidence: vec!["x".repeat(length)],
                 event: 1,
                 time_us: 2,
-                node: None,
+                ..Finding::nothing()
             }),
             trace: "failures/1.json".into(),
             guided: false,

@@ -184,10 +184,7 @@ mod tests {
             checker: "twice".into(),
             anomaly: "divergence".into(),
             message: "differs".into(),
-            evidence: Vec::new(),
-            event: 0,
-            time_us: 0,
-            node: None,
+            ..Finding::nothing()
         };
         Report { outcome: Verdict::Determinism(finding), ..play(scenario) }
     }
