@@ -17,7 +17,6 @@ mod recorder;
 mod scenario;
 mod shown;
 mod storage;
-pub mod streams;
 mod summary;
 mod validate;
 mod workloads;
@@ -32,6 +31,7 @@ pub use recorder::{FailedStatement, Recorder, Stats, Told};
 pub use scenario::{
     ClientProgram, Clock, DiskOptions, EngineOptions, FaultsMode, Latency, Mode, NetworkOptions, Scenario, Step,
 };
+pub use sim_hardware::streams;
 pub use storage::{Replacement, StorageOptions};
 pub use validate::{Error, MAX_CLIENTS, MAX_NODES, MAX_STEPS};
 pub use workloads::{

@@ -9,7 +9,6 @@
 
 pub mod cli;
 pub mod explain;
-pub mod hardware;
 pub mod host;
 mod logging;
 mod model;
@@ -18,6 +17,8 @@ mod play;
 pub mod run;
 pub mod search;
 pub mod universe;
+
+pub use sim_hardware as hardware;
 
 // Other crates may import these modules by their old paths.
 pub use explain::{html, inspect, narrate};

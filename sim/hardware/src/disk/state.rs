@@ -9,7 +9,7 @@ use super::images::SavedImage;
 use super::journal::Survival;
 use super::old_blocks::OldBlocks;
 use super::options::{DeviceOptions, DiskOptions};
-use engine::disk::ErrorKind;
+use engine_base::disk::ErrorKind;
 use std::collections::BTreeMap;
 
 pub(super) struct State {

@@ -16,7 +16,7 @@ mod partition;
 
 pub use partition::{Endpoints, Partition, PartitionError, Shape};
 
-use crate::hardware::draw::{Dice, Draw, below, chance, exponential};
+use crate::draw::{Dice, Draw, below, chance, exponential};
 use partition::{Cut, Matrix};
 use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;

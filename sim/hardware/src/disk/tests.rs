@@ -1,5 +1,5 @@
 use super::*;
-use engine::disk::File as _;
+use engine_base::disk::File as _;
 use rand_core::SeedableRng as _;
 use std::collections::{BTreeMap, BTreeSet};
 

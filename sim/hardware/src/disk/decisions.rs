@@ -5,7 +5,7 @@
 //! [`Decision`]s. Those that happen are kept, and a run with rates of zero in which they are forced meets the same
 //! faults.
 
-use crate::hardware::draw::MILLION;
+use crate::draw::MILLION;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use xxhash_rust::xxh3::xxh3_64_with_seed;

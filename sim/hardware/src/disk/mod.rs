@@ -54,7 +54,7 @@ pub use decisions::{Decision, Kind};
 pub use file::SimFile;
 pub use options::{DeviceOptions, DiskOptions, MAX_FILE_LEN, SECTOR};
 
-use engine::disk::{Disk, Error, ErrorKind};
+use engine_base::disk::{Disk, Error, ErrorKind};
 use rand_chacha::ChaCha8Rng;
 use rand_core::Rng as _;
 use state::State;

@@ -11,7 +11,7 @@
 use super::contents::Contents;
 use super::decisions::{Draws, Topic};
 use super::images::SavedImage;
-use engine::disk::ErrorKind;
+use engine_base::disk::ErrorKind;
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::rc::Rc;

@@ -40,7 +40,7 @@ impl Background {
 
 #[cfg(test)]
 mod tests {
-    use engine::disk::{Disk as _, ErrorKind, File as _};
+    use engine_base::disk::{Disk as _, ErrorKind, File as _};
     use rand_chacha::ChaCha8Rng;
     use rand_core::SeedableRng as _;
 

@@ -8,7 +8,7 @@ use super::directory::FileRef;
 use super::journal::sectors;
 use super::options::MAX_FILE_LEN;
 use super::state::State;
-use engine::disk::{Error, ErrorKind, File};
+use engine_base::disk::{Error, ErrorKind, File};
 use std::cell::RefCell;
 use std::fmt;
 use std::ops::Range;
