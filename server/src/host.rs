@@ -8,27 +8,23 @@ use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
 use std::time::{Duration, Instant, SystemTime};
 
 use engine::disk::{DeferringDisk, OsDisk};
-use engine::mvcc::Isolation;
-use engine::node::protocol::{ClientId, Reply, Request};
+use engine::node::protocol::ClientId;
 use engine::node::{self, Config, Done, Freshness, GatewayOptions, Input, Node, Ready, Replica};
 use engine::raft::{self, NodeId, Role, Term};
-use engine::sql::types::Dialect;
-use engine::sql::{self, Locking, Output, executor::Settings};
+use engine::sql::Output;
 use engine::storage::{AnyStorage, Engine};
+use engine_postgres::{Admission, Call, Connection, Effect, Response, gateway_options};
 
-use crate::client::{Client, Statement};
 use crate::directory::{Directory, STORE};
 use crate::failure::Error;
 
 /// The unit of the node's timeouts. Nothing is lost on the way within a process, so only garbage collection and
 /// `lock_timeout` need it.
 pub const TICK: Duration = Duration::from_millis(25);
-
-/// A statement that needs more steps runs apart from the node: others wait for a few milliseconds at most.
-const STEPS_AT_ONCE: u64 = 5_000;
 
 /// The storage engine of new nodes.
 const ENGINE: Engine = Engine::BTree;
@@ -59,15 +55,6 @@ impl Job {
     pub fn client(&self) -> ClientId {
         self.job.client()
     }
-}
-
-/// A reply, and what the node knows about the session besides.
-pub struct Response {
-    pub reply: Arc<Reply>,
-    pub notices: Vec<sql::Notice>,
-    /// `None` if no setting has changed.
-    pub reported: Option<sql::Reported>,
-    pub may_have_temporary_tables: bool,
 }
 
 pub struct Host {
@@ -109,15 +96,10 @@ impl Host {
     }
 
     /// Takes a request. Its reply comes from a later turn.
-    pub fn step(&mut self, request: Request) -> Result<(), Error> {
+    pub fn step(&mut self, call: Call) -> Result<(), Error> {
         self.time = self.time.max(now());
         self.node.tell_time(self.time);
-        Ok(self.node.step(Input::Client(request))?)
-    }
-
-    /// Names the columns that a client expects of its next statement.
-    pub fn expect_columns(&self, client: ClientId, description: Option<Arc<sql::Description>>) {
-        self.node.expect_columns(client, description);
+        Ok(call.submit(&mut self.node)?)
     }
 
     /// Cancels the job or the lock that a client waits for.
@@ -135,10 +117,7 @@ impl Host {
     pub fn turn(&mut self, mut respond: impl FnMut(Response), mut start: impl FnMut(Job)) -> Result<bool, Error> {
         let more = self.node.ready(&mut self.ready)?;
         for reply in self.ready.replies.drain(..) {
-            let notices = self.node.take_full_notices(reply.client);
-            let reported = self.node.take_reported(reply.client);
-            let may_have_temporary_tables = self.node.has_temporary_tables(reply.client);
-            respond(Response { reply, notices, reported, may_have_temporary_tables });
+            respond(Response::collect(&mut self.node, reply));
         }
         for job in self.ready.jobs.drain(..) {
             start(Job { job, replica: self.node.replica() });
@@ -147,24 +126,32 @@ impl Host {
     }
 
     /// Drops the temporary tables that the sessions of earlier processes have left. No other client may exist yet.
-    pub fn drop_orphans(&mut self, mut client: Client) -> Result<(), Error> {
-        client.connected(&*self.ask(client.connect())?);
-        let statement = Statement::parse("DISCARD ORPHANED TEMP").expect("the statement is valid");
-        let reply = self.ask(client.execute(&statement, Vec::new()))?;
-        // With a full disk, for example, the node must still open.
-        if let Err(error) = client.executed(&statement.kind, reply) {
-            tracing::warn!(%error, "cannot drop the temporary tables of earlier sessions");
+    pub fn drop_orphans(&mut self, numbers: &Arc<AtomicU64>) -> Result<(), Error> {
+        let mut connection = Connection::dropping_orphans();
+        loop {
+            match connection.next_effect() {
+                Effect::Admit => {
+                    drop(connection.admit(Admission { client: 1, numbers: Arc::clone(numbers), secret: 0 }))
+                }
+                Effect::Call(call) => self.step(call)?,
+                Effect::Await => connection.receive_response(self.response()?),
+                Effect::Leave(request) => self.step(request.into())?,
+                Effect::End(None) => return Ok(()),
+                // With a full disk, for example, the node must still open.
+                Effect::End(Some(error)) => {
+                    tracing::warn!(%error, "cannot drop the temporary tables of earlier sessions")
+                }
+                other => unreachable!("{other:?} needs a client"),
+            }
         }
-        self.step(client.disconnect())
     }
 
-    /// Runs a request and its jobs on this thread.
-    fn ask(&mut self, request: Request) -> Result<Arc<Reply>, Error> {
-        self.step(request)?;
+    /// Runs the node and its jobs on this thread, until it responds.
+    fn response(&mut self) -> Result<Response, Error> {
         loop {
             let (mut answer, mut jobs) = (None, Vec::new());
             self.tick()?;
-            self.turn(|response| answer = Some(response.reply), |job| jobs.push(job))?;
+            self.turn(|response| answer = Some(response), |job| jobs.push(job))?;
             if let Some(answer) = answer {
                 return Ok(answer);
             }
@@ -218,29 +205,11 @@ pub(crate) fn term_of(transaction: u64) -> Term {
 }
 
 fn config(id: NodeId) -> Config {
-    let GatewayOptions { statements, most, .. } = GatewayOptions::default();
-    // A long statement disturbs nobody, and its client can cancel it.
-    let settings = Settings { steps: Settings::UNLIMITED.steps, ..statements.settings };
     Config {
         id,
         peers: BTreeSet::new(),
         raft: raft::Options::default(),
-        gateway: GatewayOptions {
-            // The server ends the sessions of clients that are gone. A client may be idle for as long as it likes.
-            idle_ticks: u64::MAX,
-            idle_lock_ticks: u64::MAX,
-            tick_ms: TICK.as_millis() as u64,
-            // As in PostgreSQL.
-            isolation: Isolation::ReadCommitted,
-            locking: Locking::On,
-            dialect: Dialect::Postgres,
-            // COPY inserts a whole table in one transaction.
-            max_commit_bytes: 256 << 20,
-            steps_at_once: STEPS_AT_ONCE,
-            statements: sql::Options { settings, ..statements },
-            most: Settings { steps: Settings::UNLIMITED.steps, ..most },
-            ..GatewayOptions::default()
-        },
+        gateway: GatewayOptions { tick_ms: TICK.as_millis() as u64, ..gateway_options() },
         flush_every: 1_000,
         retention: Some(100_000),
         buggify: 0,

@@ -9,21 +9,22 @@ use std::collections::btree_map::Entry;
 use std::ops::ControlFlow;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError, Weak, mpsc};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak, mpsc};
 use std::thread;
 use std::time::Instant;
 
+use engine::database::DatabaseOptions;
 use engine::node::Done;
 use engine::node::protocol::{ClientId, Request};
-use engine::sql::{Description, Output};
+use engine::sql::Output;
+use engine::storage::Engine;
+use engine_postgres::{Admission, Call, Canceller, Connection, Embedded, Response, message::CancelKey};
 use tokio::runtime::Handle;
 use tokio::sync::mpsc::{Receiver, Sender, channel};
 use tokio::sync::oneshot;
 
-use crate::client::Client;
-use crate::embedded::Embedded;
 use crate::failure::Error;
-use crate::host::{Host, Job, Response};
+use crate::host::{Host, Job, now};
 
 /// The stack of threads that parse or run statements. The deepest statements need up to 128 MiB without optimization, and
 /// half of the smaller size with it. Only the used part takes memory.
@@ -38,13 +39,11 @@ struct Waiter {
     reply: oneshot::Sender<Response>,
     /// Takes the first parts of a large result, if the client can use them.
     parts: Option<Sender<Output>>,
-    /// The columns that the client expects.
-    description: Option<Arc<Description>>,
 }
 
 enum Message {
     Request {
-        request: Request,
+        call: Call,
         /// Where the reply goes; `None` if there is none.
         reply: Option<Waiter>,
     },
@@ -57,8 +56,8 @@ enum Message {
 pub struct Hub {
     inbox: Arc<mpsc::Sender<Message>>,
     transactions: Arc<AtomicU64>,
-    /// The ids of the clients that exist, as positions.
-    clients: Arc<Mutex<Vec<bool>>>,
+    /// The sessions that exist. The id of a client is its position plus 1.
+    sessions: Arc<Mutex<Vec<Option<Canceller>>>>,
 }
 
 impl Hub {
@@ -67,7 +66,7 @@ impl Hub {
         let open = move |numbers: Arc<AtomicU64>| {
             let mut host = Host::open(&directory)?;
             numbers.store(host.first_transaction(), Ordering::Relaxed);
-            host.drop_orphans(Client::new(1, numbers))?;
+            host.drop_orphans(&numbers)?;
             Ok(host)
         };
         Self::spawn(open, |mut host, messages, inbox| run(&mut host, &messages, &Jobs { inbox, workers }))
@@ -75,12 +74,16 @@ impl Hub {
 
     /// Opens a database that a program embeds in place of a node. It serves one client.
     pub fn embed(directory: PathBuf) -> Result<(Self, Stopped), Error> {
-        let open = move |_| Embedded::open(&directory).map_err(Error::Embedded);
+        let open = move |_| {
+            let options = DatabaseOptions { time: Some(now), ..DatabaseOptions::default() };
+            let database = engine::Database::open_any(&directory, Engine::BitCask, options);
+            database.and_then(|database| Embedded::new(database.session())).map_err(Error::Embedded)
+        };
         Self::spawn(open, |mut database, messages, _| {
             for message in messages {
-                if let Message::Request { request, reply: Some(waiter) } = message {
+                if let Message::Request { call, reply: Some(waiter) } = message {
                     // A client that is gone needs no reply.
-                    let _ = waiter.reply.send(database.answer(request, waiter.description)?);
+                    let _ = waiter.reply.send(database.answer(call).map_err(Error::Embedded)?);
                 }
             }
             Ok(())
@@ -92,7 +95,7 @@ impl Hub {
         serve: impl FnOnce(T, mpsc::Receiver<Message>, Weak<mpsc::Sender<Message>>) -> Result<(), Error> + Send + 'static,
     ) -> Result<(Self, Stopped), Error> {
         let (sender, messages) = mpsc::channel();
-        let hub = Self { inbox: Arc::new(sender), transactions: Arc::default(), clients: Arc::default() };
+        let hub = Self { inbox: Arc::new(sender), transactions: Arc::default(), sessions: Arc::default() };
         // Only a weak reference, because the node runs for as long as others can reach it.
         let (inbox, numbers) = (Arc::downgrade(&hub.inbox), Arc::clone(&hub.transactions));
         let (opened, opening) = mpsc::channel();
@@ -116,42 +119,51 @@ impl Hub {
         }
     }
 
-    /// Creates a client with a free id.
-    pub fn client(&self) -> Client {
-        let mut clients = self.clients.lock().unwrap_or_else(PoisonError::into_inner);
-        let id = clients.iter().position(|taken| !taken).unwrap_or(clients.len());
-        match clients.get_mut(id) {
-            Some(taken) => *taken = true,
-            None => clients.push(true),
+    fn sessions(&self) -> MutexGuard<'_, Vec<Option<Canceller>>> {
+        self.sessions.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Gives a connection a session with a free id.
+    pub fn admit(&self, connection: &mut Connection, secret: i32) -> (ClientId, Canceller) {
+        let mut sessions = self.sessions();
+        let position = sessions.iter().position(Option::is_none).unwrap_or(sessions.len());
+        if position == sessions.len() {
+            sessions.push(None);
         }
         // Clients see the id as the number of a process, which is never 0.
-        Client::new(id as ClientId + 1, Arc::clone(&self.transactions))
+        let client = position as ClientId + 1;
+        let canceller = connection.admit(Admission { client, numbers: Arc::clone(&self.transactions), secret });
+        sessions[position] = Some(canceller.clone());
+        (client, canceller)
     }
 
-    /// Ends a client, so that its id is free again.
-    pub fn leave(&self, client: &Client) {
-        self.send(client.disconnect(), None);
-        self.clients.lock().unwrap_or_else(PoisonError::into_inner)[client.id() as usize - 1] = false;
+    /// Ends a session, with its last request if the node knows it. Then its id is free again.
+    pub fn leave(&self, client: ClientId, last: Option<Request>) {
+        if let Some(request) = last {
+            self.send(request.into(), None);
+        }
+        self.sessions()[client as usize - 1] = None;
     }
 
-    /// Returns `None` if the node has stopped.
-    pub async fn ask(&self, request: Request, description: Option<Arc<Description>>) -> Option<Response> {
-        let (reply, answer) = oneshot::channel();
-        let waiter = Waiter { request: request.request, reply, parts: None, description };
-        self.send(request, Some(waiter));
-        answer.await.ok()
+    /// Sends a call. If it takes parts, they come before the response, and its job waits while nobody takes them. The
+    /// response fails if the node has stopped.
+    pub fn call(&self, call: Call) -> (Option<Receiver<Output>>, oneshot::Receiver<Response>) {
+        let (sender, parts) = call.takes_parts.then(|| channel(1)).unzip();
+        let (reply, response) = oneshot::channel();
+        let waiter = Waiter { request: call.request.request, reply, parts: sender };
+        self.send(call, Some(waiter));
+        (parts, response)
     }
 
-    /// Sends a query. The first parts of its result come before its reply, and its job waits while nobody takes them.
-    pub fn ask_in_parts(
-        &self,
-        request: Request,
-        description: Option<Arc<Description>>,
-    ) -> (Receiver<Output>, oneshot::Receiver<Response>) {
-        let ((sender, parts), (reply, answer)) = (channel(1), oneshot::channel());
-        let waiter = Waiter { request: request.request, reply, parts: Some(sender), description };
-        self.send(request, Some(waiter));
-        (parts, answer)
+    /// Takes a client's request to cancel what a session does.
+    pub fn cancel_by_key(&self, CancelKey { process, secret }: CancelKey) {
+        // Locked until the message is sent, so that it cannot hit a later session with the same id.
+        let sessions = self.sessions();
+        let position = usize::try_from(process).ok().and_then(|process| process.checked_sub(1));
+        let canceller = position.and_then(|position| sessions.get(position)?.as_ref());
+        if canceller.is_some_and(|canceller| canceller.cancel(secret)) {
+            self.cancel(process as ClientId);
+        }
     }
 
     /// Cancels the statement that a client waits for, if it runs for long.
@@ -160,9 +172,9 @@ impl Hub {
         let _ = self.inbox.send(Message::Cancel(client));
     }
 
-    fn send(&self, request: Request, reply: Option<Waiter>) {
+    fn send(&self, call: Call, reply: Option<Waiter>) {
         // A node that has stopped drops the request, and so whoever waits for the reply notices.
-        let _ = self.inbox.send(Message::Request { request, reply });
+        let _ = self.inbox.send(Message::Request { call, reply });
     }
 }
 
@@ -226,19 +238,18 @@ fn run(host: &mut Host, inbox: &mpsc::Receiver<Message>, jobs: &Jobs) -> Result<
 }
 
 fn take(host: &mut Host, message: Message, waiting: &mut BTreeMap<ClientId, Waiter>) -> Result<(), Error> {
-    let (request, reply) = match message {
-        Message::Request { request, reply } => (request, reply),
+    let (call, reply) = match message {
+        Message::Request { call, reply } => (call, reply),
         Message::Done(done) => return host.finish(*done),
         Message::Cancel(client) => {
             host.cancel(client);
             return Ok(());
         }
     };
-    host.expect_columns(request.client, reply.as_ref().and_then(|waiter| waiter.description.clone()));
     match reply {
-        Some(reply) => waiting.insert(request.client, reply),
+        Some(reply) => waiting.insert(call.request.client, reply),
         // The client has left, perhaps without waiting for its last reply.
-        None => waiting.remove(&request.client),
+        None => waiting.remove(&call.request.client),
     };
-    host.step(request)
+    host.step(call)
 }

@@ -6,22 +6,20 @@
 use std::io;
 use std::path::Path;
 
-use bytes::{Buf, BufMut, Bytes, BytesMut};
+use bytes::{Bytes, BytesMut};
+use engine::sql;
 use engine::sql::types::{Column, DataType};
-use pgwire::messages::data::{DataRow, FieldDescription};
-use pgwire::messages::response::TransactionStatus;
-use pgwire::messages::{DecodeContext, PgWireBackendMessage as Message};
+use engine_postgres::Connection;
+use engine_postgres::message::{Backend, ColumnDescription, Fields, Frontend, Malformed, Row, Status};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream};
 use tokio::runtime::{Builder, Runtime};
 use tokio::task::JoinHandle;
 
-use crate::connection::Connection;
 use crate::directory::{self, Content};
-use crate::failure::{Error, Failure};
+use crate::failure::Error;
 use crate::hub::{Hub, STACK, Stopped};
-use crate::session::Session;
+use crate::link::Link;
 use crate::socket::Socket;
-use crate::wire::Wire;
 
 /// The most bytes that are under way in each direction.
 const BUFFER: usize = 64 << 10;
@@ -30,7 +28,7 @@ const BUFFER: usize = 64 << 10;
 pub struct Local {
     runtime: Runtime,
     /// The client's end, and the task at the other one. `None` once the connection has ended.
-    link: Option<(DuplexStream, JoinHandle<Result<(), Failure>>)>,
+    link: Option<(DuplexStream, JoinHandle<Option<sql::Error>>)>,
     stopped: Stopped,
     input: BytesMut,
     in_transaction: bool,
@@ -79,12 +77,8 @@ impl Local {
             Content::Nothing | Content::Node => Hub::start(path.into(), runtime.handle().clone())?,
         };
         let (near, far) = tokio::io::duplex(BUFFER);
-        let task = runtime.spawn(async {
-            let mut wire = Wire::new(Socket::Memory(far));
-            wire.expect_startup();
-            wire.expect_messages();
-            Connection::new(&mut wire, Session::connect(hub).await?).run().await
-        });
+        let mut link = Link::new(Connection::local(), Socket::Memory(far), hub);
+        let task = runtime.spawn(async move { link.run().await });
         let mut local =
             Self { runtime, link: Some((near, task)), stopped, input: BytesMut::new(), in_transaction: false };
         while local.event()?.is_some() {}
@@ -100,31 +94,33 @@ impl Local {
         if sql.contains(&0) {
             return Err(Error::Connection("a statement contains a zero byte".into()));
         }
-        self.send(b'Q', &[sql, b"\0"].concat())
+        self.send(&Frontend::Query(Bytes::copy_from_slice(sql)))
     }
 
     pub fn copy(&mut self, data: &[u8]) -> Result<(), Error> {
-        data.chunks(BUFFER).try_for_each(|piece| self.send(b'd', piece))
+        data.chunks(BUFFER).try_for_each(|piece| self.send(&Frontend::CopyData(Bytes::copy_from_slice(piece))))
     }
 
     pub fn end_copy(&mut self) -> Result<(), Error> {
-        self.send(b'c', &[])
+        self.send(&Frontend::CopyDone)
     }
 
     /// The next part of the answer; `None` at its end.
     pub fn event(&mut self) -> Result<Option<Event>, Error> {
         loop {
             return Ok(Some(match self.receive()? {
-                Message::RowDescription(row) => Event::Columns(row.fields.into_iter().map(column).collect()),
-                Message::DataRow(row) => Event::Row(values(row)),
-                Message::CommandComplete(complete) => Event::Complete(complete.tag),
-                Message::NoticeResponse(notice) => Event::Notice(diagnostic(&notice.fields)),
-                Message::ErrorResponse(error) => Event::Error(diagnostic(&error.fields)),
-                Message::CopyInResponse(copy) => Event::CopyIn { is_binary: copy.format != 0 },
-                Message::CopyOutResponse(_) => Event::CopyOut,
-                Message::CopyData(copy) => Event::Data(copy.data),
-                Message::ReadyForQuery(ready) => {
-                    self.in_transaction = ready.status != TransactionStatus::Idle;
+                Backend::RowDescription(columns) => Event::Columns(columns.into_iter().map(column).collect()),
+                Backend::DataRow(row) => Event::Row(values(row)?),
+                Backend::CommandComplete(tag) => Event::Complete(tag),
+                Backend::Notice(fields) => Event::Notice(diagnostic(&fields)),
+                // The connection ends, and says why.
+                Backend::Error(fields) if fields.get(b'S') == Some("FATAL") => return Err(self.lost()),
+                Backend::Error(fields) => Event::Error(diagnostic(&fields)),
+                Backend::CopyIn { is_binary, .. } => Event::CopyIn { is_binary },
+                Backend::CopyOut { .. } => Event::CopyOut,
+                Backend::CopyData(data) => Event::Data(data),
+                Backend::ReadyForQuery(status) => {
+                    self.in_transaction = status != Status::Idle;
                     return Ok(None);
                 }
                 _ => continue,
@@ -132,27 +128,25 @@ impl Local {
         }
     }
 
-    fn send(&mut self, kind: u8, body: &[u8]) -> Result<(), Error> {
-        let mut message = vec![kind];
-        message.put_u32(u32::try_from(body.len() + 4).unwrap_or(u32::MAX));
-        message.put_slice(body);
+    fn send(&mut self, message: &Frontend) -> Result<(), Error> {
+        let mut bytes = BytesMut::new();
+        message.encode(&mut bytes);
         let Some((stream, _)) = &mut self.link else { return Err(self.lost()) };
         let (mut reader, mut writer) = tokio::io::split(stream);
         // Without reading, both sides could wait for room.
         let read = async { while let Ok(1..) = reader.read_buf(&mut self.input).await {} };
         let sent = self.runtime.block_on(async {
             tokio::select! {
-                sent = writer.write_all(&message) => sent,
+                sent = writer.write_all(&bytes) => sent,
                 () = read => Err(io::ErrorKind::BrokenPipe.into()),
             }
         });
         sent.map_err(|_| self.lost())
     }
 
-    fn receive(&mut self) -> Result<Message, Error> {
+    fn receive(&mut self) -> Result<Backend, Error> {
         loop {
-            let message = Message::decode(&mut self.input, &DecodeContext::default());
-            if let Some(message) = message.map_err(|error| Error::Connection(error.to_string()))? {
+            if let Some(message) = Backend::decode(&mut self.input).map_err(|error| malformed(&error))? {
                 return Ok(message);
             }
             self.input.reserve(BUFFER);
@@ -173,12 +167,7 @@ impl Local {
         drop(stream);
         let ended = self.runtime.block_on(task);
         self.runtime.block_on(&mut self.stopped).unwrap_or(Err(Error::Panicked))?;
-        match ended.map_err(|_| Error::Panicked)? {
-            Ok(()) | Err(Failure::Closed) => Ok(()),
-            Err(Failure::Report(report) | Failure::End(report)) => {
-                Err(Error::Connection(diagnostic(&report.into_fatal().fields).message))
-            }
-        }
+        ended.map_err(|_| Error::Panicked)?.map_or(Ok(()), |error| Err(Error::Connection(error.message)))
     }
 }
 
@@ -190,20 +179,21 @@ impl Drop for Local {
     }
 }
 
-fn column(field: FieldDescription) -> Column {
-    Column { name: field.name, datatype: DataType::of_oid(field.type_id) }
+fn malformed(error: &Malformed) -> Error {
+    Error::Connection(error.to_string())
 }
 
-fn values(DataRow { mut data, .. }: DataRow) -> Vec<Option<String>> {
-    let next = || {
-        let length = usize::try_from(data.try_get_i32().ok()?).ok();
-        Some(length.map(|length| String::from_utf8_lossy(&data.split_to(length)).into_owned()))
-    };
-    std::iter::from_fn(next).collect()
+fn column(described: ColumnDescription) -> Column {
+    Column { name: described.name, datatype: DataType::of_oid(described.oid) }
 }
 
-fn diagnostic(fields: &[(u8, String)]) -> Diagnostic {
-    let field = |wanted| fields.iter().find(|(name, _)| *name == wanted).map(|(_, text)| text.clone());
+fn values(row: Row) -> Result<Vec<Option<String>>, Error> {
+    let values = row.into_values().map_err(|error| malformed(&error))?;
+    Ok(values.into_iter().map(|value| value.map(|bytes| String::from_utf8_lossy(&bytes).into_owned())).collect())
+}
+
+fn diagnostic(fields: &Fields) -> Diagnostic {
+    let field = |letter| fields.get(letter).map(String::from);
     Diagnostic {
         severity: field(b'S').unwrap_or_default(),
         message: field(b'M').unwrap_or_default(),

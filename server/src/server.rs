@@ -1,30 +1,21 @@
 //! Listens for connections, and ends them when the server ends.
 
-use std::collections::BTreeMap;
 use std::future::Future;
 use std::net::{SocketAddr, TcpListener};
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use engine::node::protocol::ClientId;
-use engine::sql::SqlState;
-use pgwire::messages::cancel::CancelRequest;
-use pgwire::messages::startup::SecretKey;
+use engine_postgres::Connection;
 use tokio::net::TcpStream;
 use tokio::runtime::Runtime;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
-use crate::connection::Connection;
-use crate::failure::{Error, Failure};
+use crate::failure::Error;
 use crate::hub::{Hub, STACK, Stopped};
-use crate::report::Report;
-use crate::session::{Activity, Session};
+use crate::link::Link;
 use crate::socket::Socket;
-use crate::startup::{self, Opening};
-use crate::wire::Wire;
 
 /// How long the server waits for its clients to take their last message.
 const FAREWELL: Duration = Duration::from_secs(2);
@@ -47,16 +38,6 @@ pub struct Server {
     address: SocketAddr,
     hub: Hub,
     stopped: Stopped,
-}
-
-/// The sessions that can be cancelled, by the process number that their clients know.
-type Sessions = Arc<Mutex<BTreeMap<i32, Cancellable>>>;
-
-struct Cancellable {
-    /// Only who knows the key can cancel.
-    key: i32,
-    activity: Arc<Activity>,
-    client: ClientId,
 }
 
 impl Server {
@@ -109,7 +90,7 @@ impl Server {
             let listener = tokio::net::TcpListener::from_std(listener);
             let listener = listener.map_err(|reason| Error::Listen { address, reason })?;
             let (ending, ended) = watch::channel(());
-            let (sessions, mut connections) = (Sessions::default(), JoinSet::new());
+            let mut connections = JoinSet::new();
             let mut end = std::pin::pin!(end);
             let result = loop {
                 tokio::select! {
@@ -119,7 +100,7 @@ impl Server {
                     Some(_) = connections.join_next() => {}
                     accepted = listener.accept() => match accepted {
                         Ok((stream, _)) => {
-                            connections.spawn(serve(stream, hub.clone(), Arc::clone(&sessions), ended.clone()));
+                            connections.spawn(serve(stream, hub.clone(), ended.clone()));
                         }
                         Err(error) => {
                             // Too many files are open, for example. Others may be closed soon.
@@ -143,73 +124,12 @@ impl Server {
 }
 
 /// Serves one connection, until the client leaves or the server ends.
-async fn serve(stream: TcpStream, hub: Hub, sessions: Sessions, mut ended: watch::Receiver<()>) {
-    let mut wire = Wire::new(Socket::tcp(stream));
-    let result = tokio::select! {
-        result = converse(&mut wire, hub, &sessions) => result,
+async fn serve(stream: TcpStream, hub: Hub, mut ended: watch::Receiver<()>) {
+    let mut link = Link::new(Connection::remote(), Socket::tcp(stream), hub);
+    tokio::select! {
+        // The client was told of the error.
+        _ = link.run() => {}
         // An error says that the sender is gone.
-        Err(_) = ended.changed() => Err(Failure::End(Report::error(SqlState::ADMIN_SHUTDOWN, "the server ends"))),
-    };
-    match result {
-        Ok(()) | Err(Failure::Closed) => {}
-        Err(Failure::Report(report) | Failure::End(report)) => {
-            // The client may be gone by now.
-            let _ = wire.put(&report.into_fatal());
-            let _ = wire.flush().await;
-        }
-    }
-}
-
-async fn converse(wire: &mut Wire, hub: Hub, sessions: &Sessions) -> Result<(), Failure> {
-    let settings = match startup::open(wire).await? {
-        Opening::Session(settings) => settings,
-        Opening::Cancel(request) => {
-            cancel(sessions, &hub, &request);
-            return Ok(());
-        }
-        Opening::Nothing => return Ok(()),
-    };
-    let mut session = Session::connect(hub).await?;
-    let key =
-        crate::random().map_err(|error| Failure::End(Report::error(SqlState::SYSTEM_ERROR, error.to_string())))? as i32;
-    let activity = Arc::clone(&session.activity);
-    let entry = Entry::new(sessions, Cancellable { key, activity, client: session.client() });
-    startup::introduce(wire, &mut session, &settings, (entry.process, key)).await?;
-    let mut connection = Connection::new(wire, session);
-    let result = connection.run().await;
-    // Before the session ends, because the next one can get the same number.
-    drop(entry);
-    result
-}
-
-/// Cancels what a session does. As in PostgreSQL, there is no answer, and a wrong key does nothing.
-fn cancel(sessions: &Sessions, hub: &Hub, request: &CancelRequest) {
-    let sessions = sessions.lock().unwrap_or_else(PoisonError::into_inner);
-    if let Some(Cancellable { key, activity, client }) = sessions.get(&request.pid)
-        && request.secret_key.eq_value(&SecretKey::I32(*key))
-        && activity.cancel()
-    {
-        hub.cancel(*client);
-    }
-}
-
-/// The entry of a session, which is removed when its connection ends.
-struct Entry<'s> {
-    sessions: &'s Sessions,
-    process: i32,
-}
-
-impl<'s> Entry<'s> {
-    fn new(sessions: &'s Sessions, session: Cancellable) -> Self {
-        let mut entries = sessions.lock().unwrap_or_else(PoisonError::into_inner);
-        let process = session.client as i32;
-        entries.insert(process, session);
-        Self { sessions, process }
-    }
-}
-
-impl Drop for Entry<'_> {
-    fn drop(&mut self) {
-        self.sessions.lock().unwrap_or_else(PoisonError::into_inner).remove(&self.process);
+        Err(_) = ended.changed() => link.shut_down().await,
     }
 }

@@ -4,7 +4,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::{Buf, BytesMut};
+use bytes::{Buf, Bytes, BytesMut};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream, Interest};
 use tokio::net::TcpStream;
 use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
@@ -35,7 +35,7 @@ impl Socket {
     }
 
     /// Sends all of `output`, and removes it there.
-    pub async fn write(&mut self, output: &mut BytesMut) -> io::Result<()> {
+    pub async fn write(&mut self, output: &mut Bytes) -> io::Result<()> {
         let writer = match self {
             Self::Tcp(_, writer) => writer,
             Self::Memory(stream) => return stream.write_all_buf(output).await,

@@ -82,6 +82,12 @@ impl<S: Storage> Session<S> {
         self.inputs.expect_columns(description);
     }
 
+    /// Makes the open transaction fail, as an error in a statement would.
+    pub fn fail_transaction(&mut self) {
+        self.state.fail(false);
+        self.release(false);
+    }
+
     /// Runs statements that are separated by semicolons, up to the first one that fails. Outside BEGIN and COMMIT, each
     /// statement is a transaction of its own.
     pub fn execute(&mut self, sql: &str) -> Result<Vec<Output>> {
@@ -159,13 +165,18 @@ impl<S: Storage> Session<S> {
         } else {
             self.state.adopt_settings();
         }
+        self.release(result.is_ok());
+        result
+    }
+
+    /// Gives up the snapshot and the locks that the session no longer needs after a statement.
+    fn release(&mut self, has_succeeded: bool) {
         if !self.in_transaction() {
             self.hold.release();
         }
-        if let Some(request) = self.locker.release(self.state.txn(), result.is_ok()) {
+        if let Some(request) = self.locker.release(self.state.txn(), has_succeeded) {
             self.shared.locks.tell(self.number, request, self.shared.snapshots.latest());
         }
-        result
     }
 
     /// Runs `work` in the open transaction, or in one of its own, until its result stands.

@@ -208,6 +208,12 @@ impl Gateway {
             Body::Execute { sql, params, transaction, begun, retry } => {
                 self.execute(client, &sql, params, transaction, begun, retry, machine, out)
             }
+            Body::Fail => {
+                let session = self.session(client);
+                session.state.fail(false);
+                session.reply(client, ReplyBody::failed_on_request(), &mut out.replies);
+                Ok(())
+            }
         }
     }
 

@@ -17,7 +17,7 @@ pub use super::snapshot::SnapshotMessage;
 use crate::encoding::{self, value::Format};
 use crate::mvcc::Version;
 use crate::raft::{Envelope, NodeId};
-use crate::sql::{Error, Output, types::Value};
+use crate::sql::{Error, Output, SqlState, types::Value};
 
 /// Identifies a client for as long as its transaction numbers are remembered.
 pub type ClientId = u64;
@@ -51,6 +51,9 @@ pub enum Body {
         /// Whether an earlier attempt at this COMMIT or statement may still take effect.
         retry: bool,
     },
+    /// Makes the open transaction fail, as an error in a statement would. It is for errors that the node does not see, such
+    /// as a wrong row in the data of COPY. The reply is [`ReplyBody::failed_on_request`].
+    Fail,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -83,6 +86,13 @@ pub enum ReplyBody {
     /// This only answers [`Body::Connect`] and the first statement of a transaction. It never comes from a cluster that keeps its
     /// first members, its whole log and all outcomes.
     Redirected(Box<Routes>),
+}
+
+impl ReplyBody {
+    /// The reply to [`Body::Fail`].
+    pub fn failed_on_request() -> Self {
+        Self::Failed(Error::new(SqlState::IN_FAILED_TRANSACTION, "the client has made its transaction fail"))
+    }
 }
 
 /// What a node knows of its cluster. The host maps ids to addresses.

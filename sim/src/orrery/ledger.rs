@@ -117,6 +117,7 @@ impl Ledger {
         match body {
             Body::Connect => format!("connects, request {request}"),
             Body::Disconnect => format!("disconnects, request {request}"),
+            Body::Fail => format!("makes its transaction fail, request {request}"),
             Body::Execute { sql, params, transaction, retry, .. } => {
                 self.requests.insert((*client, *request), *transaction);
                 let with = if params.is_empty() { String::new() } else { format!(" with {}", list(params)) };

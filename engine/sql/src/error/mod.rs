@@ -200,6 +200,7 @@ states! {
     QUERY_CANCELED = b"57014", "query_canceled";
     /// The server or its node has stopped.
     ADMIN_SHUTDOWN = b"57P01";
+    CANNOT_CONNECT_NOW = b"57P03";
     /// The operating system has refused something.
     SYSTEM_ERROR = b"58000";
     /// Reading or writing a temporary file failed.

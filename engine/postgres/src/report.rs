@@ -2,7 +2,8 @@
 
 use engine::sql::client::begins_with;
 use engine::sql::{self, Field, Output, SqlState, Write};
-use pgwire::messages::response::{ErrorResponse, NoticeResponse};
+
+use crate::message::{Backend, Fields};
 
 /// An error or a notice, as the protocol has it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -56,7 +57,7 @@ impl Report {
         self
     }
 
-    /// Moves the place of the error up, if the server has put lines in front of the statement.
+    /// Moves the place of the error up, if the session has put lines in front of the statement.
     #[must_use]
     pub fn moved(mut self, lines: u64) -> Self {
         self.position = self.position.map(|(line, column)| (line.saturating_sub(lines), column));
@@ -70,27 +71,23 @@ impl Report {
         self
     }
 
-    fn fields(self, severity: &str) -> Vec<(u8, String)> {
+    pub fn into_fields(self, severity: &str) -> Fields {
         let Self { state, message, character, others, .. } = self;
         let code = state.to_string();
         let mut fields = vec![(b'S', severity.into()), (b'V', severity.into()), (b'C', code), (b'M', message)];
         fields.extend(character.map(|character| (b'P', character.to_string())));
         fields.extend(others);
         // The protocol ends a text with a zero byte.
-        fields.into_iter().map(|(field, text)| (field, text.replace('\0', ""))).collect()
+        Fields(fields.into_iter().map(|(field, text)| (field, text.replace('\0', ""))).collect())
     }
 
-    pub fn into_error(self) -> ErrorResponse {
-        ErrorResponse::new(self.fields("ERROR"))
+    pub fn into_notice(self, severity: sql::Severity) -> Backend {
+        Backend::Notice(self.into_fields(severity.name()))
     }
 
-    /// For an error that ends the connection.
-    pub fn into_fatal(self) -> ErrorResponse {
-        ErrorResponse::new(self.fields("FATAL"))
-    }
-
-    pub fn into_notice(self, severity: sql::Severity) -> NoticeResponse {
-        NoticeResponse::new(self.fields(severity.name()))
+    /// The error for the host, which needs no details.
+    pub fn into_sql(self) -> sql::Error {
+        sql::Error::new(self.state, self.message)
     }
 }
 
@@ -156,11 +153,11 @@ mod tests {
     fn an_error_is_found_in_the_text_of_the_client() {
         let text = "SELECT 'ä';\nSELECT\n  x";
         let report = Report { position: Some((3, 3)), ..Report::error(SqlState::UNDEFINED_COLUMN, "no column") };
-        let fields = report.clone().within(text, &text[12..]).into_error().fields;
+        let fields = report.clone().within(text, &text[12..]).into_fields("ERROR").0;
         assert!(fields.contains(&(b'P', "22".into())), "{fields:?}");
         assert_eq!(text.chars().nth(21), Some('x'));
         // A text that is not a part of the other one counts from its own beginning.
-        let fields = report.within("", &String::from("\n\n  x")).into_error().fields;
+        let fields = report.within("", &String::from("\n\n  x")).into_fields("ERROR").0;
         assert!(fields.contains(&(b'P', "5".into())), "{fields:?}");
     }
 }

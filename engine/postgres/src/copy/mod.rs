@@ -11,14 +11,13 @@ mod statement;
 use engine::sql::client::{CopyHeader, CopyTable, Direction};
 use engine::sql::types::{Column, Value};
 use engine::sql::{Kind, SqlState};
-use pgwire::messages::PgWireFrontendMessage as Message;
-use pgwire::messages::copy::{CopyData, CopyDone, CopyInResponse, CopyOutResponse};
 
 use crate::client::Statement;
 use crate::command::unknown;
-use crate::connection::Connection;
+use crate::conversation::Conversation;
 use crate::encoding::Encoding;
 use crate::failure::Failure;
+use crate::message::{Backend, Frontend};
 use crate::report::Report;
 use crate::rows::table;
 use crate::value::Formats;
@@ -29,7 +28,7 @@ use statement::{Options, joined, name_of};
 const GENERATED: &str =
     "SELECT attname FROM pg_catalog.pg_attribute WHERE attrelid = $1::regclass AND attgenerated = 's'";
 
-impl Connection<'_> {
+impl Conversation<'_> {
     /// `last` says that the client waits for the result before it sends more.
     pub async fn copy(&mut self, copy: &Copy, last: bool) -> Result<(), Failure> {
         self.copy_rows(copy, last).await.map_err(Failure::without_position)
@@ -68,32 +67,32 @@ impl Connection<'_> {
 
     async fn copy_in(&mut self, table: &CopyTable, options: &Options) -> Result<usize, Failure> {
         let mut batch = Batch::new(table, &mut self.session).await?;
-        let (code, mut reader) = match options.format(&batch.names)? {
+        let mut reader = match options.format(&batch.names)? {
             Some(format) => {
                 batch.next_line += i64::from(format.header != CopyHeader::Absent);
-                (0, Reader::Text(format::Reader::new(format), options.encoding.unwrap_or(self.wire.encoding)))
+                Reader::Text(format::Reader::new(format), options.encoding.unwrap_or(self.wire.encoding))
             }
-            None => (1, Reader::Binary(binary::Reader::new(&batch.oids, self.wire.encoding))),
+            None => Reader::Binary(binary::Reader::new(&batch.oids, self.wire.encoding)),
         };
-        let width = batch.names.len();
-        self.wire.put(&CopyInResponse::new(code, width as i16, vec![code.into(); width]))?;
+        self.wire
+            .put(&Backend::CopyIn { is_binary: matches!(reader, Reader::Binary(_)), columns: batch.names.len() })?;
         loop {
             let end = match self.wire.receive().await? {
-                Some(Message::CopyData(data)) => {
-                    reader.push(&data.data)?;
+                Some(Frontend::CopyData(data)) => {
+                    reader.push(&data)?;
                     false
                 }
-                Some(Message::CopyDone(_)) => true,
-                Some(Message::CopyFail(fail)) => {
+                Some(Frontend::CopyDone) => true,
+                Some(Frontend::CopyFail(reason)) => {
                     return Err(Report::error(
                         SqlState::QUERY_CANCELED,
-                        format!("the client has ended the COPY: {}", fail.message),
+                        format!("the client has ended the COPY: {reason}"),
                     )
                     .into());
                 }
                 // Some clients send a Sync before they know that the server waits for data.
-                Some(Message::Flush(_) | Message::Sync(_)) => continue,
-                Some(Message::Terminate(_)) | None => return Err(Failure::Closed),
+                Some(Frontend::Flush | Frontend::Sync) => continue,
+                Some(Frontend::Terminate) | None => return Err(Failure::Closed),
                 Some(_) => {
                     return Err(Failure::End(Report::error(
                         SqlState::PROTOCOL_VIOLATION,
@@ -119,10 +118,9 @@ impl Connection<'_> {
         let columns = results.columns().ok_or_else(no_rows)?.into_owned();
         let format = options.format(&columns.iter().map(|column| column.name.clone()).collect::<Vec<_>>())?;
         let encoding = options.encoding.filter(|_| format.is_some()).unwrap_or(self.wire.output_encoding());
-        let code = i8::from(format.is_none());
-        self.wire.put(&CopyOutResponse::new(code, columns.len() as i16, vec![code.into(); columns.len()]))?;
+        self.wire.put(&Backend::CopyOut { is_binary: format.is_none(), columns: columns.len() })?;
         if let Some(header) = format.as_ref().and_then(format::Format::header) {
-            self.wire.put(&CopyData::new(encoding.encode(header)?.into()))?;
+            self.wire.put(&Backend::CopyData(encoding.encode(header)?.into()))?;
         }
         // Drivers expect the binary header in one message with the first row.
         let (mut data, mut count) = (if format.is_none() { binary::HEADER.to_vec() } else { Vec::new() }, 0);
@@ -134,7 +132,7 @@ impl Connection<'_> {
                 } else {
                     binary::write(&columns, row, encoding, &mut data)?;
                 }
-                self.wire.put(&CopyData::new(std::mem::take(&mut data).into()))?;
+                self.wire.put(&Backend::CopyData(std::mem::take(&mut data).into()))?;
                 self.wire.relieve().await?;
             }
             count += rows.len();
@@ -143,9 +141,9 @@ impl Connection<'_> {
             }
         }
         if format.is_none() {
-            self.wire.put(&CopyData::new([&data, binary::TRAILER].concat().into()))?;
+            self.wire.put(&Backend::CopyData([&data, binary::TRAILER].concat().into()))?;
         }
-        self.wire.put(&CopyDone::new())?;
+        self.wire.put(&Backend::CopyDone)?;
         Ok(count)
     }
 }

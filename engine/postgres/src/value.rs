@@ -8,10 +8,10 @@ use std::borrow::Cow;
 use bytes::BytesMut;
 use engine::sql::SqlState;
 use engine::sql::types::{Column, DataType, Style, TimestampTz, Value, Zone};
-use pgwire::messages::data::{DataRow, FieldDescription, RowDescription};
 
 use crate::binary;
 use crate::failure::Failure;
+use crate::message::{Backend, ColumnDescription, Row};
 use crate::report::Report;
 
 /// The type of a parameter.
@@ -114,12 +114,17 @@ impl Formats {
         told.filter(|told| told.element().is_number() && self.is_binary(position)).unwrap_or(own)
     }
 
-    pub fn describe(&self, columns: &[Column]) -> RowDescription {
-        let fields = columns.iter().enumerate().map(|(position, column)| {
-            let (datatype, format) = (self.datatype(position, column), self.is_binary(position).into());
-            FieldDescription::new(column.name.replace('\0', ""), 0, 0, datatype.oid(), datatype.length(), -1, format)
+    pub fn describe(&self, columns: &[Column]) -> Backend {
+        let described = columns.iter().enumerate().map(|(position, column)| {
+            let (name, datatype) = (column.name.replace('\0', ""), self.datatype(position, column));
+            ColumnDescription {
+                name,
+                oid: datatype.oid(),
+                length: datatype.length(),
+                is_binary: self.is_binary(position),
+            }
         });
-        RowDescription::new(fields.collect())
+        Backend::RowDescription(described.collect())
     }
 
     /// Prepares the values of a row that are sent as texts.
@@ -134,7 +139,7 @@ impl Formats {
     }
 
     /// Writes a row of a result.
-    pub fn encode(&self, columns: &[Column], row: &[Value]) -> Result<DataRow, Failure> {
+    pub fn encode(&self, columns: &[Column], row: &[Value]) -> Result<Row, Failure> {
         let mut data = BytesMut::new();
         for (position, (value, column)) in row.iter().zip(columns).enumerate() {
             match self.is_binary(position).then(|| self.datatype(position, column)) {
@@ -143,7 +148,7 @@ impl Formats {
                 Some(datatype) => binary::write(value, datatype, &mut data),
             }
         }
-        Ok(DataRow::new(data, row.len() as i16))
+        Ok(Row { width: row.len() as u16, data })
     }
 }
 
@@ -184,7 +189,7 @@ mod tests {
         ] {
             let error = Parameter { oid: datatype.oid(), is_declared: true }.decode(is_binary, bytes).unwrap_err();
             let Failure::Report(report) = error else { panic!("{error:?}") };
-            let fields = report.into_error().fields;
+            let fields = report.into_fields("ERROR").0;
             assert!(fields.contains(&(b'C', code.into())), "{fields:?}");
         }
     }

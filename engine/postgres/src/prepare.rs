@@ -11,7 +11,7 @@ use engine::sql::{self, Output, SqlState};
 
 use crate::client::Statement;
 use crate::command::Command;
-use crate::connection::Connection;
+use crate::conversation::Conversation;
 use crate::failure::Failure;
 use crate::report::Report;
 use crate::rows::Results;
@@ -51,7 +51,7 @@ fn with_casts(Prepare { types, statement, uses, .. }: &Prepare) -> String {
     text + &statement[copied..]
 }
 
-impl Connection<'_> {
+impl Conversation<'_> {
     pub async fn preparation(&mut self, preparation: &Preparation) -> Result<(), Failure> {
         self.session.check_failed()?;
         let tag = match preparation {

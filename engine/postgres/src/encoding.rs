@@ -2,12 +2,12 @@
 
 use std::borrow::Cow;
 
-use bytes::{Buf, BufMut, BytesMut};
+use bytes::{Buf, BufMut};
 use engine::sql::types::{DataType, Value};
 use engine::sql::{self, SqlState};
-use pgwire::messages::data::DataRow;
 
 use crate::failure::Failure;
+use crate::message::Row;
 use crate::report::Report;
 use crate::value::{Formats, Parameter};
 
@@ -108,12 +108,12 @@ impl Encoding {
     }
 
     /// Converts a row that was written from these values.
-    pub fn encode_row(self, mut row: DataRow, values: &[Value], formats: &Formats) -> Result<DataRow, Report> {
+    pub fn encode_row(self, mut row: Row, values: &[Value], formats: &Formats) -> Result<Row, Report> {
         if !self.converts() {
             return Ok(row);
         }
         let mut written = row.data.split();
-        for (position, value) in values.iter().enumerate().take(row.field_count as usize) {
+        for (position, value) in values.iter().enumerate().take(row.width.into()) {
             let Ok(length) = usize::try_from(written.get_i32()) else {
                 row.data.put_i32(-1);
                 continue;
@@ -139,22 +139,13 @@ impl Encoding {
             .with_hint("use the text format, or set client_encoding to UTF8"))
     }
 
-    /// Converts the names and explanations in a message of the server. A missing character becomes `?`.
-    pub fn encode_message(self, message: &mut BytesMut) {
-        // The bytes before the first text, and behind each one.
-        let (head, gap) = match message.first() {
-            Some(b'E' | b'N' | b'S') => (5, 1),
-            Some(b'T') => (7, 19),
-            _ => return,
-        };
-        let mut rest = message.split_off(head);
-        while let Some(length) = rest.iter().position(|&byte| byte == 0) {
-            message
-                .extend(String::from_utf8_lossy(&rest.split_to(length)).chars().map(|c| self.byte(c).unwrap_or(b'?')));
-            message.put(rest.split_to(gap));
+    /// Converts a name or an explanation from UTF-8. A missing character becomes `?`.
+    pub fn encode_lossy(self, text: &str) -> Cow<'_, [u8]> {
+        if self.converts() {
+            text.chars().map(|c| self.byte(c).unwrap_or(b'?')).collect()
+        } else {
+            text.as_bytes().into()
         }
-        let length = message.len() as u32 - 1;
-        message[1..5].copy_from_slice(&length.to_be_bytes());
     }
 }
 

@@ -4,14 +4,18 @@ use std::ops::Deref;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use engine::node::protocol::{Body, ClientId, Reply, ReplyBody, Request};
+use engine::node::protocol::{Body, ClientId, Reply, ReplyBody, Request, next_transaction};
 use engine::sql::types::Value;
 use engine::sql::{self, Description, Kind, Limits, Output, SqlState};
+
+use crate::failure::Failure;
+use crate::message::Status;
+use crate::report::Report;
 
 /// The longest statement that a session can allow with the setting `max_statement_length`.
 pub const LIMITS: Limits = Limits { length: 64 << 20, depth: 200 };
 
-/// An SQL statement as the client sent it, and what the server has to know of it.
+/// An SQL statement as the client sent it, and what the session has to know of it.
 #[derive(Clone, Debug)]
 pub struct Statement {
     pub sql: Arc<str>,
@@ -32,7 +36,7 @@ impl Statement {
         Ok(Self { sql: sql.into(), kind, writes, is_in_the_past, description: None })
     }
 
-    /// A statement that only reads, and that the server need not parse.
+    /// A statement that only reads, and that the session need not parse.
     pub fn unparsed(sql: Arc<str>) -> Self {
         Self { sql, kind: Kind::Query, writes: false, is_in_the_past: false, description: None }
     }
@@ -46,16 +50,6 @@ impl Statement {
 /// Writes a name or a string for a statement.
 pub fn quoted(text: &str, quote: &str) -> String {
     format!("{quote}{}{quote}", text.replace(quote, &quote.repeat(2)))
-}
-
-/// The state of a client's transaction.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Status {
-    /// No transaction is open.
-    Idle,
-    Open,
-    /// A statement has failed, so the transaction can only be rolled back.
-    Failed,
 }
 
 /// The output of a statement. The node keeps its reply for a while, so the output is shared with it and not copied.
@@ -121,21 +115,30 @@ impl Client {
         self.request(Body::Execute { sql, params, transaction: self.transaction, begun, retry: false })
     }
 
+    pub fn fail(&self) -> Request {
+        self.request(Body::Fail)
+    }
+
     /// Takes the reply to [`Client::connect`].
-    pub fn connected(&mut self, reply: &Reply) {
-        if let ReplyBody::Connected(connection) = reply.body {
-            self.connection = connection;
-        }
+    pub fn connected(&mut self, reply: &Reply) -> Result<(), Failure> {
+        let ReplyBody::Connected(connection) = reply.body else { return Err(refusal(&reply.body)) };
+        self.connection = connection;
+        Ok(())
+    }
+
+    /// Whether the node wants the first statement of a transaction again, under a new number.
+    pub fn is_redirected(&self, reply: &Reply) -> bool {
+        let ReplyBody::Redirected(routes) = &reply.body else { return false };
+        self.numbers.fetch_max(next_transaction(self.transaction, routes.position), Ordering::Relaxed);
+        !routes.must_leave
     }
 
     /// Takes the reply to [`Client::execute`] of a statement of this kind.
-    pub fn executed(&mut self, kind: &Kind, reply: Arc<Reply>) -> Result<Answer, sql::Error> {
+    pub fn executed(&mut self, kind: &Kind, reply: Arc<Reply>) -> Result<Answer, Failure> {
         let result = match &reply.body {
             ReplyBody::Executed { .. } => Ok(Answer(reply)),
-            ReplyBody::Failed(error) => Err(error.clone()),
-            ReplyBody::Connected(_) | ReplyBody::NotConnected | ReplyBody::Redirected(_) => {
-                Err(sql::Error::new(SqlState::CONNECTION_FAILURE, "the node does not know the session"))
-            }
+            ReplyBody::Failed(error) => Err(error.clone().into()),
+            other => return Err(refusal(other)),
         };
         self.status = match (self.status, kind, &result) {
             (_, Kind::Commit | Kind::Rollback, _) => Status::Idle,
@@ -147,4 +150,16 @@ impl Client {
         };
         result
     }
+}
+
+/// Ends a connection whose node no longer serves it. The session's settings and locks are gone, so it cannot go on.
+fn refusal(reply: &ReplyBody) -> Failure {
+    Failure::End(match reply {
+        ReplyBody::Redirected(_) => {
+            Report::error(SqlState::CANNOT_CONNECT_NOW, "this node is no voter of its cluster, or lacks its data")
+                .with_hint("connect to another node")
+        }
+        // A commit that was under way may still take effect.
+        _ => Report::error(SqlState::CONNECTION_FAILURE, "the node has ended the session"),
+    })
 }

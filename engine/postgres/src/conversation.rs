@@ -5,24 +5,22 @@
 
 use std::collections::BTreeMap;
 
+use engine::sql::client::statements as statements_of;
 use engine::sql::types::Value;
 use engine::sql::{Kind, Notice, Setting, Severity, SqlState};
-use pgwire::messages::PgWireFrontendMessage as Message;
-use pgwire::messages::response::{CommandComplete, EmptyQueryResponse, ReadyForQuery, TransactionStatus};
-use pgwire::messages::startup::ParameterStatus;
 
-use crate::client::{Statement, Status};
+use crate::client::Statement;
 use crate::command::Command;
 use crate::extended::{Life, Portal, Prepared};
 use crate::failure::Failure;
+use crate::message::{Backend, Frontend, Status};
 use crate::report::{Report, tag};
 use crate::rows::Results;
-use crate::script;
 use crate::session::Session;
 use crate::value::Formats;
 use crate::wire::Wire;
 
-pub struct Connection<'w> {
+pub struct Conversation<'w> {
     pub wire: &'w mut Wire,
     pub session: Session,
     /// By name. The unnamed one has an empty name, as has the unnamed portal.
@@ -30,19 +28,14 @@ pub struct Connection<'w> {
     pub portals: BTreeMap<String, Portal>,
 }
 
-impl<'w> Connection<'w> {
+impl<'w> Conversation<'w> {
     pub fn new(wire: &'w mut Wire, session: Session) -> Self {
         Self { wire, session, statements: BTreeMap::new(), portals: BTreeMap::new() }
     }
 
     /// Serves the client until it leaves.
     pub async fn run(&mut self) -> Result<(), Failure> {
-        let watch = self.session.cancel_when(self.wire.socket.closed());
-        let result = tokio::select! {
-            biased;
-            result = self.converse() => result,
-            never = watch => match never {},
-        };
+        let result = self.converse().await;
         self.portals.clear();
         if let Err(Failure::Report(report)) = self.session.close().await {
             tracing::warn!(?report, "the temporary tables of a session stay until the next start");
@@ -55,24 +48,24 @@ impl<'w> Connection<'w> {
         let (mut skipping, mut idle) = (false, true);
         while let Some(message) = self.wire.receive().await? {
             if std::mem::take(&mut idle) {
-                self.session.activity.set_busy(true);
+                self.session.canceller.set_busy(true);
             }
             match message {
-                Message::Terminate(_) => break,
-                Message::Sync(_) => {
+                Frontend::Terminate => break,
+                Frontend::Sync => {
                     (skipping, idle) = (false, true);
                     self.finish().await?;
                 }
                 _ if skipping => {}
-                Message::Query(query) => {
-                    let result = self.query(&query.query).await;
+                Frontend::Query(query) => {
+                    let result = self.query(&query).await;
                     self.report(result).await?;
                     self.finish().await?;
                     idle = true;
                 }
-                Message::Flush(_) => self.wire.flush().await?,
+                Frontend::Flush => self.wire.flush().await?,
                 // The rest of a COPY that has failed.
-                Message::CopyData(_) | Message::CopyDone(_) | Message::CopyFail(_) => {}
+                Frontend::CopyData(_) | Frontend::CopyDone | Frontend::CopyFail(_) => {}
                 message => {
                     let result = self.extended(message).await;
                     skipping = self.report(result).await?;
@@ -88,7 +81,7 @@ impl<'w> Connection<'w> {
         match result {
             Ok(()) => Ok(false),
             Err(Failure::Report(report)) => {
-                self.wire.put(&report.into_error())?;
+                self.wire.put(&Backend::Error(report.into_fields("ERROR")))?;
                 self.session.fail().await?;
                 Ok(true)
             }
@@ -109,13 +102,16 @@ impl<'w> Connection<'w> {
     pub fn complete(&mut self, tag: String) -> Result<(), Failure> {
         self.notify()?;
         self.report_encoding()?;
-        self.wire.put(&CommandComplete::new(tag))
+        self.wire.put(&Backend::CommandComplete(tag))
     }
 
     fn report_encoding(&mut self) -> Result<(), Failure> {
         if self.wire.encoding != self.session.encoding {
             self.wire.encoding = self.session.encoding;
-            self.wire.put(&ParameterStatus::new("client_encoding".into(), self.wire.encoding.name().into()))?;
+            self.wire.put(&Backend::ParameterStatus {
+                name: "client_encoding".into(),
+                value: self.wire.encoding.name().into(),
+            })?;
         }
         Ok(())
     }
@@ -128,33 +124,29 @@ impl<'w> Connection<'w> {
     }
 
     fn ready(&mut self) -> Result<(), Failure> {
-        self.session.activity.set_busy(false);
+        self.session.canceller.set_busy(false);
         self.report_encoding()?;
         for (name, value) in self.session.take_changes() {
-            self.wire.put(&ParameterStatus::new(name.into(), value))?;
+            self.wire.put(&Backend::ParameterStatus { name: name.into(), value })?;
         }
         self.end_portals();
-        let status = match self.session.status() {
-            Status::Idle => TransactionStatus::Idle,
-            Status::Open => TransactionStatus::Transaction,
-            Status::Failed => TransactionStatus::Error,
-        };
-        if status == TransactionStatus::Idle {
+        let status = self.session.status();
+        if status == Status::Idle {
             self.portals.retain(|_, portal| portal.life == Life::Session);
         }
-        self.wire.put(&ReadyForQuery::new(status))
+        self.wire.put(&Backend::ReadyForQuery(status))
     }
 
     /// Runs the statements of a text, up to the first one that fails.
-    async fn query(&mut self, text: &str) -> Result<(), Failure> {
-        self.check_text()?;
-        let statements = script::statements(text);
+    async fn query(&mut self, bytes: &[u8]) -> Result<(), Failure> {
+        let text = &self.wire.sql(bytes)?;
+        let statements = statements_of(text);
         // Parse all of them first, so that none runs if there is a syntax error.
         let parse =
             |&statement: &&str| Command::parse(statement).map_err(|error| Report::from(error).within(text, statement));
         let commands = statements.iter().map(parse).collect::<Result<Vec<_>, _>>()?;
         if commands.is_empty() {
-            self.wire.put(&EmptyQueryResponse::new())?;
+            self.wire.put(&Backend::EmptyQuery)?;
         }
         for (position, (command, statement)) in commands.iter().zip(&statements).enumerate() {
             let last = position + 1 == statements.len();
@@ -207,17 +199,5 @@ impl<'w> Connection<'w> {
             self.wire.put(&Report::error(state, message).into_notice(Severity::Warning))?;
         }
         Ok(results)
-    }
-
-    /// Refuses an SQL text that is not valid in the client's encoding.
-    pub fn check_text(&self) -> Result<(), Report> {
-        if self.wire.garbled {
-            Err(Report::error(
-                SqlState::CHARACTER_NOT_IN_REPERTOIRE,
-                format!("the statement is not valid {}", self.wire.encoding.name()),
-            ))
-        } else {
-            Ok(())
-        }
     }
 }

@@ -1,4 +1,4 @@
-//! What a client can ask for: an SQL statement, or something that the server itself does.
+//! What a client can ask for: an SQL statement, or something that the session itself does.
 
 use std::fmt::Debug;
 
@@ -9,7 +9,6 @@ use crate::client::{LIMITS, Statement};
 use crate::copy::Copy;
 use crate::cursor::Cursor;
 use crate::prepare::Preparation;
-use crate::script;
 
 #[derive(Clone, Debug)]
 pub enum Command {
@@ -24,7 +23,7 @@ pub enum Command {
 
 impl Command {
     pub fn parse(text: &str) -> Result<Self, sql::Error> {
-        if script::is_empty(text) {
+        if syntax::is_empty(text) {
             return Ok(Self::Empty);
         }
         let Some(command) = syntax::parse(text, LIMITS)? else { return Statement::parse(text).map(Self::Statement) };
@@ -47,7 +46,7 @@ impl Command {
     }
 }
 
-/// The error for syntax that the grammar has, and that the server cannot run yet.
+/// The error for syntax that the grammar has, and that a session cannot run yet.
 pub fn unknown(syntax: &impl Debug) -> sql::Error {
     sql::Error::unsupported(format!("{syntax:?}"))
 }

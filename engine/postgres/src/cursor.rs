@@ -7,11 +7,12 @@ use engine::sql::client::{Declare, Fetch, Motion};
 use engine::sql::types::Value;
 use engine::sql::{Output, SqlState};
 
-use crate::client::{Statement, Status};
+use crate::client::Statement;
 use crate::command::{Command, unknown};
-use crate::connection::Connection;
+use crate::conversation::Conversation;
 use crate::extended::{Life, Portal};
 use crate::failure::Failure;
+use crate::message::Status;
 use crate::report::Report;
 use crate::rows::Results;
 use crate::value::Formats;
@@ -25,7 +26,7 @@ pub enum Cursor {
     Close(Option<String>),
 }
 
-impl Connection<'_> {
+impl Conversation<'_> {
     /// `formats` are those of a client that has asked for the columns before.
     pub async fn cursor(
         &mut self,

@@ -9,18 +9,13 @@ use std::sync::{Arc, OnceLock};
 use engine::sql::client::Fetch;
 use engine::sql::types::{Column, DataType, Value};
 use engine::sql::{Description, Kind, Output, SqlState};
-use pgwire::messages::PgWireFrontendMessage as Message;
-use pgwire::messages::data::{NoData, ParameterDescription};
-use pgwire::messages::extendedquery::{
-    Bind, BindComplete, CloseComplete, Execute, Parse, ParseComplete, PortalSuspended, TARGET_TYPE_BYTE_STATEMENT,
-};
-use pgwire::messages::response::EmptyQueryResponse;
 
 use crate::client::Statement;
 use crate::command::Command;
-use crate::connection::Connection;
+use crate::conversation::Conversation;
 use crate::cursor::Cursor;
 use crate::failure::Failure;
+use crate::message::{Backend, Bind, Frontend, Target};
 use crate::report::{Report, tag};
 use crate::rows::Results;
 use crate::value::{self, Formats, Parameter};
@@ -87,41 +82,30 @@ pub struct Types {
     columns: Option<Vec<Column>>,
 }
 
-impl Connection<'_> {
-    pub async fn extended(&mut self, message: Message) -> Result<(), Failure> {
+impl Conversation<'_> {
+    pub async fn extended(&mut self, message: Frontend) -> Result<(), Failure> {
         match message {
-            Message::Parse(parse) => self.parse(parse),
-            Message::Bind(bind) => self.bind(bind).await,
-            Message::Describe(describe) => {
-                let name = describe.name.unwrap_or_default();
-                if describe.target_type == TARGET_TYPE_BYTE_STATEMENT {
-                    self.describe_statement(&name).await
-                } else {
-                    self.describe_portal(&name).await
+            Frontend::Parse { name, sql, oids } => self.parse(name, &sql, &oids),
+            Frontend::Bind(bind) => self.bind(bind).await,
+            Frontend::Describe(Target::Statement(name)) => self.describe_statement(&name).await,
+            Frontend::Describe(Target::Portal(name)) => self.describe_portal(&name).await,
+            Frontend::Execute { portal, max_rows } => self.execute_portal(portal, max_rows).await,
+            Frontend::Close(target) => {
+                match target {
+                    Target::Statement(name) => drop(self.statements.remove(&name)),
+                    Target::Portal(name) => drop(self.portals.remove(&name)),
                 }
+                self.wire.put(&Backend::CloseComplete)
             }
-            Message::Execute(execute) => self.execute_portal(execute).await,
-            Message::Close(close) => {
-                let name = close.name.unwrap_or_default();
-                if close.target_type == TARGET_TYPE_BYTE_STATEMENT {
-                    self.statements.remove(&name);
-                } else {
-                    self.portals.remove(&name);
-                }
-                self.wire.put(&CloseComplete::new())
-            }
-            _ => Err(Failure::End(Report::error(
-                SqlState::PROTOCOL_VIOLATION,
-                "the message does not fit the state of the connection",
-            ))),
+            other => unreachable!("{other:?} is not about prepared statements"),
         }
     }
 
-    fn parse(&mut self, Parse { name, query, type_oids, .. }: Parse) -> Result<(), Failure> {
-        self.check_text()?;
+    fn parse(&mut self, name: String, sql: &[u8], oids: &[u32]) -> Result<(), Failure> {
+        let query = self.wire.sql(sql)?;
         let command = Command::parse(&query).map_err(|error| Report::from(error).within(&query, &query))?;
-        self.add_prepared(name.unwrap_or_default(), query.into(), command, &type_oids)?;
-        self.wire.put(&ParseComplete::new())
+        self.add_prepared(name, query.into(), command, oids)?;
+        self.wire.put(&Backend::ParseComplete)
     }
 
     /// `oids` are the types of the first parameters, with 0 where the statement decides.
@@ -146,18 +130,17 @@ impl Connection<'_> {
     }
 
     async fn bind(&mut self, bind: Bind) -> Result<(), Failure> {
-        let name = bind.statement_name.unwrap_or_default();
-        let portal = bind.portal_name.unwrap_or_default();
-        let formats = Formats { codes: bind.parameter_format_codes, described: Vec::new() };
+        let (name, portal) = (bind.statement, bind.portal);
+        let formats = Formats { codes: bind.param_formats, described: Vec::new() };
         let param = |params: &[Parameter], position: usize| params.get(position).copied().unwrap_or_default();
         let params = &self.prepared(&name)?.params;
         // A binary value says nothing without its type.
-        if (0..bind.parameters.len()).any(|position| formats.is_binary(position) && param(params, position).oid == 0) {
+        if (0..bind.params.len()).any(|position| formats.is_binary(position) && param(params, position).oid == 0) {
             self.types_of_statement(&name).await?;
         }
         let Prepared { text, command, params, described, known } = self.prepared(&name)?;
-        let mut values = Vec::with_capacity(bind.parameters.len());
-        for (position, bytes) in bind.parameters.iter().enumerate() {
+        let mut values = Vec::with_capacity(bind.params.len());
+        for (position, bytes) in bind.params.iter().enumerate() {
             values.push(match bytes {
                 None => Value::Null,
                 Some(bytes) => {
@@ -165,11 +148,11 @@ impl Connection<'_> {
                 }
             });
         }
-        let formats = Formats { codes: bind.result_column_format_codes, described: described.clone() };
+        let formats = Formats { codes: bind.result_formats, described: described.clone() };
         let new =
             Portal { known: Arc::clone(known), ..Portal::new(Arc::clone(text), command.clone(), values, formats) };
         self.portals.insert(portal, new);
-        self.wire.put(&BindComplete::new())
+        self.wire.put(&Backend::BindComplete)
     }
 
     pub fn prepared(&self, name: &str) -> Result<&Prepared, Report> {
@@ -184,7 +167,7 @@ impl Connection<'_> {
 
     async fn describe_statement(&mut self, name: &str) -> Result<(), Failure> {
         let Types { params, columns } = self.types_of_statement(name).await?;
-        self.wire.put(&ParameterDescription::new(params))?;
+        self.wire.put(&Backend::ParameterDescription(params))?;
         self.describe(columns.as_deref(), &Formats::default())
     }
 
@@ -211,7 +194,7 @@ impl Connection<'_> {
     fn describe(&mut self, columns: Option<&[Column]>, formats: &Formats) -> Result<(), Failure> {
         match columns {
             Some(columns) => self.wire.put(&formats.describe(columns)),
-            None => self.wire.put(&NoData::new()),
+            None => self.wire.put(&Backend::NoData),
         }
     }
 
@@ -301,9 +284,8 @@ impl Connection<'_> {
         Ok(results)
     }
 
-    async fn execute_portal(&mut self, execute: Execute) -> Result<(), Failure> {
-        let name = execute.name.unwrap_or_default();
-        let most = usize::try_from(execute.max_rows).ok().filter(|&most| most > 0).unwrap_or(usize::MAX);
+    async fn execute_portal(&mut self, name: String, max_rows: i32) -> Result<(), Failure> {
+        let most = usize::try_from(max_rows).ok().filter(|&most| most > 0).unwrap_or(usize::MAX);
         let mut portal = self.take_portal(&name)?;
         let result = self.run_portal(&mut portal, most).await;
         self.portals.insert(name, portal);
@@ -323,7 +305,7 @@ impl Connection<'_> {
         let last = self.wire.sync_follows();
         let results = match (command, results) {
             (_, Some(results)) => results,
-            (Command::Empty, _) => return self.wire.put(&EmptyQueryResponse::new()),
+            (Command::Empty, _) => return self.wire.put(&Backend::EmptyQuery),
             (Command::Copy(copy), _) => return self.copy(copy, false).await,
             (Command::Cursor(cursor), _) => return self.cursor(cursor, params, Some(formats)).await,
             (Command::Preparation(preparation), _) => return self.preparation(preparation).await,
@@ -335,7 +317,7 @@ impl Connection<'_> {
         };
         let (rows, more) = results.send(&mut self.session, self.wire, Some(formats), most).await?;
         *done = !more;
-        if more { self.wire.put(&PortalSuspended::new()) } else { self.complete(tag(text, results.output(), rows)) }
+        if more { self.wire.put(&Backend::PortalSuspended) } else { self.complete(tag(text, results.output(), rows)) }
     }
 }
 

@@ -3,56 +3,26 @@
 //! As in PostgreSQL, the statements that a client sends at once are one transaction, unless they contain BEGIN or
 //! COMMIT. The session opens this *implicit* transaction when another statement may follow, and when the rows of a
 //! statement may turn out not to fit the client's encoding. An error then undoes the statement.
-//!
-//! A request to cancel takes effect between statements, and on a statement that runs apart from the node or waits for a
-//! lock. One that the node runs itself is over at once.
 
-use std::convert::Infallible;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
-use std::time::Duration;
 
-use engine::node::protocol::ClientId;
+use engine::node::protocol::Reply;
 use engine::sql::types::{Style, Value};
 use engine::sql::{Kind, Notice, Output, Reported, Severity, SqlState};
-use tokio::sync::{Mutex, oneshot};
 
-use crate::client::{Answer, Client, Statement, Status};
+use crate::call::{Call, Response};
+use crate::cancel::Canceller;
+use crate::client::{Answer, Client, Statement};
+use crate::connection::Effect;
 use crate::encoding::Encoding;
 use crate::failure::Failure;
-use crate::host::Response;
-use crate::hub::Hub;
+use crate::message::{CancelKey, Status};
+use crate::port::Port;
 use crate::report::Report;
 use crate::rows::Results;
 use crate::stream::{Part, Stream};
 
-/// For so long, the work of a client that has left goes on. It may have sent its last statements without waiting.
-const GRACE: Duration = Duration::from_millis(250);
-
 const ENCODING: &str = "client_encoding";
-
-/// What another connection needs to cancel the work of a session.
-#[derive(Default)]
-pub struct Activity {
-    busy: AtomicBool,
-    cancelled: AtomicBool,
-    /// Whether the client has left.
-    abandoned: AtomicBool,
-}
-
-impl Activity {
-    pub fn set_busy(&self, busy: bool) {
-        self.cancelled.store(false, Ordering::Relaxed);
-        self.busy.store(busy, Ordering::Release);
-    }
-
-    /// Returns false if the request comes too late. It must then cancel neither the next statement nor an open cursor.
-    pub fn cancel(&self) -> bool {
-        let is_busy = self.busy.load(Ordering::Acquire);
-        self.cancelled.fetch_or(is_busy, Ordering::Relaxed);
-        is_busy
-    }
-}
 
 /// What an implicit transaction has done so far.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -64,15 +34,13 @@ enum Implicit {
 }
 
 pub struct Session {
-    hub: Hub,
+    port: Port,
     client: Client,
     /// `None` unless the open transaction is implicit.
     implicit: Option<Implicit>,
-    pub activity: Arc<Activity>,
-    /// The reply to a query whose rows are still on their way.
-    unanswered: Option<oneshot::Receiver<Response>>,
-    /// These rows, as long as somebody wants them.
-    stream: Weak<Mutex<Stream>>,
+    pub canceller: Canceller,
+    /// The rows of a query that has no reply yet. They are there as long as somebody wants them.
+    unanswered: Option<Weak<Stream>>,
     /// The settings after the last reply.
     reported: Reported,
     /// Those of them that the client knows.
@@ -86,18 +54,19 @@ pub struct Session {
 }
 
 impl Session {
-    pub async fn connect(hub: Hub) -> Result<Self, Failure> {
-        let mut client = hub.client();
-        let Response { reply, reported, .. } = hub.ask(client.connect(), None).await.ok_or_else(stopped)?;
-        client.connected(&reply);
+    pub async fn connect(port: Port) -> Result<Self, Failure> {
+        let (mut client, canceller) = port.admission().await?;
+        port.call(client.connect().into())?;
+        let Response { reply, reported, .. } = port.response().await?;
+        client.connected(&reply)?;
+        let ended = || Failure::End(Report::error(SqlState::CONNECTION_FAILURE, "the node has ended the session"));
         Ok(Self {
-            hub,
+            port,
             client,
             implicit: None,
-            activity: Arc::default(),
+            canceller,
             unanswered: None,
-            stream: Weak::new(),
-            reported: reported.ok_or_else(stopped)?,
+            reported: reported.ok_or_else(ended)?,
             known: Vec::new(),
             encoding: Encoding::Utf8,
             notices: Vec::new(),
@@ -106,9 +75,8 @@ impl Session {
         })
     }
 
-    /// The client's id, by which the node knows the session.
-    pub fn client(&self) -> ClientId {
-        self.client.id()
+    pub fn cancel_key(&self) -> CancelKey {
+        CancelKey { process: self.client.id() as i32, secret: self.canceller.secret() }
     }
 
     pub fn status(&self) -> Status {
@@ -136,7 +104,7 @@ impl Session {
 
     /// Opens or ends the implicit transaction, as the next statement needs it.
     async fn enter(&mut self, statement: &Statement, last: bool) -> Result<(), Failure> {
-        self.check_cancelled()?;
+        self.canceller.check()?;
         let may_fail_later = statement.kind == Kind::Query && self.encoding.converts();
         match statement.kind {
             _ if statement.is_in_the_past => {
@@ -168,18 +136,6 @@ impl Session {
         Ok(())
     }
 
-    fn check_cancelled(&self) -> Result<(), Failure> {
-        if self.activity.abandoned.load(Ordering::Relaxed) {
-            return Err(Failure::Closed);
-        }
-        let is_cancelled = self.activity.cancelled.swap(false, Ordering::Relaxed);
-        if is_cancelled {
-            Err(Report::error(SqlState::QUERY_CANCELED, "the statement was cancelled").into())
-        } else {
-            Ok(())
-        }
-    }
-
     /// Refuses a statement that does not reach the node, if the transaction has failed.
     pub fn check_failed(&self) -> Result<(), Report> {
         if self.status() == Status::Failed {
@@ -187,20 +143,6 @@ impl Session {
                 .with_hint("end it with ROLLBACK"));
         }
         Ok(())
-    }
-
-    /// Cancels the work of the session once `closed` is done, so that a client that has left keeps no locks.
-    pub fn cancel_when<F: Future<Output = ()>>(&self, closed: F) -> impl Future<Output = Infallible> + use<F> {
-        let (hub, client, activity) = (self.hub.clone(), self.client(), Arc::clone(&self.activity));
-        async move {
-            closed.await;
-            // Again and again, because the statement may only be about to wait.
-            loop {
-                tokio::time::sleep(GRACE).await;
-                activity.abandoned.store(true, Ordering::Relaxed);
-                hub.cancel(client);
-            }
-        }
     }
 
     /// If a transaction has ended since the last call: whether it has committed.
@@ -215,22 +157,22 @@ impl Session {
         }
         self.enter(statement, last).await?;
         self.settle(true).await?;
-        let request = self.client.execute(statement, params.to_vec());
-        let (mut parts, reply) = self.hub.ask_in_parts(request, statement.description.clone());
-        self.unanswered = Some(reply);
-        let Some(first) = parts.recv().await else { return Ok(Results::new(Part::Last(self.answer().await?), None)) };
-        let stream = Arc::new(Mutex::new(Stream::new(parts)));
-        self.stream = Arc::downgrade(&stream);
-        Ok(Results::new(Part::Early(first), Some(stream)))
+        let first = self.ask(statement, params, true).await?;
+        let stream = matches!(first, Part::Early(_)).then(|| Arc::new(Stream::new(self.port.clone())));
+        self.unanswered = stream.as_ref().map(Arc::downgrade);
+        Ok(Results::new(first, stream))
     }
 
     /// Takes the reply to a query whose early parts have ended.
     pub async fn answer(&mut self) -> Result<Answer, Failure> {
-        let reply = self.unanswered.take().expect("a stream ends once").await.map_err(|_| stopped())?;
+        self.unanswered.take().expect("a stream ends once");
+        let reply = self.reply().await?;
         self.take(&Kind::Query, reply)
     }
 
-    fn take(&mut self, kind: &Kind, response: Response) -> Result<Answer, Failure> {
+    /// Waits for the reply to the last call, and notes what comes with it.
+    async fn reply(&mut self) -> Result<Arc<Reply>, Failure> {
+        let response = self.port.response().await?;
         self.notices.extend(response.notices);
         if let Some(reported) = response.reported {
             let encoding = reported.settings.iter().find(|(name, _)| *name == ENCODING);
@@ -239,26 +181,27 @@ impl Session {
         }
         // A rollback can bring dropped tables back.
         self.may_have_temporary_tables |= response.may_have_temporary_tables;
-        let answer = self.client.executed(kind, response.reply);
+        Ok(response.reply)
+    }
+
+    fn take(&mut self, kind: &Kind, reply: Arc<Reply>) -> Result<Answer, Failure> {
+        let answer = self.client.executed(kind, reply);
         if matches!(kind, Kind::Commit | Kind::Rollback) {
             self.outcome = Some(matches!(answer.as_deref(), Ok(Output::Commit)));
         }
-        Ok(answer?)
+        answer
     }
 
     /// Ends a query that still runs, so that the node can take another statement. With `keeps`, its rows can still be
     /// fetched. Fails if the query has failed the transaction.
     async fn settle(&mut self, keeps: bool) -> Result<(), Failure> {
-        if self.unanswered.is_none() {
-            return Ok(());
-        }
+        let Some(stream) = &self.unanswered else { return Ok(()) };
         let mut whole = None;
-        if let Some(stream) = self.stream.upgrade() {
-            let mut stream = stream.lock_owned().await;
-            if keeps && stream.keep_rest().await { whole = Some(stream) } else { stream.close() }
+        if let Some(stream) = stream.upgrade() {
+            if keeps && stream.keep_rest().await? { whole = Some(stream) } else { stream.close() }
         }
         match (self.answer().await, whole) {
-            (Ok(answer), Some(mut stream)) => stream.keep_last(answer),
+            (Ok(answer), Some(stream)) => stream.keep_last(answer),
             (Ok(_), None) => {}
             // The error is in rows that nobody wants, and the query was a transaction of its own.
             (Err(Failure::Report(_)), None) if self.status() == Status::Idle => {}
@@ -270,23 +213,41 @@ impl Session {
     async fn try_out(&mut self, statement: &Statement, params: &[Value]) -> Result<Answer, Failure> {
         if statement.kind == Kind::Rollback && self.unanswered.is_some() {
             // Otherwise the job would go on until it has its next part.
-            self.hub.cancel(self.client.id());
+            self.port.emit(Effect::Cancel);
         }
         let settled = self.settle(!matches!(statement.kind, Kind::Commit | Kind::Rollback)).await;
         match (settled, &statement.kind) {
             (Ok(()), _) | (Err(Failure::Report(_)), Kind::Rollback | Kind::RollbackTo(_)) => {
-                self.ask(statement, params).await
+                self.ask_whole(statement, params).await
             }
             // The transaction ends, and the client learns why it has not committed.
-            (Err(failure), Kind::Commit) => self.ask(statement, params).await.and(Err(failure)),
+            (Err(failure @ Failure::Report(_)), Kind::Commit) => {
+                self.ask_whole(statement, params).await.and(Err(failure))
+            }
             (Err(failure), _) => Err(failure),
         }
     }
 
-    async fn ask(&mut self, statement: &Statement, params: &[Value]) -> Result<Answer, Failure> {
-        let request = self.client.execute(statement, params.to_vec());
-        let reply = self.hub.ask(request, statement.description.clone()).await.ok_or_else(stopped)?;
-        self.take(&statement.kind, reply)
+    /// Sends a statement to the node. With `takes_parts`, returns as soon as it has its first rows.
+    async fn ask(&mut self, statement: &Statement, params: &[Value], takes_parts: bool) -> Result<Part, Failure> {
+        loop {
+            let request = self.client.execute(statement, params.to_vec());
+            self.port.call(Call { request, takes_parts, description: statement.description.clone() })?;
+            if takes_parts && let Some(first) = self.port.part().await? {
+                return Ok(Part::Early(first));
+            }
+            let reply = self.reply().await?;
+            if !self.client.is_redirected(&reply) {
+                return self.take(&statement.kind, reply).map(Part::Last);
+            }
+        }
+    }
+
+    async fn ask_whole(&mut self, statement: &Statement, params: &[Value]) -> Result<Answer, Failure> {
+        match self.ask(statement, params, false).await? {
+            Part::Last(answer) => Ok(answer),
+            Part::Early(_) => unreachable!("the statement takes no parts"),
+        }
     }
 
     async fn control(&mut self, sql: &str) -> Result<Answer, Failure> {
@@ -339,15 +300,25 @@ impl Session {
 
     /// Makes the open transaction fail after an error that the node does not know of.
     pub async fn fail(&mut self) -> Result<(), Failure> {
-        if self.status() == Status::Open {
-            // There is no such savepoint, since its name is empty.
-            let fails = Statement::unparsed("ROLLBACK TO \"\"".into());
-            match self.try_out(&fails, &[]).await {
-                Err(Failure::Report(_)) | Ok(_) => {}
-                Err(failure) => return Err(failure),
-            }
+        if self.status() != Status::Open {
+            return Ok(());
         }
-        Ok(())
+        let failed = async {
+            self.settle(true).await?;
+            self.port.call(self.client.fail().into())?;
+            let reply = self.reply().await?;
+            self.take(&Kind::Query, reply)
+        };
+        match failed.await {
+            Ok(answer) => unreachable!("{answer:?} is the answer to a request to fail"),
+            Err(Failure::Report(_)) => Ok(()),
+            Err(failure) => Err(failure),
+        }
+    }
+
+    /// Drops the temporary tables of all sessions.
+    pub async fn drop_orphans(&mut self) -> Result<(), Failure> {
+        self.control("DISCARD ORPHANED TEMP").await.map(drop)
     }
 
     /// Commits the implicit transaction, or rolls it back if it has failed.
@@ -363,10 +334,6 @@ impl Session {
 /// Rolls the open transaction back.
 impl Drop for Session {
     fn drop(&mut self) {
-        self.hub.leave(&self.client);
+        self.port.emit(Effect::Leave(self.client.disconnect()));
     }
-}
-
-fn stopped() -> Failure {
-    Failure::End(Report::error(SqlState::ADMIN_SHUTDOWN, "the node has stopped"))
 }

@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use engine::sql::types::{Column, DataType, Value};
 use engine::sql::{Output, SqlState};
-use tokio::sync::Mutex;
 
 use crate::failure::Failure;
+use crate::message::Backend;
 use crate::report::Report;
 use crate::session::Session;
 use crate::stream::{KEPT, Part, Stream, size_of_rows};
@@ -41,11 +41,11 @@ pub struct Results {
     /// Whether a row behind the last one was asked for.
     is_behind: bool,
     /// The later parts; `None` after the last one.
-    stream: Option<Arc<Mutex<Stream>>>,
+    stream: Option<Arc<Stream>>,
 }
 
 impl Results {
-    pub fn new(part: Part, stream: Option<Arc<Mutex<Stream>>>) -> Self {
+    pub fn new(part: Part, stream: Option<Arc<Stream>>) -> Self {
         Self { part, next: 0, earlier: 0, is_behind: false, stream }
     }
 
@@ -62,7 +62,7 @@ impl Results {
     /// Moves to the next part. Returns false if there is none.
     pub async fn advance(&mut self, session: &mut Session) -> Result<bool, Failure> {
         let Some(stream) = &self.stream else { return Ok(false) };
-        let part = stream.lock().await.next().await?;
+        let part = stream.next().await?;
         self.part = match part {
             Some(part) => part,
             None => Part::Last(session.answer().await.map_err(Failure::without_position)?),
@@ -123,7 +123,8 @@ impl Results {
             for row in rows[self.next..].iter().take(most - sent) {
                 if let Some(formats) = formats {
                     let row = &*formats.styled(row, session.style());
-                    wire.put(&wire.output_encoding().encode_row(formats.encode(&columns, row)?, row, formats)?)?;
+                    let encoded = wire.output_encoding().encode_row(formats.encode(&columns, row)?, row, formats)?;
+                    wire.put(&Backend::DataRow(encoded))?;
                     wire.relieve().await?;
                 }
                 (self.next, sent) = (self.next + 1, sent + 1);

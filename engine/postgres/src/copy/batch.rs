@@ -14,7 +14,10 @@ use crate::report::Report;
 use crate::rows;
 use crate::session::Session;
 
-const MAX_VALUES_PER_BATCH: usize = 5_000;
+knob! {
+    /// A batch is sent when it has more values than this.
+    BATCH_VALUES = "postgres.copy_batch", 5_000, at least 1
+}
 
 /// Returns rows if something happens to a table at the end of a statement.
 const ACTS_AT_THE_END: &str = "SELECT 1 FROM pg_catalog.pg_trigger WHERE tgrelid = $1::regclass AND NOT tgisinternal
@@ -78,7 +81,7 @@ impl Batch {
             let message = format!("row {line} of the data has {} values for {width} columns", row.len());
             return Err(self.at_next_line(Report::error(SqlState::BAD_COPY_FORMAT, message).into()));
         }
-        if self.params.len() > MAX_VALUES_PER_BATCH && !self.is_whole {
+        if self.params.len() > BATCH_VALUES.get() && !self.is_whole {
             self.send(session).await?;
         }
         if row.is_empty() {

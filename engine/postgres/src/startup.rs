@@ -1,69 +1,47 @@
 //! The start of a connection: requests for encryption, the protocol's version, and the client's settings.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use engine::sql::SqlState;
-use pgwire::messages::cancel::CancelRequest;
-use pgwire::messages::response::{GssEncResponse, SslResponse};
-use pgwire::messages::startup::{
-    Authentication, BackendKeyData, NegotiateProtocolVersion, ParameterStatus, SecretKey, Startup,
-};
-use pgwire::messages::{PgWireFrontendMessage as Message, SslNegotiationMetaMessage as Encryption};
 
 use crate::client::{Statement, quoted};
 use crate::failure::Failure;
+use crate::message::{Backend, CancelKey, Greeting};
 use crate::report::Report;
 use crate::session::Session;
 use crate::wire::Wire;
-
-/// A client that says nothing for so long is disconnected.
-const PATIENCE: Duration = Duration::from_mins(1);
 
 /// What a client has opened the connection for.
 pub enum Opening {
     /// A session with these settings.
     Session(BTreeMap<String, String>),
     /// To cancel what another connection does.
-    Cancel(CancelRequest),
-    /// The client has left, or said nothing.
+    Cancel(CancelKey),
+    /// The client has left.
     Nothing,
 }
 
 pub async fn open(wire: &mut Wire) -> Result<Opening, Failure> {
-    tokio::time::timeout(PATIENCE, greet(wire)).await.unwrap_or(Ok(Opening::Nothing))
-}
-
-async fn greet(wire: &mut Wire) -> Result<Opening, Failure> {
-    while let Some(message) = wire.receive().await? {
-        match message {
-            Message::SslNegotiation(Encryption::PostgresSsl(_)) => wire.put(&SslResponse::Refuse)?,
-            Message::SslNegotiation(Encryption::PostgresGss(_)) => wire.put(&GssEncResponse::Refuse)?,
-            // This is no message: it says that the next one is something else.
-            Message::SslNegotiation(Encryption::None) => wire.expect_startup(),
-            Message::CancelRequest(request) => return Ok(Opening::Cancel(request)),
-            Message::Startup(startup) => {
-                wire.expect_messages();
-                return negotiate(wire, startup).map(Opening::Session);
-            }
-            other => {
-                return Err(Failure::End(Report::error(
-                    SqlState::PROTOCOL_VIOLATION,
-                    format!("{other:?} came before the startup message"),
-                )));
-            }
+    while let Some(greeting) = wire.receive_greeting().await? {
+        match greeting {
+            Greeting::Tls | Greeting::Gssapi => wire.refuse_encryption(),
+            Greeting::Cancel(key) => return Ok(Opening::Cancel(key)),
+            Greeting::Startup { minor, settings } => return negotiate(wire, minor, settings).map(Opening::Session),
         }
     }
     Ok(Opening::Nothing)
 }
 
 /// Offers version 3.0 to a client that asks for a later one, and returns its settings.
-fn negotiate(wire: &mut Wire, startup: Startup) -> Result<BTreeMap<String, String>, Failure> {
+fn negotiate(
+    wire: &mut Wire,
+    minor: u16,
+    settings: BTreeMap<String, String>,
+) -> Result<BTreeMap<String, String>, Failure> {
     let (extensions, settings): (BTreeMap<_, _>, _) =
-        startup.parameters.into_iter().partition(|(name, _)| name.starts_with("_pq_."));
-    if startup.protocol_number_minor > 0 || !extensions.is_empty() {
-        let extensions = extensions.into_keys().collect();
-        wire.put(&NegotiateProtocolVersion::new(Startup::PROTOCOL_VERSION_3_0, extensions))?;
+        settings.into_iter().partition(|(name, _)| name.starts_with("_pq_."));
+    if minor > 0 || !extensions.is_empty() {
+        wire.put(&Backend::NegotiateVersion(extensions.into_keys().collect()))?;
     }
     Ok(settings)
 }
@@ -73,7 +51,6 @@ pub async fn introduce(
     wire: &mut Wire,
     session: &mut Session,
     settings: &BTreeMap<String, String>,
-    (process, key): (i32, i32),
 ) -> Result<(), Failure> {
     // A parameter of its own overrides the options.
     let (with_options, single): (Vec<_>, Vec<_>) = settings.iter().partition(|(name, _)| *name == "options");
@@ -99,13 +76,13 @@ pub async fn introduce(
     // Without passwords, everybody is who they say they are. This comes last, because it makes the settings so far the
     // initial ones, and checks that the user may have the role among them.
     set(session, "login", settings.get("user").map_or("", String::as_str)).await?;
-    wire.put(&Authentication::Ok)?;
+    wire.put(&Backend::AuthenticationOk)?;
     wire.encoding = session.encoding;
     let others = [("client_encoding", wire.encoding.name().into()), ("in_hot_standby", "off".into())];
     for (name, value) in others.into_iter().chain(session.take_changes()) {
-        wire.put(&ParameterStatus::new(name.into(), value))?;
+        wire.put(&Backend::ParameterStatus { name: name.into(), value })?;
     }
-    wire.put(&BackendKeyData::new(process, SecretKey::I32(key)))
+    wire.put(&Backend::KeyData(session.cancel_key()))
 }
 
 async fn set_option(session: &mut Session, name: &str, value: &str) -> Result<(), Failure> {

@@ -1,0 +1,58 @@
+//! What a session asks of its node, and what comes back.
+
+use std::sync::Arc;
+
+use engine::disk::Disk;
+use engine::node::protocol::{Reply, Request};
+use engine::node::{self, Input, Node};
+use engine::sql::{Description, Notice, Reported};
+use engine::storage::Storage;
+
+/// A request, and what the node must know about it besides.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Call {
+    pub request: Request,
+    /// Whether the session can take the first rows of the result in [parts](crate::Connection::receive_part), while its job
+    /// still runs.
+    pub takes_parts: bool,
+    /// The columns that the client expects.
+    pub(crate) description: Option<Arc<Description>>,
+}
+
+impl Call {
+    /// Gives the request to a node. Its reply comes from a later turn.
+    pub fn submit<D: Disk, S: Storage>(self, node: &mut Node<D, S>) -> Result<(), node::Error> {
+        node.expect_columns(self.request.client, self.description);
+        node.step(Input::Client(self.request))
+    }
+}
+
+impl From<Request> for Call {
+    fn from(request: Request) -> Self {
+        Self { request, takes_parts: false, description: None }
+    }
+}
+
+/// A reply, and what the node knows about the session besides.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Response {
+    pub reply: Arc<Reply>,
+    pub(crate) notices: Vec<Notice>,
+    /// `None` if no setting has changed.
+    pub(crate) reported: Option<Reported>,
+    pub(crate) may_have_temporary_tables: bool,
+}
+
+impl Response {
+    /// Completes a reply that a node has handed out in its last turn.
+    pub fn collect<D: Disk, S: Storage>(node: &mut Node<D, S>, reply: Arc<Reply>) -> Self {
+        Self {
+            notices: node.take_full_notices(reply.client),
+            reported: node.take_reported(reply.client),
+            may_have_temporary_tables: node.has_temporary_tables(reply.client),
+            reply,
+        }
+    }
+}

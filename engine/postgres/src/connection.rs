@@ -1,0 +1,197 @@
+//! A connection as its host sees it: a state machine that says what to do next.
+
+use std::pin::Pin;
+use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
+use std::task::{Context, Poll, Waker};
+
+use bytes::Bytes;
+use engine::node::protocol::{ClientId, Request};
+use engine::sql::{self, Output, SqlState};
+
+use crate::call::{Call, Response};
+use crate::cancel::Canceller;
+use crate::client::Client;
+use crate::conversation::Conversation;
+use crate::failure::Failure;
+use crate::message::{Backend, CancelKey};
+use crate::port::Port;
+use crate::report::Report;
+use crate::session::Session;
+use crate::startup::{self, Opening};
+use crate::wire::{Peer, Wire};
+
+/// What the host must do for a [`Connection`], before it asks for the next effect.
+///
+/// `Read`, `Admit` and `Await` come again until the host has answered them. The list is exhaustive, because a host cannot
+/// ignore any of them.
+#[derive(Debug)]
+pub enum Effect {
+    /// Wait for the client. Then call [`Connection::receive`], or [`Connection::close`] at the end of its bytes.
+    Read,
+    /// Send all these bytes to the client, or call [`Connection::close`] if it is gone. A client that reads slowly holds up its
+    /// connection here.
+    Write(Bytes),
+    /// The client wants a session: call [`Connection::admit`].
+    Admit,
+    /// Give this to the node.
+    Call(Call),
+    /// Wait for the node. Then call [`Connection::receive_part`] or [`Connection::receive_response`].
+    Await,
+    /// Nobody wants more parts of the last call's result, so its job can end. Its response is still needed.
+    RefuseParts,
+    /// [Cancel](engine::node::Node::cancel) the statement of this session.
+    Cancel,
+    /// The client wants to cancel the work of another session: pass the secret to the [`Canceller`] of that process.
+    CancelOther(CancelKey),
+    /// Give this last request to the node, which does not answer it. Then another session can have the client's id.
+    Leave(Request),
+    /// The connection has ended, with the error that the client was sent last, if that was the reason.
+    End(Option<sql::Error>),
+}
+
+/// What a session needs from its host.
+#[derive(Debug)]
+pub struct Admission {
+    /// No other session of the cluster may have this id now. The client sees its lowest 32 bits as the number of a process.
+    pub client: ClientId,
+    /// The next number of a transaction or request. It must be higher than all that were ever used with the id. Sessions can
+    /// share it.
+    pub numbers: Arc<AtomicU64>,
+    /// A random number, with which the client can cancel its statements.
+    pub secret: i32,
+}
+
+/// One client's connection. The host calls [`Connection::next_effect`] and does what that says, until [`Effect::End`].
+///
+/// ```
+/// use engine_postgres::{Connection, Effect};
+///
+/// let mut connection = Connection::remote();
+/// assert!(matches!(connection.next_effect(), Effect::Read));
+/// // The client asks for TLS, and is refused.
+/// connection.receive(&[0, 0, 0, 8, 4, 210, 22, 47]);
+/// assert!(matches!(connection.next_effect(), Effect::Write(bytes) if bytes == "N"));
+/// connection.close();
+/// assert!(matches!(connection.next_effect(), Effect::End(None)));
+/// ```
+pub struct Connection {
+    port: Port,
+    /// `None` once it has ended.
+    task: Option<Pin<Box<dyn Future<Output = Option<sql::Error>> + Send>>>,
+}
+
+impl Connection {
+    /// A connection that begins with the client's startup message.
+    pub fn remote() -> Self {
+        Self::new(|port| serve(port, Peer::Remote))
+    }
+
+    /// A connection for a client in this process. It has no startup message, and its output is always UTF-8.
+    pub fn local() -> Self {
+        Self::new(|port| serve(port, Peer::Local))
+    }
+
+    /// A session without a client, which drops the temporary tables that the sessions of earlier processes have left. No other
+    /// session may exist yet.
+    pub fn dropping_orphans() -> Self {
+        Self::new(async |port| {
+            let drop_orphans = async { Session::connect(port).await?.drop_orphans().await };
+            drop_orphans.await.err()?.into_report().map(Report::into_sql)
+        })
+    }
+
+    fn new<F: Future<Output = Option<sql::Error>> + Send + 'static>(task: impl FnOnce(Port) -> F) -> Self {
+        let port = Port::default();
+        Self { task: Some(Box::pin(task(port.clone()))), port }
+    }
+
+    /// Goes on until the host has to do something.
+    pub fn next_effect(&mut self) -> Effect {
+        if let Some(effect) = self.port.mailbox().effects.pop_front() {
+            return effect;
+        }
+        let Some(task) = &mut self.task else { return Effect::End(None) };
+        if let Poll::Ready(error) = task.as_mut().poll(&mut Context::from_waker(Waker::noop())) {
+            self.task = None;
+            self.port.emit(Effect::End(error));
+        }
+        self.port.mailbox().effects.pop_front().expect("a connection says what it waits for")
+    }
+
+    /// Takes bytes of the client, which can end anywhere in a message.
+    pub fn receive(&mut self, bytes: &[u8]) {
+        self.port.mailbox().input.extend_from_slice(bytes);
+    }
+
+    /// Says that the client is gone. The session still needs its node, to drop its temporary tables.
+    pub fn close(&mut self) {
+        self.port.mailbox().is_closed = true;
+    }
+
+    /// Answers [`Effect::Admit`].
+    pub fn admit(&mut self, Admission { client, numbers, secret }: Admission) -> Canceller {
+        let canceller = Canceller::new(secret);
+        self.port.mailbox().admitted = Some((Client::new(client, numbers), canceller.clone()));
+        canceller
+    }
+
+    /// Takes the next rows that the job of the last call has passed on.
+    pub fn receive_part(&mut self, part: Output) {
+        let mut mailbox = self.port.mailbox();
+        assert!(mailbox.asked.is_some(), "the parts of a result come before its response");
+        mailbox.parts.push_back(part);
+    }
+
+    /// Takes the response to the last call.
+    pub fn receive_response(&mut self, response: Response) {
+        let mut mailbox = self.port.mailbox();
+        let answered = (response.reply.client, response.reply.request);
+        assert_eq!(mailbox.asked.take(), Some(answered), "a response answers the last call, once");
+        mailbox.response = Some(response);
+    }
+
+    /// Ends the connection, because its server or its node ends. The client is told the reason. From now on, the connection
+    /// waits only for the client to take that.
+    pub fn shut_down(&mut self, reason: &str) {
+        self.port.mailbox().interruption.get_or_insert_with(|| Report::error(SqlState::ADMIN_SHUTDOWN, reason));
+    }
+
+    /// Ends the connection at once. Returns the request of [`Effect::Leave`], if the host has yet to give that to the node.
+    pub fn abort(&mut self) -> Option<Request> {
+        self.task = None;
+        let effects = std::mem::take(&mut self.port.mailbox().effects);
+        effects.into_iter().find_map(|effect| if let Effect::Leave(request) = effect { Some(request) } else { None })
+    }
+}
+
+/// Serves a client until it leaves, or until an error ends the connection.
+async fn serve(port: Port, peer: Peer) -> Option<sql::Error> {
+    let mut wire = Wire::new(port.clone(), peer);
+    let report = converse(&mut wire, port, peer).await.err()?.into_report()?;
+    // The client may be gone by now.
+    if wire.put(&Backend::Error(report.clone().into_fields("FATAL"))).is_ok() {
+        let _ = wire.flush().await;
+    }
+    Some(report.into_sql())
+}
+
+async fn converse(wire: &mut Wire, port: Port, peer: Peer) -> Result<(), Failure> {
+    let session = match peer {
+        Peer::Local => Session::connect(port).await?,
+        Peer::Remote => match startup::open(wire).await? {
+            Opening::Session(settings) => {
+                let mut session = Session::connect(port).await?;
+                startup::introduce(wire, &mut session, &settings).await?;
+                session
+            }
+            // As in PostgreSQL, there is no answer.
+            Opening::Cancel(key) => {
+                port.emit(Effect::CancelOther(key));
+                return Ok(());
+            }
+            Opening::Nothing => return Ok(()),
+        },
+    };
+    Conversation::new(wire, session).run().await
+}

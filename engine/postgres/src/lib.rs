@@ -1,0 +1,49 @@
+//! PostgreSQL's sessions and protocol, as a state machine without I/O.
+//!
+//! A [`Connection`] takes the bytes of one client and the responses of a node. It returns [`Effect`]s: bytes for the client,
+//! and [`Call`]s for the node or for an [`Embedded`] database. It has no sockets, threads, clock or randomness, so the server
+//! and the simulator run the same code.
+//!
+//! | layer | modules | what it does |
+//! | --- | --- | --- |
+//! | host | `connection`, `port`, `call` | turns the `async` functions below into a state machine |
+//! | protocol | `startup`, `conversation`, `extended` | answers the messages of the client |
+//! | statements | `command`, `prepare`, `cursor`, `copy` | PREPARE, cursors and COPY, which become plain statements |
+//! | session | `session`, `stream`, `rows`, `client` | implicit transactions, results in parts, and the numbers of requests |
+//! | bytes | [`message`], `wire`, `value`, `binary`, `encoding` | messages, values and character sets |
+//!
+//! The protocol is version 3.0, as the chapter "Frontend/Backend Protocol" of PostgreSQL's manual describes it.
+
+#[macro_use]
+extern crate engine_base;
+
+mod binary;
+mod call;
+mod cancel;
+mod client;
+mod command;
+mod connection;
+mod conversation;
+mod copy;
+mod cursor;
+mod embedded;
+mod encoding;
+mod extended;
+mod failure;
+pub mod message;
+mod options;
+mod port;
+mod prepare;
+mod report;
+mod rows;
+mod session;
+mod startup;
+mod stream;
+mod value;
+mod wire;
+
+pub use call::{Call, Response};
+pub use cancel::Canceller;
+pub use connection::{Admission, Connection, Effect};
+pub use embedded::Embedded;
+pub use options::gateway_options;

@@ -1,0 +1,123 @@
+//! Reads and writes the messages of a connection.
+//!
+//! Output is collected, and sent when the connection waits for the client, or when much has come together. So nobody has to
+//! think of flushing, and a client that reads slowly holds up only its own connection.
+
+use bytes::BytesMut;
+use engine::sql::SqlState;
+
+use crate::encoding::Encoding;
+use crate::failure::Failure;
+use crate::message::{Backend, Frontend, Greeting, Malformed};
+use crate::port::Port;
+use crate::report::Report;
+
+knob! {
+    /// The output is sent when it has this many bytes.
+    FLUSH_BYTES = "postgres.flush_bytes", 64 << 10, at least 0
+}
+
+/// Where the client is.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Peer {
+    Remote,
+    /// In this process.
+    Local,
+}
+
+pub struct Wire {
+    port: Port,
+    peer: Peer,
+    /// The encoding that the client was told.
+    pub encoding: Encoding,
+    input: BytesMut,
+    output: BytesMut,
+    flush_bytes: usize,
+}
+
+impl Wire {
+    pub fn new(port: Port, peer: Peer) -> Self {
+        Self {
+            port,
+            peer,
+            encoding: Encoding::Utf8,
+            input: BytesMut::new(),
+            output: BytesMut::new(),
+            flush_bytes: FLUSH_BYTES.get(),
+        }
+    }
+
+    /// The next message before the session begins; `None` if the client has closed the connection.
+    pub async fn receive_greeting(&mut self) -> Result<Option<Greeting>, Failure> {
+        self.decode(Greeting::decode).await
+    }
+
+    /// The next message; `None` if the client has closed the connection.
+    pub async fn receive(&mut self) -> Result<Option<Frontend>, Failure> {
+        self.decode(Frontend::decode).await
+    }
+
+    async fn decode<M>(
+        &mut self,
+        decode: fn(&mut BytesMut) -> Result<Option<M>, Malformed>,
+    ) -> Result<Option<M>, Failure> {
+        loop {
+            if let Some(message) = decode(&mut self.input)? {
+                return Ok(Some(message));
+            }
+            self.flush().await?;
+            if !self.port.read(&mut self.input).await? {
+                return Ok(None);
+            }
+        }
+    }
+
+    /// Converts an SQL text from the client's encoding.
+    pub fn sql(&self, bytes: &[u8]) -> Result<String, Report> {
+        let text = self.encoding.decode(bytes).ok().and_then(|text| String::from_utf8(text.into_owned()).ok());
+        text.ok_or_else(|| {
+            let message = format!("the statement is not valid {}", self.encoding.name());
+            Report::error(SqlState::CHARACTER_NOT_IN_REPERTOIRE, message)
+        })
+    }
+
+    /// Whether the next message is a Sync that has arrived already.
+    pub fn sync_follows(&self) -> bool {
+        starts_with_sync(&self.input)
+    }
+
+    /// Whether the next messages are an Execute and a Sync that have arrived already.
+    pub fn last_execute_follows(&self) -> bool {
+        let [b'E', a, b, c, d, ..] = self.input[..] else { return false };
+        self.input.get((u32::from_be_bytes([a, b, c, d]) as usize).saturating_add(1)..).is_some_and(starts_with_sync)
+    }
+
+    pub fn put(&mut self, message: &Backend) -> Result<(), Failure> {
+        let encoding = self.output_encoding();
+        Ok(message.encode(encoding, &mut self.output)?)
+    }
+
+    /// The answer to a request for encryption is one letter, and no message.
+    pub fn refuse_encryption(&mut self) {
+        self.output.extend_from_slice(b"N");
+    }
+
+    /// A client in this process always gets UTF-8.
+    pub fn output_encoding(&self) -> Encoding {
+        if self.peer == Peer::Local { Encoding::Utf8 } else { self.encoding }
+    }
+
+    /// Sends the output if it has become much.
+    pub async fn relieve(&mut self) -> Result<(), Failure> {
+        if self.output.len() >= self.flush_bytes { self.flush().await } else { Ok(()) }
+    }
+
+    pub async fn flush(&mut self) -> Result<(), Failure> {
+        self.port.write(&mut self.output).await
+    }
+}
+
+/// The Sync must be whole: a client that leaves in the middle of it has not asked for a commit.
+fn starts_with_sync(input: &[u8]) -> bool {
+    input.starts_with(b"S\0\0\0\x04")
+}
