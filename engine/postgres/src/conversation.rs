@@ -26,11 +26,13 @@ pub struct Conversation<'w> {
     /// By name. The unnamed one has an empty name, as has the unnamed portal.
     pub statements: BTreeMap<String, Prepared>,
     pub portals: BTreeMap<String, Portal>,
+    /// The savepoints of the open transaction, the oldest first.
+    pub savepoints: Vec<String>,
 }
 
 impl<'w> Conversation<'w> {
     pub fn new(wire: &'w mut Wire, session: Session) -> Self {
-        Self { wire, session, statements: BTreeMap::new(), portals: BTreeMap::new() }
+        Self { wire, session, statements: BTreeMap::new(), portals: BTreeMap::new(), savepoints: Vec::new() }
     }
 
     /// Serves the client until it leaves.
@@ -179,6 +181,7 @@ impl<'w> Conversation<'w> {
     pub async fn execute(&mut self, statement: &Statement, params: &[Value], last: bool) -> Result<Results, Failure> {
         let begun = self.session.has_begun();
         let results = self.session.start(statement, params, last).await?;
+        self.follow_savepoints(&statement.kind);
         self.end_portals();
         self.notify()?;
         let warning = match statement.kind {

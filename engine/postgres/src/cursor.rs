@@ -5,7 +5,7 @@
 
 use engine::sql::client::{Declare, Fetch, Motion};
 use engine::sql::types::Value;
-use engine::sql::{Output, SqlState};
+use engine::sql::{Kind, Output, SqlState};
 
 use crate::client::Statement;
 use crate::command::{Command, unknown};
@@ -75,13 +75,14 @@ impl Conversation<'_> {
         }
         let is_gathered = *holds || *scrolls == Some(true);
         let length = if is_gathered { Some(results.gather(&mut self.session).await?) } else { None };
-        let formats = Formats { codes: vec![(*is_binary).into()], described: Vec::new() };
+        let formats = Formats::all(*is_binary);
         let mut portal = Portal::new("".into(), Command::Statement(query.clone()), Vec::new(), formats);
         (portal.results, portal.length) = (Some(results), length.filter(|_| *scrolls != Some(false)));
         if *holds {
             portal.life = if self.session.status() == Status::Idle { Life::Session } else { Life::SessionIfCommitted };
         }
-        self.portals.insert(name.clone(), portal);
+        portal.is_binary = *is_binary;
+        self.add_portal(name.clone(), portal);
         Ok(())
     }
 
@@ -93,11 +94,14 @@ impl Conversation<'_> {
         sends: bool,
         described: Option<&Formats>,
     ) -> Result<usize, Failure> {
-        let Some(results) = &mut portal.results else { return Ok(0) };
-        if let (true, None, Some(columns)) = (sends, described, results.columns()) {
-            self.wire.put(&portal.formats.describe(&columns))?;
+        self.start_portal(portal).await?;
+        let no_rows = || Report::error(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, "the portal has no rows to fetch");
+        let results = portal.results.as_mut().ok_or_else(no_rows)?;
+        let (own, columns) = (Formats::all(portal.is_binary), results.columns().ok_or_else(no_rows)?);
+        if sends && described.is_none() {
+            self.wire.put(&own.describe(&columns))?;
         }
-        let formats = sends.then_some(described.unwrap_or(&portal.formats));
+        let formats = sends.then_some(described.unwrap_or(&own));
         if let Some(length) = portal.length {
             return self.scroll(results, length as i64, motion, formats).await;
         }
@@ -149,10 +153,34 @@ impl Conversation<'_> {
         Ok(count)
     }
 
+    /// Follows a statement that has succeeded, and closes the portals that it has rolled back.
+    pub fn follow_savepoints(&mut self, kind: &Kind) {
+        let position =
+            |name| self.savepoints.iter().rposition(|set| set == name).expect("the node has found the savepoint");
+        match kind {
+            Kind::Savepoint(name) => self.savepoints.push(name.clone()),
+            Kind::Release(name) => {
+                let position = position(name);
+                self.savepoints.truncate(position);
+                for portal in self.portals.values_mut() {
+                    portal.savepoints = portal.savepoints.min(position);
+                }
+            }
+            Kind::RollbackTo(name) => {
+                let position = position(name);
+                self.savepoints.truncate(position + 1);
+                self.portals.retain(|_, portal| portal.savepoints <= position);
+            }
+            _ => {}
+        }
+    }
+
     /// Closes the portals of a transaction that has just ended.
     pub fn end_portals(&mut self) {
         let Some(committed) = self.session.take_outcome() else { return };
+        self.savepoints.clear();
         self.portals.retain(|_, portal| {
+            portal.savepoints = 0;
             if committed && portal.life == Life::SessionIfCommitted {
                 portal.life = Life::Session;
             }

@@ -42,11 +42,15 @@ pub struct Portal {
     pub formats: Formats,
     /// The output, once the statement has run.
     pub results: Option<Results>,
-    /// Whether the client has everything.
+    /// Whether it has failed, or has run a statement other than a query. A query that has ended can run on, without rows.
     done: bool,
     pub life: Life,
     /// The number of rows, if it is a cursor that can move backward.
     pub length: Option<usize>,
+    /// Whether FETCH gives binary rows, because it is a BINARY cursor.
+    pub is_binary: bool,
+    /// How many of the present savepoints were set before it. ROLLBACK TO one of these closes it.
+    pub savepoints: usize,
 }
 
 /// What a portal ends with.
@@ -70,6 +74,8 @@ impl Portal {
             done: false,
             life: Life::Transaction,
             length: None,
+            is_binary: false,
+            savepoints: 0,
         }
     }
 }
@@ -151,8 +157,12 @@ impl Conversation<'_> {
         let formats = Formats { codes: bind.result_formats, described: described.clone() };
         let new =
             Portal { known: Arc::clone(known), ..Portal::new(Arc::clone(text), command.clone(), values, formats) };
-        self.portals.insert(portal, new);
+        self.add_portal(portal, new);
         self.wire.put(&Backend::BindComplete)
+    }
+
+    pub fn add_portal(&mut self, name: String, portal: Portal) {
+        self.portals.insert(name, Portal { savepoints: self.savepoints.len(), ..portal });
     }
 
     pub fn prepared(&self, name: &str) -> Result<&Prepared, Report> {
@@ -231,9 +241,14 @@ impl Conversation<'_> {
                 let types = self.explain(query, params).await.map_err(Failure::without_position)?;
                 return Ok(Types { columns: None, ..types });
             }
-            Command::Cursor(Cursor::Fetch(Fetch { name, sends: true, .. })) => {
-                self.portal(name)?.results.as_ref().and_then(Results::columns).map(Cow::into_owned)
-            }
+            Command::Cursor(Cursor::Fetch(Fetch { name, sends: true, .. })) => match self.portal(name)? {
+                Portal { results: Some(results), .. } => results.columns().map(Cow::into_owned),
+                Portal { command: Command::Statement(statement), params, .. } => {
+                    let (statement, params) = (statement.clone(), params.clone());
+                    self.explain(&statement, &params).await.map_err(Failure::without_position)?.columns
+                }
+                Portal { .. } => None,
+            },
             Command::Execute(call) => {
                 let Prepared { command, params, .. } = self.prepared(&call.name)?;
                 let Command::Statement(statement) = command.clone() else { return Ok(Types::default()) };
@@ -296,6 +311,18 @@ impl Conversation<'_> {
         self.portals.remove(name).ok_or_else(|| no_portal(name))
     }
 
+    /// Starts the query of a portal that Bind has made, for FETCH or MOVE.
+    pub async fn start_portal(&mut self, portal: &mut Portal) -> Result<(), Failure> {
+        if let (None, false, Command::Statement(statement @ Statement { kind: Kind::Query, .. })) =
+            (&portal.results, portal.done, &portal.command)
+        {
+            let started = self.execute_prepared(statement, &portal.known, &portal.params, false).await;
+            portal.done = started.is_err();
+            portal.results = Some(started.map_err(Failure::without_position)?);
+        }
+        Ok(())
+    }
+
     /// Runs a portal, or continues to send its rows.
     async fn run_portal(&mut self, portal: &mut Portal, most: usize) -> Result<(), Failure> {
         let Portal { text, command, params, known, formats, results, done, .. } = portal;
@@ -304,7 +331,10 @@ impl Conversation<'_> {
         }
         let last = self.wire.sync_follows();
         let results = match (command, results) {
-            (_, Some(results)) => results,
+            (_, Some(results)) => {
+                self.session.check_failed()?;
+                results
+            }
             (Command::Empty, _) => return self.wire.put(&Backend::EmptyQuery),
             (Command::Copy(copy), _) => return self.copy(copy, false).await,
             (Command::Cursor(cursor), _) => return self.cursor(cursor, params, Some(formats)).await,
@@ -316,7 +346,7 @@ impl Conversation<'_> {
             }
         };
         let (rows, more) = results.send(&mut self.session, self.wire, Some(formats), most).await?;
-        *done = !more;
+        *done = !more && !matches!(results.output(), Output::Select { .. });
         if more { self.wire.put(&Backend::PortalSuspended) } else { self.complete(tag(text, results.output(), rows)) }
     }
 }

@@ -103,6 +103,11 @@ fn needs_session(text: &Value, datatype: DataType) -> Result<bool, Failure> {
 }
 
 impl Formats {
+    /// One format for all values.
+    pub fn all(is_binary: bool) -> Self {
+        Self { codes: vec![is_binary.into()], described: Vec::new() }
+    }
+
     pub fn is_binary(&self, position: usize) -> bool {
         self.codes.get(if self.codes.len() == 1 { 0 } else { position }).is_some_and(|&code| code != 0)
     }

@@ -235,6 +235,24 @@ fn prepared_statements_are_described_before_they_run() {
 }
 
 #[test]
+fn fetch_and_move_start_a_portal() {
+    let server = Running::start();
+    let (mut raw, _) = Raw::session(&server);
+    raw.ask(&messages![query("BEGIN")]);
+    let rows = parse("", "VALUES (1), (2), (3)");
+    raw.ask(&messages![rows, bind("a", &[], &[]), bind("b", &[], &[]), Sync::new()]);
+    assert_eq!(raw.ask(&messages![query("MOVE 2 a")]), "[MOVE 2] Transaction");
+    assert_eq!(raw.ask(&messages![execute("a", 0), Sync::new()]), "\"3\" [SELECT 1] Transaction");
+    let fetched = raw.ask(&messages![query("FETCH 2 b")]);
+    assert!(fetched.ends_with("\"1\" \"2\" [FETCH 2] Transaction"), "{fetched}");
+    // Other statements run only once, and have nothing to fetch.
+    raw.ask(&messages![parse("", "SET work_mem = '1MB'"), bind("c", &[], &[]), execute("c", 0), Sync::new()]);
+    assert_eq!(raw.ask(&messages![query("SAVEPOINT s; FETCH c")]), "[SAVEPOINT] ERROR:55000 Error");
+    raw.ask(&messages![query("ROLLBACK TO s")]);
+    assert_eq!(raw.ask(&messages![execute("c", 0), Sync::new()]), "ERROR:55000 Error");
+}
+
+#[test]
 fn a_portal_gives_its_rows_in_portions() {
     let server = Running::start();
     let (mut raw, _) = Raw::session(&server);
@@ -245,7 +263,7 @@ fn a_portal_gives_its_rows_in_portions() {
     );
     assert_eq!(raw.ask(&[]), "ParseComplete BindComplete \"1\" \"2\" PortalSuspended Transaction");
     assert_eq!(raw.ask(&messages![execute("p", 2), Sync::new()]), "\"3\" [SELECT 1] Transaction");
-    assert_eq!(raw.ask(&messages![execute("p", 2), Sync::new()]), "ERROR:55000 Error");
+    assert_eq!(raw.ask(&messages![execute("p", 2), Sync::new()]), "[SELECT 0] Transaction");
     // A portal ends with its transaction.
     assert_eq!(raw.ask(&messages![query("ROLLBACK"), execute("p", 2), Sync::new()]), "[ROLLBACK] Idle");
     assert_eq!(raw.ask(&[]), "ERROR:34000 Idle");

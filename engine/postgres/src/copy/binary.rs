@@ -16,7 +16,7 @@ const REQUIRED: usize = 13;
 pub const TRAILER: &[u8] = &[0xff, 0xff];
 
 pub fn write(columns: &[Column], row: &[Value], encoding: Encoding, data: &mut Vec<u8>) -> Result<(), Failure> {
-    let formats = Formats { codes: vec![1], described: Vec::new() };
+    let formats = Formats::all(true);
     let written = encoding.encode_row(formats.encode(columns, row)?, row, &formats)?;
     data.extend(written.width.to_be_bytes());
     data.extend(&written.data);
