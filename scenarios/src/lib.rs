@@ -13,6 +13,7 @@ mod fate;
 mod faults;
 mod judge;
 pub mod knobs;
+mod overrides;
 mod recorder;
 mod scenario;
 mod shown;

@@ -6,15 +6,16 @@ use std::process::ExitCode;
 
 use anyhow::{Context, bail};
 use clap::{Args, CommandFactory, Parser, Subcommand};
-use scenarios::{FaultsMode, Mode, Overrides, Scenario, WorkloadKind};
+use scenarios::{FaultsMode, Mode, Overrides, WorkloadKind};
+use sim_core::saved::Saved;
+use sim_core::trace::Trace;
+use sim_core::{Purpose, System, digest, isolation, program, report};
 
 use crate::explain::inspect::cli::Inspect;
 use crate::logging;
 use crate::model;
-use crate::play::{play, play_twice};
-use crate::run::trace::Trace;
-use crate::run::{digest, report};
 use crate::search::sweep::cli::{MergeArguments, SweepArguments, run_merge, run_sweep};
+use crate::systems::{Kind, Offered, with_system};
 
 /// Simulates a cluster of the Orrery database, injects faults into its disks, network and clocks, and judges its
 /// answers.
@@ -78,6 +79,9 @@ struct Run {
 /// Options that fix a part of the scenario. The seed decides the rest.
 #[derive(Args)]
 pub(crate) struct Fixed {
+    /// What to simulate
+    #[arg(long, value_enum, default_value_t)]
+    pub(crate) system: Kind,
     #[arg(long, value_name = "NAME", help = format!("Play this scenario: {}", WorkloadKind::ALL.map(WorkloadKind::name).join(", ")))]
     scenario: Option<WorkloadKind>,
     /// Number of nodes in the cluster
@@ -107,9 +111,10 @@ struct Log {
 }
 
 impl Fixed {
-    pub(crate) fn overrides(&self) -> Overrides {
-        let Self { scenario, nodes, clients, ops, faults, mode } = *self;
-        Overrides { scenario, nodes, clients, ops: ops.map(|ops| ops as usize), faults, mode }
+    /// The overrides for the chosen system.
+    pub(crate) fn of<S: Offered>(&self) -> anyhow::Result<S::Overrides> {
+        let Self { system: _, scenario, nodes, clients, ops, faults, mode } = *self;
+        S::overrides(Overrides { scenario, nodes, clients, ops: ops.map(|ops| ops as usize), faults, mode })
     }
 }
 
@@ -121,7 +126,7 @@ pub fn main() -> ExitCode {
         Some(Command::Sweep(arguments)) => run_sweep(arguments),
         Some(Command::Merge(arguments)) => run_merge(arguments),
         Some(Command::Model(arguments)) => model::run(&arguments),
-        None => run(&cli.run),
+        None => with_system!(cli.run.overrides.system, S => run::<S>(&cli.run)),
     };
     match result {
         Ok(code) => ExitCode::from(code),
@@ -132,7 +137,7 @@ pub fn main() -> ExitCode {
     }
 }
 
-fn run(run: &Run) -> anyhow::Result<u8> {
+fn run<S: Offered>(run: &Run) -> anyhow::Result<u8> {
     let Some(seed) = run.seed else {
         Cli::command().print_help().context("cannot print the help")?;
         bail!("a seed is missing: try --seed 1");
@@ -140,16 +145,18 @@ fn run(run: &Run) -> anyhow::Result<u8> {
     logging::init(run.log.verbose)?;
     if let Some(path) = &run.trace {
         // Fail now instead of after the run.
-        Trace::check_writable(path)?;
+        Trace::<S>::check_writable(path)?;
     }
-    let scenario = Scenario::draw(seed, &run.overrides.overrides());
+    let overrides = run.overrides.of::<S>()?;
+    let scenario = S::draw(seed, &overrides);
     if !run.json {
-        print(&report::draw(&scenario))?;
+        print(&report::draw::<S>(&scenario))?;
     }
-    let report = if run.twice { play_twice(&scenario) } else { play(&scenario) };
+    let play = || S::play(&scenario, Purpose::Verdict).report;
+    let report = if run.twice { isolation::twice(play) } else { play() };
     let outcome = report.outcome.clone();
     if let Some(path) = &run.trace {
-        Trace::new(scenario, report.digest.clone(), outcome.clone()).save(path)?;
+        Trace::<S>::new(scenario, report.digest.clone(), outcome.clone()).save(path)?;
     }
     if run.json {
         print_json(&report)?;
@@ -157,7 +164,7 @@ fn run(run: &Run) -> anyhow::Result<u8> {
         print(&report.text())?;
         let again = match &run.trace {
             Some(path) => format!("replay {}", path.display()),
-            None => command_line(seed, &run.overrides.overrides()),
+            None => format!("--seed {seed}{}", program::options::<S>(&overrides)),
         };
         let line = outcome.line(seed);
         if outcome.is_pass() {
@@ -169,35 +176,21 @@ fn run(run: &Run) -> anyhow::Result<u8> {
     Ok(outcome.exit_code())
 }
 
-/// Returns the arguments that play the same universe again.
-pub(crate) fn command_line(seed: u64, fixed: &Overrides) -> String {
-    let mut line = format!("--seed {seed}");
-    let options = [
-        ("scenario", fixed.scenario.map(|scenario| scenario.to_string())),
-        ("nodes", fixed.nodes.map(|nodes| nodes.to_string())),
-        ("clients", fixed.clients.map(|clients| clients.to_string())),
-        ("ops", fixed.ops.map(|ops| ops.to_string())),
-        ("faults", fixed.faults.map(|faults| faults.to_string())),
-        ("mode", fixed.mode.map(|mode| mode.to_string())),
-    ];
-    for (name, value) in options {
-        if let Some(value) = value {
-            line = format!("{line} --{name} {value}");
-        }
-    }
-    line
-}
-
 fn replay(path: &Path, json: bool, log: &Log) -> anyhow::Result<u8> {
     logging::init(log.verbose)?;
-    let trace = match Trace::load(path) {
+    let file = Saved::read(path)?;
+    with_system!(Kind::of(&file)?, S => replay_trace::<S>(&file, json))
+}
+
+fn replay_trace<S: System>(file: &Saved, json: bool) -> anyhow::Result<u8> {
+    let trace = match Trace::<S>::parse(file) {
         Ok(trace) => trace,
-        Err(error) => return model::replay(path, json).unwrap_or_else(|| Err(error.into())),
+        Err(error) => return model::replay(file, json).unwrap_or_else(|| Err(error.into())),
     };
     if !json {
-        print(&report::draw(&trace.scenario))?;
+        print(&report::draw::<S>(&trace.scenario))?;
     }
-    let report = play(&trace.scenario);
+    let report = S::play(&trace.scenario, Purpose::Verdict).report;
     // The event and the time of a failure can change with the source, so only the signatures are compared.
     let same_verdict = report.outcome.signature() == trace.outcome.signature();
     let incomparable = digest::why_incomparable(trace.digest_version);

@@ -1,5 +1,6 @@
 //! The simulator. It runs scenarios against a database cluster in virtual time, injects faults, and judges the outcome.
 //!
+//! - [`systems`] lists what can be simulated. Sweeps, traces and shrinking are those of [`sim_core`].
 //! - [`universe`] runs one scenario against a [`universe::System`], and [`orrery`] is this system for Orrery.
 //! - [`hardware`] simulates the network, the disks and the clocks.
 //! - [`play()`] plays one scenario and returns its [`report`].
@@ -16,6 +17,7 @@ pub mod orrery;
 mod play;
 pub mod run;
 pub mod search;
+pub mod systems;
 pub mod universe;
 
 pub use sim_hardware as hardware;

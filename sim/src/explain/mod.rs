@@ -10,5 +10,6 @@ pub mod inspect;
 mod last_steps;
 mod names;
 pub mod narrate;
+pub(crate) mod plain;
 pub(crate) mod post_mortem;
 mod statements;

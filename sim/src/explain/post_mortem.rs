@@ -6,6 +6,9 @@ use std::time::Duration;
 use checkers::history::Outcome;
 use commands::{Progress, files};
 use scenarios::{Scenario, Told};
+use sim_core::report::Undone as _;
+use sim_core::saved::Saved;
+use sim_core::trace::Trace;
 
 use crate::explain::compare::{compare, same_names};
 use crate::explain::html::{self, Edge, Operation};
@@ -13,28 +16,28 @@ use crate::explain::narrate::Account;
 use crate::host::{WallClock, interrupt};
 use crate::play::{Footage, play, watch};
 use crate::run::film::{Event, What};
-use crate::run::trace::Trace;
 use crate::run::verdict::{Finding, REVISION, Verdict};
+use crate::systems::Offered;
 use crate::universe::Watch;
 
 /// The time limit of the search for a run that passes.
 const SEARCH: Duration = Duration::from_secs(10);
 
 /// Plays a scenario and writes its post-mortem to a file. `replay` is the command that plays it again.
-pub fn write(scenario: &Scenario, replay: &str, out: &Path) -> anyhow::Result<Verdict> {
-    let (page, outcome) = page(scenario, replay);
+pub fn write<S: Offered>(scenario: &S::Scenario, replay: &str, out: &Path) -> anyhow::Result<Verdict> {
+    let (page, outcome) = S::page(scenario, replay);
     files::write(out, page.as_bytes())?;
     Ok(outcome)
 }
 
-pub fn report(path: &Path, out: &Path) -> anyhow::Result<Verdict> {
-    let trace = Trace::load(path)?;
-    Trace::check_writable(out)?;
-    write(&trace.scenario, &format!("cargo run -p sim -- replay {}", path.display()), out)
+pub fn report<S: Offered>(file: &Saved, out: &Path) -> anyhow::Result<Verdict> {
+    let trace = Trace::<S>::parse(file)?;
+    files::check_writable(out)?;
+    write::<S>(&trace.scenario, &format!("cargo run -p sim -- replay {}", file.path().display()), out)
 }
 
-/// Plays a scenario and returns its page.
-fn page(scenario: &Scenario, replay: &str) -> (String, Verdict) {
+/// Plays a scenario of the cluster and returns its page.
+pub fn page(scenario: &Scenario, replay: &str) -> (String, Verdict) {
     let (report, footage) = watch(scenario, FILM);
     let account = Account::new(&footage.film, footage.record.told(), report.outcome.finding());
     let passing = account.finding.as_ref().and_then(|_| nearest(scenario)).map(|Passing { what, footage, without }| {

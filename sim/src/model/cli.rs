@@ -1,19 +1,19 @@
 //! `sim model`, and the replay of its counterexamples.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
 use clap::Args;
 use commands::files;
 use serde::{Deserialize, Serialize};
+use sim_core::saved::Saved;
 use stateright::{Checker as _, HasDiscoveries, Model as _};
 
 use super::rules::{self, Rule};
 use super::{Action, Bounds, COMPLETE, Cluster, SAFE};
 use crate::cli::{print, print_json};
 use crate::host::{WallClock, interrupt};
-use crate::run::trace::without_mark;
 
 const FORMAT: u32 = 1;
 
@@ -90,7 +90,7 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<u8> {
 fn select(Arguments { names, long, models, .. }: &Arguments) -> anyhow::Result<Vec<Bounds>> {
     let mut models = match models {
         None => Bounds::built_in(),
-        Some(path) => serde_json::from_slice(without_mark(&files::read(path)?))
+        Some(path) => serde_json::from_slice(Saved::read(path)?.json())
             .with_context(|| format!("{} is no list of models", path.display()))?,
     };
     let known: Vec<&str> = models.iter().map(|model| &*model.name).collect();
@@ -156,8 +156,8 @@ impl Counterexample {
 }
 
 /// Replays a counterexample. `None` if the file is something else.
-pub fn replay(path: &Path, json: bool) -> Option<anyhow::Result<u8>> {
-    let content: serde_json::Value = serde_json::from_slice(without_mark(&files::read(path).ok()?)).ok()?;
+pub fn replay(file: &Saved, json: bool) -> Option<anyhow::Result<u8>> {
+    let content: serde_json::Value = serde_json::from_slice(file.json()).ok()?;
     let format = content.get("model_format")?;
     let replay = || {
         ensure!(
@@ -173,5 +173,5 @@ pub fn replay(path: &Path, json: bool) -> Option<anyhow::Result<u8>> {
         }
         Ok(u8::from(broken.is_some()))
     };
-    Some(replay().with_context(|| format!("cannot replay {}", path.display())))
+    Some(replay().with_context(|| format!("cannot replay {}", file.path().display())))
 }

@@ -1,11 +1,11 @@
-//! The results of a run: its digest, its verdict and counts, its story and film, and the trace that replays it.
+//! The results of a run of the cluster: its digest, its verdict and counts, its story and film, and the trace that replays
+//! it. What all systems share is in [`sim_core`].
 
-pub mod digest;
 pub mod film;
-mod migrate;
-pub mod pace;
+pub(crate) mod migrate;
 pub mod remarks;
 pub mod report;
-pub mod story;
 pub mod trace;
 pub mod verdict;
+
+pub use sim_core::{digest, pace, story};

@@ -5,6 +5,7 @@
 
 use scenarios::{FailedStatement, Fault};
 use serde::Serialize;
+use sim_core::report::Undone;
 
 use crate::run::report::{Counts, number, seconds};
 
@@ -23,9 +24,8 @@ pub struct Remarks {
     pub failed_statements: Vec<FailedStatement>,
 }
 
-impl Remarks {
-    /// Returns labels, each with one line of text. Only the first line of a subject has a label.
-    pub(crate) fn lines(&self, counts: &Counts) -> Vec<(&'static str, String)> {
+impl Undone for Remarks {
+    fn lines(&self, counts: &Counts) -> Vec<(&'static str, String)> {
         let mut lines = Vec::new();
         if counts.operations_not_run > 0 {
             let why =

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use scenarios::{Recorder, Scenario};
+use sim_core::report::disk_faults;
 
 use super::phases::{Played, Record};
 use super::system::System;
@@ -32,22 +33,10 @@ impl<S: System> Universe<S> {
             ("message replayed", counters.replayed),
             ("message cut off", counters.partitioned.values().sum()),
             ("message delayed", counters.tail),
-            ("read error", disks.eio_reads),
-            ("write error", disks.eio_writes),
-            ("sync error", disks.eio_syncs),
-            ("slow disk operation", disks.stalls),
-            ("write lost", disks.lost_pieces),
-            ("write torn", disks.torn_writes),
-            ("directory entry lost", disks.lost_entries),
-            ("rotten read", disks.rotten_reads),
-            ("misdirected read", disks.misdirected_reads),
-            ("pages dropped by a failed sync", disks.dropped_pages),
-            ("dropped page evicted", disks.evicted_pages),
-            ("old block shown", disks.old_blocks),
-            ("no space", disks.no_space),
-            ("power loss in flight", disks.crashes_in_flight),
         ];
-        faults.extend(fired.into_iter().filter(|(_, n)| *n > 0).map(|(kind, n)| (kind.to_string(), n)));
+        faults.extend(
+            fired.into_iter().chain(disk_faults(&disks)).filter(|(_, n)| *n > 0).map(|(kind, n)| (kind.to_string(), n)),
+        );
         let monitor = self.monitor.borrow();
         let remarks = Remarks {
             faults_not_fired: self.faults_not_fired(),

@@ -19,10 +19,8 @@ mod record;
 mod reigns;
 mod rest;
 mod schedule;
-mod signal;
 mod standstill;
 pub mod system;
-mod tasks;
 mod traffic;
 mod translate;
 mod trigger;
@@ -38,6 +36,8 @@ use checkers::timestamps::Stamp;
 use rand_core::Rng as _;
 use scenarios::streams::stream;
 use scenarios::{BEGINNING_MS, Scenario};
+use sim_core::signal::{self, Signal};
+use sim_core::tasks;
 
 use crate::hardware::clock::NodeClock;
 use crate::hardware::network::Network;
@@ -51,12 +51,12 @@ use operator::Operator;
 use record::Occurrence;
 use reigns::Reigns;
 use schedule::Timeline;
-use signal::Signal;
 use traffic::Mailbox;
 use trigger::Triggers;
 
 pub use lives::{Death, Slot};
 pub use phases::{Played, run_on, wreck_of};
+pub use sim_core::tasks::here;
 pub use system::System;
 pub(crate) use tasks::{now_ns, sleep_ns};
 
@@ -131,11 +131,6 @@ struct Rescued {
 thread_local! {
     /// The universe of this thread, for those who have no reference to it, such as a restart or what examines a panic.
     static UNIVERSE: RefCell<Option<Rc<dyn Any>>> = const { RefCell::new(None) };
-}
-
-/// The virtual time in nanoseconds, or `None` if this thread does not run a universe.
-pub fn here() -> Option<u64> {
-    UNIVERSE.with(|universe| universe.try_borrow().ok()?.as_ref().map(|_| now_ns()))
 }
 
 impl<S: System> Universe<S> {

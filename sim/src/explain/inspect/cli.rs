@@ -7,14 +7,17 @@ use std::time::Duration;
 use anyhow::{Context, bail};
 use clap::Subcommand;
 use commands::files;
+use sim_core::host::cores;
+use sim_core::saved::Saved;
+use sim_core::trace::Trace;
+use sim_core::{System, shrink};
 
 use crate::cli::{Fixed, print, print_json};
 use crate::explain::{inspect, post_mortem};
 use crate::host::interrupt;
-use crate::run::trace::{self, Trace};
-use crate::search::shrink;
+use crate::run::trace;
 use crate::search::sweep::cli::seeds;
-use crate::search::sweep::cores;
+use crate::systems::{Kind, with_system};
 
 /// The exit code of `diff` if the runs differ.
 const DIFFERENT: u8 = 4;
@@ -81,7 +84,7 @@ pub(crate) enum Inspect {
         #[arg(long)]
         json: bool,
     },
-    /// Print the JSON schema of traces
+    /// Print the JSON schema of the cluster's traces
     Schema,
 }
 
@@ -96,7 +99,8 @@ impl Inspect {
             }
             Self::Report { path, out } => {
                 refuse_same(&path, &out)?;
-                let outcome = post_mortem::report(&path, &out)?;
+                let file = Saved::read(&path)?;
+                let outcome = with_system!(Kind::of(&file)?, S => post_mortem::report::<S>(&file, &out))?;
                 print(&format!("{}: {}\n", out.display(), outcome.signature()))?;
                 Ok(outcome.exit_code())
             }
@@ -107,11 +111,17 @@ impl Inspect {
                     steps,
                     progress: true,
                 };
-                shrink_trace(&path, out, &options, json)
+                let out = out.unwrap_or_else(|| path.with_extension("min.json"));
+                refuse_same(&path, &out)?;
+                let file = Saved::read(&path)?;
+                with_system!(Kind::of(&file)?, S => shrink_trace::<S>(&file, &out, &options, json))
             }
             Self::Film { path, out } => {
                 refuse_same(&path, &out)?;
-                let events = inspect::film(&Trace::load(&path)?.scenario, &out)?;
+                let file = Saved::read(&path)?;
+                let events = with_system!(Kind::of(&file)?, S => {
+                    inspect::film_of::<S>(&Trace::<S>::parse(&file)?.scenario, &out)?
+                });
                 print(&format!("{events} events in {}\n", out.display()))?;
                 Ok(0)
             }
@@ -122,7 +132,7 @@ impl Inspect {
             }
             Self::Probes { seeds, overrides, json } => {
                 interrupt::listen()?;
-                let counts = inspect::probes(seeds, &overrides.overrides());
+                let counts = with_system!(overrides.system, S => inspect::probes_of::<S>(seeds, &overrides.of::<S>()?));
                 if json {
                     print_json(&counts)?;
                 } else {
@@ -146,24 +156,21 @@ fn refuse_same(input: &Path, out: &Path) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn shrink_trace(path: &Path, out: Option<PathBuf>, options: &shrink::Options, json: bool) -> anyhow::Result<u8> {
-    let out = out.unwrap_or_else(|| path.with_extension("min.json"));
-    refuse_same(path, &out)?;
-    let trace = Trace::load(path)?;
+fn shrink_trace<S: System>(file: &Saved, out: &Path, options: &shrink::Options, json: bool) -> anyhow::Result<u8> {
+    let trace = Trace::<S>::parse(file)?;
     // Shrinking takes a minute, so files that cannot be written must fail before it.
-    Trace::check_writable(&out)?;
+    files::check_writable(out)?;
     if let Some(directory) = &options.steps {
-        Trace::check_writable(&directory.join("writable"))?;
+        files::check_writable(&directory.join("writable"))?;
     }
     interrupt::listen()?;
-    let shrunk =
-        shrink::shrink(&trace.scenario, options).with_context(|| format!("cannot shrink {}", path.display()))?;
-    let small = Trace::new(shrunk.scenario.clone(), shrunk.report.digest.clone(), shrunk.report.outcome.clone());
-    small.save(&out)?;
+    let shrunk = shrink::shrink::<S>(&trace.scenario, options)
+        .with_context(|| format!("cannot shrink {}", file.path().display()))?;
+    shrunk.trace().save(out)?;
     if json {
         print_json(&shrunk)?;
     } else {
-        print(&shrunk.text())?;
+        print(&shrunk.gain.text())?;
         let line = shrunk.report.outcome.line(shrunk.report.seed);
         print(&format!("{line} | replay: cargo run -p sim -- replay {}\n", out.display()))?;
     }

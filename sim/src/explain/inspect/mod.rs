@@ -11,16 +11,19 @@ use anyhow::{Context, bail};
 use commands::{Progress, files};
 use scenarios::{Overrides, Scenario};
 use serde::{Deserialize, Serialize};
+use sim_core::saved::Saved;
+use sim_core::trace::Trace;
+use sim_core::{Purpose, System};
 
 use crate::explain::names::describe;
 use crate::explain::narrate::{Account, Decisive, Sentence, moment};
 use crate::host::interrupt;
-use crate::play::{play, watch};
+use crate::play::watch;
 use crate::run::digest;
 use crate::run::film::{self, Event};
 use crate::run::report::{self, number};
-use crate::run::trace::Trace;
-use crate::run::verdict::REVISION;
+use crate::run::verdict::{REVISION, Verdict};
+use crate::systems::{Cluster, Kind, Offered, with_system};
 use crate::universe::Watch;
 
 const FILM: Watch = Watch { film: true, decisions: false, states: false };
@@ -42,19 +45,25 @@ struct Header {
 /// Plays a trace and tells what was found, what the trace contains, and what happened. Returns the text and the exit
 /// code.
 pub fn show(path: &Path) -> anyhow::Result<(String, u8)> {
-    let trace = Trace::load(path)?;
-    let (report, footage) = watch(&trace.scenario, FILM);
+    let file = Saved::read(path)?;
+    let (text, outcome) = with_system!(Kind::of(&file)?, S => S::show(&Trace::<S>::parse(&file)?.scenario));
+    Ok((text, outcome.exit_code()))
+}
+
+/// Plays a scenario of the cluster, and returns the text of [`show`].
+pub(crate) fn show_cluster(scenario: &Scenario) -> (String, Verdict) {
+    let (report, footage) = watch(scenario, FILM);
     let account = Account::new(&footage.film, footage.record.told(), report.outcome.finding());
     let mut text = found(&account);
-    text.push_str(&report::draw(&trace.scenario));
-    if !trace.scenario.faults.is_empty() || !trace.scenario.fates.is_empty() {
+    text.push_str(&report::draw(scenario));
+    if !scenario.faults.is_empty() || !scenario.fates.is_empty() {
         text.push_str("\nwhat goes wrong\n");
-        let faults = trace.scenario.faults.iter().map(|fault| format!("{}: {}", fault.when, fault.kind));
-        let fates = trace.scenario.fates.iter().map(ToString::to_string);
+        let faults = scenario.faults.iter().map(|fault| format!("{}: {}", fault.when, fault.kind));
+        let fates = scenario.fates.iter().map(ToString::to_string);
         lines(&mut text, faults.chain(fates));
     }
     text.push_str("\nwhat the clients do\n");
-    let programs = trace.scenario.clients.iter().map(|client| {
+    let programs = scenario.clients.iter().map(|client| {
         let steps: Vec<String> = client.steps.iter().map(|step| step.operation.to_string()).collect();
         format!("client {}: {}", client.id, steps.join("; "))
     });
@@ -65,7 +74,7 @@ pub fn show(path: &Path) -> anyhow::Result<(String, u8)> {
     text.push_str(&report.text());
     text.push_str(&report.outcome.line(report.seed));
     text.push('\n');
-    Ok((text, report.outcome.exit_code()))
+    (text, report.outcome)
 }
 
 fn told(sentence: &Sentence) -> String {
@@ -105,22 +114,26 @@ fn lines(text: &mut String, lines: impl Iterator<Item = String>) {
 
 /// Plays a scenario and writes every event to a film file. Returns the number of events.
 pub fn film(scenario: &Scenario, out: &Path) -> anyhow::Result<u64> {
-    Trace::check_writable(out)?;
-    let (report, footage) = watch(scenario, FILM);
-    let header = Header {
-        film: film::FORMAT,
-        seed: scenario.seed,
-        revision: REVISION.to_string(),
-        digest: report.digest,
-        digest_version: digest::VERSION,
-    };
+    film_of::<Cluster>(scenario, out)
+}
+
+/// Like [`film()`], for any system.
+pub(crate) fn film_of<S: Offered>(scenario: &S::Scenario, out: &Path) -> anyhow::Result<u64> {
+    files::check_writable(out)?;
+    let (digest, events) = S::film(scenario);
+    write_film(S::seed(scenario), digest, &events, out)
+}
+
+fn write_film(seed: u64, digest: String, events: &[Event], out: &Path) -> anyhow::Result<u64> {
+    let header =
+        Header { film: film::FORMAT, seed, revision: REVISION.to_string(), digest, digest_version: digest::VERSION };
     let mut text = serde_json::to_string(&header)? + "\n";
-    for event in &footage.film {
+    for event in events {
         text.push_str(&serde_json::to_string(event)?);
         text.push('\n');
     }
     files::write(out, text.as_bytes())?;
-    Ok(footage.film.len() as u64)
+    Ok(events.len() as u64)
 }
 
 /// A run to compare, from a film or from playing a trace.
@@ -140,16 +153,12 @@ impl Run {
         // A film begins with a header. Any other file should be a trace.
         let first = text.lines().next().unwrap_or_default();
         let Ok(header) = serde_json::from_str::<Header>(first) else {
-            let trace = Trace::load(path).context("it is neither a film nor a trace")?;
-            let (report, footage) = watch(&trace.scenario, FILM);
-            let revision = REVISION.to_string();
-            return Ok(Self {
-                name,
-                revision,
-                digest: report.digest,
-                digest_version: digest::VERSION,
-                events: footage.film,
+            let file = Saved::read(path)?;
+            let (digest, events) = with_system!(Kind::of(&file)?, S => {
+                S::film(&Trace::<S>::parse(&file).context("it is neither a film nor a trace")?.scenario)
             });
+            let revision = REVISION.to_string();
+            return Ok(Self { name, revision, digest, digest_version: digest::VERSION, events });
         };
         if header.film != film::FORMAT {
             let (path, format) = (path.display(), header.film);
@@ -218,11 +227,20 @@ fn line(text: &mut String, indent: &str, event: &Event) {
 
 /// Plays some seeds and counts how often they passed each probe. The result includes probes that were never passed.
 pub fn probes(seeds: std::ops::Range<u64>, overrides: &Overrides) -> BTreeMap<&'static str, u64> {
-    // Begin with all probes of the program, so that the result lists those that no run passes.
-    let mut counts: BTreeMap<&'static str, u64> = engine::probe::all().into_iter().map(|p| (p.name, 0)).collect();
+    probes_of::<Cluster>(seeds, overrides)
+}
+
+/// Like [`probes`], for any system.
+pub(crate) fn probes_of<S: System>(
+    seeds: std::ops::Range<u64>,
+    overrides: &S::Overrides,
+) -> BTreeMap<&'static str, u64> {
+    // Begin with all probes of the system, so that the result lists those that no run passes.
+    let own = engine::probe::all().into_iter().filter(|probe| S::has_probe(probe));
+    let mut counts: BTreeMap<&'static str, u64> = own.map(|probe| (probe.name, 0)).collect();
     let progress = Progress::new(seeds.end.saturating_sub(seeds.start), "universes", None);
     for seed in seeds.take_while(|_| !interrupt::has_come()) {
-        add_probes(&mut counts, &play(&Scenario::draw(seed, overrides)).probes);
+        add_probes(&mut counts, &S::play(&S::draw(seed, overrides), Purpose::Verdict).report.probes);
         progress.advance(1);
     }
     if interrupt::has_come() {
@@ -242,7 +260,7 @@ pub fn add_probes(counts: &mut BTreeMap<&'static str, u64>, run: &BTreeMap<Strin
 pub fn probes_text(counts: &BTreeMap<&'static str, u64>) -> String {
     let mut text = String::new();
     for probe in engine::probe::all() {
-        let count = counts.get(probe.name).copied().unwrap_or(0);
+        let Some(&count) = counts.get(probe.name) else { continue };
         let _ = writeln!(text, "{:>12}  {}  ({}:{})", number(count), probe.name, probe.file, probe.line);
     }
     let missing = counts.values().filter(|&&count| count == 0).count();

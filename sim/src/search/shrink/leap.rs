@@ -19,7 +19,7 @@ const QUIET_US: u64 = 300_000;
 pub(super) fn leap(shrinker: &mut Shrinker<'_>) {
     for share in [16, 8, 4, 2] {
         loop {
-            let best = &shrinker.best;
+            let best = shrinker.best();
             let samples = (1..=SAMPLES).map(|number| sample(best, share, number));
             // A sample of a few operations can contain them all.
             let smaller = samples.filter(|sample| sample.operations() < best.operations()).collect();

@@ -18,11 +18,11 @@ const FAULTS: usize = 5;
 /// Plays up to `samples` tiny scenarios, unless the present one is tiny.
 pub(super) fn miniature(shrinker: &mut Shrinker<'_>, samples: u64) {
     for first in (0..samples).step_by(16) {
-        if is_tiny(&shrinker.best) || shrinker.out_of_time() {
+        if is_tiny(shrinker.best()) || shrinker.out_of_time() {
             return;
         }
-        let dice = (first..first + 16).map(|number| Dice::of([number, samples, shrinker.steps, 0]));
-        shrinker.adopt(dice.map(|mut dice| sample(&shrinker.best, &mut dice)).filter(is_tiny).collect());
+        let dice = (first..first + 16).map(|number| Dice::of([number, samples, shrinker.steps(), 0]));
+        shrinker.adopt(dice.map(|mut dice| sample(shrinker.best(), &mut dice)).filter(is_tiny).collect());
     }
 }
 

@@ -1,21 +1,23 @@
 //! Makes the cluster smaller. The nodes that are left get new ids from 1.
 
 use scenarios::Scenario;
+use sim_core::shrink::with_other_seeds;
 
-use super::{SEEDS, Shrinker, with_other_seeds};
+use super::{SEEDS, Shrinker};
+use crate::systems::Cluster;
 
 /// Removes nodes. A larger cluster is reduced to three at once, if possible. Some bugs need an even number of nodes, so
 /// two are tried even if three are too few.
 pub(super) fn nodes(shrinker: &mut Shrinker<'_>) {
-    while shrinker.best.nodes > 1 && !shrinker.out_of_time() {
-        let best = &shrinker.best;
+    while shrinker.best().nodes > 1 && !shrinker.out_of_time() {
+        let best = shrinker.best();
         let mut fewer = vec![3, best.nodes - 1, 2, 1];
         fewer.retain(|count| *count < best.nodes);
         fewer.dedup();
         let candidates = fewer.into_iter().flat_map(|count| {
             let smaller: Vec<Scenario> = subsets(best.nodes, count).iter().map(|kept| keep(best, kept)).collect();
             // Everything happens at other times now, and one of several seeds may still lead to the failure.
-            with_other_seeds(&smaller, SEEDS)
+            with_other_seeds::<Cluster>(&smaller, SEEDS)
         });
         let candidates = candidates.collect();
         if !shrinker.adopt(candidates) {

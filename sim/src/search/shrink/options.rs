@@ -115,7 +115,7 @@ pub(super) fn options(shrinker: &mut Shrinker<'_>) {
         ..scenario.clone()
     });
     for change in EXTREME {
-        let mut candidate = shrinker.best.clone();
+        let mut candidate = shrinker.best().clone();
         change(&mut candidate);
         shrinker.adopt(vec![candidate]);
     }

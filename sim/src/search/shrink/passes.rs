@@ -11,28 +11,16 @@ use super::times::{anchors, durations};
 use super::{SEEDS, Shrinker};
 
 /// Repeats all passes as long as they make progress.
-pub(super) fn run(shrinker: &mut Shrinker<'_>) {
+pub(crate) fn run(shrinker: &mut Shrinker<'_>) {
     miniature(shrinker, 320);
     leap(shrinker);
     // Other seeds cost many runs. So they are tried when the scenario is small already.
     for seeds in [0, SEEDS] {
-        shrinker.seeds = seeds;
+        shrinker.try_other_seeds(seeds);
         miniature(shrinker, 1_600);
-        rounds(shrinker);
+        shrinker.repeat(&[options, nodes, clients, items, statements, rows, durations]);
     }
     fates(shrinker);
     // This comes last, because the events name log indexes, which move with each removed operation.
     anchors(shrinker);
-}
-
-fn rounds(shrinker: &mut Shrinker<'_>) {
-    loop {
-        let before = shrinker.steps;
-        for pass in [options, nodes, clients, items, statements, rows, durations] {
-            pass(shrinker);
-        }
-        if shrinker.steps == before || shrinker.out_of_time() {
-            break;
-        }
-    }
 }

@@ -5,9 +5,7 @@
 use scenarios::{Fate, Scenario};
 
 use super::Shrinker;
-use super::ddmin::ddmin;
 use super::options::RATES;
-use super::size::Size;
 use crate::play::watch;
 use crate::universe::Watch;
 
@@ -15,19 +13,16 @@ use crate::universe::Watch;
 const FEW: usize = 5;
 
 pub(super) fn fates(shrinker: &mut Shrinker<'_>) {
-    let mut silent = shrinker.best.clone();
+    let mut silent = shrinker.best().clone();
     for rate in RATES {
         *rate(&mut silent) = 0;
     }
-    if silent == shrinker.best {
+    if silent == *shrinker.best() {
         return;
     }
-    let with = |fates: &Vec<Fate>| Scenario { fates: [&silent.fates[..], fates].concat(), ..silent.clone() };
-    let (_, footage) = watch(&shrinker.best, Watch { decisions: true, ..Watch::default() });
-    // All faults of the rates are more than the limit allows. So it applies only to those that are left.
-    let limit = std::mem::replace(&mut shrinker.limit, Size::UNLIMITED);
-    let needed = ddmin(footage.decisions, |lists| shrinker.first(&lists.iter().map(with).collect::<Vec<_>>()));
-    shrinker.limit = limit;
+    let with = |fates: &[Fate]| Scenario { fates: [&silent.fates[..], fates].concat(), ..silent.clone() };
+    let (_, footage) = watch(shrinker.best(), Watch { decisions: true, ..Watch::default() });
+    let needed = shrinker.needed(footage.decisions, with);
     if needed.len() <= FEW {
         shrinker.adopt(vec![with(&needed)]);
     }

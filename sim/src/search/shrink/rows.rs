@@ -5,10 +5,10 @@ use scenarios::Scenario;
 use super::Shrinker;
 
 pub(super) fn rows(shrinker: &mut Shrinker<'_>) {
-    for kind in 0..shrinker.best.workload.numbers().len() {
-        let (_, count) = shrinker.best.workload.numbers()[kind];
+    for kind in 0..shrinker.best().workload.numbers().len() {
+        let (_, count) = shrinker.best().workload.numbers()[kind];
         let fewer = [1, 2, 3, count / 2].into_iter().filter(|fewer| (1..count).contains(fewer));
-        let candidates = fewer.map(|fewer| keep(&shrinker.best, kind, fewer)).collect();
+        let candidates = fewer.map(|fewer| keep(shrinker.best(), kind, fewer)).collect();
         shrinker.adopt(candidates);
     }
 }

@@ -24,7 +24,7 @@ pub(super) fn clients(shrinker: &mut Shrinker<'_>) {
         candidate.clients[0].steps.extend(steps);
         without_strangers(candidate)
     };
-    while shrinker.adopt((1..shrinker.best.clients.len()).map(|place| joined(place, &shrinker.best)).collect()) {}
+    while shrinker.adopt((1..shrinker.best().clients.len()).map(|place| joined(place, shrinker.best())).collect()) {}
 }
 
 /// Removes operations and faults. One candidate can lack some of both, and first lacks all faults.

@@ -2,9 +2,10 @@
 
 use scenarios::Scenario;
 use serde::Serialize;
+use sim_core::shrink::{self, Dimension};
 
 use super::options::RATES;
-use crate::run::report::{Report, number, row};
+use crate::run::report::Report;
 
 /// The size of a scenario and of its run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -28,19 +29,6 @@ pub struct Size {
 }
 
 impl Size {
-    /// Larger than any scenario.
-    pub(super) const UNLIMITED: Self = Self {
-        nodes: usize::MAX,
-        clients: usize::MAX,
-        operations: usize::MAX,
-        faults: usize::MAX,
-        statements: usize::MAX,
-        rows: usize::MAX,
-        knobs: usize::MAX,
-        disturbed: u64::MAX,
-        virtual_us: u64::MAX,
-    };
-
     /// The size of a scenario that was not played. What only a run can tell is 0.
     pub fn of(scenario: &Scenario) -> Self {
         let steps = scenario.clients.iter().flat_map(|client| &client.steps);
@@ -70,33 +58,36 @@ impl Size {
         Self { disturbed: disturbed.sum(), virtual_us, ..Self::of(scenario) }
     }
 
-    /// Returns each dimension with its name and, if the name does not say it, what is counted.
-    fn dimensions(&self) -> [(&'static str, u64, &'static str); 9] {
+    /// The same size, as the core's shrinker knows it.
+    pub(crate) fn dimensions(&self) -> shrink::Size {
         // Without `..`, the compiler finds a dimension that is missing here.
         let Self { nodes, clients, operations, faults, statements, rows, knobs, disturbed, virtual_us } = *self;
-        [
-            ("nodes", nodes as u64, ""),
-            ("clients", clients as u64, ""),
-            ("operations", operations as u64, ""),
-            ("statements", statements as u64, ""),
-            ("rows", rows as u64, ""),
-            ("faults", faults as u64, ""),
-            ("messages", disturbed, " lost, delayed or repeated"),
-            ("knobs", knobs as u64, " changed"),
-            ("time", virtual_us, " µs of virtual time"),
-        ]
+        shrink::Size(vec![
+            Dimension::new("nodes", nodes as u64),
+            Dimension::new("clients", clients as u64),
+            Dimension::new("operations", operations as u64),
+            Dimension::new("statements", statements as u64),
+            Dimension::new("rows", rows as u64),
+            Dimension::new("faults", faults as u64),
+            Dimension::new("disturbed", disturbed).shown_as("messages", " lost, delayed or repeated"),
+            Dimension::new("knobs", knobs as u64).shown_as("knobs", " changed"),
+            Dimension::new("virtual_us", virtual_us).shown_as("time", " µs of virtual time"),
+        ])
+    }
+
+    /// The inverse of [`Size::dimensions`].
+    pub(super) fn from_dimensions(size: &shrink::Size) -> Self {
+        let count =
+            |key| size.0.iter().find(|dimension| dimension.key == key).expect("a dimension of the cluster").count;
+        let [nodes, clients, operations, faults, statements, rows, knobs] =
+            ["nodes", "clients", "operations", "faults", "statements", "rows", "knobs"].map(|key| count(key) as usize);
+        let (disturbed, virtual_us) = (count("disturbed"), count("virtual_us"));
+        Self { nodes, clients, operations, faults, statements, rows, knobs, disturbed, virtual_us }
     }
 
     /// Whether no dimension is larger than in the other size.
     pub fn is_within(&self, other: &Self) -> bool {
-        self.dimensions().iter().zip(other.dimensions()).all(|((_, size, _), (_, most, _))| *size <= most)
-    }
-
-    /// Writes a line for each dimension, with its size before and after.
-    pub(super) fn compare(&self, after: &Self, text: &mut String) {
-        for ((name, before, unit), (_, after, _)) in self.dimensions().into_iter().zip(after.dimensions()) {
-            row(text, &format!("  {name:<11} "), &format!("{} → {}{unit}", number(before), number(after)));
-        }
+        self.dimensions().is_within(&other.dimensions())
     }
 }
 

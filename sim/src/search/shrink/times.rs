@@ -27,10 +27,10 @@ pub(super) fn durations(shrinker: &mut Shrinker<'_>) {
         }
         shorter
     });
-    while shrinker.adopt(vec![sooner(&shrinker.best)]) {}
-    while shrinker.adopt(vec![at_earlier_events(&shrinker.best)]) {}
+    while shrinker.adopt(vec![sooner(shrinker.best())]) {}
+    while shrinker.adopt(vec![at_earlier_events(shrinker.best())]) {}
     // The run must last until the last fault has had an effect. How long that takes is unknown, so try a few values.
-    let best = &shrinker.best;
+    let best = shrinker.best();
     let last = best.faults.iter().filter_map(|fault| fault.when.us()).max().unwrap_or(0);
     let ends = [500_000, 2_000_000, 8_000_000].map(|more_us| last + more_us);
     let shorter = ends.into_iter().filter(|end| *end < best.safety_us);
@@ -66,20 +66,20 @@ fn at_earlier_events(scenario: &Scenario) -> Scenario {
 /// Replaces the fixed time of each fault by the nearest event before it, so that the trace still fails if the code
 /// around the bug changes. Events of the nodes that the fault names come first.
 pub(super) fn anchors(shrinker: &mut Shrinker<'_>) {
-    for place in 0..shrinker.best.faults.len() {
-        let fault = &shrinker.best.faults[place];
+    for place in 0..shrinker.best().faults.len() {
+        let fault = &shrinker.best().faults[place];
         let Some(us) = fault.when.us() else { continue };
         if shrinker.out_of_time() {
             return;
         }
         // Each adopted event can shift the others, so the run is filmed again for each fault.
-        let (_, footage) = watch(&shrinker.best, Watch { film: true, ..Watch::default() });
+        let (_, footage) = watch(shrinker.best(), Watch { film: true, ..Watch::default() });
         let named = fault.kind.nodes();
         let near = moments(&footage.film, us);
         let (own, other): (Vec<When>, Vec<When>) =
             near.into_iter().partition(|when| when.node().is_some_and(|node| named.contains(&node)));
         let tied = |when: &When| {
-            let mut candidate = shrinker.best.clone();
+            let mut candidate = shrinker.best().clone();
             candidate.faults[place].when = *when;
             candidate
         };

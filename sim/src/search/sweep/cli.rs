@@ -8,15 +8,17 @@ use std::time::Duration;
 use anyhow::{Context, bail};
 use clap::Args;
 use commands::files;
+use sim_core::host::{cores, interrupt};
+use sim_core::saved::Saved;
+use sim_core::sweep::results::Error;
+use sim_core::sweep::{Options, Results, Shard, Summary, merge, sweep};
+use sim_core::trace::Trace;
+use sim_core::{System, shrink};
 
-use super::results::Error;
-use super::{Options, Results, Shard, Summary, cores, merge, sweep, sweep_guided};
 use crate::cli::{Fixed, print, print_json};
 use crate::explain::post_mortem;
-use crate::host::interrupt;
 use crate::logging;
-use crate::run::trace::Trace;
-use crate::search::shrink;
+use crate::systems::{Kind, Offered, with_system};
 
 /// Play many universes in parallel
 #[derive(Args)]
@@ -118,6 +120,10 @@ pub(crate) fn seeds(text: &str) -> Result<Range<u64>, String> {
 
 /// Returns the exit code.
 pub(crate) fn run_sweep(arguments: SweepArguments) -> anyhow::Result<u8> {
+    with_system!(arguments.overrides.system, S => sweep_system::<S>(arguments))
+}
+
+fn sweep_system<S: Offered>(arguments: SweepArguments) -> anyhow::Result<u8> {
     let SweepArguments { seeds, shard, jobs, time_limit, failures, recheck, twice, .. } = arguments;
     let SweepArguments { guided, corpus, shrink, require_probes, overrides, output, .. } = arguments;
     logging::init(0)?;
@@ -126,20 +132,20 @@ pub(crate) fn run_sweep(arguments: SweepArguments) -> anyhow::Result<u8> {
     }
     // A sweep can take hours, so files that cannot be written must fail before it.
     output.check(&[])?;
-    Trace::check_writable(&failures.join("writable"))?;
-    let options = Options {
+    files::check_writable(&failures.join("writable"))?;
+    let options = Options::<S> {
         seeds,
         shard,
         jobs: jobs.map_or_else(cores, usize::from),
         time_limit: time_limit.map(Duration::from_secs),
-        overrides: overrides.overrides(),
+        overrides: overrides.of::<S>()?,
         failures,
         corpus,
         recheck: if twice { 100 } else { recheck },
         progress: true,
     };
     interrupt::listen()?;
-    let mut summary = if guided { sweep_guided(&options)? } else { sweep(&options)? };
+    let mut summary = if guided { S::sweep_guided(&options)? } else { sweep(&options)? };
     summary.require_probes = require_probes;
     // This process sweeps only one shard, so the others are not missing.
     let partial = true;
@@ -153,23 +159,22 @@ pub(crate) fn run_sweep(arguments: SweepArguments) -> anyhow::Result<u8> {
 }
 
 /// Writes the post-mortem of the first failure of each kind. With `shrink`, it shrinks the failure before.
-fn explain(summary: &Summary, options: &Options, shrink: bool) -> anyhow::Result<()> {
+fn explain<S: Offered>(summary: &Summary<S>, options: &Options<S>, shrink: bool) -> anyhow::Result<()> {
     let mut kinds = BTreeSet::new();
     // The failures are sorted by seed, so the choice does not depend on which run ended first.
     let first = summary.failures.iter().filter(|failure| kinds.insert(failure.outcome.signature()));
     for failure in first.take(REPORTS) {
-        let mut trace = Trace::load(&failure.trace)?;
+        let mut trace = Trace::<S>::load(&failure.trace)?;
         let mut path = failure.trace.clone();
         if shrink && !interrupt::has_come() {
             let shrink_options =
                 shrink::Options { jobs: options.jobs, time_limit: SHRINK, steps: None, progress: options.progress };
-            match shrink::shrink(&trace.scenario, &shrink_options) {
+            match shrink::shrink::<S>(&trace.scenario, &shrink_options) {
                 Ok(small) => {
                     path = path.with_extension("min.json");
-                    trace =
-                        Trace::new(small.scenario.clone(), small.report.digest.clone(), small.report.outcome.clone());
+                    trace = small.trace();
                     trace.save(&path)?;
-                    eprintln!("seed {}: {}\n{}", failure.seed, path.display(), small.text());
+                    eprintln!("seed {}: {}\n{}", failure.seed, path.display(), small.gain.text());
                 }
                 // For example, a run that differs each time may pass now. Its trace stays as it is.
                 Err(error) => eprintln!("seed {}: cannot shrink: {error}", failure.seed),
@@ -177,7 +182,7 @@ fn explain(summary: &Summary, options: &Options, shrink: bool) -> anyhow::Result
         }
         let page = failure.trace.with_extension("html");
         let replay = format!("cargo run -p sim -- replay {}", path.display());
-        post_mortem::write(&trace.scenario, &replay, &page)?;
+        post_mortem::write::<S>(&trace.scenario, &replay, &page)?;
         eprintln!("seed {}: report: {}", failure.seed, page.display());
     }
     Ok(())
@@ -187,10 +192,23 @@ fn explain(summary: &Summary, options: &Options, shrink: bool) -> anyhow::Result
 pub(crate) fn run_merge(arguments: MergeArguments) -> anyhow::Result<u8> {
     let MergeArguments { files, mixed_revisions, partial, failures, output } = arguments;
     output.check(&files)?;
-    let load = |path: PathBuf| Results::load(&path).map(|results| (path, results));
-    let results = files.into_iter().map(load).collect::<Result<Vec<_>, Error>>()?;
+    let files = files.iter().map(|path| Saved::read(path)).collect::<Result<Vec<_>, _>>()?;
+    let kind = Kind::of(files.first().context("there is nothing to merge")?)?;
+    with_system!(kind, S => merge_system::<S>(&files, mixed_revisions, partial, &failures, &output))
+}
+
+/// Merges files that must all be of this system.
+fn merge_system<S: System>(
+    files: &[Saved],
+    mixed_revisions: bool,
+    partial: bool,
+    failures: &Path,
+    output: &Output,
+) -> anyhow::Result<u8> {
+    let parse = |file: &Saved| Results::<S>::parse(file).map(|results| (file.path().to_path_buf(), results));
+    let results = files.iter().map(parse).collect::<Result<Vec<_>, _>>()?;
     let mut results = merge(results, mixed_revisions)?.context("there is nothing to merge")?;
-    results.unpack(&failures)?;
+    results.unpack(failures)?;
     output.save(&results)?;
     output.write(&results.summary, partial)?;
     output.show(&results.summary, partial)
@@ -216,7 +234,7 @@ impl Output {
         Ok(())
     }
 
-    fn save(&self, results: &Results) -> Result<(), Error> {
+    fn save<S: System>(&self, results: &Results<S>) -> Result<(), Error<S>> {
         match &self.out {
             Some(path) => results.save(path),
             None => Ok(()),
@@ -224,7 +242,7 @@ impl Output {
     }
 
     /// Writes a summary in all formats except results.
-    fn write(&self, summary: &Summary, partial: bool) -> anyhow::Result<()> {
+    fn write<S: System>(&self, summary: &Summary<S>, partial: bool) -> anyhow::Result<()> {
         if let Some(path) = &self.junit {
             let xml = summary.junit(partial).context("cannot write JUnit XML")?;
             files::write(path, xml.as_bytes())?;
@@ -237,7 +255,7 @@ impl Output {
     }
 
     /// Prints a summary. Returns the exit code.
-    fn show(&self, summary: &Summary, partial: bool) -> anyhow::Result<u8> {
+    fn show<S: System>(&self, summary: &Summary<S>, partial: bool) -> anyhow::Result<u8> {
         if self.json {
             print_json(summary)?;
         } else {

@@ -6,12 +6,12 @@
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use scenarios::Scenario;
+use sim_core::sweep::{Origin, Tally};
 
-use super::{Failure, Options, Part, Summary, cores, trace_name};
-use crate::host::{WallClock, interrupt, stacks};
+use super::{Options, Shard, Summary};
+use crate::host::{interrupt, stacks};
 use crate::run::report::Report;
-use crate::run::trace::{self, Trace};
-use crate::run::verdict::REVISION;
+use crate::run::trace;
 use crate::search::guided::{self, Input, Search, corpus};
 
 /// How many inputs the search makes before it learns from their runs.
@@ -27,17 +27,15 @@ pub enum Error {
 
 /// Plays as many universes as the range has seeds. The first seed and the corpus decide which ones.
 pub fn sweep_guided(options: &Options) -> Result<Summary, Error> {
-    let clock = WallClock::start();
     let total = options.seeds.end - options.seeds.start;
-    let progress = options.progress();
-    let part = Part { revision: REVISION.to_string(), seeds: options.seeds.clone(), shard: options.shard };
-    let mut summary = Summary { parts: vec![part], overrides: options.overrides.clone(), ..Summary::default() };
+    let whole = Options { shard: Shard::WHOLE, ..options.clone() };
+    let mut tally = Tally::new(&whole);
     let mut search = Search::new(options.seeds.start, options.overrides.clone(), true);
     if let Some(directory) = &options.corpus {
         corpus::load(directory, &mut search)?;
     }
-    while summary.played < total && !options.is_over(&clock) {
-        let count = BATCH.min((total - summary.played) as usize);
+    while tally.summary().played < total && !tally.is_over() {
+        let count = BATCH.min((total - tally.summary().played) as usize);
         let inputs: Vec<Input> = (0..count).map(|_| search.next_input()).collect();
         let next = AtomicUsize::new(0);
         let mut results: Vec<(usize, Scenario, Report)> = std::thread::scope(|scope| {
@@ -61,32 +59,15 @@ pub fn sweep_guided(options: &Options) -> Result<Summary, Error> {
             search.learn(input, &report);
             // The summary identifies universes by their seeds, but several mutants can have the same one. So it gets
             // the number of the run instead.
-            let run = options.seeds.start + summary.played;
-            report.seed = run;
-            summary.add(&report, false);
-            progress.advance(1);
-            if !report.outcome.is_pass() {
-                let path = options.failures.join(trace_name(run, true));
-                Trace::new(scenario, report.digest, report.outcome.clone()).save(&path)?;
-                let (scenario, outcome) = (report.scenario, report.outcome);
-                let revision = REVISION.to_string();
-                let failure = Failure { seed: run, scenario, revision, outcome, trace: path, guided: true };
-                progress.aside(|| eprintln!("{}", failure.line()));
-                summary.failures.push(failure);
-            }
+            report.seed = options.seeds.start + tally.summary().played;
+            tally.add(report.without_remarks(), Origin::Search, || scenario)?;
         }
         let (champions, states) = search.progress();
-        progress.say(format!("{champions} champions, {states} states, {} failed", summary.failures.len()));
+        tally.say(format!("{champions} champions, {states} states, {} failed", tally.summary().failures.len()));
     }
-    drop(progress);
+    let summary = tally.finish();
     if let Some(directory) = &options.corpus {
         corpus::save(directory, &search)?;
     }
-    summary.skipped = total - summary.played;
-    summary.interrupted = summary.skipped > 0 && interrupt::has_come();
-    summary.wall_us = clock.elapsed().as_micros() as u64;
-    summary.cores = cores().min(options.jobs) as u64;
-    summary.core_us = summary.wall_us * summary.cores;
-    summary.finish();
     Ok(summary)
 }

@@ -1,29 +1,26 @@
 //! Stacks for threads and coroutines.
 //!
 //! Only the used part of a stack takes memory, but all of it takes address space, which `ulimit -v` limits. A universe has
-//! a stack for its thread, and one for each statement that runs apart from its node. If the machine refuses one, the
-//! process ends with an error, as it does without memory. That says nothing about the database, so it is no verdict.
+//! a stack for its thread, and one for each of its coroutines. If the machine refuses one, the
+//! process ends with an error, as it does without memory. That says nothing about the system, so it is no verdict.
 
 use std::io;
 use std::thread::{Builder, Scope, ScopedJoinHandle};
 
 use corosensei::stack::DefaultStack;
 
-/// In bytes. Enough for the deepest statement, which needs 2 MiB with optimisation and up to 128 MiB without.
-pub(crate) const ANY_STATEMENT: usize = if cfg!(unoptimised) { 128 << 20 } else { 16 << 20 };
-
-/// In bytes. Enough for the statements that workloads have built in, and for threads that only start universes.
-pub(crate) const SHALLOW: usize = if cfg!(unoptimised) { 8 << 20 } else { 2 << 20 };
+/// In bytes. Enough for code that does not recurse deeply, and for threads that only start universes.
+pub const SHALLOW: usize = if cfg!(unoptimised) { 8 << 20 } else { 2 << 20 };
 
 /// The exit code of errors that are no verdicts.
 const NO_VERDICT: i32 = 2;
 
-pub(crate) fn for_coroutine(bytes: usize) -> DefaultStack {
+pub fn for_coroutine(bytes: usize) -> DefaultStack {
     DefaultStack::new(bytes).unwrap_or_else(|error| refused("a stack", bytes, &error))
 }
 
 /// Starts a thread with a stack of this many bytes.
-pub(crate) fn spawn<'scope, T: Send + 'scope>(
+pub fn spawn<'scope, T: Send + 'scope>(
     scope: &'scope Scope<'scope, '_>,
     name: &str,
     bytes: usize,
@@ -34,7 +31,7 @@ pub(crate) fn spawn<'scope, T: Send + 'scope>(
 }
 
 /// Starts a thread that plays universes, each on a further thread.
-pub(crate) fn spawn_worker<'scope, T: Send + 'scope>(
+pub fn spawn_worker<'scope, T: Send + 'scope>(
     scope: &'scope Scope<'scope, '_>,
     work: impl FnOnce() -> T + Send + 'scope,
 ) -> ScopedJoinHandle<'scope, T> {

@@ -9,10 +9,12 @@ use std::path::{Path, PathBuf};
 
 use commands::files;
 use serde::de::IgnoredAny;
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::{Summary, trace_name};
-use crate::run::trace::{self, Trace};
+use crate::System;
+use crate::saved::{self, Saved};
+use crate::trace::{self, Trace};
 
 /// The format that this version writes. It also reads older ones.
 pub const FORMAT: u32 = 2;
@@ -20,18 +22,54 @@ pub const FORMAT: u32 = 2;
 /// How many traces one sweep puts into its results. Those of the smallest seeds come first.
 const MAX_TRACES: usize = 100;
 
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct Results {
+#[derive(Clone, Debug, PartialEq)]
+pub struct Results<S: System> {
     /// The version of this format.
     pub format: u32,
-    pub summary: Summary,
+    pub summary: Summary<S>,
     /// The traces of the first failures, by seed.
-    pub traces: BTreeMap<u64, Trace>,
+    pub traces: BTreeMap<u64, Trace<S>>,
+}
+
+/// Results as they are stored, with the name of their system.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields, expecting = "struct Results")]
+struct Stored<Summary, Traces> {
+    format: u32,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    system: Option<String>,
+    summary: Summary,
+    traces: Traces,
+}
+
+/// The fields that all formats have. They tell a newer file, or one of another system, from a malformed one. Traces have a
+/// format too, but no summary.
+#[derive(Deserialize)]
+struct Header {
+    format: u32,
+    #[serde(default)]
+    system: Option<String>,
+    #[serde(rename = "summary")]
+    _summary: IgnoredAny,
+}
+
+impl<S: System> Serialize for Results<S> {
+    fn serialize<To: Serializer>(&self, serializer: To) -> Result<To::Ok, To::Error> {
+        let Self { format, summary, traces } = self;
+        Stored { format: *format, system: saved::field(S::NAME), summary, traces }.serialize(serializer)
+    }
+}
+
+impl<'de, S: System> Deserialize<'de> for Results<S> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let Stored { format, system, summary, traces } = Stored::deserialize(deserializer)?;
+        saved::check_field(system.as_deref(), S::NAME)?;
+        Ok(Self { format, summary, traces })
+    }
 }
 
 #[derive(Debug, thiserror::Error)]
-pub enum Error {
+pub enum Error<S: System> {
     #[error(transparent)]
     File(#[from] files::Error),
     /// The file does not contain results.
@@ -61,12 +99,12 @@ pub enum Error {
         reason: String,
     },
     #[error(transparent)]
-    Trace(#[from] trace::Error),
+    Trace(#[from] trace::Error<S>),
 }
 
-impl Results {
+impl<S: System> Results<S> {
     /// Reads the traces that a sweep has saved, and adds them to its summary.
-    pub fn new(summary: Summary) -> Result<Self, Error> {
+    pub fn new(summary: Summary<S>) -> Result<Self, Error<S>> {
         let mut traces = BTreeMap::new();
         for failure in summary.failures.iter().take(MAX_TRACES) {
             traces.insert(failure.seed, Trace::load(&failure.trace)?);
@@ -74,23 +112,21 @@ impl Results {
         Ok(Self { format: FORMAT, summary, traces })
     }
 
-    pub fn load(path: &Path) -> Result<Self, Error> {
-        /// The fields that all formats have. They tell a newer file from a malformed one. Traces have a format too, but
-        /// no summary.
-        #[derive(Deserialize)]
-        struct Header {
-            format: u32,
-            #[serde(rename = "summary")]
-            _summary: IgnoredAny,
-        }
-        let bytes = files::read(path)?;
-        let json = trace::without_mark(&bytes);
+    pub fn load(path: &Path) -> Result<Self, Error<S>> {
+        Self::parse(&Saved::read(path)?)
+    }
+
+    /// Like [`Results::load`], for a file that was read already.
+    pub fn parse(file: &Saved) -> Result<Self, Error<S>> {
+        let (path, json) = (file.path(), file.json());
         let malformed = |reason| Error::Malformed { path: path.into(), reason };
         // The format comes first. Otherwise, a newer file would only be reported as malformed.
-        let Header { format, .. } = serde_json::from_slice(json).map_err(malformed)?;
+        let Header { format, system, .. } = serde_json::from_slice(json).map_err(malformed)?;
         if format > FORMAT {
             return Err(Error::TooNew { path: path.into(), format });
         }
+        saved::check_field(system.as_deref(), S::NAME)
+            .map_err(|reason: serde_json::Error| Error::Unfit { path: path.into(), reason: reason.to_string() })?;
         let results: Self = serde_json::from_slice(json).map_err(malformed)?;
         results.check().map_err(|reason| Error::Invalid { path: path.into(), reason })?;
         Ok(results)
@@ -100,14 +136,14 @@ impl Results {
         if self.format == 0 {
             return Err("format: formats count from 1".into());
         }
-        self.summary.check().map_err(|reason| format!("summary.{reason}"))?;
+        self.summary.figures().check().map_err(|reason| format!("summary.{reason}"))?;
         for (seed, trace) in &self.traces {
             // The check of the summary made sure that the failures are sorted.
             let place = self.summary.failures.binary_search_by_key(seed, |failure| failure.seed);
             let Some(failure) = place.ok().map(|place| &self.summary.failures[place]) else {
                 return Err(format!("traces: seed {seed} has not failed"));
             };
-            if (trace.scenario.seed != *seed && !failure.guided) || trace.outcome != failure.outcome {
+            if (S::seed(&trace.scenario) != *seed && !failure.guided) || trace.outcome != failure.outcome {
                 return Err(format!("traces: the trace of seed {seed} is not that of its failure"));
             }
         }
@@ -115,17 +151,17 @@ impl Results {
     }
 
     /// Writes the results to a file, and creates its directory if necessary. The file appears as a whole or not at all.
-    pub fn save(&self, path: &Path) -> Result<(), Error> {
+    pub fn save(&self, path: &Path) -> Result<(), Error<S>> {
         let mut json = serde_json::to_vec(self).expect("results are valid JSON");
         json.push(b'\n');
         Ok(files::write(path, &json)?)
     }
 
     /// Writes the traces to a directory, and changes their paths in the failures.
-    pub fn unpack(&mut self, directory: &Path) -> Result<(), Error> {
+    pub fn unpack(&mut self, directory: &Path) -> Result<(), Error<S>> {
         for failure in &mut self.summary.failures {
             if let Some(trace) = self.traces.get(&failure.seed) {
-                failure.trace = directory.join(trace_name(failure.seed, failure.guided));
+                failure.trace = directory.join(trace_name(S::NAME, failure.seed, failure.guided));
                 trace.save(&failure.trace)?;
             }
         }

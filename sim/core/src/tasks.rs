@@ -1,15 +1,14 @@
 //! The tasks of a universe, and its clock.
 //!
-//! A task is a future that runs until it waits: for a time, or for a [`Signal`](super::signal::Signal). When no task is
+//! A task is a future that runs until it waits: for a time, or for a [`Signal`](crate::signal::Signal). When no task is
 //! ready, the clock jumps to the next timer. Of several ready tasks, a random one runs first, because a real machine
 //! promises no order either.
 //!
 //! Each task belongs to the process of a node or to the universe itself. A process can be frozen, and killed with all
 //! its tasks.
 //!
-//! A universe runs on a thread of its own, so its tasks are in a thread-local variable. madsim's executor could do the
-//! same, but its timers and its context for each poll took a third of the time of a run. The universe is one task of
-//! madsim, which gives it the same randomness and the same clock in each run where a library asks the system for them.
+//! A universe runs on a thread of its own, so its tasks are in a thread-local variable. A general executor, such as
+//! that of madsim, could do the same, but its timers and its context for each poll take a third of the time of a run.
 
 use std::cell::{Cell, RefCell};
 use std::future::{Future, poll_fn};
@@ -29,7 +28,7 @@ pub const UNIVERSE: Owner = 0;
 /// Identifies a task for the whole run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Task {
-    /// The place in [`Tasks::slots`].
+    /// The place among the slots of all tasks.
     place: u32,
     /// A unique number, because another task can take the place later.
     number: u32,
@@ -76,11 +75,18 @@ fn with<T>(act: impl FnOnce(&mut Tasks) -> T) -> T {
 }
 
 /// Nanoseconds since the universe began.
+#[inline]
 pub fn now_ns() -> u64 {
     NOW.get()
 }
 
+/// The virtual time in nanoseconds, or `None` if this thread does not run a universe.
+pub fn here() -> Option<u64> {
+    TASKS.with(|tasks| tasks.try_borrow().ok()?.as_ref().map(|_| now_ns()))
+}
+
 /// The task that runs now.
+#[inline]
 pub fn current() -> Task {
     CURRENT.get().expect("only a task can wait")
 }

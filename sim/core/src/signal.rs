@@ -7,7 +7,7 @@ use std::cell::Cell;
 use std::future::poll_fn;
 use std::task::Poll;
 
-use super::tasks::{self, Alarm, Task, now_ns};
+use crate::tasks::{self, Alarm, Task, now_ns};
 
 /// Wakes one task. If several wait, only the last one is woken.
 #[derive(Default)]

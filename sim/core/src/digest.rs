@@ -15,15 +15,15 @@ use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed, xxh3_128};
 
 /// Says what digests cover. Digests of different versions differ even if the runs are equal. Version 1 left out the
 /// statements of clients and the answers to them.
-pub(crate) const VERSION: u32 = 2;
+pub const VERSION: u32 = 2;
 
 /// The version of the digest in a file that names none.
-pub(crate) fn first_version() -> u32 {
+pub fn first_version() -> u32 {
     1
 }
 
 /// Says why a digest of this version cannot be compared with one of this program. `None` if it can.
-pub(crate) fn why_incomparable(version: u32) -> Option<&'static str> {
+pub fn why_incomparable(version: u32) -> Option<&'static str> {
     match version {
         VERSION => None,
         ..VERSION => Some("an older digest leaves out the statements of clients and their answers"),
@@ -104,7 +104,7 @@ impl fmt::Display for Digest {
 }
 
 /// A hash of all fields of a value, as one part of an event. It allocates nothing.
-pub(crate) fn fingerprint(value: &impl Serialize) -> u64 {
+pub fn fingerprint(value: &impl Serialize) -> u64 {
     postcard::serialize_with_flavor(value, Fingerprint(START_A)).expect("what is sent can be encoded")
 }
 

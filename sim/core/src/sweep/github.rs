@@ -3,13 +3,12 @@
 
 use std::fmt::Write as _;
 
-use super::Summary;
+use super::figures::Figures;
 
 /// GitHub accepts job summaries of up to 1 MiB. Failures that would exceed this length are only counted.
 const LONGEST: usize = 900_000;
 
-impl Summary {
-    /// Returns a workflow command for each failure and for each problem of the whole sweep.
+impl Figures<'_> {
     pub(super) fn github_commands(&self, partial: bool) -> String {
         let mut commands = String::new();
         let mut error = |title: &str, message: &str| {
@@ -18,14 +17,13 @@ impl Summary {
         for problem in self.problems(partial) {
             error("sweep", &problem);
         }
-        for failure in &self.failures {
+        for failure in self.failures {
             let title = format!("{} seed={}", failure.outcome.signature(), failure.seed);
             error(&title, &self.account(failure));
         }
         commands
     }
 
-    /// Returns the summary as Markdown.
     pub(super) fn github_summary(&self, partial: bool) -> String {
         let (failed, played) = (self.failures.len(), self.played);
         let passed = self.exit_code(partial) == 0;
@@ -64,49 +62,4 @@ fn property(text: &str) -> String {
 /// Escapes text for Markdown and for HTML within it.
 fn html(text: &str) -> String {
     text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;")
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::run::verdict::{Finding, Verdict};
-    use crate::search::sweep::Failure;
-
-    /// Returns a sweep with this number of failures, each with a line of evidence of this length.
-    fn failed(failures: u64, length: usize) -> Summary {
-        let failure = |seed| Failure {
-            seed,
-            scenario: "bank".into(),
-            revision: "abc".into(),
-            outcome: Verdict::Safety(Finding {
-                checker: "a:b,c".into(),
-                anomaly: "100%".into(),
-                message: "<b>two\r\nlines".into(),
-                evidence: vec!["x".repeat(length)],
-                event: 1,
-                time_us: 2,
-                ..Finding::nothing()
-            }),
-            trace: "failures/1.json".into(),
-            guided: false,
-        };
-        Summary { failures: (0..failures).map(failure).collect(), played: failures, ..Summary::default() }
-    }
-
-    #[test]
-    fn a_failure_is_one_command_whatever_is_in_it() {
-        let commands = failed(1, 3).github_commands(true);
-        let expected = "::error title=safety/a%3Ab%2Cc/100%25 seed=0::FAIL safety/a:b,c/100%25 seed=0 rev=abc event=1 \
-                        t=0.000002s%0A<b>two%0D%0Alines%0A  xxx%0Areplay: cargo run -p sim -- replay \
-                        failures/1.json%0Aor, at revision abc: cargo run -p sim -- --seed 0\n";
-        assert_eq!(commands, expected);
-    }
-
-    #[test]
-    fn a_summary_is_escaped_and_has_an_end() {
-        let text = failed(2, 3).github_summary(true);
-        assert!(text.contains("&lt;b&gt;two") && !text.contains("<b>"), "{text}");
-        let text = failed(100, 50_000).github_summary(true);
-        assert!(text.len() < 1 << 20 && text.contains("more failures."), "{} bytes", text.len());
-    }
 }

@@ -5,14 +5,15 @@ use std::path::PathBuf;
 
 use super::Part;
 use super::results::{Error, Results};
+use crate::System;
 
 /// Merges results in any order. Returns `None` if there are none. The results must have the same overrides and no seed
 /// in common. Without `mixed`, they must also have the same revision.
 ///
 /// If two ranges overlap, they must be equal and cut into the same number of shards. Otherwise, nobody could tell which
 /// shards are missing.
-pub fn merge(files: Vec<(PathBuf, Results)>, mixed: bool) -> Result<Option<Results>, Error> {
-    let mut merged: Option<(PathBuf, Results)> = None;
+pub fn merge<S: System>(files: Vec<(PathBuf, Results<S>)>, mixed: bool) -> Result<Option<Results<S>>, Error<S>> {
+    let mut merged: Option<(PathBuf, Results<S>)> = None;
     let mut parts: Vec<(PathBuf, Part)> = Vec::new();
     for (path, results) in files {
         let unfit = |reason| Error::Unfit { path: path.clone(), reason };
@@ -30,7 +31,7 @@ pub fn merge(files: Vec<(PathBuf, Results)>, mixed: bool) -> Result<Option<Resul
                 }
                 sum.summary.merge(summary);
                 // Each sum must leave room for the next file.
-                sum.summary.check_sizes().map_err(unfit)?;
+                sum.summary.figures().check_sizes().map_err(unfit)?;
                 sum.traces.extend(traces);
             }
         }

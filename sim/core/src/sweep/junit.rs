@@ -8,17 +8,18 @@ use std::time::Duration;
 
 use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
 
-use super::{Failure, Summary};
+use super::Failure;
+use super::figures::Figures;
 
-impl Summary {
+impl Figures<'_> {
     pub(super) fn junit(&self, partial: bool) -> Result<String, quick_junit::SerializeError> {
         let mut suite = TestSuite::new("sweep");
         suite.set_time(Duration::from_micros(self.wall_us));
         suite.add_property(("seeds", self.swept().as_str()));
         suite.add_property(("revision", self.revisions().into_iter().collect::<Vec<_>>().join(",").as_str()));
-        suite.add_property(("digest", self.digest.as_str()));
+        suite.add_property(("digest", self.digest));
         suite.add_test_case(self.as_a_whole(partial));
-        for (scenario, universes) in &self.scenarios {
+        for (scenario, universes) in self.scenarios {
             let failed = self.failures.iter().filter(|failure| failure.scenario == *scenario).count();
             let mut case = TestCase::new(scenario.as_str(), TestCaseStatus::success());
             case.set_classname("sweep");
@@ -65,7 +66,7 @@ impl Summary {
         }
         lines.push(format!("replay: {}", failure.replay()));
         if !failure.guided {
-            lines.push(format!("or, at revision {}: {}", failure.revision, failure.command(&self.overrides)));
+            lines.push(format!("or, at revision {}: {}", failure.revision, failure.command(&self.options)));
         }
         lines.join("\n")
     }

@@ -1,13 +1,14 @@
 //! Formats a summary for a terminal.
 
 use std::collections::BTreeMap;
+use std::fmt::Display;
 use std::ops::Range;
 
-use scenarios::Overrides;
-
+use super::Failure;
+use super::figures::Figures;
 use super::statistics::{Round, percent, rule_of_three, wilson};
-use super::{Failure, Summary};
-use crate::run::report::{self, faults, number, seconds};
+use crate::program;
+use crate::report::{self, faults, number, seconds};
 
 impl Failure {
     /// Returns the verdict and the command that replays the failure.
@@ -17,20 +18,20 @@ impl Failure {
 
     /// Returns the command that replays the trace.
     pub fn replay(&self) -> String {
-        format!("cargo run -p sim -- replay {}", self.trace.display())
+        format!("{} replay {}", program::this().command, self.trace.display())
     }
 
     /// Returns the command that plays the failure again: its seed, which needs no trace, or the trace if no seed draws
-    /// the scenario. The overrides must be those of the sweep.
-    pub fn command(&self, overrides: &Overrides) -> String {
+    /// the scenario. `options` must be [those of the sweep](program::options).
+    pub fn command(&self, options: &impl Display) -> String {
         if self.guided {
             return self.replay();
         }
-        format!("cargo run -p sim -- {}", crate::cli::command_line(self.seed, overrides))
+        format!("{} --seed {}{options}", program::this().command, self.seed)
     }
 }
 
-impl Summary {
+impl Figures<'_> {
     /// Returns the summary without the single failures.
     pub(super) fn table(&self, partial: bool) -> String {
         let mut text = String::new();
@@ -44,11 +45,11 @@ impl Summary {
         for problem in self.problems(partial) {
             row("", problem);
         }
-        row("scenarios", by_name(&self.scenarios));
+        row("scenarios", by_name(self.scenarios));
         for (label, value) in ["speed", "", ""].into_iter().zip(self.speed()) {
             row(label, value);
         }
-        let counts = &self.counts;
+        let counts = self.counts;
         row(
             "operations",
             format!("{} ok, {} failed, {} unknown", number(counts.ok), number(counts.failed), number(counts.unknown)),
@@ -60,14 +61,14 @@ impl Summary {
         if counts.faults_not_fired > 0 {
             row("", format!("{} were scheduled and never happened", number(counts.faults_not_fired)));
         }
-        let missing: Vec<&str> = report::countable().filter(|kind| !counts.faults.contains_key(*kind)).collect();
-        // If only some kinds of faults are allowed, it is no surprise that others are missing.
-        if self.hostile() && !missing.is_empty() {
+        let missing: Vec<&str> =
+            self.expected_faults.iter().copied().filter(|kind| !counts.faults.contains_key(*kind)).collect();
+        if !missing.is_empty() {
             row("", format!("never fired: {}", missing.join(", ")));
         }
         let under = number(counts.committed_under_fault);
         row("", format!("{} writes committed, {under} of them while something was wrong", number(counts.committed)));
-        row("checked", by_name(&self.checks));
+        row("checked", by_name(self.checks));
         let silent = self.silent_probes();
         let never = if silent.is_empty() { String::new() } else { format!("; never: {}", silent.join(", ")) };
         let reached = self.probes.len() - silent.len();
@@ -79,23 +80,21 @@ impl Summary {
         text
     }
 
-    /// Returns the summary with all failures. For `partial`, see [`Summary::problems`].
     pub fn text(&self, partial: bool) -> String {
         let mut text = self.table(partial);
-        for failure in &self.failures {
+        for failure in self.failures {
             text.push_str(&failure.line());
             text.push('\n');
         }
         text
     }
 
-    /// Returns the verdict of the whole sweep in one line.
     pub fn line(&self, partial: bool) -> String {
         let verdict = if self.exit_code(partial) == 0 { "PASS" } else { "FAIL" };
         let mut ranges: Vec<String> = self.sweeps().keys().map(|(start, end, _)| format!("{start}..{end}")).collect();
         ranges.dedup();
         // The line names shards only if the sweep is incomplete without others.
-        let shards: Vec<String> = match &self.parts[..] {
+        let shards: Vec<String> = match self.parts {
             [part] if part.shard.of() > 1 => vec![part.shard.to_string()],
             [_] => Vec::new(),
             _ if self.missing().is_empty() => Vec::new(),
@@ -103,7 +102,7 @@ impl Summary {
         };
         let shards = if shards.is_empty() { String::new() } else { format!(" shard={}", shards.join(",")) };
         let revisions = self.revisions().into_iter().collect::<Vec<_>>().join(",");
-        let (seeds, played, digest) = (ranges.join(","), self.played, &self.digest);
+        let (seeds, played, digest) = (ranges.join(","), self.played, self.digest);
         format!("{verdict} sweep seeds={seeds}{shards} played={played} rev={revisions} digest={digest}")
     }
 
@@ -111,7 +110,7 @@ impl Summary {
     pub(super) fn swept(&self) -> String {
         let of_range = |(start, end, of): (u64, u64, u64), shards: usize| {
             let Range { start, end } = start..end;
-            match (of, shards as u64, &self.parts[..]) {
+            match (of, shards as u64, self.parts) {
                 (1, ..) => format!("seeds {start}..{end}"),
                 (_, 1, [part]) => format!("seeds {start}..{end}, shard {} of {of}", part.shard.index()),
                 (_, there, _) if there == of => format!("seeds {start}..{end} in {of} shards"),
@@ -201,28 +200,4 @@ fn by_name(map: &BTreeMap<String, u64>) -> String {
         return "none".to_string();
     }
     map.iter().map(|(name, n)| format!("{name} {}", number(*n))).collect::<Vec<_>>().join(", ")
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::run::verdict::{Finding, Verdict};
-
-    #[test]
-    fn only_a_seed_that_draws_the_scenario_plays_it_again() {
-        let failure = |guided| Failure {
-            seed: 7,
-            scenario: "bank".into(),
-            revision: "abc".into(),
-            outcome: Verdict::Safety(Finding::nothing()),
-            trace: "failures/guided-7.json".into(),
-            guided,
-        };
-        let overrides = Overrides { nodes: Some(3), ..Overrides::default() };
-        assert_eq!(failure(false).command(&overrides), "cargo run -p sim -- --seed 7 --nodes 3");
-        assert_eq!(failure(true).command(&overrides), "cargo run -p sim -- replay failures/guided-7.json");
-        let summary = Summary { overrides, ..Summary::default() };
-        assert!(summary.account(&failure(false)).contains("--seed 7"));
-        assert!(!summary.account(&failure(true)).contains("--seed"), "{}", summary.account(&failure(true)));
-    }
 }

@@ -3,8 +3,8 @@
 
 #![expect(clippy::disallowed_types, clippy::disallowed_methods, reason = "measures real time, outside of any universe")]
 
-pub(crate) mod interrupt;
-pub(crate) mod stacks;
+pub mod interrupt;
+pub mod stacks;
 
 use std::time::{Duration, Instant};
 
@@ -20,6 +20,11 @@ impl WallClock {
     pub fn elapsed(&self) -> Duration {
         self.0.elapsed()
     }
+}
+
+/// Returns the number of cores that this process can use.
+pub fn cores() -> usize {
+    std::thread::available_parallelism().map_or(1, Into::into)
 }
 
 pub fn thread_cpu_us() -> u64 {

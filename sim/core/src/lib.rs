@@ -1,0 +1,38 @@
+//! The core of the simulator: everything that does not depend on what is tested.
+//!
+//! A system under test implements [`System`]. It says how a seed becomes a scenario, and how a scenario is played on
+//! simulated [`hardware`] and judged. The core does the rest:
+//!
+//! | module | what it does |
+//! |---|---|
+//! | [`tasks`], [`signal`] | run the parts of a system one at a time, in virtual time |
+//! | [`isolation`] | gives each run a thread, and catches its panics |
+//! | [`digest`], [`verdict`], [`report`] | say what happened in a run, and how it ended |
+//! | [`trace`] | saves a run as a file that can be replayed |
+//! | [`sweep`] | plays many seeds in parallel, and sums them up |
+//! | [`shrink`] | makes a failing scenario small |
+//!
+//! This crate knows neither SQL nor Raft, and needs no compiler flag. Of Orrery it uses only `engine-base`, for the
+//! trait `Disk` and for probes.
+//!
+//! Generic code is compiled again for each system. So the loops of sweeps and of shrinking, and all formatting, work on
+//! data without a type parameter.
+
+pub mod digest;
+pub mod host;
+pub mod isolation;
+pub mod pace;
+pub mod program;
+pub mod report;
+pub mod saved;
+pub mod shrink;
+pub mod signal;
+pub mod story;
+pub mod sweep;
+mod system;
+pub mod tasks;
+pub mod trace;
+pub mod verdict;
+
+pub use sim_hardware as hardware;
+pub use system::{Description, Note, Played, Purpose, System};

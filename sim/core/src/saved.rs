@@ -1,0 +1,57 @@
+//! A file that the simulator has saved, before its system is known.
+//!
+//! Traces and the results of sweeps name their system in the field `system`. A program with several systems reads the
+//! file once, since it may be a pipe, and then parses it as a file of that system.
+
+use std::path::{Path, PathBuf};
+
+use commands::files;
+use serde::Deserialize;
+
+/// The system of files and commands that name none. It was the only one at first, and older programs still read its
+/// files.
+pub const UNNAMED: &str = "cluster";
+
+#[derive(Debug)]
+pub struct Saved {
+    path: PathBuf,
+    bytes: Vec<u8>,
+}
+
+impl Saved {
+    pub fn read(path: &Path) -> Result<Self, files::Error> {
+        Ok(Self { path: path.into(), bytes: files::read(path)? })
+    }
+
+    pub fn path(&self) -> &Path {
+        &self.path
+    }
+
+    /// The content, without the byte order mark that some editors put before JSON.
+    pub fn json(&self) -> &[u8] {
+        self.bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&self.bytes)
+    }
+
+    /// The name of its system. A malformed file names none, and parsing it tells what is wrong.
+    pub fn system(&self) -> String {
+        #[derive(Deserialize)]
+        struct Header {
+            system: String,
+        }
+        serde_json::from_slice(self.json()).map_or_else(|_| UNNAMED.into(), |Header { system }| system)
+    }
+}
+
+/// The field `system` for a file of this system.
+pub(crate) fn field(system: &str) -> Option<String> {
+    (system != UNNAMED).then(|| system.to_string())
+}
+
+/// Checks that the field `system` of a file names the expected system.
+pub(crate) fn check_field<E: serde::de::Error>(field: Option<&str>, expected: &str) -> Result<(), E> {
+    let found = field.unwrap_or(UNNAMED);
+    if found == expected {
+        return Ok(());
+    }
+    Err(E::custom(format_args!("its system is `{found}`, where `{expected}` is expected")))
+}

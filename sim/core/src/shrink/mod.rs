@@ -1,0 +1,247 @@
+//! Shrinking: makes a failing scenario small, while it keeps failing in the same way.
+//!
+//! A system [proposes](System::shrink) smaller scenarios, the candidates. The first one that fails with the same
+//! [signature](crate::verdict::Verdict::signature) replaces the scenario, unless it is larger than the original in some
+//! dimension of its [`Size`]. Delta debugging cuts lists, such as those of operations and faults (Zeller and Hildebrandt,
+//! 2002).
+//!
+//! A smaller scenario often fails only if the random choices are others. So candidates can also be tried with other seeds.
+//!
+//! A small trace should still test something once its bug is fixed, and not become *vacuous*. So a candidate is refused
+//! if a checker that had something to compare at first has nothing left.
+//!
+//! Candidates run in parallel, but are adopted in order. So the result does not depend on the number of threads, unless
+//! time runs out.
+
+mod ddmin;
+mod size;
+mod trials;
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use serde::Serialize;
+
+use crate::host::interrupt;
+use crate::report::{Report, number, row, seconds};
+use crate::trace::{self, Trace};
+use crate::{Played, Purpose, System};
+use ddmin::ddmin;
+use trials::{Growth, Trial, Trials};
+
+pub use size::{Dimension, Size};
+
+/// With how many other seeds the result is tried.
+pub const OTHER_DICE: u64 = 20;
+
+#[derive(Clone, Debug)]
+pub struct Options {
+    /// How many universes run in parallel.
+    pub jobs: usize,
+    /// No universe starts after this long.
+    pub time_limit: Duration,
+    /// A directory in which to save a trace of each step.
+    pub steps: Option<PathBuf>,
+    /// Whether to report progress on standard error.
+    pub progress: bool,
+}
+
+/// The result of [`shrink`].
+#[derive(Debug, Serialize)]
+#[serde(bound = "")]
+pub struct Shrunk<S: System> {
+    /// The smallest scenario that was found.
+    pub scenario: S::Scenario,
+    /// The report of its run.
+    pub report: Report<S::Remarks>,
+    #[serde(flatten)]
+    pub gain: Gain,
+}
+
+/// What shrinking has gained, and what that has cost.
+#[derive(Debug, Serialize)]
+pub struct Gain {
+    pub before: Size,
+    pub after: Size,
+    /// With how many of [`OTHER_DICE`] other seeds the result fails in the same way. The more, the less the failure depends
+    /// on exact timing.
+    pub steadiness: u64,
+    /// How many universes were played.
+    pub played: u64,
+    /// How many candidates were adopted.
+    pub steps: u64,
+    /// Of all universes.
+    pub cpu_us: u64,
+    /// Whether the time limit or a signal ended the passes.
+    pub out_of_time: bool,
+}
+
+#[derive(Debug, thiserror::Error)]
+pub enum Error<S: System> {
+    #[error("the scenario passes, so there is nothing to shrink")]
+    Passes,
+    /// The trace of a step cannot be written.
+    #[error(transparent)]
+    Trace(#[from] trace::Error<S>),
+}
+
+/// Shrinks a valid scenario that fails.
+pub fn shrink<S: System>(scenario: &S::Scenario, options: &Options) -> Result<Shrunk<S>, Error<S>> {
+    let original = trial::<S>(scenario);
+    if original.report.outcome.is_pass() {
+        return Err(Error::Passes);
+    }
+    let trials = Trials::new(original, options);
+    let mut shrinker = Shrinker::<S> { trials, best: scenario.clone(), other_seeds: 0, steps: 0, failure: None };
+    S::shrink(&mut shrinker);
+    let Shrinker { mut trials, best, steps, failure, .. } = shrinker;
+    if let Some(error) = failure {
+        return Err(error.into());
+    }
+    let out_of_time = trials.out_of_time();
+    let report = S::play(&best, Purpose::Verdict).report;
+    // The first of these is the scenario itself.
+    let others = with_other_seeds::<S>(std::slice::from_ref(&best), OTHER_DICE as usize).split_off(1);
+    let steadiness = trials.count(others.len(), &|index| trial_if_valid::<S>(&others[index]));
+    let Trials { original, played, cpu_us, .. } = trials;
+    let (before, after) = (original.size, S::size(&best, &report));
+    Ok(Shrunk { scenario: best, report, gain: Gain { before, after, steadiness, played, steps, cpu_us, out_of_time } })
+}
+
+fn trial<S: System>(scenario: &S::Scenario) -> Trial {
+    let Played { report, idle, .. } = S::play(scenario, Purpose::Shrinking);
+    Trial { size: S::size(scenario, &report), report: report.without_remarks(), idle }
+}
+
+fn trial_if_valid<S: System>(scenario: &S::Scenario) -> Option<Trial> {
+    S::validate(scenario).is_ok().then(|| trial::<S>(scenario))
+}
+
+/// Returns the scenarios, followed by `count` copies of them in turn, each with another seed.
+pub fn with_other_seeds<S: System>(scenarios: &[S::Scenario], count: usize) -> Vec<S::Scenario> {
+    let copies = scenarios.iter().cycle().zip(1..=count as u64);
+    let copies = copies.map(|(scenario, by)| S::with_seed(scenario.clone(), S::seed(scenario).wrapping_add(by)));
+    scenarios.iter().cloned().chain(copies).collect()
+}
+
+/// Holds the smallest scenario so far, and tries the candidates that a system proposes. An invalid candidate counts as one
+/// that passes.
+pub struct Shrinker<'a, S: System> {
+    trials: Trials<'a>,
+    best: S::Scenario,
+    other_seeds: usize,
+    steps: u64,
+    /// An error that ends the shrinking.
+    failure: Option<trace::Error<S>>,
+}
+
+impl<S: System> Shrinker<'_, S> {
+    /// The smallest scenario so far.
+    pub fn best(&self) -> &S::Scenario {
+        &self.best
+    }
+
+    /// How many candidates were adopted so far.
+    pub fn steps(&self) -> u64 {
+        self.steps
+    }
+
+    /// Whether no more candidates are played.
+    pub fn out_of_time(&self) -> bool {
+        self.failure.is_some() || self.trials.out_of_time()
+    }
+
+    /// Sets how many other seeds [`Shrinker::reduce`] tries for each set of candidates. They cost many runs, so they pay
+    /// only when the scenario is small already. At first there are none.
+    pub fn try_other_seeds(&mut self, count: usize) {
+        self.other_seeds = count;
+    }
+
+    /// Runs the passes in turn, until none of them makes progress.
+    pub fn repeat(&mut self, passes: &[fn(&mut Shrinker<'_, S>)]) {
+        loop {
+            let before = self.steps;
+            for pass in passes {
+                pass(self);
+            }
+            if self.steps == before || self.out_of_time() {
+                break;
+            }
+        }
+    }
+
+    /// Continues with the first candidate that fails in the same way. Returns whether there is one.
+    pub fn adopt(&mut self, mut candidates: Vec<S::Scenario>) -> bool {
+        // A pass that changes nothing must not count as progress, or the passes would never end.
+        candidates.retain(|candidate| *candidate != self.best);
+        self.take_first(candidates).is_some()
+    }
+
+    /// Shrinks one list of the scenario by delta debugging. `with` returns the scenario with another list.
+    pub fn reduce<T: Clone>(
+        &mut self,
+        list: impl Fn(&S::Scenario) -> Vec<T>,
+        with: impl Fn(&S::Scenario, Vec<T>) -> S::Scenario,
+    ) {
+        let whole = self.best.clone();
+        ddmin(list(&whole), |lists| {
+            let seed = S::seed(&self.best);
+            let smaller: Vec<_> = lists.iter().map(|list| S::with_seed(with(&whole, list.clone()), seed)).collect();
+            Some(self.take_first(with_other_seeds::<S>(&smaller, self.other_seeds))? % lists.len())
+        });
+    }
+
+    /// Finds few items with which the scenario `with(items)` fails in the same way. It adopts nothing, so the scenarios on
+    /// the way may be larger than the original.
+    pub fn needed<T: Clone>(&mut self, items: Vec<T>, with: impl Fn(&[T]) -> S::Scenario) -> Vec<T> {
+        ddmin(items, |lists| {
+            let candidates: Vec<_> = lists.iter().map(|list| with(list)).collect();
+            Some(self.first(&candidates, Growth::Allowed)?.0)
+        })
+    }
+
+    fn first(&mut self, candidates: &[S::Scenario], growth: Growth) -> Option<(usize, Trial)> {
+        if self.failure.is_some() {
+            return None;
+        }
+        self.trials.first(candidates.len(), &|index| trial_if_valid::<S>(&candidates[index]), growth)
+    }
+
+    /// Continues with the first candidate that fails in the same way, and returns its index.
+    fn take_first(&mut self, mut candidates: Vec<S::Scenario>) -> Option<usize> {
+        let (index, Trial { report, size, .. }) = self.first(&candidates, Growth::Refused)?;
+        self.best = candidates.swap_remove(index);
+        self.steps += 1;
+        self.trials.progress.say(size.line());
+        if let Some(directory) = &self.trials.options.steps {
+            let path = directory.join(format!("{:04}.json", self.steps));
+            self.failure = Trace::<S>::new(self.best.clone(), report.digest, report.outcome).save(&path).err();
+        }
+        Some(index)
+    }
+}
+
+impl<S: System> Shrunk<S> {
+    /// The trace of the small scenario.
+    pub fn trace(&self) -> Trace<S> {
+        Trace::new(self.scenario.clone(), self.report.digest.clone(), self.report.outcome.clone())
+    }
+}
+
+impl Gain {
+    /// Returns a summary for a terminal.
+    pub fn text(&self) -> String {
+        let mut text = String::new();
+        self.before.compare(&self.after, &mut text);
+        let mut line = |label: &str, value: String| row(&mut text, &format!("  {label:<11} "), &value);
+        line("stability", format!("fails in the same way with {} of {OTHER_DICE} other seeds", self.steadiness));
+        let stopped = match (self.out_of_time, interrupt::has_come()) {
+            (false, _) => "",
+            (true, false) => "; the time limit came first",
+            (true, true) => "; it was interrupted",
+        };
+        let (played, steps) = (number(self.played), number(self.steps));
+        line("effort", format!("{played} universes, {steps} steps, {} of CPU{stopped}", seconds(self.cpu_us)));
+        text
+    }
+}

@@ -1,0 +1,94 @@
+//! Sums up a sweep while it runs: adds reports to the summary, saves the traces of failures, and shows the progress.
+
+use commands::Progress;
+
+use super::{Failure, Options, Part, Summary, is_over, trace_name};
+use crate::host::{WallClock, cores, interrupt};
+use crate::report::Report;
+use crate::trace::{self, Trace};
+use crate::{System, program};
+
+/// Where the scenario of a report came from.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Origin {
+    /// The seed of the report drew it.
+    Seed,
+    /// The same, and the report has the CPU time of two runs.
+    SeedPlayedTwice,
+    /// A search made it. The seed of the report is the number of the run, and only the trace replays it.
+    Search,
+}
+
+/// A sweep that is under way.
+pub struct Tally<'a, S: System> {
+    options: &'a Options<S>,
+    summary: Summary<S>,
+    clock: WallClock,
+    progress: Progress,
+}
+
+impl<'a, S: System> Tally<'a, S> {
+    pub fn new(options: &'a Options<S>) -> Self {
+        let Options { seeds, shard, time_limit, overrides, .. } = options;
+        let part = Part { revision: program::this().revision.to_string(), seeds: seeds.clone(), shard: *shard };
+        let summary = Summary { parts: vec![part], overrides: overrides.clone(), ..Summary::default() };
+        let progress = if options.progress {
+            Progress::new(shard.count(seeds), "universes", *time_limit)
+        } else {
+            Progress::silent()
+        };
+        progress.say("0 failed");
+        Self { options, summary, clock: WallClock::start(), progress }
+    }
+
+    /// What was added so far.
+    pub fn summary(&self) -> &Summary<S> {
+        &self.summary
+    }
+
+    /// Whether no more universes may start, because of the time limit or a signal.
+    pub fn is_over(&self) -> bool {
+        is_over(&self.clock, self.options.time_limit)
+    }
+
+    /// Shows a text beside the progress.
+    pub fn say(&self, text: String) {
+        self.progress.say(text);
+    }
+
+    /// Adds a universe. If it has failed, this asks for its scenario, and saves its trace.
+    pub fn add(
+        &mut self,
+        report: Report,
+        origin: Origin,
+        scenario: impl FnOnce() -> S::Scenario,
+    ) -> Result<(), trace::Error<S>> {
+        self.summary.add(&report, origin == Origin::SeedPlayedTwice);
+        if !report.outcome.is_pass() {
+            let Report { seed, scenario: name, outcome, digest, .. } = report;
+            let guided = origin == Origin::Search;
+            let path = self.options.failures.join(trace_name(S::NAME, seed, guided));
+            Trace::<S>::new(scenario(), digest, outcome.clone()).save(&path)?;
+            let revision = program::this().revision.to_string();
+            let failure = Failure { seed, scenario: name, revision, outcome, trace: path, guided };
+            self.progress.aside(|| eprintln!("{}", failure.line()));
+            self.summary.failures.push(failure);
+            self.progress.say(format!("{} failed", self.summary.failures.len()));
+        }
+        self.progress.advance(1);
+        Ok(())
+    }
+
+    /// Ends the sweep. Seeds that were not added count as skipped.
+    pub fn finish(self) -> Summary<S> {
+        let Self { options, mut summary, clock, .. } = self;
+        summary.skipped = options.shard.count(&options.seeds) - summary.played;
+        summary.interrupted = summary.skipped > 0 && interrupt::has_come();
+        summary.wall_us = clock.elapsed().as_micros() as u64;
+        summary.cores = cores().min(options.jobs) as u64;
+        summary.core_us = summary.wall_us * summary.cores;
+        summary.finish();
+        summary
+    }
+}

@@ -1,0 +1,120 @@
+//! The trait between the core and a system under test.
+
+use std::collections::BTreeSet;
+use std::fmt::{Debug, Display};
+
+use engine_base::probe::Probe;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+use crate::report::{Report, Undone};
+use crate::shrink::{Shrinker, Size};
+
+/// Something that is tested by simulation, such as a storage engine or a cluster. The implementing type is only a
+/// name, like `struct Store;`.
+pub trait System: Copy + Debug + Default + Eq + Send + Sync + 'static {
+    /// Names the system on the command line and in files.
+    const NAME: &'static str;
+
+    /// The format of its traces. Raise it when old scenarios need [`System::migrate`]. Format 4 is the first one that
+    /// names its system.
+    const FORMAT: u32 = 4;
+
+    /// Everything that decides how a run goes, as plain data: options, operations, faults, and the seed of the random
+    /// choices that are made during the run.
+    type Scenario: Clone + Debug + PartialEq + Serialize + DeserializeOwned + Send + Sync;
+
+    /// What a user fixes instead of the seed. It is displayed as options of the command line, each after a space, like
+    /// ` --ops 20`.
+    type Overrides: Clone + Debug + Default + Display + Eq + Serialize + DeserializeOwned + Send + Sync;
+
+    /// Why a scenario cannot be played.
+    type Invalid: std::error::Error + Send + Sync + 'static;
+
+    /// What a run left undone, or `()`.
+    type Remarks: Undone;
+
+    /// Returns the scenario of a seed, which must be valid and have this seed.
+    fn draw(seed: u64, overrides: &Self::Overrides) -> Self::Scenario;
+
+    /// Checks a scenario that comes from a file or from shrinking.
+    fn validate(scenario: &Self::Scenario) -> Result<(), Self::Invalid>;
+
+    fn seed(scenario: &Self::Scenario) -> u64;
+
+    /// Returns the same operations and faults with other random choices during the run.
+    fn with_seed(scenario: Self::Scenario, seed: u64) -> Self::Scenario;
+
+    fn describe(scenario: &Self::Scenario) -> Description;
+
+    /// Plays a valid scenario on simulated hardware, and checks its history. Equal scenarios must give equal reports,
+    /// whatever the purpose is. A panic of the system is a verdict, see [`isolation`](crate::isolation).
+    fn play(scenario: &Self::Scenario, purpose: Purpose) -> Played<Self::Remarks>;
+
+    /// Measures a scenario and its run. Shrinking increases no dimension.
+    fn size(scenario: &Self::Scenario, report: &Report<Self::Remarks>) -> Size;
+
+    /// Proposes smaller scenarios to the shrinker, for as long as that makes progress.
+    fn shrink(shrinker: &mut Shrinker<'_, Self>);
+
+    /// The names of the faults that a long sweep should count. A sweep lists those that never happened.
+    fn expected_faults(_overrides: &Self::Overrides) -> Vec<&'static str> {
+        Vec::new()
+    }
+
+    /// Whether a probe of the program is in the code of this system. A sweep lists those that were never passed.
+    fn has_probe(_probe: &Probe) -> bool {
+        true
+    }
+
+    /// Converts a trace of an older format to [`System::FORMAT`].
+    fn migrate(_trace: &mut serde_json::Value, _format: u32) {}
+}
+
+/// A scenario in words.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Description {
+    /// The kind of scenario, like `bank`. Sweeps count universes by it.
+    pub name: &'static str,
+    /// Labels, each with a text.
+    pub rows: Vec<(String, String)>,
+}
+
+/// Why a scenario is played. A system can skip work that the purpose does not need.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Purpose {
+    /// Only the report is needed.
+    Verdict,
+    /// [`Played::idle`] is needed too.
+    Shrinking,
+    /// [`Played::story`] is needed too.
+    Story,
+}
+
+/// The result of [`System::play`].
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Played<R> {
+    pub report: Report<R>,
+    /// The checkers that had nothing to compare. Shrinking adds none, so a small trace still tests what the large one did.
+    pub idle: BTreeSet<&'static str>,
+    /// What happened, in order.
+    pub story: Vec<Note>,
+}
+
+impl<R> From<Report<R>> for Played<R> {
+    fn from(report: Report<R>) -> Self {
+        Self { report, idle: BTreeSet::new(), story: Vec::new() }
+    }
+}
+
+/// One sentence about a run.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Note {
+    /// The virtual time in nanoseconds.
+    pub at_ns: u64,
+    /// How many events the digest had covered by then.
+    pub event: u64,
+    pub text: String,
+}

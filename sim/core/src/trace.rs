@@ -1,0 +1,189 @@
+//! Traces: a run as a file that can be replayed.
+//!
+//! A trace holds the whole scenario as data, with the digest and the verdict of the run that wrote it. So a replay does
+//! not depend on how seeds are turned into scenarios, which may change between versions. Traces of older formats are
+//! converted when they are read. The file [names its system](crate::saved).
+
+use std::path::{Path, PathBuf};
+
+use commands::files;
+use schemars::JsonSchema;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+use crate::saved::{self, Saved};
+use crate::verdict::Verdict;
+use crate::{System, digest, program};
+
+/// A scenario, and how its run ended.
+#[derive(Clone, Debug, PartialEq, JsonSchema)]
+#[schemars(rename = "Trace", bound = "S::Scenario: JsonSchema", deny_unknown_fields)]
+pub struct Trace<S: System> {
+    /// The version of this format.
+    pub format: u32,
+    /// The revision of the source code that ran the scenario.
+    pub revision: String,
+    /// How the run ended.
+    pub outcome: Verdict,
+    /// The digest over all events of the run, in hexadecimal.
+    pub digest: String,
+    /// What the digest covers. Digests of different versions cannot be compared.
+    #[schemars(default = "digest::first_version")]
+    pub digest_version: u32,
+    /// Everything that the run depends on.
+    pub scenario: S::Scenario,
+}
+
+/// A trace as it is stored, with the name of its system.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields, expecting = "struct Trace")]
+struct Stored<Scenario> {
+    format: u32,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    system: Option<String>,
+    revision: String,
+    outcome: Verdict,
+    digest: String,
+    #[serde(default = "digest::first_version")]
+    digest_version: u32,
+    scenario: Scenario,
+}
+
+impl<S: System> Serialize for Trace<S> {
+    fn serialize<To: Serializer>(&self, serializer: To) -> Result<To::Ok, To::Error> {
+        let stored = Stored {
+            format: self.format,
+            system: saved::field(S::NAME),
+            revision: self.revision.clone(),
+            outcome: self.outcome.clone(),
+            digest: self.digest.clone(),
+            digest_version: self.digest_version,
+            scenario: &self.scenario,
+        };
+        stored.serialize(serializer)
+    }
+}
+
+impl<'de, S: System> Deserialize<'de> for Trace<S> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let Stored { format, system, revision, outcome, digest, digest_version, scenario } =
+            Stored::deserialize(deserializer)?;
+        saved::check_field(system.as_deref(), S::NAME)?;
+        Ok(Self { format, revision, outcome, digest, digest_version, scenario })
+    }
+}
+
+/// Why a trace cannot be read or written.
+#[derive(Debug, thiserror::Error)]
+pub enum Error<S: System> {
+    #[error(transparent)]
+    File(#[from] files::Error),
+    /// The file is no trace.
+    #[error("{path:?} is not a trace: {reason}")]
+    Malformed {
+        path: PathBuf,
+        /// What is wrong. It includes the line and the column.
+        reason: serde_json::Error,
+    },
+    /// A newer version has written the file.
+    #[error(
+        "the trace {path:?} has format {format}, but this version reads formats up to {newest}: use a newer version", newest = S::FORMAT
+    )]
+    TooNew {
+        path: PathBuf,
+        /// Greater than [`System::FORMAT`].
+        format: u32,
+    },
+    /// The trace names a workload, a fault or a field that this version does not have.
+    #[error("the trace {path:?} was written by revision {revision}, which may be newer than this version: {reason}")]
+    Unknown { path: PathBuf, revision: String, reason: serde_json::Error },
+    /// The file is a trace, but its scenario is invalid.
+    #[error("the trace {path:?} cannot be played: {reason}")]
+    Invalid {
+        path: PathBuf,
+        /// Which field is wrong, and why.
+        reason: S::Invalid,
+    },
+}
+
+/// The fields that every format has. They are read first, to tell a trace of a newer version or of another system from a
+/// broken file.
+#[derive(Deserialize)]
+struct Header {
+    format: u32,
+    #[serde(default)]
+    system: Option<String>,
+    #[serde(default)]
+    revision: String,
+}
+
+impl Header {
+    fn read(json: &[u8], system: &str) -> serde_json::Result<Self> {
+        let header: Self = serde_json::from_slice(json)?;
+        saved::check_field(header.system.as_deref(), system).map(|()| header)
+    }
+}
+
+/// The lines and columns of a converted trace mean nothing to the user, so its error only names the field.
+fn without_position(error: &serde_json::Error) -> serde_json::Error {
+    let text = error.to_string();
+    serde::de::Error::custom(text.rsplit_once(" at line ").map_or(text.as_str(), |(reason, _)| reason))
+}
+
+impl<S: System> Trace<S> {
+    /// A trace of a run of this version.
+    pub fn new(scenario: S::Scenario, digest: String, outcome: Verdict) -> Self {
+        Self {
+            format: S::FORMAT,
+            revision: program::this().revision.to_string(),
+            outcome,
+            digest,
+            digest_version: digest::VERSION,
+            scenario,
+        }
+    }
+
+    /// Reads a trace and checks its scenario.
+    pub fn load(path: &Path) -> Result<Self, Error<S>> {
+        Self::parse(&Saved::read(path)?)
+    }
+
+    /// Like [`Trace::load`], for a file that was read already.
+    pub fn parse(file: &Saved) -> Result<Self, Error<S>> {
+        let (path, json) = (file.path(), file.json());
+        let malformed = |reason| Error::Malformed { path: path.into(), reason };
+        let Header { format, revision, .. } = Header::read(json, S::NAME).map_err(malformed)?;
+        // New workloads and faults do not raise the format, so an older version only finds names that it does not know.
+        let malformed = |reason: serde_json::Error| {
+            if revision != program::this().revision && reason.to_string().starts_with("unknown ") {
+                Error::Unknown { path: path.into(), revision: revision.clone(), reason }
+            } else {
+                malformed(reason)
+            }
+        };
+        if format > S::FORMAT {
+            return Err(Error::TooNew { path: path.into(), format });
+        }
+        let trace: Self = if format == S::FORMAT {
+            serde_json::from_slice(json).map_err(malformed)?
+        } else {
+            let mut value: serde_json::Value = serde_json::from_slice(json).map_err(malformed)?;
+            S::migrate(&mut value, format);
+            // `from_value` would compile the readers of all workloads and faults a second time.
+            serde_json::from_slice(value.to_string().as_bytes()).map_err(|error| malformed(without_position(&error)))?
+        };
+        S::validate(&trace.scenario).map_err(|reason| Error::Invalid { path: path.into(), reason })?;
+        Ok(trace)
+    }
+
+    /// Writes the trace, and creates missing directories. The file appears complete or not at all.
+    pub fn save(&self, path: &Path) -> Result<(), Error<S>> {
+        let mut json = serde_json::to_vec_pretty(self).expect("a trace is valid JSON");
+        json.push(b'\n');
+        Ok(files::write(path, &json)?)
+    }
+
+    /// Checks whether a trace can be written to this path, so that a long run does not fail at its end.
+    pub fn check_writable(path: &Path) -> Result<(), Error<S>> {
+        Ok(files::check_writable(path)?)
+    }
+}

@@ -1,0 +1,187 @@
+//! Verdicts: how a run ended, as one line and as an exit code.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::program;
+
+/// How a run ended.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(tag = "verdict", rename_all = "kebab-case", deny_unknown_fields)]
+pub enum Verdict {
+    /// All checkers have run and found nothing wrong.
+    Pass,
+    /// The database did something that it must never do.
+    Safety(Finding),
+    /// The cluster did not recover in time after the faults had stopped.
+    Liveness(Finding),
+    /// Two runs of the same scenario differed.
+    Determinism(Finding),
+    /// The run tested nothing.
+    Vacuous(Finding),
+    /// A checker exceeded its budget.
+    GaveUp(Finding),
+    /// The engine or the simulator panicked.
+    Panic(Finding),
+}
+
+/// What was found, and where.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct Finding {
+    /// The checker or the phase that found it.
+    pub checker: String,
+    /// The anomaly, as a stable name.
+    pub anomaly: String,
+    /// A description in one sentence.
+    pub message: String,
+    /// Lines of text that show what happened.
+    pub evidence: Vec<String>,
+    /// How many events had happened when it was found.
+    pub event: u64,
+    /// The virtual time when it was found, in microseconds.
+    pub time_us: u64,
+    /// The node that it was found on, if it concerns a single one.
+    pub node: Option<u8>,
+    /// The ids of the operations that the message and the evidence are about, in ascending order.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub operations: Vec<u64>,
+}
+
+impl Finding {
+    /// An empty finding, for a run that passed.
+    pub fn nothing() -> Self {
+        Self {
+            checker: String::new(),
+            anomaly: String::new(),
+            message: String::new(),
+            evidence: Vec::new(),
+            event: 0,
+            time_us: 0,
+            node: None,
+            operations: Vec::new(),
+        }
+    }
+}
+
+impl Verdict {
+    pub fn is_pass(&self) -> bool {
+        matches!(self, Self::Pass)
+    }
+
+    /// The exit code of the process. 2 is missing here, because it means wrong usage.
+    pub fn exit_code(&self) -> u8 {
+        match self {
+            Self::Pass => 0,
+            Self::Safety(_) => 1,
+            Self::Liveness(_) => 3,
+            Self::Determinism(_) => 4,
+            Self::Vacuous(_) => 5,
+            Self::GaveUp(_) => 6,
+            Self::Panic(_) => 7,
+        }
+    }
+
+    /// The name of the kind of verdict.
+    pub fn class(&self) -> &'static str {
+        match self {
+            Self::Pass => "pass",
+            Self::Safety(_) => "safety",
+            Self::Liveness(_) => "liveness",
+            Self::Determinism(_) => "determinism",
+            Self::Vacuous(_) => "vacuous",
+            Self::GaveUp(_) => "gave-up",
+            Self::Panic(_) => "panic",
+        }
+    }
+
+    /// `None` for a pass.
+    pub fn finding(&self) -> Option<&Finding> {
+        match self {
+            Self::Pass => None,
+            Self::Safety(finding)
+            | Self::Liveness(finding)
+            | Self::Determinism(finding)
+            | Self::Vacuous(finding)
+            | Self::GaveUp(finding)
+            | Self::Panic(finding) => Some(finding),
+        }
+    }
+
+    /// A name for failures that probably have the same cause: the class, the checker and the anomaly, and the source
+    /// file of a panic.
+    pub fn signature(&self) -> String {
+        match self {
+            Self::Pass => "pass".to_string(),
+            Self::Panic(Finding { checker, anomaly, message, .. }) => {
+                // The message begins like "panicked at engine/raft/src/core.rs:12:5:". The line is left out, because it
+                // changes with every edit of the file.
+                let place = message.strip_prefix("panicked at ").and_then(|rest| rest.split(':').next());
+                format!("{}/{checker}/{anomaly}@{}", self.class(), place.unwrap_or("unknown"))
+            }
+            Self::Safety(found)
+            | Self::Liveness(found)
+            | Self::Determinism(found)
+            | Self::Vacuous(found)
+            | Self::GaveUp(found) => format!("{}/{}/{}", self.class(), found.checker, found.anomaly),
+        }
+    }
+
+    /// The verdict of a run of this program, as one line.
+    pub fn line(&self, seed: u64) -> String {
+        self.line_at(seed, program::this().revision)
+    }
+
+    /// The verdict of a run of this `revision`, as one line.
+    pub fn line_at(&self, seed: u64, revision: &str) -> String {
+        let Some(finding) = self.finding() else { return format!("PASS seed={seed} rev={revision}") };
+        let Finding { event, time_us, node, .. } = finding;
+        let node = node.map(|node| format!(" node={node}")).unwrap_or_default();
+        let (seconds, micros) = (time_us / 1_000_000, time_us % 1_000_000);
+        let signature = self.signature();
+        format!("FAIL {signature} seed={seed} rev={revision} event={event} t={seconds}.{micros:06}s{node}")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn finding() -> Finding {
+        Finding {
+            checker: "snapshot-isolation".into(),
+            anomaly: "lost-update".into(),
+            message: "two transactions updated one version".into(),
+            evidence: vec!["T1".into()],
+            event: 18_204,
+            time_us: 41_207_000,
+            node: Some(2),
+            operations: vec![1],
+        }
+    }
+
+    #[test]
+    fn a_line_says_what_and_where() {
+        let line = Verdict::Safety(finding()).line(7291);
+        assert_eq!(
+            line,
+            "FAIL safety/snapshot-isolation/lost-update seed=7291 rev=unknown event=18204 t=41.207000s node=2"
+        );
+        assert_eq!(Verdict::Pass.line(1), "PASS seed=1 rev=unknown");
+    }
+
+    #[test]
+    fn exit_codes_differ() {
+        let all = [
+            Verdict::Pass,
+            Verdict::Safety(finding()),
+            Verdict::Liveness(finding()),
+            Verdict::Determinism(finding()),
+            Verdict::Vacuous(finding()),
+            Verdict::GaveUp(finding()),
+            Verdict::Panic(finding()),
+        ];
+        let codes: Vec<u8> = all.iter().map(Verdict::exit_code).collect();
+        assert_eq!(codes, [0, 1, 3, 4, 5, 6, 7]);
+    }
+}
