@@ -54,6 +54,8 @@ impl Recent {
         if start == end {
             return;
         }
+        let last = self.commits.back().map_or(self.since, |(last, _)| *last);
+        assert!(last < position, "the keys of position {position} come after those of {last}");
         while let Some((forgotten, _)) = self.commits.pop_front_if(|(_, keys)| end - keys.start > most) {
             self.since = forgotten;
         }

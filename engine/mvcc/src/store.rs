@@ -447,6 +447,7 @@ impl<S: Storage> Store<S> {
     /// Returns how many versions and times the step removed.
     fn sweep_step(&mut self) -> Result<u64, Error> {
         let Some(sweep) = &mut self.sweep else { return Ok(0) };
+        assert!(sweep.watermark() <= self.watermark, "garbage collection removes versions that can still be read");
         let removed = sweep.step(&mut self.storage)?;
         if sweep.is_done() {
             // The watermark may have moved since the sweep began.

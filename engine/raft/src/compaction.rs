@@ -41,6 +41,7 @@ impl Raft {
         if let State::Leader(leader) = &mut self.state {
             leader.peers.values_mut().for_each(|peer| peer.skip_to(index));
         }
+        self.assert_invariants();
     }
 
     /// Tells whether the state machine is behind the base. The node then votes, but does not campaign.
@@ -70,12 +71,16 @@ impl Raft {
         if !is_base || !is_sane || index < self.base_index().max(1) || matches!(self.state, State::Leader(_)) {
             return false;
         }
+        // The node may have acknowledged the entries that follow the base. Those that follow another entry are never committed.
+        let last = if self.log.holds(index, of) { self.last_index() } else { index };
         let leader = self.leader().filter(|_| term <= self.term());
         self.become_follower(term.max(self.term()), leader);
         self.log.rebase(base);
         self.adopt_members();
         self.commit_to(index);
         self.lacks_state = true;
+        assert_eq!(self.last_index(), last, "a snapshot keeps exactly the entries that follow entry {index}");
+        self.assert_invariants();
         true
     }
 

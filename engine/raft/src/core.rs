@@ -279,6 +279,7 @@ impl Raft {
             State::Leader(_) => self.advance_commit(),
             State::Follower { .. } | State::PreCandidate { .. } => {}
         }
+        self.assert_invariants();
     }
 
     /// Takes the messages to send. A leader decides only here what is due: replication, heartbeats, a round of reads.

@@ -32,6 +32,7 @@ mod compaction;
 mod config;
 mod core;
 mod election;
+mod invariants;
 mod log;
 mod membership;
 mod memory;

@@ -17,6 +17,7 @@
 //! [`Log::rewrite`] compacts the log. It replaces the file by a new one, whose first record has the base.
 
 use super::config::Members;
+use super::core::Raft;
 use super::message::{Entry, HardState, Index, Nonce, Payload};
 use super::record::{self, Salt};
 use super::recovery::{self, Recovery};
@@ -316,6 +317,15 @@ impl<D: Disk> Log<D> {
 
     pub fn base_index(&self) -> Index {
         self.base_index
+    }
+
+    /// Asserts that the file durably has what `raft` counts as durable. All of `raft` must be persisted.
+    #[doc(hidden)]
+    pub fn assert_holds(&self, raft: &Raft) {
+        assert_eq!(self.synced, self.end, "a node relies on a log that is not synced");
+        assert_eq!(self.hard_state, raft.hard_state(), "the file lacks the term or the vote");
+        let (stored, known) = ((self.base_index, self.last_index), (raft.base_index(), raft.last_index()));
+        assert_eq!(stored, known, "the file and the memory differ in the base or the end of the log");
     }
 
     /// The length of the file in bytes.

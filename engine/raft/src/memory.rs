@@ -169,6 +169,8 @@ impl MemoryLog {
     pub(super) fn push(&mut self, entry: Entry) {
         assert_eq!(entry.index, self.last_index() + 1, "log indexes are contiguous");
         assert!(entry.term >= self.last_term(), "terms never decrease along the log");
+        let noted = self.reinstatements.last().map_or(0, |&(at, ..)| at).max(self.members_index());
+        assert!(noted < entry.index, "entry {noted} was removed, and still decides who votes");
         match &entry.payload {
             Payload::Reinstate { node, nonce } => self.reinstatements.push((entry.index, *node, *nonce)),
             Payload::Members(members) => self.configs.push((entry.index, Arc::clone(members))),

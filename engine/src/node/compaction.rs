@@ -110,6 +110,9 @@ impl<D: Disk, S: Storage> Node<D, S> {
         }
         let base = self.raft.base_index();
         if base != self.log.base_index() {
+            // A node that lacks its state has the snapshot in a durable file instead.
+            let is_replaced = self.raft.lacks_state() || self.machine.flushed() >= base;
+            assert!(is_replaced, "the log drops the entries up to {base}, which the store has not flushed");
             self.appended = None;
             self.log.rewrite(self.raft.hard_state(), &self.raft.base_at(base), self.raft.persisted_entries())?;
         }

@@ -152,6 +152,11 @@ impl<S: Storage> Machine<S> {
         self.applied
     }
 
+    /// The index of the last entry that a power loss cannot undo.
+    pub(super) fn flushed(&self) -> Index {
+        self.applied.saturating_sub(self.unflushed)
+    }
+
     /// Whether the last entry was an attempt that has failed. Its transaction is then not decided yet.
     pub(super) fn was_attempt(&self) -> bool {
         self.attempt == self.applied
@@ -204,6 +209,7 @@ impl<S: Storage> Machine<S> {
             },
         };
         self.applied = entry.index;
+        assert_eq!(self.store.read().applied(), self.applied, "each entry moves the store to its index");
         self.unflushed += 1;
         if self.unflushed >= self.flush_every {
             self.flush()?;

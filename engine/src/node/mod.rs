@@ -373,6 +373,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
         }
         // A sole voter has just become the leader, and its messages wait for the sync of its first entry.
         if self.raft.unpersisted().is_none() && !self.awaits_space() {
+            self.log.assert_holds(&self.raft);
             self.out.messages.extend(self.raft.drain_messages().map(Message::Raft));
         }
         // What became durable may have committed entries, whose replies go out in this turn.

@@ -49,6 +49,10 @@ impl<O: Copy + Eq> Index<O> {
         }
     }
 
+    pub(super) fn is_empty(&self) -> bool {
+        self.keys.is_empty() && self.listed.is_empty()
+    }
+
     /// The locks that conflict with a lock, whoever owns them.
     pub fn conflicts<'a>(&'a self, lock: &'a Lock) -> impl Iterator<Item = (O, Lock)> + 'a {
         let end = lock.end.as_deref().map_or(Bound::Included(&*lock.key), Bound::Excluded);

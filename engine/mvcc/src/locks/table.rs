@@ -78,6 +78,8 @@ impl Table {
         if has_freed && self.has_waiters() {
             self.wake();
         }
+        assert_eq!(self.holders.is_empty(), self.granted.is_empty(), "the index of granted locks follows the holders");
+        assert_eq!(self.waiters.is_empty(), self.queued.is_empty(), "the index of wanted locks follows the waiters");
     }
 
     /// Takes the answers since the last call.

@@ -149,6 +149,8 @@ impl<D: Disk> BitCask<D> {
     /// Puts the new file in place of the old one. Readers may still use the old one, and its keydir.
     fn replace_file(&mut self) -> Result<(), Error> {
         let Some(Compaction { next, begun_at, .. }) = self.compaction.take() else { return Ok(()) };
+        let [old, new] = [&self.current, &next].map(|file| (file.keydir.len(), file.keydir.size()));
+        assert_eq!(old, new, "a compaction changes the number or the size of the live pairs");
         probe!("a store was compacted");
         let header = FileHeader { generation: next.number, base: next.end };
         install(&self.disk, &self.paths, &next.data.file, header)?;

@@ -55,6 +55,8 @@ impl<D: Disk> Pages<D> {
         self.file.sync()?;
         self.note_versions()?;
         probe!("a checkpoint of a store is complete");
+        let unwritten = self.pool.oldest_dirty(self.log.start());
+        assert_eq!(unwritten, None, "the old log is removed, though the data file lacks one of its changes");
         self.log.finish(&mut self.record)?;
         self.checkpoint.writes_back = false;
         Ok(())

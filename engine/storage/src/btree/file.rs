@@ -35,6 +35,8 @@ pub(super) struct DataFile<F> {
     generation: u64,
     /// The number of pages that the file has space for.
     len: PageNo,
+    /// Whether a page was written after the last sync.
+    has_unsynced_pages: bool,
 }
 
 /// The header of a new file. It is as long as a page.
@@ -66,7 +68,7 @@ impl<F: File> DataFile<F> {
             return Err(corrupt("the checksum of the file's header does not match"));
         }
         let len = (len / page_size as u64) as PageNo;
-        Ok(Self { file, path: path.into(), page_size, generation: u64_at(&bytes, 8), len })
+        Ok(Self { file, path: path.into(), page_size, generation: u64_at(&bytes, 8), len, has_unsynced_pages: false })
     }
 
     pub fn page_size(&self) -> usize {
@@ -114,6 +116,7 @@ impl<F: File> DataFile<F> {
         page.seal(self.generation, number);
         self.file.write_at(page.bytes(), self.offset(number))?;
         self.len = self.len.max(number + 1);
+        self.has_unsynced_pages = true;
         Ok(())
     }
 
@@ -129,8 +132,14 @@ impl<F: File> DataFile<F> {
         self.file.is_writing_back()
     }
 
-    pub fn sync(&self) -> Result<(), Error> {
-        Ok(self.file.sync()?)
+    pub fn sync(&mut self) -> Result<(), Error> {
+        self.file.sync()?;
+        self.has_unsynced_pages = false;
+        Ok(())
+    }
+
+    pub fn has_unsynced_pages(&self) -> bool {
+        self.has_unsynced_pages
     }
 
     pub fn corrupt(&self, number: PageNo, reason: &str) -> Error {

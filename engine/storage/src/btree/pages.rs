@@ -165,6 +165,8 @@ impl<D: Disk> Pages<D> {
         if self.pool.is_dirty(number) {
             let page = self.pool.get(number).expect("a dirty page is in the pool");
             self.log.force(page.lsn())?;
+            assert!(!self.before.contains_key(&number), "page {number} is written with changes that no record has");
+            assert!(self.log.is_durable(page.lsn()), "page {number} is written before the log of its last change");
             self.file.write(number, page)?;
             self.written.insert(number, page.version());
             self.pool.clean(number);
@@ -202,7 +204,8 @@ impl<D: Disk> Pages<D> {
         }
         let lsn = log.append(record, kind)?;
         self.checkpoint.changed += before.len();
-        for number in std::mem::take(before).into_keys() {
+        for (number, before) in std::mem::take(before) {
+            assert!(before.lsn() < lsn, "the LSN of page {number} goes back, so a recovery would skip this change");
             pool.mark_dirty(number, lsn);
         }
         Ok(Some(lsn))

@@ -193,6 +193,11 @@ impl<D: Disk> Log<D> {
         if lsn < self.current.synced() { Ok(()) } else { self.sync() }
     }
 
+    /// Whether the record at an LSN is durable.
+    pub fn is_durable(&self, lsn: Lsn) -> bool {
+        lsn < self.current.synced()
+    }
+
     /// What [`Log::sync`] has to do now. Others can use the log while it runs.
     pub fn syncing(&self) -> impl FnOnce() -> Result<(), Error> + use<D> {
         let (segment, end, health) = (Arc::clone(&self.current), self.end, Arc::clone(&self.health));
