@@ -5,6 +5,7 @@ use std::sync::Arc;
 use super::answers::{executed, settled};
 use super::command::{Abort, Command, Outcome};
 use super::gateway::Gateway;
+use super::journal::GatewayEvent;
 use super::locks::Call;
 use super::machine::{Applied, Machine};
 use super::protocol::ClientId;
@@ -104,6 +105,9 @@ impl Gateway {
         let command = command.encode().map_err(|error| {
             sql::Error::new(SqlState::INTERNAL_ERROR, format!("the transaction cannot be encoded: {error}"))
         })?;
+        if self.session(client).locker.is_involved() {
+            self.journal.gateway(|| GatewayEvent::CommitsWithLocks(Arc::clone(&command)));
+        }
         let (size, limit) = (command.len(), self.options.max_commit_bytes);
         if size > limit {
             let message = format!("the transaction is too large: {size} bytes, at most {limit}");

@@ -15,6 +15,7 @@ use std::sync::Arc;
 use super::answers::{executed, settled};
 use super::command::Abort;
 use super::job::{Job, Place};
+use super::journal::{GatewayEvent, Journal};
 use super::locks::{Call, Link};
 use super::machine::Machine;
 use super::past::{Past, Times, past};
@@ -66,6 +67,7 @@ pub(super) struct Gateway {
     begins: u64,
     /// Whether a single query may have to wait for a table. Only the leader knows that without a message.
     pub(super) blocks_queries: bool,
+    pub(super) journal: Journal,
 }
 
 impl Gateway {
@@ -97,6 +99,7 @@ impl Gateway {
             links: splitmix64(seed) ^ u64::from(id) << 56,
             begins: 0,
             blocks_queries: false,
+            journal: Journal::default(),
         }
     }
 
@@ -260,6 +263,7 @@ impl Gateway {
             self.call(client, Call::Table(locks::Request::END));
         }
         self.proposals.remove_all(client);
+        self.journal.gateway(|| GatewayEvent::EndsSession(client));
     }
 
     #[expect(clippy::too_many_arguments, reason = "the fields of one request, and the node's parts")]

@@ -21,6 +21,8 @@ mod execution;
 mod expiry;
 mod gateway;
 mod job;
+#[doc(hidden)]
+pub mod journal;
 mod leader;
 mod locks;
 mod machine;
@@ -50,6 +52,8 @@ pub use command::{Abort, Command, Outcome};
 pub use job::{Done, Job, Replica};
 pub use machine::{Applied, Decided, Machine};
 pub use observe::Backlog;
+#[doc(hidden)]
+pub use observe::Wait;
 pub use options::GatewayOptions;
 use protocol::{Body, Message, Reply, ReplyBody, Request};
 pub use repair::{Freshness, Repair, format, format_joining};
@@ -64,6 +68,7 @@ use crate::sql::ParsedStatements;
 use crate::storage::{self, Storage};
 use compaction::Compaction;
 use gateway::Gateway;
+use journal::GatewayEvent;
 use leader::Leader;
 use locks::{LockManager, LockMessage};
 use repair::Parts;
@@ -288,7 +293,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
                 self.gateway.tick(self.raft.leader(), early);
                 self.gateway.tick_locks(&mut self.out)?;
                 if let Some(manager) = &mut self.lock_manager {
-                    manager.tick(&self.config.gateway);
+                    manager.tick(&self.config.gateway, &mut self.gateway.journal);
                 }
                 self.propose_collection();
                 self.propose_expiry()?;
@@ -321,6 +326,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
     }
 
     fn step_client(&mut self, request: Request) -> Result<(), Error> {
+        self.gateway.journal.gateway(|| GatewayEvent::Takes(request.clone()));
         self.gateway.router.follow(&self.raft);
         if !self.serves_clients() {
             let body = match request.body {
@@ -332,6 +338,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
         }
         if self.buggify.seldom(Site::EndSession) {
             probe!("a session ended for no reason");
+            self.gateway.journal.gateway(|| GatewayEvent::Buggifies(request.client));
             self.gateway.drop_session(request.client);
         }
         self.gateway.request(request, &self.machine, &mut self.out)
@@ -460,6 +467,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
                     message,
                     &mut self.leader,
                     &mut self.raft,
+                    &mut self.gateway.journal,
                 );
             }
             _ => {}
@@ -552,6 +560,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
 
     /// Cancels the statement that a client waits for, if it runs as a [`Job`] or waits for a lock. It then fails with 57014.
     pub fn cancel(&mut self, client: protocol::ClientId) {
+        self.gateway.journal.gateway(|| GatewayEvent::Cancels(client));
         self.gateway.cancel(client);
     }
 

@@ -1,9 +1,14 @@
 //! What simulators and other observers can see of a node.
 
+use std::sync::Arc;
+
 use super::locks::LockManager;
+use super::session::Waiting;
 use super::{Machine, Node, protocol};
 use crate::disk::Disk;
+use crate::mvcc::Time;
 use crate::raft;
+use crate::sql::SessionState;
 use crate::storage::Storage;
 
 /// What a node holds for requests that are not done. Without new requests, all of it is 0 after a while.
@@ -15,7 +20,57 @@ pub struct Backlog {
     pub queued: usize,
 }
 
+/// What a request without an answer waits for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Wait {
+    /// The leader has to confirm a read index.
+    ReadIndex,
+    /// The replica has to apply this entry, which is the read index.
+    Entry(raft::Index),
+    /// The log has to pass this time of AS OF.
+    Time(Time),
+    /// The statement runs as a job.
+    Job,
+    /// The lock table has to answer.
+    Locks,
+    /// Values of a sequence have to be reserved.
+    Sequence,
+    /// The log has to decide the client's transaction with this number.
+    Commit(u64),
+    /// The request waits for a snapshot that nobody has asked for. A correct node never reports this.
+    Forgotten,
+}
+
 impl<D: Disk, S: Storage> Node<D, S> {
+    /// For observers: what the newest request of a client waits for. `None` if it has its answer.
+    #[doc(hidden)]
+    pub fn wait_of(&self, client: protocol::ClientId) -> Option<Wait> {
+        let session = self.gateway.sessions.get(&client)?;
+        Some(match &session.waiting {
+            Waiting::Nothing => return None,
+            Waiting::Read(execution) => {
+                let for_snapshot = self.gateway.reads.wait_of((client, session.request));
+                for_snapshot.or(execution.time.map(Wait::Time)).unwrap_or(Wait::Forgotten)
+            }
+            Waiting::Job(_) => Wait::Job,
+            Waiting::Locks(_) => Wait::Locks,
+            Waiting::Sequence(_) => Wait::Sequence,
+            Waiting::Commit { transaction, .. } => Wait::Commit(*transaction),
+        })
+    }
+
+    /// For observers: the settings and the open transaction of a client.
+    #[doc(hidden)]
+    pub fn session_state(&self, client: protocol::ClientId) -> Option<&SessionState> {
+        self.gateway.sessions.get(&client).map(|session| &session.state)
+    }
+
+    /// For observers: the replies that the next [`Node::ready`] will hand out first.
+    #[doc(hidden)]
+    pub fn pending_replies(&self) -> &[Arc<protocol::Reply>] {
+        &self.out.replies
+    }
+
     /// For observers.
     pub fn machine(&self) -> &Machine<S> {
         &self.machine

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use super::observe::Wait;
 use super::protocol::ClientId;
 use crate::raft::{Index, Raft};
 
@@ -66,6 +67,15 @@ impl Reads {
     /// The requests that wait for the answer under `token`.
     pub fn waiting_for(&self, token: u64) -> &[Waiter] {
         self.asked.get(&token).map_or(&[], |group| &group.waiting)
+    }
+
+    /// What a request waits for, if it is here.
+    pub fn wait_of(&self, waiter: Waiter) -> Option<Wait> {
+        let mut asking = self.asked.values().flat_map(|group| &group.waiting).chain(&self.waiting);
+        if asking.any(|other| *other == waiter) {
+            return Some(Wait::ReadIndex);
+        }
+        self.confirmed.iter().find(|(_, waiting)| waiting.contains(&waiter)).map(|(index, _)| Wait::Entry(*index))
     }
 
     /// The leader has confirmed `index` for the requests under `token`. A token without requests was answered before,

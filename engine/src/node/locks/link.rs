@@ -31,6 +31,11 @@ impl Link {
         }
     }
 
+    /// The term of the leader at the other end.
+    pub(super) fn term(&self) -> Option<Term> {
+        self.leader.map(|(_, term)| term)
+    }
+
     /// Returns false if the link has ended.
     pub(super) fn follow(&mut self, raft: &Raft) -> bool {
         let leader = raft.leader().map(|leader| (leader, raft.term()));

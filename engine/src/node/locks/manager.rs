@@ -1,9 +1,11 @@
 //! The leader's side of locks: the lock table of one term, and the links of the gateways.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use super::super::GatewayOptions;
 use super::super::command::Command;
+use super::super::journal::{Journal, TableEvent};
 use super::super::leader::Leader;
 use super::super::protocol::ClientId;
 use super::stream::Stream;
@@ -47,23 +49,26 @@ impl LockManager {
     }
 
     /// Ends the links of gateways that have been silent for too long.
-    pub fn tick(&mut self, options: &GatewayOptions) {
+    pub fn tick(&mut self, options: &GatewayOptions, journal: &mut Journal) {
         self.now_ms += options.tick_ms;
         let expired = self.peers.extract_if(.., |_, peer| {
             peer.silent_ticks += 1;
             peer.silent_ticks > options.resend_ticks.saturating_mul(3)
         });
         for (link, peer) in expired {
+            journal.table(|| TableEvent::Expires { link });
             for (session, (_, proposed)) in peer.sessions {
                 probe!("the locks of a silent gateway have expired");
                 self.table.reach(proposed);
-                self.table.step(Owner { link, session }, Request::END, self.now_ms);
+                let owner = Owner { link, session };
+                journal.table(|| TableEvent::Takes { owner, request: Request::END });
+                self.table.step(owner, Request::END, self.now_ms);
             }
         }
-        self.pass_answers();
+        self.pass_answers(journal);
     }
 
-    pub fn step(&mut self, message: LockMessage, leader: &mut Leader, raft: &mut Raft) {
+    pub fn step(&mut self, message: LockMessage, leader: &mut Leader, raft: &mut Raft, journal: &mut Journal) {
         let LockMessage { from, to, term, link, instance, content: Content::Calls(calls) } = message else { return };
         if term != self.term {
             return;
@@ -83,6 +88,7 @@ impl LockManager {
         if instance.is_some_and(|instance| instance != peer.instance) {
             return;
         }
+        journal.table(|| TableEvent::Hears { link });
         peer.silent_ticks = 0;
         for (number, (session, call)) in peer.answers.receive(calls) {
             let sessions = &mut self.peers.get_mut(&link).expect("just found").sessions;
@@ -93,11 +99,12 @@ impl LockManager {
                     *last = number;
                     self.table.reach(*proposed);
                     let is_answered = !matches!(request, Request::Keep { .. });
+                    journal.table(|| TableEvent::Takes { owner, request: request.clone() });
                     self.table.step(owner, request, self.now_ms);
                     if !is_answered && !self.table.has(owner) {
                         sessions.remove(&session);
                     }
-                    self.pass_answers();
+                    self.pass_answers(journal);
                 }
 
                 Call::Propose(command)
@@ -107,16 +114,18 @@ impl LockManager {
                     tracing::warn!(from, %error, "dropped an invalid proposal");
                 }
                 Call::Propose(command) => {
-                    leader.propose(command, raft);
+                    leader.propose(Arc::clone(&command), raft);
                     *proposed = raft.last_index();
+                    journal.table(|| TableEvent::Proposes { owner, command, index: raft.last_index() });
                 }
             }
         }
     }
 
-    fn pass_answers(&mut self) {
+    fn pass_answers(&mut self, journal: &mut Journal) {
         let index = self.table.position();
-        for (Owner { link, session: client }, answer) in self.table.answers() {
+        for (owner @ Owner { link, session: client }, answer) in self.table.answers() {
+            journal.table(|| TableEvent::Answers { owner, answer: answer.clone(), index });
             if let Some(peer) = self.peers.get_mut(&link) {
                 let (call, _) = peer.sessions[&client];
                 peer.answers.push(Answered { client, call, answer, index });

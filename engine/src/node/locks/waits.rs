@@ -12,6 +12,7 @@ use std::sync::Arc;
 
 use super::super::gateway::Gateway;
 use super::super::job::Done;
+use super::super::journal::GatewayEvent;
 use super::super::machine::Machine;
 use super::super::protocol::{ClientId, Reply, ReplyBody};
 use super::super::session::Waiting;
@@ -51,6 +52,7 @@ impl Gateway {
 
     pub(in crate::node) fn wait_for_locks(&mut self, done: Done, request: Request) {
         let (client, variables) = (done.client, &done.variables);
+        self.journal.gateway(|| GatewayEvent::Waits { client, limit_ms: variables.longest_wait() });
         // The present tick may be nearly over.
         let tick = |ms: u64| (self.now + 1).saturating_add(ms.div_ceil(self.options.tick_ms.max(1)));
         let deadline = variables.longest_wait().map(|ms| (tick(ms), variables.waited_too_long()));
@@ -127,6 +129,7 @@ impl Gateway {
     ) -> Result<bool, Error> {
         let Some(link) = &mut self.link else { return Ok(false) };
         if !link.follow(raft) {
+            self.journal.gateway(|| GatewayEvent::LosesLink { link: link.number, term: link.term() });
             self.link = None;
             return self.involved().into_iter().try_for_each(|client| self.lose_locks(client, out)).map(|()| true);
         }
