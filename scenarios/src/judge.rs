@@ -1,9 +1,11 @@
 //! Passes what clients saw to the checkers that fit the workload.
 
+use std::collections::BTreeSet;
+
 use crate::recorder::{Recorder, call};
 use crate::scenario::Scenario;
 use crate::workloads::{FinalRead, first_value};
-use checkers::history::{History, Operation};
+use checkers::history::{History, Micro, Operation, Outcome, Transaction};
 use checkers::linearizability::register::{Op, Register, Ret};
 use checkers::transactions::{Level, Options};
 use checkers::{
@@ -84,8 +86,43 @@ pub fn judge(scenario: &Scenario, recorder: &Recorder, final_read: Option<&Final
         if let Some(FinalRead { snapshot, values, lists, tables: _ }) = final_read {
             results.push(CheckResult::new("durability", durability::check(transactions, values, lists, *snapshot)));
         }
+        if let Some(violation) = check_aborted(transactions, options) {
+            results.push(CheckResult::new("aborted-reads", checkers::Verdict::Fail(violation)));
+        }
     }
     results
+}
+
+/// Checks what aborted transactions have read. A client acts on a result before it knows whether its transaction commits, so
+/// the result must be right in any case (Guerraoui and Kapalka call this opacity).
+///
+/// Each aborted transaction becomes one that only reads. It keeps the reads of keys that it had not written before.
+fn check_aborted(transactions: &[Transaction], options: versions::Options) -> Option<Violation> {
+    let has_read = |transaction: &Transaction| {
+        let is_read = |micro: &Micro| matches!(micro, Micro::Read { .. } | Micro::ReadList { .. });
+        let is_aborted = transaction.outcome == Outcome::Failed && transaction.complete.is_some();
+        is_aborted && transaction.snapshot.is_some() && transaction.operations.iter().any(is_read)
+    };
+    if !transactions.iter().any(has_read) {
+        return None;
+    }
+    let mut history = transactions.to_vec();
+    for transaction in history.iter_mut().filter(|transaction| has_read(transaction)) {
+        let mut written = BTreeSet::new();
+        transaction.operations.retain(|micro| match micro {
+            Micro::Read { key, .. } | Micro::ReadList { key, .. } => !written.contains(key),
+            Micro::ReadRows { .. } => written.is_empty(),
+            Micro::Write { key, .. } | Micro::Append { key, .. } => {
+                written.insert(*key);
+                false
+            }
+        });
+        transaction.outcome = Outcome::Ok;
+    }
+    match versions::check(&history, options) {
+        checkers::Verdict::Fail(violation) => Some(violation),
+        checkers::Verdict::Pass { .. } | checkers::Verdict::GaveUp { .. } => None,
+    }
 }
 
 impl Run<'_> {
@@ -236,7 +273,6 @@ fn linearizable(recorder: &Recorder) -> checkers::Verdict {
 
 #[cfg(test)]
 mod tests {
-    use checkers::history::{Outcome, Transaction};
     use checkers::tables::Body;
 
     use super::*;
@@ -279,6 +315,24 @@ mod tests {
             recorder.told().iter().filter(|told| ids.contains(&told.id)).map(|told| told.invoke).collect();
         assert_eq!((invoked.first(), invoked.last()), (Some(&20), Some(&300)), "the writer, and the reader");
         assert!(!invoked.contains(&10), "{invoked:?}");
+    }
+
+    #[test]
+    fn an_aborted_transaction_must_have_read_its_snapshot() {
+        let transaction = |id, outcome, snapshot, commit, operations| Transaction {
+            snapshot: Some(snapshot),
+            commit,
+            operations,
+            ..attempt(id, outcome, Op::Read, None).transaction
+        };
+        let (read, write) = (|value| Micro::Read { key: 0, value }, |value| Micro::Write { key: 0, value });
+        let aborted_reader_of = |value| {
+            let writer = transaction(1, Outcome::Ok, 0, Some(1), vec![write(Some(7))]);
+            let aborted = transaction(2, Outcome::Failed, 1, None, vec![read(value), write(Some(8)), read(Some(8))]);
+            check_aborted(&[writer, aborted], versions::Options::default())
+        };
+        assert_eq!(aborted_reader_of(Some(7)), None);
+        assert!(aborted_reader_of(None).is_some_and(|violation| violation.message.contains("T2")));
     }
 
     #[test]
