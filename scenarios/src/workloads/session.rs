@@ -397,7 +397,7 @@ fn oldest_kept(error: &Error) -> Option<u64> {
     oldest.split(' ').next()?.parse().ok()
 }
 
-/// Whether faults or other clients explain an error.
+/// Whether faults or other clients can explain an error. The simulator looks for the cause of each one at the node that gives it.
 pub(super) fn is_expected(error: &Error) -> bool {
     let has_lost_transaction = matches!(
         error.state,

@@ -1,6 +1,7 @@
 //! Connects Orrery's engine to the simulator, as a [`System`] under test.
 
 mod audit;
+mod causes;
 mod client;
 mod contents;
 mod disk;
@@ -23,6 +24,7 @@ use scenarios::{Scenario, Target};
 
 use crate::hardware::disk::SimDisk;
 use crate::universe::{Death, Played, System, Universe, Watch, run_on, wreck_of};
+use causes::Causes;
 use client::{SimClient, Sort, State};
 use node::OrreryNode;
 pub use packet::Packet;
@@ -40,6 +42,7 @@ pub struct Orrery {
     parsed: Arc<ParsedStatements>,
     /// What the clients knew that are gone.
     former: RefCell<Vec<State>>,
+    causes: Rc<RefCell<Causes>>,
 }
 
 impl Orrery {
@@ -65,7 +68,9 @@ impl System for Orrery {
     fn new(scenario: Rc<Scenario>) -> Self {
         // The thread plays this universe only.
         scenarios::knobs::apply(&scenario.knobs);
-        Self { scenario, statements: RefCell::default(), parsed: Arc::default(), former: RefCell::default() }
+        let parsed = Arc::default();
+        let causes = Rc::new(RefCell::new(Causes::new(Rc::clone(&scenario), Arc::clone(&parsed))));
+        Self { scenario, statements: RefCell::default(), parsed, former: RefCell::default(), causes }
     }
 
     fn format(&self, disk: &SimDisk) {
@@ -88,7 +93,7 @@ impl System for Orrery {
     }
 
     fn open(&self, id: u8, seed: u64, disk: &SimDisk) -> Result<OrreryNode, Death> {
-        let mut opened = OrreryNode::open(&self.scenario, id, seed, disk)?;
+        let mut opened = OrreryNode::open(&self.scenario, id, seed, disk, &self.causes)?;
         opened.node.share_statements(Arc::clone(&self.parsed));
         Ok(opened)
     }
@@ -105,6 +110,10 @@ impl System for Orrery {
 
     fn unfinished(&self) -> Vec<String> {
         self.former.borrow().iter().filter_map(State::unfinished).collect()
+    }
+
+    fn waits(&self) -> Vec<String> {
+        self.causes.borrow().waits()
     }
 
     async fn disconnect(universe: Rc<Universe<Self>>) {

@@ -1,7 +1,8 @@
 //! A node of the engine, as a [`Node`] of a universe.
 
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
+use std::rc::Rc;
 
 use checkers::Violation;
 use checkers::raft::{HardState, Voters};
@@ -14,6 +15,7 @@ use engine::storage;
 use scenarios::{AnyStorage, EngineOptions, FaultKind, Scenario};
 use xxhash_rust::xxh3::xxh3_64;
 
+use super::causes::{Causes, Watch};
 use super::disk::NodeDisk;
 use super::running::{self, Running};
 use super::{Packet, SNAPSHOT, contents, gauges, locks};
@@ -47,10 +49,18 @@ pub struct OrreryNode {
     lock_steps: Cell<u64>,
     /// The base of the log after the last two turns.
     bases: [u64; 2],
+    has_new_store: bool,
+    watch: Watch,
 }
 
 impl OrreryNode {
-    pub fn open(scenario: &Scenario, id: u8, seed: u64, disk: &SimDisk) -> Result<Self, Death> {
+    pub fn open(
+        scenario: &Scenario,
+        id: u8,
+        seed: u64,
+        disk: &SimDisk,
+        causes: &Rc<RefCell<Causes>>,
+    ) -> Result<Self, Death> {
         let storage = &scenario.engine.storage;
         let waits_for_space = scenario.faults.iter().any(|fault| matches!(fault.kind, FaultKind::WaitForSpace { .. }));
         let seen = if waits_for_space {
@@ -59,7 +69,11 @@ impl OrreryNode {
             NodeDisk::Direct(disk.clone())
         };
         let survives_full_disk = waits_for_space && scenario.nodes == 1;
-        let open = |freshness| storage.open(seen.clone(), "store", freshness);
+        let has_new_store = Cell::new(false);
+        let open = |freshness| {
+            has_new_store.set(freshness == node::Freshness::Empty);
+            storage.open(seen.clone(), "store", freshness)
+        };
         let mut node = node::Node::open(config(scenario, id), seen.clone(), seed, open)
             .map_err(|error| death(check_space(error, survives_full_disk)))?;
         if let Some(margin) = scenario.engine.log_margin {
@@ -70,6 +84,8 @@ impl OrreryNode {
         }
         Ok(Self {
             bases: [node.raft().base_index(); 2],
+            has_new_store: has_new_store.get(),
+            watch: Watch::new(causes, &mut node, &config(scenario, id), seed, disk),
             node,
             disk: disk.clone(),
             options: scenario.engine.clone(),
@@ -82,6 +98,14 @@ impl OrreryNode {
             paces: Dice::of([seed, 0, 0, 0]),
             client_timeout_ms: scenario.client_timeout_ms,
         })
+    }
+
+    /// Gives the node an input. Each input must come this way, so that the checker of causes sees what it leads to.
+    fn take(&mut self, input: node::Input) -> Result<(), Error> {
+        let is_tick = matches!(input, node::Input::Tick);
+        self.node.step(input)?;
+        self.watch.stepped(&mut self.node, is_tick);
+        Ok(())
     }
 }
 
@@ -161,6 +185,10 @@ impl Node for OrreryNode {
         }
     }
 
+    fn has_new_store(&self) -> bool {
+        self.has_new_store
+    }
+
     fn tell_time(&mut self, time: u64) {
         self.node.tell_time(time);
     }
@@ -175,12 +203,13 @@ impl Node for OrreryNode {
         if !self.running.is_empty() {
             engine::probe!("a node took an input while a statement ran");
         }
-        self.node.step(input).map_err(|error| death(check_space(error, self.survives_full_disk)))
+        self.take(input).map_err(|error| death(check_space(error, self.survives_full_disk)))
     }
 
     fn ready(&mut self, output: &mut Output<Packet>) -> Result<bool, Death> {
         let more =
             self.node.ready(&mut self.ready).map_err(|error| death(check_space(error, self.survives_full_disk)))?;
+        self.watch.turned(&mut self.node, &self.ready);
         self.bases = [self.bases[1], self.node.raft().base_index()];
         // Moved and not copied. The emptied buffers are used again in the next turn.
         let messages = self.ready.messages.drain(..);
@@ -230,7 +259,7 @@ impl Node for OrreryNode {
             done.extend(result);
             goes_on
         });
-        done.into_iter().try_for_each(|done| self.node.step(node::Input::Done(Box::new(done)))).map_err(death)
+        done.into_iter().try_for_each(|done| self.take(node::Input::Done(Box::new(done)))).map_err(death)
     }
 
     fn change_members(&mut self, plan: &Plan) {
@@ -253,6 +282,7 @@ impl Node for OrreryNode {
 
     fn support_next_version(&mut self) {
         self.node.support_next_version();
+        self.watch.supports_next_version();
     }
 
     fn is_upgraded(&self) -> bool {
@@ -317,7 +347,10 @@ impl Node for OrreryNode {
     fn check(&self) -> Result<(), Violation> {
         // Most turns do not change the table.
         let steps = self.node.lock_steps();
-        if self.lock_steps.replace(steps) == steps { Ok(()) } else { locks::check(self) }
+        if self.lock_steps.replace(steps) != steps {
+            locks::check(self)?;
+        }
+        self.watch.check()
     }
 
     fn gauges(&self, clients: u64) -> Result<Vec<Gauge>, String> {

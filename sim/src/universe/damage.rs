@@ -56,6 +56,7 @@ impl<S: System> Universe<S> {
         }
         slot.rotten_store.set(slot.rotten_store.get() || is_needed && file == Target::Store);
         slot.hurt.set(true);
+        slot.excuse.borrow_mut().strike(file);
         let name = match (damage, file) {
             (Damage::Rot, Target::Log) => "log rotten",
             (Damage::Rot, Target::Store) => "store rotten",
@@ -78,6 +79,7 @@ impl<S: System> Universe<S> {
         slot.repeats.set(false);
         slot.rotten.set(true);
         slot.hurt.set(true);
+        slot.excuse.borrow_mut().strike(Target::Log);
         self.record(&Occurrence::Damage { node, name: "disk wiped", text: "the disk was emptied".to_string() });
         self.plan(until, move |universe| universe.restart(node));
     }
@@ -95,6 +97,7 @@ impl<S: System> Universe<S> {
         if slot.disk.restore_image() {
             // The image may have a store that was damaged and repaired since.
             slot.rotten_store.set(slot.hurt.get() && self.scenario.engine.log_margin.is_some());
+            slot.excuse.borrow_mut().strike(if slot.hurt.get() { Target::Store } else { Target::Log });
             slot.rotten.set(true);
             slot.silent.set(true);
             slot.hurt.set(true);
@@ -165,9 +168,19 @@ impl<S: System> Universe<S> {
         silent
     }
 
+    /// Tells the excuse of a node what it has opened. To be called before [`Universe::note_opened`].
+    pub(super) fn note_store(&self, node: u8, is_new: bool) {
+        let had_index = self.monitor.borrow().persisted_index(usize::from(node));
+        self.node(node).excuse.borrow_mut().opened(had_index, is_new);
+    }
+
     /// A store or a log must recover from crashes by itself. An embedded database or a single node has no other copy.
     pub(super) fn check_loss(&self, node: u8, damage: &str) {
-        if !self.explains_damage(node) && self.node(node).disk.counters().eio_reads < u64::from(READ_TRIES) {
+        let slot = self.node(node);
+        // A process keeps telling of its last loss, also when the excuse for it has ended.
+        let is_new = slot.excuse.borrow_mut().last_loss.replace(damage.to_owned()).is_none_or(|last| last != damage);
+        let was_unreadable = slot.excuse.borrow().failed_reads(&slot.disk.counters()) >= u64::from(READ_TRIES);
+        if is_new && !self.explains_damage(node) && !was_unreadable {
             self.report("durability", "corruption", damage.to_owned(), Vec::new(), Some(node));
         }
     }
@@ -175,8 +188,8 @@ impl<S: System> Universe<S> {
     /// Whether a fault explains that a node finds durable data damaged. If not, the engine has damaged them.
     pub fn explains_damage(&self, node: u8) -> bool {
         let slot = self.node(node);
-        let counters = slot.disk.counters();
-        slot.hurt.get() || counters.rotten_reads + counters.misdirected_reads > 0
+        let excuse = slot.excuse.borrow();
+        excuse.is_hurt() || excuse.wrong_reads(&slot.disk.counters()) > 0
     }
 
     pub fn quorum(&self) -> usize {

@@ -7,6 +7,7 @@ use std::fmt;
 use rand_core::Rng as _;
 use scenarios::streams::stream;
 
+use super::excuse::Excuse;
 use super::record::Occurrence;
 use super::signal::Signal;
 use super::system::{Gauge, Input, Status, System};
@@ -83,6 +84,8 @@ pub struct Slot<P> {
     pub(super) forgotten: Cell<u64>,
     /// Whether a fault has ever damaged or replaced data on its disk.
     pub(super) hurt: Cell<bool>,
+    /// The faults that can still explain a loss of its data.
+    pub(super) excuse: RefCell<Excuse>,
     /// Whether the saved image of its disk may be restored. It must not if the node has lost its log since: the image
     /// does not know of that loss.
     pub(super) image: Cell<bool>,
@@ -134,6 +137,7 @@ impl<P> Slot<P> {
             recovering: Cell::new(false),
             forgotten: Cell::new(0),
             hurt: Cell::new(false),
+            excuse: RefCell::default(),
             image: Cell::new(false),
             gone: Cell::new(false),
             sending: Cell::new(false),
@@ -176,6 +180,7 @@ impl<S: System> Universe<S> {
         slot.sending.set(false);
         slot.status.set(None);
         slot.state.set(None);
+        slot.excuse.borrow_mut().begin_life(&slot.disk.counters());
         self.film_life(id);
         self.record(&Occurrence::Starts { node: id, life: slot.lives.get() });
         slot.lives.get()
@@ -222,6 +227,7 @@ impl<S: System> Universe<S> {
                 slot.disk.process_crash();
                 // The log counts as damaged until the next process has recovered.
                 slot.rotten.set(true);
+                slot.excuse.borrow_mut().found_damage();
                 if self.explains_damage(id) {
                     self.plan_restart(id);
                 } else {

@@ -8,6 +8,7 @@ mod account;
 mod camera;
 mod damage;
 mod episode;
+mod excuse;
 mod links;
 mod lives;
 mod observe;
@@ -98,6 +99,8 @@ pub struct Universe<S: System> {
     troubles: RefCell<Vec<(u64, u64)>>,
     /// When the faults stopped. `None` while they go on.
     peace: Cell<Option<u64>>,
+    /// Whether faults had destroyed the data of a quorum when they stopped. Such a cluster need not answer any more.
+    is_destroyed: Cell<bool>,
     /// The log index at which the tables had their initial rows. `None` until then.
     filled: Cell<Option<u64>>,
     /// Hashes of the abstract states that the cluster was in. `None` if nobody asked for them.
@@ -176,6 +179,7 @@ impl<S: System> Universe<S> {
             story: RefCell::default(),
             troubles: RefCell::default(),
             peace: Cell::new(None),
+            is_destroyed: Cell::new(false),
             filled: Cell::new(None),
             states: RefCell::new(watch.states.then(BTreeSet::new)),
             nature: RefCell::new(vec![[0; 4]; usize::from(scenario.nodes)]),

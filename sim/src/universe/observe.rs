@@ -135,7 +135,6 @@ impl<S: System> Universe<S> {
         }
         self.observe_status(id, &status);
         self.observe_packets(id, &status, output, output.persisted.is_some() || node.lacks_state());
-        self.judge(node.check(), id);
         if let Some(&(last, _)) = output.applied.last() {
             let mut monitor = self.monitor.borrow_mut();
             let mut result = monitor.committed(usize::from(id), status.commit);
@@ -155,8 +154,11 @@ impl<S: System> Universe<S> {
             self.film_applied(id, node, output);
             self.happened(|when| matches!(when, When::Applied { node, index } if node == id && index <= last));
         }
+        // After the monitor, because a mistake of Raft explains those that follow from it.
+        self.judge(node.check(), id);
         if node.lacks_state() {
-            if node.has_undurable_snapshot() && !slot.hurt.get() {
+            slot.excuse.borrow_mut().turned(None);
+            if node.has_undurable_snapshot() && !slot.excuse.borrow().is_hurt() {
                 let message = format!("node {id} begins its log after a snapshot that is not durable");
                 self.film_breach(id, "undurable-snapshot", &message);
                 self.report("raft", "undurable-snapshot", message, Vec::new(), Some(id));
@@ -169,6 +171,7 @@ impl<S: System> Universe<S> {
             return self.judge(result, id);
         }
         slot.stateless.set(false);
+        slot.excuse.borrow_mut().turned((!slot.is_damaged()).then_some(status.applied));
         if let Some(index) = slot.asked.take() {
             slot.contents.replace(node.contents(index).unwrap_or_else(|error| vec![error]));
         }
@@ -254,7 +257,7 @@ impl<S: System> Universe<S> {
     /// Checks that the device has the log of a node as the node sees it. On a damaged disk, it need not.
     fn check_durable(&self, id: u8, term: u64) {
         let slot = self.node(id);
-        if !slot.hurt.get() && !slot.disk.is_durable(S::path(Target::Log)) {
+        if !slot.excuse.borrow().is_hurt() && !slot.disk.is_durable(S::path(Target::Log)) {
             let result = self.monitor.borrow_mut().undurable_log(usize::from(id), term);
             self.judge(result, id);
         }

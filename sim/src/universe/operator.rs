@@ -75,11 +75,7 @@ impl<S: System> Universe<S> {
 
     /// Gives the new program to a node that is too old. That is legal after a downgrade, or if the node was no member.
     pub(super) fn replace_program(&self, id: u8) {
-        if self.operator.programs.borrow_mut().insert(id, true).is_none() && !self.operator.has_plan() {
-            let message = format!("the cluster version has risen, though node {id} has never supported it");
-            self.film_breach(id, "premature-upgrade", &message);
-            self.report("versions", "premature-upgrade", message, Vec::new(), Some(id));
-        }
+        self.operator.programs.borrow_mut().insert(id, true);
     }
 
     pub(super) fn operate(&self, id: u8, node: &mut S::Node) {

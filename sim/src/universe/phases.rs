@@ -198,8 +198,8 @@ impl<S: System> Universe<S> {
         let last = match last {
             Some(Ok(last)) => last,
             Some(Err(error)) => return self.wrong_answer("final read", &error),
-            None if scenario.mode == Mode::Unrestricted => {
-                // The disks of a quorum may be destroyed. All earlier answers must still be right.
+            None if self.is_destroyed.get() => {
+                // All earlier answers must still be right.
                 engine::probe!("a cluster whose disks were destroyed gives no answer any more");
                 return self.judgement(record, None);
             }
@@ -210,7 +210,7 @@ impl<S: System> Universe<S> {
         if let Some(finding) = self.violation.take() {
             return Verdict::Safety(finding);
         }
-        if !converged && scenario.mode == Mode::Recoverable {
+        if !converged && !self.is_destroyed.get() {
             return self.no_progress("the replicas did not reach the same position");
         }
         self.record(&Occurrence::Over);
@@ -253,6 +253,9 @@ impl<S: System> Universe<S> {
         }
         self.record(&Occurrence::Peace);
         let core = self.core();
+        let is_good = |id| core.contains(&id) && !self.node(id).is_damaged();
+        let has_quorum = self.operator.voters.borrow().iter().all(|voters| is_majority(voters, is_good));
+        self.is_destroyed.set(self.scenario.mode == Mode::Unrestricted && !has_quorum);
         self.heal_everything(&core);
         self.recall_members();
     }
@@ -428,7 +431,8 @@ impl<S: System> Universe<S> {
             let text = format!("{state}, life {}, applied {}", slot.lives.get(), slot.applied.get());
             Standing { id, status: slot.status.get().filter(|_| slot.up.get()), text }
         });
-        let (summary, evidence) = describe(&nodes.collect::<Vec<Standing>>());
+        let (summary, of_nodes) = describe(&nodes.collect::<Vec<Standing>>());
+        let evidence = [self.system.waits(), of_nodes].concat();
         let message = format!("{message} within {} ms: {summary}", self.scenario.liveness_us / 1_000);
         Verdict::Liveness(self.finding("liveness", "no-progress", message, evidence))
     }

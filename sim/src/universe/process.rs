@@ -32,6 +32,7 @@ async fn run<S: System>(universe: &Rc<Universe<S>>, id: u8, life: u32) -> Result
     if let Some(time) = universe.time_of(id) {
         node.tell_time(time);
     }
+    universe.note_store(id, node.has_new_store());
     let silent = universe.note_opened(id, &node.repair(), node.status().recovering);
     // The node takes no input before the time of its recovery has passed.
     wait_for_disk(universe, id, &disk).await;

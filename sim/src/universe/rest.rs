@@ -67,7 +67,7 @@ impl<S: System> Universe<S> {
         }
         let left = self.system.unfinished();
         let message = format!("{} of {} statements got no answer after the faults", left.len(), open.len());
-        Err(Verdict::Liveness(self.finding("statements", "no-answer", message, left)))
+        Err(Verdict::Liveness(self.finding("statements", "no-answer", message, [left, self.system.waits()].concat())))
     }
 
     /// How long a client may need for a statement when nothing fails. It can ask each node in vain, once to connect and
@@ -140,7 +140,10 @@ impl<S: System> Universe<S> {
         self.one_turn().await;
         let mut compared = 0;
         for id in nodes {
-            let found = |name, message| Finding { node: Some(id), ..self.finding("gauges", name, message, Vec::new()) };
+            let found = |name, message| Finding {
+                node: Some(id),
+                ..self.finding("gauges", name, message, self.system.waits())
+            };
             let Some(gauges) = self.node(id).gauges.take() else {
                 return Err(found("no-turn", format!("node {id} does not run, though nothing fails")));
             };

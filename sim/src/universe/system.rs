@@ -55,6 +55,11 @@ pub trait System: Sized + 'static {
     /// The statements that [`System::finish`] has to repeat, each in words.
     fn unfinished(&self) -> Vec<String>;
 
+    /// The requests that running nodes have not answered, each in words with what it waits for. The oldest comes first.
+    fn waits(&self) -> Vec<String> {
+        Vec::new()
+    }
+
     /// All clients end their connections to all nodes, including those that they have lost.
     fn disconnect(universe: Rc<Universe<Self>>) -> impl Future<Output = ()>;
 }
@@ -133,6 +138,11 @@ pub trait Node {
 
     /// What recovery found on the disk.
     fn repair(&self) -> Repair;
+
+    /// Whether recovery has set the store aside, and begun an empty one. Damage to the old one then explains nothing any more.
+    fn has_new_store(&self) -> bool {
+        false
+    }
 
     /// Sets the time of the host's clock, in milliseconds since 1970. Called only if the workload needs times.
     fn tell_time(&mut self, time: u64);
