@@ -4,7 +4,7 @@ use super::cluster::Cluster;
 use super::members::change;
 use super::panics::{Clients, statement};
 use super::snapshots::pass;
-use crate::node::protocol::{Body, ReplyBody, Routes, next_transaction};
+use crate::node::protocol::{Body, ReplyBody, Request, Routes, next_transaction};
 use crate::raft::Plan;
 use crate::sql::{Output, SqlState};
 
@@ -64,4 +64,12 @@ fn an_expired_transaction_is_unknown_and_does_not_run_again() {
     let delete = "DELETE FROM t WHERE x = 1";
     let position = routes(clients.ask(0, statement(delete, 3, false))).position;
     assert_eq!(clients.execute(0, delete, next_transaction(3, position), false), Ok(Output::Delete { count: 1 }));
+}
+
+#[test]
+fn a_late_copy_of_a_connect_does_not_end_its_session() {
+    let mut clients = Clients::new();
+    clients.execute(0, "BEGIN", 1, true).unwrap();
+    clients.cluster.request(1, Request { client: 1, connection: 0, request: 1, body: Body::Connect });
+    assert_eq!(clients.execute(0, "COMMIT", 1, true), Ok(Output::Commit));
 }
