@@ -71,7 +71,8 @@ impl<F: File> Data<F> {
 
     /// Makes the first `end` bytes durable if many of them are not. So no later sync takes long.
     pub fn sync_if_much(&self, end: u64) -> Result<(), Error> {
-        if end - self.synced() < MUCH.get() as u64 { Ok(()) } else { self.sync(end) }
+        // A flush runs beside later batches, which may have synced more than `end` since it began.
+        if end.saturating_sub(self.synced()) < MUCH.get() as u64 { Ok(()) } else { self.sync(end) }
     }
 
     pub fn read(&self, entry: Entry) -> Result<Vec<u8>, Error> {
