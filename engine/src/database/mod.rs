@@ -108,13 +108,21 @@ impl Database<AnyStorage<OsDisk>> {
     /// [`Engine::BTree`], it can be larger than memory.
     pub fn open_any(path: impl AsRef<Path>, new: Engine, options: DatabaseOptions) -> Result<Self, Failure> {
         let disk = OsDisk::create(path.as_ref()).map_err(storage::Error::from)?;
-        let store = AnyStorage::open(disk.clone(), DATA, new)?;
-        DiskSpill::open(disk, TEMPORARY).map_err(storage::Error::from)?;
+        Self::on_any(AnyStorage::open(disk, DATA, new)?, options)
+    }
+}
+
+impl<D: Disk> Database<AnyStorage<D>> {
+    /// Opens a database on one of the engine's stores. If the store has a disk, temporary files go into the directory
+    /// `temporary` of that disk.
+    pub fn on_any(store: AnyStorage<D>, options: DatabaseOptions) -> Result<Self, Failure> {
+        let Some(disk) = store.disk() else { return Self::on(store, options) };
+        DiskSpill::open(disk.clone(), TEMPORARY).map_err(storage::Error::from)?;
         Self::with(
             store,
             options,
             Some(|store, next| {
-                let disk = store.disk().expect("a store that was opened has files");
+                let disk = store.disk().expect("a store keeps its disk");
                 DiskSpill::create_in(disk, TEMPORARY, next)
             }),
         )
