@@ -5,7 +5,8 @@
 //!
 //! | module | what it does |
 //! |---|---|
-//! | [`tasks`], [`signal`] | run the parts of a system one at a time, in virtual time |
+//! | [`tasks`], [`signal`], [`threads`] | run the parts of a system one at a time, in virtual time |
+//! | [`machine`] | draws, injects and shrinks the faults of one process on one disk |
 //! | [`isolation`] | gives each run a thread, and catches its panics |
 //! | [`digest`], [`verdict`], [`report`] | say what happened in a run, and how it ended |
 //! | [`trace`] | saves a run as a file that can be replayed |
@@ -21,6 +22,7 @@
 pub mod digest;
 pub mod host;
 pub mod isolation;
+pub mod machine;
 pub mod pace;
 pub mod program;
 pub mod report;
@@ -31,6 +33,7 @@ pub mod story;
 pub mod sweep;
 mod system;
 pub mod tasks;
+pub mod threads;
 pub mod trace;
 pub mod verdict;
 

@@ -1,0 +1,287 @@
+//! A universe of one machine: a process that starts again and again on a disk that fails.
+//!
+//! This is all the hardware that a storage engine or an embedded database needs. Its scenario is a [`Plan`]: a list of
+//! *lives* of the process, each with operations and [faults](Fault). [`play`] gives the system a [`Machine`], on which it
+//! [begins](Machine::begin_life) and [ends](Machine::end_life) each life, and to which it tells what happens. From that, the
+//! machine derives the digest, the counts and the story of the run.
+
+mod faults;
+mod plan;
+
+use std::cell::{Cell, RefCell};
+use std::rc::Rc;
+
+use crate::digest::Digest;
+use crate::hardware::disk::{Counters, SimDisk};
+use crate::hardware::streams::stream;
+use crate::host::thread_cpu_us;
+use crate::report::{Counts, Report, disk_faults};
+use crate::verdict::{Finding, Verdict};
+use crate::{Note, Played, Purpose, isolation, tasks};
+
+pub use faults::{Class, Damage, Drive, Fault, scaled};
+pub use plan::{Invalid, Life, Plan};
+
+/// What [`play`] needs to know about a system.
+#[derive(Clone, Copy, Debug)]
+pub struct Subject {
+    /// The name of the scenario in reports.
+    pub name: &'static str,
+    /// The names of its checkers. A run in which one of them [compares](Machine::compared) nothing is vacuous.
+    pub checkers: &'static [&'static str],
+    pub stack_bytes: usize,
+}
+
+/// Plays a plan on a thread of its own. `run` is the first task, and returns the first violation that it finds.
+pub fn play<Options: Clone + Sync + 'static, Operation: Clone + Sync + 'static>(
+    subject: Subject,
+    plan: &Plan<Options, Operation>,
+    purpose: Purpose,
+    run: impl AsyncFnOnce(Rc<Machine>, Plan<Options, Operation>) -> Result<(), Verdict> + Send + 'static,
+) -> Played<()> {
+    isolation::on_new_thread(subject.stack_bytes, || {
+        let start_us = thread_cpu_us();
+        let machine = Rc::new(Machine::new(subject, plan.seed, plan.drive, purpose));
+        let mut faults = plan.lives.iter().flat_map(|life| &life.faults);
+        // Remembering the last write costs a copy of each, so it is only done for disks that need it.
+        machine
+            .disk
+            .remember_writes(faults.any(|fault| matches!(fault, Fault::Damage { how: Damage::MisdirectedWrite, .. })));
+        let (shared, own) = (Rc::clone(&machine), plan.clone());
+        let result = isolation::catch(|| tasks::run(plan.seed, async move { run(shared, own).await }));
+        let mut played = machine.sum_up(result, plan.operations().count() as u64);
+        played.report.cpu_us = thread_cpu_us() - start_us;
+        played
+    })
+}
+
+/// The disk of a run, and the record of what happens on it.
+pub struct Machine {
+    subject: Subject,
+    seed: u64,
+    evictions_ppm: u32,
+    disk: SimDisk,
+    lives: Cell<u32>,
+    /// How many faults had hit a process when the present one started.
+    hits_before: Cell<u64>,
+    is_short_of_space: Cell<bool>,
+    damage: Cell<Option<Damage>>,
+    digest: RefCell<Digest>,
+    counts: RefCell<Counts>,
+    /// In the order of [`Subject::checkers`].
+    comparisons: RefCell<Vec<u64>>,
+    /// `None` if nobody has asked for the story.
+    story: Option<RefCell<Vec<Note>>>,
+}
+
+impl Machine {
+    fn new(subject: Subject, seed: u64, drive: Drive, purpose: Purpose) -> Self {
+        let disk = SimDisk::on_device(drive.disk, drive.device, stream(seed, "disk", 0));
+        disk.set_old_blocks(drive.old_blocks_ppm);
+        Self {
+            subject,
+            seed,
+            evictions_ppm: drive.evictions_ppm,
+            disk,
+            lives: Cell::new(0),
+            hits_before: Cell::new(0),
+            is_short_of_space: Cell::new(false),
+            damage: Cell::new(None),
+            digest: RefCell::default(),
+            counts: RefCell::default(),
+            comparisons: RefCell::new(vec![0; subject.checkers.len()]),
+            story: (purpose == Purpose::Story).then(RefCell::default),
+        }
+    }
+
+    /// Starts a process under these faults, and returns its handle of the disk.
+    pub fn begin_life(&self, faults: &[Fault]) -> SimDisk {
+        self.lives.set(self.lives.get() + 1);
+        self.record(format!("life {} begins", self.lives.get()));
+        self.disk.restart();
+        self.hits_before.set(hits(&self.disk.counters()));
+        let is_unreliable = faults.contains(&Fault::Unreliable);
+        self.disk.call_off_crash();
+        self.disk.set_faults_enabled(is_unreliable);
+        self.disk.set_evictions(if is_unreliable { self.evictions_ppm } else { 0 });
+        self.disk.set_capacity(None);
+        self.is_short_of_space.set(false);
+        for fault in faults {
+            match *fault {
+                Fault::PowerAfter { operations } => self.disk.crash_after(operations),
+                Fault::Full { free } => {
+                    self.disk.set_capacity(Some(self.disk.used().saturating_add(free)));
+                    self.is_short_of_space.set(true);
+                    self.count_fault("disk full");
+                    self.record(format!("only {free} bytes are free"));
+                }
+                Fault::Unreliable | Fault::Kill | Fault::PowerLoss | Fault::Damage { .. } => {}
+            }
+        }
+        self.disk.clone()
+    }
+
+    /// Ends the process. `shut_down` must drop what the system holds. If a fault ends the process, the disk is gone by then.
+    pub fn end_life(&self, faults: &[Fault], shut_down: impl FnOnce()) {
+        if faults.contains(&Fault::PowerLoss) {
+            self.disk.power_loss();
+            self.record("the power is off".into());
+        } else if faults.contains(&Fault::Kill) && self.disk.is_running() {
+            self.disk.process_crash();
+            self.count_fault("process crash");
+            self.record("the process is killed".into());
+        }
+        shut_down();
+        isolation::resume_caught_panic();
+        self.disk.process_crash();
+        self.record(format!("life {} ends", self.lives.get()));
+        for fault in faults {
+            if let Fault::Damage { how, file, permille } = *fault {
+                self.destroy(how, file as usize, permille);
+            }
+        }
+    }
+
+    fn destroy(&self, how: Damage, file: usize, permille: u32) {
+        let files = self.disk.files();
+        let Some((path, _)) = file.checked_rem(files.len()).map(|index| &files[index]) else { return };
+        let damage = match how {
+            Damage::Rot => self.disk.rot_at(path, permille),
+            Damage::LostSector => self.disk.lose_sector_at(path, permille),
+            Damage::MisdirectedWrite => self.disk.misdirect_last_write_at(path, permille),
+        };
+        if let Some(damage) = damage {
+            self.damage.set(Some(how));
+            self.count_fault(how.name());
+            self.record(format!("damage to {damage}"));
+        }
+    }
+
+    /// How durable data was destroyed last. `None` if it never was.
+    pub fn damage(&self) -> Option<Damage> {
+        self.damage.get()
+    }
+
+    /// Whether a fault has hit the present process, or durable data was destroyed. Otherwise, no operation has a reason to
+    /// fail for its disk.
+    pub fn has_failed(&self) -> bool {
+        self.damage().is_some() || hits(&self.disk.counters()) > self.hits_before.get()
+    }
+
+    /// Whether the space of the present process is limited. It may then refuse a write before the disk does.
+    pub fn is_short_of_space(&self) -> bool {
+        self.is_short_of_space.get()
+    }
+
+    /// The time that disk operations have taken since the last call, in nanoseconds. The caller lets it pass.
+    pub fn take_busy_ns(&self) -> u64 {
+        let busy_us = self.disk.take_busy_us();
+        self.disk.tell_time_us(tasks::now_ns() / 1_000);
+        busy_us * 1_000
+    }
+
+    /// Adds an event to the digest and to the story. The digest also covers the time, and how much the disk has done.
+    pub fn record(&self, text: String) {
+        let (at_ns, disk) = (tasks::now_ns(), self.disk.counters());
+        let mut digest = self.digest.borrow_mut();
+        digest.event(0, &[at_ns, disk.operations, disk.bytes_written]);
+        digest.bytes(text.as_bytes());
+        tracing::info!("{text}");
+        if let Some(story) = &self.story {
+            story.borrow_mut().push(Note { at_ns, event: digest.events(), text });
+        }
+    }
+
+    /// Counts and records an operation that has ended.
+    pub fn operation(&self, ending: Ending, text: String) {
+        let is_faulty = self.has_failed() || self.is_short_of_space();
+        let counts = &mut *self.counts.borrow_mut();
+        match ending {
+            Ending::Answered => counts.ok += 1,
+            Ending::Committed => {
+                counts.ok += 1;
+                counts.committed += 1;
+                counts.committed_under_fault += u64::from(is_faulty);
+            }
+            Ending::Failed => counts.failed += 1,
+            Ending::Unknown => counts.unknown += 1,
+        }
+        self.record(text);
+    }
+
+    /// Counts a fault, or what the system has done about one.
+    pub fn count_fault(&self, name: &str) {
+        *self.counts.borrow_mut().faults.entry(name.into()).or_default() += 1;
+    }
+
+    /// Counts comparisons of one of the [checkers](Subject::checkers).
+    pub fn compared(&self, checker: &str, count: usize) {
+        let index = self.subject.checkers.iter().position(|name| *name == checker);
+        self.comparisons.borrow_mut()[index.expect("a system lists its checkers")] += count as u64;
+    }
+
+    /// A finding that is made now.
+    pub fn finding(&self, checker: &str, anomaly: &str, message: String, evidence: Vec<String>) -> Finding {
+        let (event, time_us) = (self.digest.borrow().events(), tasks::now_ns() / 1_000);
+        Finding {
+            checker: checker.into(),
+            anomaly: anomaly.into(),
+            message,
+            evidence,
+            event,
+            time_us,
+            ..Finding::nothing()
+        }
+    }
+
+    /// Sums up the run. The error of `result` is the message of a panic.
+    fn sum_up(&self, result: Result<Result<(), Verdict>, String>, operations: u64) -> Played<()> {
+        let (mut counts, disk, digest) = (self.counts.take(), self.disk.counters(), self.digest.borrow().clone());
+        let fired = disk_faults(&disk).chain([("power loss", disk.power_losses)]).filter(|(_, count)| *count > 0);
+        counts.faults.extend(fired.map(|(name, count)| (name.to_string(), count)));
+        counts.operations_not_run = operations.saturating_sub(counts.ok + counts.failed + counts.unknown);
+        (counts.events, counts.virtual_us, counts.syncs) = (digest.events(), tasks::now_ns() / 1_000, disk.syncs);
+        let checks = || self.subject.checkers.iter().copied().zip(self.comparisons.borrow().clone());
+        let idle: Vec<&str> = checks().filter(|(_, count)| *count == 0).map(|(checker, _)| checker).collect();
+        let vacuous = |anomaly, message| Verdict::Vacuous(self.finding("vacuity", anomaly, message, Vec::new()));
+        let outcome = match (result, idle.first()) {
+            (Err(message), _) => Verdict::Panic(self.finding("engine", "panic", message, Vec::new())),
+            (Ok(Err(verdict)), _) => verdict,
+            (Ok(Ok(())), _) if counts.committed == 0 => vacuous("no-operations", "no write has succeeded".into()),
+            (Ok(Ok(())), Some(checker)) => {
+                vacuous("no-comparisons", format!("the checker {checker} had nothing to compare"))
+            }
+            (Ok(Ok(())), None) => Verdict::Pass,
+        };
+        let report = Report {
+            outcome,
+            digest: digest.to_string(),
+            counts,
+            checks: checks().map(|(checker, count)| (checker.to_string(), count)).collect(),
+            probes: engine_base::probe::counts().into_iter().map(|(name, hits)| (name.to_string(), hits)).collect(),
+            ..Report::new(self.seed, self.subject.name)
+        };
+        let story = self.story.as_ref().map(RefCell::take).unwrap_or_default();
+        Played { report, idle: idle.into_iter().collect(), story }
+    }
+}
+
+/// How an operation has ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Ending {
+    /// It has succeeded without a write.
+    Answered,
+    /// It has succeeded with a write.
+    Committed,
+    /// It certainly had no effect.
+    Failed,
+    /// It may have had an effect.
+    Unknown,
+}
+
+/// How many faults a process could have noticed.
+fn hits(disk: &Counters) -> u64 {
+    let errors = disk.eio_reads + disk.eio_writes + disk.eio_syncs + disk.no_space;
+    errors + disk.rotten_reads + disk.misdirected_reads + disk.evicted_pages + disk.power_losses + disk.process_crashes
+}

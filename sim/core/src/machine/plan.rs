@@ -1,0 +1,185 @@
+//! The part of a scenario that all systems on one machine share, and how it is drawn, checked, described and shrunk.
+
+use serde::{Deserialize, Serialize};
+
+use super::faults::{self, Class, Drive, Fault};
+use crate::System;
+use crate::hardware::draw::{MILLION, below};
+use crate::hardware::streams::stream;
+use crate::report::number;
+use crate::shrink::{Dimension, Shrinker, Size};
+
+/// The most lives that a seed draws.
+const DRAWN_LIVES: u64 = 7;
+
+/// The longest time of a disk operation that a plan may have, in microseconds.
+const SLOWEST_US: u64 = 10_000;
+
+/// A scenario of one process with one disk. `Options` are those of the system, and `Operation` is what its users do.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Plan<Options, Operation> {
+    /// The seed of the random choices that are made during the run, such as what a power loss destroys.
+    pub seed: u64,
+    pub options: Options,
+    pub drive: Drive,
+    pub lives: Vec<Life<Operation>>,
+}
+
+/// One start of the process, until it ends.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Life<Operation> {
+    pub faults: Vec<Fault>,
+    pub operations: Vec<Operation>,
+}
+
+/// A field of a plan that has a value which is not allowed.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{field}: {reason}")]
+pub struct Invalid {
+    /// The path of the field, like `drive.device.sector`.
+    pub field: String,
+    pub reason: String,
+}
+
+impl Invalid {
+    /// Checks that a number is at least `least`, and at most `most`.
+    pub fn unless_within(field: &str, value: u64, least: u64, most: u64) -> Result<(), Self> {
+        if (least..=most).contains(&value) {
+            return Ok(());
+        }
+        Err(Self { field: field.into(), reason: format!("{value} is not within {least} to {most}") })
+    }
+}
+
+impl<Options: Clone, Operation: Clone> Plan<Options, Operation> {
+    /// Draws a drive and faults of these classes, and shares the operations evenly among some lives.
+    pub fn draw(
+        seed: u64,
+        classes: &[Class],
+        options: impl FnOnce(&Drive) -> Options,
+        operations: &[Operation],
+    ) -> Self {
+        let drive = Drive::draw(&mut stream(seed, "drive", 0), classes);
+        let random = &mut stream(seed, "lives", 0);
+        let count = 2 + below(random, DRAWN_LIVES - 1) as usize;
+        let mut shares = operations.chunks(operations.len().div_ceil(count).max(1));
+        let life = |faults| Life { faults, operations: shares.next().unwrap_or_default().to_vec() };
+        Self {
+            seed,
+            options: options(&drive),
+            drive,
+            lives: faults::draw(random, classes, count).into_iter().map(life).collect(),
+        }
+    }
+
+    pub fn operations(&self) -> impl Iterator<Item = &Operation> {
+        self.lives.iter().flat_map(|life| &life.operations)
+    }
+
+    /// Checks the drive and the faults.
+    pub fn validate(&self) -> Result<(), Invalid> {
+        validate(self.drive, &self.faults())
+    }
+
+    /// Describes the drive, and each life.
+    pub fn rows(&self) -> Vec<(String, String)> {
+        let lives = (1..).zip(&self.lives).map(|(number, life)| life_row(number, life.operations.len(), &life.faults));
+        [drive_row(self.drive)].into_iter().chain(lives).collect()
+    }
+
+    /// The dimensions that [`Plan::shrink`] reduces. Each rate above 0 counts as a fault.
+    pub fn size(&self) -> Size {
+        let faults = self.faults().len() + self.drive.active_rates().len();
+        let counts = [("lives", self.lives.len()), ("operations", self.operations().count()), ("faults", faults)];
+        Size(counts.map(|(key, count)| Dimension::new(key, count as u64)).to_vec())
+    }
+
+    /// A pass of shrinking. It removes lives, faults, rates and operations.
+    pub fn shrink<S: System<Scenario = Self>>(shrinker: &mut Shrinker<'_, S>) {
+        shrinker.reduce(|plan| plan.lives.clone(), |plan, lives| Self { lives, ..plan.clone() });
+        // A restart may not matter, while the operations before and after it do.
+        while shrinker.adopt((1..shrinker.best().lives.len()).map(|life| shrinker.best().joined(life)).collect()) {}
+        shrinker.reduce(Self::faults, |plan, kept| plan.refilled(|life| &mut life.faults, kept));
+        shrinker.reduce(
+            |plan| plan.drive.active_rates(),
+            |plan, kept| {
+                let mut plan = plan.clone();
+                for (field, ppm) in plan.drive.rates() {
+                    *ppm = kept.iter().find(|(name, _)| *name == field).map_or(0, |(_, ppm)| *ppm);
+                }
+                plan
+            },
+        );
+        shrinker.reduce(
+            |plan| plan.listed(|life| &life.operations),
+            |plan, kept| plan.refilled(|life| &mut life.operations, kept),
+        );
+    }
+
+    fn faults(&self) -> Vec<(usize, Fault)> {
+        self.listed(|life| &life.faults)
+    }
+
+    /// The items of one list of all lives, each with the index of its life.
+    fn listed<T: Clone>(&self, list: fn(&Life<Operation>) -> &Vec<T>) -> Vec<(usize, T)> {
+        let lives = self.lives.iter().enumerate();
+        lives.flat_map(|(index, life)| list(life).iter().map(move |item| (index, item.clone()))).collect()
+    }
+
+    /// The inverse of [`Plan::listed`].
+    fn refilled<T>(&self, list: fn(&mut Life<Operation>) -> &mut Vec<T>, items: Vec<(usize, T)>) -> Self {
+        let mut plan = self.clone();
+        for life in &mut plan.lives {
+            list(life).clear();
+        }
+        for (index, item) in items {
+            list(&mut plan.lives[index]).push(item);
+        }
+        plan
+    }
+
+    /// Moves the operations of the life before this one to its beginning, and removes that life with its faults.
+    fn joined(&self, life: usize) -> Self {
+        let mut plan = self.clone();
+        let earlier = plan.lives.remove(life - 1);
+        plan.lives[life - 1].operations.splice(..0, earlier.operations);
+        plan
+    }
+}
+
+fn validate(mut drive: Drive, faults: &[(usize, Fault)]) -> Result<(), Invalid> {
+    if ![512, 4_096].contains(&drive.device.sector) {
+        return Err(Invalid { field: "drive.device.sector".into(), reason: "a sector has 512 or 4096 bytes".into() });
+    }
+    let disk = drive.disk;
+    let survival =
+        [("disk.keep_unsynced_ppm", disk.keep_unsynced_ppm), ("disk.keep_directory_ppm", disk.keep_directory_ppm)];
+    for (field, ppm) in drive.rates().map(|(field, ppm)| (field, *ppm)).into_iter().chain(survival) {
+        Invalid::unless_within(&format!("drive.{field}"), ppm.into(), 0, MILLION.into())?;
+    }
+    for (field, us) in
+        [("read_us", disk.read_us), ("write_us", disk.write_us), ("sync_us", disk.sync_us), ("stall_us", disk.stall_us)]
+    {
+        Invalid::unless_within(&format!("drive.disk.{field}"), us, 0, SLOWEST_US)?;
+    }
+    for (life, fault) in faults {
+        if let Fault::Damage { permille, .. } = fault {
+            Invalid::unless_within(&format!("lives[{life}].faults.damage.permille"), (*permille).into(), 0, 1_000)?;
+        }
+    }
+    Ok(())
+}
+
+fn drive_row(drive: Drive) -> (String, String) {
+    let sectors = format!("sectors of {} bytes", drive.device.sector);
+    let kept = format!("a power loss keeps {} % of what is unsynced", drive.disk.keep_unsynced_ppm / 10_000);
+    let rates = drive.active_rates().into_iter().map(|(field, ppm)| format!("{field} {}", number(ppm.into())));
+    ("drive".into(), [sectors, kept].into_iter().chain(rates).collect::<Vec<_>>().join("; "))
+}
+
+fn life_row(number: usize, operations: usize, faults: &[Fault]) -> (String, String) {
+    let parts = [format!("{operations} operations")].into_iter().chain(faults.iter().map(ToString::to_string));
+    (format!("life {number}"), parts.collect::<Vec<_>>().join("; "))
+}

@@ -1,0 +1,5 @@
+//! Tests of the core from outside, with a system that has nothing to do with Orrery.
+
+mod counter;
+mod dependencies;
+mod searching;
