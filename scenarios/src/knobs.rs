@@ -15,7 +15,7 @@ use crate::validate::{Error, error};
 pub type Knobs = BTreeMap<String, usize>;
 
 /// Draws values down to the smallest. Each knob has a random stream of its own, so a new one changes no other.
-pub(crate) fn draw(seed: u64) -> Knobs {
+pub fn draw(seed: u64) -> Knobs {
     let mut knobs = Knobs::new();
     for knob in knob::all() {
         let mut random = stream(seed, knob.name, 0);
@@ -35,7 +35,8 @@ pub(crate) fn draw(seed: u64) -> Knobs {
     knobs
 }
 
-pub(crate) fn validate(knobs: &Knobs) -> Result<(), Error> {
+/// Checks that the engine has each knob, and that its value is legal.
+pub fn validate(knobs: &Knobs) -> Result<(), Error> {
     for (name, &value) in knobs {
         match knob::all().into_iter().find(|knob| knob.name == name) {
             None => return Err(error(&format!("knobs.{name}"), "the engine of this version has no such knob")),

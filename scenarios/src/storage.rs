@@ -79,7 +79,8 @@ impl StorageOptions {
         if in_pages { Self::BTree { page_size, pages, replacement, log_bytes } } else { self }
     }
 
-    pub(crate) fn validate(&self) -> Result<(), Error> {
+    /// Checks that the store can be opened with these options.
+    pub fn validate(&self) -> Result<(), Error> {
         match self {
             Self::BTree { page_size, pages, .. } => {
                 if !page_size.is_power_of_two() {

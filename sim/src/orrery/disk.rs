@@ -63,12 +63,21 @@ impl Disk for NodeDisk {
 }
 
 impl File for NodeFile {
+    /// Other threads of an embedded database go on during a sync, which does not cover what they write meanwhile.
+    fn sync(&self) -> Result<(), Error> {
+        let result = match self {
+            Self::Direct(file) => file.sync(),
+            Self::Deferring(file) => file.sync(),
+        };
+        sim_core::threads::switch();
+        result
+    }
+
     forward! {
         fn read_at(buf: &mut [u8], offset: u64) -> Result<(), Error>;
         fn write_at(data: &[u8], offset: u64) -> Result<(), Error>;
         fn len() -> Result<u64, Error>;
         fn set_len(len: u64) -> Result<(), Error>;
-        fn sync() -> Result<(), Error>;
         fn read_ahead(offset: u64, len: u64);
         fn write_back();
         fn is_writing_back() -> bool;

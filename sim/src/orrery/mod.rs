@@ -26,6 +26,7 @@ use crate::hardware::disk::SimDisk;
 use crate::universe::{Death, Played, System, Universe, Watch, run_on, wreck_of};
 use causes::Causes;
 use client::{SimClient, Sort, State};
+pub(crate) use disk::NodeDisk;
 use node::OrreryNode;
 pub use packet::Packet;
 use witness::OrreryWitness;

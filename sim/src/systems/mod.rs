@@ -2,11 +2,13 @@
 //!
 //! A command learns its system from `--system` or from its file, and `with_system!` calls its generic code with that type.
 
+mod alone;
 mod cluster;
+pub mod embedded;
+pub mod store;
 
 use anyhow::{anyhow, bail};
 use clap::ValueEnum;
-use scenarios::Overrides;
 use sim_core::System;
 use sim_core::saved::Saved;
 use sim_core::sweep::{Options, Summary};
@@ -15,7 +17,10 @@ use crate::explain::plain;
 use crate::run::film::Event;
 use crate::run::verdict::Verdict;
 
+pub use alone::{Engine, Overrides};
 pub use cluster::Cluster;
+pub use embedded::Embedded;
+pub use store::Store;
 
 /// The systems by their [names](System::NAME).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
@@ -23,6 +28,10 @@ pub(crate) enum Kind {
     /// Nodes with Raft and SQL, and their clients
     #[default]
     Cluster,
+    /// A storage engine alone on its disk
+    Store,
+    /// The database as a library, with several threads
+    Embedded,
 }
 
 /// Evaluates an expression in which a name stands for the type of a system: `with_system!(kind, S => S::NAME)`.
@@ -31,6 +40,14 @@ macro_rules! with_system {
         match $kind {
             $crate::systems::Kind::Cluster => {
                 type $S = $crate::systems::Cluster;
+                $body
+            }
+            $crate::systems::Kind::Store => {
+                type $S = $crate::systems::Store;
+                $body
+            }
+            $crate::systems::Kind::Embedded => {
+                type $S = $crate::systems::Embedded;
                 $body
             }
         }
@@ -54,7 +71,7 @@ impl Kind {
 /// What the command line needs beyond [`System`]. By default, a run is explained by its [story](sim_core::Played::story).
 pub(crate) trait Offered: System {
     /// Takes the options of the command line, and refuses those that mean nothing to this system.
-    fn overrides(options: Overrides) -> anyhow::Result<Self::Overrides>;
+    fn overrides(options: scenarios::Overrides) -> anyhow::Result<Self::Overrides>;
 
     fn sweep_guided(_: &Options<Self>) -> anyhow::Result<Summary<Self>> {
         bail!("the system `{}` has no guided sweeps: leave out --guided", Self::NAME)

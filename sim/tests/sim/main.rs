@@ -14,5 +14,6 @@ mod reports;
 mod shrinking;
 mod sql_scripts;
 mod sweep_at_scale;
+mod systems;
 mod trace_formats;
 mod traces;

@@ -1,0 +1,152 @@
+//! What the systems without a cluster share: the options of their store, the engine's knobs, and their overrides.
+
+use std::fmt;
+
+use anyhow::ensure;
+use engine::node::Freshness;
+use engine::storage::{self, AnyStorage};
+use scenarios::knobs::{self, Knobs};
+use scenarios::streams::stream;
+use scenarios::{FaultsMode, Replacement, StorageOptions};
+use serde::{Deserialize, Serialize};
+use sim_core::System;
+use sim_core::machine::{Class, Drive, Invalid, Plan, scaled};
+use sim_core::shrink::{Dimension, Shrinker};
+
+use crate::hardware::disk::SimDisk;
+use crate::hardware::draw::{below, chance};
+use crate::orrery::NodeDisk;
+
+/// How many other seeds shrinking tries, once a scenario is small.
+pub(super) const OTHER_SEEDS: usize = 24;
+
+/// What the command line can fix.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+#[non_exhaustive]
+pub struct Overrides {
+    /// The number of operations of all lives together.
+    pub ops: Option<usize>,
+    /// [`FaultsMode::Full`] if not given. [`FaultsMode::Light`] has only kills and power losses.
+    pub faults: Option<FaultsMode>,
+}
+
+impl Overrides {
+    /// Takes the options of the command line, and refuses those of the cluster.
+    pub(super) fn of(options: &scenarios::Overrides, system: &str) -> anyhow::Result<Self> {
+        let others = scenarios::Overrides { ops: None, faults: None, ..options.clone() };
+        ensure!(
+            others == scenarios::Overrides::default(),
+            "the system `{system}` takes only --ops and --faults: leave out{others}"
+        );
+        Ok(Self { ops: options.ops, faults: options.faults })
+    }
+
+    /// Draws the classes of faults. Each seed turns some of them off, so that the others can act for longer.
+    pub(super) fn classes(&self, seed: u64, destructive: &[Class]) -> Vec<Class> {
+        let random = &mut stream(seed, "classes", 0);
+        match self.faults.unwrap_or_default() {
+            FaultsMode::None => Vec::new(),
+            FaultsMode::Light => vec![Class::Crashes],
+            FaultsMode::Full => {
+                let is_on = |class: &Class| *class == Class::Crashes || chance(random, 400_000);
+                let mut classes: Vec<Class> = Class::SURVIVABLE.into_iter().filter(is_on).collect();
+                // Damage excuses much, so three of four runs have none.
+                classes.extend(destructive.get(below(random, 4 * destructive.len() as u64) as usize));
+                classes
+            }
+        }
+    }
+
+    pub(super) fn expected_faults(&self, destructive: &[Class]) -> Vec<&'static str> {
+        let classes = match self.faults.unwrap_or_default() {
+            FaultsMode::None => Vec::new(),
+            FaultsMode::Light => vec![Class::Crashes],
+            FaultsMode::Full => [&Class::SURVIVABLE[..], destructive].concat(),
+        };
+        classes.into_iter().flat_map(Class::counted_as).collect()
+    }
+}
+
+impl fmt::Display for Overrides {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        scenarios::Overrides { ops: self.ops, faults: self.faults, ..scenarios::Overrides::default() }.fmt(f)
+    }
+}
+
+/// How the engine is set up.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct Engine {
+    /// A store with files.
+    pub storage: StorageOptions,
+    /// Sizes and thresholds that are not the defaults, by name.
+    pub knobs: Knobs,
+}
+
+impl Engine {
+    /// Draws a store, and those knobs whose names `has_knob` accepts.
+    pub(super) fn draw(seed: u64, drive: &Drive, has_knob: fn(&str) -> bool) -> Self {
+        let random = &mut stream(seed, "storage", 0);
+        let storage = if chance(random, 300_000) {
+            let compact_garbage_percent = 10 + below(random, 50) as u8;
+            StorageOptions::BitCask { compact_garbage_percent, compact_min_bytes: 64 + scaled(random, 64 << 10) }
+        } else {
+            // A page has whole sectors: otherwise a write could not repair a sector that cannot be read.
+            let page_size = [512, 512, 1_024, 4_096, 8_192][below(random, 5) as usize].max(drive.device.sector);
+            let replacement =
+                [Replacement::Lru, Replacement::Lru2, Replacement::Clock, Replacement::Arc][below(random, 4) as usize];
+            let log_bytes = (16 + scaled(random, 240)) * u64::from(page_size);
+            StorageOptions::BTree { page_size, pages: 4 + scaled(random, 252) as u32, replacement, log_bytes }
+        };
+        let mut knobs = knobs::draw(seed);
+        knobs.retain(|name, _| has_knob(name));
+        Self { storage, knobs }
+    }
+
+    pub(super) fn validate(&self) -> Result<(), Invalid> {
+        let invalid = |field: &str, reason: String| Invalid { field: format!("options.engine.{field}"), reason };
+        if self.storage == StorageOptions::Memory {
+            return Err(invalid("storage", "a store in memory keeps nothing: choose one with files".into()));
+        }
+        self.storage.validate().and_then(|()| knobs::validate(&self.knobs)).map_err(|error| match error {
+            scenarios::Error::Field { field, reason } => invalid(field.trim_start_matches("engine."), reason),
+            scenarios::Error::Json(reason) => invalid("storage", reason),
+        })
+    }
+
+    /// Opens the store. It has the type of a node's store, because each further type would compile the stores again.
+    pub(super) fn open(&self, disk: SimDisk) -> Result<AnyStorage<NodeDisk>, storage::Error> {
+        self.storage.open(NodeDisk::Direct(disk), "data", Freshness::Kept)
+    }
+
+    pub(super) fn rows(&self) -> [(String, String); 2] {
+        let knobs: Vec<String> = self.knobs.iter().map(|(name, value)| format!("{name} {value}")).collect();
+        let knobs = if knobs.is_empty() { "all as by default".into() } else { knobs.join(", ") };
+        [("storage".into(), self.storage.to_string()), ("knobs".into(), knobs)]
+    }
+
+    pub(super) fn dimension(&self) -> Dimension {
+        Dimension::new("knobs", self.knobs.len() as u64).shown_as("knobs", " changed")
+    }
+}
+
+/// A pass of shrinking. It gives knobs their defaults.
+pub(super) fn shrink_knobs<S, Options, Operation>(
+    shrinker: &mut Shrinker<'_, S>,
+    engine: fn(&mut Options) -> &mut Engine,
+) where
+    S: System<Scenario = Plan<Options, Operation>>,
+    Options: Clone,
+    Operation: Clone,
+{
+    shrinker.reduce(
+        |plan| engine(&mut plan.options.clone()).knobs.clone().into_iter().collect(),
+        |plan, kept: Vec<(String, usize)>| {
+            let mut plan = plan.clone();
+            engine(&mut plan.options).knobs = kept.into_iter().collect();
+            plan
+        },
+    );
+}

@@ -1,0 +1,169 @@
+//! The embedded database: several threads share one [`Database`](engine::Database) on a simulated disk, through several
+//! lives of their process.
+//!
+//! A cluster commits through Raft, so it never runs what is special here: threads that share a sync (group commit), large
+//! transactions that spill into the store, and a store as the only durable copy. The seed decides at each latch which thread
+//! goes on. Threads never wait for each other's row locks, which only real threads can do, so no transaction is READ COMMITTED.
+
+mod ledger;
+mod operation;
+mod run;
+
+use engine::probe::Probe;
+use scenarios::streams::stream;
+use serde::{Deserialize, Serialize};
+use sim_core::machine::{self, Drive, Invalid, Plan, Subject, scaled};
+use sim_core::report::{Report, number};
+use sim_core::shrink::{Dimension, Shrinker, Size};
+use sim_core::{Description, Played, Purpose, System};
+
+use super::Offered;
+use super::alone::{Engine, OTHER_SEEDS, Overrides, shrink_knobs};
+use crate::hardware::draw::{below, chance};
+use crate::host::stacks;
+
+pub use operation::{Action, Change, Operation};
+
+const SUBJECT: Subject = Subject { name: Embedded::NAME, checkers: &ledger::CHECKERS, stack_bytes: stacks::SHALLOW };
+
+const MAX_THREADS: u64 = 8;
+const MAX_ACCOUNTS: u64 = 1_000;
+
+/// The least memory of a statement, in bytes. With less, statements may fail for it.
+const LEAST_MEMORY: u64 = 32 << 10;
+
+/// The database as a library, without Raft.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Embedded;
+
+pub type Scenario = Plan<Options, Operation>;
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct Options {
+    pub engine: Engine,
+    /// The rows of the table `accounts`.
+    pub accounts: u16,
+    /// How many commits back old versions are kept.
+    pub history: u32,
+    /// The bytes that a statement may keep in memory. A larger sort uses temporary files.
+    pub memory: u32,
+}
+
+impl System for Embedded {
+    const NAME: &'static str = "embedded";
+
+    type Scenario = Scenario;
+    type Overrides = Overrides;
+    type Invalid = Invalid;
+    type Remarks = ();
+
+    fn draw(seed: u64, overrides: &Overrides) -> Scenario {
+        let random = &mut stream(seed, "embedded", 0);
+        let (count, threads, accounts) =
+            (15 + below(random, 60) as usize, 1 + below(random, 4), 2 + scaled(random, 60));
+        let history = scaled(random, 30) as u32;
+        let memory = if chance(random, 600_000) { LEAST_MEMORY as u32 } else { 64 << 20 };
+        let has_knob =
+            |name: &str| !["node.", "raft.", "snapshot.", "memory."].iter().any(|layer| name.starts_with(layer));
+        let options = |drive: &Drive| Options {
+            engine: Engine::draw(seed, drive, has_knob),
+            accounts: accounts as u16,
+            history,
+            memory,
+        };
+        let operations = operation::draw(random, overrides.ops.unwrap_or(count), threads, accounts);
+        Plan::draw(seed, &overrides.classes(seed, &[]), options, &operations)
+    }
+
+    fn validate(scenario: &Scenario) -> Result<(), Invalid> {
+        let Options { engine, accounts, memory, history: _ } = &scenario.options;
+        scenario.validate()?;
+        engine.validate()?;
+        Invalid::unless_within("options.accounts", (*accounts).into(), 1, MAX_ACCOUNTS)?;
+        Invalid::unless_within("options.memory", (*memory).into(), LEAST_MEMORY, u32::MAX.into())?;
+        for (life, operations) in scenario.lives.iter().map(|life| &life.operations).enumerate() {
+            for (index, operation) in operations.iter().enumerate() {
+                let field = format!("lives[{life}].operations[{index}].thread");
+                Invalid::unless_within(&field, operation.thread.into(), 1, MAX_THREADS)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn seed(scenario: &Scenario) -> u64 {
+        scenario.seed
+    }
+
+    fn with_seed(scenario: Scenario, seed: u64) -> Scenario {
+        Plan { seed, ..scenario }
+    }
+
+    fn describe(scenario: &Scenario) -> Description {
+        let Options { engine, accounts, history, memory } = &scenario.options;
+        let (threads, memory) = (threads(scenario), number((*memory).into()));
+        let database = format!(
+            "{threads} threads, {accounts} accounts, a history of {history} commits, {memory} bytes for a statement"
+        );
+        let rows = [("database".into(), database)].into_iter().chain(engine.rows()).chain(scenario.rows());
+        Description { name: Self::NAME, rows: rows.collect() }
+    }
+
+    fn play(scenario: &Scenario, purpose: Purpose) -> Played<()> {
+        machine::play(SUBJECT, scenario, purpose, run::run)
+    }
+
+    fn size(scenario: &Scenario, _: &Report) -> Size {
+        let mut size = scenario.size();
+        let own = [("threads", threads(scenario)), ("accounts", scenario.options.accounts.into())];
+        size.0.extend(own.map(|(key, count)| Dimension::new(key, count)));
+        size.0.push(scenario.options.engine.dimension());
+        size
+    }
+
+    fn shrink(shrinker: &mut Shrinker<'_, Self>) {
+        for seeds in [0, OTHER_SEEDS] {
+            shrinker.try_other_seeds(seeds);
+            shrinker.repeat(&[
+                Plan::shrink,
+                |shrinker| shrink_knobs(shrinker, |options: &mut Options| &mut options.engine),
+                simplify,
+            ]);
+        }
+    }
+
+    fn expected_faults(overrides: &Overrides) -> Vec<&'static str> {
+        overrides.expected_faults(&[])
+    }
+
+    fn has_probe(probe: &Probe) -> bool {
+        super::Store::has_probe(probe) || (probe.file.contains("mvcc") && !probe.file.contains("locks"))
+    }
+}
+
+impl Offered for Embedded {
+    fn overrides(options: scenarios::Overrides) -> anyhow::Result<Overrides> {
+        Overrides::of(&options, Self::NAME)
+    }
+}
+
+/// The highest number of a thread.
+fn threads(scenario: &Scenario) -> u64 {
+    scenario.operations().map(|operation| operation.thread).max().unwrap_or(1).into()
+}
+
+/// A pass of shrinking. It tries fewer threads and fewer accounts.
+fn simplify(shrinker: &mut Shrinker<'_, Embedded>) {
+    let with_threads = |scenario: &Scenario, most: u8| {
+        let mut scenario = scenario.clone();
+        for operation in scenario.lives.iter_mut().flat_map(|life| &mut life.operations) {
+            operation.thread = operation.thread.min(most);
+        }
+        scenario
+    };
+    shrinker.adopt((1..threads(shrinker.best()) as u8).map(|most| with_threads(shrinker.best(), most)).collect());
+    let mut halved = shrinker.best().clone();
+    halved.options.accounts = halved.options.accounts.div_ceil(2);
+    shrinker.adopt(vec![halved]);
+}

@@ -1,0 +1,160 @@
+//! A store alone: the B+ tree or BitCask on a simulated disk, through several lives of its process, beside a map.
+//!
+//! In a cluster, a node would build a broken store again from its peers, which hides how the store has failed. Here each
+//! start must find all flushed batches, and of the others a prefix.
+
+mod model;
+mod operation;
+mod run;
+
+use engine::probe::Probe;
+use engine::storage::{self, Storage};
+use scenarios::streams::stream;
+use serde::{Deserialize, Serialize};
+use sim_core::machine::{self, Class, Drive, Invalid, Plan, Subject, scaled};
+use sim_core::report::Report;
+use sim_core::shrink::{Dimension, Shrinker, Size};
+use sim_core::{Description, Played, Purpose, System};
+
+use super::Offered;
+use super::alone::{Engine, OTHER_SEEDS, Overrides, shrink_knobs};
+use crate::hardware::disk::SimDisk;
+use crate::hardware::draw::below;
+use crate::host::stacks;
+
+pub use operation::{Operation, Value, Write};
+pub use run::{FLUSHES_LOST, LAST_FLUSH_LOST, REFUSED};
+
+const SUBJECT: Subject = Subject { name: Store::NAME, checkers: &run::CHECKERS, stack_bytes: stacks::SHALLOW };
+
+/// A storage engine without anything above it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Store;
+
+pub type Scenario = Plan<Options, Operation>;
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct Options {
+    pub engine: Engine,
+    /// Keys are numbers of two bytes, followed by up to this many more bytes.
+    pub key_padding: u16,
+}
+
+/// The most that a key is padded, in bytes.
+const LONGEST_PADDING: u64 = 2_000;
+
+impl Store {
+    /// Draws a scenario with faults of these classes. Without `operations`, the seed decides their number.
+    pub fn draw_with(seed: u64, classes: &[Class], operations: Option<usize>) -> Scenario {
+        let random = &mut stream(seed, "store", 0);
+        let (count, keys) = (20 + below(random, 140) as usize, 8 << below(random, 9));
+        let key_padding = scaled(random, 600) as u16;
+        let has_knob = |name: &str| name.starts_with("btree.") || name.starts_with("bitcask.");
+        let options = |drive: &Drive| Options { engine: Engine::draw(seed, drive, has_knob), key_padding };
+        Plan::draw(seed, classes, options, &operation::draw(random, operations.unwrap_or(count), keys))
+    }
+
+    /// Plays a scenario on any store, instead of the one that the scenario names.
+    pub fn play_on<S: Storage + 'static>(
+        scenario: &Scenario,
+        purpose: Purpose,
+        open: fn(&Options, SimDisk) -> Result<S, storage::Error>,
+    ) -> Played<()> {
+        machine::play(SUBJECT, scenario, purpose, async move |machine, scenario| {
+            run::run(&machine, &scenario, open).await
+        })
+    }
+}
+
+impl System for Store {
+    const NAME: &'static str = "store";
+
+    type Scenario = Scenario;
+    type Overrides = Overrides;
+    type Invalid = Invalid;
+    type Remarks = ();
+
+    fn draw(seed: u64, overrides: &Overrides) -> Scenario {
+        Self::draw_with(seed, &overrides.classes(seed, &Class::DESTRUCTIVE), overrides.ops)
+    }
+
+    fn validate(scenario: &Scenario) -> Result<(), Invalid> {
+        scenario.validate()?;
+        scenario.options.engine.validate()?;
+        Invalid::unless_within("options.key_padding", scenario.options.key_padding.into(), 0, LONGEST_PADDING)
+    }
+
+    fn seed(scenario: &Scenario) -> u64 {
+        scenario.seed
+    }
+
+    fn with_seed(scenario: Scenario, seed: u64) -> Scenario {
+        Plan { seed, ..scenario }
+    }
+
+    fn describe(scenario: &Scenario) -> Description {
+        let mut rows = scenario.options.engine.rows().to_vec();
+        rows.push(("keys".into(), format!("of up to {} bytes", 2 + scenario.options.key_padding)));
+        rows.extend(scenario.rows());
+        Description { name: Self::NAME, rows }
+    }
+
+    fn play(scenario: &Scenario, purpose: Purpose) -> Played<()> {
+        Self::play_on(scenario, purpose, |options, disk| options.engine.open(disk))
+    }
+
+    fn size(scenario: &Scenario, _: &Report) -> Size {
+        let mut size = scenario.size();
+        size.0.extend([Dimension::new("writes", writes(scenario).len() as u64), scenario.options.engine.dimension()]);
+        size
+    }
+
+    fn shrink(shrinker: &mut Shrinker<'_, Self>) {
+        for seeds in [0, OTHER_SEEDS] {
+            shrinker.try_other_seeds(seeds);
+            shrinker.repeat(&[
+                Plan::shrink,
+                |shrinker| shrink_knobs(shrinker, |options: &mut Options| &mut options.engine),
+                shrink_writes,
+            ]);
+        }
+    }
+
+    fn expected_faults(overrides: &Overrides) -> Vec<&'static str> {
+        overrides.expected_faults(&Class::DESTRUCTIVE)
+    }
+
+    fn has_probe(probe: &Probe) -> bool {
+        ["src/btree/", "src/bitcask/"].iter().any(|folder| probe.file.contains(folder))
+    }
+}
+
+impl Offered for Store {
+    fn overrides(options: scenarios::Overrides) -> anyhow::Result<Overrides> {
+        Overrides::of(&options, Self::NAME)
+    }
+}
+
+/// The writes of all batches, each with the index of its operation among those of all lives.
+fn writes(scenario: &Scenario) -> Vec<(usize, Write)> {
+    let operations = scenario.operations().enumerate();
+    operations.flat_map(|(index, operation)| operation.writes().iter().map(move |write| (index, *write))).collect()
+}
+
+/// A pass of shrinking. It removes single writes from batches, and the padding from keys.
+fn shrink_writes(shrinker: &mut Shrinker<'_, Store>) {
+    shrinker.reduce(writes, |scenario, kept| {
+        let (mut scenario, mut kept) = (scenario.clone(), kept.into_iter().peekable());
+        for (index, operation) in scenario.lives.iter_mut().flat_map(|life| &mut life.operations).enumerate() {
+            if let Operation::Apply(writes) | Operation::ApplyDuringFlush(writes) = operation {
+                *writes = std::iter::from_fn(|| kept.next_if(|(of, _)| *of == index)).map(|(_, write)| write).collect();
+            }
+        }
+        scenario
+    });
+    let mut short = shrinker.best().clone();
+    short.options.key_padding = 0;
+    shrinker.adopt(vec![short]);
+}

@@ -1,0 +1,184 @@
+//! The model of a store: a map for the state after each batch, and which of these states is certainly durable.
+
+use std::collections::BTreeMap;
+
+use engine::storage::Pair;
+
+use super::operation::{Value, Write};
+
+/// How many keys that differ the evidence names.
+const NAMED: usize = 5;
+
+pub(super) type State = BTreeMap<u16, Value>;
+
+pub(super) struct Model {
+    key_padding: u16,
+    /// The size of the disk's sectors, in bytes.
+    sector: usize,
+    /// The empty state, and the one after each batch that may have been applied.
+    versions: Vec<Version>,
+    /// The position of the last version that is certainly durable.
+    flushed: usize,
+}
+
+#[derive(Default)]
+struct Version {
+    state: State,
+    /// The position that was durable when the batch was written, which its record in a log can tell. 0 if the batch changes
+    /// nothing, because then it needs no record.
+    vouches_for: usize,
+    /// The bytes of all new values so far. The log has at least as many.
+    bytes: usize,
+}
+
+/// What a store holds when it starts, from the best to the worst.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Recovered {
+    /// All flushed batches, and a prefix of the others.
+    Right,
+    /// Flushed batches at the end of the log are missing, for which no later batch vouches.
+    LostLastFlush,
+    /// Earlier batches are missing too.
+    RolledBack,
+    /// A state that never existed.
+    WrongData,
+}
+
+impl Model {
+    pub fn new(key_padding: u16, sector: u32) -> Self {
+        Self { key_padding, sector: sector as usize, versions: vec![Version::default()], flushed: 0 }
+    }
+
+    /// The bytes of a key. Their length varies from key to key.
+    pub fn key(&self, key: u16) -> Vec<u8> {
+        let padding = usize::from(key) * 7_919 % (usize::from(self.key_padding) + 1);
+        [&key.to_be_bytes()[..], &vec![b'k'; padding]].concat()
+    }
+
+    pub fn pair(&self, (&key, value): (&u16, &Value)) -> Pair {
+        (self.key(key), value.bytes().to_vec())
+    }
+
+    pub fn present(&self) -> &State {
+        &self.versions[self.position()].state
+    }
+
+    /// How many batches the present state has.
+    pub fn position(&self) -> usize {
+        self.versions.len() - 1
+    }
+
+    /// How many batches are certainly durable.
+    pub fn flushed(&self) -> usize {
+        self.flushed
+    }
+
+    pub fn apply(&mut self, writes: &[Write]) {
+        let before = &self.versions[self.position()];
+        let mut state = before.state.clone();
+        for &Write { key, value } in writes {
+            match value {
+                Some(value) => state.insert(key, value),
+                None => state.remove(&key),
+            };
+        }
+        let new = state.iter().filter(|(key, value)| before.state.get(key) != Some(value));
+        let bytes = before.bytes + new.map(|(_, value)| usize::from(value.len)).sum::<usize>();
+        let vouches_for = if state == before.state { 0 } else { self.flushed };
+        self.versions.push(Version { state, vouches_for, bytes });
+    }
+
+    /// Notes that the batches up to a position are durable.
+    pub fn flush(&mut self, position: usize) {
+        self.flushed = position;
+    }
+
+    /// Whether a store can tell damage to a batch from a torn write: a durable batch that begins at least a sector later
+    /// says that this one was durable.
+    fn is_vouched_for(&self, position: usize) -> bool {
+        let far_enough = self.versions[position].bytes + self.sector;
+        let mut later = self.versions[position..=self.flushed].windows(2);
+        later.any(|pair| pair[0].bytes >= far_enough && pair[1].vouches_for >= position)
+    }
+
+    /// Compares all pairs of a store that has just started. If they are right, the model goes on from their state.
+    pub fn recover(&mut self, pairs: &[Pair]) -> Recovered {
+        let matches = |Version { state, .. }: &Version| {
+            let is_equal =
+                |((&key, value), pair): ((&u16, &Value), &Pair)| pair.1 == value.bytes() && pair.0 == self.key(key);
+            state.len() == pairs.len() && state.iter().zip(pairs).all(is_equal)
+        };
+        match self.versions.iter().rposition(matches) {
+            None => Recovered::WrongData,
+            Some(found) if found < self.flushed && self.is_vouched_for(found + 1) => Recovered::RolledBack,
+            Some(found) if found < self.flushed => Recovered::LostLastFlush,
+            Some(found) => {
+                self.versions.truncate(found + 1);
+                // A store makes durable what its recovery has found, because others build on it.
+                self.flush(found);
+                Recovered::Right
+            }
+        }
+    }
+
+    pub fn flushed_pairs(&self) -> Vec<Pair> {
+        self.versions[self.flushed].state.iter().map(|entry| self.pair(entry)).collect()
+    }
+}
+
+/// Names the first keys at which two lists of pairs differ.
+pub(super) fn differences(found: &[Pair], expected: &[Pair]) -> Vec<String> {
+    let mut sides: BTreeMap<&[u8], [Option<&[u8]>; 2]> = BTreeMap::new();
+    for (side, pairs) in [found, expected].into_iter().enumerate() {
+        for (key, value) in pairs {
+            sides.entry(key).or_default()[side] = Some(value);
+        }
+    }
+    let shown = |value: Option<&[u8]>| value.map_or("nothing".into(), |value| format!("{} bytes", value.len()));
+    let line = |(key, [found, expected]): (&[u8], [Option<&[u8]>; 2])| {
+        let key = key.first_chunk().map_or(format!("{key:?}"), |number| u16::from_be_bytes(*number).to_string());
+        format!("key {key}: the store has {}, which is not the model's {}", shown(found), shown(expected))
+    };
+    let lines: Vec<String> = sides.into_iter().filter(|(_, [a, b])| a != b).take(NAMED).map(line).collect();
+    if lines.is_empty() { vec!["the same pairs, but in another order or more than once".into()] } else { lines }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_start_must_find_what_was_flushed_and_a_prefix_of_the_rest() {
+        let value = Value { start: 7, len: 3 };
+        let recovered = |keys: &[u16]| {
+            let mut model = Model::new(5, 0);
+            for key in 1..=4 {
+                model.apply(&[Write { key, value: Some(value) }]);
+                if key <= 2 {
+                    model.flush(model.position());
+                }
+            }
+            let pairs: Vec<Pair> = keys.iter().map(|key| model.pair((key, &value))).collect();
+            model.recover(&pairs)
+        };
+        assert_eq!([&[1, 2][..], &[1, 2, 3], &[1, 2, 3, 4]].map(recovered), [Recovered::Right; 3]);
+        assert_eq!((recovered(&[1]), recovered(&[])), (Recovered::LostLastFlush, Recovered::RolledBack));
+        assert_eq!([&[1, 2, 4][..], &[2, 1]].map(recovered), [Recovered::WrongData; 2]);
+    }
+
+    #[test]
+    fn only_a_batch_after_the_flush_and_in_another_sector_vouches() {
+        let is_vouched_for = |len, flush_ends_after| {
+            let mut model = Model::new(0, 512);
+            for key in 1..=3 {
+                model.apply(&[Write { key, value: Some(Value { start: 0, len }) }]);
+                if key == flush_ends_after {
+                    model.flush(1);
+                }
+            }
+            model.flush(3);
+            model.is_vouched_for(1)
+        };
+        assert_eq!([is_vouched_for(512, 2), is_vouched_for(511, 2), is_vouched_for(512, 3)], [true, false, false]);
+    }
+}

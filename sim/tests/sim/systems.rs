@@ -1,0 +1,183 @@
+//! Tests the systems beside the cluster: they pass, repeat themselves, and have the commands of the cluster.
+
+#![expect(clippy::disallowed_methods, reason = "tests files of the host")]
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use engine::storage::{Batch, Error, KeyRange, Memory, Pair, Status, Storage};
+use serde_json::{Value, json};
+use sim::systems::{Cluster, Embedded, Store};
+use sim_core::machine::Class;
+use sim_core::sweep::{Options, Shard, sweep};
+use sim_core::trace::Trace;
+use sim_core::{Purpose, System};
+
+fn directory() -> PathBuf {
+    let directory = Path::new(env!("CARGO_TARGET_TMPDIR")).join("systems");
+    std::fs::create_dir_all(&directory).unwrap();
+    directory
+}
+
+/// Runs the program, and returns all that it has printed.
+fn sim(arguments: &str, code: i32) -> String {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_sim"));
+    let output = command.args(arguments.split(' ')).current_dir(directory()).output().unwrap();
+    let printed = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+    assert_eq!(output.status.code(), Some(code), "sim {arguments}:\n{printed}");
+    printed
+}
+
+fn edit(from: &str, to: &str, change: impl FnOnce(&mut Value)) {
+    let mut trace = serde_json::from_slice(&std::fs::read(directory().join(from)).unwrap()).unwrap();
+    change(&mut trace);
+    std::fs::write(directory().join(to), trace.to_string()).unwrap();
+}
+
+fn passes_twice<S: System>(seeds: u64) {
+    let options = Options::<S> {
+        seeds: 0..seeds,
+        shard: Shard::WHOLE,
+        jobs: 2,
+        time_limit: None,
+        overrides: S::Overrides::default(),
+        failures: directory(),
+        corpus: None,
+        recheck: 100,
+        progress: false,
+    };
+    let summary = sweep(&options).unwrap();
+    assert_eq!(summary.exit_code(false), 0, "{}", summary.text(false));
+    assert_eq!(summary.digests.values().collect::<BTreeSet<_>>().len() as u64, seeds);
+    assert!(summary.counts.faults.contains_key("power loss") && summary.counts.unknown > 0, "{}", summary.text(false));
+}
+
+#[test]
+fn a_store_alone_passes() {
+    passes_twice::<Store>(effort::scaled(200).max(8));
+}
+
+#[test]
+fn the_embedded_database_passes() {
+    passes_twice::<Embedded>(effort::scaled(100).max(8));
+}
+
+fn keeps_the_rules<S: System>() {
+    let scenario = S::draw(3, &S::Overrides::default());
+    S::validate(&scenario).unwrap();
+    assert_eq!((S::seed(&scenario), S::seed(&S::with_seed(scenario.clone(), 4))), (3, 4));
+    let (plain, told) = (S::play(&scenario, Purpose::Verdict), S::play(&scenario, Purpose::Story));
+    assert_eq!(plain.report.digest, told.report.digest, "{}", S::NAME);
+    assert!(plain.story.is_empty() && !told.story.is_empty(), "{}", S::NAME);
+}
+
+#[test]
+fn each_system_keeps_the_rules_of_the_trait() {
+    keeps_the_rules::<Cluster>();
+    keeps_the_rules::<Store>();
+    keeps_the_rules::<Embedded>();
+}
+
+fn kept_traces_pass<S: System>() {
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../traces");
+    let readme = std::fs::read_to_string(folder.join("README.md")).unwrap();
+    let files: Vec<_> = std::fs::read_dir(folder.join(S::NAME)).unwrap().map(Result::unwrap).collect();
+    assert!(!files.is_empty());
+    for file in files {
+        let name = format!("{}/{}", S::NAME, file.file_name().display());
+        let outcome = S::play(&Trace::<S>::load(&file.path()).unwrap().scenario, Purpose::Verdict).report.outcome;
+        assert!(outcome.is_pass(), "{name}: {outcome:?}");
+        assert!(readme.contains(&format!("`{name}`")), "traces/README.md does not say what {name} is");
+        let error = Trace::<Cluster>::load(&file.path()).unwrap_err().to_string();
+        assert!(error.contains(&format!("its system is `{}`", S::NAME)), "{error}");
+    }
+}
+
+#[test]
+fn kept_traces_of_format_4_pass() {
+    kept_traces_pass::<Store>();
+    kept_traces_pass::<Embedded>();
+}
+
+/// A store that promises durability, and keeps everything in memory.
+struct Forgetful(Memory);
+
+impl Storage for Forgetful {
+    fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, Error> {
+        self.0.get(key)
+    }
+
+    fn scan(&self, range: KeyRange) -> impl DoubleEndedIterator<Item = Result<Pair, Error>> + '_ {
+        self.0.scan(range)
+    }
+
+    fn scan_keys(&self, range: KeyRange) -> impl DoubleEndedIterator<Item = Result<Vec<u8>, Error>> + '_ {
+        self.0.scan_keys(range)
+    }
+
+    fn apply(&mut self, batch: Batch) -> Result<(), Error> {
+        self.0.apply(batch)
+    }
+
+    fn flush(&mut self) -> Result<(), Error> {
+        Ok(())
+    }
+
+    fn status(&self) -> Status {
+        self.0.status()
+    }
+}
+
+#[test]
+fn a_store_that_forgets_is_found() {
+    let scenario = Store::draw_with(1, &[Class::Crashes], Some(100));
+    let outcome = Store::play_on(&scenario, Purpose::Verdict, |_, _| Ok(Forgetful(Memory::new()))).report.outcome;
+    assert!(outcome.signature().starts_with("safety/recovery/"), "{outcome:?}");
+}
+
+#[test]
+fn commands_learn_the_system_from_the_trace() {
+    for system in ["store", "embedded"] {
+        let trace = format!("{system}.json");
+        let played = sim(&format!("--system {system} --seed 3 --ops 12 --trace {trace}"), 0);
+        assert!(played.contains(&format!("universe 3: scenario {system}")), "{played}");
+        assert!(sim(&format!("replay {trace}"), 0).contains("verdict: the same; digest: the same"));
+        assert!(sim(&format!("show {trace}"), 0).contains("life 2 begins"));
+        sim(&format!("film {trace} --out {system}.film"), 0);
+        assert!(sim(&format!("diff {trace} {system}.film"), 0).contains("equal digests"));
+        sim(&format!("report {trace} --out {system}.html"), 0);
+
+        // A run without writes is vacuous, which is a failure to shrink.
+        edit(&trace, "idle.json", |trace| {
+            trace["scenario"]["lives"]
+                .as_array_mut()
+                .unwrap()
+                .iter_mut()
+                .for_each(|life| life["operations"] = json!([]));
+        });
+        assert!(sim("shrink idle.json", 0).contains("FAIL vacuous/"));
+        assert!(sim("replay idle.min.json", 5).contains("verdict: the same; digest: the same"));
+
+        edit(&trace, "bad.json", |trace| trace["scenario"]["drive"]["device"]["sector"] = json!(7));
+        assert!(sim("replay bad.json", 2).contains("drive.device.sector"));
+        edit(&trace, "bad.json", |trace| trace["system"] = json!("abacus"));
+        assert!(sim("replay bad.json", 2).contains("`abacus`, which this version does not have"));
+    }
+}
+
+#[test]
+fn only_sweeps_of_one_system_merge() {
+    for shard in 1..=2 {
+        sim(&format!("sweep --system store --seeds 0..4 --ops 10 --shard {shard}/2 --out {shard}.results"), 0);
+    }
+    assert!(sim("merge 1.results 2.results", 0).contains("PASS sweep seeds=0..4 played=4"));
+    sim("sweep --system embedded --seeds 4..5 --ops 10 --out other.results", 0);
+    assert!(sim("merge 1.results other.results", 2).contains("its system is `embedded`, where `store` is expected"));
+}
+
+#[test]
+fn options_of_the_cluster_are_refused() {
+    assert!(sim("--system store --seed 1 --nodes 3", 2).contains("leave out --nodes 3"));
+    assert!(sim("sweep --system embedded --seeds 0..1 --guided", 2).contains("leave out --guided"));
+}
