@@ -13,7 +13,7 @@ use clap::Args;
 use engine::disk::{DeferringDisk, OsDisk};
 use engine::mvcc::{Isolation, Store, Txn, View};
 use engine::sql::functions::Registry;
-use engine::sql::{Outdated, outdated_objects};
+use engine::sql::{Inconsistency, Outdated, inconsistencies, outdated_objects};
 use engine::storage::{
     BTree, BTreeOptions, BitCask, BitCaskOptions, Engine, KeyRange, Level, PoolUse, Report, Storage, Survey,
 };
@@ -25,7 +25,7 @@ use server::directory::{self, Content};
 pub struct Arguments {
     /// The directory of a database: of a node, or of a program that embeds one
     directory: PathBuf,
-    /// Read everything, and check it: the store, and of a node also node.json and the Raft log
+    /// Read everything, and check it: the store, all indexes and constraints, and of a node also node.json and the Raft log
     #[arg(long)]
     check: bool,
     /// Draw the tree as an SVG picture. This reads everything too
@@ -42,6 +42,15 @@ struct Inspection {
     report: Report,
     /// Whether everything was read and is in order.
     checked: bool,
+    #[serde(flatten)]
+    findings: Findings,
+}
+
+#[derive(Default, Serialize)]
+struct Findings {
+    /// What the stored rows contradict.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    inconsistent: Vec<Inconsistency>,
     /// What a check has found that still works, but could not be created today.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     outdated: Vec<Outdated>,
@@ -63,7 +72,7 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<ExitCode> {
     }
     // Opening a store recovers it, which must not change its files.
     let disk = DeferringDisk::dry_run(OsDisk::new(directory.clone()));
-    let (report, outdated) = match Engine::of(&disk, dir)? {
+    let (report, findings) = match Engine::of(&disk, dir)? {
         None => bail!("{} has no data yet", directory.display()),
         Some(Engine::BitCask) => {
             let store = BitCask::open(disk, dir, BitCaskOptions { compact_on_open: false, ..Default::default() })?;
@@ -71,36 +80,46 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<ExitCode> {
                 // Each value has a checksum, which is compared when the value is read.
                 store.scan(ALL).try_for_each(|pair| pair.map(drop))?;
             }
-            (Report::of(&store)?, if *check { outdated_in(store)? } else { Vec::new() })
+            (Report::of(&store)?, if *check { examine(store)? } else { Findings::default() })
         }
         Some(Engine::BTree) => {
             let store = BTree::open(disk, dir, BTreeOptions::default())?;
             let report = Report::of(&store)?;
             let report = if checks { Report { pages: Some(store.survey()?), ..report } } else { report };
-            (report, if *check { outdated_in(store)? } else { Vec::new() })
+            (report, if *check { examine(store)? } else { Findings::default() })
         }
     };
     if let Some(file) = svg {
         let survey = report.pages.as_ref().with_context(|| format!("{} has no tree to draw", directory.display()))?;
         commands::files::write(file, picture::draw(survey).as_bytes())?;
     }
-    let inspection = Inspection { report, checked: checks, outdated };
+    let is_consistent = findings.inconsistent.is_empty();
+    let inspection = Inspection { report, checked: checks && is_consistent, findings };
     let text = if *json { serde_json::to_string(&inspection)? + "\n" } else { inspection.text() };
     io::stdout().write_all(text.as_bytes())?;
+    if !is_consistent {
+        bail!("the rows in {} contradict their indexes or constraints", directory.display());
+    }
     Ok(ExitCode::SUCCESS)
 }
 
-fn outdated_in(storage: impl Storage) -> anyhow::Result<Vec<Outdated>> {
+fn examine(storage: impl Storage) -> anyhow::Result<Findings> {
     let store = Store::new(storage)?;
     let mut txn = Txn::new(store.applied(), Isolation::default(), true);
-    Ok(outdated_objects(&View::new(&store, &mut txn), &Registry::default())?)
+    let (view, functions) = (View::new(&store, &mut txn), Registry::default());
+    let (outdated, mut inconsistent) = (outdated_objects(&view, &functions)?, inconsistencies(&view, &functions)?);
+    // An earlier version may have stored such rows rightly, and these objects have a remedy.
+    inconsistent.retain(|one| {
+        !outdated.iter().any(|old| (old.kind, &old.name, &old.table) == (one.kind, &one.name, &one.table))
+    });
+    Ok(Findings { inconsistent, outdated })
 }
 
 const ALL: KeyRange = (Bound::Unbounded, Bound::Unbounded);
 
 impl Inspection {
     fn text(&self) -> String {
-        let Self { report: Report { engine, keys, size, disk_size, free_disk_size, pages }, checked, outdated } = self;
+        let Self { report: Report { engine, keys, size, disk_size, free_disk_size, pages }, checked, findings } = self;
         let mut text = String::new();
         let mut line = |label: &str, value: String| writeln!(text, "{label:<8} {value}").expect("a string takes it");
         line("engine", (*engine).to_owned());
@@ -121,7 +140,10 @@ impl Inspection {
                 line("", "The levels are estimated from a sample. --check counts them.".to_owned());
             }
         }
-        for Outdated { kind, name, table, reason, remedy, .. } in outdated {
+        for Inconsistency { kind, name, table, reason, .. } in &findings.inconsistent {
+            line("broken", format!("{kind} {name:?} of table {table:?}: {reason}"));
+        }
+        for Outdated { kind, name, table, reason, remedy, .. } in &findings.outdated {
             line("outdated", format!("{kind} {name:?} of table {table:?}: {reason}"));
             line("", format!("To do: {remedy}."));
         }

@@ -1,8 +1,16 @@
 //! `orrery inspect` and `orrery convert`.
 
 use std::fs;
+use std::ops::{Bound, RangeBounds as _};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
+
+use engine::Database;
+use engine::database::DatabaseOptions;
+use engine::disk::OsDisk;
+use engine::mvcc::Store;
+use engine::sql::stored_table;
+use engine::storage::{AnyStorage, Engine, Storage as _};
 
 use crate::support::{orrery, run, text};
 
@@ -40,6 +48,31 @@ fn a_database_moves_to_another_engine_and_back() {
     assert!(error.ends_with("tree is not empty\n"), "{error}");
     assert!(refused(&["inspect", &path("nothing")]).ends_with("nothing has no database\n"));
     assert!(refused(&["inspect", &cask, "--svg", &picture]).ends_with("cask has no tree to draw\n"));
+}
+
+#[test]
+fn an_index_that_lacks_an_entry_is_reported() {
+    let place = tempfile::tempdir().unwrap();
+    let database = Database::open_any(place.path(), Engine::BTree, DatabaseOptions::default()).unwrap();
+    for sql in ["CREATE TABLE t (id INTEGER PRIMARY KEY, n INTEGER UNIQUE)", "INSERT INTO t VALUES (1, 7)"] {
+        database.session().execute(sql).unwrap();
+    }
+    drop(database);
+    let mut store =
+        Store::new(AnyStorage::open(OsDisk::new(place.path().into()), "data", Engine::BTree).unwrap()).unwrap();
+    let all = store.snapshot_scan((Bound::Unbounded, Bound::Unbounded), store.applied()).unwrap();
+    let pairs: Vec<_> = all.map(Result::unwrap).collect();
+    let table = pairs.iter().find_map(|(key, value)| stored_table(key, value)).unwrap();
+    let (entry, _) = pairs.into_iter().find(|(key, _)| table.range(Some(&table.indexes[0])).contains(key)).unwrap();
+    store.commit(store.applied() + 1, vec![(entry, None)], []).unwrap();
+    store.storage_mut().flush().unwrap();
+    drop(store);
+
+    let output = run(orrery().arg("inspect").arg(place.path()).arg("--check"), "");
+    let found = String::from_utf8(output.stdout).unwrap();
+    assert!(found.contains(r#"index "t_n_key" of table "t": the row (1, 7) has no entry of its own"#), "{found}");
+    assert!(!found.contains("in order"), "{found}");
+    assert_eq!(output.status.code(), Some(1));
 }
 
 #[test]

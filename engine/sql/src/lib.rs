@@ -99,6 +99,7 @@ pub use functions::environment::Environment;
 pub use plan::Plan;
 pub use schema::sequence;
 pub use session::block::Block;
+pub use session::consistency::{Inconsistency, inconsistencies};
 pub use session::execute::{execute, execute_with};
 pub use session::outdated::{Outdated, outdated_objects};
 pub use session::prepared::Prepared;

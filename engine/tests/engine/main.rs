@@ -1,5 +1,6 @@
 //! Tests of the engine from outside: SQL scripts on an embedded database, its released paths, and rules for its source.
 
+mod consistency;
 mod constants;
 mod released;
 mod slt;

@@ -3,6 +3,7 @@
 mod audit;
 mod causes;
 mod client;
+mod consistency;
 mod contents;
 mod disk;
 mod earlier;

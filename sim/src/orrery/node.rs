@@ -361,6 +361,10 @@ impl Node for OrreryNode {
         contents::lines(&self.node.machine().store(), index).map_err(|error| error.to_string())
     }
 
+    fn check_data(&self) -> Result<Option<Violation>, String> {
+        super::consistency::check(&self.node.machine().store()).map_err(|error| error.to_string())
+    }
+
     fn state(&self) -> Result<u64, String> {
         self.node.machine().store().digest().map_err(|error| error.to_string())
     }

@@ -181,6 +181,13 @@ impl<S: System> Universe<S> {
                 Err(error) => self.stop_unreadable(id, &error),
             }
         }
+        // The replicas were found equal, so one of them is enough. The last measurement is that without clients.
+        if slot.measured.get() == Some(0) && self.remaining().first() == Some(&id) {
+            match node.check_data() {
+                Ok(violation) => self.judge(violation.map_or(Ok(()), Err), id),
+                Err(error) => self.stop_unreadable(id, &error),
+            }
+        }
         if let Some(clients) = slot.measured.take() {
             match node.gauges(clients) {
                 Ok(mut gauges) => {

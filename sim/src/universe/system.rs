@@ -136,6 +136,11 @@ pub trait Node {
         Ok(())
     }
 
+    /// Reads all data at the end of a run, and checks what must hold among them. An error says why they cannot be read.
+    fn check_data(&self) -> Result<Option<Violation>, String> {
+        Ok(None)
+    }
+
     /// What recovery found on the disk.
     fn repair(&self) -> Repair;
 

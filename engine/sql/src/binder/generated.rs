@@ -19,7 +19,12 @@ impl Binder<'_> {
     /// Whether an expression over a row always has the same value for that row. Earlier versions have stored indexes and
     /// generated columns where it has not.
     pub fn is_immutable(&self, table: &Table, text: &str) -> Result<bool> {
-        Ok(volatility(&self.over_row(table, text)?.expr, table) == Volatility::Immutable)
+        Ok(Self::is_immutable_over(table, &self.over_row(table, text)?.expr))
+    }
+
+    /// The same for an expression that is bound already.
+    pub fn is_immutable_over(table: &Table, expr: &Expr) -> bool {
+        volatility(expr, table) == Volatility::Immutable
     }
 
     /// Checks a new expression whose values will be stored. Returns what [`Binder::stored_value`] does.

@@ -5,6 +5,7 @@
 //! differ in where snapshots come from and how transactions commit. [`SessionState::step`] leaves those parts to them.
 
 pub(crate) mod block;
+pub(crate) mod consistency;
 pub(crate) mod execute;
 pub(crate) mod outdated;
 pub(crate) mod prepared;

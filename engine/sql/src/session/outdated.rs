@@ -7,16 +7,13 @@
 
 use serde::Serialize;
 
-use crate::algebra::Expr;
-use crate::binder::{Binder, Target};
+use super::consistency::{Examination, Inconsistency};
+use crate::binder::Binder;
 use crate::catalog::{Catalog, Object};
-use crate::dml::{check_row, rows_of};
 use crate::error::Failure;
-use crate::executor::{self, Context};
-use crate::functions::{Function, Registry};
+use crate::functions::Registry;
 use crate::routine::new_interpreter;
-use crate::schema::{Index, Row, Table};
-use crate::syntax::parse_expression;
+use crate::schema::{Index, Table};
 use engine_mvcc::{Read, Transaction};
 
 /// A stored object that could not be created today.
@@ -98,83 +95,20 @@ fn examine_rows(
     functions: &Registry,
     found: &mut Vec<Outdated>,
 ) -> Result<(), Failure> {
-    let mut add = |kind, name: &str, reason: &String, remedy| {
-        let (name, table, reason) = (name.into(), table.qualified_name().to_string(), reason.clone());
-        found.push(Outdated { kind, name, table, reason, remedy });
-    };
-    let context = || Context::new(txn, &[]).with_functions(functions);
-    for check in table.checks.iter().filter(|check| !table.options(&check.name).is_unvalidated) {
-        if objection(table, [&check.condition], binder)?.is_some() {
-            continue;
-        }
-        let condition = binder.check(table, &parse_expression(&check.condition)?)?;
-        let is_violated = |row: Row| Ok(executor::truth(&condition, &row, &context())? == Some(false));
-        if !calls_routine(&condition)
-            && let Some(reason) = disagreement(table, txn, &check.condition, is_violated)?
-        {
-            add(
-                "check",
-                &check.name,
-                &reason,
-                "replace it with a condition that the rows meet, or they cannot be updated",
-            );
-        }
-    }
-    for text in table.extras.generated.values() {
-        // `examine` has named an expression that cannot be bound.
-        if let Err(Failure::Sql(_)) = binder.is_immutable(table, text) {
-            return Ok(());
-        }
-    }
-    for (position, expr) in binder.generated(table)? {
-        let text = &table.extras.generated[&position];
-        if calls_routine(&expr) || objection(table, [text], binder)?.is_some() {
-            continue;
-        }
-        let target = Target {
-            table: table.clone().into(),
-            checks: Vec::new(),
-            checks_call_routines: false,
-            generated: vec![(position, expr)],
-            triggers: None,
-        };
-        let differs = |row: Row| Ok(check_row(&target, row.clone(), context)?[position] != row[position]);
-        let Some(reason) = disagreement(table, txn, text, differs)? else { continue };
-        let remedy = "compute it again: UPDATE all rows of the table, setting any column to itself";
-        if table.columns[position].dropped {
-            for index in table.indexes.iter().filter(|index| index.columns.iter().any(|by| by.column == position)) {
-                add("index", &index.name, &reason, remedy);
-            }
+    let mut disagreements = Vec::new();
+    let mut examination = Examination { table, binder, txn, functions, found: &mut disagreements };
+    examination.checks()?;
+    let checks = examination.found.len();
+    examination.generated_values()?;
+    for (at, Inconsistency { kind, name, table, reason }) in disagreements.into_iter().enumerate() {
+        let remedy = if at < checks {
+            "replace it with a condition that the rows meet, or they cannot be updated"
         } else {
-            add("generated column", &table.columns[position].name, &reason, remedy);
-        }
+            "compute it again: UPDATE all rows of the table, setting any column to itself"
+        };
+        found.push(Outdated { kind, name, table, reason, remedy });
     }
     Ok(())
-}
-
-/// A routine can run only in a session.
-fn calls_routine(expr: &Expr) -> bool {
-    let mut calls = false;
-    expr.walk(0, &mut |_, expr| calls |= matches!(expr, Expr::Call(Function::Routine(_), _)));
-    calls
-}
-
-/// Describes how the rows of a table disagree with the expression `text`, if any does.
-fn disagreement(
-    table: &Table,
-    txn: &dyn Transaction,
-    text: &str,
-    disagrees: impl Fn(Row) -> Result<bool, Failure>,
-) -> Result<Option<String>, Failure> {
-    for pair in rows_of(table, txn)? {
-        match disagrees(pair?.1) {
-            Ok(false) => {}
-            Ok(true) => return Ok(Some(format!("{text} had another result when a row was stored"))),
-            Err(Failure::Sql(error)) => return Ok(Some(format!("{text} fails for a stored row: {}", error.message))),
-            Err(failure) => return Err(failure),
-        }
-    }
-    Ok(None)
 }
 
 /// Why the values of one of these expressions should not be stored.
