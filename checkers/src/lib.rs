@@ -18,6 +18,7 @@ pub mod linearizability;
 pub mod locks;
 pub mod queue;
 pub mod raft;
+pub mod relational;
 pub mod replicas;
 pub mod tables;
 pub mod timestamps;

@@ -4,6 +4,7 @@
 //! the client never hears of the operation again: failed until the client sends something that could commit, and
 //! unknown afterwards. So a client can be stopped at any time by dropping its future, and its record is still right.
 
+use crate::workloads::Belief;
 use checkers::OperationRef;
 use checkers::history::{Micro, Operation, Outcome, Transaction};
 use checkers::linearizability::register::{Op, Ret};
@@ -29,6 +30,8 @@ pub struct Recorder {
     facts: BTreeMap<String, Fact>,
     /// The scripts of each client are in their order.
     pub(crate) scripts: Vec<Script>,
+    /// What each client of generated SQL knows of its schema.
+    pub(crate) beliefs: BTreeMap<u64, Belief>,
     /// What the times of the past stood for.
     pub(crate) times: Vec<Resolved>,
     /// The times of commits, as nodes report them. The simulator adds them.
@@ -153,6 +156,7 @@ impl Recorder {
         self.findings.extend(other.findings);
         self.compared += other.compared;
         self.scripts.extend(other.scripts);
+        self.beliefs.extend(other.beliefs);
         self.times.extend(other.times);
         self.stamps.extend(other.stamps);
         for (subject, fact) in other.facts {

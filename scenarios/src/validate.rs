@@ -58,6 +58,9 @@ impl Scenario {
         if self.engine.earlier_files && !self.workload.allows_earlier_files() {
             return Err(error("engine.earlier_files", "this workload needs an empty database: choose another one"));
         }
+        if self.workload.needs_postgres_dialect() && !self.engine.postgres_dialect {
+            return Err(error("engine.postgres_dialect", "this workload needs PostgreSQL's dialect: set it to true"));
+        }
         self.network.validate()?;
         self.disk.validate()?;
         if self.clocks.len() != usize::from(self.nodes) {

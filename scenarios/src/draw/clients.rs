@@ -2,6 +2,8 @@
 
 use std::ops::{Deref, DerefMut};
 
+use checkers::relational::Generator;
+
 use super::Size;
 use super::region::{Record, Region};
 use crate::scenario::{ClientProgram, Step};
@@ -43,6 +45,8 @@ pub(crate) struct Choices<'a> {
     pub(crate) client: u32,
     /// Counts the client's steps from 0.
     pub(crate) step: usize,
+    /// Knows the schema that the client's earlier steps of generated SQL leave.
+    pub(crate) generator: &'a mut Generator,
     hot: u64,
 }
 
@@ -67,15 +71,16 @@ impl Plan {
     }
 
     pub(super) fn program(&self, id: u32, steps: usize, region: &mut Region<'_>) -> ClientProgram {
-        let steps = (0..steps).map(|number| self.step(id, number, &mut region.record())).collect();
+        let generator = &mut Generator::new(id);
+        let steps = (0..steps).map(|number| self.step(id, number, generator, &mut region.record())).collect();
         ClientProgram { id, steps }
     }
 
-    fn step(&self, client: u32, step: usize, bytes: &mut Record<48>) -> Step {
+    fn step(&self, client: u32, step: usize, generator: &mut Generator, bytes: &mut Record<48>) -> Step {
         let burst = bytes.percent(self.burst);
         let think_us = if burst { bytes.range(0, 3_000) } else { bytes.range(0, 2 * self.pause_us) };
         let kind = bytes.weighted(&self.weights);
-        let mut choices = Choices { bytes, kind, client, step, hot: self.hot };
+        let mut choices = Choices { bytes, kind, client, step, generator, hot: self.hot };
         Step { think_us, operation: self.definition.draw_operation(&mut choices) }
     }
 }

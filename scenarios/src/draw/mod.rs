@@ -60,6 +60,12 @@ pub fn expand(seed: u64) -> Vec<u8> {
     bytes
 }
 
+/// One seed in six does. The choice has a stream of its own, so the other seeds keep their workloads. So do the first 30,
+/// which the manual quotes.
+fn draws_generated_sql(seed: u64) -> bool {
+    seed >= 30 && stream(seed, "generated sql", 0).next_u64().is_multiple_of(6)
+}
+
 impl Scenario {
     pub fn draw(seed: u64, overrides: &Overrides) -> Self {
         Self::read(&[], seed, overrides)
@@ -103,7 +109,9 @@ impl Scenario {
         let mut knobs = if changed { knobs::draw(of_knobs) } else { Knobs::new() };
         environment::slow_readers(&mut options, &mut engine, &mut knobs);
 
-        let plan = clients::Plan::draw(&mut region("workload").record(), &size, overrides.scenario);
+        let kind = overrides.scenario.or(draws_generated_sql(seed).then_some(WorkloadKind::Generated));
+        let plan = clients::Plan::draw(&mut region("workload").record(), &size, kind);
+        engine.postgres_dialect |= plan.workload.needs_postgres_dialect();
         engine.locks = plan.workload.locks().unwrap_or(options.percent(30));
         let (compacts, margin) = (options.percent(55), options.scale(128, 8 << 10));
         engine.log_margin = (compacts && engine.storage != StorageOptions::Memory).then_some(margin);

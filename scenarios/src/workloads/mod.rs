@@ -14,6 +14,7 @@ mod append;
 mod bank;
 mod ddl;
 mod foreign_key;
+mod generated;
 mod index;
 mod job_queue;
 mod locks;
@@ -41,6 +42,7 @@ use serde::{Deserialize, Serialize};
 use crate::client::Client;
 use crate::draw::{Choices, DrawnData};
 use crate::judge::{CheckResult, Run};
+pub(crate) use generated::Belief;
 use session::{Ended, Session};
 pub(crate) use sql::reads_clock;
 
@@ -230,7 +232,7 @@ macro_rules! define {
 // The order decides which bytes of a seed or of a fuzzing corpus select a workload, so new files go to the end.
 collect! { [
     register bank append write_skew long_fork time_travel unique foreign_key index ddl sql job_queue shared_tables locks
-    types objects
+    types objects generated
 ] }
 
 /// What differs between workloads. `self` has the data.
@@ -253,6 +255,12 @@ pub(crate) trait Definition {
     /// The tables with their first rows. By default, one table of registers with a row for each key.
     fn tables(&self) -> Tables {
         register::tables(self.rows())
+    }
+
+    /// A query for the tables that clients have created, if the workload has no [level](Definition::level). Each row has the parts
+    /// of a name.
+    fn list_tables(&self) -> &'static str {
+        sql::SELECT_TABLES
     }
 
     /// How many rows there can be. Their keys count from 0.
@@ -396,7 +404,12 @@ impl Workload {
 
     /// The files of earlier revisions have a table of their own, and commits that are later than the simulated time.
     pub(crate) fn allows_earlier_files(&self) -> bool {
-        !self.needs_time() && self.kind() != WorkloadKind::Sql
+        !self.needs_time() && !matches!(self.kind(), WorkloadKind::Sql | WorkloadKind::Generated)
+    }
+
+    /// Whether [`EngineOptions::postgres_dialect`](crate::EngineOptions::postgres_dialect) must be on.
+    pub fn needs_postgres_dialect(&self) -> bool {
+        self.kind() == WorkloadKind::Generated
     }
 
     /// Whether nodes must know the time, because transactions read the past by time or call `now()`.

@@ -156,7 +156,7 @@ pub async fn run_final<C: Client>(
     let invoked = client.now();
     let mut read = read_everything(&definition.tables().select_all, client).await?;
     if definition.level().is_none() {
-        read.tables = sql::read_tables(client).await?;
+        read.tables = sql::read_tables(client, definition.list_tables()).await?;
     }
     let mut session = Session::new(client, recorder, 0);
     session.invoke("final read");

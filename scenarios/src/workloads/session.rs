@@ -107,6 +107,11 @@ impl<'a, C: Client> Session<'a, C> {
         &mut self.attempt().body
     }
 
+    /// What the client knows of its own schema.
+    pub(super) fn belief(&mut self) -> &mut super::Belief {
+        self.recorder.beliefs.entry(self.client.id()).or_default()
+    }
+
     /// Records a call on a row for the linearizability checker.
     pub(super) fn ask(&mut self, key: u32, op: Op) {
         self.attempt().register = Some((u64::from(key), op, None));
@@ -208,9 +213,20 @@ impl<'a, C: Client> Session<'a, C> {
         params: &[Value],
         accepted: &[SqlState],
     ) -> Result<Result<Output, SqlState>, Stop> {
+        let answer = self.attempt_any(sql, params, |state| accepted.contains(&state)).await?;
+        Ok(answer.map_err(|error| error.state))
+    }
+
+    /// Like [`Session::attempt_to`], with a test for the errors that the caller handles.
+    pub(super) async fn attempt_any(
+        &mut self,
+        sql: &str,
+        params: &[Value],
+        is_accepted: impl Fn(SqlState) -> bool,
+    ) -> Result<Result<Output, Error>, Stop> {
         match self.execute_any(sql, params).await {
             Ok(output) => Ok(Ok(output)),
-            Err(Stop::Failure(Failure::Failed(error))) if accepted.contains(&error.state) => Ok(Err(error.state)),
+            Err(Stop::Failure(Failure::Failed(error))) if is_accepted(error.state) => Ok(Err(error)),
             Err(stop) => Err(self.judge(sql, stop)),
         }
     }

@@ -28,10 +28,11 @@ fn failures(scenario: &Scenario, run: Result<Run, SetupError>) -> Vec<String> {
 /// The workloads whose few statements the model understands.
 const MODELLED: [WorkloadKind; 3] = [WorkloadKind::Register, WorkloadKind::Bank, WorkloadKind::Append];
 
-/// The models here have no locks and no sequences. Workloads that need these are tested by the planted bugs of the engine.
+/// The models here have no locks, no sequences and no settings. Workloads that need these are tested by the planted bugs of the engine.
 fn without_waits() -> Vec<WorkloadKind> {
     let waits = |kind| {
-        matches!(kind, WorkloadKind::Types | WorkloadKind::Objects) || scenario(0, kind).workload.locks() == Some(true)
+        matches!(kind, WorkloadKind::Types | WorkloadKind::Objects | WorkloadKind::Generated)
+            || scenario(0, kind).workload.locks() == Some(true)
     };
     WorkloadKind::ALL.into_iter().filter(|kind| !waits(*kind)).collect()
 }

@@ -4,6 +4,7 @@ mod command_line;
 mod determinism;
 mod disk_conformance;
 mod filming;
+mod generated_sql;
 mod html_report;
 mod inspecting;
 mod kept_digests;

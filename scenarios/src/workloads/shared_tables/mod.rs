@@ -19,6 +19,7 @@ use super::{Definition, Operation, SharedTables, Tables, key, several, undeclare
 use crate::client::Client;
 use crate::draw::{Choices, DrawnData};
 use crate::judge::{CheckResult, Run};
+pub(super) use sql::level;
 
 macro_rules! declaration {
     ($($before:tt)*) => { collect! { $($before)* {

@@ -16,7 +16,7 @@ pub(super) fn refusal(state: SqlState) -> Refusal {
     }
 }
 
-pub(super) fn level(isolation: Isolation) -> &'static str {
+pub(in crate::workloads) fn level(isolation: Isolation) -> &'static str {
     match isolation {
         Isolation::ReadCommitted => "READ COMMITTED",
         Isolation::Snapshot => "REPEATABLE READ",

@@ -45,7 +45,7 @@ pub(super) use declaration;
 const FENCES: &str = "fences";
 const CREATE: &str = "CREATE TABLE fences (client INTEGER PRIMARY KEY, n INTEGER NOT NULL)";
 const FENCE: &str = "INSERT INTO fences (client, n) VALUES ($1, 1) ON CONFLICT (client) DO UPDATE SET n = fences.n + 1";
-const SELECT_TABLES: &str = "SELECT table_name FROM information_schema.tables \
+pub(super) const SELECT_TABLES: &str = "SELECT table_name FROM information_schema.tables \
                              WHERE table_type = 'BASE TABLE' AND table_schema = 'public' ORDER BY table_name";
 
 /// The longest statement, in bytes.
@@ -218,13 +218,14 @@ fn is_lost(error: &Error, open: bool) -> bool {
     is_conflict(error) || (is_expected(error) && (open || error.state != SqlState::NO_ACTIVE_TRANSACTION))
 }
 
-/// Reads the rows of all tables that scripts have created, at one log index.
+/// Reads the rows of all tables that the query `list` names, at one log index.
 pub(in crate::workloads) async fn read_tables<C: Client>(
     client: &mut C,
+    list: &str,
 ) -> Result<BTreeMap<String, Vec<Vec<Value>>>, SetupError> {
     let mut tries = 0;
     loop {
-        match read_tables_once(client).await {
+        match read_tables_once(client, list).await {
             Ok(tables) => return Ok(tables),
             Err((sql, failure)) => {
                 // The answer does not matter: there is nothing to undo.
@@ -235,17 +236,21 @@ pub(in crate::workloads) async fn read_tables<C: Client>(
     }
 }
 
-async fn read_tables_once<C: Client>(client: &mut C) -> Result<BTreeMap<String, Vec<Vec<Value>>>, (String, Failure)> {
+async fn read_tables_once<C: Client>(
+    client: &mut C,
+    list: &str,
+) -> Result<BTreeMap<String, Vec<Vec<Value>>>, (String, Failure)> {
     let mut tables = BTreeMap::new();
     select(client, "BEGIN READ ONLY").await?;
-    for row in select(client, SELECT_TABLES).await? {
-        let [Value::Text(table)] = row.as_slice() else {
+    for row in select(client, list).await? {
+        let parts = row.iter().map(|part| if let Value::Text(part) = part { Some(part.as_str()) } else { None });
+        let Some(parts) = parts.collect::<Option<Vec<&str>>>() else {
             let error = Error::new(SqlState::INTERNAL_ERROR, format!("the row {}", row.shown()));
-            return Err((SELECT_TABLES.to_owned(), Failure::Failed(error)));
+            return Err((list.to_owned(), Failure::Failed(error)));
         };
-        if table != FENCES && table != "progress" {
-            let rows = select(client, &format!("SELECT * FROM \"{}\"", table.replace('"', "\"\""))).await?;
-            tables.insert(table.to_string(), rows);
+        if parts != [FENCES] && parts != ["progress"] {
+            let quoted: Vec<String> = parts.iter().map(|part| format!("\"{}\"", part.replace('"', "\"\""))).collect();
+            tables.insert(parts.join("."), select(client, &format!("SELECT * FROM {}", quoted.join("."))).await?);
         }
     }
     select(client, "COMMIT").await?;

@@ -57,6 +57,7 @@ impl Tables {
             // A foreign key can also break when a row of the parent table is removed.
             let of = |name: &String| self.described.values().any(|parent| parent.name == *name && touched(parent));
             let keys = table.foreign_keys.iter().filter(move |key| here || of(&key.table));
+            let keys = keys.filter(|key| !table.options(&key.name).is_unvalidated);
             indexes.chain(keys.flat_map(|key| self.check_foreign_key(table, key))).collect::<Vec<Problem>>()
         });
         let news = problems.filter(|problem| !self.has(problem)).collect::<Vec<Problem>>();
@@ -132,7 +133,12 @@ impl Tables {
     fn check_foreign_key(&self, child: &Table, key: &ForeignKey) -> Vec<Problem> {
         let Some(parent) = self.described.values().find(|table| table.name == key.table) else { return Vec::new() };
         let of = |row: &Row, columns: &[usize]| columns.iter().map(|column| row[*column].clone()).collect::<Row>();
-        let encoded = |values: &Row| engine::sql::schema::row::encode(values);
+        // As in a key, so that `1.0` refers to `1.00`.
+        let encoded = |values: &Row| {
+            let mut bytes = Vec::new();
+            values.iter().for_each(|value| keys::encode_into(&mut bytes, value, false));
+            bytes
+        };
         let there: BTreeSet<Vec<u8>> = self.rows(parent).map(|(_, row)| encoded(&of(&row, &key.referenced))).collect();
         let problem = |(row_key, row): (RowKey, Row)| {
             let values = of(&row, &key.columns);
