@@ -146,7 +146,7 @@ impl Drive {
                     drive.evictions_ppm = around(100_000);
                 }
                 Class::WrongReads => {
-                    (drive.device.rot_read_ppm, drive.device.misdirect_read_ppm) = (around(500), around(500))
+                    (drive.device.rot_read_ppm, drive.device.misdirect_read_ppm) = (around(500), around(500));
                 }
                 Class::OldBlocks => drive.old_blocks_ppm = around(250_000),
                 Class::FullDisk | Class::Damage(_) => {}

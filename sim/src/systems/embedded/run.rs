@@ -233,7 +233,9 @@ impl Run {
             Snapshot { journal: journal.into_iter().map(|(id, _)| id).collect(), accounts, accounts_by_index, items };
         match self.ledger.borrow_mut().check(&snapshot, &promised, self.options.accounts) {
             Ok(counts) => {
-                CHECKERS.into_iter().zip(counts).for_each(|(checker, count)| self.machine.compared(checker, count))
+                for (checker, count) in CHECKERS.into_iter().zip(counts) {
+                    self.machine.compared(checker, count);
+                }
             }
             Err(broken) => self.report(broken),
         }
