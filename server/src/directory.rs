@@ -5,6 +5,7 @@
 //! lock        locked by the process that uses the directory
 //! raft/       the log
 //! store/      the state that results from the log
+//! tmp/        the temporary files of statements that run now
 //! ```
 //!
 //! `node.json` is written last, so a directory without it was never in use. A directory that holds anything else is

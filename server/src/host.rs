@@ -13,7 +13,7 @@ use std::time::{Duration, Instant, SystemTime};
 
 use engine::disk::{DeferringDisk, OsDisk};
 use engine::node::protocol::ClientId;
-use engine::node::{self, Config, Done, Freshness, GatewayOptions, Input, Node, Ready, Replica};
+use engine::node::{self, Config, Done, Freshness, GatewayOptions, Input, Node, Ready, Replica, TemporaryFiles};
 use engine::raft::{self, NodeId, Role, Term};
 use engine::sql::Output;
 use engine::storage::{AnyStorage, Engine};
@@ -22,8 +22,8 @@ use engine_postgres::{Admission, Call, Connection, Effect, Response, gateway_opt
 use crate::directory::{Directory, STORE};
 use crate::failure::Error;
 
-/// The unit of the node's timeouts. Nothing is lost on the way within a process, so only garbage collection and
-/// `lock_timeout` need it.
+/// The unit of the node's timeouts. Nothing is lost on the way within a process, so only garbage collection,
+/// `statement_timeout` and `lock_timeout` need it.
 pub const TICK: Duration = Duration::from_millis(25);
 
 /// The storage engine of new nodes.
@@ -39,17 +39,18 @@ type HostNode = Node<HostDisk, AnyStorage<HostDisk>>;
 pub struct Job {
     job: node::Job,
     replica: Replica<AnyStorage<HostDisk>>,
+    files: TemporaryFiles<OsDisk>,
 }
 
 impl Job {
     /// Runs the statement to its end. [`Host::finish`] takes the result.
     pub fn run(self) -> Done {
-        self.job.run(&self.replica, &|| {})
+        self.job.run_with(&self.replica, Some(&self.files), &|| {}, None)
     }
 
     /// Like [`Job::run`], and passes the rows of a query to `take` in parts.
     pub fn stream(self, mut take: impl FnMut(Output) -> ControlFlow<()>) -> Done {
-        self.job.stream(&self.replica, &mut take)
+        self.job.run_with(&self.replica, Some(&self.files), &|| {}, Some(&mut take))
     }
 
     pub fn client(&self) -> ClientId {
@@ -59,6 +60,7 @@ impl Job {
 
 pub struct Host {
     node: HostNode,
+    files: TemporaryFiles<OsDisk>,
     ready: Ready,
     next_tick: Instant,
     /// The time that the node was told last, in milliseconds since 1970. It never goes back.
@@ -71,8 +73,10 @@ impl Host {
     /// Opens the node in a directory, and creates one if the directory is missing or empty.
     pub fn open(path: &Path) -> Result<Self, Error> {
         let directory = Directory::open(path)?;
-        let node = start(directory.id, &DeferringDisk::new(directory.disk.clone()))?;
-        Ok(Self { node, ready: Ready::default(), next_tick: Instant::now(), time: 0, _directory: directory })
+        let files = TemporaryFiles::open(directory.disk.clone()).map_err(node::Error::from)?;
+        let mut node = start(directory.id, &DeferringDisk::new(directory.disk.clone()))?;
+        node.spill_to(&files);
+        Ok(Self { node, files, ready: Ready::default(), next_tick: Instant::now(), time: 0, _directory: directory })
     }
 
     /// A number for transactions that is higher than all that earlier processes have used with this directory: each
@@ -120,7 +124,7 @@ impl Host {
             respond(Response::collect(&mut self.node, reply));
         }
         for job in self.ready.jobs.drain(..) {
-            start(Job { job, replica: self.node.replica() });
+            start(Job { job, replica: self.node.replica(), files: self.files.clone() });
         }
         Ok(more)
     }

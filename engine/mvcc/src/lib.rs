@@ -247,6 +247,8 @@ pub trait Transaction {
     fn cancelled(&self) -> Option<&AtomicBool> {
         None
     }
+    /// Lets the host do something else, as before each access to the store. Statements call it during other long work.
+    fn pause(&self) {}
     /// A read-only view of the transaction as it was at a savepoint, without the writes since.
     fn past<'a>(&'a self, past: &'a mut Past) -> Box<dyn Transaction + 'a>;
     /// Another way into the transaction, which can write while this one reads. Only an overlay has it.

@@ -185,6 +185,10 @@ impl Transaction for Handle<'_> {
         self.overlay.base.modes()
     }
 
+    fn pause(&self) {
+        self.overlay.base.pause();
+    }
+
     fn cancelled(&self) -> Option<&AtomicBool> {
         self.overlay.base.cancelled()
     }

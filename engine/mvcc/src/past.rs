@@ -127,6 +127,10 @@ impl<S: Storage> Transaction for PastView<'_, S> {
         assert!(savepoint == self.txn.savepoint(), "the past has no writes to undo");
     }
 
+    fn pause(&self) {
+        self.reader.pause();
+    }
+
     fn cancelled(&self) -> Option<&AtomicBool> {
         self.reader.cancelled()
     }

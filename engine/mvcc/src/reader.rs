@@ -64,6 +64,12 @@ impl<'a, S: Storage> Reader<'a, S> {
         self.interrupts.map(|(_, cancelled)| cancelled)
     }
 
+    pub fn pause(self) {
+        if let Some((pause, _)) = self.interrupts {
+            pause();
+        }
+    }
+
     /// Uses the store for a moment.
     pub fn with<T>(self, work: impl FnOnce(&Store<S>) -> T) -> T {
         match self.store {
@@ -78,9 +84,7 @@ impl<'a, S: Storage> Reader<'a, S> {
     }
 
     fn look<T>(self, look: impl FnOnce(&S) -> Result<T, storage::Error>) -> Result<T, Error> {
-        if let Some((pause, _)) = self.interrupts {
-            pause();
-        }
+        self.pause();
         self.with(|store| {
             store.check_readable(self.at)?;
             Ok(look(store.storage())?)

@@ -208,6 +208,10 @@ impl<S: Storage> Transaction for View<'_, S> {
         Box::new(PastView::new(self.reader, self.txn, past))
     }
 
+    fn pause(&self) {
+        self.reader.pause();
+    }
+
     fn cancelled(&self) -> Option<&AtomicBool> {
         self.reader.cancelled()
     }

@@ -55,7 +55,8 @@ pub struct DatabaseOptions {
     /// Returns the time for AS OF SYSTEM TIME, in milliseconds since 1970, UTC. Without it, commits have no time, and
     /// only positions name the past.
     pub time: Option<fn() -> Time>,
-    /// The clock of EXPLAIN ANALYZE, since the engine has none of its own. Without it, EXPLAIN ANALYZE shows no times.
+    /// The clock of `statement_timeout` and EXPLAIN ANALYZE, since the engine has none of its own. It must not go back.
+    /// Without it, 1,000 steps count as a millisecond of the timeout, and EXPLAIN ANALYZE shows no times.
     pub clock: Option<Clock>,
 }
 

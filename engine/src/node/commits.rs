@@ -17,7 +17,7 @@ use crate::storage::Storage;
 
 knob! {
     /// No commit is proposed that leaves less space on the disk. Elections and questions take some too, and other programs.
-    SPARE_SPACE = "node.spare_space", 1 << 20, at least 0
+    pub(super) SPARE_SPACE = "node.spare_space", 1 << 20, at least 0
 }
 
 impl Gateway {
@@ -136,7 +136,7 @@ impl Gateway {
             return Err(sql::Error::new(SqlState::DISK_FULL, "the disk of this node is full").with_hint(hint));
         }
         self.space.free = self.space.free.map(|free| free - needed);
-        self.space.promised += needed;
+        self.space.promise(needed);
         Ok(())
     }
 

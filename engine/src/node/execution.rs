@@ -38,16 +38,18 @@ impl Gateway {
         }
     }
 
-    /// Runs a statement at once. If it needs too many steps, hands it out as a job instead.
+    /// Runs a statement at once. If it needs too many steps or temporary files, hands it out as a job instead.
     pub(super) fn run<S: Storage>(&mut self, mut job: Job, machine: &Machine<S>, out: &mut Ready) -> Result<(), Error> {
-        self.session(job.client).waiting = Waiting::Job(Canceller(Arc::clone(&job.cancelled)));
+        let deadline = self.deadline(&job.variables);
+        self.session(job.client).waiting = Waiting::Job(Canceller::new(&job, deadline));
         job.variables.inputs().inspect(|inputs| inputs.rewind());
-        let result = job.run_at_once(&machine.store(), self.options.steps_at_once);
+        let result = job.run_at_once(&machine.store(), &self.options, self.space.temporary.is_some());
         if let Some(result) = result {
             return self.finish(job.done(result), out);
         }
         probe!("a statement became a job");
         job.variables.inputs().inspect(|inputs| inputs.rewind());
+        self.has_timed_jobs |= deadline.is_some();
         out.jobs.push(job);
         Ok(())
     }
@@ -63,15 +65,18 @@ impl Gateway {
 
     /// Takes back a statement that has run, at once or as a job. If its session no longer waits for it, nothing happens,
     /// and its transaction is rolled back.
-    pub fn finish(&mut self, done: Done, out: &mut Ready) -> Result<(), Error> {
-        let session = self.sessions.get(&done.client);
-        let waits = session
-            .is_some_and(|session| session.request == done.request && matches!(session.waiting, Waiting::Job(_)));
-        if waits && done.result.as_ref().is_err_and(|failure| failure.is(SqlState::SEQUENCE_FIRST)) {
+    pub fn finish(&mut self, mut done: Done, out: &mut Ready) -> Result<(), Error> {
+        let session = self.sessions.get(&done.client).filter(|session| session.request == done.request);
+        let Some(Waiting::Job(canceller)) = session.map(|session| &session.waiting) else { return Ok(()) };
+        let has_failed_with = |state| done.result.as_ref().is_err_and(|failure| failure.is(state));
+        if has_failed_with(SqlState::SEQUENCE_FIRST) {
             self.wait_for_sequence(done);
             return Ok(());
         }
-        if waits { self.lock(done, out) } else { Ok(()) }
+        if canceller.has_timed_out() && has_failed_with(SqlState::QUERY_CANCELED) {
+            done.result = Err(done.variables.options().settings.timed_out().into());
+        }
+        self.lock(done, out)
     }
 
     /// Gets the locks that a statement has claimed.

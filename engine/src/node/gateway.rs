@@ -68,6 +68,8 @@ pub(super) struct Gateway {
     /// Whether a single query may have to wait for a table. Only the leader knows that without a message.
     pub(super) blocks_queries: bool,
     pub(super) journal: Journal,
+    /// Whether a job may have a deadline. If not, a tick need not look at the sessions.
+    pub(super) has_timed_jobs: bool,
 }
 
 impl Gateway {
@@ -100,6 +102,7 @@ impl Gateway {
             begins: 0,
             blocks_queries: false,
             journal: Journal::default(),
+            has_timed_jobs: false,
         }
     }
 

@@ -7,9 +7,9 @@
 //!
 //! | the session | what happens | what follows |
 //! | --- | --- | --- |
-//! | runs a statement | it needs too many steps | the session waits for a job, which takes its transaction along |
+//! | runs a statement | it needs too many steps, or temporary files | the session waits for a job, which takes its transaction along |
 //! | waits for a job | the job returns | the session takes the transaction back, and answers or commits |
-//! | waits for a job | [`Node::cancel`](super::Node::cancel) | the statement fails at its next step, and the job returns |
+//! | waits for a job | [`Node::cancel`](super::Node::cancel), or `statement_timeout` | the statement fails at its next step, and the job returns |
 //! | waits for a job | a newer request, the end of the connection, the idle timeout | the job is cancelled, and the transaction is rolled back |
 //! | waits for something else, or is gone | the job returns | nothing |
 //!
@@ -20,9 +20,11 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use super::GatewayOptions;
 use super::protocol::ClientId;
+use super::temporary::NoFiles;
 use crate::mvcc::{Store, Transaction, Txn, View};
-use crate::sql::executor::{Rows, STEPS_PER_MILLISECOND};
+use crate::sql::executor::{Rows, STEPS_PER_MILLISECOND, Spill};
 use crate::sql::functions::Registry;
 use crate::sql::locking::locks_first;
 use crate::sql::types::{Column, Value};
@@ -57,8 +59,16 @@ pub struct Job {
     pub(super) statement: Arc<Prepared>,
     pub(super) params: Vec<Value>,
     pub(super) variables: Variables,
+    pub(super) cancelled: Arc<Signals>,
+}
+
+/// What a job and its node tell each other while the job runs.
+#[derive(Debug, Default)]
+pub(super) struct Signals {
     /// Set once nobody waits for the job any more.
-    pub(super) cancelled: Arc<AtomicBool>,
+    is_cancelled: AtomicBool,
+    /// Whether the job waits for its client to take rows.
+    is_handing_over: AtomicBool,
 }
 
 /// The transaction that a statement belongs to.
@@ -88,12 +98,46 @@ pub struct Done {
     pub(super) result: Result<Output, Failure>,
 }
 
-/// Cancels a job when it is dropped.
-pub(super) struct Canceller(pub Arc<AtomicBool>);
+/// Cancels a job when its time is over, or when this is dropped.
+pub(super) struct Canceller {
+    signals: Arc<Signals>,
+    timer: Timer,
+}
+
+enum Timer {
+    Off,
+    /// The job is cancelled at this tick.
+    Until(u64),
+    Over,
+}
 
 impl Canceller {
+    pub fn new(job: &Job, deadline: Option<u64>) -> Self {
+        Self { signals: Arc::clone(&job.cancelled), timer: deadline.map_or(Timer::Off, Timer::Until) }
+    }
+
     pub fn cancel(&self) {
-        self.0.store(true, Ordering::Relaxed);
+        self.signals.is_cancelled.store(true, Ordering::Relaxed);
+    }
+
+    /// Lets a tick pass. Returns whether the job's time still runs.
+    pub fn tick(&mut self, now: u64) -> bool {
+        match &mut self.timer {
+            // A client may keep a portal open for as long as it likes.
+            Timer::Until(deadline) if self.signals.is_handing_over.load(Ordering::Relaxed) => {
+                *deadline = deadline.saturating_add(1);
+            }
+            Timer::Until(deadline) if *deadline <= now => {
+                self.timer = Timer::Over;
+                self.cancel();
+            }
+            Timer::Until(_) | Timer::Off | Timer::Over => {}
+        }
+        matches!(self.timer, Timer::Until(_))
+    }
+
+    pub fn has_timed_out(&self) -> bool {
+        matches!(self.timer, Timer::Over)
     }
 }
 
@@ -113,45 +157,82 @@ impl Place {
 }
 
 impl Job {
-    /// Runs the statement to its end. Calls `pause` before each access to the store, when the node may take inputs.
+    /// Runs the statement to its end. Calls `pause` before each access to the store and during other long work,
+    /// when the node may take inputs.
     pub fn run<S: Storage>(self, replica: &Replica<S>, pause: &dyn Fn()) -> Done {
-        self.run_with(replica, pause, None)
+        self.run_with(replica, None, pause, None)
     }
 
     /// Like [`Job::run`], but passes the rows of a query on as they come, so that they need no memory. The reply has only the
     /// rows after the last part. If `take` breaks, the query succeeds without more rows.
     pub fn stream<S: Storage>(self, replica: &Replica<S>, take: TakePart<'_>) -> Done {
-        self.run_with(replica, &|| {}, Some(take))
+        self.run_with(replica, None, &|| {}, Some(take))
     }
 
     pub fn client(&self) -> ClientId {
         self.client
     }
 
-    fn run_with<S: Storage>(mut self, replica: &Replica<S>, pause: &dyn Fn(), take: Option<TakePart<'_>>) -> Done {
-        let mut view = View::shared(&replica.0, self.place.txn()).interrupted(pause, &self.cancelled);
-        let result = execute(&self.statement, &self.params, &mut view, &self.variables, self.variables.options(), take);
+    /// Like [`Job::run`], or like [`Job::stream`] if there is a `take`. What exceeds `work_mem` continues in `files`, which are
+    /// usually the node's [`TemporaryFiles`](super::TemporaryFiles).
+    pub fn run_with<S: Storage>(
+        mut self,
+        replica: &Replica<S>,
+        files: Option<&dyn Spill>,
+        pause: &dyn Fn(),
+        take: Option<TakePart<'_>>,
+    ) -> Done {
+        let Signals { is_cancelled, is_handing_over } = &*self.cancelled;
+        let mut hand_over = take.map(|take| {
+            move |part| {
+                is_handing_over.store(true, Ordering::Relaxed);
+                let flow = take(part);
+                is_handing_over.store(false, Ordering::Relaxed);
+                flow
+            }
+        });
+        let take = hand_over.as_mut().map(|take| take as TakePart<'_>);
+        // The node keeps the time.
+        let mut options = self.variables.options();
+        options.settings.timeout = u64::MAX;
+        let mut view = View::shared(&replica.0, self.place.txn()).interrupted(pause, is_cancelled);
+        let result = execute(&self.statement, &self.params, &mut view, &self.variables, options, files, take);
         self.done(result)
     }
 
-    /// Runs the statement, unless it needs more than `most` steps. Then returns `None`, and the statement has done nothing.
-    pub(super) fn run_at_once<S: Storage>(&mut self, store: &Store<S>, most: u64) -> Option<Result<Output, Failure>> {
+    /// Runs the statement, unless it has to be a job. Then returns `None`, and the statement has done nothing.
+    pub(super) fn run_at_once<S: Storage>(
+        &mut self,
+        store: &Store<S>,
+        gateway: &GatewayOptions,
+        jobs_have_files: bool,
+    ) -> Option<Result<Output, Failure>> {
         let mut options = self.variables.options();
-        let allowed = options.settings.steps.min(options.settings.timeout.saturating_mul(STEPS_PER_MILLISECOND));
-        options.settings.steps = options.settings.steps.min(most);
-        let mut view = View::new(store, self.place.txn());
-        match execute(&self.statement, &self.params, &mut view, &self.variables, options, None) {
-            Err(Failure::Sql(error)) if error.state == SqlState::QUERY_CANCELED && most < allowed => {
-                let mut claims = self.place.txn().claims()?;
-                // A job may pass rows on, and cannot run again then.
-                if claims.lacks_locks() && self.statement.statement().is_read_only() {
-                    return Some(Err(locks_first().into()));
-                }
-                claims.begin_again();
-                None
-            }
-            result => Some(result),
+        let max_steps = options.settings.steps;
+        let at_once = gateway.steps_at_once.min(options.settings.timeout.saturating_mul(STEPS_PER_MILLISECOND));
+        let meter = self.variables.meter().filter(|_| gateway.makes_jobs());
+        if let Some(meter) = meter {
+            meter.limit(at_once);
+            options.settings.steps = max_steps.min(at_once);
         }
+        let no_files = NoFiles::default();
+        let files = jobs_have_files.then_some(&no_files as &dyn Spill);
+        let mut view = View::new(store, self.place.txn());
+        let result = execute(&self.statement, &self.params, &mut view, &self.variables, options, files, None);
+        let Err(failure) = &result else { return Some(result) };
+        let is_too_long = failure.is(SqlState::QUERY_CANCELED)
+            && meter.is_some_and(|meter| at_once < max_steps || meter.is_over_limit());
+        let needs_files = failure.is(SqlState::DISK_FULL) && no_files.were_wanted.get();
+        if !is_too_long && !needs_files {
+            return Some(result);
+        }
+        let mut claims = self.place.txn().claims()?;
+        // A job may pass rows on, and cannot run again then.
+        if claims.lacks_locks() && self.statement.statement().is_read_only() {
+            return Some(Err(locks_first().into()));
+        }
+        claims.begin_again();
+        None
     }
 
     pub(super) fn done(self, result: Result<Output, Failure>) -> Done {
@@ -167,14 +248,14 @@ fn execute(
     txn: &mut dyn Transaction,
     variables: &Variables,
     options: Options,
+    spill: Option<&dyn Spill>,
     take: Option<TakePart<'_>>,
 ) -> Result<Output, Failure> {
     let functions = Registry::default();
     #[cfg(test)]
     let functions = crate::tests::with_panics_at(functions);
-    // A node's time does not advance while it runs a statement, so there is no clock to measure with.
-    let environment =
-        Environment { functions: &functions, options, variables: Some(variables), spill: None, clock: None };
+    // The only clock of a node is its ticks, which a statement cannot read.
+    let environment = Environment { functions: &functions, options, variables: Some(variables), spill, clock: None };
     catch_panic(|| {
         let plan = statement.plan(params, txn, environment)?;
         if let (Some(take), Some(columns)) = (take, plan.columns())

@@ -41,8 +41,10 @@ mod shutdown;
 mod snapshot;
 mod space;
 mod statements;
+mod temporary;
 #[cfg(test)]
 mod tests;
+mod timeouts;
 mod version;
 
 use std::collections::BTreeSet;
@@ -58,6 +60,7 @@ pub use options::GatewayOptions;
 use protocol::{Body, Message, Reply, ReplyBody, Request};
 pub use repair::{Freshness, Repair, format, format_joining};
 pub use rescue::{Rescued, rescue};
+pub use temporary::TemporaryFiles;
 pub use version::{NEXT_VERSION, VERSION};
 
 use crate::buggify::{Buggify, Site};
@@ -291,6 +294,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
                 self.raft.tick();
                 let early = self.buggify.fires(Site::AskEarly);
                 self.gateway.tick(self.raft.leader(), early);
+                self.gateway.tick_jobs();
                 self.gateway.tick_locks(&mut self.out)?;
                 if let Some(manager) = &mut self.lock_manager {
                     manager.tick(&self.config.gateway, &mut self.gateway.journal);

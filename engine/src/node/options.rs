@@ -5,10 +5,13 @@ use crate::sql::executor::Settings;
 use crate::sql::types::Dialect;
 use crate::sql::{Locking, Options, Variables};
 
+/// With at least this many [`GatewayOptions::steps_at_once`], no statement becomes a job for its length.
+const NO_JOBS: usize = 1 << 40;
+
 knob! {
     /// The default of [`GatewayOptions::steps_at_once`]. It is higher than all limits of statements, but a simulation can
     /// make jobs of the shortest ones.
-    STEPS_AT_ONCE = "node.steps_at_once", 1 << 40, at least 0
+    STEPS_AT_ONCE = "node.steps_at_once", NO_JOBS, at least 0
 }
 
 #[derive(Clone, Debug)]
@@ -20,7 +23,7 @@ pub struct GatewayOptions {
     pub idle_ticks: u64,
     /// The same for a session that has locks, because others wait for it.
     pub idle_lock_ticks: u64,
-    /// How long a tick is, for `lock_timeout` and `pg_locks`.
+    /// How long a tick is, for `statement_timeout`, `lock_timeout` and `pg_locks`.
     pub tick_ms: u64,
     /// The isolation level that a session starts with.
     pub isolation: Isolation,
@@ -32,8 +35,8 @@ pub struct GatewayOptions {
     pub max_commit_bytes: usize,
     /// The most parsed statements kept for reuse.
     pub cached_statements: usize,
-    /// A statement that needs more steps is handed out as a [job](super::Job), which the host must run. By default none
-    /// does.
+    /// A statement that needs more steps is handed out as a [job](super::Job), which the host must run. A row is a step, and
+    /// so are 128 bytes that functions touch. By default no statement is a job, and `statement_timeout` then counts steps.
     pub steps_at_once: u64,
     /// The settings that a session starts with.
     pub statements: Options,
@@ -43,6 +46,11 @@ pub struct GatewayOptions {
 }
 
 impl GatewayOptions {
+    /// Whether the host has asked for long statements as jobs.
+    pub(super) fn makes_jobs(&self) -> bool {
+        self.steps_at_once < NO_JOBS as u64
+    }
+
     /// The settings of a new session.
     pub(super) fn variables(&self) -> Variables {
         Variables::starting(self.statements, self.most, self.isolation, self.locking, self.dialect)

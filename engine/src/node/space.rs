@@ -6,6 +6,10 @@
 //! depends on them. On any other disk the node ends. So does a node with peers: it could neither vote nor ask for a read
 //! index without a durable log, and its clients are better served by the others.
 
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+
+use super::temporary::Usage;
 use super::{Error, Node};
 use crate::disk::{self, Disk, ErrorKind};
 use crate::raft::{Index, Payload, Term};
@@ -17,8 +21,20 @@ pub(super) struct Space {
     /// What is left for commits; `None` if the disk cannot tell.
     pub free: Option<u64>,
     /// What the commits of this turn will take. They are applied in the next turn at the earliest.
-    pub promised: u64,
+    promised: u64,
     pub cost: Cost,
+    /// `None` if jobs have no temporary files.
+    pub temporary: Option<Arc<Usage>>,
+}
+
+impl Space {
+    /// Keeps space for a commit, also from temporary files.
+    pub fn promise(&mut self, bytes: u64) {
+        self.promised += bytes;
+        if let Some(usage) = &self.temporary {
+            usage.promised.fetch_add(bytes, Relaxed);
+        }
+    }
 }
 
 /// The last entry that was appended to the log while the disk was behind.
@@ -30,6 +46,9 @@ impl<D: Disk, S: Storage> Node<D, S> {
         self.disk.catch_up()?;
         let promised = std::mem::take(&mut self.gateway.space.promised);
         let promised = if self.gateway.proposals.under_way() > 0 { promised } else { 0 };
+        if let Some(usage) = &self.gateway.space.temporary {
+            usage.promised.store(promised, Relaxed);
+        }
         let free = self.disk.free_space()?.map(|free| free.saturating_sub(promised));
         // Garbage collection and commits share the space.
         let for_collection = self.machine.replace(|store| {

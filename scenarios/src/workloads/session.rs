@@ -425,5 +425,6 @@ pub(super) fn is_expected(error: &Error) -> bool {
     );
     // The classes of a lost connection, of too few resources, and of a node that shuts down.
     let classes = [SqlState::CONNECTION_FAILURE, SqlState::OUT_OF_MEMORY, SqlState::ADMIN_SHUTDOWN];
-    has_lost_transaction || classes.into_iter().any(|class| error.state.has_class_of(class))
+    let has_lost_file = error.state == SqlState::IO_ERROR;
+    has_lost_transaction || has_lost_file || classes.into_iter().any(|class| error.state.has_class_of(class))
 }

@@ -148,11 +148,11 @@ fn all_commands_of_psql_run() {
     orrery.run(&format!("\\unset ON_ERROR_STOP\n{}", lines.concat()));
 }
 
-/// The timeout counts steps, so this does not depend on the machine. A scan for each row would exceed it.
+/// The limit counts rows, so this does not depend on the machine. A scan for each row would exceed it.
 #[test]
 fn a_subquery_for_each_column_does_not_scan() {
     let orrery = Database::orrery();
-    let query = "SET statement_timeout = 100;
+    let query = "SET max_steps = 100000;
                  SELECT bool_and(attname = (SELECT attname FROM pg_attribute
                      WHERE attrelid = a.attrelid AND attnum = a.attnum)) FROM pg_attribute a";
     assert_eq!(orrery.query(query), "t\n");

@@ -13,6 +13,7 @@ mod locks;
 mod node;
 mod packet;
 mod running;
+mod temporary;
 mod witness;
 
 use std::cell::RefCell;

@@ -18,6 +18,7 @@ use xxhash_rust::xxh3::xxh3_64;
 use super::causes::{Causes, Watch};
 use super::disk::NodeDisk;
 use super::running::{self, Running};
+use super::temporary::NodeFiles;
 use super::{Packet, SNAPSHOT, contents, gauges, locks};
 use crate::hardware::disk::SimDisk;
 use crate::hardware::draw::Dice;
@@ -27,6 +28,9 @@ use crate::universe::system::{Gauge, Input, Node, Output, Repair, Role, Status};
 
 /// With a retention up to this, a statement can wait for the next garbage collection before its client gives up.
 const SHORT_RETENTION: u64 = 20;
+
+/// A statement that runs at once takes no virtual time. So longer ones are always jobs, which can time out.
+const MOST_STEPS_AT_ONCE: u64 = 1_000_000;
 
 pub struct OrreryNode {
     pub node: node::Node<NodeDisk, AnyStorage<NodeDisk>>,
@@ -39,6 +43,8 @@ pub struct OrreryNode {
     jobs: Vec<Job>,
     /// Those that have begun. They come after it here, because dropping the node cancels them.
     running: Vec<Running>,
+    /// `None` if jobs have no temporary files.
+    temporary: Option<NodeFiles>,
     stack_bytes: usize,
     /// Whether the node is like the server: alone, and on a disk that defers changes.
     survives_full_disk: bool,
@@ -74,8 +80,12 @@ impl OrreryNode {
             has_new_store.set(freshness == node::Freshness::Empty);
             storage.open(seen.clone(), "store", freshness)
         };
+        let temporary = NodeFiles::open(scenario, seed, disk).map_err(|error| death(error.into()))?;
         let mut node = node::Node::open(config(scenario, id), seen.clone(), seed, open)
             .map_err(|error| death(check_space(error, survives_full_disk)))?;
+        if let Some(temporary) = &temporary {
+            node.spill_to(&temporary.files);
+        }
         if let Some(margin) = scenario.engine.log_margin {
             node.limit_log(margin);
         }
@@ -92,6 +102,7 @@ impl OrreryNode {
             ready: Ready::default(),
             jobs: Vec::new(),
             running: Vec::new(),
+            temporary,
             stack_bytes: running::stack_bytes(scenario),
             survives_full_disk,
             lock_steps: Cell::new(0),
@@ -130,6 +141,7 @@ fn config(scenario: &Scenario, id: u8) -> Config {
             idle_lock_ticks: u64::from(scenario.client_timeout_ms.div_ceil(options.tick_ms)) * 2,
             locking: if options.locks { Locking::On } else { Locking::Off },
             dialect: if options.postgres_dialect { Dialect::Postgres } else { Dialect::Orrery },
+            steps_at_once: GatewayOptions::default().steps_at_once.min(MOST_STEPS_AT_ONCE),
             ..GatewayOptions::default()
         },
         flush_every: u64::from(options.flush_every),
@@ -243,7 +255,7 @@ impl Node for OrreryNode {
         let collects_soon = self.options.retention.is_some_and(|retention| retention <= SHORT_RETENTION);
         for job in self.jobs.drain(..) {
             self.running.push(Running::start(
-                job,
+                (job, self.temporary.as_mut().map(NodeFiles::for_job)),
                 self.node.replica(),
                 self.stack_bytes,
                 now_ns,
@@ -259,6 +271,15 @@ impl Node for OrreryNode {
             done.extend(result);
             goes_on
         });
+        if let Some(temporary) = &self.temporary {
+            // The power can fail while a job removes a file, which tells nobody.
+            if !self.disk.is_running() {
+                return Err(Death::PowerLoss);
+            }
+            if self.running.is_empty() {
+                temporary.assert_none_left();
+            }
+        }
         done.into_iter().try_for_each(|done| self.take(node::Input::Done(Box::new(done)))).map_err(death)
     }
 

@@ -1,7 +1,7 @@
 //! A statement that runs apart from its node, and takes virtual time.
 //!
 //! The engine runs such a statement as a whole. Here it is a coroutine with a stack of its own, which stops before each
-//! access to the store and goes on in a later turn of the node. In between, the node serves others, applies commits and
+//! access to the store, and at the checkpoints of other long work. It goes on in a later turn of the node. In between, the node serves others, applies commits and
 //! collects garbage, as it does beside the threads of a server.
 
 use std::cell::RefCell;
@@ -9,9 +9,11 @@ use std::cell::RefCell;
 use corosensei::stack::DefaultStack;
 use corosensei::{Coroutine, CoroutineResult};
 use engine::node::{Done, Job, Replica};
+use engine::sql::executor::Spill;
 use scenarios::{AnyStorage, Scenario, WorkloadKind};
 
 use super::disk::NodeDisk;
+use super::temporary::JobFiles;
 use crate::hardware::draw::{Dice, below};
 use crate::host::stacks;
 
@@ -55,7 +57,7 @@ enum Stall {
 
 impl Running {
     pub fn start(
-        job: Job,
+        (job, files): (Job, Option<JobFiles>),
         replica: Replica<AnyStorage<NodeDisk>>,
         stack_bytes: usize,
         now_ns: u64,
@@ -64,7 +66,9 @@ impl Running {
         dice: &mut Dice,
     ) -> Self {
         let stack = STACKS.with_borrow_mut(Vec::pop).unwrap_or_else(|| stacks::for_coroutine(stack_bytes));
-        let coroutine = Coroutine::with_stack(stack, move |coroutine, ()| job.run(&replica, &|| coroutine.suspend(())));
+        let coroutine = Coroutine::with_stack(stack, move |coroutine, ()| {
+            job.run_with(&replica, files.as_ref().map(|files| files as &dyn Spill), &|| coroutine.suspend(()), None)
+        });
         let pace_ns = PACES[below(dice, PACES.len() as u64) as usize];
         let stall =
             if collects_soon && below(dice, 2) == 0 { Stall::After(3 + below(dice, STALLS)) } else { Stall::Never };

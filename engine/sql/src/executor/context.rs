@@ -4,12 +4,12 @@ use std::cell::{Cell, OnceCell, RefCell};
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::rc::Rc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use super::batch::Batch;
+use super::budget::{Budget, Deadline};
 use super::hash::AddressMap;
-
 use super::store::Store;
 use super::subquery::Memos;
 use super::{Boxed, Clock, Operator, Outer, Spill};
@@ -23,18 +23,21 @@ use crate::settings::{Options, Settings, Variables};
 use crate::types::Value;
 use engine_mvcc::{Read, Transaction};
 
+knob! {
+    /// Operators that can use temporary files do so beyond this many bytes, even if `work_mem` allows more. Unlike a tiny
+    /// `work_mem`, a tiny value fails no statement. It can change the order of rows that no ORDER BY fixes.
+    SPILL_AFTER = "spill.memory", 1 << 40, at least 0
+}
+
 /// What a statement runs with. A context serves one execution, because it accumulates usage and cached answers.
 pub struct Context<'a> {
-    txn: Option<&'a dyn Transaction>,
+    pub(super) txn: Option<&'a dyn Transaction>,
     read: Read,
     params: &'a [Value],
-    settings: Settings,
+    pub(super) settings: Settings,
     spill: Option<&'a dyn Spill>,
-    cancelled: Option<&'a AtomicBool>,
     profile: Option<&'a Profile>,
-    steps: Cell<u64>,
-    /// The lower of the two limits on steps. It is 0 if routines share them, so that only those pay for the shared count.
-    most_steps: u64,
+    pub(super) budget: Budget<'a>,
     memory: Cell<usize>,
     /// Bytes of temporary files. Shared with the files, which subtract their length when they are dropped.
     temporary: OnceCell<Rc<Cell<u64>>>,
@@ -43,9 +46,9 @@ pub struct Context<'a> {
     /// How many times any common table expression was computed.
     made: Cell<u64>,
     pub(super) memos: RefCell<Memos>,
-    variables: Option<&'a Variables>,
+    pub(super) variables: Option<&'a Variables>,
     /// For the statements of routines.
-    functions: Option<&'a Registry>,
+    pub(super) functions: Option<&'a Registry>,
     trigger_depth: u16,
     /// The results of casts of constants and parameters, by the address of the operand.
     pub(super) casts: RefCell<AddressMap<Value>>,
@@ -55,7 +58,9 @@ pub struct Context<'a> {
 
 impl<'a> Context<'a> {
     pub fn new(txn: &'a dyn Transaction, params: &'a [Value]) -> Self {
-        Self { txn: Some(txn), cancelled: txn.cancelled(), ..Self::without_data(params) }
+        let mut context = Self { txn: Some(txn), ..Self::without_data(params) };
+        context.budget.cancelled = txn.cancelled();
+        context
     }
 
     /// For expressions that read no tables. A scan fails.
@@ -66,10 +71,8 @@ impl<'a> Context<'a> {
             params,
             settings: Settings::default(),
             spill: None,
-            cancelled: None,
             profile: None,
-            steps: Cell::new(0),
-            most_steps: u64::MAX,
+            budget: Budget::new(),
             memory: Cell::new(0),
             temporary: OnceCell::new(),
             ctes: RefCell::default(),
@@ -86,7 +89,7 @@ impl<'a> Context<'a> {
     #[must_use]
     pub fn with_settings(mut self, settings: Settings) -> Self {
         self.settings = settings;
-        self.most_steps = settings.most_steps();
+        self.budget.limit(&settings);
         self
     }
 
@@ -102,7 +105,8 @@ impl<'a> Context<'a> {
     pub(crate) fn with_functions(mut self, functions: &'a Registry) -> Self {
         self.functions = Some(functions);
         if let Some(run) = &functions.run {
-            (self.most_steps, self.trigger_depth) = (0, run.trigger_depth());
+            self.budget.unchecked_steps.set(0);
+            self.trigger_depth = run.trigger_depth();
         }
         self
     }
@@ -117,10 +121,11 @@ impl<'a> Context<'a> {
     pub(super) fn call(&self, called: &Called, args: Vec<Value>) -> Result<Vec<Value>, Failure> {
         let (txn, functions) = self.txn.zip(self.functions).ok_or_else(Called::outside_of_statement)?;
         let options = Options { settings: self.settings, ..self.variables.map(Variables::options).unwrap_or_default() };
+        let clock = self.budget.deadline.map(|deadline| deadline.clock);
         called.evaluate(
             args,
             txn,
-            Environment { functions, options, variables: self.variables, spill: self.spill, clock: None },
+            Environment { functions, options, variables: self.variables, spill: self.spill, clock },
         )
     }
 
@@ -134,7 +139,7 @@ impl<'a> Context<'a> {
     /// Setting the flag cancels the statement (57014) at its next step.
     #[must_use]
     pub fn with_cancellation(mut self, cancelled: &'a AtomicBool) -> Self {
-        self.cancelled = Some(cancelled);
+        self.budget.cancelled = Some(cancelled);
         self
     }
 
@@ -154,7 +159,7 @@ impl<'a> Context<'a> {
     }
 
     pub fn steps(&self) -> u64 {
-        self.steps.get()
+        self.budget.steps.get()
     }
 
     pub(super) fn txn(&self) -> Result<&'a dyn Transaction, Failure> {
@@ -178,40 +183,6 @@ impl<'a> Context<'a> {
 
     pub(super) fn spill(&self) -> Option<&'a dyn Spill> {
         self.spill
-    }
-
-    /// Counts steps. Fails when they exceed the limit or the statement was cancelled.
-    #[inline]
-    pub(crate) fn step(&self, count: usize) -> Result<(), Failure> {
-        let steps = self.steps.get().saturating_add(count as u64);
-        self.steps.set(steps);
-        if steps > self.most_steps && !self.shares_steps(count) {
-            return Err(self.too_many_steps());
-        }
-        if self.cancelled.is_some_and(|cancelled| cancelled.load(Ordering::Relaxed)) {
-            return Err(Error::new(SqlState::QUERY_CANCELED, "the statement was cancelled").into());
-        }
-        Ok(())
-    }
-
-    /// Counts steps for a statement with routines. Returns false for any other, and beyond the limit.
-    #[cold]
-    fn shares_steps(&self, count: usize) -> bool {
-        let run = self.functions.and_then(|functions| functions.run.as_ref());
-        run.is_some_and(|run| run.add_steps(count as u64) <= self.settings.most_steps())
-    }
-
-    #[cold]
-    fn too_many_steps(&self) -> Failure {
-        let Settings { steps, timeout, .. } = self.settings;
-        let most = self.settings.most_steps();
-        let (message, hint) = if most == steps {
-            (format!("the statement exceeded its limit of {steps} steps"), "raise max_steps, or process fewer rows")
-        } else {
-            let message = format!("the statement exceeded its timeout of {timeout} ms ({most} steps)");
-            (message, "raise statement_timeout, or process fewer rows")
-        };
-        Error::new(SqlState::QUERY_CANCELED, message).with_hint(hint).into()
     }
 
     pub(super) fn out_of_memory(&self) -> Failure {
@@ -274,14 +245,18 @@ impl<'a> Context<'a> {
 
 impl<'a> Environment<'a> {
     pub fn context(&self, txn: &'a dyn Transaction, params: &'a [Value]) -> Context<'a> {
-        let context = Context::new(txn, params)
+        let mut context = Context::new(txn, params)
             .with_settings(self.options.settings)
             .with_variables(self.variables)
             .with_functions(self.functions);
-        match self.spill {
-            Some(spill) => context.with_spill(spill),
-            None => context,
+        context.spill = self.spill;
+        let timeout_ms = self.options.settings.timeout;
+        if timeout_ms < u64::MAX
+            && let (Some(clock), Some(meter)) = (self.clock, self.variables.and_then(Variables::meter))
+        {
+            context.budget.deadline = Some(Deadline::new(clock, timeout_ms, meter));
         }
+        context
     }
 }
 
@@ -289,11 +264,14 @@ impl<'a> Environment<'a> {
 pub(super) struct Memory<'a> {
     ctx: &'a Context<'a>,
     taken: usize,
+    /// Beyond this many bytes of the statement, an operator spills.
+    spill_limit: usize,
 }
 
 impl<'a> Memory<'a> {
     pub fn new(ctx: &'a Context<'a>) -> Self {
-        Self { ctx, taken: 0 }
+        let most = if ctx.spill.is_some() { SPILL_AFTER.get() } else { usize::MAX };
+        Self { ctx, taken: 0, spill_limit: ctx.settings.memory.min(most) }
     }
 
     /// Reserves memory, always. Returns whether that is within the limit; if not, the caller must spill and `clear`, or
@@ -301,7 +279,11 @@ impl<'a> Memory<'a> {
     /// others hold.
     #[inline]
     pub fn take(&mut self, bytes: usize) -> bool {
-        let limit = self.ctx.settings.memory;
+        self.take_within(bytes, self.spill_limit)
+    }
+
+    #[inline]
+    fn take_within(&mut self, bytes: usize, limit: usize) -> bool {
         let total = self.ctx.memory.get() + bytes;
         self.ctx.memory.set(total);
         self.taken += bytes;
@@ -310,7 +292,7 @@ impl<'a> Memory<'a> {
 
     /// Reserves memory, or fails: for rows that cannot spill.
     pub fn must_take(&mut self, bytes: usize) -> Result<(), Failure> {
-        if self.take(bytes) { Ok(()) } else { Err(self.ctx.out_of_memory()) }
+        if self.take_within(bytes, self.ctx.settings.memory) { Ok(()) } else { Err(self.ctx.out_of_memory()) }
     }
 
     /// Reserves a little bookkeeping per spilled row. Fails only if the bookkeeping alone exceeds the limit, because

@@ -72,6 +72,7 @@ impl<'e> Env<'e> {
             Expr::Unary(op, expr) if *op != Unary::Not => unary(*op, &*self.value(expr, row)?)?,
             Expr::Binary(op, a, b) if is_scalar(*op) => match self.integer(expr, row, NESTED) {
                 Some(n) => Value::Integer(n),
+                None if *op == Binary::Concat => self.concat(a, b, row)?,
                 None => binary(*op, &*self.value(a, row)?, &*self.value(b, row)?)?,
             },
             Expr::Case { operand, branches, otherwise } => {
@@ -107,7 +108,7 @@ impl<'e> Env<'e> {
             }
             Expr::Call(Function::Routine(called), args) => self.routine(called, args, row)?,
             Expr::Call(function, args) => {
-                let call = |args: &[&Value]| function.call_for(self.ctx.caller(), args);
+                let call = |args: &[&Value]| self.ctx.metered(args, || function.call_for(self.ctx.caller(), args));
                 match args.as_slice() {
                     [a] => call(&[&*self.value(a, row)?])?,
                     [a, b] => call(&[&*self.value(a, row)?, &*self.value(b, row)?])?,
@@ -124,6 +125,13 @@ impl<'e> Env<'e> {
     }
 
     #[inline(never)]
+    fn concat(self, a: &Expr, b: &Expr, row: Tuple<'_>) -> Result<Value, Failure> {
+        let (a, b) = (self.value(a, row)?, self.value(b, row)?);
+        self.ctx.touch(a.shallow_size() + b.shallow_size())?;
+        Ok(binary(Binary::Concat, &a, &b)?)
+    }
+
+    #[inline(never)]
     fn routine(self, called: &Called, args: &[Expr], row: Tuple<'_>) -> Result<Value, Failure> {
         let args = args.iter().map(|arg| self.evaluate(arg, row)).collect::<Result<_, _>>()?;
         Ok(self.ctx.call(called, args)?.pop().into())
@@ -131,7 +139,11 @@ impl<'e> Env<'e> {
 
     #[inline(never)]
     fn cast(self, operand: &Expr, to: DataType, row: Tuple<'_>) -> Result<Value, Failure> {
-        let cast = || self.evaluate(operand, row)?.cast_for(to, self.ctx.caller());
+        let cast = || {
+            let value = self.evaluate(operand, row)?;
+            self.ctx.touch(value.shallow_size())?;
+            value.cast_for(to, self.ctx.caller())
+        };
         // A plan serves sessions in all time zones, so it cannot hold the result.
         if to.widest().is_basic() || !matches!(operand, Expr::Constant(_) | Expr::Parameter(_)) {
             return cast();

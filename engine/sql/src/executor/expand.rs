@@ -31,6 +31,7 @@ fn start(call: &Expr, row: &[Value], env: Env<'_>) -> Result<Values, Failure> {
     if let Function::Routine(called) = function {
         return Ok(Box::new(env.ctx.call(called, args)?.into_iter().map(Ok)));
     }
+    env.ctx.touch(args.iter().map(Value::shallow_size).sum())?;
     function.rows(env.ctx.caller(), &args.iter().collect::<Vec<_>>())
 }
 

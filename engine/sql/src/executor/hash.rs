@@ -174,11 +174,12 @@ fn compute(exprs: &[&Expr], row: &[Value], computed: &mut Batch, env: Env<'_>) -
     computed.try_push_with(fill).inspect_err(|_| computed.truncate(rows))
 }
 
-/// Whether the error comes from the values, and not from limits, cancellation or the store.
+/// Whether the error comes from the values, and not from limits, cancellation, temporary files or the store.
 fn is_of_values(failure: &Failure) -> bool {
     use SqlState as State;
-    matches!(failure, Failure::Sql(error)
-        if ![State::QUERY_CANCELED, State::OUT_OF_MEMORY, State::INTERNAL_ERROR].contains(&error.state))
+    const OTHERS: [State; 5] =
+        [State::QUERY_CANCELED, State::OUT_OF_MEMORY, State::DISK_FULL, State::IO_ERROR, State::INTERNAL_ERROR];
+    matches!(failure, Failure::Sql(error) if !OTHERS.contains(&error.state))
 }
 
 /// A key in place: some columns of a row.

@@ -12,6 +12,7 @@ pub(super) fn like(
     escape: Option<char>,
     insensitive: bool,
 ) -> Result<bool, Failure> {
+    ctx.touch(text.len())?;
     if insensitive {
         let (text, pattern) = (text.to_lowercase(), pattern.to_lowercase());
         // The pattern is in lower case now, and so are the escape characters in it.

@@ -99,8 +99,10 @@ impl<'a> LookupJoin<'a> {
         let (table, (keys, positions)) = (&self.right.table, self.keys(&left));
         let mut rows = left.select(self.columns.iter().copied());
         let (mut found, mut failure) = (vec![false; rows.len()], None);
+        let mut bytes = 0;
         self.ctx.txn()?.read_all(&keys, self.ctx.read(), &mut |number, (key, value)| {
             found[positions[number]] = true;
+            bytes += value.len();
             let row = rows.row_mut(positions[number]);
             let decoded = self.decoder.decode(value, row).and_then(|()| match self.row_key {
                 Some(slot) => table.parse_row_key(key).map(|key| row[slot] = key.to_value()),
@@ -110,6 +112,7 @@ impl<'a> LookupJoin<'a> {
                 failure = Some(error);
             }
         })?;
+        self.ctx.touch(bytes)?;
         failure.map_or(Ok((rows, found)), |error| Err(error.into()))
     }
 }

@@ -18,6 +18,7 @@ mod access;
 mod accumulate;
 mod aggregate;
 mod batch;
+mod budget;
 mod common;
 mod context;
 mod dense;

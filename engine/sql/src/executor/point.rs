@@ -75,6 +75,7 @@ impl Operator for Point<'_> {
         if !can_exist || !self.ctx.txn()?.read_to(&mut self.value, &self.key, self.ctx.read())? {
             return Ok(None);
         }
+        self.ctx.touch_row(self.value.len())?;
         let mut batch = Batch::nulls(columns.len(), 1);
         let row = batch.row_mut(0);
         table.decode_columns(&self.value, columns, row)?;

@@ -113,6 +113,7 @@ impl<'a> Scan<'a> {
         row: &mut [Value],
         env: Env<'_>,
     ) -> Result<bool, Failure> {
+        self.ctx.touch_row(value.len())?;
         let is_sure = match &stored.screen {
             None => false,
             Some((screen, is_whole)) => match screen.admits(value) {

@@ -1,6 +1,6 @@
 //! Temporary files: data that does not fit in memory, written in blocks and read back in order.
 //!
-//! A file is unlinked as soon as it is open, so the operating system frees it with the last handle, even after a crash.
+//! A file of a [`DiskSpill`] is unlinked as soon as it is open, so the operating system frees it with the last handle, even after a crash.
 //! Older versions kept the names; opening the directory removes the files that they [left behind](leftovers). The
 //! checksums of the blocks stay in memory, so a block that the disk returns changed fails the statement.
 
@@ -73,12 +73,15 @@ impl<F: disk::File> SpillFile for DiskSpillFile<F> {
 
 /// A disk error on a temporary file fails only the statement; a power loss ends the process.
 fn failure(error: disk::Error) -> Failure {
-    let state = match &error.kind {
+    let (state, hint) = match &error.kind {
         ErrorKind::PowerLoss => return Failure::Storage(storage::Error::Disk(error)),
-        ErrorKind::NoSpace => SqlState::DISK_FULL,
-        _ => SqlState::IO_ERROR,
+        ErrorKind::NoSpace => (
+            SqlState::DISK_FULL,
+            "free some space, or raise work_mem; a server keeps half of the free space for its log",
+        ),
+        _ => (SqlState::IO_ERROR, "the statement has no effect; check the disk, and try again"),
     };
-    Error::new(state, format!("a temporary file failed: {error}")).into()
+    Error::new(state, format!("a temporary file failed: {error}")).with_hint(hint).into()
 }
 
 knob! {
@@ -146,6 +149,7 @@ impl<'a> Writer<'a> {
             self.file.bytes.write_at(&self.buffer, offset).map_err(failure)?;
             self.file.blocks.push(Block { offset, length, checksum: crc32fast::hash(&self.buffer) });
             self.buffer.clear();
+            self.ctx.pause();
         }
         Ok(())
     }
@@ -184,6 +188,7 @@ impl Reader {
                         return Err(failure(error));
                     }
                     Ok(()) if tries == READ_TRIES => {
+                        probe!("a damaged temporary file has failed its statement");
                         let message = "a temporary file is corrupt: its checksum does not match";
                         return Err(Error::new(SqlState::IO_ERROR, message).into());
                     }

@@ -3,7 +3,8 @@
 use crate::error::SqlState;
 
 /// A statement cannot go on after these.
-const FINAL: [SqlState; 3] = [SqlState::QUERY_CANCELED, SqlState::SNAPSHOT_TOO_OLD, SqlState::DISK_FULL];
+const FINAL: [SqlState; 4] =
+    [SqlState::QUERY_CANCELED, SqlState::SNAPSHOT_TOO_OLD, SqlState::DISK_FULL, SqlState::IO_ERROR];
 
 /// Whether a handler for `condition` catches a state. `None` is OTHERS, and a code that ends in 000 is a class.
 pub(super) fn catches(condition: Option<SqlState>, state: SqlState) -> bool {

@@ -131,7 +131,7 @@ pub(super) const DEFINITIONS: [Definition; 22] = [
             get: |values| Slot::Long(&mut values.limits.timeout),
             most: unbounded,
         }),
-        about: "The time limit of a statement, where 1000 steps count as a millisecond; 0 means no limit.",
+        about: "The time limit of a statement; without a clock, 1000 steps count as a millisecond; 0 means no limit.",
     },
     Definition {
         name: "temp_file_limit",

@@ -13,6 +13,7 @@ use crate::error::notice::Notice;
 use crate::error::{Error, Failure, SqlState};
 use crate::schema::sequence::{Blocks, Position, Sequence, Wanted};
 use crate::settings::Pending;
+use crate::settings::meter::Meter;
 use crate::types::{Description, TimestampTz};
 use engine_base::latch::Latch;
 use engine_mvcc::{Time, Transaction};
@@ -36,6 +37,7 @@ pub struct Inputs {
     description: Latch<Option<Arc<Description>>>,
     /// The client's text of the last statement that could call `current_query`. Other statements do not take this latch.
     query: Latch<Option<Arc<str>>>,
+    pub(super) meter: Meter,
 }
 
 #[derive(Debug, Default)]
@@ -88,6 +90,7 @@ impl Inputs {
             is_described: false.into(),
             description: Latch::default(),
             query: Latch::default(),
+            meter: Meter::default(),
         }
     }
 
@@ -95,6 +98,7 @@ impl Inputs {
     #[inline]
     pub fn begin(&self, time: Option<Time>, is_in_transaction: bool) {
         self.is_in_transaction.store(is_in_transaction, Relaxed);
+        self.meter.begin();
         self.rewind_effects();
         for place in &self.times[usize::from(is_in_transaction)..] {
             place.store(time.unwrap_or(u64::MAX), Relaxed);
@@ -112,6 +116,7 @@ impl Inputs {
 
     /// The statement runs again.
     pub fn rewind(&self) {
+        self.meter.rewind();
         self.rewind_effects();
         if self.has_drawn.load(Relaxed) {
             let draws = &mut *self.draws.write();

@@ -1,11 +1,11 @@
 //! The settings of a session, for SET, RESET and SHOW. They include the limits of statements.
 //!
 //! A setting has an initial value, which is fixed or given by [`Options`]. The operator of the database may also give
-//! a maximum. Time is measured in steps and not by a clock, so that a statement that takes too long fails at the same
-//! point everywhere: [`STEPS_PER_MILLISECOND`] steps count as one millisecond of `statement_timeout`.
+//! a maximum. Where there is no clock, [`STEPS_PER_MILLISECOND`] steps count as one millisecond of `statement_timeout`.
 
 mod definitions;
 pub mod inputs;
+pub(crate) mod meter;
 mod number;
 mod options;
 mod reported;
@@ -173,6 +173,11 @@ impl Variables {
     #[doc(hidden)]
     pub fn inputs(&self) -> Option<&Inputs> {
         self.inputs.as_deref()
+    }
+
+    #[doc(hidden)]
+    pub fn meter(&self) -> Option<&meter::Meter> {
+        self.inputs().map(|inputs| &inputs.meter)
     }
 
     #[doc(hidden)]

@@ -1,5 +1,7 @@
 //! The settings that the layers above get as plain values: the limits of an execution, and which statements take locks.
 
+use crate::error::{Error, SqlState};
+
 #[derive(Clone, Copy, Debug)]
 pub struct Options {
     /// Whether to run the optimizer. Tests switch it off to compare results.
@@ -22,8 +24,7 @@ pub struct Settings {
     pub temporary: u64,
     /// Steps: rows that operators look at.
     pub steps: u64,
-    /// Statement timeout in milliseconds. Each counts as [`STEPS_PER_MILLISECOND`] steps; no clock is read, so all
-    /// replicas agree on whether a statement timed out.
+    /// Statement timeout in milliseconds. Where there is no clock, each counts as [`STEPS_PER_MILLISECOND`] steps.
     pub timeout: u64,
 }
 
@@ -31,6 +32,13 @@ pub const STEPS_PER_MILLISECOND: u64 = 1000;
 
 impl Settings {
     pub const UNLIMITED: Self = Self { memory: usize::MAX, temporary: u64::MAX, steps: u64::MAX, timeout: u64::MAX };
+
+    /// The error of a statement whose time is over.
+    #[doc(hidden)]
+    pub fn timed_out(&self) -> Error {
+        Error::new(SqlState::QUERY_CANCELED, format!("the statement exceeded its timeout of {} ms", self.timeout))
+            .with_hint("raise statement_timeout, or process fewer rows")
+    }
 
     pub(crate) fn most_steps(&self) -> u64 {
         self.steps.min(self.timeout.saturating_mul(STEPS_PER_MILLISECOND))

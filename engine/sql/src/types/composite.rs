@@ -133,6 +133,23 @@ pub(super) fn heap_size(value: &Value) -> usize {
     }
 }
 
+pub(super) fn shallow_size(value: &Value) -> usize {
+    match value {
+        Value::Jsonb(json) => match &**json {
+            super::Jsonb::Array(elements) => elements.len(),
+            super::Jsonb::Object(members) => members.len(),
+            scalar => scalar.heap_size(),
+        },
+        Value::Special(special) => match &**special {
+            super::Special::TsVector(vector) => vector.lexemes().len(),
+            super::Special::TsQuery(query) => query.nodes().len(),
+            flat => flat.heap_size(),
+        },
+        Value::Array(_) | Value::Record(_) => value.parts().len(),
+        flat => heap_size(flat),
+    }
+}
+
 impl Value {
     /// The elements of an array, or the fields of a row value. Other values have none.
     pub fn parts(&self) -> &[Self] {

@@ -181,6 +181,17 @@ impl Value {
         }
     }
 
+    /// About how many bytes a function has to look at. Unlike [`Value::heap_size`] it takes constant time, because it counts
+    /// one byte for each part of a value, whatever the part holds.
+    #[inline]
+    pub(crate) fn shallow_size(&self) -> usize {
+        match self {
+            Self::Null | Self::Boolean(_) | Self::Integer(_) | Self::Float(_) => 0,
+            Self::Text(text) => text.len(),
+            other => composite::shallow_size(other),
+        }
+    }
+
     /// The widest type that has this value. Returns `None` for NULL.
     #[inline]
     pub fn datatype(&self) -> Option<DataType> {

@@ -76,3 +76,31 @@ fn analyze_tells_the_time_by_a_clock_that_is_given() {
         assert_eq!(text.contains("starts 1, 0.000 ms)"), told, "{text}");
     }
 }
+
+#[test]
+fn with_a_clock_the_timeout_is_time() {
+    thread_local! {
+        static NOW: std::cell::Cell<Duration> = const { std::cell::Cell::new(Duration::ZERO) };
+    }
+    let session = |clock| {
+        let options = DatabaseOptions { clock: Some(clock), ..DatabaseOptions::default() };
+        let mut session = Database::on(Memory::new(), options).unwrap().session();
+        session.execute("SET statement_timeout = 10").unwrap();
+        session
+    };
+    let standing: fn() -> Duration = || Duration::ZERO;
+    session(standing).execute("SELECT count(*) FROM generate_series(1, 50000)").unwrap();
+
+    // Each look at this clock takes a millisecond.
+    let mut session = session(|| NOW.replace(NOW.get() + Duration::from_millis(1)));
+    for sql in [
+        "SELECT count(*) FROM generate_series(1, 50000)",
+        "SELECT md5(repeat('x', 2000) || i) FROM generate_series(1, 20) AS i",
+        "DO $$ BEGIN LOOP END LOOP; END $$",
+    ] {
+        NOW.set(Duration::from_secs(1));
+        let failure = session.execute(sql).unwrap_err();
+        assert!(failure.to_string().contains("its timeout of 10 ms"), "{failure}");
+        assert_eq!(NOW.get(), Duration::from_millis(1_012), "{sql}");
+    }
+}

@@ -53,9 +53,10 @@ impl Gateway {
     pub(in crate::node) fn wait_for_locks(&mut self, done: Done, request: Request) {
         let (client, variables) = (done.client, &done.variables);
         self.journal.gateway(|| GatewayEvent::Waits { client, limit_ms: variables.longest_wait() });
-        // The present tick may be nearly over.
-        let tick = |ms: u64| (self.now + 1).saturating_add(ms.div_ceil(self.options.tick_ms.max(1)));
-        let deadline = variables.longest_wait().map(|ms| (tick(ms), variables.waited_too_long()));
+        let for_wait = variables.longest_wait().map(|ms| (self.tick_after(ms), variables.waited_too_long()));
+        // The statement has used some of its time already.
+        let for_statement = self.deadline(variables).map(|tick| (tick, variables.options().settings.timed_out()));
+        let deadline = for_wait.into_iter().chain(for_statement).min_by_key(|(tick, _)| *tick);
         let call = self.call(client, Call::Table(request));
         self.session(client).waiting = Waiting::Locks(Box::new(LockWait { done, call, deadline }));
     }

@@ -1,6 +1,7 @@
 //! Tests with a whole cluster and its clients.
 
 mod as_of;
+mod budget;
 mod clients;
 mod cluster;
 mod full;
@@ -12,6 +13,7 @@ mod power;
 mod promises;
 mod repair;
 mod snapshots;
+mod temporary;
 
 use cluster::Cluster;
 

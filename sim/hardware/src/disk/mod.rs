@@ -140,6 +140,11 @@ impl SimDisk {
         }
     }
 
+    /// Whether faults are [on](SimDisk::set_faults_enabled).
+    pub fn has_faults(&self) -> bool {
+        self.state.borrow().faults
+    }
+
     /// Cancels [`SimDisk::crash_after`], if the crash has not happened yet.
     pub fn call_off_crash(&self) {
         self.state.borrow_mut().crash_after = None;

@@ -1,0 +1,204 @@
+//! Counts the work of a statement, and ends the statement at a limit, at its timeout, or when it is cancelled.
+//!
+//! Operators count rows as [steps](Context::step), and expressions count the [bytes](Context::touch) of their values. Both
+//! only add to a number and compare it. Everything else happens at a *checkpoint*, about each [`CHECKPOINT`] steps or bytes.
+//!
+//! | limit | what counts |
+//! | --- | --- |
+//! | `max_steps` | rows |
+//! | `statement_timeout`, with a clock | time |
+//! | `statement_timeout`, without a clock | rows or bytes, whichever is worth more steps |
+//!
+//! A node keeps the time of its jobs itself: it gives them no timeout, and cancels them.
+
+use std::cell::Cell;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use super::{Clock, Context};
+use crate::error::{Error, Failure, SqlState};
+use crate::settings::meter::Meter;
+use crate::settings::{STEPS_PER_MILLISECOND, Settings, Variables};
+use crate::types::Value;
+
+/// After so many steps, or so many bytes, a statement reads its clock.
+const CHECKPOINT: u64 = 1024;
+
+/// A call counts as so many bytes besides its values. So slow functions of short values reach checkpoints too.
+const CALL: usize = 16;
+
+/// The work of one execution context.
+pub(super) struct Budget<'a> {
+    pub steps: Cell<u64>,
+    /// More steps need a closer look. It is 0 if routines share the steps, so that only those pay for the shared count.
+    pub unchecked_steps: Cell<u64>,
+    /// The bytes since the last checkpoint.
+    bytes: Cell<u64>,
+    pub cancelled: Option<&'a AtomicBool>,
+    /// `None` unless the statement has both a timeout and a clock.
+    pub deadline: Option<Deadline>,
+}
+
+#[derive(Clone, Copy)]
+pub(super) struct Deadline {
+    pub clock: Clock,
+    last_ms: u64,
+}
+
+impl Budget<'_> {
+    #[inline]
+    pub fn new() -> Self {
+        Self {
+            steps: Cell::new(0),
+            unchecked_steps: Cell::new(CHECKPOINT - 1),
+            bytes: Cell::new(0),
+            cancelled: None,
+            deadline: None,
+        }
+    }
+
+    /// Lets the first checkpoint come no later than the limits.
+    #[inline]
+    pub fn limit(&self, settings: &Settings) {
+        self.unchecked_steps.set(settings.most_steps().min(CHECKPOINT - 1));
+    }
+}
+
+impl Deadline {
+    /// Starts the time of the statement, unless an earlier context has.
+    pub fn new(clock: Clock, timeout_ms: u64, meter: &Meter) -> Self {
+        Self { clock, last_ms: meter.deadline_ms(timeout_ms, || milliseconds(clock)) }
+    }
+}
+
+fn milliseconds(clock: Clock) -> u64 {
+    clock().as_millis() as u64
+}
+
+impl Context<'_> {
+    /// Counts steps. Fails when they exceed a limit or the statement was cancelled.
+    #[inline]
+    pub(crate) fn step(&self, count: usize) -> Result<(), Failure> {
+        let steps = self.budget.steps.get().saturating_add(count as u64);
+        self.budget.steps.set(steps);
+        if steps > self.budget.unchecked_steps.get() {
+            self.check_steps(count as u64)?;
+        }
+        self.check_cancelled()
+    }
+
+    /// Counts bytes of values that are read or made. Fails like [`Context::step`].
+    #[inline]
+    pub(super) fn touch(&self, count: usize) -> Result<(), Failure> {
+        let bytes = self.budget.bytes.get() + count as u64;
+        self.budget.bytes.set(bytes);
+        if bytes >= CHECKPOINT { self.check_bytes() } else { Ok(()) }
+    }
+
+    /// Counts the bytes of a stored row, if it is so long that one step is too little for it.
+    #[inline]
+    pub(super) fn touch_row(&self, length: usize) -> Result<(), Failure> {
+        if length as u64 >= CHECKPOINT { self.touch(length) } else { Ok(()) }
+    }
+
+    /// Counts the work of a function. Its arguments count before it runs, so that a node never begins a long call itself.
+    #[inline]
+    pub(super) fn metered(
+        &self,
+        args: &[&Value],
+        call: impl FnOnce() -> Result<Value, Failure>,
+    ) -> Result<Value, Failure> {
+        self.touch(CALL + args.iter().map(|arg| arg.shallow_size()).sum::<usize>())?;
+        let result = call();
+        if let Ok(value) = &result {
+            self.touch(value.shallow_size())?;
+        }
+        result
+    }
+
+    #[inline]
+    fn check_cancelled(&self) -> Result<(), Failure> {
+        if self.budget.cancelled.is_some_and(|cancelled| cancelled.load(Ordering::Relaxed)) {
+            return Err(Error::new(SqlState::QUERY_CANCELED, "the statement was cancelled").into());
+        }
+        Ok(())
+    }
+
+    #[cold]
+    fn check_steps(&self, count: u64) -> Result<(), Failure> {
+        let (most, for_timeout) = (self.settings.steps, self.steps_for_timeout());
+        let steps = if let Some(run) = self.functions.and_then(|functions| functions.run.as_ref()) {
+            run.add_steps(count)
+        } else {
+            let steps = self.budget.steps.get();
+            self.budget.unchecked_steps.set((steps | (CHECKPOINT - 1)).min(most).min(for_timeout));
+            steps
+        };
+        if steps > most && most <= for_timeout {
+            let message = format!("the statement exceeded its limit of {most} steps");
+            let error = Error::new(SqlState::QUERY_CANCELED, message);
+            return Err(error.with_hint("raise max_steps, or process fewer rows").into());
+        }
+        if steps > for_timeout {
+            return Err(self.out_of_steps_for_timeout());
+        }
+        if is_checkpoint(steps - count, steps) {
+            self.pause();
+            self.check_clock()?;
+        }
+        Ok(())
+    }
+
+    #[cold]
+    fn check_bytes(&self) -> Result<(), Failure> {
+        let bytes = self.budget.bytes.take();
+        if let Some(meter) = self.variables.and_then(Variables::meter) {
+            let before = meter.steps();
+            meter.add(bytes);
+            if meter.is_over_limit() {
+                return Err(Error::new(SqlState::QUERY_CANCELED, "the statement has too much work for its host").into());
+            }
+            if meter.steps() > self.steps_for_timeout() {
+                return Err(self.out_of_steps_for_timeout());
+            }
+            if is_checkpoint(before, meter.steps()) {
+                self.pause();
+            }
+        }
+        self.check_clock()?;
+        self.check_cancelled()
+    }
+
+    fn check_clock(&self) -> Result<(), Failure> {
+        match self.budget.deadline {
+            Some(Deadline { clock, last_ms }) if milliseconds(clock) > last_ms => Err(self.settings.timed_out().into()),
+            _ => Ok(()),
+        }
+    }
+
+    /// Lets the host do something else, as before an access to the store.
+    pub(super) fn pause(&self) {
+        if let Some(txn) = self.txn {
+            txn.pause();
+        }
+    }
+
+    /// The steps that stand for the timeout where there is no clock.
+    fn steps_for_timeout(&self) -> u64 {
+        if self.budget.deadline.is_some() {
+            u64::MAX
+        } else {
+            self.settings.timeout.saturating_mul(STEPS_PER_MILLISECOND)
+        }
+    }
+
+    fn out_of_steps_for_timeout(&self) -> Failure {
+        let mut error = self.settings.timed_out();
+        error.message = format!("{} ({} steps)", error.message, self.steps_for_timeout());
+        error.into()
+    }
+}
+
+/// Whether a count has passed a checkpoint.
+fn is_checkpoint(before: u64, after: u64) -> bool {
+    before / CHECKPOINT != after / CHECKPOINT
+}

@@ -1,0 +1,157 @@
+//! The temporary files of a node's jobs.
+//!
+//! A sort, a hash table or a group that exceeds `work_mem` continues in files on the node's disk. Only [jobs](super::Job) write
+//! such files: a statement that needs one while it runs at once becomes a job.
+//!
+//! The files compete with the log for space, and the log must win. So all files together take at most half of what would be
+//! free without them, after the space that commits need. With 10 GiB free, for example, they can grow to 5 GiB. A write beyond
+//! that fails its statement, whose files are then removed.
+//!
+//! The files are never synced. They keep their names while they are in use, so that an operator sees what takes the space.
+//! [`TemporaryFiles::open`] removes those that a crash has left.
+
+use std::cell::Cell;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+
+use super::Node;
+use super::commits::SPARE_SPACE;
+use crate::disk::{Disk, Error, ErrorKind, File};
+use crate::sql::executor::{Spill, SpillFile};
+use crate::storage::Storage;
+
+const DIR: &str = "tmp";
+/// How the name of each file begins. A number follows.
+const PREFIX: &str = "job-";
+
+/// A file takes up to so many bytes more than it holds: its entry, and the rest of its last block.
+const OVERHEAD: u64 = 8 << 10;
+
+/// Creates the temporary files of a node's jobs. Clones share the space.
+#[derive(Clone, Debug)]
+pub struct TemporaryFiles<D: Disk> {
+    disk: D,
+    usage: Arc<Usage>,
+}
+
+/// What a node and its jobs tell each other about the disk.
+#[derive(Debug, Default)]
+pub(super) struct Usage {
+    /// The number of the next file.
+    next: AtomicU64,
+    /// The bytes that all files take.
+    taken: AtomicU64,
+    /// The bytes that commits under way will take.
+    pub promised: AtomicU64,
+}
+
+impl<D: Disk> TemporaryFiles<D> {
+    /// Removes the files of earlier processes. Call it before [`Node::open`], which may need their space.
+    ///
+    /// # Panics
+    /// If the disk [can fall behind](Disk::can_fall_behind). Temporary files need the disk below that one, because they must
+    /// fail and not wait in memory.
+    pub fn open(disk: D) -> Result<Self, Error> {
+        assert!(!disk.can_fall_behind(), "temporary files must not wait for space");
+        if disk.exists(DIR)? {
+            for name in disk.list(DIR)?.iter().filter(|name| is_temporary(name)) {
+                probe!("a temporary file that a crash had left was removed");
+                disk.remove(&format!("{DIR}/{name}"))?;
+            }
+        }
+        Ok(Self { disk, usage: Arc::default() })
+    }
+}
+
+fn is_temporary(name: &str) -> bool {
+    name.strip_prefix(PREFIX).is_some_and(|number| number.parse::<u64>().is_ok())
+}
+
+impl<D: Disk> Spill for TemporaryFiles<D> {
+    fn create(&self) -> Result<Box<dyn SpillFile>, Error> {
+        let path = format!("{DIR}/{PREFIX}{}", self.usage.next.fetch_add(1, Relaxed));
+        let share = Share { files: self.clone(), path, bytes: Cell::new(0) };
+        share.grow_to(OVERHEAD)?;
+        self.disk.create_dir(DIR)?;
+        let file = self.disk.open(&share.path)?;
+        probe!("a job has created a temporary file");
+        Ok(Box::new(TemporaryFile { file, share }))
+    }
+}
+
+/// The space of one file. Dropping it gives the space back.
+struct Share<D: Disk> {
+    files: TemporaryFiles<D>,
+    path: String,
+    bytes: Cell<u64>,
+}
+
+impl<D: Disk> Share<D> {
+    /// Fails if that would leave less space free than all files take.
+    fn grow_to(&self, bytes: u64) -> Result<(), Error> {
+        let TemporaryFiles { disk, usage } = &self.files;
+        let more = bytes.saturating_sub(self.bytes.get());
+        self.bytes.set(self.bytes.get() + more);
+        // Counted before the check, so that jobs which grow at the same time see each other.
+        let taken = usage.taken.fetch_add(more, Relaxed) + more;
+        let for_commits = usage.promised.load(Relaxed) + SPARE_SPACE.get() as u64;
+        if disk.free_space()?.is_some_and(|free| free < more + for_commits + taken) {
+            probe!("a temporary file was refused the space that the log needs");
+            return Err(Error::new("write", &self.path, ErrorKind::NoSpace));
+        }
+        Ok(())
+    }
+}
+
+impl<D: Disk> Drop for Share<D> {
+    fn drop(&mut self) {
+        self.files.usage.taken.fetch_sub(self.bytes.get(), Relaxed);
+    }
+}
+
+struct TemporaryFile<D: Disk> {
+    file: D::File,
+    share: Share<D>,
+}
+
+impl<D: Disk> SpillFile for TemporaryFile<D> {
+    fn write_at(&self, data: &[u8], offset: u64) -> Result<(), Error> {
+        self.share.grow_to(OVERHEAD + offset + data.len() as u64)?;
+        self.file.write_at(data, offset)
+    }
+
+    fn read_at(&self, buffer: &mut [u8], offset: u64) -> Result<(), Error> {
+        self.file.read_at(buffer, offset)
+    }
+}
+
+impl<D: Disk> Drop for TemporaryFile<D> {
+    fn drop(&mut self) {
+        if let Err(error) = self.share.files.disk.remove(&self.share.path)
+            && error.kind != ErrorKind::PowerLoss
+        {
+            tracing::warn!(%error, "a temporary file stays until the node starts again");
+        }
+    }
+}
+
+/// Stands in for temporary files while a statement runs at once. It fails the statement, and remembers that.
+#[derive(Default)]
+pub(super) struct NoFiles {
+    pub were_wanted: Cell<bool>,
+}
+
+impl Spill for NoFiles {
+    fn create(&self) -> Result<Box<dyn SpillFile>, Error> {
+        self.were_wanted.set(true);
+        Err(Error::new("create", DIR, ErrorKind::NoSpace))
+    }
+}
+
+impl<D: Disk, S: Storage> Node<D, S> {
+    /// Lets statements continue in temporary files when they exceed `work_mem`. They become [jobs](super::Job) for that,
+    /// which the host must run [with](super::Job::run_with) these files.
+    pub fn spill_to<T: Disk>(&mut self, files: &TemporaryFiles<T>) {
+        self.gateway.space.temporary = Some(Arc::clone(&files.usage));
+    }
+}
