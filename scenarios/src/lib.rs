@@ -7,6 +7,7 @@
 //!
 //! This crate does no I/O. The simulator runs the scenarios.
 
+mod ballast;
 mod client;
 mod draw;
 mod fate;
@@ -22,11 +23,14 @@ mod summary;
 mod validate;
 mod workloads;
 
+pub use ballast::Ballast;
 pub use client::{BEGINNING_MS, Client, Executed, Failure};
 pub use draw::{Overrides, expand, regions};
 pub use engine::storage::AnyStorage;
 pub use fate::{DiskFate, End, Fate, MessageFate, MessageKind};
-pub use faults::{Damage, FAULT_RECORD, FAULTS_HEADER, Fault, FaultKind, Later, Partition, Side, Target, When, World};
+pub use faults::{
+    Activity, Damage, FAULT_RECORD, FAULTS_HEADER, Fault, FaultKind, Later, Partition, Side, Target, When, World,
+};
 pub use judge::{CheckResult, Verdict, judge};
 pub use recorder::{FailedStatement, Recorder, Stats, Told};
 pub use scenario::{

@@ -4,6 +4,7 @@
 //! same on every platform. Node and client ids count from 1. A scenario from outside must pass [`Scenario::validate`]
 //! before it runs. [`Scenario::from_json`] does both.
 
+use crate::ballast::Ballast;
 use crate::fate::Fate;
 use crate::faults::Fault;
 use crate::knobs::Knobs;
@@ -58,6 +59,9 @@ pub struct Scenario {
     /// bring all replicas to the same state.
     pub liveness_us: u64,
     pub workload: Workload,
+    /// Rows beside those of the workload, which make the stores large.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ballast: Option<Ballast>,
     /// How often a client repeats a transaction that lost a conflict. Each attempt counts as an operation.
     pub conflict_retries: u32,
     pub clients: Vec<ClientProgram>,

@@ -17,6 +17,7 @@ impl Scenario {
             ("disks".to_owned(), self.describe_disks()),
             ("clocks".to_owned(), self.describe_clocks()),
         ];
+        lines.extend(self.ballast.map(|ballast| ("data".to_owned(), ballast.to_string())));
         lines.push((format!("faults ({})", self.faults_mode), self.describe_faults()));
         lines.push(("mode".to_owned(), self.describe_mode()));
         lines

@@ -71,6 +71,7 @@ impl Scenario {
             within(&format!("clocks[{i}].drift_ppm"), clock.drift_ppm, -500_000..=500_000)?;
         }
         knobs::validate(&self.knobs)?;
+        self.ballast.map_or(Ok(()), crate::Ballast::validate)?;
         within("restart_us", self.restart_us, 0..=DAY_US)?;
         within("client_timeout_ms", self.client_timeout_ms, 1..=600_000)?;
         within("patience", self.patience, 0..=1_000)?;

@@ -9,6 +9,7 @@
 
 mod clients;
 mod environment;
+mod overlap;
 mod region;
 
 use crate::faults;
@@ -132,7 +133,7 @@ impl Scenario {
             }
         }
 
-        Self {
+        let mut scenario = Self {
             seed,
             faults_mode,
             mode,
@@ -152,9 +153,12 @@ impl Scenario {
             safety_us: size.safety_us(),
             liveness_us: (election_us * 100).clamp(30_000_000, 300_000_000),
             workload: plan.workload,
+            ballast: None,
             conflict_retries,
             clients,
-        }
+        };
+        overlap::add(&mut scenario, &size);
+        scenario
     }
 }
 

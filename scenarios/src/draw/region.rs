@@ -33,6 +33,11 @@ impl<'a> Region<'a> {
         Self { input: part(input, before, *size), stream: stream(seed, name, 0) }
     }
 
+    /// Bytes that have no place in the input, so only the seed decides them.
+    pub(super) fn of_seed(seed: u64, name: &str, index: u64) -> Self {
+        Self { input: &[], stream: stream(seed, name, index) }
+    }
+
     /// Finds the region of a client. Ids count from 1.
     pub(super) fn client(input: &'a [u8], seed: u64, id: u32) -> Self {
         let stream = stream(seed, CLIENT, u64::from(id));

@@ -253,6 +253,7 @@ fn everything_is_drawn_in_a_few_hundred_seeds() {
             ("storage in pages", |s| matches!(s.engine.storage, StorageOptions::BTree { .. })),
             ("outcomes that expire", |s| s.engine.outcome_retention.is_some()),
             ("earlier files", |s| s.engine.earlier_files),
+            ("ballast", |s| s.ballast.is_some()),
             ("log compaction", |s| s.engine.log_margin.is_some()),
             ("garbage collection", |s| s.engine.retention.is_some()),
             ("leaders that come and go throughout", |s| {

@@ -10,6 +10,7 @@
 //! Write its file, for example starting from `pause.rs`. Declare the module here, and add it at the end of the list of
 //! `registry`. If the fault has an effect that no other fault has, [`World`] needs a method for it.
 
+mod ambush;
 mod bad_link;
 mod clock_jump;
 mod crash;
@@ -48,6 +49,7 @@ use crate::validate::MOST_SKEW_US;
 use fields::Nodes;
 use schedule::{Class, Draft};
 
+pub use ambush::Activity;
 pub use damage::{Damage, Target};
 pub(crate) use fields::Visitor;
 use partition::Partition as Shape;
@@ -66,7 +68,7 @@ pub struct Fault {
 }
 
 /// Lists the files. Their order decides which bytes of a seed or of a fuzzing corpus select a fault, so new files go to
-/// the end. The files after the semicolon have no [`Class`], because their faults are drawn with the environment.
+/// the end. The files after the semicolon have no [`Class`], because their faults are drawn with something else.
 macro_rules! registry {
     ($($file:ident)*; $($without_class:ident)*) => {
         /// How seeds draw the faults of each file.
@@ -105,7 +107,7 @@ macro_rules! define {
         mod kinds {
             // `Partition` is the struct of that fault here, so the enum needs another name.
             use super::partition::Partition as Shape;
-            use super::{MessageKind, Target};
+            use super::{Activity, MessageKind, Target};
 
             $($(
                 pub(super) struct $Fault { $($(pub(super) $field: $type,)*)? }
@@ -152,7 +154,7 @@ macro_rules! define {
 registry! {
     crash pause partition disk_stall disk_errors latency_spike short_reigns swizzle lose_kind crash_loop clock_jump disk_full
     damage wipe older_image stutter members hand_over outage upgrade bad_link shut_down;
-    old_data
+    old_data ambush
 }
 
 /// What differs between kinds of faults. `self` has the fields.

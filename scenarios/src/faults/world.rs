@@ -1,6 +1,6 @@
 //! What faults can do to a cluster.
 
-use super::{Damage, Partition, Target};
+use super::{Activity, Damage, Partition, Target};
 use crate::fate::MessageKind;
 
 /// An action for later.
@@ -20,6 +20,9 @@ pub trait World {
 
     /// Lets a node lose power after this many more disk operations, right before the next one.
     fn crash_after(&self, node: u8, disk_operations: u32);
+
+    /// Lets a node lose power after this many disk operations of its next such activity, in this process or a later one.
+    fn ambush(&self, _node: u8, _during: Activity, _disk_operations: u32) {}
 
     /// Starts a node that is down. If it is up, this only cancels a crash that waits for disk operations.
     fn restart(&self, node: u8);

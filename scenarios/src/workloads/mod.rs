@@ -52,6 +52,7 @@ pub use foreign_key::OnDelete;
 pub use locks::Guard;
 pub(crate) use register::first_value;
 pub use rows::RowOperation;
+pub(crate) use run::persist;
 pub use run::{FinalRead, Setup, SetupError, run_client, run_final, run_oldest, run_setup, run_write};
 pub use shared_tables::Start;
 pub use write_skew::Isolation;

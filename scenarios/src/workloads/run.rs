@@ -233,7 +233,12 @@ pub async fn run_write<C: Client>(client: &mut C) -> Result<(), SetupError> {
 
 /// Executes a statement until it succeeds. From the second try on, the error `done` is a success too: an earlier try
 /// has taken effect and its answer was lost.
-async fn persist<C: Client>(client: &mut C, sql: &str, params: &[Value], done: SqlState) -> Result<(), SetupError> {
+pub(crate) async fn persist<C: Client>(
+    client: &mut C,
+    sql: &str,
+    params: &[Value],
+    done: SqlState,
+) -> Result<(), SetupError> {
     let mut tries = 0;
     loop {
         match client.execute(sql, params).await {

@@ -22,9 +22,9 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use engine::sql::ParsedStatements;
-use scenarios::{Scenario, Target};
+use scenarios::{Activity, Scenario, StorageOptions, Target};
 
-use crate::hardware::disk::SimDisk;
+use crate::hardware::disk::{Kind, SimDisk};
 use crate::universe::{Death, Played, System, Universe, Watch, run_on, wreck_of};
 use causes::Causes;
 use client::{SimClient, Sort, State};
@@ -93,6 +93,18 @@ impl System for Orrery {
     fn belongs_to(target: Target, path: &str) -> bool {
         // A B+ tree has logs of its own.
         path == Self::path(target) || target == Target::Store && (path.starts_with("store/log.") || path == SNAPSHOT)
+    }
+
+    fn beginning_of(&self, activity: Activity) -> Option<(Kind, &'static str)> {
+        match (activity, &self.scenario.engine.storage) {
+            (Activity::Recovery, _) => Some((Kind::Name, LOG)),
+            (Activity::Checkpoint, StorageOptions::BTree { .. }) => Some((Kind::Write, Self::path(Target::Store))),
+            (Activity::Checkpoint, StorageOptions::BitCask { .. }) => Some((Kind::Write, "store/data.next")),
+            (Activity::Compaction, _) => Some((Kind::Write, "raft/log.next")),
+            (Activity::Download, _) => Some((Kind::Write, SNAPSHOT)),
+            (Activity::Installation, _) => Some((Kind::Read, SNAPSHOT)),
+            _ => None,
+        }
     }
 
     fn open(&self, id: u8, seed: u64, disk: &SimDisk) -> Result<OrreryNode, Death> {

@@ -162,7 +162,12 @@ impl<S: System> Universe<S> {
         let fastest_ns = Cell::new(None);
         let setup = {
             let mut client = Timed::new(S::connect(Rc::clone(self), SETUP_CLIENT), &fastest_ns);
-            let mut setup = pin!(run_setup(&scenario.workload, &mut client, &mut recorder));
+            let mut setup = pin!(async {
+                if let Some(ballast) = scenario.ballast {
+                    ballast.load(&mut client).await?;
+                }
+                run_setup(&scenario.workload, &mut client, &mut recorder).await
+            });
             if let Some(setup) = tasks::before(safety, setup.as_mut()).await {
                 Some(setup)
             } else {

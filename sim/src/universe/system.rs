@@ -10,10 +10,10 @@ use std::rc::Rc;
 use checkers::Violation;
 use checkers::raft::{self, HardState, Monitor, Voters};
 use engine::raft::Plan;
-use scenarios::{Client, MessageKind, Scenario, Target};
+use scenarios::{Activity, Client, MessageKind, Scenario, Target};
 
 use super::{Death, Slot, Universe};
-use crate::hardware::disk::SimDisk;
+use crate::hardware::disk::{Kind, SimDisk};
 use crate::hardware::network::Address;
 use crate::run::film::What;
 
@@ -40,6 +40,11 @@ pub trait System: Sized + 'static {
     /// Whether faults of this target can damage a file.
     fn belongs_to(target: Target, path: &str) -> bool {
         path == Self::path(target)
+    }
+
+    /// The disk operation with which a node begins an activity, as its kind and its path. `None` if it never does that.
+    fn beginning_of(&self, _activity: Activity) -> Option<(Kind, &'static str)> {
+        None
     }
 
     /// Recovers a node from its disk. Each process of the node gets another `seed`.

@@ -1,6 +1,6 @@
 //! The universe as scheduled faults see it: implements [`World`] for [`Universe`].
 
-use scenarios::{Damage, Later, MessageKind, Target, World};
+use scenarios::{Activity, Damage, Later, MessageKind, Target, World};
 
 use super::links::BadLinks;
 use super::system::System;
@@ -21,6 +21,12 @@ impl<S: System> World for Universe<S> {
 
     fn crash_after(&self, node: u8, disk_operations: u32) {
         self.node(node).disk.crash_after(disk_operations);
+    }
+
+    fn ambush(&self, node: u8, during: Activity, disk_operations: u32) {
+        if let Some((kind, path)) = self.system.beginning_of(during) {
+            self.node(node).disk.crash_at(kind, path, disk_operations);
+        }
     }
 
     fn restart(&self, node: u8) {

@@ -47,6 +47,7 @@ mod journal;
 mod old_blocks;
 mod options;
 mod state;
+mod tripwire;
 
 pub use counters::Counters;
 pub use damage::Damage;
@@ -128,13 +129,14 @@ impl SimDisk {
     }
 
     /// Turns errors, stalls, wrong reads and random power losses on or off, including forced ones. Turning them off
-    /// also cancels [`SimDisk::crash_after`], and resets [`SimDisk::set_stall`] and [`SimDisk::set_more_errors`].
+    /// also cancels [`SimDisk::crash_after`] and [`SimDisk::crash_at`], and resets [`SimDisk::set_stall`] and [`SimDisk::set_more_errors`].
     /// Damage, a full disk, and the rules of a power loss stay as they are.
     pub fn set_faults_enabled(&self, enabled: bool) {
         let mut state = self.state.borrow_mut();
         state.faults = enabled;
         if !enabled {
             state.crash_after = None;
+            state.tripwires.clear();
             state.stall_us = 0;
             state.more_errors = [0; 3];
         }
@@ -257,6 +259,7 @@ impl SimDisk {
         act: impl FnOnce(&mut State, u64) -> Result<T, ErrorKind>,
     ) -> Result<T, Error> {
         let mut state = self.state.borrow_mut();
+        state.trip(self.epoch.get(), kind, path);
         let result = state.begin(self.epoch.get(), kind).and_then(|ordinal| act(&mut state, ordinal));
         result.map_err(|kind| Error::new(operation, path, kind))
     }

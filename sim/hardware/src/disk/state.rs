@@ -9,6 +9,7 @@ use super::images::SavedImage;
 use super::journal::Survival;
 use super::old_blocks::OldBlocks;
 use super::options::{DeviceOptions, DiskOptions};
+use super::tripwire::Tripwire;
 use engine_base::disk::ErrorKind;
 use std::collections::BTreeMap;
 
@@ -33,6 +34,7 @@ pub(super) struct State {
     pub(super) epoch: u64,
     /// How many more operations succeed before the power goes. `None` if no crash is set.
     pub(super) crash_after: Option<u32>,
+    pub(super) tripwires: Vec<Tripwire>,
     pub(super) stall_us: u64,
     /// The time that operations have taken and that the host has not asked for yet.
     pub(super) busy_us: u64,
@@ -95,6 +97,7 @@ impl State {
             powered: true,
             epoch: 0,
             crash_after: None,
+            tripwires: Vec::new(),
             stall_us: 0,
             busy_us: 0,
             since_us: 0,
