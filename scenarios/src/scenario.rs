@@ -28,6 +28,9 @@ pub struct Scenario {
     pub mode: Mode,
     /// The number of nodes. Their ids count from 1.
     pub nodes: u8,
+    /// The nodes that start with empty disks, outside of the cluster. Each waits until a `change_members` names it.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub joiners: BTreeSet<u8>,
     pub engine: EngineOptions,
     pub network: NetworkOptions,
     /// All nodes have the same kind of disk.
@@ -223,6 +226,11 @@ pub struct Clock {
 }
 
 impl Scenario {
+    /// The first voters of the cluster: all nodes but the joiners.
+    pub fn founders(&self) -> impl Iterator<Item = u8> {
+        (1..=self.nodes).filter(|id| !self.joiners.contains(id))
+    }
+
     /// The workload's name, as in `--scenario`.
     pub fn name(&self) -> &'static str {
         self.workload.kind().name()

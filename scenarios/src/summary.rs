@@ -17,6 +17,10 @@ impl Scenario {
             ("disks".to_owned(), self.describe_disks()),
             ("clocks".to_owned(), self.describe_clocks()),
         ];
+        if !self.joiners.is_empty() {
+            let joiners: Vec<String> = self.joiners.iter().map(|id| format!("n{id}")).collect();
+            lines.push(("joiners".to_owned(), format!("{}, with empty disks", joiners.join(", "))));
+        }
         lines.extend(self.ballast.map(|ballast| ("data".to_owned(), ballast.to_string())));
         lines.push((format!("faults ({})", self.faults_mode), self.describe_faults()));
         lines.push(("mode".to_owned(), self.describe_mode()));

@@ -61,6 +61,7 @@ impl Scenario {
         if self.workload.needs_postgres_dialect() && !self.engine.postgres_dialect {
             return Err(error("engine.postgres_dialect", "this workload needs PostgreSQL's dialect: set it to true"));
         }
+        self.validate_joiners()?;
         self.network.validate()?;
         self.disk.validate()?;
         if self.clocks.len() != usize::from(self.nodes) {
@@ -99,6 +100,19 @@ impl Scenario {
         }
         if let Some(node) = self.core.iter().find(|node| !(1..=self.nodes).contains(*node)) {
             return Err(error("core", format!("there is no node {node}: ids are 1 to {}", self.nodes)));
+        }
+        Ok(())
+    }
+
+    fn validate_joiners(&self) -> Result<(), Error> {
+        if let Some(node) = self.joiners.iter().find(|node| !(1..=self.nodes).contains(*node)) {
+            return Err(error("joiners", format!("there is no node {node}: ids are 1 to {}", self.nodes)));
+        }
+        if self.founders().next().is_none() {
+            return Err(error("joiners", "all nodes join, but one must found the cluster"));
+        }
+        if self.engine.earlier_files && !self.joiners.is_empty() {
+            return Err(error("joiners", "their disks are empty, but `engine.earlier_files` fills all disks"));
         }
         Ok(())
     }

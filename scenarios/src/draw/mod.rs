@@ -9,6 +9,7 @@
 
 mod clients;
 mod environment;
+mod growth;
 mod overlap;
 mod region;
 
@@ -138,6 +139,7 @@ impl Scenario {
             faults_mode,
             mode,
             nodes: size.nodes,
+            joiners: BTreeSet::new(),
             engine,
             network,
             disk,
@@ -158,6 +160,7 @@ impl Scenario {
             clients,
         };
         overlap::add(&mut scenario, &size);
+        growth::add(&mut scenario, &size);
         scenario
     }
 }

@@ -254,6 +254,7 @@ fn everything_is_drawn_in_a_few_hundred_seeds() {
             ("outcomes that expire", |s| s.engine.outcome_retention.is_some()),
             ("earlier files", |s| s.engine.earlier_files),
             ("ballast", |s| s.ballast.is_some()),
+            ("nodes that join", |s| !s.joiners.is_empty()),
             ("log compaction", |s| s.engine.log_margin.is_some()),
             ("garbage collection", |s| s.engine.retention.is_some()),
             ("leaders that come and go throughout", |s| {

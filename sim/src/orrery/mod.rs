@@ -22,6 +22,8 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use engine::sql::ParsedStatements;
+use rand_core::Rng as _;
+use scenarios::streams::stream;
 use scenarios::{Activity, Scenario, StorageOptions, Target};
 
 use crate::hardware::disk::{Kind, SimDisk};
@@ -81,6 +83,11 @@ impl System for Orrery {
             return earlier::copy(&self.scenario.engine.storage, disk).expect("a new disk takes files");
         }
         engine::node::format(disk).expect("a new disk can be formatted");
+    }
+
+    fn format_joining(&self, id: u8, disk: &SimDisk) {
+        let seed = stream(self.scenario.seed, "joining", id.into()).next_u64();
+        engine::node::format_joining(disk, seed).expect("a new disk can be formatted");
     }
 
     fn path(target: Target) -> &'static str {

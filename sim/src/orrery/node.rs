@@ -36,6 +36,8 @@ pub struct OrreryNode {
     pub node: node::Node<NodeDisk, AnyStorage<NodeDisk>>,
     pub disk: SimDisk,
     options: EngineOptions,
+    /// Whether the cluster starts with fewer members than the universe has nodes.
+    pub has_joiners: bool,
     /// The output of the last turn, without its messages and replies, which are moved into the universe's output.
     /// Witnesses read the rest.
     pub ready: Ready,
@@ -99,6 +101,7 @@ impl OrreryNode {
             node,
             disk: disk.clone(),
             options: scenario.engine.clone(),
+            has_joiners: !scenario.joiners.is_empty(),
             ready: Ready::default(),
             jobs: Vec::new(),
             running: Vec::new(),
@@ -122,7 +125,9 @@ impl OrreryNode {
 
 fn config(scenario: &Scenario, id: u8) -> Config {
     let options = &scenario.engine;
-    let peers: BTreeSet<u8> = (1..=scenario.nodes).filter(|&peer| peer != id).collect();
+    // Founders know only each other. A joiner is told of all nodes, so that it can repair its log later.
+    let is_known = |peer: &u8| scenario.joiners.contains(&id) || !scenario.joiners.contains(peer);
+    let peers: BTreeSet<u8> = (1..=scenario.nodes).filter(|&peer| peer != id).filter(is_known).collect();
     Config {
         id,
         peers,

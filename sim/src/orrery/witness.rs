@@ -51,9 +51,14 @@ impl Committed {
 impl Audit {
     fn note_members(&mut self, entries: &[Entry]) {
         if entries.iter().any(|entry| matches!(entry.payload, Payload::Members(_))) {
-            self.rules.stop_counting();
-            self.elections.stop_counting();
+            self.stop_counting();
         }
+    }
+
+    /// The voters are not simply all nodes.
+    fn stop_counting(&mut self) {
+        self.rules.stop_counting();
+        self.elections.stop_counting();
     }
 }
 
@@ -78,7 +83,10 @@ impl Witness<Orrery> for OrreryWitness {
         self.audit.appends.ends_turn(node);
     }
 
-    fn opened(&mut self, OrreryNode { node, .. }: &OrreryNode, slot: &Slot<Packet>) -> Vec<What> {
+    fn opened(&mut self, OrreryNode { node, has_joiners, .. }: &OrreryNode, slot: &Slot<Packet>) -> Vec<What> {
+        if *has_joiners {
+            self.audit.stop_counting();
+        }
         let (id, raft) = (node.id(), node.raft());
         self.unsafe_since_start[usize::from(id)] = !slot.disk.is_durable(LOG);
         self.audit.rules.starts(id, &self.committed.log(raft, raft.last_index()));

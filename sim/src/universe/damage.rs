@@ -143,6 +143,8 @@ impl<S: System> Universe<S> {
             slot.stateless.set(true);
         }
         match repair {
+            // It has had no log.
+            Repair::LogLost if slot.new.get() => slot.image.set(false),
             Repair::LogLost => {
                 // The saved image does not know of this loss.
                 slot.image.set(false);
@@ -192,8 +194,9 @@ impl<S: System> Universe<S> {
         excuse.is_hurt() || excuse.wrong_reads(&slot.disk.counters()) > 0
     }
 
+    /// The quorum until the members change.
     pub fn quorum(&self) -> usize {
-        usize::from(self.scenario.nodes) / 2 + 1
+        (usize::from(self.scenario.nodes) - self.scenario.joiners.len()) / 2 + 1
     }
 
     pub(super) fn hold_back(&self, node: u8) {

@@ -77,6 +77,8 @@ pub struct Slot<P> {
     pub(super) silent: Cell<bool>,
     /// Whether it has lost its log, and must not vote until it is reinstated.
     pub(super) recovering: Cell<bool>,
+    /// Whether it is a joiner that has not caught up yet. It recovers too, but has promised nothing.
+    pub(super) new: Cell<bool>,
     /// Whether an older image of its disk has made it recover. What ended that recovery before can end it again.
     pub(super) repeats: Cell<bool>,
     /// 0, unless the node may have lost the end of its log without noticing. Then this is the last index that it had
@@ -133,6 +135,7 @@ impl<P> Slot<P> {
             rotten_store: Cell::new(false),
             stateless: Cell::new(false),
             silent: Cell::new(false),
+            new: Cell::new(false),
             repeats: Cell::new(false),
             recovering: Cell::new(false),
             forgotten: Cell::new(0),

@@ -144,10 +144,12 @@ impl<S: System> Universe<S> {
         let nodes = (1..=scenario.nodes)
             .map(|id| {
                 let clock = scenario.clocks[usize::from(id) - 1];
-                Slot::new(
-                    translate::disk(&scenario, id, |disk| system.format(disk)),
-                    NodeClock::new(clock.skew_us, clock.drift_ppm),
-                )
+                let is_new = scenario.joiners.contains(&id);
+                let format = |disk: &_| if is_new { system.format_joining(id, disk) } else { system.format(disk) };
+                let slot =
+                    Slot::new(translate::disk(&scenario, id, format), NodeClock::new(clock.skew_us, clock.drift_ppm));
+                slot.new.set(is_new);
+                slot
             })
             .collect();
         let mut network = translate::network(&scenario);
@@ -173,7 +175,7 @@ impl<S: System> Universe<S> {
             // Each part has its own random stream, so a change to one leaves the choices of the others unchanged.
             episodes: Episodes::new(stream(seed, "episodes", 0).next_u64()),
             reigns: Reigns::new(stream(seed, "reigns", 0).next_u64()),
-            operator: Operator::new(scenario.nodes),
+            operator: Operator::new(&scenario),
             bad_links: RefCell::default(),
             leaders: RefCell::default(),
             story: RefCell::default(),

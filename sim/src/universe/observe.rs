@@ -312,6 +312,9 @@ impl<S: System> Universe<S> {
         self.judge(result, id);
         if slot.recovering.replace(status.recovering) && !status.recovering {
             self.record(&Occurrence::Reinstated { node: id });
+            if slot.new.take() {
+                engine::probe!("a new node has joined from an empty disk");
+            }
         }
         if self.states.borrow().is_some() {
             let role = match status.role {

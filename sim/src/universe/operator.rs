@@ -4,6 +4,7 @@ use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 
 use engine::raft::Plan;
+use scenarios::Scenario;
 
 use super::Universe;
 use super::system::{Gauge, Node as _, System};
@@ -20,9 +21,13 @@ pub(super) struct Operator {
 }
 
 impl Operator {
-    pub fn new(nodes: u8) -> Self {
-        let (plan, hands_over, joint, programs) = Default::default();
-        Self { plan, voters: RefCell::new([(1..=nodes).collect()].into()), hands_over, joint, programs }
+    pub fn new(scenario: &Scenario) -> Self {
+        let founders: BTreeSet<u8> = scenario.founders().collect();
+        // With a plan, the joiners become observers in the end even if no fault names them.
+        let plan = Plan { voters: founders.clone(), observers: BTreeSet::new(), priorities: BTreeMap::new() };
+        let plan = RefCell::new((!scenario.joiners.is_empty()).then_some(plan));
+        let (hands_over, joint, programs) = Default::default();
+        Self { plan, voters: RefCell::new([founders].into()), hands_over, joint, programs }
     }
 
     pub fn has_upgraded(&self, id: u8) -> bool {
@@ -46,7 +51,7 @@ impl<S: System> Universe<S> {
             observers: observers.iter().copied().filter(|id| !voters.contains(id)).collect(),
             priorities: preferred.iter().map(|&id| (id, 1)).collect(),
         };
-        if !is_majority(&plan.voters, |id| !self.node(id).is_damaged()) {
+        if !is_majority(&plan.voters, |id| self.node(id).new.get() || !self.node(id).is_damaged()) {
             return self.hold_back(voters[0]);
         }
         self.operator.voters.borrow_mut().insert(plan.voters.clone());

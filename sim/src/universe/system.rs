@@ -34,6 +34,9 @@ pub trait System: Sized + 'static {
     /// Prepares a new disk. This takes no virtual time and meets no faults.
     fn format(&self, disk: &SimDisk);
 
+    /// Prepares the disk of a node that joins the running cluster. By default it stays empty, like one that was wiped.
+    fn format_joining(&self, _id: u8, _disk: &SimDisk) {}
+
     /// The main file of a target of faults.
     fn path(target: Target) -> &'static str;
 

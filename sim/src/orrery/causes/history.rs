@@ -88,6 +88,12 @@ impl History {
         Self { members: (1..=nodes).collect(), retention, outcome_retention, ..Self::default() }
     }
 
+    /// These nodes are no members until an entry names them.
+    pub fn without(mut self, joiners: &BTreeSet<NodeId>) -> Self {
+        self.members.retain(|id| !joiners.contains(id));
+        self
+    }
+
     /// A node opens with a log up to this index. Only the first call counts.
     pub fn begin_after(&mut self, index: Index) {
         self.inherited.get_or_insert(index);

@@ -22,7 +22,7 @@ pub(super) const RATES: [fn(&mut Scenario) -> &mut u32; 11] = [
 ];
 
 /// Each of these makes one option plain.
-const PLAIN: [fn(&mut Scenario); 21] = [
+const PLAIN: [fn(&mut Scenario); 22] = [
     |s| s.engine.locks = s.workload.locks().unwrap_or(false),
     |s| s.buggify = 0,
     |s| s.knobs.clear(),
@@ -47,6 +47,7 @@ const PLAIN: [fn(&mut Scenario); 21] = [
     |s| s.engine.outcome_retention = None,
     |s| s.engine.earlier_files = false,
     |s| s.ballast = None,
+    |s| s.joiners.clear(),
 ];
 
 /// If an option cannot be plain, its extreme is simpler than a random value, and takes fewer operations to matter.
