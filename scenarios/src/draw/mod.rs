@@ -12,6 +12,7 @@ mod environment;
 mod growth;
 mod overlap;
 mod region;
+mod spill;
 
 use crate::faults;
 use crate::knobs::{self, Knobs};
@@ -161,6 +162,7 @@ impl Scenario {
         };
         overlap::add(&mut scenario, &size);
         growth::add(&mut scenario, &size);
+        spill::add(&mut scenario);
         scenario
     }
 }

@@ -18,6 +18,9 @@ const QUIET_US: u64 = 300_000;
 /// the schedule stays within [`MAX_FAULTS`].
 const MAX_DRAWS: u64 = 1_500;
 
+/// So many faults are left to the draws that add theirs to the schedule.
+const FOR_OTHER_DRAWS: usize = 64;
+
 /// How many bytes the region of faults has before the first fault.
 pub const FAULTS_HEADER: usize = 128;
 /// How many bytes each fault takes.
@@ -88,7 +91,7 @@ pub(crate) fn schedule(region: &mut Region<'_>, size: &Size, mode: FaultsMode, l
         // Events are counted from the start of the run, so those of a later round would come in the first one.
         let delayed = |Fault { when, kind }| Some(Fault { when: When::Time { us: start_us + When::us(when)? }, kind });
         let later: Vec<Fault> = round.draw(region).into_iter().filter_map(delayed).collect();
-        if faults.len() + later.len() <= MAX_FAULTS {
+        if faults.len() + later.len() + FOR_OTHER_DRAWS <= MAX_FAULTS {
             faults.extend(later);
         }
     }

@@ -157,3 +157,15 @@ fn a_subquery_for_each_column_does_not_scan() {
                      WHERE attrelid = a.attrelid AND attnum = a.attnum)) FROM pg_attribute a";
     assert_eq!(orrery.query(query), "t\n");
 }
+
+#[test]
+fn sorts_groups_and_joins_beyond_work_mem_use_temporary_files() {
+    let orrery = Database::orrery();
+    let query = "SET work_mem = '64kB';
+                 CREATE TABLE t AS SELECT g AS id, lpad(g::text, 40, '0') AS s FROM generate_series(1, 600) g;
+                 INSERT INTO t SELECT id + 600, lpad((id + 600)::text, 40, '0') FROM t;
+                 SELECT id FROM t ORDER BY s DESC OFFSET 1199;
+                 SELECT count(*) FROM (SELECT s FROM t GROUP BY s) AS x;
+                 SELECT count(*) FROM t a JOIN t b ON a.s = b.s";
+    assert_eq!(orrery.query(query), "1\n1200\n1200\n");
+}

@@ -1,0 +1,23 @@
+//! Lets the sorts, groups and joins of some seeds use temporary files.
+//!
+//! The tables of a run are so small that only a threshold of a few bytes makes a statement spill. So this knob has a
+//! draw of its own, in place of the usual one over all sizes.
+
+use super::region::{Record, Region};
+use crate::scenario::Scenario;
+
+const KNOB: &str = "spill.memory";
+/// The share of the seeds.
+const PERCENT: u64 = 25;
+/// The first index of the stream that chooses none of the seeds which the manual quotes.
+const STREAM: u64 = 117;
+
+pub(super) fn add(scenario: &mut Scenario) {
+    let mut record: Record<8> = Region::of_seed(scenario.seed, "spill", STREAM).record();
+    scenario.knobs.remove(KNOB);
+    if record.percent(PERCENT) {
+        // With 0, each row goes to a file. With more, a part stays in memory.
+        let bytes = if record.percent(60) { 0 } else { record.scale(16, 512) };
+        scenario.knobs.insert(KNOB.to_owned(), bytes as usize);
+    }
+}
