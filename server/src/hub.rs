@@ -9,7 +9,7 @@ use std::collections::btree_map::Entry;
 use std::ops::ControlFlow;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak, mpsc};
+use std::sync::{Arc, LazyLock, Mutex, MutexGuard, PoisonError, Weak, mpsc};
 use std::thread;
 use std::time::Instant;
 
@@ -29,6 +29,9 @@ use crate::host::{Host, Job, now};
 /// The stack of threads that parse or run statements. The deepest statements need up to 128 MiB without optimization, and
 /// half of the smaller size with it. Only the used part takes memory.
 pub const STACK: usize = if cfg!(debug_assertions) { 256 << 20 } else { 32 << 20 };
+
+/// The beginning of the clock of an embedded database.
+static START: LazyLock<Instant> = LazyLock::new(Instant::now);
 
 /// Tells when and why a node has stopped.
 pub type Stopped = oneshot::Receiver<Result<(), Error>>;
@@ -75,7 +78,8 @@ impl Hub {
     /// Opens a database that a program embeds in place of a node. It serves one client.
     pub fn embed(directory: PathBuf) -> Result<(Self, Stopped), Error> {
         let open = move |_| {
-            let options = DatabaseOptions { time: Some(now), ..DatabaseOptions::default() };
+            let options =
+                DatabaseOptions { time: Some(now), clock: Some(|| START.elapsed()), ..DatabaseOptions::default() };
             let database = engine::Database::open_any(&directory, Engine::BitCask, options);
             database.and_then(|database| Embedded::new(database.session())).map_err(Error::Embedded)
         };
