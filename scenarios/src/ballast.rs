@@ -1,8 +1,8 @@
 //! Rows that only make the stores large.
 //!
-//! The tables of a workload have a few kilobytes, so that its clients meet. Such a store fits into one chunk of a snapshot
-//! and into a few pages. With ballast, snapshots, checkpoints and recovery take many steps, and other things happen meanwhile.
-//! No client reads these rows. They must be the same in all replicas in the end, like all others.
+//! The tables of a workload have a few kilobytes, so that its clients meet. Such a store fits into one chunk of a
+//! snapshot and into a few pages. With ballast, snapshots, checkpoints and recovery take many steps, and other things
+//! happen meanwhile. No client reads these rows. They must be the same in all replicas in the end, like all others.
 
 use std::fmt;
 
@@ -17,7 +17,8 @@ use crate::workloads::{SetupError, persist};
 /// About how many bytes of rows go into one commit.
 const COMMIT_BYTES: u32 = 8 << 10;
 
-/// A table that is filled before those of the workload. It is first in a snapshot, so the others change before they are sent.
+/// A table that is filled before those of the workload. It is first in a snapshot, so the others change before they are
+/// sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]

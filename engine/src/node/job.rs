@@ -173,8 +173,8 @@ impl Job {
         self.client
     }
 
-    /// Like [`Job::run`], or like [`Job::stream`] if there is a `take`. What exceeds `work_mem` continues in `files`, which are
-    /// usually the node's [`TemporaryFiles`](super::TemporaryFiles).
+    /// Like [`Job::run`], or like [`Job::stream`] if there is a `take`. What exceeds `work_mem` continues in `files`,
+    /// which are usually the node's [`TemporaryFiles`](super::TemporaryFiles).
     pub fn run_with<S: Storage>(
         mut self,
         replica: &Replica<S>,

@@ -35,8 +35,9 @@ pub struct GatewayOptions {
     pub max_commit_bytes: usize,
     /// The most parsed statements kept for reuse.
     pub cached_statements: usize,
-    /// A statement that needs more steps is handed out as a [job](super::Job), which the host must run. A row is a step, and
-    /// so are 128 bytes that functions touch. By default no statement is a job, and `statement_timeout` then counts steps.
+    /// A statement that needs more steps is handed out as a [job](super::Job), which the host must run. A row is a
+    /// step, and so are 128 bytes that functions touch. By default no statement is a job, and `statement_timeout` then
+    /// counts steps.
     pub steps_at_once: u64,
     /// The settings that a session starts with.
     pub statements: Options,

@@ -1,14 +1,14 @@
 //! The temporary files of a node's jobs.
 //!
-//! A sort, a hash table or a group that exceeds `work_mem` continues in files on the node's disk. Only [jobs](super::Job) write
-//! such files: a statement that needs one while it runs at once becomes a job.
+//! A sort, a hash table or a group that exceeds `work_mem` continues in files on the node's disk. Only
+//! [jobs](super::Job) write such files: a statement that needs one while it runs at once becomes a job.
 //!
-//! The files compete with the log for space, and the log must win. So all files together take at most half of what would be
-//! free without them, after the space that commits need. With 10 GiB free, for example, they can grow to 5 GiB. A write beyond
-//! that fails its statement, whose files are then removed.
+//! The files compete with the log for space, and the log must win. So all files together take at most half of what
+//! would be free without them, after the space that commits need. With 10 GiB free, for example, they can grow to 5
+//! GiB. A write beyond that fails its statement, whose files are then removed.
 //!
-//! The files are never synced. They keep their names while they are in use, so that an operator sees what takes the space.
-//! [`TemporaryFiles::open`] removes those that a crash has left.
+//! The files are never synced. They keep their names while they are in use, so that an operator sees what takes the
+//! space. [`TemporaryFiles::open`] removes those that a crash has left.
 
 use std::cell::Cell;
 use std::sync::Arc;
@@ -48,9 +48,8 @@ pub(super) struct Usage {
 impl<D: Disk> TemporaryFiles<D> {
     /// Removes the files of earlier processes. Call it before [`Node::open`], which may need their space.
     ///
-    /// # Panics
-    /// If the disk [can fall behind](Disk::can_fall_behind). Temporary files need the disk below that one, because they must
-    /// fail and not wait in memory.
+    /// # Panics If the disk [can fall behind](Disk::can_fall_behind). Temporary files need the disk below that one,
+    /// because they must fail and not wait in memory.
     pub fn open(disk: D) -> Result<Self, Error> {
         assert!(!disk.can_fall_behind(), "temporary files must not wait for space");
         if disk.exists(DIR)? {
@@ -149,8 +148,8 @@ impl Spill for NoFiles {
 }
 
 impl<D: Disk, S: Storage> Node<D, S> {
-    /// Lets statements continue in temporary files when they exceed `work_mem`. They become [jobs](super::Job) for that,
-    /// which the host must run [with](super::Job::run_with) these files.
+    /// Lets statements continue in temporary files when they exceed `work_mem`. They become [jobs](super::Job) for
+    /// that, which the host must run [with](super::Job::run_with) these files.
     pub fn spill_to<T: Disk>(&mut self, files: &TemporaryFiles<T>) {
         self.gateway.space.temporary = Some(Arc::clone(&files.usage));
     }

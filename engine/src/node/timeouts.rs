@@ -1,10 +1,11 @@
 //! `statement_timeout` on a node.
 //!
-//! The node counts the time of a statement in ticks, from its first run on. A statement that is late ends at the next tick:
-//! a job is cancelled, and a wait for locks fails. So the timeout is time on the host's clock, which is virtual in a simulation.
+//! The node counts the time of a statement in ticks, from its first run on. A statement that is late ends at the next
+//! tick: a job is cancelled, and a wait for locks fails. So the timeout is time on the host's clock, which is virtual
+//! in a simulation.
 //!
-//! No tick comes while a statement runs at once, so its steps stand for its time. When they are used up, it becomes a job. Only
-//! if the host runs no jobs does it fail then.
+//! No tick comes while a statement runs at once, so its steps stand for its time. When they are used up, it becomes a
+//! job. Only if the host runs no jobs does it fail then.
 
 use super::gateway::Gateway;
 use super::session::Waiting;

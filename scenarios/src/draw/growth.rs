@@ -1,7 +1,7 @@
 //! Lets a cluster start small, and grow by nodes with empty disks.
 //!
-//! Other changes of the members only move nodes that the founders have always known. A [joiner](Scenario::joiners) is new
-//! to them, and it learns from the log or a snapshot who the members are.
+//! Other changes of the members only move nodes that the founders have always known. A [joiner](Scenario::joiners) is
+//! new to them, and it learns from the log or a snapshot who the members are.
 
 use super::Size;
 use super::region::{Record, Region};

@@ -1,8 +1,8 @@
 //! Makes long operations overlap with commits, with each other, and with crashes.
 //!
-//! A node sends a snapshot while it takes commits only if its store is large, its log is compacted, a peer has lost its data,
-//! and the transfer is slow. Independent draws give all four in one run of fifty. So some seeds draw them together, and add
-//! [ambushes](FaultKind::Ambush) for the operations that follow.
+//! A node sends a snapshot while it takes commits only if its store is large, its log is compacted, a peer has lost its
+//! data, and the transfer is slow. Independent draws give all four in one run of fifty. So some seeds draw them
+//! together, and add [ambushes](FaultKind::Ambush) for the operations that follow.
 
 use super::Size;
 use super::region::{Record, Region};

@@ -1,7 +1,7 @@
 //! `ambush`: a node loses power in the middle of a long operation on its disk.
 //!
-//! A checkpoint or an installation takes a small part of a run, so a crash at a drawn time seldom hits one. An ambush waits
-//! for the node to begin the operation, and only then counts disk operations.
+//! A checkpoint or an installation takes a small part of a run, so a crash at a drawn time seldom hits one. An ambush
+//! waits for the node to begin the operation, and only then counts disk operations.
 
 use std::fmt;
 

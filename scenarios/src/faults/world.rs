@@ -21,7 +21,8 @@ pub trait World {
     /// Lets a node lose power after this many more disk operations, right before the next one.
     fn crash_after(&self, node: u8, disk_operations: u32);
 
-    /// Lets a node lose power after this many disk operations of its next such activity, in this process or a later one.
+    /// Lets a node lose power after this many disk operations of its next such activity, in this process or a later
+    /// one.
     fn ambush(&self, _node: u8, _during: Activity, _disk_operations: u32) {}
 
     /// Starts a node that is down. If it is up, this only cancels a crash that waits for disk operations.

@@ -1,7 +1,8 @@
 //! Counts the work of a statement, and ends the statement at a limit, at its timeout, or when it is cancelled.
 //!
-//! Operators count rows as [steps](Context::step), and expressions count the [bytes](Context::touch) of their values. Both
-//! only add to a number and compare it. Everything else happens at a *checkpoint*, about each [`CHECKPOINT`] steps or bytes.
+//! Operators count rows as [steps](Context::step), and expressions count the [bytes](Context::touch) of their values.
+//! Both only add to a number and compare it. Everything else happens at a *checkpoint*, about each [`CHECKPOINT`] steps
+//! or bytes.
 //!
 //! | limit | what counts |
 //! | --- | --- |
@@ -100,7 +101,8 @@ impl Context<'_> {
         if length as u64 >= CHECKPOINT { self.touch(length) } else { Ok(()) }
     }
 
-    /// Counts the work of a function. Its arguments count before it runs, so that a node never begins a long call itself.
+    /// Counts the work of a function. Its arguments count before it runs, so that a node never begins a long call
+    /// itself.
     #[inline]
     pub(super) fn metered(
         &self,

@@ -24,8 +24,8 @@ use crate::types::Value;
 use engine_mvcc::{Read, Transaction};
 
 knob! {
-    /// Operators that can use temporary files do so beyond this many bytes, even if `work_mem` allows more. Unlike a tiny
-    /// `work_mem`, a tiny value fails no statement. It can change the order of rows that no ORDER BY fixes.
+    /// Operators that can use temporary files do so beyond this many bytes, even if `work_mem` allows more. Unlike a
+    /// tiny `work_mem`, a tiny value fails no statement. It can change the order of rows that no ORDER BY fixes.
     SPILL_AFTER = "spill.memory", 1 << 40, at least 0
 }
 

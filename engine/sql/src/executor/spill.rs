@@ -1,8 +1,9 @@
 //! Temporary files: data that does not fit in memory, written in blocks and read back in order.
 //!
-//! A file of a [`DiskSpill`] is unlinked as soon as it is open, so the operating system frees it with the last handle, even after a crash.
-//! Older versions kept the names; opening the directory removes the files that they [left behind](leftovers). The
-//! checksums of the blocks stay in memory, so a block that the disk returns changed fails the statement.
+//! A file of a [`DiskSpill`] is unlinked as soon as it is open, so the operating system frees it with the last handle,
+//! even after a crash. Older versions kept the names; opening the directory removes the files that they [left
+//! behind](leftovers). The checksums of the blocks stay in memory, so a block that the disk returns changed fails the
+//! statement.
 
 use std::cell::Cell;
 use std::rc::Rc;

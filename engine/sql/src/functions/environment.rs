@@ -18,7 +18,8 @@ pub struct Environment<'a> {
     pub variables: Option<&'a Variables>,
     /// Where to put temporary files; `None` limits statements to memory.
     pub spill: Option<&'a dyn Spill>,
-    /// The clock for `statement_timeout` and EXPLAIN ANALYZE. Without one, the first counts steps, and the second shows no times.
+    /// The clock for `statement_timeout` and EXPLAIN ANALYZE. Without one, the first counts steps, and the second shows
+    /// no times.
     pub clock: Option<Clock>,
 }
 

@@ -181,8 +181,8 @@ impl Value {
         }
     }
 
-    /// About how many bytes a function has to look at. Unlike [`Value::heap_size`] it takes constant time, because it counts
-    /// one byte for each part of a value, whatever the part holds.
+    /// About how many bytes a function has to look at. Unlike [`Value::heap_size`] it takes constant time, because it
+    /// counts one byte for each part of a value, whatever the part holds.
     #[inline]
     pub(crate) fn shallow_size(&self) -> usize {
         match self {
