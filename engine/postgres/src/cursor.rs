@@ -12,6 +12,7 @@ use crate::command::{Command, unknown};
 use crate::conversation::Conversation;
 use crate::extended::{Life, Portal};
 use crate::failure::Failure;
+use crate::marks::Marks;
 use crate::message::Status;
 use crate::report::Report;
 use crate::rows::Results;
@@ -68,12 +69,17 @@ impl Conversation<'_> {
         if self.portals.contains_key(name) {
             return Err(Report::error(SqlState::DUPLICATE_CURSOR, format!("the cursor {name:?} exists already")).into());
         }
+        let is_gathered = *holds || *scrolls == Some(true);
         // Not as the last statement, so that an error below undoes what it writes.
-        let mut results = self.session.start(query, params, false).await?;
+        let mut results = if !is_gathered && let Some(marked) = Marks::query(query)? {
+            let answer = self.session.run(&marked, params, false).await?;
+            Results::with_marks(Marks::split(Output::clone(&answer), &self.session))
+        } else {
+            self.session.start(query, params, false).await?
+        };
         if !matches!(results.output(), Output::Select { .. }) {
             return Err(Report::error(SqlState::SYNTAX_ERROR, "a cursor needs a query").into());
         }
-        let is_gathered = *holds || *scrolls == Some(true);
         let length = if is_gathered { Some(results.gather(&mut self.session).await?) } else { None };
         let formats = Formats::all(*is_binary);
         let mut portal = Portal::new("".into(), Command::Statement(query.clone()), Vec::new(), formats);

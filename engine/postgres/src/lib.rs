@@ -8,7 +8,7 @@
 //! | --- | --- | --- |
 //! | host | `connection`, `port`, `call` | turns the `async` functions below into a state machine |
 //! | protocol | `startup`, `conversation`, `extended` | answers the messages of the client |
-//! | statements | `command`, `prepare`, `cursor`, `copy` | PREPARE, cursors and COPY, which become plain statements |
+//! | statements | `command`, `prepare`, `cursor`, `marks`, `copy` | PREPARE, cursors and COPY, which become plain statements |
 //! | session | `session`, `stream`, `rows`, `client` | implicit transactions, results in parts, and the numbers of requests |
 //! | bytes | [`message`], `wire`, `value`, `binary`, `encoding` | messages, values and character sets |
 //!
@@ -30,6 +30,7 @@ mod embedded;
 mod encoding;
 mod extended;
 mod failure;
+mod marks;
 pub mod message;
 mod options;
 mod port;

@@ -100,6 +100,16 @@ impl From<sql::Error> for Report {
     }
 }
 
+impl Fields {
+    /// The error as a client reads it. `None` if it has no valid SQLSTATE.
+    pub fn to_error(&self) -> Option<sql::Error> {
+        let mut error = sql::Error::new(SqlState::from_code(self.get(b'C')?)?, self.get(b'M').unwrap_or_default());
+        error.hint = self.get(b'H').map(String::from);
+        let fields = LETTERS.iter().filter_map(|&(field, letter)| Some((field, self.get(letter)?)));
+        Some(fields.fold(error, |error, (field, text)| error.with_field(field, text)))
+    }
+}
+
 /// Converts a line and column to the number of the character, from 1.
 fn character(text: &str, (line, column): (u64, u64)) -> usize {
     let before = text.split_inclusive('\n').take(line.saturating_sub(1) as usize);

@@ -7,6 +7,7 @@ use engine::sql::types::{Column, DataType, Value};
 use engine::sql::{Output, SqlState};
 
 use crate::failure::Failure;
+use crate::marks::Marks;
 use crate::message::Backend;
 use crate::report::Report;
 use crate::session::Session;
@@ -42,11 +43,17 @@ pub struct Results {
     is_behind: bool,
     /// The later parts; `None` after the last one.
     stream: Option<Arc<Stream>>,
+    /// Those of a cursor FOR UPDATE, which has only one part.
+    marks: Option<Marks>,
 }
 
 impl Results {
     pub fn new(part: Part, stream: Option<Arc<Stream>>) -> Self {
-        Self { part, next: 0, earlier: 0, is_behind: false, stream }
+        Self { part, next: 0, earlier: 0, is_behind: false, stream, marks: None }
+    }
+
+    pub fn with_marks((output, marks): (Output, Marks)) -> Self {
+        Self { marks: Some(marks), ..Self::new(Part::Early(output), None) }
     }
 
     /// The output, with the rows of the current part.
@@ -118,6 +125,9 @@ impl Results {
         formats: Option<&Formats>,
         most: usize,
     ) -> Result<(usize, bool), Failure> {
+        if let (Some(marks), Part::Early(Output::Select { rows, .. })) = (&mut self.marks, &mut self.part) {
+            marks.remove_changed(rows, self.next, most, session).await.map_err(Failure::without_position)?;
+        }
         let mut sent = 0;
         while let Some((columns, rows)) = table(&self.part) {
             for row in rows[self.next..].iter().take(most - sent) {

@@ -51,6 +51,7 @@ pub struct Session {
     may_have_temporary_tables: bool,
     /// Whether the transaction that has just ended has committed.
     outcome: Option<bool>,
+    writes: u64,
 }
 
 impl Session {
@@ -72,6 +73,7 @@ impl Session {
             notices: Vec::new(),
             may_have_temporary_tables: false,
             outcome: None,
+            writes: 0,
         })
     }
 
@@ -81,6 +83,11 @@ impl Session {
 
     pub fn status(&self) -> Status {
         self.client.status()
+    }
+
+    /// How many statements have run that may have written.
+    pub fn writes(&self) -> u64 {
+        self.writes
     }
 
     /// Whether the client has begun a transaction.
@@ -230,6 +237,7 @@ impl Session {
 
     /// Sends a statement to the node. With `takes_parts`, returns as soon as it has its first rows.
     async fn ask(&mut self, statement: &Statement, params: &[Value], takes_parts: bool) -> Result<Part, Failure> {
+        self.writes += u64::from(statement.writes);
         loop {
             let request = self.client.execute(statement, params.to_vec());
             self.port.call(Call { request, takes_parts, description: statement.description.clone() })?;

@@ -8,10 +8,12 @@
 
 mod backend;
 mod frontend;
+mod values;
 
 pub use backend::{Backend, ColumnDescription, Fields, Row, Status};
 use bytes::{Buf, BufMut, Bytes, BytesMut, TryGetError};
 pub use frontend::{Bind, Frontend, Greeting, Target};
+pub use values::encode_value;
 
 /// What a client needs to cancel the work of its session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,11 +1,12 @@
 //! Binds FOR UPDATE and the like. Each locked table gets its row's key as a column without a name, and an operator above the
 //! sort locks these keys. A clause also applies within the views and subqueries of its FROM.
 
-use super::Result;
 use super::scope::Scope;
-use crate::algebra::Wait;
+use super::{Binder, Result, Typed};
+use crate::algebra::{Expr, Wait};
 use crate::error::{Error, SqlState};
 use crate::syntax::ast::LockRows;
+use crate::types::DataType;
 use engine_mvcc::locks::Mode;
 
 /// The clauses of a query, and what an enclosing query asks of it.
@@ -41,5 +42,18 @@ impl Locks<'_> {
             return Ok(());
         };
         Err(Error::new(SqlState::UNDEFINED_TABLE, format!("the table {name:?} to lock is not in FROM")).into())
+    }
+}
+
+impl Binder<'_> {
+    /// The marks of the rows that a query locks, as one text. Their keys are the columns from `first_key` on.
+    pub(super) fn row_marks(&self, scope: &Scope, first_key: usize) -> Result<Expr> {
+        // FOR KEY SHARE lets other transactions change the row, and the cursor must not skip it for that.
+        let locks = (first_key..).zip(&scope.locks).filter(|(_, (_, lock))| lock.mode != Mode::FOR_KEY_SHARE);
+        let marks = locks.map(|(key, (_, lock))| {
+            let table = Typed::constant(i64::from(lock.table.id).into());
+            self.function("row mark", vec![table, Typed::new(Expr::Column(key), Some(DataType::Text))])
+        });
+        Ok(self.function("concat", marks.collect::<Result<_>>()?)?.expr)
     }
 }

@@ -19,7 +19,7 @@ use crate::functions::Function;
 use crate::functions::window::WindowFunction;
 use crate::syntax::ast::{self, Item};
 use crate::system::type_in_catalog;
-use crate::types::{DataType, Value};
+use crate::types::{Column, DataType, Value};
 
 struct Selected {
     output: Output,
@@ -105,7 +105,7 @@ impl Binder<'_> {
             exprs.chain(firsts.iter_mut().flat_map(|(_, partition, _)| partition)).collect();
         node = add_rows(node, &mut exprs);
         node = keep_first_rows(node, firsts, &keys)?;
-        let (outputs, mut exprs): (Vec<Output>, Vec<Expr>) =
+        let (mut outputs, mut exprs): (Vec<Output>, Vec<Expr>) =
             items.into_iter().map(|Selected { output, expr, .. }| (output, expr)).unzip();
         let width = exprs.len();
         // Sort keys that are not selected become hidden columns, which a projection removes after the sort.
@@ -116,11 +116,16 @@ impl Binder<'_> {
             });
             key.expr = Expr::Column(position);
         }
-        let results = postpone_effects(&mut exprs, width, if select.distinct { &[] } else { &keys });
+        let mut results = postpone_effects(&mut exprs, width, if select.distinct { &[] } else { &keys });
         let is_postponed = results.iter().any(Expr::has_effects);
         let first_row_key = exprs.len();
         exprs.extend(scope.locks.iter().map(|(position, _)| Expr::Column(*position)));
         let hidden = exprs.len() > width;
+        let marks_rows = context.locks.own.iter().any(|lock| lock.marks_rows);
+        if marks_rows {
+            results.push(self.row_marks(&scope, first_row_key)?);
+            outputs.push(Column { name: "marks".into(), datatype: Some(DataType::Text) }.into());
+        }
         node = project(node, exprs);
         if select.distinct {
             // Of several equal rows with different hidden keys, none is the right one to keep.
@@ -138,7 +143,7 @@ impl Binder<'_> {
                 (first_row_key..).map(Expr::Column).zip(scope.locks.into_iter().map(|(_, lock)| lock)).unzip();
             node = Node::Lock { input: Box::new(node), keys, locks };
         }
-        if hidden || is_postponed {
+        if hidden || is_postponed || marks_rows {
             node = Node::Project { input: Box::new(node), exprs: results };
         }
         Ok(Query { node, columns: outputs })

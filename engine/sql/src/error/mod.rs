@@ -242,7 +242,8 @@ states! {
 }
 
 impl SqlState {
-    pub(crate) fn from_code(code: &str) -> Option<Self> {
+    /// `None` unless the code is five digits or capital letters.
+    pub fn from_code(code: &str) -> Option<Self> {
         let is_valid = code.bytes().all(|byte| byte.is_ascii_digit() || byte.is_ascii_uppercase());
         code.as_bytes().try_into().ok().filter(|_| is_valid).map(Self)
     }
@@ -329,7 +330,8 @@ impl Error {
     }
 
     #[must_use]
-    pub(crate) fn with_field(mut self, field: Field, value: impl Into<String>) -> Self {
+    #[doc(hidden)]
+    pub fn with_field(mut self, field: Field, value: impl Into<String>) -> Self {
         self.fields.0.get_or_insert_default()[field as usize] = Some(value.into());
         self
     }

@@ -21,6 +21,7 @@ mod format;
 mod general;
 mod json;
 mod lookup;
+mod marks;
 mod network;
 mod numeric;
 pub(crate) mod operators;

@@ -6,7 +6,7 @@ use std::sync::{Arc, LazyLock};
 use super::routine::{Interpreter, NewInterpreter, Run};
 use super::{
     Argument, Resolved, Scalar, advisory, aggregate, array, bytes, collected, decimal, extensions, format, general,
-    is_aggregate, json, lookup, network, numeric, pattern, regexp, search, session, system, text, time,
+    is_aggregate, json, lookup, marks, network, numeric, pattern, regexp, search, session, system, text, time,
 };
 use crate::error::{Error, SqlState};
 use crate::system::{NativeScalar, Natives};
@@ -47,6 +47,7 @@ static REPLACEABLE: &[&[Scalar]] = &[
     session::FUNCTIONS,
     super::routine::built_in::FUNCTIONS,
     advisory::FUNCTIONS,
+    marks::FUNCTIONS,
     search::FUNCTIONS,
     network::FUNCTIONS,
     extensions::citext::FUNCTIONS,

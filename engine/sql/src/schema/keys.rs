@@ -85,6 +85,20 @@ impl RowKey {
         hex::decode_to_slice(text.as_bytes(), &mut bytes).map_err(|_| invalid())?;
         Ok(Self(bytes))
     }
+
+    /// Like [`Table::row_key`], for a table of which only the id is known.
+    pub(crate) fn in_table(&self, table: u32) -> Vec<u8> {
+        let mut bytes = Vec::new();
+        prefix_into(&mut bytes, table, None);
+        bytes.extend_from_slice(&self.0);
+        bytes
+    }
+}
+
+fn prefix_into(bytes: &mut Vec<u8>, table: u32, index: Option<&Index>) {
+    bytes.push(ROWS);
+    integer_into(bytes, i64::from(table));
+    integer_into(bytes, index.map_or(0, |index| i64::from(index.id) + 1));
 }
 
 impl Table {
@@ -111,9 +125,7 @@ impl Table {
 
     /// Appends what [`Table::prefix`] returns.
     pub fn prefix_into(&self, bytes: &mut Vec<u8>, index: Option<&Index>) {
-        bytes.push(ROWS);
-        integer_into(bytes, i64::from(self.id));
-        integer_into(bytes, index.map_or(0, |index| i64::from(index.id) + 1));
+        prefix_into(bytes, self.id, index);
     }
 
     /// The range of all entries of an index, or of all rows (`None`).

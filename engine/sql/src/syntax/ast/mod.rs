@@ -80,6 +80,12 @@ impl Statement {
         self.as_of
     }
 
+    /// Whether it is `FOR CURSOR` with a query that locks rows. Then its last column has the marks of these rows.
+    #[doc(hidden)]
+    pub fn marks_rows(&self) -> bool {
+        matches!(&self.node, Node::Query(query) if query.locks.iter().any(|lock| lock.marks_rows))
+    }
+
     /// Whether a transaction keeps its snapshot from this statement on.
     pub(crate) fn takes_snapshot(&self) -> bool {
         match &self.node {
@@ -170,6 +176,8 @@ pub(crate) struct LockRows {
     /// The items of FROM that it applies to; all if the list is empty.
     pub of: Vec<String>,
     pub wait: Wait,
+    /// Whether the query returns the marks of its locked rows as a further column.
+    pub marks_rows: bool,
 }
 
 #[derive(Clone, Debug, PartialEq)]

@@ -272,5 +272,5 @@ fn lock(parser: &mut Parser<'_>) -> Result<LockRows> {
     }
     parser.locks_rows = true;
     let wait = parser.choose(&[("NOWAIT", Wait::Fail), ("SKIP LOCKED", Wait::Skip)]).unwrap_or(Wait::Block);
-    Ok(LockRows { mode, of, wait })
+    Ok(LockRows { mode, of, wait, marks_rows: false })
 }

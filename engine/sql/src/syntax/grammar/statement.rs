@@ -2,7 +2,7 @@
 
 use super::{alter, define, dml, index, manage, missing, names, query, routine, table, transaction};
 use crate::error::Error;
-use crate::syntax::ast::{LockTables, Node, Truncate};
+use crate::syntax::ast::{Body, LockTables, Node, Truncate};
 use crate::syntax::{Parser, Result, TokenKind, syntax};
 use engine_mvcc::locks::Mode;
 
@@ -51,15 +51,18 @@ fn unknown(parser: &mut Parser<'_>) -> Error {
 }
 
 fn other(parser: &mut Parser<'_>) -> Result<Option<Node>> {
-    Ok(Some(match parser.eat_any(&["ANALYZE", "ANALYSE", "COPY", "EXPLAIN", "LOCK", "SHOW", "TRUNCATE"]) {
-        None => return Ok(None),
-        Some("ANALYZE" | "ANALYSE") => analyze(parser)?,
-        Some("COPY") => load(parser)?,
-        Some("EXPLAIN") => parser.nested(explain)?,
-        Some("LOCK") => lock(parser)?,
-        Some("SHOW") => show(parser)?,
-        Some(_) => truncate(parser)?,
-    }))
+    Ok(Some(
+        match parser.eat_any(&["ANALYZE", "ANALYSE", "COPY", "EXPLAIN", "FOR CURSOR", "LOCK", "SHOW", "TRUNCATE"]) {
+            None => return Ok(None),
+            Some("ANALYZE" | "ANALYSE") => analyze(parser)?,
+            Some("COPY") => load(parser)?,
+            Some("EXPLAIN") => parser.nested(explain)?,
+            Some("FOR CURSOR") => for_cursor(parser)?,
+            Some("LOCK") => lock(parser)?,
+            Some("SHOW") => show(parser)?,
+            Some(_) => truncate(parser)?,
+        },
+    ))
 }
 
 fn analyze(parser: &mut Parser<'_>) -> Result<Node> {
@@ -79,6 +82,19 @@ fn load(parser: &mut Parser<'_>) -> Result<Node> {
         return Err(Error::unsupported("COPY").at(position));
     }
     Ok(Node::Load { table: table?, columns: columns?.unwrap_or_default() })
+}
+
+/// `FOR CURSOR query`, with which a session asks for the marks of the rows that the query of a cursor locks.
+fn for_cursor(parser: &mut Parser<'_>) -> Result<Node> {
+    let mut node = dml::statement(parser)?;
+    if let Node::Query(query) = &mut node
+        && matches!(query.body, Body::Select(_))
+    {
+        for lock in &mut query.locks {
+            lock.marks_rows = true;
+        }
+    }
+    Ok(node)
 }
 
 fn lock(parser: &mut Parser<'_>) -> Result<Node> {
