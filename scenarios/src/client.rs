@@ -9,6 +9,9 @@ use engine::sql::{self, Output};
 /// What a right clock says when [`Client::now`] is 0, in milliseconds since 1970.
 pub const BEGINNING_MS: u64 = 1_700_000_000_000;
 
+/// How many unique values each client can write, see [`crate::Operation`].
+pub(crate) const VALUES_PER_CLIENT: i64 = 100_000_000;
+
 /// One client's session. A client has at most one call open at a time.
 ///
 /// `BEGIN`, `COMMIT` and `ROLLBACK` go through [`Client::execute`] like all other statements. A statement outside a
@@ -18,6 +21,10 @@ pub const BEGINNING_MS: u64 = 1_700_000_000_000;
 pub trait Client {
     /// Unique in the scenario.
     fn id(&self) -> u64;
+    /// The values that the client writes count up from here. No other client's values may reach it.
+    fn first_value(&self) -> i64 {
+        self.id() as i64 * VALUES_PER_CLIENT
+    }
     /// In nanoseconds, on a clock that all clients share.
     fn now(&self) -> u64;
     /// The time of a recent commit, in milliseconds since 1970. `None` if the implementation cannot know it.

@@ -15,6 +15,7 @@ mod faults;
 mod judge;
 pub mod knobs;
 mod overrides;
+mod protocol;
 mod recorder;
 mod scenario;
 mod shown;
@@ -32,6 +33,7 @@ pub use faults::{
     Activity, Damage, FAULT_RECORD, FAULTS_HEADER, Fault, FaultKind, Later, Partition, Side, Target, When, World,
 };
 pub use judge::{CheckResult, Verdict, judge};
+pub use protocol::{Protocol, ProtocolKind, Style};
 pub use recorder::{FailedStatement, Recorder, Stats, Told};
 pub use scenario::{
     ClientProgram, Clock, DiskOptions, EngineOptions, FaultsMode, Latency, Mode, NetworkOptions, Scenario, Step,

@@ -8,7 +8,7 @@ use crate::Overrides;
 impl fmt::Display for Overrides {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         // Without `..`, the compiler finds an option that is missing here.
-        let Self { scenario, nodes, clients, ops, faults, mode } = self;
+        let Self { scenario, nodes, clients, ops, faults, mode, protocol } = self;
         let options = [
             ("scenario", scenario.map(|scenario| scenario.to_string())),
             ("nodes", nodes.map(|nodes| nodes.to_string())),
@@ -16,6 +16,7 @@ impl fmt::Display for Overrides {
             ("ops", ops.map(|ops| ops.to_string())),
             ("faults", faults.map(|faults| faults.to_string())),
             ("mode", mode.map(|mode| mode.to_string())),
+            ("protocol", protocol.map(|protocol| protocol.to_string())),
         ];
         for (name, value) in options {
             if let Some(value) = value {

@@ -8,6 +8,7 @@ use crate::ballast::Ballast;
 use crate::fate::Fate;
 use crate::faults::Fault;
 use crate::knobs::Knobs;
+use crate::protocol::Protocol;
 use crate::storage::StorageOptions;
 use crate::workloads::{Operation, Workload, reads_clock};
 use schemars::JsonSchema;
@@ -67,6 +68,9 @@ pub struct Scenario {
     pub ballast: Option<Ballast>,
     /// How often a client repeats a transaction that lost a conflict. Each attempt counts as an operation.
     pub conflict_retries: u32,
+    /// With a value, all clients speak PostgreSQL's protocol to sessions on the nodes, as the clients of the server do.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub protocol: Option<Protocol>,
     pub clients: Vec<ClientProgram>,
 }
 

@@ -22,6 +22,7 @@ impl Scenario {
             lines.push(("joiners".to_owned(), format!("{}, with empty disks", joiners.join(", "))));
         }
         lines.extend(self.ballast.map(|ballast| ("data".to_owned(), ballast.to_string())));
+        lines.extend(self.protocol.iter().map(|protocol| ("protocol".to_owned(), protocol.describe())));
         lines.push((format!("faults ({})", self.faults_mode), self.describe_faults()));
         lines.push(("mode".to_owned(), self.describe_mode()));
         lines
@@ -199,7 +200,7 @@ fn latency(latency: Latency) -> String {
 }
 
 /// Formats parts per million as a percentage, like "12.3 %" or "0.004 %".
-fn percent(ppm: u32) -> String {
+pub(crate) fn percent(ppm: u32) -> String {
     let digits = format!("{}.{:04}", ppm / 10_000, ppm % 10_000);
     let first = digits.find(|digit| ('1'..='9').contains(&digit)).unwrap_or(0);
     let point = digits.find('.').unwrap_or(digits.len());

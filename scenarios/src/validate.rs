@@ -88,6 +88,7 @@ impl Scenario {
             return Err(error(&format!("workload.{kind}.{field}"), reason));
         }
         self.validate_clients()?;
+        self.validate_protocol()?;
         within("faults.length", self.faults.len(), 0..=MAX_FAULTS)?;
         let clients: BTreeSet<u32> = self.clients.iter().map(|client| client.id).collect();
         for (i, fault) in self.faults.iter().enumerate() {

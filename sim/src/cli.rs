@@ -6,7 +6,7 @@ use std::process::ExitCode;
 
 use anyhow::{Context, bail};
 use clap::{Args, CommandFactory, Parser, Subcommand};
-use scenarios::{FaultsMode, Mode, Overrides, WorkloadKind};
+use scenarios::{FaultsMode, Mode, Overrides, ProtocolKind, WorkloadKind};
 use sim_core::saved::Saved;
 use sim_core::trace::Trace;
 use sim_core::{Purpose, System, digest, isolation, program, report};
@@ -100,6 +100,10 @@ pub(crate) struct Fixed {
     /// (any disk, and only safety is checked)
     #[arg(long, value_name = "MODE")]
     mode: Option<Mode>,
+    /// What the clients speak: the requests of the node, or PostgreSQL's protocol to a session on the node. The scenario
+    /// sql is always native
+    #[arg(long, value_name = "native|postgres")]
+    protocol: Option<ProtocolKind>,
 }
 
 #[derive(Args)]
@@ -113,8 +117,8 @@ struct Log {
 impl Fixed {
     /// The overrides for the chosen system.
     pub(crate) fn of<S: Offered>(&self) -> anyhow::Result<S::Overrides> {
-        let Self { system: _, scenario, nodes, clients, ops, faults, mode } = *self;
-        S::overrides(Overrides { scenario, nodes, clients, ops: ops.map(|ops| ops as usize), faults, mode })
+        let Self { system: _, scenario, nodes, clients, ops, faults, mode, protocol } = *self;
+        S::overrides(Overrides { scenario, nodes, clients, ops: ops.map(|ops| ops as usize), faults, mode, protocol })
     }
 }
 

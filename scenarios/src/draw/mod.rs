@@ -16,6 +16,7 @@ mod spill;
 
 use crate::faults;
 use crate::knobs::{self, Knobs};
+use crate::protocol::ProtocolKind;
 use crate::scenario::{FaultsMode, Mode, Scenario};
 use crate::storage::StorageOptions;
 use crate::streams::stream;
@@ -48,6 +49,9 @@ pub struct Overrides {
     /// [`FaultsMode::Full`] if not given.
     pub faults: Option<FaultsMode>,
     pub mode: Option<Mode>,
+    /// The workload `sql`, and runs with more than 20 clients, always have the native one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub protocol: Option<ProtocolKind>,
 }
 
 /// Returns the bytes of a seed. [`Scenario::arbitrary`](Arbitrary::arbitrary) draws the same scenario from them as
@@ -158,11 +162,13 @@ impl Scenario {
             workload: plan.workload,
             ballast: None,
             conflict_retries,
+            protocol: None,
             clients,
         };
         overlap::add(&mut scenario, &size);
         growth::add(&mut scenario, &size);
         spill::add(&mut scenario);
+        scenario.draw_protocol(overrides.protocol);
         scenario
     }
 }

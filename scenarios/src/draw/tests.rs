@@ -139,6 +139,7 @@ fn an_override_shifts_nothing_else() {
         assert_eq!(bank.name(), "bank");
         // Some workloads decide this.
         bank.engine.locks = original.engine.locks;
+        bank.engine.postgres_dialect = original.engine.postgres_dialect;
         assert_eq!(
             (&bank.faults, &bank.engine, &bank.network),
             (&original.faults, &original.engine, &original.network)

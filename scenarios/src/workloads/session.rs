@@ -1,6 +1,6 @@
 //! A client's session: runs statements and transactions, and records what they saw.
 
-use crate::client::{Client, Executed, Failure};
+use crate::client::{Client, Executed, Failure, VALUES_PER_CLIENT};
 use crate::recorder::{Attempt, Fact, Finding, Recorder, Script, Surprise};
 use crate::shown::Shown as _;
 use checkers::history::{Micro, Outcome, Transaction};
@@ -10,9 +10,6 @@ use checkers::timestamps::Resolved;
 use engine::sql::types::Value;
 use engine::sql::{Error, Output, SqlState};
 use std::collections::BTreeMap;
-
-/// How many unique values each client can write, see [`crate::Operation`].
-const VALUES_PER_CLIENT: i64 = 100_000_000;
 
 /// A client that runs operations, with its record.
 pub(crate) struct Session<'a, C: Client> {
@@ -60,7 +57,7 @@ impl<'a, C: Client> Session<'a, C> {
     pub(super) fn fresh_value(&mut self) -> i64 {
         self.values += 1;
         assert!(self.values < VALUES_PER_CLIENT, "a client's values are used up");
-        self.client.id() as i64 * VALUES_PER_CLIENT + self.values
+        self.client.first_value() + self.values
     }
 
     /// Counts a step of the client's program.

@@ -278,6 +278,11 @@ impl SimClient {
     }
 }
 
+/// The time of the newest commit that a node has applied.
+pub(super) fn commit_time(universe: &Universe<Orrery>) -> Option<u64> {
+    universe.stamps.borrow().last().map(|stamp| stamp.time).filter(|time| *time > 0)
+}
+
 fn unreachable_gateway() -> sql::Error {
     sql::Error::new(SqlState::CONNECTION_FAILURE, "no gateway answered")
 }
@@ -292,7 +297,7 @@ impl Client for SimClient {
     }
 
     fn commit_time(&self) -> Option<u64> {
-        self.universe.stamps.borrow().last().map(|stamp| stamp.time).filter(|time| *time > 0)
+        commit_time(&self.universe)
     }
 
     async fn execute(&mut self, sql: &str, params: &[Value]) -> Result<Executed, Failure> {

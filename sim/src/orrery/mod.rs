@@ -1,5 +1,6 @@
 //! Connects Orrery's engine to the simulator, as a [`System`] under test.
 
+mod any_client;
 mod audit;
 mod causes;
 mod client;
@@ -12,6 +13,7 @@ mod ledger;
 mod locks;
 mod node;
 mod packet;
+mod postgres;
 mod running;
 mod temporary;
 mod witness;
@@ -28,11 +30,14 @@ use scenarios::{Activity, Scenario, StorageOptions, Target};
 
 use crate::hardware::disk::{Kind, SimDisk};
 use crate::universe::{Death, Played, System, Universe, Watch, run_on, wreck_of};
+use any_client::AnyClient;
 use causes::Causes;
 use client::{SimClient, Sort, State};
 pub(crate) use disk::NodeDisk;
 use node::OrreryNode;
 pub use packet::Packet;
+use postgres::Dialer;
+pub use postgres::Segment;
 use witness::OrreryWitness;
 
 /// The path of a node's log.
@@ -47,6 +52,8 @@ pub struct Orrery {
     parsed: Arc<ParsedStatements>,
     /// What the clients knew that are gone.
     former: RefCell<Vec<State>>,
+    /// The same for clients of PostgreSQL's protocol.
+    dialers: RefCell<Vec<Dialer>>,
     causes: Rc<RefCell<Causes>>,
 }
 
@@ -67,7 +74,7 @@ impl Orrery {
 impl System for Orrery {
     type Packet = Packet;
     type Node = OrreryNode;
-    type Client = SimClient;
+    type Client = AnyClient;
     type Witness = OrreryWitness;
 
     fn new(scenario: Rc<Scenario>) -> Self {
@@ -75,7 +82,14 @@ impl System for Orrery {
         scenarios::knobs::apply(&scenario.knobs);
         let parsed = Arc::default();
         let causes = Rc::new(RefCell::new(Causes::new(Rc::clone(&scenario), Arc::clone(&parsed))));
-        Self { scenario, statements: RefCell::default(), parsed, former: RefCell::default(), causes }
+        Self {
+            scenario,
+            statements: RefCell::default(),
+            parsed,
+            former: RefCell::default(),
+            dialers: RefCell::default(),
+            causes,
+        }
     }
 
     fn format(&self, disk: &SimDisk) {
@@ -120,8 +134,8 @@ impl System for Orrery {
         Ok(opened)
     }
 
-    fn connect(universe: Rc<Universe<Self>>, id: u32) -> SimClient {
-        SimClient::new(universe, id)
+    fn connect(universe: Rc<Universe<Self>>, id: u32) -> AnyClient {
+        AnyClient::new(universe, id)
     }
 
     async fn finish(universe: Rc<Universe<Self>>) {
@@ -141,6 +155,9 @@ impl System for Orrery {
     async fn disconnect(universe: Rc<Universe<Self>>) {
         for mut client in SimClient::all_again(&universe) {
             client.leave().await;
+        }
+        for dialer in &*universe.system.dialers.borrow() {
+            dialer.leave(&universe);
         }
     }
 }

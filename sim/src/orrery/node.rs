@@ -12,11 +12,13 @@ use engine::raft::{self, Entry, Members, Payload, Plan};
 use engine::sql::Locking;
 use engine::sql::types::Dialect;
 use engine::storage;
+use engine_postgres::Response;
 use scenarios::{AnyStorage, EngineOptions, FaultKind, Scenario};
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::causes::{Causes, Watch};
 use super::disk::NodeDisk;
+use super::postgres::{Host, Order};
 use super::running::{self, Running};
 use super::temporary::NodeFiles;
 use super::{Packet, SNAPSHOT, contents, gauges, locks};
@@ -41,6 +43,9 @@ pub struct OrreryNode {
     /// The output of the last turn, without its messages and replies, which are moved into the universe's output.
     /// Witnesses read the rest.
     pub ready: Ready,
+    /// `None` unless the clients speak PostgreSQL's protocol. It is dropped before `running`, which ends the jobs that wait for
+    /// it.
+    host: Option<Host>,
     /// Statements to run apart from the node.
     jobs: Vec<Job>,
     /// Those that have begun. They come after it here, because dropping the node cancels them.
@@ -103,6 +108,7 @@ impl OrreryNode {
             options: scenario.engine.clone(),
             has_joiners: !scenario.joiners.is_empty(),
             ready: Ready::default(),
+            host: scenario.protocol.as_ref().map(|_| Host::new(scenario, seed)),
             jobs: Vec::new(),
             running: Vec::new(),
             temporary,
@@ -121,6 +127,18 @@ impl OrreryNode {
         self.watch.stepped(&mut self.node, is_tick);
         Ok(())
     }
+
+    /// Gives the node what its sessions have asked for.
+    fn follow_orders(&mut self) -> Result<(), Error> {
+        for order in self.host.as_mut().map(Host::take_orders).unwrap_or_default() {
+            match order {
+                Order::Call(call) => call.submit(&mut self.node)?,
+                Order::Cancel(client) => self.node.cancel(client),
+            }
+            self.watch.stepped(&mut self.node, false);
+        }
+        Ok(())
+    }
 }
 
 fn config(scenario: &Scenario, id: u8) -> Config {
@@ -128,6 +146,16 @@ fn config(scenario: &Scenario, id: u8) -> Config {
     // Founders know only each other. A joiner is told of all nodes, so that it can repair its log later.
     let is_known = |peer: &u8| scenario.joiners.contains(&id) || !scenario.joiners.contains(peer);
     let peers: BTreeSet<u8> = (1..=scenario.nodes).filter(|&peer| peer != id).filter(is_known).collect();
+    let usual = if scenario.protocol.is_some() {
+        engine_postgres::gateway_options()
+    } else {
+        GatewayOptions {
+            locking: if options.locks { Locking::On } else { Locking::Off },
+            dialect: if options.postgres_dialect { Dialect::Postgres } else { Dialect::Orrery },
+            steps_at_once: GatewayOptions::default().steps_at_once.min(MOST_STEPS_AT_ONCE),
+            ..GatewayOptions::default()
+        }
+    };
     Config {
         id,
         peers,
@@ -144,10 +172,9 @@ fn config(scenario: &Scenario, id: u8) -> Config {
             tick_ms: u64::from(options.tick_ms),
             // A client that has been silent for twice its timeout has gone to another gateway.
             idle_lock_ticks: u64::from(scenario.client_timeout_ms.div_ceil(options.tick_ms)) * 2,
-            locking: if options.locks { Locking::On } else { Locking::Off },
-            dialect: if options.postgres_dialect { Dialect::Postgres } else { Dialect::Orrery },
-            steps_at_once: GatewayOptions::default().steps_at_once.min(MOST_STEPS_AT_ONCE),
-            ..GatewayOptions::default()
+            // Unlike the server, a simulated node can miss that a client has left.
+            idle_ticks: GatewayOptions::default().idle_ticks,
+            ..usual
         },
         flush_every: u64::from(options.flush_every),
         retention: options.retention,
@@ -212,7 +239,16 @@ impl Node for OrreryNode {
 
     fn step(&mut self, input: Input<Packet>) -> Result<(), Death> {
         let input = match input {
-            Input::Tick => node::Input::Tick,
+            Input::Tick => {
+                if let Some(host) = &mut self.host {
+                    host.tick();
+                }
+                node::Input::Tick
+            }
+            Input::Packet(Packet::Segment(segment)) => {
+                self.host.as_mut().expect("the scenario has a protocol").receive(segment);
+                return Ok(());
+            }
             Input::Packet(Packet::Peer(message)) => node::Input::Peer(message),
             Input::Packet(Packet::Request(request)) => node::Input::Client(request),
             Input::Packet(Packet::Reply(reply)) => unreachable!("{reply:?} was sent to a node"),
@@ -224,13 +260,21 @@ impl Node for OrreryNode {
     }
 
     fn ready(&mut self, output: &mut Output<Packet>) -> Result<bool, Death> {
-        let more =
-            self.node.ready(&mut self.ready).map_err(|error| death(check_space(error, self.survives_full_disk)))?;
+        let turn = self.follow_orders().and_then(|()| self.node.ready(&mut self.ready));
+        let mut more = turn.map_err(|error| death(check_space(error, self.survives_full_disk)))?;
         self.watch.turned(&mut self.node, &self.ready);
         self.bases = [self.bases[1], self.node.raft().base_index()];
         // Moved and not copied. The emptied buffers are used again in the next turn.
         let messages = self.ready.messages.drain(..);
         output.packets.extend(messages.map(|message| (Address::Node(message.to()), Packet::Peer(message))));
+        if let Some(host) = &mut self.host {
+            for reply in self.ready.replies.drain(..) {
+                host.respond(Response::collect(&mut self.node, reply));
+            }
+            output.packets.extend(host.drain());
+            // The node takes them in its next turn, because the universe has yet to observe this one.
+            more |= host.has_orders();
+        }
         // Most turns have nothing to do with clients.
         if !self.ready.replies.is_empty() || !self.ready.jobs.is_empty() {
             let replies = self.ready.replies.drain(..);
@@ -259,8 +303,9 @@ impl Node for OrreryNode {
         let longest_ns = u64::from(self.client_timeout_ms) * 500_000;
         let collects_soon = self.options.retention.is_some_and(|retention| retention <= SHORT_RETENTION);
         for job in self.jobs.drain(..) {
+            let parts = self.host.as_ref().and_then(|host| host.parts(job.client()));
             self.running.push(Running::start(
-                (job, self.temporary.as_mut().map(NodeFiles::for_job)),
+                (job, self.temporary.as_mut().map(NodeFiles::for_job), parts),
                 self.node.replica(),
                 self.stack_bytes,
                 now_ns,
@@ -276,6 +321,9 @@ impl Node for OrreryNode {
             done.extend(result);
             goes_on
         });
+        if let Some(host) = &mut self.host {
+            host.take_parts();
+        }
         if let Some(temporary) = &self.temporary {
             // The power can fail while a job removes a file, which tells nobody.
             if !self.disk.is_running() {

@@ -10,6 +10,7 @@ use scenarios::MessageKind;
 
 use super::audit::Rules;
 use super::ledger::Ledger;
+use super::postgres::Segment;
 use crate::run::digest;
 use crate::universe::system;
 
@@ -21,6 +22,8 @@ pub enum Packet {
     Request(Request),
     /// From a gateway to a client.
     Reply(Arc<Reply>),
+    /// Bytes of PostgreSQL's protocol, from a client or to it.
+    Segment(Segment),
 }
 
 impl Packet {
@@ -32,7 +35,8 @@ impl Packet {
             Self::Peer(Message::Version { .. }) => MessageKind::Version,
             Self::Peer(Message::Snapshot(_)) => MessageKind::Snapshot,
             Self::Request(_) => MessageKind::Request,
-            Self::Reply(_) => MessageKind::Reply,
+            Self::Segment(segment) if segment.is_from_client() => MessageKind::Request,
+            Self::Reply(_) | Self::Segment(_) => MessageKind::Reply,
         }
     }
 
@@ -69,6 +73,7 @@ impl Packet {
             Self::Peer(Message::Snapshot(message)) => message.transfer ^ message.number,
             Self::Request(request) => digest::fingerprint(request),
             Self::Reply(reply) => digest::fingerprint(&**reply),
+            Self::Segment(segment) => digest::fingerprint(segment),
         }
     }
 
@@ -109,6 +114,7 @@ impl Packet {
             Self::Peer(Message::Snapshot(message)) => message.to_string(),
             Self::Request(request) => ledger.request(request),
             Self::Reply(reply) => ledger.reply(reply),
+            Self::Segment(segment) => segment.to_string(),
         }
     }
 }

@@ -13,6 +13,7 @@ use engine::sql::executor::Spill;
 use scenarios::{AnyStorage, Scenario, WorkloadKind};
 
 use super::disk::NodeDisk;
+use super::postgres::Parts;
 use super::temporary::JobFiles;
 use crate::hardware::draw::{Dice, below};
 use crate::host::stacks;
@@ -37,7 +38,7 @@ pub(super) fn stack_bytes(scenario: &Scenario) -> usize {
 
 pub(super) struct Running {
     /// `None` only while this is dropped.
-    coroutine: Option<Coroutine<(), (), Done>>,
+    coroutine: Option<Coroutine<(), Stop, Done>>,
     /// When the next access is over.
     next_ns: u64,
     pace_ns: u64,
@@ -45,6 +46,13 @@ pub(super) struct Running {
     /// would never end.
     patient_until_ns: u64,
     stall: Stall,
+}
+
+/// Why a statement has stopped.
+enum Stop {
+    Access,
+    /// Its client has yet to take the last part of its rows.
+    Client,
 }
 
 enum Stall {
@@ -57,7 +65,7 @@ enum Stall {
 
 impl Running {
     pub fn start(
-        (job, files): (Job, Option<JobFiles>),
+        (job, files, parts): (Job, Option<JobFiles>, Option<Parts>),
         replica: Replica<AnyStorage<NodeDisk>>,
         stack_bytes: usize,
         now_ns: u64,
@@ -67,7 +75,11 @@ impl Running {
     ) -> Self {
         let stack = STACKS.with_borrow_mut(Vec::pop).unwrap_or_else(|| stacks::for_coroutine(stack_bytes));
         let coroutine = Coroutine::with_stack(stack, move |coroutine, ()| {
-            job.run_with(&replica, files.as_ref().map(|files| files as &dyn Spill), &|| coroutine.suspend(()), None)
+            let files = files.as_ref().map(|files| files as &dyn Spill);
+            let pause = || coroutine.suspend(Stop::Access);
+            let Some(parts) = parts else { return job.run_with(&replica, files, &pause, None) };
+            let mut take = |part| parts.pass(part, || coroutine.suspend(Stop::Client));
+            job.run_with(&replica, files, &pause, Some(&mut take))
         });
         let pace_ns = PACES[below(dice, PACES.len() as u64) as usize];
         let stall =
@@ -85,8 +97,10 @@ impl Running {
                 Stall::After(accesses) => Stall::After(accesses - 1),
             };
             self.next_ns += self.pace_ns;
-            if let CoroutineResult::Return(done) = self.coroutine.as_mut()?.resume(()) {
-                return Some(done);
+            match self.coroutine.as_mut()?.resume(()) {
+                CoroutineResult::Return(done) => return Some(done),
+                CoroutineResult::Yield(Stop::Access) => {}
+                CoroutineResult::Yield(Stop::Client) => return None,
             }
         }
         None

@@ -11,6 +11,7 @@ mod kept_digests;
 mod long_queries;
 mod manual;
 mod plants;
+mod protocol;
 mod reports;
 mod shrinking;
 mod sql_scripts;

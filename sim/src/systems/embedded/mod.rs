@@ -65,8 +65,9 @@ impl System for Embedded {
             (15 + below(random, 60) as usize, 1 + below(random, 4), 2 + scaled(random, 60));
         let history = scaled(random, 30) as u32;
         let memory = if chance(random, 600_000) { LEAST_MEMORY as u32 } else { 64 << 20 };
-        let has_knob =
-            |name: &str| !["node.", "raft.", "snapshot.", "memory."].iter().any(|layer| name.starts_with(layer));
+        let has_knob = |name: &str| {
+            !["node.", "postgres.", "raft.", "snapshot.", "memory."].iter().any(|layer| name.starts_with(layer))
+        };
         let options = |drive: &Drive| Options {
             engine: Engine::draw(seed, drive, has_knob),
             accounts: accounts as u16,

@@ -1,0 +1,65 @@
+//! The client that a scenario asks for.
+
+use std::rc::Rc;
+
+use engine::sql::types::Value;
+use scenarios::{Client, Executed, Failure};
+
+use super::Orrery;
+use super::client::SimClient;
+use super::postgres::PostgresClient;
+use crate::universe::Universe;
+
+pub enum AnyClient {
+    Native(SimClient),
+    Postgres(Box<PostgresClient>),
+}
+
+impl AnyClient {
+    pub fn new(universe: Rc<Universe<Orrery>>, id: u32) -> Self {
+        match universe.scenario.protocol.clone() {
+            None => Self::Native(SimClient::new(universe, id)),
+            Some(habits) => Self::Postgres(Box::new(PostgresClient::new(universe, id, habits))),
+        }
+    }
+}
+
+/// Evaluates the same expression for either kind of client.
+macro_rules! either {
+    ($any:expr, $client:ident => $expression:expr) => {
+        match $any {
+            AnyClient::Native($client) => $expression,
+            AnyClient::Postgres($client) => $expression,
+        }
+    };
+}
+
+impl Client for AnyClient {
+    fn id(&self) -> u64 {
+        either!(self, client => client.id())
+    }
+
+    fn first_value(&self) -> i64 {
+        either!(self, client => client.first_value())
+    }
+
+    fn now(&self) -> u64 {
+        either!(self, client => client.now())
+    }
+
+    fn commit_time(&self) -> Option<u64> {
+        either!(self, client => client.commit_time())
+    }
+
+    async fn execute(&mut self, sql: &str, params: &[Value]) -> Result<Executed, Failure> {
+        match self {
+            Self::Native(client) => client.execute(sql, params).await,
+            // Its future is large, and would be a part of each workload's.
+            Self::Postgres(client) => Box::pin(client.execute(sql, params)).await,
+        }
+    }
+
+    async fn sleep(&mut self, duration_us: u64) {
+        either!(self, client => client.sleep(duration_us).await);
+    }
+}
