@@ -8,6 +8,7 @@ use rand_core::Rng as _;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::faults::FaultKind;
 use crate::scenario::{FaultsMode, Scenario};
 use crate::streams::stream;
 use crate::summary::percent;
@@ -110,7 +111,9 @@ impl Scenario {
     /// Lets some scenarios speak the protocol. `wanted` overrides the seed.
     pub(crate) fn draw_protocol(&mut self, wanted: Option<ProtocolKind>) {
         let mut random = stream(self.seed, "protocol", 0);
+        let has_faults = self.faults_mode != FaultsMode::None;
         let is_drawn = random.next_u32() % 100 < PERCENT
+            && has_faults
             && self.seed >= FIRST_SEED
             && self.workload.kind() != WorkloadKind::Generated;
         if !wanted.map_or(is_drawn, |kind| kind == ProtocolKind::Postgres) || self.obstacle_to_protocol().is_some() {
@@ -118,18 +121,17 @@ impl Scenario {
             return;
         }
         let styles = Style::ALL.into_iter().filter(|_| !random.next_u32().is_multiple_of(3)).collect();
-        let has_faults = self.faults_mode != FaultsMode::None;
         // A third of the seeds turns each mishap off.
         let mut rate = |most: u32| random.next_u32() % 3 * (random.next_u32() % (most / 2));
-        self.protocol = Some(Protocol {
+        let habits = Protocol {
             styles,
             split_ppm: rate(500_000),
             slow_ppm: rate(200_000),
             cancel_ppm: rate(100_000) * u32::from(has_faults),
             disconnect_ppm: rate(60_000) * u32::from(has_faults),
             error_ppm: rate(600_000),
-        });
-        self.engine.postgres_dialect = true;
+        };
+        self.start_with(FaultKind::Protocol { habits });
     }
 
     fn obstacle_to_protocol(&self) -> Option<String> {
@@ -143,12 +145,9 @@ impl Scenario {
     }
 
     pub(crate) fn validate_protocol(&self) -> Result<(), Error> {
-        let Some(protocol) = &self.protocol else { return Ok(()) };
+        let Some(protocol) = self.protocol() else { return Ok(()) };
         if let Some(reason) = self.obstacle_to_protocol() {
             return Err(error("protocol", reason));
-        }
-        if !self.engine.postgres_dialect {
-            return Err(error("protocol", "its sessions have PostgreSQL's dialect: set engine.postgres_dialect"));
         }
         let rates = [
             ("split_ppm", protocol.split_ppm),

@@ -4,11 +4,9 @@
 //! same on every platform. Node and client ids count from 1. A scenario from outside must pass [`Scenario::validate`]
 //! before it runs. [`Scenario::from_json`] does both.
 
-use crate::ballast::Ballast;
 use crate::fate::Fate;
 use crate::faults::Fault;
 use crate::knobs::Knobs;
-use crate::protocol::Protocol;
 use crate::storage::StorageOptions;
 use crate::workloads::{Operation, Workload, reads_clock};
 use schemars::JsonSchema;
@@ -29,9 +27,6 @@ pub struct Scenario {
     pub mode: Mode,
     /// The number of nodes. Their ids count from 1.
     pub nodes: u8,
-    /// The nodes that start with empty disks, outside of the cluster. Each waits until a `change_members` names it.
-    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
-    pub joiners: BTreeSet<u8>,
     pub engine: EngineOptions,
     pub network: NetworkOptions,
     /// All nodes have the same kind of disk.
@@ -63,14 +58,8 @@ pub struct Scenario {
     /// bring all replicas to the same state.
     pub liveness_us: u64,
     pub workload: Workload,
-    /// Rows beside those of the workload, which make the stores large.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub ballast: Option<Ballast>,
     /// How often a client repeats a transaction that lost a conflict. Each attempt counts as an operation.
     pub conflict_retries: u32,
-    /// With a value, all clients speak PostgreSQL's protocol to sessions on the nodes, as the clients of the server do.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub protocol: Option<Protocol>,
     pub clients: Vec<ClientProgram>,
 }
 
@@ -153,9 +142,6 @@ pub struct EngineOptions {
     /// Whether the nodes start with files that an earlier revision of the engine has written.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub earlier_files: bool,
-    /// Whether sessions start with `dialect = postgresql`, as those of the server do.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub postgres_dialect: bool,
 }
 
 /// A distribution of latencies: a minimum plus an exponentially distributed part.
@@ -230,11 +216,6 @@ pub struct Clock {
 }
 
 impl Scenario {
-    /// The first voters of the cluster: all nodes but the joiners.
-    pub fn founders(&self) -> impl Iterator<Item = u8> {
-        (1..=self.nodes).filter(|id| !self.joiners.contains(id))
-    }
-
     /// The workload's name, as in `--scenario`.
     pub fn name(&self) -> &'static str {
         self.workload.kind().name()

@@ -17,12 +17,12 @@ impl Scenario {
             ("disks".to_owned(), self.describe_disks()),
             ("clocks".to_owned(), self.describe_clocks()),
         ];
-        if !self.joiners.is_empty() {
-            let joiners: Vec<String> = self.joiners.iter().map(|id| format!("n{id}")).collect();
+        if !self.joiners().is_empty() {
+            let joiners: Vec<String> = self.joiners().iter().map(|id| format!("n{id}")).collect();
             lines.push(("joiners".to_owned(), format!("{}, with empty disks", joiners.join(", "))));
         }
-        lines.extend(self.ballast.map(|ballast| ("data".to_owned(), ballast.to_string())));
-        lines.extend(self.protocol.iter().map(|protocol| ("protocol".to_owned(), protocol.describe())));
+        lines.extend(self.ballast().map(|ballast| ("data".to_owned(), ballast.to_string())));
+        lines.extend(self.protocol().map(|protocol| ("protocol".to_owned(), protocol.describe())));
         lines.push((format!("faults ({})", self.faults_mode), self.describe_faults()));
         lines.push(("mode".to_owned(), self.describe_mode()));
         lines
@@ -73,7 +73,7 @@ impl Scenario {
         let outcomes =
             self.engine.outcome_retention.map_or(String::new(), |n| format!("; outcomes expire after {n} positions"));
         let files = if self.engine.earlier_files { "; files of an earlier revision" } else { "" };
-        let dialect = if self.engine.postgres_dialect { "; PostgreSQL's dialect" } else { "" };
+        let dialect = if self.has_postgres_dialect() { "; PostgreSQL's dialect" } else { "" };
         let retention = match self.engine.retention {
             None => "all versions kept".to_owned(),
             Some(positions) => format!("versions kept for {positions} positions"),

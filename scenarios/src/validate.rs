@@ -58,9 +58,7 @@ impl Scenario {
         if self.engine.earlier_files && !self.workload.allows_earlier_files() {
             return Err(error("engine.earlier_files", "this workload needs an empty database: choose another one"));
         }
-        if self.workload.needs_postgres_dialect() && !self.engine.postgres_dialect {
-            return Err(error("engine.postgres_dialect", "this workload needs PostgreSQL's dialect: set it to true"));
-        }
+        self.validate_start()?;
         self.validate_joiners()?;
         self.network.validate()?;
         self.disk.validate()?;
@@ -72,7 +70,7 @@ impl Scenario {
             within(&format!("clocks[{i}].drift_ppm"), clock.drift_ppm, -500_000..=500_000)?;
         }
         knobs::validate(&self.knobs)?;
-        self.ballast.map_or(Ok(()), crate::Ballast::validate)?;
+        self.ballast().map_or(Ok(()), crate::Ballast::validate)?;
         within("restart_us", self.restart_us, 0..=DAY_US)?;
         within("client_timeout_ms", self.client_timeout_ms, 1..=600_000)?;
         within("patience", self.patience, 0..=1_000)?;
@@ -106,14 +104,11 @@ impl Scenario {
     }
 
     fn validate_joiners(&self) -> Result<(), Error> {
-        if let Some(node) = self.joiners.iter().find(|node| !(1..=self.nodes).contains(*node)) {
-            return Err(error("joiners", format!("there is no node {node}: ids are 1 to {}", self.nodes)));
-        }
         if self.founders().next().is_none() {
-            return Err(error("joiners", "all nodes join, but one must found the cluster"));
+            return Err(error("faults", "all nodes are joiners, but one must found the cluster"));
         }
-        if self.engine.earlier_files && !self.joiners.is_empty() {
-            return Err(error("joiners", "their disks are empty, but `engine.earlier_files` fills all disks"));
+        if self.engine.earlier_files && !self.joiners().is_empty() {
+            return Err(error("faults", "the disk of a joiner is empty, but `engine.earlier_files` fills all disks"));
         }
         Ok(())
     }

@@ -157,7 +157,6 @@ pub(super) fn engine(
         log_margin: None,
         outcome_retention: None,
         earlier_files: false,
-        postgres_dialect: false,
     }
 }
 

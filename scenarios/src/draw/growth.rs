@@ -18,7 +18,9 @@ pub(super) fn add(scenario: &mut Scenario, size: &Size) {
         return;
     }
     let mut voters = record.choose(&[1, 1, 2, 3]).min(size.nodes - 1);
-    scenario.joiners = (voters + 1..=size.nodes).collect();
+    for node in (voters + 1..=size.nodes).rev() {
+        scenario.start_with(FaultKind::Joiner { node });
+    }
     let mut at_us = 0;
     while voters < size.nodes {
         voters = record.range(u64::from(voters) + 1, size.nodes.into()) as u8;

@@ -118,7 +118,6 @@ impl Scenario {
 
         let kind = overrides.scenario.or(draws_generated_sql(seed).then_some(WorkloadKind::Generated));
         let plan = clients::Plan::draw(&mut region("workload").record(), &size, kind);
-        engine.postgres_dialect |= plan.workload.needs_postgres_dialect();
         engine.locks = plan.workload.locks().unwrap_or(options.percent(30));
         let (compacts, margin) = (options.percent(55), options.scale(128, 8 << 10));
         engine.log_margin = (compacts && engine.storage != StorageOptions::Memory).then_some(margin);
@@ -144,7 +143,6 @@ impl Scenario {
             faults_mode,
             mode,
             nodes: size.nodes,
-            joiners: BTreeSet::new(),
             engine,
             network,
             disk,
@@ -160,9 +158,7 @@ impl Scenario {
             safety_us: size.safety_us(),
             liveness_us: (election_us * 100).clamp(30_000_000, 300_000_000),
             workload: plan.workload,
-            ballast: None,
             conflict_retries,
-            protocol: None,
             clients,
         };
         overlap::add(&mut scenario, &size);

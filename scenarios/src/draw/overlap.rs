@@ -25,8 +25,10 @@ pub(super) fn add(scenario: &mut Scenario, size: &Size) {
     let bytes = record.scale(12 << 10, 48 << 10);
     let (key_bytes, value_bytes) = (record.scale(32, 4_000), record.scale(64, 4_000));
     let rows = bytes.div_ceil(key_bytes + value_bytes);
-    scenario.ballast =
-        Some(Ballast { rows: rows as u32, key_bytes: key_bytes as u32, value_bytes: value_bytes as u32 });
+    if scenario.faults_mode != FaultsMode::None {
+        let size = Ballast { rows: rows as u32, key_bytes: key_bytes as u32, value_bytes: value_bytes as u32 };
+        scenario.start_with(FaultKind::Ballast { size });
+    }
     scenario.engine.log_margin = Some(record.scale(128, 2 << 10));
     let (chunk, rate) = (record.scale(1 << 10, 4 << 10), record.scale(4 << 10, 16 << 10));
     scenario.knobs.extend([("snapshot.chunk".to_owned(), chunk as usize), ("snapshot.rate".to_owned(), rate as usize)]);

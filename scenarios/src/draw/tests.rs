@@ -139,7 +139,9 @@ fn an_override_shifts_nothing_else() {
         assert_eq!(bank.name(), "bank");
         // Some workloads decide this.
         bank.engine.locks = original.engine.locks;
-        bank.engine.postgres_dialect = original.engine.postgres_dialect;
+        if original.protocol().is_none() {
+            bank.faults.retain(|fault| !matches!(fault.kind, FaultKind::Protocol { .. }));
+        }
         assert_eq!(
             (&bank.faults, &bank.engine, &bank.network),
             (&original.faults, &original.engine, &original.network)
@@ -254,8 +256,8 @@ fn everything_is_drawn_in_a_few_hundred_seeds() {
             ("storage in pages", |s| matches!(s.engine.storage, StorageOptions::BTree { .. })),
             ("outcomes that expire", |s| s.engine.outcome_retention.is_some()),
             ("earlier files", |s| s.engine.earlier_files),
-            ("ballast", |s| s.ballast.is_some()),
-            ("nodes that join", |s| !s.joiners.is_empty()),
+            ("ballast", |s| s.ballast().is_some()),
+            ("nodes that join", |s| !s.joiners().is_empty()),
             ("log compaction", |s| s.engine.log_margin.is_some()),
             ("garbage collection", |s| s.engine.retention.is_some()),
             ("leaders that come and go throughout", |s| {

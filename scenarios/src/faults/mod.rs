@@ -32,6 +32,7 @@ mod pause;
 mod schedule;
 mod short_reigns;
 mod shut_down;
+mod start;
 mod stutter;
 mod swizzle;
 mod upgrade;
@@ -154,7 +155,7 @@ macro_rules! define {
 registry! {
     crash pause partition disk_stall disk_errors latency_spike short_reigns swizzle lose_kind crash_loop clock_jump disk_full
     damage wipe older_image stutter members hand_over outage upgrade bad_link shut_down;
-    old_data ambush
+    old_data ambush start
 }
 
 /// What differs between kinds of faults. `self` has the fields.

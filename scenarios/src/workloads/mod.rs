@@ -408,8 +408,8 @@ impl Workload {
         !self.needs_time() && !matches!(self.kind(), WorkloadKind::Sql | WorkloadKind::Generated)
     }
 
-    /// Whether [`EngineOptions::postgres_dialect`](crate::EngineOptions::postgres_dialect) must be on.
-    pub fn needs_postgres_dialect(&self) -> bool {
+    /// Whether its statements are written in PostgreSQL's dialect.
+    pub(crate) fn needs_postgres_dialect(&self) -> bool {
         self.kind() == WorkloadKind::Generated
     }
 

@@ -17,7 +17,7 @@ pub enum AnyClient {
 
 impl AnyClient {
     pub fn new(universe: Rc<Universe<Orrery>>, id: u32) -> Self {
-        match universe.scenario.protocol.clone() {
+        match universe.scenario.protocol().cloned() {
             None => Self::Native(SimClient::new(universe, id)),
             Some(habits) => Self::Postgres(Box::new(PostgresClient::new(universe, id, habits))),
         }

@@ -106,9 +106,9 @@ impl OrreryNode {
             node,
             disk: disk.clone(),
             options: scenario.engine.clone(),
-            has_joiners: !scenario.joiners.is_empty(),
+            has_joiners: !scenario.joiners().is_empty(),
             ready: Ready::default(),
-            host: scenario.protocol.as_ref().map(|_| Host::new(scenario, seed)),
+            host: scenario.protocol().map(|_| Host::new(scenario, seed)),
             jobs: Vec::new(),
             running: Vec::new(),
             temporary,
@@ -144,14 +144,15 @@ impl OrreryNode {
 fn config(scenario: &Scenario, id: u8) -> Config {
     let options = &scenario.engine;
     // Founders know only each other. A joiner is told of all nodes, so that it can repair its log later.
-    let is_known = |peer: &u8| scenario.joiners.contains(&id) || !scenario.joiners.contains(peer);
+    let joiners = scenario.joiners();
+    let is_known = |peer: &u8| joiners.contains(&id) || !joiners.contains(peer);
     let peers: BTreeSet<u8> = (1..=scenario.nodes).filter(|&peer| peer != id).filter(is_known).collect();
-    let usual = if scenario.protocol.is_some() {
+    let usual = if scenario.protocol().is_some() {
         engine_postgres::gateway_options()
     } else {
         GatewayOptions {
             locking: if options.locks { Locking::On } else { Locking::Off },
-            dialect: if options.postgres_dialect { Dialect::Postgres } else { Dialect::Orrery },
+            dialect: if scenario.has_postgres_dialect() { Dialect::Postgres } else { Dialect::Orrery },
             steps_at_once: GatewayOptions::default().steps_at_once.min(MOST_STEPS_AT_ONCE),
             ..GatewayOptions::default()
         }

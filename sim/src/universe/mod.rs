@@ -144,7 +144,7 @@ impl<S: System> Universe<S> {
         let nodes = (1..=scenario.nodes)
             .map(|id| {
                 let clock = scenario.clocks[usize::from(id) - 1];
-                let is_new = scenario.joiners.contains(&id);
+                let is_new = scenario.joiners().contains(&id);
                 let format = |disk: &_| if is_new { system.format_joining(id, disk) } else { system.format(disk) };
                 let slot =
                     Slot::new(translate::disk(&scenario, id, format), NodeClock::new(clock.skew_us, clock.drift_ppm));

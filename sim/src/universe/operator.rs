@@ -25,7 +25,7 @@ impl Operator {
         let founders: BTreeSet<u8> = scenario.founders().collect();
         // With a plan, the joiners become observers in the end even if no fault names them.
         let plan = Plan { voters: founders.clone(), observers: BTreeSet::new(), priorities: BTreeMap::new() };
-        let plan = RefCell::new((!scenario.joiners.is_empty()).then_some(plan));
+        let plan = RefCell::new((!scenario.joiners().is_empty()).then_some(plan));
         let (hands_over, joint, programs) = Default::default();
         Self { plan, voters: RefCell::new([founders].into()), hands_over, joint, programs }
     }

@@ -163,7 +163,7 @@ impl<S: System> Universe<S> {
         let setup = {
             let mut client = Timed::new(S::connect(Rc::clone(self), SETUP_CLIENT), &fastest_ns);
             let mut setup = pin!(async {
-                if let Some(ballast) = scenario.ballast {
+                if let Some(ballast) = scenario.ballast() {
                     ballast.load(&mut client).await?;
                 }
                 run_setup(&scenario.workload, &mut client, &mut recorder).await

@@ -19,7 +19,7 @@ fn the_workloads_pass_through_the_protocol() {
     let workloads = WorkloadKind::ALL.into_iter().filter(|&workload| workload != WorkloadKind::Generated);
     for (seed, workload) in (30..).zip(workloads) {
         let scenario = scenario(seed, workload, FaultsMode::Light);
-        assert_eq!(scenario.protocol.is_some(), workload != WorkloadKind::Sql);
+        assert_eq!(scenario.protocol().is_some(), workload != WorkloadKind::Sql);
         let report = sim::play(&scenario);
         assert!(report.outcome.is_pass(), "{workload}: {:?}", report.outcome);
     }
@@ -33,8 +33,10 @@ fn such_a_universe_repeats_from_its_trace() {
 }
 
 #[test]
-fn the_protocol_needs_its_dialect() {
+fn the_protocol_cannot_change_during_a_run() {
     let mut scenario = scenario(31, WorkloadKind::Bank, FaultsMode::None);
-    scenario.engine.postgres_dialect = false;
-    assert!(scenario.validate().unwrap_err().to_string().contains("engine.postgres_dialect"));
+    scenario.faults.push(scenario.faults[0].clone());
+    assert!(scenario.validate().unwrap_err().to_string().contains("is this protocol already"));
+    scenario.faults[0].when = scenarios::When::Time { us: 1 };
+    assert!(scenario.validate().unwrap_err().to_string().contains("set the time to 0"));
 }

@@ -39,10 +39,6 @@ pub(super) fn keep(scenario: &Scenario, kept: &[u8]) -> Scenario {
     smaller.nodes = kept.len() as u8;
     smaller.clocks = kept.iter().map(|&old| scenario.clocks[usize::from(old) - 1]).collect();
     smaller.core = scenario.core.iter().filter_map(|&node| new(node)).collect();
-    smaller.joiners = scenario.joiners.iter().filter_map(|&node| new(node)).collect();
-    if smaller.founders().next().is_none() {
-        smaller.joiners.pop_first();
-    }
     smaller.faults = scenario.faults.iter().filter_map(|fault| fault.renumbered(&new)).collect();
     smaller.fates = scenario.fates.iter().filter_map(|fate| fate.renumbered(&new)).collect();
     smaller

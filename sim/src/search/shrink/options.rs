@@ -1,7 +1,7 @@
 //! Replaces the options of a scenario by plain ones: no random faults, exact clocks, constant latencies, the storage in
 //! memory, the defaults of the engine. The options that are left are part of the cause.
 
-use scenarios::{Clock, EngineOptions, FaultsMode, Latency, Protocol, Scenario, StorageOptions};
+use scenarios::{Clock, EngineOptions, FaultKind, FaultsMode, Latency, Protocol, Scenario, StorageOptions};
 
 use super::Shrinker;
 use crate::hardware::draw::{Dice, below};
@@ -22,7 +22,7 @@ pub(super) const RATES: [fn(&mut Scenario) -> &mut u32; 11] = [
 ];
 
 /// Each of these makes one option plain.
-const PLAIN: [fn(&mut Scenario); 24] = [
+const PLAIN: [fn(&mut Scenario); 21] = [
     |s| s.engine.locks = s.workload.locks().unwrap_or(false),
     |s| s.buggify = 0,
     |s| s.knobs.clear(),
@@ -41,15 +41,18 @@ const PLAIN: [fn(&mut Scenario); 24] = [
         (engine.max_entries_per_append, engine.max_bytes_per_append, engine.max_inflight) = (128, 1 << 20, 64);
     },
     |s| s.engine = EngineOptions { flush_every: 1, cached_statements: 256, ..s.engine.clone() },
-    |s| s.protocol = None,
-    |s| s.protocol = s.protocol.as_ref().map(|_| Protocol::default()),
+    |s| {
+        for fault in &mut s.faults {
+            if let FaultKind::Protocol { habits } = &mut fault.kind {
+                *habits = Protocol::default();
+            }
+        }
+    },
     |s| s.conflict_retries = 0,
     |s| s.patience = s.patience.min(1),
     |s| s.engine.log_margin = None,
     |s| s.engine.outcome_retention = None,
     |s| s.engine.earlier_files = false,
-    |s| s.ballast = None,
-    |s| s.joiners.clear(),
 ];
 
 /// If an option cannot be plain, its extreme is simpler than a random value, and takes fewer operations to matter.
