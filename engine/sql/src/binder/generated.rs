@@ -3,6 +3,7 @@
 use super::volatility::volatility;
 use super::{Binder, Context, Result, Scope, Typed, typed};
 use crate::algebra::{Binary, Expr, JoinKind, Node};
+use crate::catalog::Caller;
 use crate::error::{Error, SqlState};
 use crate::schema::{Index, Table};
 use crate::syntax::{ast, parse_expression};
@@ -106,7 +107,7 @@ impl Binder<'_> {
         condition: Option<&ast::Expr>,
     ) -> Result<Vec<Option<usize>>> {
         let scope = Scope::of_table(table, alias);
-        let bind = |expr| Ok(self.scoped(&scope, Context::default(), "ON CONFLICT").bind(expr)?.expr);
+        let bind = |expr| Ok(with_values(self.scoped(&scope, Context::default(), "ON CONFLICT").bind(expr)?.expr));
         let (keys, condition) = (keys.iter().map(bind).collect::<Result<Vec<_>>>()?, condition.map(bind).transpose()?);
         let fits = |own: &[Expr]| {
             !own.is_empty() && own.iter().all(|key| keys.contains(key)) && keys.iter().all(|key| own.contains(key))
@@ -115,7 +116,8 @@ impl Binder<'_> {
             fits(&table.primary_key.iter().copied().map(Expr::Column).collect::<Vec<_>>()).then_some(None),
         );
         for (position, index) in table.indexes.iter().enumerate().filter(|(_, index)| index.unique) {
-            let mut own = index.columns.iter().map(|by| self.meaning(table, by.column)).collect::<Result<Vec<_>>>()?;
+            let own = index.columns.iter().map(|by| self.meaning(table, by.column).map(with_values));
+            let mut own = own.collect::<Result<Vec<_>>>()?;
             let needed = own.pop_if(|_| table.options(&index.name).is_partial);
             if fits(&own) && needed.is_none_or(|needed| condition.as_ref().is_some_and(|given| implies(given, &needed)))
             {
@@ -149,6 +151,22 @@ fn substitute(expr: &mut Expr, meaning: &Expr, column: usize) {
     } else {
         expr.for_each_operand_mut(&mut |operand| substitute(operand, meaning, column));
     }
+}
+
+/// Replaces the literals that mean the same in every session by their values, so that two spellings compare as equal. An
+/// index stores `'2024-05-06 23:00+09'` as `'2024-05-06 14:00:00+00'`.
+fn with_values(mut expr: Expr) -> Expr {
+    fn replace(expr: &mut Expr) {
+        if let Expr::Cast(inner, to) = expr
+            && let Expr::Constant(literal) = &**inner
+            && let Ok(value) = literal.clone().cast_for(*to, Caller::ANYBODY)
+        {
+            *expr = Expr::Constant(value);
+        }
+        expr.for_each_operand_mut(&mut replace);
+    }
+    replace(&mut expr);
+    expr
 }
 
 fn implies(given: &Expr, needed: &Expr) -> bool {
