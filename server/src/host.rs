@@ -37,7 +37,7 @@ type HostNode = Node<HostDisk, AnyStorage<HostDisk>>;
 
 /// A statement that runs apart from the node.
 pub struct Job {
-    job: node::Job,
+    statement: node::Job,
     replica: Replica<AnyStorage<HostDisk>>,
     files: TemporaryFiles<OsDisk>,
 }
@@ -45,16 +45,16 @@ pub struct Job {
 impl Job {
     /// Runs the statement to its end. [`Host::finish`] takes the result.
     pub fn run(self) -> Done {
-        self.job.run_with(&self.replica, Some(&self.files), &|| {}, None)
+        self.statement.run_with(&self.replica, Some(&self.files), &|| {}, None)
     }
 
     /// Like [`Job::run`], and passes the rows of a query to `take` in parts.
     pub fn stream(self, mut take: impl FnMut(Output) -> ControlFlow<()>) -> Done {
-        self.job.run_with(&self.replica, Some(&self.files), &|| {}, Some(&mut take))
+        self.statement.run_with(&self.replica, Some(&self.files), &|| {}, Some(&mut take))
     }
 
     pub fn client(&self) -> ClientId {
-        self.job.client()
+        self.statement.client()
     }
 }
 
@@ -124,7 +124,7 @@ impl Host {
             respond(Response::collect(&mut self.node, reply));
         }
         for job in self.ready.jobs.drain(..) {
-            start(Job { job, replica: self.node.replica(), files: self.files.clone() });
+            start(Job { statement: job, replica: self.node.replica(), files: self.files.clone() });
         }
         Ok(more)
     }
@@ -135,7 +135,7 @@ impl Host {
         loop {
             match connection.next_effect() {
                 Effect::Admit => {
-                    drop(connection.admit(Admission { client: 1, numbers: Arc::clone(numbers), secret: 0 }))
+                    drop(connection.admit(Admission { client: 1, numbers: Arc::clone(numbers), secret: 0 }));
                 }
                 Effect::Call(call) => self.step(call)?,
                 Effect::Await => connection.receive_response(self.response()?),
@@ -143,7 +143,7 @@ impl Host {
                 Effect::End(None) => return Ok(()),
                 // With a full disk, for example, the node must still open.
                 Effect::End(Some(error)) => {
-                    tracing::warn!(%error, "cannot drop the temporary tables of earlier sessions")
+                    tracing::warn!(%error, "cannot drop the temporary tables of earlier sessions");
                 }
                 other => unreachable!("{other:?} needs a client"),
             }

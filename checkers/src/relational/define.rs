@@ -80,7 +80,7 @@ impl Run {
                     Detour::OtherOwner => require(table.granted.is_empty())?,
                     // These write all rows again, and the database may or may not check them.
                     Detour::IdentityColumn | Detour::SerialColumn => {
-                        require(table.constraints.iter().all(|own| own.is_valid))?
+                        require(table.constraints.iter().all(|own| own.is_valid))?;
                     }
                     _ => {}
                 }
@@ -94,7 +94,7 @@ impl Run {
         // PostgreSQL makes one index of two with the same keys.
         let keys =
             constraints.iter().filter_map(|(_, rule)| if let Rule::Index(index) = rule { Some(index) } else { None });
-        require(keys.clone().all(|index| index.is_constraint()))?;
+        require(keys.clone().all(super::statement::Index::is_constraint))?;
         require(are_distinct(&keys.map(|index| &index.keys).collect::<Vec<_>>()))?;
         require(!columns.is_empty() && !self.database.tables.contains_key(&name))?;
         self.database.tables.insert(name, Arc::default());

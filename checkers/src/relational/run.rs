@@ -9,6 +9,9 @@ use super::statement::{Command, Event, Expr, Input, Name, Privilege, Rule, Timin
 use super::value::Value;
 use super::{Answer, Judged, Refusal, Stop, require};
 
+/// The answer of a statement, and the database after it.
+type Success = (Answer, Database);
+
 pub(super) struct Run {
     pub database: Database,
     /// With one of these, the statement must fail.
@@ -36,7 +39,7 @@ impl Run {
     }
 
     /// Returns the success, if the statement can succeed, and its errors. `None` if it is undefined.
-    pub fn finish(mut self, command: &Command) -> Option<(Option<(Answer, Database)>, BTreeSet<Refusal>)> {
+    pub fn finish(mut self, command: &Command) -> Option<(Option<Success>, BTreeSet<Refusal>)> {
         let answer = match self.check_privileges(command).and_then(|()| self.execute(command)) {
             Ok(answer) => Some(answer).filter(|_| self.certain.is_empty()),
             Err(Stop::Undefined) => return None,

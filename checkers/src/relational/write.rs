@@ -72,7 +72,7 @@ impl Run {
         match write {
             Write::Insert { columns, rows, conflict } => self.insert(&mut writes, columns, rows, conflict.as_ref())?,
             Write::InsertSelect { source, set, filter } => {
-                self.insert_select(&mut writes, *source, set, filter.as_ref())?
+                self.insert_select(&mut writes, *source, set, filter.as_ref())?;
             }
             Write::Update { set, source, filter } => {
                 require(returning || !is_volatile(set))?;

@@ -34,7 +34,9 @@ impl Report {
     /// `source` returns the text of a file.
     pub(super) fn new(runs: &[(Run, Lines)], source: impl Fn(&Path) -> anyhow::Result<String>) -> anyhow::Result<Self> {
         let mut any = runs.first().context("--of names nothing to run")?.1.clone();
-        runs.iter().for_each(|(_, lines)| any.add_executed(lines));
+        for (_, lines) in runs {
+            any.add_executed(lines);
+        }
         let empty = Row { lines: 0, executed: vec![0; runs.len()], executed_by_any: 0 };
         let (mut directories, mut total, mut never_entered) = (BTreeMap::new(), empty.clone(), BTreeMap::new());
         for file in any.files() {

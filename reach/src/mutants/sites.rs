@@ -55,12 +55,13 @@ pub fn mutate(source: &str, mut sites: Vec<(usize, &Site)>) -> String {
         );
         let code = &source[bytes.clone()];
         mutated.push_str(&source[from..bytes.start]);
-        mutated.push_str(&match mistake {
+        let switched = match mistake {
             Mistake::NegatedCondition => format!("({on} != ({code}))"),
             Mistake::DroppedCondition { value } => format!("(if {on} {{ {value} }} else {{ {code} }})"),
             Mistake::OffByOne { becomes } => format!("(if {on} {{ {becomes} }} else {{ {code} }})"),
             Mistake::SkippedCall => format!("if !{on} {{ {code} }}"),
-        });
+        };
+        mutated.push_str(&switched);
         from = bytes.end;
     }
     mutated + &source[from..]

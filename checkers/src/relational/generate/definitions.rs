@@ -129,7 +129,7 @@ impl Draw<'_> {
 
     fn column(&mut self, table: &Table) -> Option<Column> {
         // Tables share the names of their columns.
-        let name = (0..).find(|name| table.column(*name).is_err())?;
+        let name = (0..u32::MAX).find(|name| table.column(*name).is_err())?;
         let mut column = Column {
             name,
             datatype: self.datatype(),

@@ -79,7 +79,7 @@ fn all_files_together_leave_half_of_the_space_to_the_log() {
         disk.limit_space(SPARE_SPACE.get() + 41 * BLOCK);
         let two = [files.create().unwrap(), files.create().unwrap()];
         let fits = |block: &usize| two[block % 2].write_at(&vec![1; BLOCK], (block / 2 * BLOCK) as u64).is_ok();
-        assert_eq!((0..).take_while(fits).count(), 20);
+        assert_eq!((0..100).take_while(fits).count(), 20);
     }
     disk.limit_space(SPARE_SPACE.get() + 2 * BLOCK);
     assert_eq!(spilled(&files, SORT, &|| {}), Err(SqlState::DISK_FULL));

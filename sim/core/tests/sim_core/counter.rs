@@ -46,7 +46,7 @@ impl System for Counter {
     type Remarks = ();
 
     fn draw(seed: u64, bug: &Bug) -> Scenario {
-        Plan::draw(seed, &[Class::Crashes], |_| *bug, &Vec::from_iter(1..=30))
+        Plan::draw(seed, &[Class::Crashes], |_| *bug, &(1..=30).collect::<Vec<_>>())
     }
 
     fn validate(scenario: &Scenario) -> Result<(), Invalid> {

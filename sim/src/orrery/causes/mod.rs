@@ -87,7 +87,7 @@ impl Breach {
 impl Causes {
     pub fn new(scenario: Rc<Scenario>, parsed: Arc<ParsedStatements>) -> Self {
         let history = History::new(scenario.nodes, scenario.engine.retention, scenario.engine.outcome_retention)
-            .without(&scenario.joiners);
+            .without(&scenario.joiners());
         Self {
             cluster: Cluster { scenario, parsed, history, locks: LockRecord::default() },
             processes: BTreeMap::new(),
