@@ -136,7 +136,9 @@ impl Tables {
         // As in a key, so that `1.0` refers to `1.00`.
         let encoded = |values: &Row| {
             let mut bytes = Vec::new();
-            values.iter().for_each(|value| keys::encode_into(&mut bytes, value, false));
+            for value in values {
+                keys::encode_into(&mut bytes, value, false);
+            }
             bytes
         };
         let there: BTreeSet<Vec<u8>> = self.rows(parent).map(|(_, row)| encoded(&of(&row, &key.referenced))).collect();
