@@ -316,14 +316,17 @@ impl Node for OrreryNode {
             ));
         }
         let mut done = Vec::new();
-        self.running.retain_mut(|running| {
-            let result = running.go_on(now_ns, watermark);
-            let goes_on = result.is_none();
-            done.extend(result);
-            goes_on
-        });
-        if let Some(host) = &mut self.host {
-            host.take_parts();
+        loop {
+            self.running.retain_mut(|running| {
+                let result = running.go_on(now_ns, watermark);
+                let goes_on = result.is_none();
+                done.extend(result);
+                goes_on
+            });
+            // As in the server, a job whose rows were taken goes on at once. A turn for each part can outlast a client.
+            if !self.host.as_mut().is_some_and(Host::take_parts) {
+                break;
+            }
         }
         if let Some(temporary) = &self.temporary {
             // The power can fail while a job removes a file, which tells nobody.

@@ -178,9 +178,13 @@ impl Host {
         self.links.get(&SocketId::of(client))?.part.as_ref().map(|place| Parts(Rc::downgrade(place)))
     }
 
-    /// Goes on with the connections whose jobs have passed rows on.
-    pub fn take_parts(&mut self) {
-        self.serve_where(|link| link.part.as_ref().is_some_and(|place| place.borrow().is_some()));
+    /// Goes on with the connections whose jobs have passed rows on. Returns whether any has taken them.
+    pub fn take_parts(&mut self) -> bool {
+        let has_part = |link: &Link| link.part.as_ref().is_some_and(|place| place.borrow().is_some());
+        let waiting = |host: &Self| host.links.values().filter(|link| has_part(link)).count();
+        let before = waiting(self);
+        self.serve_where(has_part);
+        waiting(self) < before
     }
 
     pub fn respond(&mut self, response: Response) {
