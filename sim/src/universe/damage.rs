@@ -114,8 +114,10 @@ impl<S: System> Universe<S> {
         // A run in which hardly anything was written would test nothing.
         let written = self.monitor.borrow().highest_committed();
         let worth_it = self.filled.get().is_some_and(|filled| written >= filled + WRITTEN);
+        // One of two nodes that has lost its log refuses to start, even a joiner: it cannot know that it has never voted.
         self.scenario.mode == Mode::Unrestricted && worth_it
-            || self.operator.voters.borrow().iter().all(|voters| is_majority(voters, is_good))
+            || self.scenario.nodes > 2
+                && self.operator.voters.borrow().iter().all(|voters| is_majority(voters, is_good))
     }
 
     /// Whether a node may lose persisted data without noticing, because it is dispensable.
