@@ -181,7 +181,7 @@ fn frequencies<const N: usize>(scenarios: &[Scenario], properties: [(&str, Prope
 
 #[test]
 fn everything_is_drawn_in_a_few_hundred_seeds() {
-    let scenarios: Vec<Scenario> = (0..500).map(draw).collect();
+    let scenarios: Vec<Scenario> = (0..700).map(draw).collect();
     let mut names: BTreeMap<&str, usize> = BTreeMap::new();
     let mut kinds: BTreeMap<&str, usize> = BTreeMap::new();
     let mut operations: BTreeMap<&str, usize> = BTreeMap::new();
@@ -214,7 +214,7 @@ fn everything_is_drawn_in_a_few_hundred_seeds() {
     assert_eq!(drawn, declared);
     assert!(operations.values().all(|&count| count >= 100), "{operations:?}");
     assert_eq!(nodes.keys().copied().collect::<Vec<_>>(), [1, 2, 3, 4, 5, 7, 9]);
-    assert!(nodes[&5] > 240 && nodes[&3] > 40, "{nodes:?}");
+    assert!(nodes[&5] > 336 && nodes[&3] > 56, "{nodes:?}");
     frequencies(
         &scenarios,
         [
