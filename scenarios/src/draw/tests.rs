@@ -139,6 +139,7 @@ fn an_override_shifts_nothing_else() {
         assert_eq!(bank.name(), "bank");
         // Some workloads decide this.
         bank.engine.locks = original.engine.locks;
+        bank.engine.earlier_files = original.engine.earlier_files;
         if original.protocol().is_none() {
             bank.faults.retain(|fault| !matches!(fault.kind, FaultKind::Protocol { .. }));
         }
