@@ -51,6 +51,12 @@ impl<D: Disk> Pages<D> {
         self.file.is_writing_back()
     }
 
+    /// The error of a write-back that has failed, which only a sync reports. The page cache has then dropped pages, and reads can
+    /// find older ones. That is no damage: the log still has their changes, and the next start writes them again.
+    pub fn failed_write_back(&mut self) -> Option<Error> {
+        if self.checkpoint.writes_back { self.file.sync().err() } else { None }
+    }
+
     fn complete_checkpoint(&mut self) -> Result<(), Error> {
         self.file.sync()?;
         self.note_versions()?;

@@ -175,7 +175,7 @@ impl<D: Disk> BTree<D> {
         self.health.check()?;
         let pages = &mut *self.pages.write();
         let result = read(pages);
-        if pages.is_watched { result } else { self.note(result) }
+        if pages.is_watched { result } else { self.note(pages, result) }
     }
 
     /// The pair of a cell. Only a long one needs other pages, and so the lock.
@@ -206,7 +206,9 @@ impl<D: Disk> BTree<D> {
     }
 
     /// Ends the use of the store if the result is an error other than a full disk, and notes damage.
-    fn note<T>(&self, result: Result<T, Error>) -> Result<T, Error> {
+    fn note<T>(&self, pages: &mut Pages<D>, result: Result<T, Error>) -> Result<T, Error> {
+        let result =
+            result.map_err(|error| if error.is_loss() { pages.failed_write_back().unwrap_or(error) } else { error });
         if let Err(error) = &result
             && error.is_loss()
         {
@@ -224,17 +226,21 @@ impl<D: Disk> BTree<D> {
         match run(&mut pages, batch) {
             Err(error) if is_full(&error) => {
                 pages.abort().map_err(|error| self.health.end(error))?;
-                self.note(pages.free_log(self.options.log_bytes))?;
+                let freed = pages.free_log(self.options.log_bytes);
+                self.note(&mut pages, freed)?;
                 Err(error)
             }
-            result => self.note(result),
+            result => self.note(&mut pages, result),
         }
     }
 
     /// Does a step of a checkpoint. If the disk is full, the log stays as it is until there is space.
     fn checkpoint(&self) -> Result<(), Error> {
-        let result = self.pages.write().checkpoint(self.options.log_bytes);
-        let result = self.note(result);
+        let result = {
+            let mut pages = self.pages.write();
+            let result = pages.checkpoint(self.options.log_bytes);
+            self.note(&mut pages, result)
+        };
         match result {
             Err(error) if is_full(&error) => {
                 tracing::warn!(target: "engine::storage::btree", %error, "the disk is full, so the log of pages cannot be shortened");
