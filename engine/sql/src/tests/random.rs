@@ -66,8 +66,12 @@ impl Run {
         } else {
             count(&met.unclear);
             // An access path may skip rows whose evaluation fails, so the optimizer may prevent an error. It must not
-            // cause one.
-            if let Ok(naive) = naive {
+            // cause one, unless LIMIT without an order leaves it the choice of the rows.
+            let chooses_rows =
+                matches!(statement, Statement::Select(select) if select.order.is_empty() && select.limit.is_some());
+            if let Ok(naive) = naive
+                && (output.is_ok() || !chooses_rows)
+            {
                 let output = output.unwrap_or_else(|error| panic!("{error}\nonly with the optimizer\n{}", log()));
                 assert!(same(&output, &naive), "{output:?}\n{naive:?}\n{}", log());
             }
