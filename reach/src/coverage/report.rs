@@ -95,8 +95,8 @@ mod tests {
         let source = "fn swept() {\n}\nfn queried() {\n}\nimpl A { fn missed() {\n} }\nfn of_a_test() {}\n";
         let run = |run, counts: [u8; 6]| {
             let lines: Vec<String> = (1..).zip(counts).map(|(line, count)| format!("DA:{line},{count}\n")).collect();
-            let lcov = format!("SF:/std/vec.rs\nDA:1,1\nSF:/root/engine/a.rs\n{}end_of_record\n", lines.concat());
-            (run, Lines::of_lcov(&lcov, Path::new("/root")).unwrap())
+            let lcov = format!("SF:/std/vec.rs\nDA:1,1\nSF:/repo/engine/a.rs\n{}end_of_record\n", lines.concat());
+            (run, Lines::of_lcov(&lcov, Path::new("/repo")).unwrap())
         };
         let runs = [run(Run::Sweep, [9, 9, 0, 0, 0, 0]), run(Run::Differential, [1, 0, 1, 0, 0, 0])];
         let text = Report::new(&runs, |_| Ok(source.into())).unwrap().to_string();
