@@ -91,10 +91,11 @@ impl Change<'_> {
         options: &[SequenceOption],
     ) -> Result<()> {
         let (old, limits) = (sequence.steps, usual_limits(&sequence)?);
-        // A limit of the type follows the type.
+        // A limit of the type follows the type, but not the direction.
+        let keeps_type = !is_new && !options.iter().any(|option| matches!(option, SequenceOption::Type(_)));
         let (mut min, mut max) = (
-            Some(old.min).filter(|min| !is_new && (*min != limits.0 || *min == 1)),
-            Some(old.max).filter(|max| *max != limits.1),
+            Some(old.min).filter(|min| keeps_type || !is_new && (*min != limits.0 || *min == 1)),
+            Some(old.max).filter(|max| keeps_type || *max != limits.1),
         );
         let (mut start, mut restart) = ((!is_new).then_some(sequence.start), is_new.then_some(None));
         for option in options {
