@@ -119,6 +119,7 @@ fn character(text: &str, (line, column): (u64, u64)) -> usize {
 /// How the protocol names a completed statement. `rows` is the number of rows that were sent.
 pub fn tag(sql: &str, output: &Output, rows: usize) -> String {
     let name = match output {
+        Output::Select { .. } if begins_with(sql, "SHOW") => "SHOW",
         Output::Select { .. } => return format!("SELECT {rows}"),
         Output::Insert { count } | Output::Returning { write: Write::Insert, count, .. } => {
             return format!("INSERT 0 {count}");
