@@ -19,10 +19,12 @@ knob! {
     BATCH_VALUES = "postgres.copy_batch", 5_000, at least 1
 }
 
-/// Returns rows if something happens to a table at the end of a statement.
-const ACTS_AT_THE_END: &str = "SELECT 1 FROM pg_catalog.pg_trigger WHERE tgrelid = $1::regclass AND NOT tgisinternal
+/// Returns rows if something happens to a table at the end of a statement. The subqueries look the table up once, and not for
+/// each row of the catalog.
+const ACTS_AT_THE_END: &str = "SELECT 1 FROM pg_catalog.pg_trigger
+    WHERE tgrelid = (SELECT $1::regclass) AND NOT tgisinternal
     UNION ALL SELECT 1 FROM pg_catalog.pg_constraint
-    WHERE conrelid = $1::regclass AND (confrelid = conrelid OR condeferrable AND NOT condeferred)";
+    WHERE conrelid = (SELECT $1::regclass) AND (confrelid = conrelid OR condeferrable AND NOT condeferred)";
 
 pub struct Batch {
     table: String,

@@ -26,7 +26,7 @@ pub use statement::Copy;
 use statement::{Options, joined, name_of};
 
 const GENERATED: &str =
-    "SELECT attname FROM pg_catalog.pg_attribute WHERE attrelid = $1::regclass AND attgenerated = 's'";
+    "SELECT attname FROM pg_catalog.pg_attribute WHERE attrelid = (SELECT $1::regclass) AND attgenerated = 's'";
 
 impl Conversation<'_> {
     /// `last` says that the client waits for the result before it sends more.
