@@ -24,6 +24,18 @@ pub struct Table {
     count: u64,
 }
 
+impl Table {
+    pub fn len(&self) -> usize {
+        self.rows.len()
+    }
+
+    /// The first line of a plan. A text in it can have line breaks, so the line ends with its counts.
+    pub fn top_of_plan(&self) -> String {
+        let plan: String = self.rows.iter().map(show).collect();
+        plan.split_inclusive("starts ").next().unwrap_or_default().to_owned()
+    }
+}
+
 /// A result, or the error that the server has sent.
 pub type Answer = Result<Table, String>;
 

@@ -7,11 +7,17 @@ use std::collections::BTreeMap;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{Rng, SeedableRng};
 
-const TEMPLATES: &str =
-    concat!(include_str!("values.txt"), include_str!("expressions.txt"), include_str!("statements.txt"));
+const TEMPLATES: &str = concat!(
+    include_str!("values.txt"),
+    include_str!("expressions.txt"),
+    include_str!("statements.txt"),
+    include_str!("functions.txt"),
+    include_str!("definitions.txt"),
+    include_str!("routines.txt"),
+);
 
 /// Rules that are no types, but give expressions that a query can select on their own.
-const SELECTABLE: [&str; 3] = ["outermost", "aggregate", "window"];
+const SELECTABLE: [&str; 4] = ["outermost", "rare", "aggregate", "window"];
 
 struct Type {
     sql: &'static str,
@@ -63,6 +69,18 @@ impl Grammar {
             _ => self.rules.entry(head).or_default().extend(choices.map(str::to_owned)),
         }
     }
+}
+
+/// Splits a script at its semicolons, except at those within the quotes `$$`.
+pub fn statements(script: &str) -> Vec<String> {
+    let mut statements: Vec<String> = Vec::new();
+    for piece in script.split("; ") {
+        match statements.last_mut() {
+            Some(open) if open.matches("$$").count() % 2 == 1 => *open = format!("{open}; {piece}"),
+            _ => statements.push(piece.to_owned()),
+        }
+    }
+    statements
 }
 
 fn halves(member: &str) -> (&str, &str) {
@@ -121,7 +139,8 @@ impl<'a> Generator<'a> {
     fn fill(&mut self, hole: &str, depth: usize) -> String {
         let types = &self.grammar.types;
         match hole {
-            "" => "$".to_owned(),
+            // The quotes `$$`, or a parameter like `$1`.
+            _ if hole.bytes().all(|byte| byte.is_ascii_digit()) => format!("${hole}"),
             "columns" => list(types.iter().map(|(name, of)| format!("c_{name} {}", of.sql))),
             "values" => list(types.values().map(|of| self.value(of, 4))),
             _ if let Some(name) = hole.strip_prefix('?') => self.value(&types[name], 30),
@@ -185,6 +204,11 @@ mod tests {
                 assert!(grammar.sets.keys().all(|set| !sql.contains(set)), "{sql}");
             }
         }
+    }
+
+    #[test]
+    fn a_body_is_one_statement() {
+        assert_eq!(statements("DO $$ a; b; $$; END"), ["DO $$ a; b; $$", "END"]);
     }
 
     #[test]

@@ -20,8 +20,11 @@ use run::{QUERIES_PER_ROUND, Runner, connect};
 
 /// Sends the same random SQL to Orrery and PostgreSQL 15, and compares the answers.
 #[derive(Parser)]
-#[command(after_help = "It drops and creates dp_a, dp_b, dp_mood and dp_count in both databases.\n\n\
-    Exit codes: 0 no mismatch, 1 a mismatch, 2 bad usage or no answer, 5 too few queries succeeded.")]
+#[command(
+    after_help = "It needs superusers. In both databases, it creates six extensions, and drops and creates objects and roles whose \
+    names begin with dp.\n\n\
+    Exit codes: 0 no mismatch, 1 a mismatch, 2 bad usage or no answer, 5 too few queries succeeded."
+)]
 struct Arguments {
     /// The connection to Orrery, as a URL or like "host=HOST port=PORT user=USER".
     #[arg(long, value_name = "CONNECTION")]

@@ -18,6 +18,8 @@ pub struct Report {
     pub succeeded: u64,
     pub binary: u64,
     pub other_statements: u64,
+    /// Those of them that succeeded on PostgreSQL.
+    pub others_succeeded: u64,
     kinds: BTreeMap<(&'static str, String), Example>,
 }
 
@@ -58,6 +60,7 @@ impl Report {
             "succeeded_on_postgres": self.succeeded,
             "binary": self.binary,
             "other_statements": self.other_statements,
+            "others_succeeded_on_postgres": self.others_succeeded,
             "mismatches": self.mismatches(),
             "kinds": kinds.collect::<Vec<_>>(),
         })
@@ -72,7 +75,12 @@ impl fmt::Display for Report {
         }
         let Self { queries, binary, other_statements, .. } = self;
         writeln!(f, "{queries} queries ({binary} with types and binary values), {other_statements} other statements")?;
-        writeln!(f, "{:.1} % of the queries succeeded on PostgreSQL", self.percent_succeeded())?;
+        let others = 100 * self.others_succeeded / self.other_statements.max(1);
+        writeln!(
+            f,
+            "{:.1} % of the queries succeeded on PostgreSQL, and {others} % of the others",
+            self.percent_succeeded()
+        )?;
         write!(f, "{} mismatches of {} kinds", self.mismatches(), self.kinds.len())
     }
 }

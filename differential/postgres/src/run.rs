@@ -1,7 +1,8 @@
 //! Runs rounds on both servers.
 //!
 //! A round creates tables, and then alternates between a pipelined batch of queries and a write. It ends early if the
-//! tables may differ, because all later mismatches would have that cause.
+//! tables may differ, because all later mismatches would have that cause. Its second half changes a schema step by step, and
+//! compares the tables and the catalog after each step.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,13 +11,17 @@ use anyhow::{Context, Result};
 use tokio::task::JoinHandle;
 use tokio_postgres::{Client, NoTls};
 
-use crate::answer::{Answer, Mode, ask, compare};
-use crate::grammar::{Fragment, Generator, Statement};
+use crate::answer::{Answer, Difference, Mode, ask, compare};
+use crate::grammar::{Fragment, Generator, Statement, statements};
 use crate::report::Report;
 
 const BATCHES: u64 = 10;
 const BATCH: u64 = 50;
 pub const QUERIES_PER_ROUND: u64 = BATCHES * BATCH;
+/// One of so many queries is also explained.
+const EXPLAINED: u64 = 8;
+/// The steps that change the schema in each round.
+const SCHEMA_STEPS: usize = 80;
 const TIMEOUT: Duration = Duration::from_mins(2);
 
 type Pending = [JoinHandle<Result<Answer>>; 2];
@@ -53,7 +58,19 @@ impl Runner {
                 }
             }
         }
-        self.script("cleanup", &mut generator).await.map(drop)
+        self.script("cleanup", &mut generator).await?;
+        self.change_schema(&mut generator).await?;
+        self.script("schema_cleanup", &mut generator).await.map(drop)
+    }
+
+    async fn change_schema(&mut self, generator: &mut Generator<'_>) -> Result<()> {
+        let steps = ["schema_step", "inspection", "inspection"].repeat(SCHEMA_STEPS);
+        for rule in std::iter::once("schema_setup").chain(steps) {
+            if !self.script(rule, generator).await? {
+                break;
+            }
+        }
+        Ok(())
     }
 
     fn send(&self, sql: &str, mode: Mode) -> Pending {
@@ -65,14 +82,15 @@ impl Runner {
 
     /// Runs statements one by one, and returns whether the servers agree on all.
     async fn script(&mut self, rule: &str, generator: &mut Generator<'_>) -> Result<bool> {
-        for sql in generator.statement(rule).whole.sql.split("; ") {
+        for sql in &statements(&generator.statement(rule).whole.sql) {
             if self.echo {
                 eprintln!("{sql};");
             }
             let answers = receive(self.send(sql, Mode::default()), sql).await?;
             self.report.other_statements += 1;
+            self.report.others_succeeded += u64::from(answers[1].is_ok());
             if let Some(difference) = compare(answers, Mode::default()) {
-                let command = sql.split(' ').take(2).collect::<Vec<_>>().join(" ");
+                let command = sql.split(' ').take(3).collect::<Vec<_>>().join(" ");
                 self.report.mismatch(&command, sql, difference);
                 return Ok(false);
             }
@@ -93,11 +111,25 @@ impl Runner {
             self.report.queries += 1;
             self.report.binary += u64::from(mode.binary);
             self.report.succeeded += u64::from(answers[1].is_ok());
+            if let (Ok(table), 0) = (&answers[0], self.report.queries % EXPLAINED) {
+                self.explain(&whole, table.len()).await?;
+            }
             if let Some(difference) = compare(answers, mode)
                 && !self.narrow(&parts, Mode { ordered: false, ..mode }).await?
             {
                 self.report.mismatch(whole.template, &whole.sql, difference);
             }
+        }
+        Ok(())
+    }
+
+    /// Orrery's plans are its own. But EXPLAIN ANALYZE must count as many rows at the top as the query has returned.
+    async fn explain(&mut self, query: &Fragment<'_>, rows: usize) -> Result<()> {
+        let (sql, counted) = (format!("EXPLAIN ANALYZE {}", query.sql), format!("(rows {rows}, "));
+        let top =
+            ask(&self.clients[0], &sql, Mode::default()).await?.map_or_else(|error| error, |plan| plan.top_of_plan());
+        if !top.contains(&counted) {
+            self.report.mismatch(query.template, &sql, Difference { what: "plan", sides: [top, counted] });
         }
         Ok(())
     }
