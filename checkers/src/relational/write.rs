@@ -124,7 +124,9 @@ impl Run {
                 (Some(id), Some(conflict)) => {
                     require(rivals.len() == 1)?;
                     if writes.changes.iter().any(|change| change.id == *id) {
-                        return Err(Stop::Refused(Refusal::SameRowTwice));
+                        // A database may compute the later rows first, and report one of their errors.
+                        self.certain.insert(Refusal::SameRowTwice);
+                        continue;
                     }
                     let old = &now.rows[id];
                     if self.database.holds(conflict.filter.as_ref(), old, &row)? {

@@ -267,7 +267,10 @@ impl Draw<'_> {
         }
         let old = readable(table.columns.iter().filter(|_| event == Event::Update), Expr::Other);
         let read = [readable(&table.columns, Expr::Column), old].concat();
-        let target = self.any(&table.columns)?;
+        // What a trigger sees of a generated column depends on when it fires.
+        let generated =
+            self.maybe(50, |draw| draw.any(table.columns.iter().filter(|column| column.generated.is_some())));
+        let target = generated.or_else(|| self.any(&table.columns))?;
         let reaction = match self.below(10) {
             0..4 if is_before => Reaction::Set(target.name, self.term_for(&read, target.datatype.kind())?),
             4 if is_before => Reaction::Skip,

@@ -17,7 +17,7 @@ impl Draw<'_> {
         let write = match self.below(100) {
             0..33 if has_room => return self.insert(name, table),
             33..38 if has_room => {
-                let set = self.new_row(table, &other);
+                let set = Some(self.new_row(table, &other)).filter(|set| !set.is_empty())?;
                 Write::InsertSelect { source: source_name, set, filter: self.maybe(70, |draw| draw.test(&other)) }
             }
             38..50 if has_room => {
