@@ -31,6 +31,10 @@ pub trait Client {
     fn commit_time(&self) -> Option<u64> {
         None
     }
+    /// Whether an instant in a result has the offset of the session's time zone. PostgreSQL's binary format has none.
+    fn receives_offsets(&self) -> bool {
+        true
+    }
     /// Executes one statement. `params` are the values of `$1`, `$2` and so on.
     ///
     /// If the client loses its gateway before it sends `COMMIT`, the result is [`Failure::Failed`], because the

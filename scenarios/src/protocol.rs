@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::fmt;
+use std::num::NonZeroU32;
 use std::str::FromStr;
 
 use rand_core::Rng as _;
@@ -68,6 +69,9 @@ pub struct Protocol {
     pub disconnect_ppm: u32,
     /// A write that is a transaction of its own is first sent with an error behind it, which must undo it.
     pub error_ppm: u32,
+    /// The `statement_timeout` of the clients, if they have one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub timeout_ms: Option<NonZeroU32>,
 }
 
 /// A way to send a statement.
@@ -101,8 +105,9 @@ impl Protocol {
             [self.split_ppm, self.slow_ppm, self.cancel_ppm, self.disconnect_ppm, self.error_ppm].map(percent);
         format!(
             "PostgreSQL's: extended{}; split {split}, read slowly {slow}, cancelled {cancel}, cut off {disconnect}, undone \
-             by an error {error}",
-            styles.concat()
+             by an error {error}{}",
+            styles.concat(),
+            self.timeout_ms.map_or(String::new(), |ms| format!("; statements time out after {ms} ms"))
         )
     }
 }
@@ -112,10 +117,7 @@ impl Scenario {
     pub(crate) fn draw_protocol(&mut self, wanted: Option<ProtocolKind>) {
         let mut random = stream(self.seed, "protocol", 0);
         let has_faults = self.faults_mode != FaultsMode::None;
-        let is_drawn = random.next_u32() % 100 < PERCENT
-            && has_faults
-            && self.seed >= FIRST_SEED
-            && self.workload.kind() != WorkloadKind::Generated;
+        let is_drawn = random.next_u32() % 100 < PERCENT && has_faults && self.seed >= FIRST_SEED;
         if !wanted.map_or(is_drawn, |kind| kind == ProtocolKind::Postgres) || self.obstacle_to_protocol().is_some() {
             self.knobs.retain(|name, _| !name.starts_with("postgres."));
             return;
@@ -130,6 +132,8 @@ impl Scenario {
             cancel_ppm: rate(100_000) * u32::from(has_faults),
             disconnect_ppm: rate(60_000) * u32::from(has_faults),
             error_ppm: rate(600_000),
+            // A statement must be able to time out before its client gives up on it.
+            timeout_ms: NonZeroU32::new(rate(self.client_timeout_ms / 2) * u32::from(has_faults)),
         };
         self.start_with(FaultKind::Protocol { habits });
     }

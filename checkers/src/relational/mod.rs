@@ -179,6 +179,11 @@ impl Database {
 }
 
 impl Transaction {
+    /// How many hours the time zone of the session is east of UTC.
+    pub fn zone_hours(&self) -> i32 {
+        self.database.local.zone.hours()
+    }
+
     /// `None` if the statement is undefined, and must not be sent.
     pub fn expect(&self, Statement(command): &Statement) -> Option<Expected> {
         let failed = Self { has_failed: true, ..self.clone() };

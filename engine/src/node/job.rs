@@ -128,6 +128,7 @@ impl Canceller {
                 *deadline = deadline.saturating_add(1);
             }
             Timer::Until(deadline) if *deadline <= now => {
+                probe!("a job ran into its timeout");
                 self.timer = Timer::Over;
                 self.cancel();
             }

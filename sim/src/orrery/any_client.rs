@@ -51,6 +51,10 @@ impl Client for AnyClient {
         either!(self, client => client.commit_time())
     }
 
+    fn receives_offsets(&self) -> bool {
+        matches!(self, Self::Native(_))
+    }
+
     async fn execute(&mut self, sql: &str, params: &[Value]) -> Result<Executed, Failure> {
         match self {
             Self::Native(client) => client.execute(sql, params).await,

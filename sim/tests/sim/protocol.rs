@@ -16,8 +16,7 @@ fn scenario(seed: u64, workload: WorkloadKind, faults: FaultsMode) -> Scenario {
 
 #[test]
 fn the_workloads_pass_through_the_protocol() {
-    let workloads = WorkloadKind::ALL.into_iter().filter(|&workload| workload != WorkloadKind::Generated);
-    for (seed, workload) in (30..).zip(workloads) {
+    for (seed, workload) in (30..).zip(WorkloadKind::ALL) {
         let scenario = scenario(seed, workload, FaultsMode::Light);
         assert_eq!(scenario.protocol().is_some(), workload != WorkloadKind::Sql);
         let report = sim::play(&scenario);

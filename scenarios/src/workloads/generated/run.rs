@@ -143,7 +143,8 @@ async fn step<C: Client>(
     let Some(expected) = transaction.expect(statement) else { return Ok(transaction) };
     let (mut answer, mut last) = (Ok(Answer::default()), String::new());
     for sql in statement.sql(session.client.id()) {
-        answer = session.attempt_any(&sql, &[], is_modelled).await?.map(answer_of);
+        let offset = (!session.client.receives_offsets()).then_some(transaction.zone_hours() * 3_600);
+        answer = session.attempt_any(&sql, &[], is_modelled).await?.map(|output| answer_of(output, offset));
         last = sql;
         if answer.is_err() {
             break;
@@ -196,7 +197,15 @@ fn is_modelled(state: SqlState) -> bool {
     SQLSTATES.contains(&state.code())
 }
 
-fn answer_of(output: Output) -> Answer {
+/// `offset` is that of the session's time zone in seconds, if the instants of the output lack it.
+fn answer_of(mut output: Output, offset: Option<i32>) -> Answer {
+    if let (Output::Returning { rows, .. } | Output::Select { rows, .. }, Some(offset)) = (&mut output, offset) {
+        for value in rows.iter_mut().flatten() {
+            if let Value::TimestampTz(instant) = value {
+                instant.offset = offset;
+            }
+        }
+    }
     match output {
         Output::Insert { count } | Output::Update { count } | Output::Delete { count } | Output::Merge { count } => {
             Answer::new(count, Vec::new())

@@ -4,6 +4,7 @@
 //! can have had no effect: a read, a cancelled write, or a write whose last byte it has never sent. If the session has committed
 //! such a write all the same, the checkers see it twice.
 
+use std::num::NonZeroU32;
 use std::rc::Rc;
 
 use bytes::{Bytes, BytesMut};
@@ -44,7 +45,7 @@ struct Session {
     socket: Socket,
     key: CancelKey,
     prepared: Prepared,
-    /// Whether the client has ever asked to cancel. The request can hit any later statement.
+    /// Whether the client has set a timeout, or has ever asked to cancel. The request can hit any later statement.
     may_be_cancelled: bool,
 }
 
@@ -115,13 +116,19 @@ impl PostgresClient {
         }
         // The workloads are written for snapshot isolation, and some for a database without locks.
         let locks = if self.universe.scenario.engine.locks { "on" } else { "off" };
-        let options = format!("-c default_transaction_isolation=snapshot -c implicit_locks={locks}");
+        // The simulator's own clients set up and read everything, however long that takes.
+        let is_in_scenario = self.universe.scenario.clients.iter().any(|client| client.id == self.id);
+        let timeout_ms = self.habits.timeout_ms.filter(|_| is_in_scenario).map_or(0, NonZeroU32::get);
+        let options = format!(
+            "-c default_transaction_isolation=snapshot -c implicit_locks={locks} -c statement_timeout={timeout_ms}"
+        );
         let settings = [("user".to_owned(), "orrery".to_owned()), ("options".to_owned(), options)].into();
         let mut socket = self.dialer.dial(&self.universe, self.gateway);
         socket.write(&greeting(&Greeting::Startup { minor: 0, settings }));
         match read(&mut socket, End::ReadyForQuery, u64::MAX).await {
             Ok(Answer { key: Some(key), status: Some(Status::Idle), .. }) => {
-                self.session = Some(Session { socket, key, prepared: Prepared::default(), may_be_cancelled: false });
+                self.session =
+                    Some(Session { socket, key, prepared: Prepared::default(), may_be_cancelled: timeout_ms > 0 });
                 Ok(())
             }
             Ok(Answer { is_fatal: true, .. }) | Err(Trouble::NoEffect | Trouble::InDoubt) => {
