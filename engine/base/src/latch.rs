@@ -56,6 +56,11 @@ impl<T> Latch<T> {
         self.content.is_poisoned()
     }
 
+    /// Whether the threads at this latch run by a [`schedule`]. Then they share one real thread, which must never block.
+    pub fn is_scheduled(&self) -> bool {
+        self.turns.is_scheduled()
+    }
+
     #[cold]
     fn wait<G>(&self, take: impl FnOnce() -> G) -> G {
         self.waited.fetch_add(1, Ordering::Relaxed);

@@ -94,6 +94,12 @@ impl Locks {
                 return Some(answer);
             }
         }
+        // A schedule lets the other threads run at the latch, and has no clock.
+        while self.state.is_scheduled() {
+            if let Some(answer) = take(&mut self.state.write()) {
+                return Some(answer);
+            }
+        }
         let began = Instant::now();
         self.start.get_or_init(|| began);
         loop {

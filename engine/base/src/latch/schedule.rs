@@ -30,6 +30,10 @@ impl Default for Turns {
 }
 
 impl Turns {
+    pub fn is_scheduled(&self) -> bool {
+        self.0.is_some()
+    }
+
     /// Lets other threads go on until the latch is free.
     #[inline]
     pub fn take(&self, is_busy: impl Fn() -> bool) -> Turn {

@@ -43,6 +43,8 @@ pub(super) struct Ledger {
     promised: Ids,
     /// The journals of all snapshots so far.
     journals: BTreeSet<Ids>,
+    /// The values that the sequence has given.
+    numbers: BTreeSet<u64>,
 }
 
 impl Ledger {
@@ -60,6 +62,18 @@ impl Ledger {
         self.possible.remove(&id);
         if self.promised.contains(&id) {
             return Err(broken(COMMITS, "aborted-read", format!("T{id} has failed, but a snapshot had it")));
+        }
+        Ok(())
+    }
+
+    /// Notes a value of the sequence. No value comes twice, not even after a crash.
+    pub fn take_number(&mut self, number: u64, reserved: u64) -> Result<(), Broken> {
+        if !self.numbers.insert(number) {
+            return Err(broken(COMMITS, "repeated-number", format!("the sequence gives {number} a second time")));
+        }
+        if number > reserved {
+            let message = format!("the sequence gives {number}, and has reserved values only up to {reserved}");
+            return Err(broken(COMMITS, "unreserved-number", message));
         }
         Ok(())
     }

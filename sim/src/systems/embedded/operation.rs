@@ -22,11 +22,20 @@ pub struct Operation {
 #[non_exhaustive]
 pub enum Action {
     /// A transaction between BEGIN and COMMIT, or ROLLBACK.
-    Change { change: Change, serializable: bool, rolls_back: bool },
+    Change {
+        change: Change,
+        serializable: bool,
+        rolls_back: bool,
+        /// Whether it waits for the locks of the rows that it writes. Unless it is serializable, it is then READ COMMITTED.
+        #[serde(default)]
+        locks: bool,
+    },
     /// A single statement that only adds to the journal. It never conflicts.
     Mark,
     /// Reads all tables in one snapshot.
     Audit,
+    /// Takes the next value of a sequence, and asks for the last one that was reserved.
+    Number,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -56,6 +65,7 @@ const ITEMS: u64 = 1_000;
 pub(super) fn setup(accounts: u16) -> String {
     format!(
         "BEGIN; DROP TABLE IF EXISTS journal; DROP TABLE IF EXISTS accounts; DROP TABLE IF EXISTS items;
+        DROP SEQUENCE IF EXISTS numbers; CREATE SEQUENCE numbers CACHE 3;
         CREATE TABLE journal (id INTEGER PRIMARY KEY);
         CREATE TABLE accounts (id INTEGER PRIMARY KEY, balance INTEGER); CREATE INDEX by_balance ON accounts (balance);
         CREATE TABLE items (id INTEGER PRIMARY KEY, filler TEXT);
@@ -71,6 +81,8 @@ pub(super) const AUDIT: &str = "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY;
     SELECT id, balance FROM accounts WHERE balance BETWEEN -1000000000 AND 1000000000 ORDER BY balance;
     SELECT id, length(filler) FROM items ORDER BY filler;
     COMMIT";
+
+pub(super) const NUMBER: &str = "SELECT nextval('numbers'), 0; SELECT pg_sequence_last_value('numbers'::regclass), 0";
 
 /// The length of the wide column of an item.
 pub(super) fn filler(item: u64) -> i64 {
@@ -123,18 +135,21 @@ impl Change {
 
 /// Draws operations. The first one is a mark, so that every run writes.
 pub(super) fn draw(random: &mut impl Draw, count: usize, threads: u64, accounts: u64) -> Vec<Operation> {
+    let locks_ppm = [0, 500_000, 1_000_000][below(random, 3) as usize];
     let operation = |index| {
         let (from, to, amount) =
             (below(random, accounts) as u16, below(random, accounts) as u16, 1 + below(random, 99) as u8);
         let (serializable, rolls_back, rows) =
             (chance(random, 300_000), chance(random, 100_000), 1 + below(random, 60) as u8);
-        let change = |change| Action::Change { change, serializable, rolls_back };
-        let action = match if index == 0 { 0 } else { below(random, 20) } {
+        let locks = chance(random, locks_ppm);
+        let change = |change| Action::Change { change, serializable, rolls_back, locks };
+        let action = match if index == 0 { 0 } else { below(random, 23) } {
             0..4 => Action::Mark,
             4..11 => change(Change::Transfer { from, to, amount }),
             11..14 => change(Change::Raise { first: from.min(to), amount }),
             14..16 => change(Change::Load { rows }),
-            _ => Action::Audit,
+            16..20 => Action::Audit,
+            _ => Action::Number,
         };
         Operation { thread: 1 + below(random, threads) as u8, action }
     };
@@ -143,10 +158,11 @@ pub(super) fn draw(random: &mut impl Draw, count: usize, threads: u64, accounts:
 
 impl fmt::Display for Action {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (change, serializable, rolls_back) = match *self {
+        let (change, serializable, rolls_back, locks) = match *self {
             Self::Mark => return f.write_str("mark"),
+            Self::Number => return f.write_str("take a number"),
             Self::Audit => return f.write_str("audit"),
-            Self::Change { change, serializable, rolls_back } => (change, serializable, rolls_back),
+            Self::Change { change, serializable, rolls_back, locks } => (change, serializable, rolls_back, locks),
         };
         match change {
             Change::Transfer { from, to, amount } => write!(f, "transfer {amount} from {from} to {to}"),
@@ -155,8 +171,9 @@ impl fmt::Display for Action {
         }?;
         write!(
             f,
-            "{}{}",
+            "{}{}{}",
             if serializable { ", serializable" } else { "" },
+            if locks { ", with locks" } else { "" },
             if rolls_back { ", and roll back" } else { "" }
         )
     }

@@ -18,7 +18,7 @@ use sim_core::signal::Signal;
 use sim_core::{tasks, threads};
 
 use super::ledger::{Broken, CHECKERS, Ledger, Rows, Snapshot};
-use super::operation::{self, AUDIT, Action, Change};
+use super::operation::{self, AUDIT, Action, Change, NUMBER};
 use super::{Options, Scenario};
 use crate::hardware::disk::SimDisk;
 use crate::hardware::draw::{Dice, below};
@@ -173,11 +173,20 @@ impl Run {
                     Ok(snapshot) => (Ending::Answered, format!("sees {} transactions", snapshot.journal.len())),
                     Err(failure) => (self.explain(&failure, false), format!("fails: {failure}")),
                 },
+                Action::Number => match self.take_number(&mut session) {
+                    Ok(number) => (Ending::Answered, format!("gets {number}")),
+                    Err(failure) => (self.explain(&failure, false), format!("fails: {failure}")),
+                },
                 Action::Mark => self.write(&mut session, id, None, &operation::journal(id), false),
-                Action::Change { change, serializable, rolls_back } => {
-                    let level = if serializable { "SERIALIZABLE" } else { "REPEATABLE READ" };
+                Action::Change { change, serializable, rolls_back, locks } => {
+                    let weaker = if locks { "READ COMMITTED" } else { "REPEATABLE READ" };
+                    let (level, locks) =
+                        (if serializable { "SERIALIZABLE" } else { weaker }, if locks { "on" } else { "off" });
                     let (body, end) = (change.sql(id), if rolls_back { "ROLLBACK" } else { "COMMIT" });
-                    let sql = format!("BEGIN ISOLATION LEVEL {level}; {}; {body}; {end}", operation::journal(id));
+                    let sql = format!(
+                        "SET implicit_locks = {locks}; BEGIN ISOLATION LEVEL {level}; {}; {body}; {end}",
+                        operation::journal(id)
+                    );
                     self.write(&mut session, id, Some(change), &sql, rolls_back)
                 }
             };
@@ -224,6 +233,16 @@ impl Run {
         (ending, how)
     }
 
+    fn take_number(&self, session: &mut Session<Store>) -> Result<u64, Failure> {
+        let values: Vec<u64> =
+            session.execute(NUMBER)?.into_iter().filter_map(rows).flatten().map(|row| row.0).collect();
+        let [number, reserved] = values.try_into().expect("each query has one row");
+        if let Err(broken) = self.ledger.borrow_mut().take_number(number, reserved) {
+            self.report(broken);
+        }
+        Ok(number)
+    }
+
     fn audit(&self, session: &mut Session<Store>) -> Result<Snapshot, Failure> {
         let promised = self.ledger.borrow().promised();
         let tables: Vec<Rows> = session.execute(AUDIT)?.into_iter().filter_map(rows).collect();
@@ -248,7 +267,7 @@ impl Run {
         let has_cause = match failure {
             Failure::Storage(error) => has_failed || (error.is_full() && is_short),
             Failure::Sql(error) => match error.state {
-                SqlState::SERIALIZATION_FAILURE => may_conflict,
+                SqlState::SERIALIZATION_FAILURE | SqlState::DEADLOCK_DETECTED => may_conflict,
                 SqlState::DISK_FULL => is_short,
                 SqlState::IO_ERROR => has_failed,
                 _ => false,
