@@ -14,6 +14,7 @@ mod locks;
 mod node;
 mod packet;
 mod postgres;
+mod rescue;
 mod running;
 mod temporary;
 mod witness;

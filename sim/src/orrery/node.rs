@@ -443,6 +443,10 @@ impl Node for OrreryNode {
         super::consistency::check(&self.node.machine().store()).map_err(|error| error.to_string())
     }
 
+    fn check_rescue(&self) -> Option<Violation> {
+        super::rescue::check(self)
+    }
+
     fn state(&self) -> Result<u64, String> {
         self.node.machine().store().digest().map_err(|error| error.to_string())
     }

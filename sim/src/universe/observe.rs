@@ -184,7 +184,12 @@ impl<S: System> Universe<S> {
         // The replicas were found equal, so one of them is enough. The last measurement is that without clients.
         if slot.measured.get() == Some(0) && self.remaining().first() == Some(&id) {
             match node.check_data() {
-                Ok(violation) => self.judge(violation.map_or(Ok(()), Err), id),
+                Ok(violation) => {
+                    // A rescue can apply the whole log again, so only every fourth seed tries it.
+                    let is_rescued = self.scenario.seed % 4 == 2 && !slot.is_damaged();
+                    let violation = violation.or_else(|| is_rescued.then(|| node.check_rescue())?);
+                    self.judge(violation.map_or(Ok(()), Err), id);
+                }
                 Err(error) => self.stop_unreadable(id, &error),
             }
         }

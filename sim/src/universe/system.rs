@@ -149,6 +149,11 @@ pub trait Node {
         Ok(None)
     }
 
+    /// Checks that an operator could make a new node of the files of this one, which must be whole.
+    fn check_rescue(&self) -> Option<Violation> {
+        None
+    }
+
     /// What recovery found on the disk.
     fn repair(&self) -> Repair;
 
