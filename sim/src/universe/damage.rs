@@ -198,7 +198,7 @@ impl<S: System> Universe<S> {
 
     /// The quorum until the members change.
     pub fn quorum(&self) -> usize {
-        (usize::from(self.scenario.nodes) - self.scenario.joiners().len()) / 2 + 1
+        self.quorum
     }
 
     pub(super) fn hold_back(&self, node: u8) {

@@ -71,6 +71,8 @@ pub struct Universe<S: System> {
     pub system: S,
     /// By id - 1.
     nodes: Vec<Slot<S::Packet>>,
+    /// The quorum until the members change.
+    quorum: usize,
     /// By client id.
     mailboxes: RefCell<BTreeMap<u32, Mailbox<S::Packet>>>,
     /// Wakes the task that delivers messages when the next arrival has changed.
@@ -162,6 +164,7 @@ impl<S: System> Universe<S> {
             network: RefCell::new(network),
             system,
             nodes,
+            quorum: (usize::from(scenario.nodes) - scenario.joiners().len()) / 2 + 1,
             mailboxes: RefCell::default(),
             sent: Signal::default(),
             digest: RefCell::new(Digest::new()),

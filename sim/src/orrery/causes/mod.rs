@@ -103,6 +103,8 @@ pub struct Watch {
     events: Vec<Event>,
     /// How many replies of this turn were judged.
     judged: usize,
+    /// Whether this turn had a tick, an event of the journal or a reply.
+    has_news: bool,
     /// The first violation.
     found: Option<Violation>,
 }
@@ -116,7 +118,7 @@ impl Watch {
         cluster.history.begin_after(node.raft().last_index());
         let life = (config.id, seed);
         processes.insert(life, Process { gateway, table: Table::new(0, config.gateway.resend_ticks) });
-        Self { causes: Rc::clone(causes), life, events, judged: 0, found: None }
+        Self { causes: Rc::clone(causes), life, events, judged: 0, has_news: false, found: None }
     }
 
     /// The node has taken an input.
@@ -134,8 +136,11 @@ impl Watch {
         let decided = self.causes.borrow_mut().cluster.history.compare(&ready.applied);
         // A wrong decision explains the reply that reports it.
         self.note(decided.and(result));
-        let waits = self.causes.borrow_mut().process(self.life).1.gateway.check_waits(node);
-        self.note(waits);
+        // Most turns only pass heartbeats, which change nothing that a statement waits for.
+        if std::mem::take(&mut self.has_news) || !ready.applied.is_empty() {
+            let waits = self.causes.borrow_mut().process(self.life).1.gateway.check_waits(node);
+            self.note(waits);
+        }
     }
 
     pub fn supports_next_version(&self) {
@@ -151,6 +156,7 @@ impl Watch {
         let mut causes = self.causes.borrow_mut();
         let (cluster, Process { gateway, table }) = causes.process(self.life);
         let new_replies = &replies[std::mem::replace(&mut self.judged, replies.len())..];
+        self.has_news |= ticks > 0 || !self.events.is_empty() || !new_replies.is_empty();
         gateway.begin_step(ticks);
         table.begin_step(node.raft().term(), gateway.ticks);
         // The events come first, because they tell where the new entries come from.
