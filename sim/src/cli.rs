@@ -9,7 +9,7 @@ use clap::{Args, CommandFactory, Parser, Subcommand};
 use scenarios::{FaultsMode, Mode, Overrides, ProtocolKind, WorkloadKind};
 use sim_core::saved::Saved;
 use sim_core::trace::Trace;
-use sim_core::{Purpose, System, digest, isolation, program, report};
+use sim_core::{Purpose, System, digest, isolation, report};
 
 use crate::explain::inspect::cli::Inspect;
 use crate::logging;
@@ -20,7 +20,8 @@ use crate::systems::{Kind, Offered, with_system};
 /// Simulates a cluster of the Orrery database, injects faults into its disks, network and clocks, and judges its
 /// answers.
 ///
-/// The seed decides everything: the cluster, the clients and the faults. The same seed always plays the same universe.
+/// The seed decides everything: the cluster, the clients and the faults. Some seeds play a storage engine alone, the
+/// embedded database, or dialogues in PostgreSQL's protocol. The same seed always plays the same universe.
 #[derive(Parser)]
 #[command(name = "sim", version, args_conflicts_with_subcommands = true, after_help = AFTER_HELP)]
 struct Cli {
@@ -79,9 +80,9 @@ struct Run {
 /// Options that fix a part of the scenario. The seed decides the rest.
 #[derive(Args)]
 pub(crate) struct Fixed {
-    /// What to simulate
-    #[arg(long, value_enum, default_value_t)]
-    pub(crate) system: Kind,
+    /// What to simulate [default: the seed decides, and mostly draws the cluster]
+    #[arg(long, value_enum)]
+    pub(crate) system: Option<Kind>,
     #[arg(long, value_name = "NAME", help = format!("Play this scenario: {}", WorkloadKind::ALL.map(WorkloadKind::name).join(", ")))]
     scenario: Option<WorkloadKind>,
     /// Number of nodes in the cluster
@@ -115,10 +116,14 @@ struct Log {
 }
 
 impl Fixed {
+    pub(crate) fn options(&self) -> Overrides {
+        let Self { system: _, scenario, nodes, clients, ops, faults, mode, protocol } = *self;
+        Overrides { scenario, nodes, clients, ops: ops.map(|ops| ops as usize), faults, mode, protocol }
+    }
+
     /// The overrides for the chosen system.
     pub(crate) fn of<S: Offered>(&self) -> anyhow::Result<S::Overrides> {
-        let Self { system: _, scenario, nodes, clients, ops, faults, mode, protocol } = *self;
-        S::overrides(Overrides { scenario, nodes, clients, ops: ops.map(|ops| ops as usize), faults, mode, protocol })
+        S::overrides(self.options())
     }
 }
 
@@ -130,7 +135,7 @@ pub fn main() -> ExitCode {
         Some(Command::Sweep(arguments)) => run_sweep(arguments),
         Some(Command::Merge(arguments)) => run_merge(arguments),
         Some(Command::Model(arguments)) => model::run(&arguments),
-        None => with_system!(cli.run.overrides.system, S => run::<S>(&cli.run)),
+        None => run(&cli.run),
     };
     match result {
         Ok(code) => ExitCode::from(code),
@@ -141,11 +146,16 @@ pub fn main() -> ExitCode {
     }
 }
 
-fn run<S: Offered>(run: &Run) -> anyhow::Result<u8> {
+fn run(run: &Run) -> anyhow::Result<u8> {
     let Some(seed) = run.seed else {
         Cli::command().print_help().context("cannot print the help")?;
         bail!("a seed is missing: try --seed 1");
     };
+    let kind = run.overrides.system.unwrap_or_else(|| Kind::drawn(seed, &run.overrides.options()));
+    with_system!(kind, S => run_seed::<S>(seed, run))
+}
+
+fn run_seed<S: Offered>(seed: u64, run: &Run) -> anyhow::Result<u8> {
     logging::init(run.log.verbose)?;
     if let Some(path) = &run.trace {
         // Fail now instead of after the run.
@@ -168,7 +178,7 @@ fn run<S: Offered>(run: &Run) -> anyhow::Result<u8> {
         print(&report.text())?;
         let again = match &run.trace {
             Some(path) => format!("replay {}", path.display()),
-            None => format!("--seed {seed}{}", program::options::<S>(&overrides)),
+            None => format!("--seed {seed}{}", S::options(seed, &report.scenario, &overrides)),
         };
         let line = outcome.line(seed);
         if outcome.is_pass() {

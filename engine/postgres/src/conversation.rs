@@ -58,7 +58,7 @@ impl<'w> Conversation<'w> {
                     (skipping, idle) = (false, true);
                     self.finish().await?;
                 }
-                _ if skipping => {}
+                _ if skipping => probe!("a session skipped a message after an error"),
                 Frontend::Query(query) => {
                     let result = self.query(&query).await;
                     self.report(result).await?;

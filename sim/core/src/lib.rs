@@ -35,7 +35,9 @@ mod system;
 pub mod tasks;
 pub mod threads;
 pub mod trace;
+mod universe;
 pub mod verdict;
 
 pub use sim_hardware as hardware;
 pub use system::{Description, Note, Played, Purpose, System};
+pub use universe::Universe;

@@ -12,9 +12,6 @@
 //! assert_eq!(program::this().revision, "4a0f594");
 //! ```
 
-use crate::System;
-use crate::saved::UNNAMED;
-
 #[derive(Debug)]
 pub struct Program {
     /// The revision of the source code.
@@ -31,9 +28,4 @@ pub static DECLARED: [Program];
 pub fn this() -> &'static Program {
     assert!(DECLARED.len() <= 1, "a program is declared once: {:?}", &DECLARED[..]);
     DECLARED.first().unwrap_or(&Program { revision: "unknown", command: "sim" })
-}
-
-/// The options that choose a system and fix these overrides, each after a space.
-pub fn options<S: System>(overrides: &S::Overrides) -> String {
-    if S::NAME == UNNAMED { overrides.to_string() } else { format!(" --system {}{overrides}", S::NAME) }
 }

@@ -57,6 +57,12 @@ pub trait System: Copy + Debug + Default + Eq + Send + Sync + 'static {
     /// Proposes smaller scenarios to the shrinker, for as long as that makes progress.
     fn shrink(shrinker: &mut Shrinker<'_, Self>);
 
+    /// The options of the command line with which `--seed` draws a scenario again, each after a space. `name` is the
+    /// [name](Description::name) of that scenario.
+    fn options(_seed: u64, _name: &str, overrides: &Self::Overrides) -> String {
+        format!(" --system {}{overrides}", Self::NAME)
+    }
+
     /// The names of the faults that a long sweep should count. A sweep lists those that never happened.
     fn expected_faults(_overrides: &Self::Overrides) -> Vec<&'static str> {
         Vec::new()

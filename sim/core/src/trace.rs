@@ -177,9 +177,14 @@ impl<S: System> Trace<S> {
 
     /// Writes the trace, and creates missing directories. The file appears complete or not at all.
     pub fn save(&self, path: &Path) -> Result<(), Error<S>> {
+        Ok(files::write(path, &self.json())?)
+    }
+
+    /// The content of its file.
+    pub(crate) fn json(&self) -> Vec<u8> {
         let mut json = serde_json::to_vec_pretty(self).expect("a trace is valid JSON");
         json.push(b'\n');
-        Ok(files::write(path, &json)?)
+        json
     }
 
     /// Checks whether a trace can be written to this path, so that a long run does not fail at its end.

@@ -12,7 +12,8 @@ use serde::{Deserialize, Serialize};
 use sim::guided::{self, corpus};
 use sim::shrink::{self, shrink};
 use sim::trace::Trace;
-use sim::{inspect, play};
+use sim::verdict::Verdict;
+use sim::{inspect, systems};
 
 use crate::Arguments;
 
@@ -65,6 +66,7 @@ pub fn hunt(arguments: &Arguments) -> anyhow::Result<Found> {
             Trace::new(shrunk.scenario, shrunk.report.digest, shrunk.report.outcome).save(trace.path())?;
             found.report = inspect::show(trace.path())?.0.lines().take(20).collect::<Vec<_>>().join("\n");
         }
+        Some(Failure::OtherSystem(signature)) => found.signature = signature,
         Some(Failure::Query(judge)) => found.signature = format!("random SQL: {judge}"),
         Some(Failure::Store(text)) => found.signature = format!("a store alone: {text}"),
         None => {}
@@ -74,6 +76,8 @@ pub fn hunt(arguments: &Arguments) -> anyhow::Result<Found> {
 
 enum Failure {
     Universe(Box<Scenario>),
+    /// The signature of a universe that is no cluster.
+    OtherSystem(String),
     /// The judge that found a wrong answer to a random query.
     Query(String),
     /// The fault under which a store has failed.
@@ -102,8 +106,8 @@ impl Hunt<'_> {
         while self.cpu_us < self.arguments.limit * 1_000_000 {
             let turn = self.cpu_us + TURN_US;
             while self.cpu_us < turn {
-                if let Some(scenario) = self.universe(search.as_mut()) {
-                    return Ok(Some(Failure::Universe(Box::new(scenario))));
+                if let Some(failure) = self.universe(search.as_mut()) {
+                    return Ok(Some(failure));
                 }
             }
             if let Some(program) = &self.arguments.differential
@@ -120,19 +124,23 @@ impl Hunt<'_> {
         Ok(None)
     }
 
-    /// Plays a universe, and returns its scenario if it fails.
-    fn universe(&mut self, search: Option<&mut guided::Search>) -> Option<Scenario> {
+    /// Plays the next universe.
+    fn universe(&mut self, search: Option<&mut guided::Search>) -> Option<Failure> {
+        let (seed, overrides) = (self.first_seed + self.seeds, self.arguments.overrides());
         let (report, scenario) = if let Some(search) = search {
             let input = search.next_input();
             let played = search.play(input);
-            (played.report, played.scenario)
+            (played.report.without_remarks(), Some(played.scenario))
         } else {
-            let scenario = Scenario::draw(self.first_seed + self.seeds, &self.arguments.overrides());
-            (play(&scenario), scenario)
+            (systems::draw(seed, &overrides).play(), None)
         };
         self.cpu_us += report.cpu_us;
         self.seeds += 1;
-        (!report.outcome.is_pass()).then_some(scenario)
+        match report.outcome {
+            Verdict::Pass => None,
+            outcome if report.nodes == 0 => Some(Failure::OtherSystem(outcome.signature())),
+            _ => Some(Failure::Universe(Box::new(scenario.unwrap_or_else(|| Scenario::draw(seed, &overrides))))),
+        }
     }
 
     /// Runs a store under each kind of fault, and returns the first kind under which it has failed.

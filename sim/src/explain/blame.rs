@@ -36,7 +36,7 @@ pub struct Decisive {
     pub at_ns: u64,
     /// The [number](Event::n) of the event.
     pub event: u64,
-    /// What happened, and the function of the engine that should have prevented it, if that is known.
+    /// What happened.
     pub text: String,
 }
 
@@ -248,7 +248,7 @@ mod tests {
         let film = [twice(110, 4, 3), twice(230, 6, 2)].concat();
         let (blamed, decisive) = judged(&film, &finding("T1 read 7", &["T1 [100, 150] read 7", "T2 wrote 7"]));
         assert_eq!((blamed, decisive.at_ns), (vec![1, 2], 230));
-        assert!(decisive.text.contains("entry 6, commit of T2: T2 commits AGAIN: see `f` in g.rs"), "{decisive:?}");
+        assert!(decisive.text.ends_with("entry 6, commit of T2: T2 commits AGAIN"), "{decisive:?}");
         // An operation that is blamed only for a wrong decision is no better guess than the first mistake.
         let film = [vec![mistake(50, 1, "removes too much")], film].concat();
         assert_eq!(judged(&film, &finding("the sum is wrong", &[])).1.at_ns, 50);

@@ -1,5 +1,5 @@
-//! Explains runs to people: as text ([`narrate`], [`inspect`]), as an HTML page ([`html`]), and by a comparison with a
-//! similar run that passes.
+//! Explains runs to people: as text ([`narrate`], [`inspect`]), as an HTML page ([`html`]), and by comparisons with
+//! similar runs that pass.
 
 mod blame;
 mod compare;
@@ -10,6 +10,8 @@ pub mod inspect;
 mod last_steps;
 mod names;
 pub mod narrate;
+mod near;
 pub(crate) mod plain;
 pub(crate) mod post_mortem;
 mod statements;
+mod suspects;

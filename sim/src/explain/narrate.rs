@@ -265,7 +265,7 @@ pub(crate) fn sentence(event: &Event) -> Option<String> {
             format!("{node}, {time}: {name}")
         }
         What::Note { text } => text.clone(),
-        What::Mistake { text, place } => format!("{node} {text}: see {place}"),
+        What::Mistake { text, .. } => format!("{node} {text}"),
         What::Violation { text } => format!("violation: {text}"),
     })
 }

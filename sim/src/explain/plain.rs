@@ -3,8 +3,8 @@
 use sim_core::report::{self, Report};
 use sim_core::{Note, Played, Purpose, System};
 
-use crate::explain::html;
 use crate::explain::narrate::{Decisive, Sentence, moment};
+use crate::explain::{html, suspects};
 use crate::run::film::{Event, What};
 use crate::run::verdict::{Finding, REVISION, Verdict};
 
@@ -29,6 +29,11 @@ impl Run {
         Self { rows, drawn, happened: report.text(), report: report.without_remarks(), story }
     }
 
+    /// Plays similar runs, and ranks the places at which the failing ones differ.
+    pub(crate) fn suspects<S: System>(&self, scenario: &S::Scenario) -> Vec<String> {
+        suspects::of_system::<S>(scenario, &self.report)
+    }
+
     fn events(&self) -> Vec<Event> {
         let event = |note: &Note| Event {
             n: note.event,
@@ -41,14 +46,16 @@ impl Run {
 }
 
 /// Tells what was found and what came last before it, and then the scenario and the whole story.
-pub(crate) fn show(Run { drawn, report, happened, story, .. }: &Run) -> (String, Verdict) {
+pub(crate) fn show(Run { drawn, report, happened, story, .. }: &Run, suspects: &[String]) -> (String, Verdict) {
     let mut text = String::new();
     if let Some(Finding { checker, anomaly, message, evidence, .. }) = report.outcome.finding() {
         text = format!("found by {checker}: {anomaly}\n");
         for line in [message].into_iter().chain(evidence) {
             report::row(&mut text, "  ", line);
         }
-        text.push_str("\nbefore it\n");
+        text.push('\n');
+        text.push_str(&suspects::section(suspects));
+        text.push_str("before it\n");
         tell(&mut text, &story[story.len().saturating_sub(LED_THERE)..]);
         text.push('\n');
     }
@@ -68,7 +75,7 @@ pub(crate) fn film(run: &Run) -> (String, Vec<Event>) {
     (run.report.digest.clone(), run.events())
 }
 
-pub(crate) fn page(run: &Run, replay: &str) -> (String, Verdict) {
+pub(crate) fn page(run: &Run, suspects: &[String], replay: &str) -> (String, Verdict) {
     let Report { seed, outcome, counts, .. } = &run.report;
     let found = outcome.finding().cloned().unwrap_or_else(Finding::nothing);
     let sentence =
@@ -86,7 +93,7 @@ pub(crate) fn page(run: &Run, replay: &str) -> (String, Verdict) {
         checker: found.checker,
         anomaly: found.anomaly,
         message: found.message,
-        evidence: found.evidence,
+        evidence: suspects::after(found.evidence, suspects),
         found_event: found.event,
         found_ns: found.time_us * 1_000,
         decisive: outcome.finding().map(decisive),

@@ -13,8 +13,10 @@ use sim_core::trace::Trace;
 use crate::explain::compare::{compare, same_names};
 use crate::explain::html::{self, Edge, Operation};
 use crate::explain::narrate::Account;
+use crate::explain::near::{self, Near};
+use crate::explain::suspects;
 use crate::host::{WallClock, interrupt};
-use crate::play::{Footage, play, watch};
+use crate::play::{play, watch};
 use crate::run::film::{Event, What};
 use crate::run::verdict::{Finding, REVISION, Verdict};
 use crate::systems::Offered;
@@ -40,7 +42,9 @@ pub fn report<S: Offered>(file: &Saved, out: &Path) -> anyhow::Result<Verdict> {
 pub fn page(scenario: &Scenario, replay: &str) -> (String, Verdict) {
     let (report, footage) = watch(scenario, FILM);
     let account = Account::new(&footage.film, footage.record.told(), report.outcome.finding());
-    let passing = account.finding.as_ref().and_then(|_| nearest(scenario)).map(|Passing { what, footage, without }| {
+    let passing = account.finding.as_ref().and_then(|_| nearest(scenario)).map(|Near { what, scenario, without }| {
+        // Filming slows a run down, so the search has not filmed.
+        let (_, footage) = watch(&scenario, FILM);
         let told = same_names(&account.told, footage.record.told(), without);
         compare(what, &account, &Account::new(&footage.film, told, None))
     });
@@ -63,7 +67,7 @@ pub fn page(scenario: &Scenario, replay: &str) -> (String, Verdict) {
         anomaly: found.anomaly,
         message: found.message,
         cycle: cycle(&found.evidence, &account.told),
-        evidence: found.evidence,
+        evidence: suspects::after(found.evidence, &suspects::of_cluster(scenario, &report, &footage.film)),
         found_event: found.event,
         found_ns: found.time_us * 1_000,
         found_node: found.node,
@@ -138,57 +142,12 @@ fn cycle(evidence: &[String], told: &[Told]) -> Vec<Edge> {
     if closed { edges } else { Vec::new() }
 }
 
-struct Passing {
-    /// How it differs from the failing run, as the subject of a sentence.
-    what: String,
-    footage: Footage,
-    /// The step that it lacks, if that is the difference: the client's id and the index of the step.
-    without: Option<(u64, usize)>,
-}
-
-/// Searches for a run that passes and differs as little as possible: by one fault, fate or operation, or else by the
-/// seed.
-fn nearest(scenario: &Scenario) -> Option<Passing> {
-    let clock = WallClock::start();
-    // The difference, the scenario, and the step that it lacks. The later the difference, the more the runs have in
-    // common. So the last fault, fate and step come first.
-    let mut tries = Vec::new();
-    for (place, fault) in scenario.faults.iter().enumerate().rev() {
-        let mut other = scenario.clone();
-        other.faults.remove(place);
-        tries.push((format!("the same run without the fault {} ({})", fault.when, fault.kind), other, None));
-    }
-    for (place, fate) in scenario.fates.iter().enumerate().rev() {
-        let mut other = scenario.clone();
-        other.fates.remove(place);
-        tries.push((format!("the same run without the fault \"{fate}\""), other, None));
-    }
-    for (c, client) in scenario.clients.iter().enumerate() {
-        for (s, step) in client.steps.iter().enumerate().rev() {
-            let mut other = scenario.clone();
-            other.clients[c].steps.remove(s);
-            let what = format!("the same run in which client {} does not {}", client.id, step.operation);
-            tries.push((what, other, Some((u64::from(client.id), s))));
-        }
-    }
-    let seeds = (1..=50).map(|k| {
-        let seed = scenario.seed ^ k;
-        (format!("the same scenario with another seed ({seed})"), Scenario { seed, ..scenario.clone() }, None)
-    });
-    tries.extend(seeds);
+/// Searches for a run that passes and differs as little as possible.
+fn nearest(scenario: &Scenario) -> Option<Near> {
+    let (clock, tries) = (WallClock::start(), near::scenarios(scenario));
     let progress = Progress::new(tries.len() as u64, "runs tried to find one that passes", Some(SEARCH));
-    let mut found = None;
-    for (what, other, without) in tries {
-        if clock.elapsed() > SEARCH || interrupt::has_come() {
-            break;
-        }
+    tries.into_iter().take_while(|_| clock.elapsed() <= SEARCH && !interrupt::has_come()).find(|near| {
         progress.advance(1);
-        if play(&other).outcome.is_pass() {
-            // Filming slows a run down, so only the run that is shown is filmed.
-            let (_, footage) = watch(&other, FILM);
-            found = Some(Passing { what, footage, without });
-            break;
-        }
-    }
-    found
+        play(&near.scenario).outcome.is_pass()
+    })
 }

@@ -18,7 +18,7 @@ use crate::hardware::draw::{below, chance};
 use crate::orrery::NodeDisk;
 
 /// How many other seeds shrinking tries, once a scenario is small.
-pub(super) const OTHER_SEEDS: usize = 24;
+const OTHER_SEEDS: usize = 24;
 
 /// What the command line can fix.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -31,13 +31,23 @@ pub struct Overrides {
     pub faults: Option<FaultsMode>,
 }
 
+/// The options that mean something only to the cluster.
+fn of_the_cluster(options: &scenarios::Overrides) -> scenarios::Overrides {
+    scenarios::Overrides { ops: None, faults: None, ..options.clone() }
+}
+
 impl Overrides {
+    /// Whether all options of the command line are among these.
+    pub(super) fn has_all(options: &scenarios::Overrides) -> bool {
+        of_the_cluster(options) == scenarios::Overrides::default()
+    }
+
     /// Takes the options of the command line, and refuses those of the cluster.
     pub(super) fn of(options: &scenarios::Overrides, system: &str) -> anyhow::Result<Self> {
-        let others = scenarios::Overrides { ops: None, faults: None, ..options.clone() };
         ensure!(
-            others == scenarios::Overrides::default(),
-            "the system `{system}` takes only --ops and --faults: leave out{others}"
+            Self::has_all(options),
+            "the system `{system}` takes only --ops and --faults: leave out{}",
+            of_the_cluster(options)
         );
         Ok(Self { ops: options.ops, faults: options.faults })
     }
@@ -87,7 +97,7 @@ pub struct Engine {
 
 impl Engine {
     /// Draws a store, and those knobs whose names `has_knob` accepts.
-    pub(super) fn draw(seed: u64, drive: &Drive, has_knob: fn(&str) -> bool) -> Self {
+    pub(super) fn draw(seed: u64, drive: &Drive, has_knob: impl Fn(&str) -> bool) -> Self {
         let random = &mut stream(seed, "storage", 0);
         let storage = if chance(random, 300_000) {
             let compact_garbage_percent = 10 + below(random, 50) as u8;
@@ -132,21 +142,25 @@ impl Engine {
     }
 }
 
-/// A pass of shrinking. It gives knobs their defaults.
-pub(super) fn shrink_knobs<S, Options, Operation>(
-    shrinker: &mut Shrinker<'_, S>,
-    engine: fn(&mut Options) -> &mut Engine,
-) where
+/// Shrinks the lives, the operations and the knobs of a plan, beside the pass of its system.
+pub(super) fn shrink_plan<S, Options, Operation>(shrinker: &mut Shrinker<'_, S>, own: fn(&mut Shrinker<'_, S>))
+where
     S: System<Scenario = Plan<Options, Operation>>,
-    Options: Clone,
+    Options: Clone + AsMut<Engine>,
     Operation: Clone,
 {
-    shrinker.reduce(
-        |plan| engine(&mut plan.options.clone()).knobs.clone().into_iter().collect(),
-        |plan, kept: Vec<(String, usize)>| {
-            let mut plan = plan.clone();
-            engine(&mut plan.options).knobs = kept.into_iter().collect();
-            plan
-        },
-    );
+    let reset_knobs = |shrinker: &mut Shrinker<'_, S>| {
+        shrinker.reduce(
+            |plan| plan.options.clone().as_mut().knobs.clone().into_iter().collect(),
+            |plan, kept: Vec<(String, usize)>| {
+                let mut plan = plan.clone();
+                plan.options.as_mut().knobs = kept.into_iter().collect();
+                plan
+            },
+        );
+    };
+    for seeds in [0, OTHER_SEEDS] {
+        shrinker.try_other_seeds(seeds);
+        shrinker.repeat(&[Plan::shrink, reset_knobs, own]);
+    }
 }

@@ -4,12 +4,13 @@
 
 use std::collections::BTreeSet;
 
+use clap::ValueEnum;
 use scenarios::{FaultsMode, Overrides, Recorder, Scenario};
 use sim_core::shrink::{Shrinker, Size};
 use sim_core::sweep::{Options, Summary};
 use sim_core::{Description, Note, Played, Purpose, System, saved};
 
-use super::Offered;
+use super::{Kind, Offered};
 use crate::explain::narrate::{Account, Sentence};
 use crate::explain::{inspect, post_mortem};
 use crate::play::watch;
@@ -74,6 +75,13 @@ impl System for Cluster {
 
     fn shrink(shrinker: &mut Shrinker<'_, Self>) {
         shrink::passes::run(shrinker);
+    }
+
+    fn options(seed: u64, name: &str, overrides: &Overrides) -> String {
+        // A sweep of the cluster can have universes of the other systems, whose scenarios have the names of their systems.
+        let played = Kind::from_str(name, false).unwrap_or(Kind::Cluster);
+        let system = if played == Kind::drawn(seed, overrides) { "" } else { " --system cluster" };
+        format!("{system}{overrides}")
     }
 
     fn expected_faults(overrides: &Overrides) -> Vec<&'static str> {

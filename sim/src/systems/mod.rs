@@ -1,37 +1,43 @@
 //! The systems that `sim` can simulate. Each implements [`System`], so [`sim_core`] sweeps, shrinks and replays it.
 //!
-//! A command learns its system from `--system` or from its file, and `with_system!` calls its generic code with that type.
+//! A command learns its system from `--system`, from its file or from the seed, and `with_system!` calls its generic code with
+//! that type.
 
 mod alone;
 mod cluster;
 pub mod embedded;
+pub mod sessions;
 pub mod store;
 
 use anyhow::{anyhow, bail};
 use clap::ValueEnum;
-use sim_core::System;
+use scenarios::streams::stream;
 use sim_core::saved::Saved;
 use sim_core::sweep::{Options, Summary};
+use sim_core::{System, Universe};
 
 use crate::explain::plain;
+use crate::hardware::draw::below;
 use crate::run::film::Event;
 use crate::run::verdict::Verdict;
 
 pub use alone::{Engine, Overrides};
 pub use cluster::Cluster;
 pub use embedded::Embedded;
+pub use sessions::Sessions;
 pub use store::Store;
 
 /// The systems by their [names](System::NAME).
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Kind {
     /// Nodes with Raft and SQL, and their clients
-    #[default]
     Cluster,
     /// A storage engine alone on its disk
     Store,
     /// The database as a library, with several threads
     Embedded,
+    /// Dialogues in PostgreSQL's protocol with the embedded database
+    Sessions,
 }
 
 /// Evaluates an expression in which a name stands for the type of a system: `with_system!(kind, S => S::NAME)`.
@@ -50,12 +56,30 @@ macro_rules! with_system {
                 type $S = $crate::systems::Embedded;
                 $body
             }
+            $crate::systems::Kind::Sessions => {
+                type $S = $crate::systems::Sessions;
+                $body
+            }
         }
     };
 }
 pub(crate) use with_system;
 
 impl Kind {
+    /// The system of a seed: of ten seeds, seven draw the cluster, and one each of the others. The first 30 seeds draw the
+    /// cluster, so that the first runs of a user show one. So do all seeds if an override means something only to the cluster.
+    pub(crate) fn drawn(seed: u64, overrides: &scenarios::Overrides) -> Self {
+        if seed < 30 || !Overrides::has_all(overrides) {
+            return Self::Cluster;
+        }
+        match below(&mut stream(seed, "system", 0), 10) {
+            0 => Self::Store,
+            1 => Self::Embedded,
+            2 => Self::Sessions,
+            _ => Self::Cluster,
+        }
+    }
+
     /// The system that a trace or the results of a sweep name.
     pub(crate) fn of(file: &Saved) -> anyhow::Result<Self> {
         let name = file.system();
@@ -66,6 +90,14 @@ impl Kind {
             )
         })
     }
+}
+
+/// The universe that `sim --seed` plays. The seed also draws its system.
+pub fn draw(seed: u64, options: &scenarios::Overrides) -> Universe {
+    with_system!(Kind::drawn(seed, options), S => {
+        let overrides = S::overrides(options.clone()).expect("a seed draws only a system that takes the overrides");
+        Universe::of::<S>(S::draw(seed, &overrides))
+    })
 }
 
 /// What the command line needs beyond [`System`]. By default, a run is explained by its [story](sim_core::Played::story).
@@ -79,7 +111,8 @@ pub(crate) trait Offered: System {
 
     /// Plays a scenario, and returns its text for `show`.
     fn show(scenario: &Self::Scenario) -> (String, Verdict) {
-        plain::show(&plain::Run::of::<Self>(scenario))
+        let run = plain::Run::of::<Self>(scenario);
+        plain::show(&run, &run.suspects::<Self>(scenario))
     }
 
     /// Plays a scenario, and returns its digest and its events.
@@ -89,7 +122,8 @@ pub(crate) trait Offered: System {
 
     /// Plays a scenario, and returns its post-mortem in HTML. `replay` is the command that plays it again.
     fn page(scenario: &Self::Scenario, replay: &str) -> (String, Verdict) {
-        plain::page(&plain::Run::of::<Self>(scenario), replay)
+        let run = plain::Run::of::<Self>(scenario);
+        plain::page(&run, &run.suspects::<Self>(scenario), replay)
     }
 }
 
@@ -102,5 +136,16 @@ mod tests {
         for kind in Kind::value_variants() {
             assert_eq!(Kind::from_str(with_system!(kind, S => S::NAME), false), Ok(*kind));
         }
+    }
+
+    #[test]
+    fn the_options_of_a_scenario_lead_back_to_its_system() {
+        let free = scenarios::Overrides::default();
+        let seed = (0..100).find(|seed| Kind::drawn(*seed, &free) == Kind::Store).unwrap();
+        assert_eq!(Cluster::options(seed, Store::NAME, &free), "");
+        assert_eq!(Cluster::options(seed, "bank", &free), " --system cluster");
+        assert_eq!(Cluster::options(1, "bank", &free), "");
+        let nodes = scenarios::Overrides { nodes: Some(3), ..free };
+        assert_eq!(Cluster::options(seed, "bank", &nodes), " --nodes 3");
     }
 }

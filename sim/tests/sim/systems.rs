@@ -8,11 +8,12 @@ use std::process::Command;
 
 use engine::storage::{Batch, Error, KeyRange, Memory, Pair, Status, Storage};
 use serde_json::{Value, json};
-use sim::systems::{Cluster, Embedded, Store};
+use sim::systems::{Cluster, Embedded, Sessions, Store};
 use sim_core::machine::Class;
-use sim_core::sweep::{Options, Shard, sweep};
+use sim_core::report::Counts;
+use sim_core::sweep::{Options, Results, Shard, sweep, sweep_of};
 use sim_core::trace::Trace;
-use sim_core::{Purpose, System};
+use sim_core::{Purpose, System, Universe};
 
 fn directory() -> PathBuf {
     let directory = Path::new(env!("CARGO_TARGET_TMPDIR")).join("systems");
@@ -35,8 +36,8 @@ fn edit(from: &str, to: &str, change: impl FnOnce(&mut Value)) {
     std::fs::write(directory().join(to), trace.to_string()).unwrap();
 }
 
-fn passes_twice<S: System>(seeds: u64) {
-    let options = Options::<S> {
+fn options<S: System>(seeds: u64) -> Options<S> {
+    Options {
         seeds: 0..seeds,
         shard: Shard::WHOLE,
         jobs: 2,
@@ -46,21 +47,34 @@ fn passes_twice<S: System>(seeds: u64) {
         corpus: None,
         recheck: 100,
         progress: false,
-    };
-    let summary = sweep(&options).unwrap();
+    }
+}
+
+/// Returns what has happened.
+fn passes_twice<S: System>(seeds: u64) -> Counts {
+    let summary = sweep(&options::<S>(seeds)).unwrap();
     assert_eq!(summary.exit_code(false), 0, "{}", summary.text(false));
     assert_eq!(summary.digests.values().collect::<BTreeSet<_>>().len() as u64, seeds);
-    assert!(summary.counts.faults.contains_key("power loss") && summary.counts.unknown > 0, "{}", summary.text(false));
+    summary.counts
+}
+
+fn assert_crashes(counts: &Counts) {
+    assert!(counts.faults.contains_key("power loss") && counts.unknown > 0, "{counts:?}");
 }
 
 #[test]
 fn a_store_alone_passes() {
-    passes_twice::<Store>(effort::scaled(200).max(8));
+    assert_crashes(&passes_twice::<Store>(effort::scaled(200).max(8)));
 }
 
 #[test]
 fn the_embedded_database_passes() {
-    passes_twice::<Embedded>(effort::scaled(100).max(8));
+    assert_crashes(&passes_twice::<Embedded>(effort::scaled(100).max(8)));
+}
+
+#[test]
+fn sessions_pass() {
+    assert!(passes_twice::<Sessions>(effort::scaled(30).max(4)).faults.contains_key("split message"));
 }
 
 fn keeps_the_rules<S: System>() {
@@ -77,6 +91,7 @@ fn each_system_keeps_the_rules_of_the_trait() {
     keeps_the_rules::<Cluster>();
     keeps_the_rules::<Store>();
     keeps_the_rules::<Embedded>();
+    keeps_the_rules::<Sessions>();
 }
 
 fn kept_traces_pass<S: System>() {
@@ -98,6 +113,7 @@ fn kept_traces_pass<S: System>() {
 fn kept_traces_of_format_4_pass() {
     kept_traces_pass::<Store>();
     kept_traces_pass::<Embedded>();
+    kept_traces_pass::<Sessions>();
 }
 
 /// A store that promises durability, and keeps everything in memory.
@@ -138,7 +154,7 @@ fn a_store_that_forgets_is_found() {
 
 #[test]
 fn commands_learn_the_system_from_the_trace() {
-    for system in ["store", "embedded"] {
+    for system in ["store", "embedded", "sessions"] {
         let trace = format!("{system}.json");
         let played = sim(&format!("--system {system} --seed 3 --ops 12 --trace {trace}"), 0);
         assert!(played.contains(&format!("universe 3: scenario {system}")), "{played}");
@@ -174,6 +190,26 @@ fn only_sweeps_of_one_system_merge() {
     assert!(sim("merge 1.results 2.results", 0).contains("PASS sweep seeds=0..4 played=4"));
     sim("sweep --system embedded --seeds 4..5 --ops 10 --out other.results", 0);
     assert!(sim("merge 1.results other.results", 2).contains("its system is `embedded`, where `store` is expected"));
+}
+
+#[test]
+fn a_seed_draws_its_system() {
+    let swept = sim("sweep --seeds 30..70 --ops 8 --faults none --json", 0);
+    for system in ["store", "embedded", "sessions"] {
+        assert!(swept.contains(&format!("\"{system}\": ")), "{swept}");
+    }
+    let cluster = sim("sweep --system cluster --seeds 30..70 --ops 8 --faults none --json", 0);
+    assert!(!cluster.contains("\"embedded\": "), "{cluster}");
+}
+
+#[test]
+fn results_keep_the_traces_of_other_systems() {
+    // A run without operations is vacuous.
+    let idle = |seed| Universe::of::<Store>(Store::draw_with(seed, &[], Some(0)));
+    let summary = sweep_of(&options::<Cluster>(1), &idle).unwrap();
+    Results::new(summary).unwrap().save(&directory().join("mixed.results")).unwrap();
+    sim("merge mixed.results --failures merged", 5);
+    assert!(sim("replay merged/0.json", 5).contains("verdict: the same; digest: the same"));
 }
 
 #[test]

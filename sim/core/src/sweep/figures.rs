@@ -17,8 +17,8 @@ const LARGEST: u64 = 1 << 53;
 /// compiled once.
 pub(super) struct Figures<'a> {
     pub parts: &'a [Part],
-    /// The options of the command line that choose the system and fix its overrides.
-    pub options: String,
+    /// The options of the command line with which `--seed` plays a failure again.
+    pub options: Box<dyn Fn(&Failure) -> String + 'a>,
     pub expected_faults: Vec<&'static str>,
     pub played: u64,
     pub twice: u64,

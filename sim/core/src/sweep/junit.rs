@@ -66,7 +66,8 @@ impl Figures<'_> {
         }
         lines.push(format!("replay: {}", failure.replay()));
         if !failure.guided {
-            lines.push(format!("or, at revision {}: {}", failure.revision, failure.command(&self.options)));
+            let command = failure.command(&(self.options)(failure));
+            lines.push(format!("or, at revision {}: {command}", failure.revision));
         }
         lines.join("\n")
     }

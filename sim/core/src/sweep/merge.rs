@@ -24,7 +24,7 @@ pub fn merge<S: System>(files: Vec<(PathBuf, Results<S>)>, mixed: bool) -> Resul
         match &mut merged {
             None => merged = Some((path, results)),
             Some((first, sum)) => {
-                let Results { format: _, summary, traces } = results;
+                let Results { format: _, summary, traces, other_traces } = results;
                 if summary.overrides != sum.summary.overrides {
                     let first = first.display();
                     return Err(unfit(format!("they were swept with other options than {first}")));
@@ -33,6 +33,7 @@ pub fn merge<S: System>(files: Vec<(PathBuf, Results<S>)>, mixed: bool) -> Resul
                 // Each sum must leave room for the next file.
                 sum.summary.figures().check_sizes().map_err(unfit)?;
                 sum.traces.extend(traces);
+                sum.other_traces.extend(other_traces);
             }
         }
     }

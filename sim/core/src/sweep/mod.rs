@@ -37,7 +37,7 @@ use crate::host::{WallClock, interrupt, stacks};
 use crate::isolation::twice;
 use crate::report::Report;
 use crate::saved::UNNAMED;
-use crate::{Purpose, System, trace};
+use crate::{System, Universe, trace};
 
 #[derive(Clone, Debug)]
 pub struct Options<S: System> {
@@ -62,19 +62,26 @@ pub struct Options<S: System> {
 
 /// Plays all seeds. If a trace cannot be saved, the sweep ends with that error.
 pub fn sweep<S: System>(options: &Options<S>) -> Result<Summary<S>, trace::Error<S>> {
-    let Options { seeds, shard, jobs, time_limit, overrides, recheck, .. } = options;
+    sweep_of(options, &|seed| Universe::of::<S>(S::draw(seed, &options.overrides)))
+}
+
+/// Like [`sweep()`], but `draw` gives the universe of each seed, which may be of another system than `S`.
+pub fn sweep_of<S: System>(
+    options: &Options<S>,
+    draw: &(dyn Fn(u64) -> Universe + Sync),
+) -> Result<Summary<S>, trace::Error<S>> {
+    let Options { seeds, shard, jobs, time_limit, recheck, .. } = options;
     let mut tally = Tally::new(options);
     let play = |seed| {
-        let scenario = S::draw(seed, overrides);
-        let once = || S::play(&scenario, Purpose::Verdict).report.without_remarks();
-        if is_rechecked(seed, *recheck) { twice(once) } else { once() }
+        let universe = draw(seed);
+        if is_rechecked(seed, *recheck) { twice(|| universe.play()) } else { universe.play() }
     };
     let mut result = Ok(());
     let mut add = |report: Report| {
         let seed = report.seed;
         let origin = if is_rechecked(seed, *recheck) { Origin::SeedPlayedTwice } else { Origin::Seed };
         // Few universes fail, so their scenarios are drawn again instead of being sent between threads.
-        result = tally.add(report, origin, || S::draw(seed, overrides));
+        result = tally.add(report, origin, || draw(seed));
         if result.is_ok() { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
     };
     play_all(seeds, *shard, *jobs, *time_limit, &play, &mut add);

@@ -11,7 +11,7 @@ use commands::files;
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use super::{Summary, trace_name};
+use super::{Failure, Summary, trace_name};
 use crate::System;
 use crate::saved::{self, Saved};
 use crate::trace::{self, Trace};
@@ -29,7 +29,11 @@ pub struct Results<S: System> {
     pub summary: Summary<S>,
     /// The traces of the first failures, by seed.
     pub traces: BTreeMap<u64, Trace<S>>,
+    /// The same for the seeds that have drawn [another system](super::sweep_of).
+    pub other_traces: OtherTraces,
 }
+
+type OtherTraces = BTreeMap<u64, serde_json::Value>;
 
 /// Results as they are stored, with the name of their system.
 #[derive(Serialize, Deserialize)]
@@ -40,6 +44,8 @@ struct Stored<Summary, Traces> {
     system: Option<String>,
     summary: Summary,
     traces: Traces,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    other_traces: OtherTraces,
 }
 
 /// The fields that all formats have. They tell a newer file, or one of another system, from a malformed one. Traces have a
@@ -55,16 +61,17 @@ struct Header {
 
 impl<S: System> Serialize for Results<S> {
     fn serialize<To: Serializer>(&self, serializer: To) -> Result<To::Ok, To::Error> {
-        let Self { format, summary, traces } = self;
-        Stored { format: *format, system: saved::field(S::NAME), summary, traces }.serialize(serializer)
+        let Self { format, summary, traces, other_traces } = self;
+        let (system, other_traces) = (saved::field(S::NAME), other_traces.clone());
+        Stored { format: *format, system, summary, traces, other_traces }.serialize(serializer)
     }
 }
 
 impl<'de, S: System> Deserialize<'de> for Results<S> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let Stored { format, system, summary, traces } = Stored::deserialize(deserializer)?;
+        let Stored { format, system, summary, traces, other_traces } = Stored::deserialize(deserializer)?;
         saved::check_field(system.as_deref(), S::NAME)?;
-        Ok(Self { format, summary, traces })
+        Ok(Self { format, summary, traces, other_traces })
     }
 }
 
@@ -105,11 +112,17 @@ pub enum Error<S: System> {
 impl<S: System> Results<S> {
     /// Reads the traces that a sweep has saved, and adds them to its summary.
     pub fn new(summary: Summary<S>) -> Result<Self, Error<S>> {
-        let mut traces = BTreeMap::new();
-        for failure in summary.failures.iter().take(MAX_TRACES) {
-            traces.insert(failure.seed, Trace::load(&failure.trace)?);
+        let (mut traces, mut other_traces) = (BTreeMap::new(), BTreeMap::new());
+        for Failure { seed, trace: path, .. } in summary.failures.iter().take(MAX_TRACES) {
+            let file = Saved::read(path)?;
+            if file.system() == S::NAME {
+                traces.insert(*seed, Trace::parse(&file)?);
+            } else {
+                let malformed = |reason| trace::Error::Malformed { path: path.clone(), reason };
+                other_traces.insert(*seed, serde_json::from_slice(file.json()).map_err(malformed)?);
+            }
         }
-        Ok(Self { format: FORMAT, summary, traces })
+        Ok(Self { format: FORMAT, summary, traces, other_traces })
     }
 
     pub fn load(path: &Path) -> Result<Self, Error<S>> {
@@ -137,12 +150,16 @@ impl<S: System> Results<S> {
             return Err("format: formats count from 1".into());
         }
         self.summary.figures().check().map_err(|reason| format!("summary.{reason}"))?;
-        for (seed, trace) in &self.traces {
-            // The check of the summary made sure that the failures are sorted.
+        // The check of the summary made sure that the failures are sorted.
+        let failure_of = |field: &str, seed: &u64| {
             let place = self.summary.failures.binary_search_by_key(seed, |failure| failure.seed);
-            let Some(failure) = place.ok().map(|place| &self.summary.failures[place]) else {
-                return Err(format!("traces: seed {seed} has not failed"));
-            };
+            place.map(|place| &self.summary.failures[place]).map_err(|_| format!("{field}: seed {seed} has not failed"))
+        };
+        for seed in self.other_traces.keys() {
+            failure_of("other_traces", seed)?;
+        }
+        for (seed, trace) in &self.traces {
+            let failure = failure_of("traces", seed)?;
             if (S::seed(&trace.scenario) != *seed && !failure.guided) || trace.outcome != failure.outcome {
                 return Err(format!("traces: the trace of seed {seed} is not that of its failure"));
             }
@@ -160,9 +177,10 @@ impl<S: System> Results<S> {
     /// Writes the traces to a directory, and changes their paths in the failures.
     pub fn unpack(&mut self, directory: &Path) -> Result<(), Error<S>> {
         for failure in &mut self.summary.failures {
-            if let Some(trace) = self.traces.get(&failure.seed) {
+            let other = || self.other_traces.get(&failure.seed).map(|trace| format!("{trace:#}\n").into_bytes());
+            if let Some(json) = self.traces.get(&failure.seed).map(Trace::json).or_else(other) {
                 failure.trace = directory.join(trace_name(S::NAME, failure.seed, failure.guided));
-                trace.save(&failure.trace)?;
+                files::write(&failure.trace, &json)?;
             }
         }
         Ok(())

@@ -9,9 +9,9 @@ use serde::{Deserialize, Serialize};
 
 use super::figures::Figures;
 use super::{Histogram, Shard};
+use crate::System;
 use crate::report::{Counts, Report};
 use crate::verdict::Verdict;
-use crate::{System, program};
 
 /// What one process swept.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -176,14 +176,15 @@ impl<S: System> Summary<S> {
         self.failures.sort_by_key(|failure| failure.seed);
         self.cpu_us_p50 = self.cpu_us_histogram.percentile(50);
         self.cpu_us_p99 = self.cpu_us_histogram.percentile(99);
-        self.digest = self.figures().digest_of_digests();
+        let digest = self.figures().digest_of_digests();
+        self.digest = digest;
     }
 
     /// Borrows the figures, for all code that only reads them.
     pub(super) fn figures(&self) -> Figures<'_> {
         Figures {
             parts: &self.parts,
-            options: program::options::<S>(&self.overrides),
+            options: Box::new(|failure| S::options(failure.seed, &failure.scenario, &self.overrides)),
             expected_faults: S::expected_faults(&self.overrides),
             played: self.played,
             twice: self.twice,

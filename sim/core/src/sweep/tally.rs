@@ -5,8 +5,7 @@ use commands::Progress;
 use super::{Failure, Options, Part, Summary, is_over, trace_name};
 use crate::host::{WallClock, cores, interrupt};
 use crate::report::Report;
-use crate::trace::{self, Trace};
-use crate::{System, program};
+use crate::{System, Universe, program, trace};
 
 /// Where the scenario of a report came from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -57,19 +56,19 @@ impl<'a, S: System> Tally<'a, S> {
         self.progress.say(text);
     }
 
-    /// Adds a universe. If it has failed, this asks for its scenario, and saves its trace.
+    /// Adds a report. If its run has failed, this asks for the universe, and saves its trace.
     pub fn add(
         &mut self,
         report: Report,
         origin: Origin,
-        scenario: impl FnOnce() -> S::Scenario,
+        universe: impl FnOnce() -> Universe,
     ) -> Result<(), trace::Error<S>> {
         self.summary.add(&report, origin == Origin::SeedPlayedTwice);
         if !report.outcome.is_pass() {
             let Report { seed, scenario: name, outcome, digest, .. } = report;
             let guided = origin == Origin::Search;
             let path = self.options.failures.join(trace_name(S::NAME, seed, guided));
-            Trace::<S>::new(scenario(), digest, outcome.clone()).save(&path)?;
+            universe().save(digest, outcome.clone(), &path)?;
             let revision = program::this().revision.to_string();
             let failure = Failure { seed, scenario: name, revision, outcome, trace: path, guided };
             self.progress.aside(|| eprintln!("{}", failure.line()));

@@ -22,7 +22,7 @@ impl Failure {
     }
 
     /// Returns the command that plays the failure again: its seed, which needs no trace, or the trace if no seed draws
-    /// the scenario. `options` must be [those of the sweep](program::options).
+    /// the scenario. `options` must be [those of the sweep](crate::System::options).
     pub fn command(&self, options: &impl Display) -> String {
         if self.guided {
             return self.replay();

@@ -265,7 +265,7 @@ function describe(event) {
     case 'probe':
       return `${node} probe: ${event.name}${event.count > 1 ? `, time ${event.count}` : ''}`;
     case 'mistake':
-      return `${node} ${event.text}: see ${event.place}`;
+      return `${node} ${event.text}`;
     case 'violation':
       return `violation: ${event.text}`;
     default:

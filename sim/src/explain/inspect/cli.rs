@@ -17,7 +17,7 @@ use crate::explain::{inspect, post_mortem};
 use crate::host::interrupt;
 use crate::run::trace;
 use crate::search::sweep::cli::seeds;
-use crate::systems::{Kind, with_system};
+use crate::systems::{self, Kind, with_system};
 
 /// The exit code of `diff` if the runs differ.
 const DIFFERENT: u8 = 4;
@@ -132,7 +132,10 @@ impl Inspect {
             }
             Self::Probes { seeds, overrides, json } => {
                 interrupt::listen()?;
-                let counts = with_system!(overrides.system, S => inspect::probes_of::<S>(seeds, &overrides.of::<S>()?));
+                let counts = match overrides.system {
+                    Some(kind) => with_system!(kind, S => inspect::probes_of::<S>(seeds, &overrides.of::<S>()?)),
+                    None => inspect::count_probes(seeds, |_| true, &|seed| systems::draw(seed, &overrides.options())),
+                };
                 if json {
                     print_json(&counts)?;
                 } else {

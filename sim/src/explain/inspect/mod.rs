@@ -9,14 +9,16 @@ use std::path::Path;
 
 use anyhow::{Context, bail};
 use commands::{Progress, files};
+use engine::probe::Probe;
 use scenarios::{Overrides, Scenario};
 use serde::{Deserialize, Serialize};
 use sim_core::saved::Saved;
 use sim_core::trace::Trace;
-use sim_core::{Purpose, System};
+use sim_core::{System, Universe};
 
 use crate::explain::names::describe;
 use crate::explain::narrate::{Account, Decisive, Sentence, moment};
+use crate::explain::suspects;
 use crate::host::interrupt;
 use crate::play::watch;
 use crate::run::digest;
@@ -54,7 +56,7 @@ pub fn show(path: &Path) -> anyhow::Result<(String, u8)> {
 pub(crate) fn show_cluster(scenario: &Scenario) -> (String, Verdict) {
     let (report, footage) = watch(scenario, FILM);
     let account = Account::new(&footage.film, footage.record.told(), report.outcome.finding());
-    let mut text = found(&account);
+    let mut text = found(&account, &suspects::of_cluster(scenario, &report, &footage.film));
     text.push_str(&report::draw(scenario));
     if !scenario.faults.is_empty() || !scenario.fates.is_empty() {
         text.push_str("\nwhat goes wrong\n");
@@ -82,27 +84,30 @@ fn told(sentence: &Sentence) -> String {
 }
 
 /// Tells what was found and what led to it. Returns an empty text if the run passed.
-fn found(account: &Account) -> String {
+fn found(account: &Account, suspects: &[String]) -> String {
     let (Some(finding), Some(decisive)) = (&account.finding, &account.decisive) else { return String::new() };
     let mut text = format!("found by {}: {}\n", finding.checker, finding.anomaly);
     lines(&mut text, [finding.message.clone()].into_iter());
     text.push_str("\nthe decisive moment\n");
     let Decisive { at_ns, text: what, .. } = decisive;
     lines(&mut text, [format!("{}  {what}", moment(*at_ns))].into_iter());
+    text.push('\n');
+    text.push_str(&suspects::section(suspects));
     let before = account.before();
     if !before.is_empty() {
-        text.push_str("\nbefore it\n");
+        text.push_str("before it\n");
         lines(&mut text, before.iter().map(told));
+        text.push('\n');
     }
     if !account.blamed.is_empty() {
-        text.push_str("\noperations to blame (\"0 is 7\" reads 7 from row 0, and \"0 := 7\" writes it)\n");
+        text.push_str("operations to blame (\"0 is 7\" reads 7 from row 0, and \"0 := 7\" writes it)\n");
         let of = |(id, why): (&u64, &String)| {
             let operation = account.told.iter().find(|told| told.id == *id)?;
             Some(format!("{} ({why})", describe(operation)))
         };
         lines(&mut text, account.blamed.iter().filter_map(of));
+        text.push('\n');
     }
-    text.push('\n');
     text
 }
 
@@ -235,12 +240,20 @@ pub(crate) fn probes_of<S: System>(
     seeds: std::ops::Range<u64>,
     overrides: &S::Overrides,
 ) -> BTreeMap<&'static str, u64> {
+    count_probes(seeds, S::has_probe, &|seed| Universe::of::<S>(S::draw(seed, overrides)))
+}
+
+fn count_probes(
+    seeds: std::ops::Range<u64>,
+    has_probe: fn(&Probe) -> bool,
+    draw: &dyn Fn(u64) -> Universe,
+) -> BTreeMap<&'static str, u64> {
     // Begin with all probes of the system, so that the result lists those that no run passes.
-    let own = engine::probe::all().into_iter().filter(|probe| S::has_probe(probe));
+    let own = engine::probe::all().into_iter().filter(|probe| has_probe(probe));
     let mut counts: BTreeMap<&'static str, u64> = own.map(|probe| (probe.name, 0)).collect();
     let progress = Progress::new(seeds.end.saturating_sub(seeds.start), "universes", None);
     for seed in seeds.take_while(|_| !interrupt::has_come()) {
-        add_probes(&mut counts, &S::play(&S::draw(seed, overrides), Purpose::Verdict).report.probes);
+        add_probes(&mut counts, &draw(seed).play().probes);
         progress.advance(1);
     }
     if interrupt::has_come() {

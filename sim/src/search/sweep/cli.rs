@@ -11,14 +11,14 @@ use commands::files;
 use sim_core::host::{cores, interrupt};
 use sim_core::saved::Saved;
 use sim_core::sweep::results::Error;
-use sim_core::sweep::{Options, Results, Shard, Summary, merge, sweep};
+use sim_core::sweep::{Failure, Options, Results, Shard, Summary, merge, sweep, sweep_of};
 use sim_core::trace::Trace;
 use sim_core::{System, shrink};
 
 use crate::cli::{Fixed, print, print_json};
 use crate::explain::post_mortem;
 use crate::logging;
-use crate::systems::{Kind, Offered, with_system};
+use crate::systems::{self, Kind, Offered, with_system};
 
 /// Play many universes in parallel
 #[derive(Args)]
@@ -50,9 +50,12 @@ pub(crate) struct SweepArguments {
     /// Directory in which guided sweeps keep what they have learnt for the next one; the corpus of a fuzzer works too
     #[arg(long, value_name = "DIR", requires = "guided")]
     corpus: Option<PathBuf>,
-    /// Shrink the first failure of each kind, and save it beside its trace as SEED.min.json
+    /// Shrink each failure that gets a report, and save it beside its trace as SEED.min.json
     #[arg(long)]
     shrink: bool,
+    /// How many kinds of failures get a report in HTML, which takes some seconds for each
+    #[arg(long, value_name = "COUNT", default_value_t = 5)]
+    reports: usize,
     /// Fail (exit code 5) if a probe is never passed
     #[arg(long)]
     require_probes: bool,
@@ -61,9 +64,6 @@ pub(crate) struct SweepArguments {
     #[command(flatten)]
     output: Output,
 }
-
-/// How many kinds of failures get a post-mortem. Each takes some seconds.
-const REPORTS: usize = 5;
 
 /// The time limit for shrinking one failure.
 const SHRINK: Duration = Duration::from_mins(1);
@@ -120,12 +120,12 @@ pub(crate) fn seeds(text: &str) -> Result<Range<u64>, String> {
 
 /// Returns the exit code.
 pub(crate) fn run_sweep(arguments: SweepArguments) -> anyhow::Result<u8> {
-    with_system!(arguments.overrides.system, S => sweep_system::<S>(arguments))
+    with_system!(arguments.overrides.system.unwrap_or(Kind::Cluster), S => sweep_system::<S>(arguments))
 }
 
 fn sweep_system<S: Offered>(arguments: SweepArguments) -> anyhow::Result<u8> {
     let SweepArguments { seeds, shard, jobs, time_limit, failures, recheck, twice, .. } = arguments;
-    let SweepArguments { guided, corpus, shrink, require_probes, overrides, output, .. } = arguments;
+    let SweepArguments { guided, corpus, shrink, reports, require_probes, overrides, output, .. } = arguments;
     logging::init(0)?;
     if shard.count(&seeds) == 0 {
         bail!("shard {shard} of {}..{} holds no seed: use fewer shards", seeds.start, seeds.end);
@@ -145,7 +145,12 @@ fn sweep_system<S: Offered>(arguments: SweepArguments) -> anyhow::Result<u8> {
         progress: true,
     };
     interrupt::listen()?;
-    let mut summary = if guided { S::sweep_guided(&options)? } else { sweep(&options)? };
+    let fixed = overrides.options();
+    let mut summary = match overrides.system {
+        _ if guided => S::sweep_guided(&options)?,
+        Some(_) => sweep(&options)?,
+        None => sweep_of(&options, &|seed| systems::draw(seed, &fixed))?,
+    };
     summary.require_probes = require_probes;
     // This process sweeps only one shard, so the others are not missing.
     let partial = true;
@@ -154,37 +159,42 @@ fn sweep_system<S: Offered>(arguments: SweepArguments) -> anyhow::Result<u8> {
         output.save(&Results::new(summary.clone())?)?;
     }
     output.write(&summary, partial)?;
-    explain(&summary, &options, shrink)?;
+    let shrink_options = shrink::Options { jobs: options.jobs, time_limit: SHRINK, steps: None, progress: true };
+    explain(&summary.failures, reports, shrink.then_some(&shrink_options))?;
     output.show(&summary, partial)
 }
 
 /// Writes the post-mortem of the first failure of each kind. With `shrink`, it shrinks the failure before.
-fn explain<S: Offered>(summary: &Summary<S>, options: &Options<S>, shrink: bool) -> anyhow::Result<()> {
+fn explain(failures: &[Failure], reports: usize, shrink: Option<&shrink::Options>) -> anyhow::Result<()> {
     let mut kinds = BTreeSet::new();
     // The failures are sorted by seed, so the choice does not depend on which run ended first.
-    let first = summary.failures.iter().filter(|failure| kinds.insert(failure.outcome.signature()));
-    for failure in first.take(REPORTS) {
-        let mut trace = Trace::<S>::load(&failure.trace)?;
-        let mut path = failure.trace.clone();
-        if shrink && !interrupt::has_come() {
-            let shrink_options =
-                shrink::Options { jobs: options.jobs, time_limit: SHRINK, steps: None, progress: options.progress };
-            match shrink::shrink::<S>(&trace.scenario, &shrink_options) {
-                Ok(small) => {
-                    path = path.with_extension("min.json");
-                    trace = small.trace();
-                    trace.save(&path)?;
-                    eprintln!("seed {}: {}\n{}", failure.seed, path.display(), small.gain.text());
-                }
-                // For example, a run that differs each time may pass now. Its trace stays as it is.
-                Err(error) => eprintln!("seed {}: cannot shrink: {error}", failure.seed),
-            }
-        }
-        let page = failure.trace.with_extension("html");
-        let replay = format!("cargo run -p sim -- replay {}", path.display());
-        post_mortem::write::<S>(&trace.scenario, &replay, &page)?;
-        eprintln!("seed {}: report: {}", failure.seed, page.display());
+    let first = failures.iter().filter(|failure| kinds.insert(failure.outcome.signature()));
+    for Failure { seed, trace, .. } in first.take(reports) {
+        let file = Saved::read(trace)?;
+        with_system!(Kind::of(&file)?, S => explain_one::<S>(*seed, &file, shrink))?;
     }
+    Ok(())
+}
+
+fn explain_one<S: Offered>(seed: u64, file: &Saved, shrink: Option<&shrink::Options>) -> anyhow::Result<()> {
+    let mut trace = Trace::<S>::parse(file)?;
+    let mut path = file.path().to_owned();
+    if let Some(options) = shrink.filter(|_| !interrupt::has_come()) {
+        match shrink::shrink::<S>(&trace.scenario, options) {
+            Ok(small) => {
+                path = path.with_extension("min.json");
+                trace = small.trace();
+                trace.save(&path)?;
+                eprintln!("seed {seed}: {}\n{}", path.display(), small.gain.text());
+            }
+            // For example, a run that differs each time may pass now. Its trace stays as it is.
+            Err(error) => eprintln!("seed {seed}: cannot shrink: {error}"),
+        }
+    }
+    let page = file.path().with_extension("html");
+    let replay = format!("cargo run -p sim -- replay {}", path.display());
+    post_mortem::write::<S>(&trace.scenario, &replay, &page)?;
+    eprintln!("seed {seed}: report: {}", page.display());
     Ok(())
 }
 

@@ -6,6 +6,7 @@
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use scenarios::Scenario;
+use sim_core::Universe;
 use sim_core::sweep::{Origin, Tally};
 
 use super::{Options, Shard, Summary};
@@ -13,6 +14,7 @@ use crate::host::{interrupt, stacks};
 use crate::run::report::Report;
 use crate::run::trace;
 use crate::search::guided::{self, Input, Search, corpus};
+use crate::systems::Cluster;
 
 /// How many inputs the search makes before it learns from their runs.
 const BATCH: usize = 16;
@@ -60,7 +62,7 @@ pub fn sweep_guided(options: &Options) -> Result<Summary, Error> {
             // The summary identifies universes by their seeds, but several mutants can have the same one. So it gets
             // the number of the run instead.
             report.seed = options.seeds.start + tally.summary().played;
-            tally.add(report.without_remarks(), Origin::Search, || scenario)?;
+            tally.add(report.without_remarks(), Origin::Search, || Universe::of::<Cluster>(scenario))?;
         }
         let (champions, states) = search.progress();
         tally.say(format!("{champions} champions, {states} states, {} failed", tally.summary().failures.len()));

@@ -3,7 +3,7 @@
 //!
 //! A cluster commits through Raft, so it never runs what is special here: threads that share a sync (group commit), large
 //! transactions that spill into the store, and a store as the only durable copy. The seed decides at each latch which thread
-//! goes on. Threads never wait for each other's row locks, which only real threads can do, so no transaction is READ COMMITTED.
+//! goes on.
 
 mod ledger;
 mod operation;
@@ -18,7 +18,7 @@ use sim_core::shrink::{Dimension, Shrinker, Size};
 use sim_core::{Description, Played, Purpose, System};
 
 use super::Offered;
-use super::alone::{Engine, OTHER_SEEDS, Overrides, shrink_knobs};
+use super::alone::{Engine, Overrides, shrink_plan};
 use crate::hardware::draw::{below, chance};
 use crate::host::stacks;
 
@@ -124,14 +124,7 @@ impl System for Embedded {
     }
 
     fn shrink(shrinker: &mut Shrinker<'_, Self>) {
-        for seeds in [0, OTHER_SEEDS] {
-            shrinker.try_other_seeds(seeds);
-            shrinker.repeat(&[
-                Plan::shrink,
-                |shrinker| shrink_knobs(shrinker, |options: &mut Options| &mut options.engine),
-                simplify,
-            ]);
-        }
+        shrink_plan(shrinker, simplify);
     }
 
     fn expected_faults(overrides: &Overrides) -> Vec<&'static str> {
@@ -140,6 +133,12 @@ impl System for Embedded {
 
     fn has_probe(probe: &Probe) -> bool {
         super::Store::has_probe(probe) || (probe.file.contains("mvcc") && !probe.file.contains("locks"))
+    }
+}
+
+impl AsMut<Engine> for Options {
+    fn as_mut(&mut self) -> &mut Engine {
+        &mut self.engine
     }
 }
 

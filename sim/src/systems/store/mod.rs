@@ -17,7 +17,7 @@ use sim_core::shrink::{Dimension, Shrinker, Size};
 use sim_core::{Description, Played, Purpose, System};
 
 use super::Offered;
-use super::alone::{Engine, OTHER_SEEDS, Overrides, shrink_knobs};
+use super::alone::{Engine, Overrides, shrink_plan};
 use crate::hardware::disk::SimDisk;
 use crate::hardware::draw::below;
 use crate::host::stacks;
@@ -112,14 +112,7 @@ impl System for Store {
     }
 
     fn shrink(shrinker: &mut Shrinker<'_, Self>) {
-        for seeds in [0, OTHER_SEEDS] {
-            shrinker.try_other_seeds(seeds);
-            shrinker.repeat(&[
-                Plan::shrink,
-                |shrinker| shrink_knobs(shrinker, |options: &mut Options| &mut options.engine),
-                shrink_writes,
-            ]);
-        }
+        shrink_plan(shrinker, shrink_writes);
     }
 
     fn expected_faults(overrides: &Overrides) -> Vec<&'static str> {
@@ -128,6 +121,12 @@ impl System for Store {
 
     fn has_probe(probe: &Probe) -> bool {
         ["src/btree/", "src/bitcask/"].iter().any(|folder| probe.file.contains(folder))
+    }
+}
+
+impl AsMut<Engine> for Options {
+    fn as_mut(&mut self) -> &mut Engine {
+        &mut self.engine
     }
 }
 

@@ -1,0 +1,241 @@
+//! A client and its connection. It sends messages in pieces, is the host of the connection, and compares the answers.
+
+use std::collections::BTreeMap;
+use std::fmt::Debug;
+use std::rc::Rc;
+use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
+
+use bytes::{Buf as _, Bytes, BytesMut};
+use engine::database::Session;
+use engine_postgres::message::{Backend, Bind, ColumnDescription, Fields, Frontend, Greeting, Status};
+use engine_postgres::{Admission, Connection, Effect, Embedded};
+use sim_core::machine::Machine;
+
+use super::said::{Said, Wrong, shown};
+use super::scene::Store;
+use super::{CHECKER, SPLIT};
+use crate::hardware::draw::{Dice, below, chance};
+
+/// How statements without parameters are sent.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Style {
+    /// As one message Query.
+    Simple,
+    /// As Parse, Bind and Execute for each, and then one Sync.
+    Extended,
+}
+
+pub struct Client {
+    machine: Rc<Machine>,
+    id: u64,
+    connection: Connection,
+    node: Embedded<Store>,
+    cuts: Dice,
+    split_ppm: u32,
+    /// What the server has sent, and the client has not decoded yet.
+    received: BytesMut,
+    has_ended: bool,
+    /// The last thing that the client has said, and the answer.
+    exchange: [String; 2],
+    /// The settings that the server has reported.
+    pub settings: BTreeMap<String, String>,
+    /// The last description of rows.
+    pub columns: Vec<ColumnDescription>,
+    /// The last error.
+    pub error: Option<Fields>,
+}
+
+impl Client {
+    pub fn new(machine: Rc<Machine>, session: Session<Store>, id: u64, cuts: Dice, split_ppm: u32) -> Self {
+        Self {
+            machine,
+            id,
+            connection: Connection::remote(),
+            node: Embedded::new(session).expect("a new session takes the dialect"),
+            cuts,
+            split_ppm,
+            received: BytesMut::new(),
+            has_ended: false,
+            exchange: Default::default(),
+            settings: BTreeMap::new(),
+            columns: Vec::new(),
+            error: None,
+        }
+    }
+
+    /// Runs statements that must succeed.
+    pub fn set_up(&mut self, sql: &str) -> Result<(), Wrong> {
+        let answer = self.ask(&[query(sql)]);
+        self.check(answer.iter().all(|said| !matches!(said, Said::Error(_) | Said::End)), || "no error".into())
+    }
+
+    /// Sends one statement. `answer` is what must come before the state of the transaction.
+    pub fn run(&mut self, style: Style, sql: &str, answer: &[Said], status: Status) -> Result<(), Wrong> {
+        self.expect(&batch(style, &[sql]), &[answer, &[Said::Ready(status)]].concat())
+    }
+
+    pub fn expect(&mut self, messages: &[Frontend], expected: &[Said]) -> Result<(), Wrong> {
+        let answer = self.ask(messages);
+        self.compare(&answer, expected)
+    }
+
+    pub fn greet(&mut self, greeting: &Greeting, expected: &[Said]) -> Result<(), Wrong> {
+        let mut bytes = BytesMut::new();
+        greeting.encode(&mut bytes);
+        self.send(&bytes);
+        // The refusal of an encryption is one letter, and no message.
+        if matches!(greeting, Greeting::Tls | Greeting::Gssapi) {
+            self.check(self.received[..] == *b"N", || "the letter N".into())?;
+            self.received.advance(1);
+        }
+        let answer = self.answer(greeting);
+        self.compare(&answer, expected)
+    }
+
+    pub fn ask(&mut self, messages: &[Frontend]) -> Vec<Said> {
+        self.send(&encode(messages));
+        self.answer(&messages)
+    }
+
+    /// Sends bytes that need not be messages.
+    pub fn babble(&mut self, bytes: &[u8]) -> Vec<Said> {
+        self.send(bytes);
+        self.answer(&Bytes::copy_from_slice(bytes))
+    }
+
+    /// Closes the connection without a word.
+    pub fn hang_up(mut self) -> Result<(), Wrong> {
+        self.connection.close();
+        self.serve();
+        let answer = self.answer(&"nothing, and hangs up");
+        self.compare(&answer, &[Said::End])
+    }
+
+    /// Lets the server end the connection.
+    pub fn shut_down(&mut self) -> Vec<Said> {
+        self.connection.shut_down("the server stops");
+        self.serve();
+        self.answer(&"nothing, and the server stops")
+    }
+
+    pub fn compare(&self, answer: &[Said], expected: &[Said]) -> Result<(), Wrong> {
+        self.check(answer == expected, || shown(expected))
+    }
+
+    /// Checks a field of the last error, which is named by its letter.
+    pub fn check_field(&self, letter: u8, is_right: impl Fn(&str) -> bool, expected: &str) -> Result<(), Wrong> {
+        let field = self.error.as_ref().and_then(|error| error.get(letter));
+        self.check(field.is_some_and(is_right), || format!("{expected} in the field {}, not {field:?}", letter as char))
+    }
+
+    /// Counts a comparison of the last answer with what is `expected`.
+    pub fn check(&self, is_right: bool, expected: impl FnOnce() -> String) -> Result<(), Wrong> {
+        self.machine.compared(CHECKER, 1);
+        if is_right {
+            return Ok(());
+        }
+        let [sent, answer] = &self.exchange;
+        let mut evidence =
+            vec![format!("sent:     {sent}"), format!("answer:   {answer}"), format!("expected: {}", expected())];
+        evidence
+            .extend(self.error.as_ref().and_then(|error| error.get(b'M')).map(|text| format!("last error: {text}")));
+        Err(Wrong { message: format!("client {} gets another answer than the model has", self.id), evidence })
+    }
+
+    fn send(&mut self, mut bytes: &[u8]) {
+        while !bytes.is_empty() {
+            let mut length = bytes.len();
+            if length > 1 && chance(&mut self.cuts, self.split_ppm) {
+                self.machine.count_fault(SPLIT);
+                length = 1 + below(&mut self.cuts, length as u64 - 1) as usize;
+            }
+            self.connection.receive(bytes.split_off(..length).expect("a piece is within the bytes"));
+            self.serve();
+        }
+    }
+
+    /// Does what the connection asks for, until it waits for the client or has ended.
+    fn serve(&mut self) {
+        let mut has_called = false;
+        while !self.has_ended {
+            match self.connection.next_effect() {
+                Effect::Read => return,
+                Effect::Write(bytes) => self.received.extend_from_slice(&bytes),
+                Effect::Admit => {
+                    let numbers = Arc::new(AtomicU64::new(1));
+                    self.connection.admit(Admission { client: self.id, numbers, secret: 0 });
+                }
+                Effect::Call(call) => {
+                    let response = self.node.answer(call).expect("the disk has no faults");
+                    self.connection.receive_response(response);
+                    has_called = true;
+                }
+                // Each call is answered at once, so nothing runs that could be cancelled.
+                Effect::Cancel | Effect::CancelOther(_) | Effect::RefuseParts | Effect::Leave(_) => {}
+                Effect::Await => {
+                    assert!(std::mem::take(&mut has_called), "a connection awaits only the answer to a call");
+                }
+                Effect::End(_) => self.has_ended = true,
+            }
+        }
+    }
+
+    /// Decodes all that the server has sent since the client has said `sent`.
+    fn answer(&mut self, sent: &dyn Debug) -> Vec<Said> {
+        let mut answer = Vec::new();
+        while let Some(message) = Backend::decode(&mut self.received).expect("the server sends valid messages") {
+            match &message {
+                Backend::ParameterStatus { name, value } => drop(self.settings.insert(name.clone(), value.clone())),
+                Backend::RowDescription(columns) => self.columns.clone_from(columns),
+                Backend::Error(fields) => self.error = Some(fields.clone()),
+                _ => {}
+            }
+            match (Said::of(message), answer.last_mut()) {
+                (Some(Said::Data(more)), Some(Said::Data(data))) => data.extend(more),
+                (said, _) => answer.extend(said),
+            }
+        }
+        assert!(self.received.is_empty(), "the server sends whole messages before it waits");
+        answer.extend(self.has_ended.then_some(Said::End));
+        self.exchange = [format!("{sent:?}"), shown(&answer)];
+        self.machine.record(format!("client {} says {} and gets {}", self.id, self.exchange[0], self.exchange[1]));
+        answer
+    }
+}
+
+pub fn encode(messages: &[Frontend]) -> BytesMut {
+    let mut bytes = BytesMut::new();
+    for message in messages {
+        message.encode(&mut bytes);
+    }
+    bytes
+}
+
+pub fn query(sql: &str) -> Frontend {
+    Frontend::Query(sql.to_owned().into())
+}
+
+pub fn parse(name: &str, sql: &str, oids: &[u32]) -> Frontend {
+    Frontend::Parse { name: name.into(), sql: sql.to_owned().into(), oids: oids.into() }
+}
+
+/// A Bind without parameters, for results in the text format.
+pub fn bind(portal: &str, statement: &str) -> Bind {
+    let (portal, statement) = (portal.into(), statement.into());
+    Bind { portal, statement, param_formats: Vec::new(), params: Vec::new(), result_formats: Vec::new() }
+}
+
+/// `max_rows` is 0 for all rows.
+pub fn execute(portal: &str, max_rows: i32) -> Frontend {
+    Frontend::Execute { portal: portal.into(), max_rows }
+}
+
+/// The messages for statements that are sent at once.
+pub fn batch(style: Style, statements: &[&str]) -> Vec<Frontend> {
+    let run = |sql: &&str| [parse("", sql, &[]), Frontend::Bind(bind("", "")), execute("", 0)];
+    match style {
+        Style::Simple => vec![query(&statements.join("; "))],
+        Style::Extended => statements.iter().flat_map(run).chain([Frontend::Sync]).collect(),
+    }
+}

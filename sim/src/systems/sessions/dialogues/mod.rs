@@ -1,0 +1,82 @@
+//! The topics of dialogues, one in each file. A file draws what a client says, and has a small model of PostgreSQL that
+//! says what the answer must be. No model shares code with the engine.
+
+mod copy;
+mod cursors;
+mod locks;
+mod prepared;
+mod privileges;
+mod queries;
+mod schemas;
+mod startup;
+mod transactions;
+mod values;
+
+use serde::{Deserialize, Serialize};
+
+use super::said::Wrong;
+use super::scene::Scene;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum Topic {
+    Copy,
+    Cursors,
+    Locks,
+    Prepared,
+    Privileges,
+    Queries,
+    Schemas,
+    Startup,
+    Transactions,
+    Values,
+}
+
+impl Topic {
+    pub(super) const ALL: [Self; 10] = [
+        Self::Copy,
+        Self::Cursors,
+        Self::Locks,
+        Self::Prepared,
+        Self::Privileges,
+        Self::Queries,
+        Self::Schemas,
+        Self::Startup,
+        Self::Transactions,
+        Self::Values,
+    ];
+
+    /// Also names the anomaly of a wrong answer.
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Self::Copy => "copy",
+            Self::Cursors => "cursors",
+            Self::Locks => "locks",
+            Self::Prepared => "prepared",
+            Self::Privileges => "privileges",
+            Self::Queries => "queries",
+            Self::Schemas => "schemas",
+            Self::Startup => "startup",
+            Self::Transactions => "transactions",
+            Self::Values => "values",
+        }
+    }
+
+    /// Holds a dialogue, up to the first wrong answer.
+    pub(super) fn hold(self, scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
+        let hold = match self {
+            Self::Copy => copy::hold,
+            Self::Cursors => cursors::hold,
+            Self::Locks => locks::hold,
+            Self::Prepared => prepared::hold,
+            Self::Privileges => privileges::hold,
+            Self::Queries => queries::hold,
+            Self::Schemas => schemas::hold,
+            Self::Startup => startup::hold,
+            Self::Transactions => transactions::hold,
+            Self::Values => values::hold,
+        };
+        hold(scene, steps)
+    }
+}

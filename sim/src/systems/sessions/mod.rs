@@ -1,0 +1,194 @@
+//! Sessions: clients speak PostgreSQL's protocol to the embedded database, and a model says what each answer must be.
+//!
+//! The clients of a cluster use the protocol to run transactions under faults. Here the protocol itself is the subject. An
+//! operation is one generated [`Dialogue`], about cursors for example, or about COPY. The only fault is that bytes
+//! arrive in pieces, so each answer is certain, and a universe takes a small part of the time of a cluster.
+
+mod client;
+mod dialogues;
+mod said;
+mod scene;
+
+use std::rc::Rc;
+
+use engine::database::DatabaseOptions;
+use engine::probe::Probe;
+use scenarios::FaultsMode;
+use scenarios::streams::stream;
+use serde::{Deserialize, Serialize};
+use sim_core::machine::{self, Drive, Ending, Invalid, Life, Machine, Plan, Subject};
+use sim_core::report::Report;
+use sim_core::shrink::{Dimension, Shrinker, Size};
+use sim_core::{Description, Played, Purpose, System};
+
+use self::scene::Scene;
+use super::Offered;
+use super::alone::{Engine, Overrides, shrink_plan};
+use crate::hardware::draw::{Dice, Draw as _, MILLION, below};
+use crate::host::stacks;
+use crate::run::verdict::Verdict;
+
+pub use dialogues::Topic;
+
+/// Compares the answers of the server with those of a model.
+const CHECKER: &str = "dialogues";
+
+const SUBJECT: Subject = Subject { name: Sessions::NAME, checkers: &[CHECKER], stack_bytes: stacks::SHALLOW };
+
+/// The most steps of a dialogue that a seed draws.
+const DRAWN_STEPS: u64 = 30;
+
+/// The name of the only fault.
+const SPLIT: &str = "split message";
+
+/// Connections in PostgreSQL's protocol, without Raft.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Sessions;
+
+pub type Scenario = Plan<Options, Dialogue>;
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct Options {
+    pub engine: Engine,
+    /// How often the bytes that a client sends are cut once more, in parts per million.
+    pub split_ppm: u32,
+}
+
+/// A conversation on tables of its own.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct Dialogue {
+    pub topic: Topic,
+    /// Decides what the client says. With fewer steps, it says the beginning of the same.
+    pub seed: u32,
+    pub steps: u8,
+}
+
+impl System for Sessions {
+    const NAME: &'static str = "sessions";
+
+    type Scenario = Scenario;
+    type Overrides = Overrides;
+    type Invalid = Invalid;
+    type Remarks = ();
+
+    fn draw(seed: u64, overrides: &Overrides) -> Scenario {
+        let random = &mut stream(seed, "sessions", 0);
+        let (count, split_ppm) = (8 + below(random, 8) as usize, below(random, 800_000) as u32);
+        let split_ppm = if overrides.faults == Some(FaultsMode::None) { 0 } else { split_ppm };
+        let dialogue = |_| Dialogue {
+            topic: Topic::ALL[below(random, Topic::ALL.len() as u64) as usize],
+            seed: random.draw() as u32,
+            steps: 1 + below(random, DRAWN_STEPS) as u8,
+        };
+        let dialogues: Vec<Dialogue> = (0..overrides.ops.unwrap_or(count)).map(dialogue).collect();
+        let has_knob = |name: &str| {
+            !["node.", "raft.", "snapshot.", "memory.", "locks."].iter().any(|layer| name.starts_with(layer))
+        };
+        let options = |drive: &Drive| Options { engine: Engine::draw(seed, drive, has_knob), split_ppm };
+        Plan::draw(seed, &[], options, &dialogues)
+    }
+
+    fn validate(scenario: &Scenario) -> Result<(), Invalid> {
+        scenario.validate()?;
+        scenario.options.engine.validate()?;
+        if let Some(life) = scenario.lives.iter().position(|life| !life.faults.is_empty()) {
+            let reason = "sessions have no faults of the disk: use the system `embedded`".into();
+            return Err(Invalid { field: format!("lives[{life}].faults"), reason });
+        }
+        Invalid::unless_within("options.split_ppm", scenario.options.split_ppm.into(), 0, MILLION.into())
+    }
+
+    fn seed(scenario: &Scenario) -> u64 {
+        scenario.seed
+    }
+
+    fn with_seed(scenario: Scenario, seed: u64) -> Scenario {
+        Plan { seed, ..scenario }
+    }
+
+    fn describe(scenario: &Scenario) -> Description {
+        let topics: Vec<&str> = scenario.operations().map(|dialogue| dialogue.topic.name()).collect();
+        let rows = [("dialogues".into(), topics.join(", "))].into_iter().chain(scenario.options.engine.rows());
+        Description { name: Self::NAME, rows: rows.collect() }
+    }
+
+    fn play(scenario: &Scenario, purpose: Purpose) -> Played<()> {
+        machine::play(SUBJECT, scenario, purpose, async |machine, scenario| run(&machine, scenario))
+    }
+
+    fn size(scenario: &Scenario, _: &Report) -> Size {
+        let mut size = scenario.size();
+        let steps = scenario.operations().map(|dialogue| u64::from(dialogue.steps)).sum();
+        size.0.extend([Dimension::new("steps", steps), scenario.options.engine.dimension()]);
+        size
+    }
+
+    fn shrink(shrinker: &mut Shrinker<'_, Self>) {
+        shrink_plan(shrinker, shorten);
+    }
+
+    fn expected_faults(overrides: &Overrides) -> Vec<&'static str> {
+        if overrides.faults == Some(FaultsMode::None) { Vec::new() } else { vec![SPLIT] }
+    }
+
+    fn has_probe(probe: &Probe) -> bool {
+        probe.file.starts_with("engine/postgres")
+    }
+}
+
+impl Offered for Sessions {
+    fn overrides(options: scenarios::Overrides) -> anyhow::Result<Overrides> {
+        Overrides::of(&options, Self::NAME)
+    }
+}
+
+impl AsMut<Engine> for Options {
+    fn as_mut(&mut self) -> &mut Engine {
+        &mut self.engine
+    }
+}
+
+fn run(machine: &Rc<Machine>, Scenario { seed, options, lives, .. }: Scenario) -> Result<(), Verdict> {
+    scenarios::knobs::apply(&options.engine.knobs);
+    let mut ids = 1..;
+    for Life { faults, operations } in lives {
+        let store = options.engine.open(machine.begin_life(&faults)).expect("a store opens on a disk without faults");
+        let database = engine::Database::on_any(store, DatabaseOptions::default()).expect("so does its database");
+        for (Dialogue { topic, seed: said, steps }, id) in operations.into_iter().zip(&mut ids) {
+            machine.record(format!("dialogue {id} begins: {}", topic.name()));
+            let mut scene = Scene {
+                machine: Rc::clone(machine),
+                database: database.clone(),
+                id,
+                dice: Dice::of([said.into(), 0, 0, 0]),
+                cuts: Dice::of([seed, said.into(), 0, 0]),
+                split_ppm: options.split_ppm,
+                clients: 0,
+            };
+            topic.hold(&mut scene, steps).map_err(|wrong| {
+                Verdict::Safety(machine.finding(CHECKER, topic.name(), wrong.message, wrong.evidence))
+            })?;
+            machine.operation(Ending::Committed, format!("dialogue {id} ends"));
+        }
+        machine.end_life(&faults, || drop(database));
+    }
+    Ok(())
+}
+
+/// A pass of shrinking. It ends the last dialogue earlier, and tries other ones of its topic with fewer steps.
+fn shorten(shrinker: &mut Shrinker<'_, Sessions>) {
+    let best = shrinker.best().clone();
+    let Some(&last) = best.operations().last() else { return };
+    let with = |(steps, seed)| {
+        let mut scenario = best.clone();
+        let dialogues = scenario.lives.iter_mut().flat_map(|life| &mut life.operations);
+        *dialogues.last().expect("there is a last dialogue") = Dialogue { seed, steps, ..last };
+        scenario
+    };
+    let shorter = (1..last.steps).flat_map(|steps| (0..8).map(move |other| (steps, last.seed ^ other)));
+    shrinker.adopt(shorter.map(with).collect());
+}

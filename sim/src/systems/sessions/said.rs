@@ -1,0 +1,82 @@
+//! What a server says, without the details that no model predicts, such as the text of an error.
+
+use bytes::Bytes;
+use engine_postgres::message::{Backend, Fields, Status};
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Said {
+    /// The server offers version 3.0, without these extensions.
+    Negotiates(Vec<String>),
+    /// The types of the parameters.
+    Parameters(Vec<u32>),
+    Row(Vec<Option<Bytes>>),
+    /// A statement is complete.
+    Tag(String),
+    /// The portal has more rows.
+    Suspended,
+    /// The query has no statement.
+    Empty,
+    /// With the SQLSTATE.
+    Error(String),
+    Warning(String),
+    /// An error that ends the connection.
+    Fatal(String),
+    CopyIn,
+    CopyOut,
+    /// All data of a COPY TO.
+    Data(Vec<u8>),
+    Ready(Status),
+    /// The server has closed the connection.
+    End,
+}
+
+impl Said {
+    pub fn tag(tag: impl Into<String>) -> Self {
+        Self::Tag(tag.into())
+    }
+
+    pub fn error(state: &str) -> Self {
+        Self::Error(state.into())
+    }
+
+    /// A row of values in the text format, without a NULL.
+    pub fn row<T: ToString>(values: impl IntoIterator<Item = T>) -> Self {
+        Self::Row(values.into_iter().map(|value| Some(value.to_string().into())).collect())
+    }
+
+    /// `None` for a message that only confirms another one, or that the client keeps for later questions.
+    pub fn of(message: Backend) -> Option<Self> {
+        let state = |fields: &Fields| fields.get(b'C').unwrap_or_default().to_owned();
+        Some(match message {
+            Backend::NegotiateVersion(extensions) => Self::Negotiates(extensions),
+            Backend::ParameterDescription(oids) => Self::Parameters(oids),
+            Backend::DataRow(row) => Self::Row(row.into_values().expect("a row has as many values as it says")),
+            Backend::CommandComplete(tag) => Self::Tag(tag),
+            Backend::PortalSuspended => Self::Suspended,
+            Backend::EmptyQuery => Self::Empty,
+            Backend::Error(fields) if fields.get(b'S') == Some("FATAL") => Self::Fatal(state(&fields)),
+            Backend::Error(fields) => Self::Error(state(&fields)),
+            Backend::Notice(fields) if fields.get(b'S') == Some("WARNING") => Self::Warning(state(&fields)),
+            Backend::CopyIn { .. } => Self::CopyIn,
+            Backend::CopyOut { .. } => Self::CopyOut,
+            Backend::CopyData(data) => Self::Data(data.into()),
+            Backend::ReadyForQuery(status) => Self::Ready(status),
+            _ => return None,
+        })
+    }
+}
+
+/// An answer that no correct server gives.
+pub struct Wrong {
+    pub message: String,
+    pub evidence: Vec<String>,
+}
+
+/// An answer on one line.
+pub fn shown(answer: &[Said]) -> String {
+    let one = |said: &Said| match said {
+        Said::Data(data) => format!("Data(\"{}\")", data.escape_ascii()),
+        other => format!("{other:?}"),
+    };
+    answer.iter().map(one).collect::<Vec<_>>().join(", ")
+}

@@ -1,0 +1,65 @@
+//! What a dialogue has at hand: the database, its dice, and new connections.
+
+use std::rc::Rc;
+
+use engine::storage::AnyStorage;
+use engine_postgres::message::{Greeting, Status};
+use sim_core::machine::Machine;
+
+use super::client::{Client, Style};
+use super::said::{Said, Wrong};
+use crate::hardware::draw::{Dice, Draw as _, below};
+use crate::orrery::NodeDisk;
+
+pub type Store = AnyStorage<NodeDisk>;
+
+pub struct Scene {
+    pub machine: Rc<Machine>,
+    pub database: engine::Database<Store>,
+    /// The number of the dialogue. The names of its tables and roles end with it.
+    pub id: u32,
+    /// Decide what the clients say.
+    pub dice: Dice,
+    /// Decide where their bytes are cut. So the seed of the run changes only that.
+    pub cuts: Dice,
+    pub split_ppm: u32,
+    /// How many connections the dialogue has opened.
+    pub clients: u64,
+}
+
+impl Scene {
+    pub fn below(&mut self, bound: usize) -> usize {
+        below(&mut self.dice, bound as u64) as usize
+    }
+
+    pub fn one_in(&mut self, count: usize) -> bool {
+        self.below(count) == 0
+    }
+
+    pub fn choose<T: Copy>(&mut self, choices: &[T]) -> T {
+        choices[self.below(choices.len())]
+    }
+
+    pub fn style(&mut self) -> Style {
+        self.choose(&[Style::Simple, Style::Extended])
+    }
+
+    /// A connection on which nothing was said yet.
+    pub fn dial(&mut self) -> Client {
+        self.clients += 1;
+        let cuts = Dice::of([self.cuts.draw(), 0, 0, 0]);
+        Client::new(Rc::clone(&self.machine), self.database.session(), self.clients, cuts, self.split_ppm)
+    }
+
+    /// A session with these settings. Unless they name a user, it is that of the superuser.
+    pub fn connect(&mut self, settings: &[(&str, &str)]) -> Result<Client, Wrong> {
+        let mut client = self.dial();
+        client.greet(&startup(0, settings), &[Said::Ready(Status::Idle)])?;
+        Ok(client)
+    }
+}
+
+pub fn startup(minor: u16, settings: &[(&str, &str)]) -> Greeting {
+    let all = [("user", "orrery")].iter().chain(settings);
+    Greeting::Startup { minor, settings: all.map(|&(name, value)| (name.into(), value.into())).collect() }
+}
