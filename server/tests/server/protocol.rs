@@ -164,7 +164,7 @@ fn a_connection_starts_as_drivers_start_it() {
     let told = raw.ask(&messages![startup]);
     assert!(told.starts_with("NegotiateProtocolVersion Authentication ParameterStatus"), "{told}");
     assert!(told.ends_with("BackendKeyData Idle"), "{told}");
-    assert_eq!(raw.ask(&messages![query("SHOW work_mem")]), "(work_mem:25:0) \"1MB\" [SELECT 1] Idle");
+    assert_eq!(raw.ask(&messages![query("SHOW work_mem")]), "(work_mem:25:0) \"1MB\" [SHOW] Idle");
 }
 
 #[test]
@@ -243,6 +243,7 @@ fn fetch_and_move_start_a_portal() {
     raw.ask(&messages![rows, bind("a", &[], &[]), bind("b", &[], &[]), Sync::new()]);
     assert_eq!(raw.ask(&messages![query("MOVE 2 a")]), "[MOVE 2] Transaction");
     assert_eq!(raw.ask(&messages![execute("a", 0), Sync::new()]), "\"3\" [SELECT 1] Transaction");
+    assert_eq!(raw.ask(&messages![execute("a", 0), Sync::new()]), "[SELECT 0] Transaction");
     let fetched = raw.ask(&messages![query("FETCH 2 b")]);
     assert!(fetched.ends_with("\"1\" \"2\" [FETCH 2] Transaction"), "{fetched}");
     // Other statements run only once, and have nothing to fetch.
@@ -307,10 +308,7 @@ fn what_a_session_has_prepared_can_be_dropped() {
         ("DEALLOCATE a", "[DEALLOCATE] Idle"),
         ("DEALLOCATE PREPARE a", "ERROR:26000 Idle"),
         ("DEALLOCATE ALL", "[DEALLOCATE ALL] Idle"),
-        (
-            "SET optimizer = off; DISCARD ALL; SHOW optimizer",
-            "[SET] [DISCARD ALL] (optimizer:25:0) \"on\" [SELECT 1] Idle",
-        ),
+        ("SET optimizer = off; DISCARD ALL; SHOW optimizer", "[SET] [DISCARD ALL] (optimizer:25:0) \"on\" [SHOW] Idle"),
     ] {
         if wanted.starts_with('[') {
             raw.ask(&messages![parse("a", "SELECT 1"), Sync::new()]);
@@ -442,7 +440,7 @@ fn the_client_learns_of_notices_and_settings() {
             "SET LOCAL client_min_messages = log; DO $$ BEGIN RAISE DEBUG 'a'; RAISE LOG 'b'; END $$",
             "[SET] LOG:00000 [DO] Idle",
         ),
-        ("SHOW login", "\"ann\" [SELECT 1] Idle"),
+        ("SHOW login", "\"ann\" [SHOW] Idle"),
         ("BEGIN; SET client_encoding = 'LATIN1'", "ParameterStatus [SET] Transaction"),
         // The two bytes of the letter are two characters now.
         ("SELECT 'ä' || length('ä') AS \"ö\"", "(ö:25:0) \"ä2\" [SELECT 1] Transaction"),
@@ -551,6 +549,15 @@ fn reset_returns_to_the_settings_of_the_connection() {
 }
 
 #[test]
+fn discard_all_ends_the_role() {
+    let server = Running::start();
+    let (mut raw, _) = Raw::session(&server);
+    assert_eq!(raw.value("CREATE ROLE reader; SET ROLE reader; SELECT current_user"), "reader");
+    assert_eq!(raw.value("DISCARD ALL"), "ok");
+    assert_eq!(raw.value("SELECT current_user"), "orrery");
+}
+
+#[test]
 fn changed_settings_are_announced() {
     let server = Running::start();
     Raw::session(&server).0.value("CREATE ROLE guest");
@@ -593,6 +600,7 @@ fn a_pipeline_is_one_transaction_from_its_first_statement() {
     let steps = ["SELECT set_config('app.tenant', '7', true)", "SELECT current_setting('app.tenant') || '!'"].map(step);
     let told = raw.ask(&[&steps.concat()[..], &messages![Sync::new()]].concat());
     assert!(told.ends_with("\"7!\" [SELECT 1] Idle"), "{told}");
+    assert_eq!(raw.value("SET TRANSACTION READ ONLY; CREATE TABLE refused (a int)"), "25006");
 }
 
 #[test]
