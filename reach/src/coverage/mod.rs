@@ -9,7 +9,7 @@ mod lines;
 mod llvm;
 mod report;
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context, ensure};
@@ -35,8 +35,8 @@ pub struct Options {
     /// The first seed
     #[arg(long, default_value_t = 0)]
     from: u64,
-    /// How many random queries `differential` runs
-    #[arg(long, default_value_t = 10_000)]
+    /// How many random queries `differential` runs, and as many again beside PostgreSQL
+    #[arg(long, default_value_t = 20_000)]
     queries: u64,
 }
 
@@ -85,43 +85,65 @@ impl<'p> Instrumented<'p> {
         // First, because the build takes minutes.
         let llvm = Llvm::find()?;
         let mut cargo = cargo(project, "build");
-        cargo.args(["--profile", &project.profile, "--bins", "-p", "sim", "-p", "differential", "-p", "cli"]);
+        cargo.args(["--profile", &project.profile, "--bins"]);
+        cargo.args(["-p", "sim", "-p", "differential", "-p", "differential-postgres", "-p", "cli"]);
         Ok(Self { project, llvm, programs: project::build(&mut cargo)? })
     }
 
+    /// A sweep always executes the same lines, so its counters are used again until `sim` changes.
     pub fn sweep(&self, from: u64, seeds: u64) -> anyhow::Result<Lines> {
-        let mut sim = Command::new(project::find(&self.programs, "sim")?);
-        sim.args(["sweep", "--recheck", "0", "--seeds", &format!("{from}..{}", from.saturating_add(seeds))]);
-        sim.arg("--failures").arg(self.project.work.join("failures"));
-        self.count(Run::Sweep, &mut sim, &[])
+        let (program, seeds) =
+            (project::find(&self.programs, "sim")?, format!("{from}..{}", from.saturating_add(seeds)));
+        let name = format!("sweep-{}", seeds.replace("..", "-"));
+        let profile = self.project.work.join(&name).with_extension("profdata");
+        let changed = |file: &Path| file.metadata().and_then(|metadata| metadata.modified()).ok();
+        if changed(&profile) <= changed(program) {
+            let mut sim = Command::new(program);
+            sim.args(["sweep", "--recheck", "0", "--reports", "0", "--seeds", &seeds]);
+            sim.arg("--failures").arg(self.project.work.join("failures"));
+            self.count(&name, [&mut sim])?;
+        }
+        self.lines(&profile, &[])
     }
 
+    /// Runs both programs of the folder `differential`.
     fn differential(&self, queries: u64) -> anyhow::Result<Lines> {
-        let mut differential = Command::new(project::find(&self.programs, "differential")?);
-        differential.args(["--seed", "1", "--queries", &queries.to_string()]);
-        self.count(Run::Differential, &mut differential, &[])
+        let program = |name| project::find(&self.programs, name);
+        let (mut alone, mut beside_postgres) =
+            (Command::new(program("differential")?), Command::new(self.project.root.join("differential/postgres/run")));
+        beside_postgres.args([program("orrery")?, program("differential-postgres")?]);
+        let commands = [&mut alone, &mut beside_postgres];
+        let commands = commands.map(|command| command.args(["--seed", "1", "--queries", &queries.to_string()]));
+        self.lines(&self.count("differential", commands)?, &[])
     }
 
     fn tests(&self) -> anyhow::Result<Lines> {
         let tests = project::build(cargo(self.project, "test").args(["--tests", "--no-run"]))?;
-        self.count(Run::Tests, cargo(self.project, "test").args(["--tests", "--no-fail-fast"]), &tests)
+        self.lines(&self.count("tests", [cargo(self.project, "test").args(["--tests", "--no-fail-fast"])])?, &tests)
     }
 
-    /// Runs a command, and returns the lines that it has executed. `more` has the programs that it starts.
-    fn count(&self, run: Run, command: &mut Command, more: &[Program]) -> anyhow::Result<Lines> {
-        let counters = self.project.work.join(run.name());
+    /// Runs commands, and returns the file with the sums of their counters.
+    fn count<const N: usize>(&self, name: &str, commands: [&mut Command; N]) -> anyhow::Result<PathBuf> {
+        let counters = self.project.work.join(name);
         commands::files::list(&counters)?.iter().try_for_each(|old| commands::files::remove(old))?;
-        // All processes of one program add their counters to one file.
-        command.current_dir(&self.project.root).env("LLVM_PROFILE_FILE", counters.join("%m.profraw"));
-        let status =
-            command.stdout(std::io::stderr()).status().with_context(|| format!("cannot start the {}", run.name()))?;
-        // A process that a signal ends writes no counters.
-        ensure!(status.code().is_some(), "the {} was ended early ({status})", run.name());
-        if !status.success() {
-            eprintln!("The {} has found a failure ({status}). Its lines count all the same.", run.name());
+        for command in commands {
+            let program = command.get_program().display().to_string();
+            // All processes of one program add their counters to one file.
+            command.current_dir(&self.project.root).env("LLVM_PROFILE_FILE", counters.join("%m.profraw"));
+            let status =
+                command.stdout(std::io::stderr()).status().with_context(|| format!("cannot start {program}"))?;
+            // A process that a signal ends writes no counters. 2 is wrong usage, and 127 a missing program.
+            ensure!(!matches!(status.code(), None | Some(2 | 127)), "{program} has not run to its end ({status})");
+            if !status.success() {
+                eprintln!("{program} has found a failure ({status}). Its lines count all the same.");
+            }
         }
-        let profile = self.llvm.merge(&counters)?;
-        let read = |programs| Lines::of_lcov(&self.llvm.lcov(&profile, programs)?, &self.project.root);
+        self.llvm.merge(&counters)
+    }
+
+    /// The lines that a profile has executed. `more` has further programs that have added to it.
+    fn lines(&self, profile: &Path, more: &[Program]) -> anyhow::Result<Lines> {
+        let read = |programs| Lines::of_lcov(&self.llvm.lcov(profile, programs)?, &self.project.root);
         let mut lines = read(&self.programs)?;
         lines.retain(is_product);
         if !more.is_empty() {

@@ -9,8 +9,10 @@ mod report;
 mod sites;
 
 use std::collections::BTreeMap;
+use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use anyhow::{Context, ensure};
 use clap::Args;
@@ -44,6 +46,9 @@ pub struct Options {
     /// How many CPU seconds a sweep gets to notice a mutant
     #[arg(long, default_value_t = 30, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..=86_400))]
     limit: u64,
+    /// How many mutants to hunt in parallel [default: the number of cores]
+    #[arg(long, short)]
+    jobs: Option<NonZeroUsize>,
 }
 
 pub fn report(project: &Project, options: &Options) -> anyhow::Result<Report> {
@@ -51,16 +56,31 @@ pub fn report(project: &Project, options: &Options) -> anyhow::Result<Report> {
     let executed = Instrumented::build(project)?.sweep(0, options.seeds)?;
     let drawn = draw(candidates(project, &executed, &options.within)?, options);
     let tree = copy_with(project, &drawn)?;
-    let programs = project::build(project.cargo(&tree, "build").args(["--profile", &project.profile, "-p", "sim"]))?;
+    let mut cargo = project.cargo(&tree, "build");
+    cargo.args(["--profile", &project.profile, "-p", "sim"]).env("CARGO_INCREMENTAL", "0");
+    let programs = project::build(&mut cargo)?;
     let sim = project::find(&programs, "sim")?;
-    let mut hunter = Hunter::new(sim, project.work.join("failures"), options.limit);
-    let progress = Progress::new(drawn.len() as u64, "mutants", None);
-    let mut mutants = Vec::new();
-    for (number, (file, Site { line, bytes, mistake })) in drawn.into_iter().enumerate() {
-        let code = project.source(&file)?[bytes].split_whitespace().collect::<Vec<_>>().join(" ");
-        mutants.push(Mutant { number, file, line, code, mistake, fate: hunter.hunt(number)? });
-        progress.advance(1);
-    }
+    let hunter = Hunter::new(sim, project.work.join("failures"), options.limit);
+    let (progress, next) = (Progress::new(drawn.len() as u64, "mutants", None), AtomicUsize::new(0));
+    let hunt = || -> anyhow::Result<Vec<Mutant>> {
+        let mut mutants = Vec::new();
+        loop {
+            let number = next.fetch_add(1, Ordering::Relaxed);
+            let Some((file, Site { line, bytes, mistake })) = drawn.get(number).cloned() else { return Ok(mutants) };
+            let code = project.source(&file)?[bytes].split_whitespace().collect::<Vec<_>>().join(" ");
+            let mutant = Mutant { number, file, line, code, mistake, fate: hunter.hunt(number)? };
+            progress.aside(|| eprintln!("{}", mutant.line()));
+            progress.advance(1);
+            mutants.push(mutant);
+        }
+    };
+    let jobs = options.jobs.map_or_else(std::thread::available_parallelism, Ok)?;
+    let hunted: anyhow::Result<Vec<_>> = std::thread::scope(|scope| {
+        let threads: Vec<_> = (0..jobs.get()).map(|_| scope.spawn(hunt)).collect();
+        threads.into_iter().map(|thread| thread.join().expect("no hunt panics")).collect()
+    });
+    let mut mutants: Vec<Mutant> = hunted?.into_iter().flatten().collect();
+    mutants.sort_by(|a, b| (&a.file, a.line).cmp(&(&b.file, b.line)));
     Ok(Report { sim: sim.to_owned(), mutants })
 }
 
@@ -76,7 +96,8 @@ fn candidates(project: &Project, executed: &Lines, within: &Path) -> anyhow::Res
     Ok(candidates)
 }
 
-/// Draws sites with equal chances. A site that overlaps an earlier one is passed over.
+/// Draws sites with equal chances. A site that overlaps an earlier one is passed over. They stay in the order of the draw,
+/// so the first results of a hunt are a fair sample too.
 fn draw(mut candidates: Vec<(PathBuf, Site)>, options: &Options) -> Vec<(PathBuf, Site)> {
     let mut random = ChaCha8Rng::seed_from_u64(options.sample);
     let mut drawn: Vec<(PathBuf, Site)> = Vec::new();
@@ -87,7 +108,6 @@ fn draw(mut candidates: Vec<(PathBuf, Site)>, options: &Options) -> Vec<(PathBuf
             drawn.push((file, site));
         }
     }
-    drawn.sort_by(|(file, site), (other_file, other)| (file, site.line).cmp(&(other_file, other.line)));
     drawn
 }
 

@@ -28,17 +28,26 @@ pub struct Mutant {
     pub fate: Fate,
 }
 
+impl Mutant {
+    /// The mutant and its fate.
+    pub fn line(&self) -> String {
+        let Self { number, file, line, code, mistake, fate } = self;
+        let fate = match fate {
+            Fate::Noticed { cpu_seconds, how } => format!("after {cpu_seconds:.1} s: {how}"),
+            Fate::ChangesRuns => "changes runs".into(),
+            Fate::ChangesNoRun => "changes no run".into(),
+            Fate::NotReached => "not reached".into(),
+        };
+        format!("{number:>5}  {}:{line}  {}: {code:.100}  [{fate}]", file.display(), mistake.name())
+    }
+}
+
 impl Report {
     /// Lists the mutants with such a fate, and returns how many there are.
     fn section(&self, f: &mut fmt::Formatter<'_>, title: &str, has: fn(&Fate) -> bool) -> Result<usize, fmt::Error> {
         let mutants: Vec<&Mutant> = self.mutants.iter().filter(|mutant| has(&mutant.fate)).collect();
         writeln!(f, "{title}: {}", mutants.len())?;
-        for Mutant { number, file, line, code, mistake, fate } in &mutants {
-            writeln!(f, "{number:>5}  {}:{line}  {}: {code:.100}", file.display(), mistake.name())?;
-            if let Fate::Noticed { cpu_seconds, how } = fate {
-                writeln!(f, "       after {cpu_seconds:.1} s: {how}")?;
-            }
-        }
+        mutants.iter().try_for_each(|mutant| writeln!(f, "{}", mutant.line()))?;
         writeln!(f)?;
         Ok(mutants.len())
     }
@@ -47,6 +56,7 @@ impl Report {
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let noticed = self.section(f, "Noticed", |fate| matches!(fate, Fate::Noticed { .. }))?;
+        self.section(f, "Not reached in the time", |fate| *fate == Fate::NotReached)?;
         self.section(f, "Survived, and changed no run", |fate| *fate == Fate::ChangesNoRun)?;
         let changing =
             noticed + self.section(f, "Survived, though they changed runs", |fate| *fate == Fate::ChangesRuns)?;

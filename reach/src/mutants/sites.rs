@@ -13,6 +13,9 @@ use syn::{BinOp, Expr, Stmt};
 /// The variable of the environment that switches one mutant on, by its number.
 pub const SWITCH: &str = "MUTANT";
 
+/// When a mutant could first make a difference in a process, the process prints this and the number on standard error.
+pub const REACHED: &str = "reached mutant ";
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Site {
     pub line: usize,
@@ -49,15 +52,22 @@ pub fn mutate(source: &str, mut sites: Vec<(usize, &Site)>) -> String {
     sites.sort_by_key(|(_, site)| site.bytes.start);
     let (mut mutated, mut from) = (String::new(), 0);
     for (number, Site { bytes, mistake, .. }) in sites {
-        let on = format!(
-            "({{ static ON: ::std::sync::LazyLock<bool> = ::std::sync::LazyLock::new(|| \
-             ::std::env::var(\"{SWITCH}\").is_ok_and(|number| number == \"{number}\")); *ON }})"
-        );
+        let once = |value: String| {
+            format!("({{ static ONCE: ::std::sync::LazyLock<bool> = ::std::sync::LazyLock::new(|| {value}); *ONCE }})")
+        };
+        let is_on = once(format!("::std::env::var(\"{SWITCH}\").is_ok_and(|number| number == \"{number}\")"));
+        let tell = once(format!("{{ eprintln!(\"{REACHED}{number}\"); true }}"));
+        let on = format!("({tell} && {is_on})");
         let code = &source[bytes.clone()];
         mutated.push_str(&source[from..bytes.start]);
         let switched = match mistake {
             Mistake::NegatedCondition => format!("({on} != ({code}))"),
-            Mistake::DroppedCondition { value } => format!("(if {on} {{ {value} }} else {{ {code} }})"),
+            // It makes a difference only where the condition has the other value.
+            Mistake::DroppedCondition { value } => {
+                format!(
+                    "(if {is_on} {{ {value} }} else if ({code}) == {value} {{ {value} }} else {{ {tell} != {value} }})"
+                )
+            }
             Mistake::OffByOne { becomes } => format!("(if {on} {{ {becomes} }} else {{ {code} }})"),
             Mistake::SkippedCall => format!("if !{on} {{ {code} }}"),
         };
@@ -202,9 +212,12 @@ mod tests {
         syn::parse_file(&mutated).unwrap();
         assert_eq!(mutated.lines().count(), SOURCE.lines().count());
         assert!(
-            mutated.contains(r#"number == "8")); *ON }) { (a as u64) < (3) } else { a as u64 <= 3 })"#),
+            mutated.contains(r#"number == "8")); *ONCE })) { (a as u64) < (3) } else { a as u64 <= 3 })"#),
             "{mutated}"
         );
-        assert!(mutated.contains(r#"number == "7")); *ON }) { true } else { b != a })"#), "{mutated}");
+        assert!(
+            mutated.contains(r#"number == "7")); *ONCE }) { true } else if (b != a) == true { true }"#),
+            "{mutated}"
+        );
     }
 }
