@@ -63,7 +63,7 @@ impl Draw<'_> {
                     view: View { table: name, columns, filter, is_materialized: self.percent(50) },
                 }
             }
-            8 => Command::Refresh { view: *self.any(database.views.keys())?, with_data: self.percent(70) },
+            8 => Command::Refresh { view: *self.any(database.views.keys())?, with_data: self.percent(50) },
             9..11 => Command::DropView { name: *self.any(database.views.keys())?, is_materialized: self.percent(50) },
             11 => self.create_domain(),
             12..15 => {

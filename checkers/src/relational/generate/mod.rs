@@ -158,8 +158,16 @@ impl Draw<'_> {
         if table.rows.len() < 3 && self.percent(55) {
             return self.insert(name, &table);
         }
-        // Now and then, a statement names a table that does not exist.
-        let name = if self.percent(1) { 0 } else { name };
+        // A view without data is rare, so it is asked for while it lasts.
+        let empty = database.views.iter().find(|(_, stored)| stored.view.is_materialized && stored.rows.is_none());
+        if let Some((view, _)) = empty.filter(|_| self.percent(10)) {
+            return Some(Command::SelectView(*view));
+        }
+        // Now and then, a query names a table that does not exist. The model would stop there, before it has seen whether
+        // another kind of statement is valid SQL.
+        if self.percent(1) {
+            return Some(Command::Select { table: 0, filter: None });
+        }
         Some(match self.below(100) {
             0..42 => self.write(name, &table)?,
             42..50 => Command::Select { table: name, filter: self.maybe(80, |draw| draw.condition(&table, None)) },
