@@ -4,6 +4,7 @@
 //! record. But if a later record says that the log was durable beyond that point, the bad record is damage. It must not
 //! pass for the end, because what was committed would vanish silently.
 
+use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use super::record::{
@@ -30,6 +31,8 @@ pub(super) struct Segment<F> {
     pub start: Lsn,
     /// All records before this LSN are known to be durable.
     synced: AtomicU64,
+    /// The error of the first sync that has failed.
+    failure: OnceLock<disk::Error>,
 }
 
 /// What the records of the last log say.
@@ -48,7 +51,14 @@ impl<F: File> Segment<F> {
     pub fn create<D: Disk<File = F>>(directory: &Directory<D>, number: u64, start: Lsn) -> Result<Self, Error> {
         let name = Directory::<D>::log(number);
         let file = directory.create(&name, &file_header(number, start))?;
-        Ok(Self { file, path: directory.file(&name), number, start, synced: AtomicU64::new(start) })
+        Ok(Self {
+            file,
+            path: directory.file(&name),
+            number,
+            start,
+            synced: AtomicU64::new(start),
+            failure: OnceLock::new(),
+        })
     }
 
     pub fn open<D: Disk<File = F>>(directory: &Directory<D>, number: u64) -> Result<Self, Error> {
@@ -65,7 +75,7 @@ impl<F: File> Segment<F> {
             let reason = "this is not a log of pages, or one of another version".to_owned();
             return Err(Error::Corrupt { path, offset: 0, reason });
         };
-        Ok(Self { file, path, number, start, synced: AtomicU64::new(start) })
+        Ok(Self { file, path, number, start, synced: AtomicU64::new(start), failure: OnceLock::new() })
     }
 
     fn offset(&self, lsn: Lsn) -> u64 {
@@ -113,10 +123,22 @@ impl<F: File> Segment<F> {
     /// Makes the records before an LSN durable, all of which are written.
     pub fn sync(&self, end: Lsn) -> Result<(), Error> {
         if self.synced() < end {
-            self.file.sync()?;
+            self.sync_file()?;
             self.synced.fetch_max(end, Ordering::AcqRel);
         }
         Ok(())
+    }
+
+    /// The operating system reports lost writes only once, so a sync that succeeds after a failed one promises nothing. A batch
+    /// can ask for such a sync if it has begun before the flush of another thread failed.
+    fn sync_file(&self) -> Result<(), Error> {
+        if let Err(error) = self.file.sync() {
+            if Error::from(error.clone()).is_full() {
+                return Err(error.into());
+            }
+            self.failure.get_or_init(|| error);
+        }
+        self.failure.get().map_or(Ok(()), |error| Err(error.clone().into()))
     }
 
     /// Reads bytes until `decode` accepts them, or until two reads agree.
