@@ -5,6 +5,7 @@
 
 use engine::sql::types::Value;
 use engine::sql::{self, Output};
+use serde::Serialize;
 
 /// What a right clock says when [`Client::now`] is 0, in milliseconds since 1970.
 pub const BEGINNING_MS: u64 = 1_700_000_000_000;
@@ -42,6 +43,77 @@ pub trait Client {
     /// result is [`Failure::Unknown`], unless the implementation finds out the outcome.
     async fn execute(&mut self, sql: &str, params: &[Value]) -> Result<Executed, Failure>;
     async fn sleep(&mut self, duration_us: u64);
+    /// Waits until the client has a session for [`Client::send`]. Returns the id under which the nodes know that session.
+    async fn open_session(&mut self) -> u64 {
+        self.id()
+    }
+    /// Sends statements without parameters, and gets their results as texts. A client of PostgreSQL's protocol sends them once,
+    /// in one message, as a driver does. By default they are [executed](Client::execute) one by one.
+    async fn send(&mut self, sql: &str) -> Answer {
+        let (mut answer, mut results) = (Answer::new(Ok(Vec::new())), Vec::new());
+        for statement in sql::client::statements(sql) {
+            match self.execute(statement, &[]).await {
+                Ok(Executed { output, snapshot, committed }) => {
+                    (answer.snapshot, answer.committed) =
+                        (snapshot.or(answer.snapshot), committed.or(answer.committed));
+                    results.push(Rows::of(output));
+                }
+                Err(failure) => return Answer { result: Err(failure), ..answer },
+            }
+        }
+        Answer { result: Ok(results), ..answer }
+    }
+}
+
+/// The answer to [`Client::send`].
+#[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
+pub struct Answer {
+    /// A result for each statement.
+    pub result: Result<Vec<Rows>, Failure>,
+    /// Whether a transaction block is open now. `None` if the client cannot tell.
+    pub is_in_transaction: Option<bool>,
+    /// As in [`Executed`].
+    pub snapshot: Option<u64>,
+    pub committed: Option<u64>,
+}
+
+impl Answer {
+    pub fn new(result: Result<Vec<Rows>, Failure>) -> Self {
+        Self { result, is_in_transaction: None, snapshot: None, committed: None }
+    }
+}
+
+/// The result of a statement, as texts.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct Rows {
+    /// Empty if the statement returns no rows.
+    pub columns: Vec<String>,
+    /// `None` is NULL.
+    pub rows: Vec<Vec<Option<String>>>,
+    /// What PostgreSQL says of a complete statement, like `UPDATE 1`.
+    pub tag: String,
+}
+
+impl Rows {
+    pub fn of(output: Output) -> Self {
+        let text = |value: Value| (value != Value::Null).then(|| value.to_string());
+        let count = if let Output::Select { rows, .. } = &output { rows.len() } else { 0 };
+        let tag = engine_postgres::tag("", &output, count);
+        match output {
+            Output::Select { columns, rows } | Output::Returning { columns, rows, .. } => Self {
+                columns: columns.into_iter().map(|column| column.name).collect(),
+                rows: rows.into_iter().map(|row| row.into_iter().map(text).collect()).collect(),
+                tag,
+            },
+            Output::Explain { text } => {
+                let rows = text.lines().map(|line| vec![Some(line.to_owned())]).collect();
+                Self { columns: vec!["QUERY PLAN".to_owned()], rows, tag }
+            }
+            _ => Self { tag, ..Self::default() },
+        }
+    }
 }
 
 #[derive(Clone, Debug, PartialEq)]

@@ -298,6 +298,7 @@ mod tests {
             whole: false,
             register: Some((0, input, output)),
             body: Body::default(),
+            transcript: None,
         }
     }
 

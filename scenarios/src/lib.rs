@@ -5,6 +5,8 @@
 //! trait and never the simulator, so the same programs can run against a real cluster. The [`Recorder`] keeps what
 //! clients saw, and [`judge()`] passes it to the checkers that fit the workload.
 //!
+//! A user's own tables, transactions and rules come from a scenario [`file`](mod@file).
+//!
 //! This crate does no I/O. The simulator runs the scenarios.
 
 mod ballast;
@@ -12,6 +14,7 @@ mod client;
 mod draw;
 mod fate;
 mod faults;
+pub mod file;
 mod judge;
 pub mod knobs;
 mod overrides;
@@ -25,12 +28,13 @@ mod validate;
 mod workloads;
 
 pub use ballast::Ballast;
-pub use client::{BEGINNING_MS, Client, Executed, Failure};
+pub use client::{Answer, BEGINNING_MS, Client, Executed, Failure, Rows};
 pub use draw::{Overrides, expand, regions};
 pub use engine::storage::AnyStorage;
 pub use fate::{DiskFate, End, Fate, MessageFate, MessageKind};
 pub use faults::{
-    Activity, Damage, FAULT_RECORD, FAULTS_HEADER, Fault, FaultKind, Later, Partition, Side, Target, When, World,
+    Activity, Aim, Damage, FAULT_RECORD, FAULTS_HEADER, Fault, FaultChoice, FaultClass, FaultKind, Later, Partition,
+    Side, Target, When, World,
 };
 pub use judge::{CheckResult, Verdict, judge};
 pub use protocol::{Protocol, ProtocolKind, Style};
@@ -40,7 +44,7 @@ pub use scenario::{
 };
 pub use sim_hardware::streams;
 pub use storage::{Replacement, StorageOptions};
-pub use validate::{Error, MAX_CLIENTS, MAX_NODES, MAX_STEPS};
+pub use validate::{Error, MAX_CLIENTS, MAX_NODES, MAX_STATEMENTS, MAX_STEPS};
 pub use workloads::{
     FinalRead, Guard, Isolation, MicroOperation, Number, OnDelete, Operation, RowOperation, SchemaChange, Setup,
     SetupError, Start, Way, Workload, WorkloadKind, run_client, run_final, run_oldest, run_setup, run_write,

@@ -8,15 +8,21 @@ use crate::Overrides;
 impl fmt::Display for Overrides {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         // Without `..`, the compiler finds an option that is missing here.
-        let Self { scenario, nodes, clients, ops, faults, mode, protocol } = self;
+        let Self { scenario, nodes, clients, ops, faults, mode, protocol, fault_classes, duration_us, file, isolation } =
+            self;
+        let classes =
+            fault_classes.as_ref().map(|all| all.iter().map(ToString::to_string).collect::<Vec<_>>().join(","));
+        let file = file.as_ref().map(|file| for_shell(file.path()));
         let options = [
-            ("scenario", scenario.map(|scenario| scenario.to_string())),
+            ("scenario", file.or(scenario.map(|scenario| scenario.to_string()))),
             ("nodes", nodes.map(|nodes| nodes.to_string())),
             ("clients", clients.map(|clients| clients.to_string())),
             ("ops", ops.map(|ops| ops.to_string())),
-            ("faults", faults.map(|faults| faults.to_string())),
+            ("faults", classes.or(faults.map(|faults| faults.to_string()))),
             ("mode", mode.map(|mode| mode.to_string())),
             ("protocol", protocol.map(|protocol| protocol.to_string())),
+            ("duration", duration_us.map(|us| format!("{}s", us as f64 / 1e6))),
+            ("isolation", isolation.map(|level| level.to_string().replace(' ', "-"))),
         ];
         for (name, value) in options {
             if let Some(value) = value {
@@ -24,5 +30,14 @@ impl fmt::Display for Overrides {
             }
         }
         Ok(())
+    }
+}
+
+/// A path as one word of a shell.
+fn for_shell(path: &str) -> String {
+    if path.chars().all(|c| c.is_alphanumeric() || "/._-".contains(c)) {
+        path.to_owned()
+    } else {
+        format!("'{}'", path.replace('\'', "'\\''"))
     }
 }

@@ -98,8 +98,22 @@ impl Style {
 }
 
 impl Protocol {
+    /// Without any habit.
+    pub(crate) const PLAIN: Self = Self {
+        styles: BTreeSet::new(),
+        split_ppm: 0,
+        slow_ppm: 0,
+        cancel_ppm: 0,
+        disconnect_ppm: 0,
+        error_ppm: 0,
+        timeout_ms: None,
+    };
+
     /// For the summary of a scenario.
     pub(crate) fn describe(&self) -> String {
+        if *self == (Self { disconnect_ppm: self.disconnect_ppm, ..Self::PLAIN }) {
+            return format!("PostgreSQL's; cut off {}", percent(self.disconnect_ppm));
+        }
         let styles: Vec<String> = self.styles.iter().map(|style| format!(", {style:?}").to_lowercase()).collect();
         let [split, slow, cancel, disconnect, error] =
             [self.split_ppm, self.slow_ppm, self.cancel_ppm, self.disconnect_ppm, self.error_ppm].map(percent);
@@ -150,7 +164,11 @@ impl Scenario {
 
     pub(crate) fn validate_protocol(&self) -> Result<(), Error> {
         let Some(protocol) = self.protocol() else { return Ok(()) };
-        if let Some(reason) = self.obstacle_to_protocol() {
+        if self.application().is_some() {
+            if *protocol != (Protocol { disconnect_ppm: protocol.disconnect_ppm, ..Protocol::PLAIN }) {
+                return Err(error("protocol", "the clients of a scenario file have no habit but disconnect_ppm"));
+            }
+        } else if let Some(reason) = self.obstacle_to_protocol() {
             return Err(error("protocol", reason));
         }
         let rates = [

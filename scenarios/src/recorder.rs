@@ -4,6 +4,7 @@
 //! the client never hears of the operation again: failed until the client sends something that could commit, and
 //! unknown afterwards. So a client can be stopped at any time by dropping its future, and its record is still right.
 
+use crate::file::transcript::{Ending, Transcript};
 use crate::workloads::Belief;
 use checkers::OperationRef;
 use checkers::history::{Micro, Operation, Outcome, Transaction};
@@ -52,6 +53,8 @@ pub(crate) struct Attempt {
     pub(crate) register: Option<(u64, Op, Option<Ret>)>,
     /// The statements, if the operation is a transaction on shared tables.
     pub(crate) body: Body,
+    /// The statements, if the operation is a script of a scenario file.
+    pub(crate) transcript: Option<Box<Transcript>>,
 }
 
 /// An operation as text.
@@ -218,6 +221,9 @@ impl Recorder {
                 attempt.transaction;
             let text = match &attempt.register {
                 Some((key, asked, answer)) => call(*key, asked, answer.as_ref()),
+                None if let Some(transcript) = &attempt.transcript => {
+                    transcript.statements.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ")
+                }
                 None if attempt.body.statements.is_empty() => {
                     operations.iter().map(micro).collect::<Vec<_>>().join(", ")
                 }
@@ -252,7 +258,7 @@ impl Recorder {
     }
 
     /// Numbers the operations from 1 in the order of invocation. These are their ids in the history.
-    fn by_name(&self) -> impl Iterator<Item = (u64, &Attempt)> {
+    pub(crate) fn by_name(&self) -> impl Iterator<Item = (u64, &Attempt)> {
         let mut attempts: Vec<&Attempt> = self.attempts.iter().collect();
         attempts.sort_by_key(|attempt| (attempt.transaction.invoke, attempt.transaction.client));
         (1..).zip(attempts)
@@ -304,7 +310,17 @@ impl Recorder {
             sqlstate: error.state.code().to_owned(),
             error: error.to_string(),
         });
-        failed.collect()
+        let of_files = self.by_name().filter_map(|(_, attempt)| {
+            let Transcript { statements, ending, .. } = attempt.transcript.as_deref()?;
+            let (place, error) = ending.as_ref()?.own_failure()?;
+            let (sql, sqlstate) = match (ending, statements.last()) {
+                (Some(Ending::Error { error, .. }), Some(sent)) => (sent.sql.clone(), error.state.code()),
+                _ => ("a command of the script".to_owned(), ""),
+            };
+            let (client, error) = (attempt.transaction.client, format!("{place}: {error}"));
+            Some(FailedStatement { client, sql, sqlstate: sqlstate.to_owned(), error })
+        });
+        failed.chain(of_files).collect()
     }
 
     pub fn stats(&self) -> Stats {

@@ -228,6 +228,22 @@ impl Scenario {
             || steps.any(|step| matches!(&step.operation, Operation::Script { statements } if reads_clock(statements)))
     }
 
+    /// The tables, transactions and rules of its scenario file, if it has one.
+    pub fn application(&self) -> Option<&crate::file::Application> {
+        if let Workload::File { application, .. } = &self.workload { Some(application) } else { None }
+    }
+
+    /// Whether the run ends with the checks that read all data, such as the comparison of the replicas. After a large setup they
+    /// cost more than the rest of the run, so only one seed in 16 has them.
+    pub fn checks_all_data(&self) -> bool {
+        self.seed % 16 == 2 || !self.application().is_some_and(crate::file::Application::is_large)
+    }
+
+    /// Whether the nodes start with a committed log.
+    pub fn starts_with_files(&self) -> bool {
+        self.engine.earlier_files || self.application().is_some()
+    }
+
     /// The number of steps of all clients together.
     pub fn operations(&self) -> usize {
         self.clients.iter().map(|client| client.steps.len()).sum()

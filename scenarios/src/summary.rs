@@ -2,6 +2,7 @@
 
 use crate::faults::{FaultKind, Us};
 use crate::scenario::{Latency, Mode, Scenario};
+use crate::workloads::Operation;
 use std::collections::BTreeMap;
 
 impl Scenario {
@@ -40,19 +41,17 @@ impl Scenario {
     fn describe_clients(&self) -> String {
         let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
         for step in self.clients.iter().flat_map(|client| &client.steps) {
-            *counts.entry(step.operation.name()).or_default() += 1;
+            let name = if let Operation::Run { name, .. } = &step.operation { name } else { step.operation.name() };
+            *counts.entry(name).or_default() += 1;
         }
         let mut counts: Vec<(&str, usize)> = counts.into_iter().collect();
         counts.sort_by_key(|&(name, count)| (std::cmp::Reverse(count), name));
         let counts: Vec<String> = counts.into_iter().map(|(name, count)| format!("{count} {name}")).collect();
-        format!(
-            "{} with {} operations ({}); they retry after {} ms, up to {}",
-            self.clients.len(),
-            self.operations(),
-            counts.join(", "),
-            self.client_timeout_ms,
-            times(u64::from(self.patience)),
-        )
+        let timeout = match self.application() {
+            Some(_) => format!("give a connection up after {} ms", self.client_timeout_ms),
+            None => format!("retry after {} ms, up to {}", self.client_timeout_ms, times(u64::from(self.patience))),
+        };
+        format!("{} with {} operations ({}); they {timeout}", self.clients.len(), self.operations(), counts.join(", "))
     }
 
     fn describe_nodes(&self) -> String {

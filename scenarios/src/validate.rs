@@ -4,8 +4,10 @@
 
 use crate::fate::{End, Fate, MessageFate};
 use crate::faults::{Fault, Side, Visitor, When};
+use crate::file::Application;
 use crate::knobs;
 use crate::scenario::{ClientProgram, DiskOptions, EngineOptions, Latency, NetworkOptions, Scenario};
+use crate::storage::StorageOptions;
 use crate::workloads::{Number, Operation, Workload};
 use std::collections::BTreeSet;
 use std::fmt::Display;
@@ -36,10 +38,12 @@ pub const MAX_CLIENTS: u32 = 1_024;
 /// Of all clients together.
 pub const MAX_STEPS: usize = 1_000_000;
 pub(crate) const MAX_FAULTS: usize = 10_000;
+/// Faults that send SQL. Each needs an id for its client.
+pub const MAX_STATEMENTS: usize = 400;
 const MAX_FATES: usize = 1_000_000;
 const MAX_KEYS: u32 = 100_000;
 /// Each client has a limited number of unique values, see [`Operation`]. Its steps must not use them up.
-const MAX_STEPS_PER_CLIENT: usize = 100_000;
+pub(crate) const MAX_STEPS_PER_CLIENT: usize = 100_000;
 const MAX_CONFLICT_RETRIES: u32 = 5;
 
 impl Scenario {
@@ -85,9 +89,12 @@ impl Scenario {
         if let Err((field, reason)) = self.workload.definition().validate() {
             return Err(error(&format!("workload.{kind}.{field}"), reason));
         }
+        self.validate_large_setup()?;
         self.validate_clients()?;
         self.validate_protocol()?;
         within("faults.length", self.faults.len(), 0..=MAX_FAULTS)?;
+        let statements = self.faults.iter().filter(|fault| matches!(fault.kind, crate::FaultKind::Statement { .. }));
+        within("faults: statements", statements.count(), 0..=MAX_STATEMENTS)?;
         let clients: BTreeSet<u32> = self.clients.iter().map(|client| client.id).collect();
         for (i, fault) in self.faults.iter().enumerate() {
             let place = Place { field: format!("faults[{i}]"), nodes: self.nodes, clients: &clients };
@@ -110,13 +117,26 @@ impl Scenario {
         if self.engine.earlier_files && !self.joiners().is_empty() {
             return Err(error("faults", "the disk of a joiner is empty, but `engine.earlier_files` fills all disks"));
         }
+        if self.application().is_some() && !self.joiners().is_empty() {
+            return Err(error("faults", "the disk of a joiner is empty, but the setup fills all disks"));
+        }
+        Ok(())
+    }
+
+    fn validate_large_setup(&self) -> Result<(), Error> {
+        let has_store = matches!(self.engine.storage, StorageOptions::BTree { page_size: Application::PAGE_SIZE, .. });
+        if self.application().is_some_and(Application::is_large) && !(has_store && self.engine.log_margin.is_some()) {
+            let reason =
+                "a large setup is not in the log: it needs a B+ tree with pages of 4096 bytes, and a log_margin";
+            return Err(error("engine", reason));
+        }
         Ok(())
     }
 
     fn validate_clients(&self) -> Result<(), Error> {
         within("clients.length", self.clients.len(), 1..=MAX_CLIENTS as usize)?;
         let mut ids = BTreeSet::new();
-        let mut steps = 0;
+        let (mut steps, mut serials) = (0, BTreeSet::new());
         for (i, ClientProgram { id, steps: program }) in self.clients.iter().enumerate() {
             within(&format!("clients[{i}].id"), *id, 1..=MAX_CLIENTS)?;
             if !ids.insert(id) {
@@ -129,6 +149,13 @@ impl Scenario {
                 let field = || format!("clients[{i}].steps[{j}]");
                 if step.think_us > DAY_US {
                     return Err(error(&format!("{}.think_us", field()), "longer than a day"));
+                }
+                if matches!(step.operation, Operation::Run { serial, .. } if serial >> 62 > 0 || !serials.insert(serial))
+                {
+                    return Err(error(
+                        &format!("{}.do", field()),
+                        "its serial is too large, or that of another transaction",
+                    ));
                 }
                 self.workload.accepts(&step.operation).map_err(|reason| error(&format!("{}.do", field()), reason))?;
             }
@@ -155,7 +182,7 @@ impl Workload {
             operation.clone().for_each_number_mut(&mut check);
         }
         known?;
-        operation.check()
+        operation.check().and_then(|()| self.definition().accepts(operation))
     }
 }
 

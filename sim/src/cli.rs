@@ -1,12 +1,14 @@
 //! The command line of `sim`. It plays single universes and replays traces; other modules define the other subcommands.
 
+use std::cell::OnceCell;
 use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-use anyhow::{Context, bail};
+use anyhow::{Context, anyhow, bail};
 use clap::{Args, CommandFactory, Parser, Subcommand};
-use scenarios::{FaultsMode, Mode, Overrides, ProtocolKind, WorkloadKind};
+use scenarios::file::{IsolationLevel, parse_duration};
+use scenarios::{FaultChoice, Mode, Overrides, ProtocolKind, WorkloadKind};
 use sim_core::saved::Saved;
 use sim_core::trace::Trace;
 use sim_core::{Purpose, System, digest, isolation, report};
@@ -14,8 +16,10 @@ use sim_core::{Purpose, System, digest, isolation, report};
 use crate::explain::inspect::cli::Inspect;
 use crate::logging;
 use crate::model;
+use crate::own::{self, Own};
 use crate::search::sweep::cli::{MergeArguments, SweepArguments, run_merge, run_sweep};
 use crate::systems::{Kind, Offered, with_system};
+use crate::travel::Travel;
 
 /// Simulates a cluster of the Orrery database, injects faults into its disks, network and clocks, and judges its
 /// answers.
@@ -31,8 +35,8 @@ struct Cli {
     run: Run,
 }
 
-const AFTER_HELP: &str = "Exit codes: 0 pass, 1 safety, 2 usage or machine, 3 liveness, 4 determinism, 5 vacuous (nothing was tested), \
-6 a checker gave up, 7 panic.\n\nExamples:\n  sim --seed 1\n  sim --seed 1 --scenario bank --faults none\n  \
+const AFTER_HELP: &str = "Exit codes: 0 pass, 1 safety or a rule of your scenario file, 2 usage or machine, 3 liveness, 4 determinism, 5 vacuous (nothing was tested), \
+6 a checker gave up, 7 panic.\n\nExamples:\n  sim --seed 1\n  sim --seed 1 --scenario bank --faults none\n  sim new shop.toml\n  sim levels shop.toml\n  \
 sim sweep --seeds 0..1000\n  sim sweep --seeds 0..1000 --shard 1/4 --out 1.json\n  sim merge *.json\n  sim replay failures/7291.json";
 
 #[derive(Subcommand)]
@@ -49,6 +53,10 @@ enum Command {
     },
     #[command(flatten)]
     Inspect(Inspect),
+    #[command(flatten)]
+    Travel(Travel),
+    #[command(flatten)]
+    Own(Own),
     /// Play many universes in parallel
     Sweep(SweepArguments),
     /// Merge the results of several sweeps, as if one process had played all seeds
@@ -83,8 +91,14 @@ pub(crate) struct Fixed {
     /// What to simulate [default: the seed decides, and mostly draws the cluster]
     #[arg(long, value_enum)]
     pub(crate) system: Option<Kind>,
-    #[arg(long, value_name = "NAME", help = format!("Play this scenario: {}", WorkloadKind::ALL.map(WorkloadKind::name).join(", ")))]
-    scenario: Option<WorkloadKind>,
+    #[arg(long, value_name = "NAME|FILE", value_parser = chosen, help = format!("Play a scenario file, or this workload: {}", WorkloadKind::ALL.map(WorkloadKind::name).join(", ")))]
+    scenario: Option<Chosen>,
+    /// The isolation level of a scenario file: read-committed, snapshot or serializable
+    #[arg(long, value_name = "LEVEL")]
+    isolation: Option<IsolationLevel>,
+    /// For about how much virtual time the clients work and the faults come, like 30s
+    #[arg(long, value_name = "TIME", value_parser = |text: &str| parse_duration(text, Overrides::DURATIONS_US))]
+    duration: Option<u64>,
     /// Number of nodes in the cluster
     #[arg(long, value_parser = clap::value_parser!(u8).range(1..=i64::from(scenarios::MAX_NODES)))]
     nodes: Option<u8>,
@@ -94,9 +108,9 @@ pub(crate) struct Fixed {
     /// Number of operations of all clients together
     #[arg(long, value_parser = clap::value_parser!(u32).range(1..=scenarios::MAX_STEPS as i64))]
     ops: Option<u32>,
-    /// How many kinds of faults can happen [default: full]
-    #[arg(long, value_name = "none|light|full")]
-    faults: Option<FaultsMode>,
+    /// How many kinds of random faults can happen, or which: a list like crash,disk of those in `sim faults` [default: full]
+    #[arg(long, value_name = "none|light|full|CLASSES")]
+    faults: Option<FaultChoice>,
     /// What faults may destroy: recoverable (a quorum keeps good copies, and the cluster must recover) or unrestricted
     /// (any disk, and only safety is checked)
     #[arg(long, value_name = "MODE")]
@@ -105,6 +119,20 @@ pub(crate) struct Fixed {
     /// sql is always native
     #[arg(long, value_name = "native|postgres")]
     protocol: Option<ProtocolKind>,
+    /// A scenario file is read only once.
+    #[arg(skip)]
+    options: OnceCell<Overrides>,
+}
+
+#[derive(Clone)]
+enum Chosen {
+    Workload(WorkloadKind),
+    File(PathBuf),
+}
+
+fn chosen(text: &str) -> Result<Chosen, String> {
+    let is_path = text.contains(['.', '/']) || Path::new(text).is_file();
+    text.parse().map(Chosen::Workload).or_else(|why| if is_path { Ok(Chosen::File(text.into())) } else { Err(why) })
 }
 
 #[derive(Args)]
@@ -116,14 +144,43 @@ struct Log {
 }
 
 impl Fixed {
-    pub(crate) fn options(&self) -> Overrides {
-        let Self { system: _, scenario, nodes, clients, ops, faults, mode, protocol } = *self;
-        Overrides { scenario, nodes, clients, ops: ops.map(|ops| ops as usize), faults, mode, protocol }
+    pub(crate) fn options(&self) -> anyhow::Result<&Overrides> {
+        let Self {
+            system: _,
+            ref scenario,
+            isolation,
+            duration,
+            nodes,
+            clients,
+            ops,
+            ref faults,
+            mode,
+            protocol,
+            ref options,
+        } = *self;
+        if let Some(options) = options.get() {
+            return Ok(options);
+        }
+        let overrides = Overrides {
+            scenario: if let Some(Chosen::Workload(kind)) = scenario { Some(*kind) } else { None },
+            file: if let Some(Chosen::File(path)) = scenario { Some(own::load(path)?) } else { None },
+            ops: ops.map(|ops| ops as usize),
+            faults: faults.as_ref().map(|choice| choice.mode),
+            fault_classes: faults.as_ref().and_then(|choice| choice.classes.clone()),
+            duration_us: duration,
+            isolation,
+            nodes,
+            clients,
+            mode,
+            protocol,
+        };
+        overrides.check().map_err(|why| anyhow!(why))?;
+        Ok(options.get_or_init(|| overrides))
     }
 
     /// The overrides for the chosen system.
     pub(crate) fn of<S: Offered>(&self) -> anyhow::Result<S::Overrides> {
-        S::overrides(self.options())
+        S::overrides(self.options()?.clone())
     }
 }
 
@@ -132,6 +189,8 @@ pub fn main() -> ExitCode {
     let result = match cli.command {
         Some(Command::Replay { path, json, log }) => replay(&path, json, &log),
         Some(Command::Inspect(command)) => command.run(),
+        Some(Command::Travel(command)) => command.run(),
+        Some(Command::Own(command)) => command.run(),
         Some(Command::Sweep(arguments)) => run_sweep(arguments),
         Some(Command::Merge(arguments)) => run_merge(arguments),
         Some(Command::Model(arguments)) => model::run(&arguments),
@@ -151,7 +210,7 @@ fn run(run: &Run) -> anyhow::Result<u8> {
         Cli::command().print_help().context("cannot print the help")?;
         bail!("a seed is missing: try --seed 1");
     };
-    let kind = run.overrides.system.unwrap_or_else(|| Kind::drawn(seed, &run.overrides.options()));
+    let kind = run.overrides.system.unwrap_or(Kind::drawn(seed, run.overrides.options()?));
     with_system!(kind, S => run_seed::<S>(seed, run))
 }
 

@@ -6,7 +6,8 @@
 //! - [`play()`] plays one scenario and returns its [`report`].
 //! - [`search`] plays many scenarios and shrinks those that fail.
 //! - `model` explores all schedules of small Raft clusters.
-//! - [`explain`] tells people what happened in a run.
+//! - [`explain`] tells people what happened in a run, and `travel` lets them move through it.
+//! - `own` has the commands around scenario files.
 
 pub mod cli;
 pub mod explain;
@@ -14,10 +15,13 @@ pub mod host;
 mod logging;
 mod model;
 pub mod orrery;
+mod own;
 mod play;
 pub mod run;
 pub mod search;
 pub mod systems;
+mod table;
+mod travel;
 pub mod universe;
 
 pub use sim_hardware as hardware;

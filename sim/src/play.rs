@@ -5,14 +5,16 @@
 
 use std::rc::Rc;
 
+use scenarios::file::Logged;
 use scenarios::{Fate, Recorder, Scenario};
 use sim_core::isolation;
 pub use sim_core::isolation::resume_caught_panic;
 
 use crate::host::{stacks, thread_cpu_us};
+use crate::orrery::Orrery;
 use crate::run::film::Event;
 use crate::run::report::Report;
-use crate::universe::{self, Played, Watch};
+use crate::universe::{self, Direction, Played, Universe, Watch};
 
 /// In bytes. The simulator's own frames lie below those of a statement.
 const STACK: usize = stacks::ANY_STATEMENT + stacks::SHALLOW;
@@ -21,6 +23,10 @@ const STACK: usize = stacks::ANY_STATEMENT + stacks::SHALLOW;
 #[derive(Debug, Default)]
 pub struct Footage {
     pub film: Vec<Event>,
+    /// For each event of the film: the [step](sim_core::tasks::steps) in which it happened.
+    pub steps: Vec<u64>,
+    /// The committed log, if the run was filmed.
+    pub log: Vec<Logged>,
     /// The faults that random choices led to. A scenario with these fates and without rates goes the same way.
     pub decisions: Vec<Fate>,
     pub record: Recorder,
@@ -33,7 +39,32 @@ pub fn play(scenario: &Scenario) -> Report {
 
 /// Like [`play()`], but also returns the record of the clients and what `watch` asks for.
 pub fn watch(scenario: &Scenario, watch: Watch) -> (Report, Footage) {
-    isolation::on_new_thread(STACK, || play_here(scenario, watch))
+    isolation::on_new_thread(STACK, || play_here(scenario, watch, Direction::Through))
+        .expect("nothing has halted the run")
+}
+
+/// Plays a scenario for some steps, and looks at its universe. `None` if the run ends before.
+pub(crate) fn halt<T: Send>(
+    scenario: &Scenario,
+    steps: u64,
+    look: &(impl Fn(&Universe<Orrery>) -> T + Sync),
+) -> Option<T> {
+    isolation::on_new_thread(STACK, || {
+        let mut seen = None;
+        play_here(
+            scenario,
+            Watch::default(),
+            Direction::Halt { steps, look: &mut |universe| seen = Some(look(universe)) },
+        );
+        seen
+    })
+}
+
+/// Plays a scenario for some steps, and goes on with the random choices of another seed.
+pub(crate) fn branch(scenario: &Scenario, steps: u64, seed: u64) -> Report {
+    let played =
+        isolation::on_new_thread(STACK, || play_here(scenario, Watch::default(), Direction::Branch { steps, seed }));
+    played.expect("nothing has halted the run").0
 }
 
 /// Plays a scenario twice. If the two runs differ, the verdict is [`Determinism`](crate::verdict::Verdict::Determinism).
@@ -41,12 +72,27 @@ pub fn play_twice(scenario: &Scenario) -> Report {
     isolation::twice(|| play(scenario))
 }
 
-fn play_here(scenario: &Scenario, watch: Watch) -> (Report, Footage) {
+fn play_here(scenario: &Scenario, watch: Watch, direction: Direction<'_, Orrery>) -> Option<(Report, Footage)> {
     let start = thread_cpu_us();
     let shared = Rc::new(scenario.clone());
-    let played = isolation::catch(|| universe::run(shared, watch)).unwrap_or_else(universe::wreck);
-    let Played { outcome, digest, counts, pace, remarks, checks, story, probes, record, film, decisions, states } =
-        played;
+    let played = isolation::catch(|| universe::run_directed(shared, watch, direction))
+        .unwrap_or_else(|panic| Some(universe::wreck(panic)))?;
+    let Played {
+        outcome,
+        digest,
+        counts,
+        pace,
+        remarks,
+        checks,
+        story,
+        probes,
+        record,
+        film,
+        steps,
+        log,
+        decisions,
+        states,
+    } = played;
     let report = Report {
         seed: scenario.seed,
         scenario: scenario.name().to_string(),
@@ -62,7 +108,7 @@ fn play_here(scenario: &Scenario, watch: Watch) -> (Report, Footage) {
         states,
         cpu_us: thread_cpu_us() - start,
     };
-    (report, Footage { film, decisions, record })
+    Some((report, Footage { film, steps, log, decisions, record }))
 }
 
 #[cfg(test)]

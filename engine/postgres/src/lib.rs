@@ -48,3 +48,4 @@ pub use cancel::Canceller;
 pub use connection::{Admission, Connection, Effect};
 pub use embedded::Embedded;
 pub use options::gateway_options;
+pub use report::tag;

@@ -17,6 +17,8 @@ pub(super) struct Plan {
     weights: [u64; 4],
     /// How many percent of the operations only use the first quarter of the rows.
     hot: u64,
+    /// Chooses these rows, where their keys are not known.
+    hot_spot: u64,
     /// How many percent of the steps follow the previous one almost at once.
     burst: u64,
     /// The mean pause before all other steps.
@@ -48,10 +50,16 @@ pub(crate) struct Choices<'a> {
     /// Knows the schema that the client's earlier steps of generated SQL leave.
     pub(crate) generator: &'a mut Generator,
     hot: u64,
+    hot_spot: u64,
 }
 
 impl Plan {
-    pub(super) fn draw(record: &mut Record<64>, size: &Size, kind: Option<WorkloadKind>) -> Self {
+    pub(super) fn draw(
+        record: &mut Record<64>,
+        size: &Size,
+        kind: Option<WorkloadKind>,
+        given: Option<Workload>,
+    ) -> Self {
         let drawn = WorkloadKind::ALL[record.weighted(&WorkloadKind::ALL.map(WorkloadKind::weight))];
         // A history with many operations on few rows takes too long to check.
         let count = (record.range(2, 12) as u32).max(size.operations as u32 / 100);
@@ -63,11 +71,12 @@ impl Plan {
         let burst = record.choose(&[0, 50, 80, 95]);
         let few = record.range(2, 6) as u32;
         let variant = record.below(6) as usize;
-        let workload = kind.unwrap_or(drawn).draw(&DrawnData { count, few, balance, variant });
+        let workload = given.unwrap_or_else(|| kind.unwrap_or(drawn).draw(&DrawnData { count, few, balance, variant }));
+        let hot_spot = record.below(1 << 32);
         // With this mean, the pauses of a client fill the time until the horizon.
         let pauses = (size.share(1) as u64 * (100 - burst)).div_ceil(100).max(1);
         let definition = workload.definition();
-        Self { workload, definition, weights, hot, burst, pause_us: size.horizon_us / pauses }
+        Self { workload, definition, weights, hot, hot_spot, burst, pause_us: size.horizon_us / pauses }
     }
 
     pub(super) fn program(&self, id: u32, steps: usize, region: &mut Region<'_>) -> ClientProgram {
@@ -80,7 +89,7 @@ impl Plan {
         let burst = bytes.percent(self.burst);
         let think_us = if burst { bytes.range(0, 3_000) } else { bytes.range(0, 2 * self.pause_us) };
         let kind = bytes.weighted(&self.weights);
-        let mut choices = Choices { bytes, kind, client, step, generator, hot: self.hot };
+        let mut choices = Choices { bytes, kind, client, step, generator, hot: self.hot, hot_spot: self.hot_spot };
         Step { think_us, operation: self.definition.draw_operation(&mut choices) }
     }
 }
@@ -90,6 +99,11 @@ impl Choices<'_> {
     pub(crate) fn row(&mut self, count: u32) -> u32 {
         let hot = self.bytes.percent(self.hot);
         self.bytes.below(u64::from(if hot { count.div_ceil(4) } else { count })) as u32
+    }
+
+    /// Draws whether an operation uses the rows that the seed prefers. If so, returns a number that stands for them.
+    pub(crate) fn hot_spot(&mut self) -> Option<u64> {
+        self.bytes.percent(self.hot).then_some(self.hot_spot)
     }
 
     /// Draws a row other than `one`, unless there is no other.

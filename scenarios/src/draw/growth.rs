@@ -13,7 +13,7 @@ const PERCENT: u64 = 12;
 
 pub(super) fn add(scenario: &mut Scenario, size: &Size) {
     let mut record: Record<160> = Region::of_seed(scenario.seed, "growth", 0).record();
-    let can_grow = scenario.faults_mode == FaultsMode::Full && size.nodes > 1 && !scenario.engine.earlier_files;
+    let can_grow = scenario.faults_mode == FaultsMode::Full && size.nodes > 1 && !scenario.starts_with_files();
     if !record.percent(PERCENT) || !can_grow {
         return;
     }

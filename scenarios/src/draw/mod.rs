@@ -14,12 +14,14 @@ mod overlap;
 mod region;
 mod spill;
 
-use crate::faults;
+use crate::faults::{self, FaultClass};
+use crate::file::{IsolationLevel, ScenarioFile};
 use crate::knobs::{self, Knobs};
 use crate::protocol::ProtocolKind;
 use crate::scenario::{FaultsMode, Mode, Scenario};
 use crate::storage::StorageOptions;
 use crate::streams::stream;
+use crate::validate::MAX_STEPS_PER_CLIENT;
 use crate::workloads::WorkloadKind;
 use arbitrary::{Arbitrary, Unstructured};
 pub(crate) use clients::{Choices, DrawnData};
@@ -30,6 +32,8 @@ use region::{CLIENT, CLIENT_REGION, CLIENT_REGIONS, REGIONS};
 pub(crate) use region::{Record, Region};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
+use std::ops::RangeInclusive;
+use std::sync::Arc;
 
 /// The most operations that a seed draws. Only [`Overrides::ops`] makes a run longer.
 const MAX_DRAWN_OPERATIONS: u64 = 240;
@@ -52,6 +56,44 @@ pub struct Overrides {
     /// The workload `sql`, and runs with more than 20 clients, always have the native one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub protocol: Option<ProtocolKind>,
+    /// Random faults are only of these classes.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub fault_classes: Option<BTreeSet<FaultClass>>,
+    /// For about how long the clients work and the faults come, within [`Overrides::DURATIONS_US`].
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub duration_us: Option<u64>,
+    /// Takes the place of [`Overrides::scenario`]. The other overrides come before what the file says.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub file: Option<Arc<ScenarioFile>>,
+    /// For the clients of a scenario file.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub isolation: Option<IsolationLevel>,
+}
+
+impl Overrides {
+    pub const DURATIONS_US: RangeInclusive<u64> = 1_000_000..=3_600_000_000;
+
+    /// Checks that the overrides fit together. An error says what to change.
+    pub fn check(&self) -> Result<(), String> {
+        let Some(file) = &self.file else {
+            let refusal = "--isolation is for scenario files: a built-in workload chooses its own levels";
+            return self.isolation.map_or(Ok(()), |_| Err(refusal.to_owned()));
+        };
+        let (needs, all, path) = (file.needs(), file.under(self), file.path());
+        if all.nodes.is_some_and(|nodes| nodes < needs.nodes) {
+            return Err(format!("the faults of {path} need {} nodes: raise --nodes", needs.nodes));
+        }
+        if all.clients.is_some_and(|clients| clients < needs.clients) {
+            return Err(format!("the faults of {path} name client {}: raise --clients", needs.clients));
+        }
+        if all.ops.is_some_and(|ops| ops > MAX_STEPS_PER_CLIENT) {
+            return Err(format!("a scenario file runs at most {MAX_STEPS_PER_CLIENT} transactions: lower --ops"));
+        }
+        if self.protocol == Some(ProtocolKind::Native) {
+            return Err("the clients of a scenario file speak PostgreSQL's protocol: leave out --protocol".to_owned());
+        }
+        Ok(())
+    }
 }
 
 /// Returns the bytes of a seed. [`Scenario::arbitrary`](Arbitrary::arbitrary) draws the same scenario from them as
@@ -85,6 +127,12 @@ impl Scenario {
     }
 
     fn read(input: &[u8], seed: u64, overrides: &Overrides) -> Self {
+        if overrides.file.is_none() && overrides.scenario == Some(WorkloadKind::File) {
+            let file = Some(Arc::new(ScenarioFile::example()));
+            return Self::read(input, seed, &Overrides { file, ..overrides.clone() });
+        }
+        let file = overrides.file.as_deref();
+        let overrides = &file.map_or_else(|| overrides.clone(), |file| file.under(overrides));
         let faults_mode = overrides.faults.unwrap_or_default();
         let region = |name| Region::new(input, seed, name);
 
@@ -117,7 +165,12 @@ impl Scenario {
         environment::slow_readers(&mut options, &mut engine, &mut knobs);
 
         let kind = overrides.scenario.or(draws_generated_sql(seed).then_some(WorkloadKind::Generated));
-        let plan = clients::Plan::draw(&mut region("workload").record(), &size, kind);
+        let plan = clients::Plan::draw(
+            &mut region("workload").record(),
+            &size,
+            kind,
+            file.map(|file| file.workload(seed, overrides)),
+        );
         engine.locks = plan.workload.locks().unwrap_or(options.percent(30));
         let (compacts, margin) = (options.percent(55), options.scale(128, 8 << 10));
         engine.log_margin = (compacts && engine.storage != StorageOptions::Memory).then_some(margin);
@@ -164,12 +217,36 @@ impl Scenario {
         overlap::add(&mut scenario, &size);
         growth::add(&mut scenario, &size);
         spill::add(&mut scenario);
-        scenario.draw_protocol(overrides.protocol);
+        match file {
+            Some(file) => file.complete(&mut scenario, overrides, size.horizon_us),
+            None => scenario.draw_protocol(overrides.protocol),
+        }
+        if let Some(classes) = &overrides.fault_classes {
+            scenario.choose_faults(classes, &size);
+        }
+        file.inspect(|file| file.add_faults(&mut scenario));
         scenario
     }
 }
 
 impl Scenario {
+    /// Keeps only the faults of some classes. The seed may have turned these off, so further schedules add to them.
+    fn choose_faults(&mut self, classes: &BTreeSet<FaultClass>, size: &Size) {
+        const ENOUGH: usize = 4;
+        const MOST_SCHEDULES: u64 = 16;
+        let is_chosen = |fault: &crate::Fault| fault.kind.class().is_some_and(|class| classes.contains(&class));
+        for number in 0..MOST_SCHEDULES {
+            if self.faults.iter().filter(|fault| is_chosen(fault)).count() < ENOUGH {
+                let region = &mut Region::of_seed(self.seed, "more faults", number);
+                self.faults
+                    .extend(faults::schedule(region, size, self.faults_mode, Vec::new()).into_iter().filter(is_chosen));
+            }
+        }
+        self.keep_faults(classes);
+        // The sort is stable, so faults of the same moment stay in the order in which they were drawn.
+        self.faults.sort_by_key(|fault| fault.when);
+    }
+
     /// Returns the nodes that run after the faults have stopped: usually all, otherwise at least a quorum.
     fn core(record: &mut Record<192>, nodes: u8, mode: FaultsMode) -> BTreeSet<u8> {
         let (some, mask) = (record.percent(40), record.below(1 << 15));
@@ -203,9 +280,13 @@ impl Size {
         let operations = record.range(160, MAX_DRAWN_OPERATIONS) as usize;
         let horizon_us = record.range(4_000_000, 20_000_000);
         // Overrides replace values that are drawn all the same, so they change nothing else.
-        let nodes = overrides.nodes.unwrap_or(nodes).max(1);
+        let needs = overrides.file.as_ref().map(|file| file.needs()).unwrap_or_default();
+        let (shortest_us, longest_us) = Overrides::DURATIONS_US.into_inner();
+        let horizon_us =
+            overrides.duration_us.unwrap_or(horizon_us.max(needs.duration_us)).clamp(shortest_us, longest_us);
+        let nodes = overrides.nodes.unwrap_or(nodes).max(needs.nodes).max(1);
         let operations = overrides.ops.unwrap_or(operations);
-        let clients = overrides.clients.unwrap_or(clients.min(operations as u32)).max(1);
+        let clients = overrides.clients.unwrap_or(clients.min(operations as u32)).max(needs.clients).max(1);
         let unsettled = record.percent(16);
         Self { nodes, clients, operations, horizon_us, unsettled }
     }

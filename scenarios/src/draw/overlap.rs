@@ -19,7 +19,9 @@ const STREAM: u64 = 30;
 pub(super) fn add(scenario: &mut Scenario, size: &Size) {
     let mut region = Region::of_seed(scenario.seed, "overlap", STREAM);
     let mut record: Record<64> = region.record();
-    if !record.percent(PERCENT) || scenario.engine.storage == StorageOptions::Memory {
+    // A scenario file has its own data.
+    if !record.percent(PERCENT) || scenario.engine.storage == StorageOptions::Memory || scenario.application().is_some()
+    {
         return;
     }
     let bytes = record.scale(12 << 10, 48 << 10);

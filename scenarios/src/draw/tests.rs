@@ -201,7 +201,8 @@ fn everything_is_drawn_in_a_few_hundred_seeds() {
     for kind in WorkloadKind::ALL {
         assert!(names[kind.name()] >= 10, "{names:?}");
     }
-    for name in FaultKind::NAMES {
+    // Only users write the others.
+    for name in FaultKind::NAMES.into_iter().filter(|name| !["aimed", "delayed", "statement"].contains(name)) {
         assert!(kinds.get(name).is_some_and(|&count| count >= 20), "{name}: {kinds:?}");
     }
     // JSON names the variant of an operation, and the schema lists all variants.
@@ -211,7 +212,8 @@ fn everything_is_drawn_in_a_few_hundred_seeds() {
     let drawn: BTreeSet<String> = steps.filter_map(variant).collect();
     let schema = schemars::schema_for!(Operation).to_value();
     let variants = schema["oneOf"].as_array().unwrap().iter();
-    let declared: BTreeSet<String> = variants.map(|v| v["required"][0].as_str().unwrap().to_owned()).collect();
+    let mut declared: BTreeSet<String> = variants.map(|v| v["required"][0].as_str().unwrap().to_owned()).collect();
+    assert!(declared.remove("run"), "only a scenario file has this one");
     assert_eq!(drawn, declared);
     assert!(operations.values().all(|&count| count >= 100), "{operations:?}");
     assert_eq!(nodes.keys().copied().collect::<Vec<_>>(), [1, 2, 3, 4, 5, 7, 9]);

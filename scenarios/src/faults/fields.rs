@@ -28,6 +28,22 @@ pub(crate) trait Visitor {
         shape.visit(field, self)
     }
 
+    /// A fault within this one.
+    fn inner(&mut self, _field: &str, fault: &mut FaultKind) -> Result<(), Self::Stop>
+    where
+        Self: Sized,
+    {
+        fault.visit(self)
+    }
+
+    /// A fault within this one, whose node only stands for another.
+    fn template(&mut self, field: &str, fault: &mut FaultKind) -> Result<(), Self::Stop>
+    where
+        Self: Sized,
+    {
+        self.inner(field, fault)
+    }
+
     /// In microseconds.
     fn duration(&mut self, _field: &str, _us: &mut u64) -> Result<(), Self::Stop> {
         Ok(())
@@ -81,6 +97,10 @@ impl Visitor for Nodes<'_> {
     type Stop = Gone;
 
     fn begin(&mut self, _fault: &'static str) {}
+
+    fn template(&mut self, _field: &str, _fault: &mut FaultKind) -> Result<(), Gone> {
+        Ok(())
+    }
 
     fn node(&mut self, _field: &str, node: &mut u8) -> Result<(), Gone> {
         *node = (self.new)(*node).ok_or(Gone)?;

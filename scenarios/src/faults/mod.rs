@@ -8,10 +8,12 @@
 //! # Adding a fault
 //!
 //! Write its file, for example starting from `pause.rs`. Declare the module here, and add it at the end of the list of
-//! `registry`. If the fault has an effect that no other fault has, [`World`] needs a method for it.
+//! `registry`. Give it a [`FaultClass`]. If the fault has an effect that no other fault has, [`World`] needs a method for it.
 
+mod aimed;
 mod ambush;
 mod bad_link;
+mod class;
 mod clock_jump;
 mod crash;
 mod crash_loop;
@@ -33,6 +35,7 @@ mod schedule;
 mod short_reigns;
 mod shut_down;
 mod start;
+mod statement;
 mod stutter;
 mod swizzle;
 mod upgrade;
@@ -50,7 +53,9 @@ use crate::validate::MOST_SKEW_US;
 use fields::Nodes;
 use schedule::{Class, Draft};
 
+pub use aimed::Aim;
 pub use ambush::Activity;
+pub use class::{FaultChoice, FaultClass};
 pub use damage::{Damage, Target};
 pub(crate) use fields::Visitor;
 use partition::Partition as Shape;
@@ -155,7 +160,7 @@ macro_rules! define {
 registry! {
     crash pause partition disk_stall disk_errors latency_spike short_reigns swizzle lose_kind crash_loop clock_jump disk_full
     damage wipe older_image stutter members hand_over outage upgrade bad_link shut_down;
-    old_data ambush start
+    old_data ambush start aimed statement
 }
 
 /// What differs between kinds of faults. `self` has the fields.

@@ -59,6 +59,15 @@ impl Definition for kinds::Protocol {
     }
 }
 
+impl FaultKind {
+    pub(super) fn is_from_start(&self) -> bool {
+        matches!(self, Self::Joiner { .. } | Self::Ballast { .. } | Self::Protocol { .. })
+    }
+}
+
+/// The habits of the clients of a scenario file that has no such fault.
+static OF_DRIVERS: Protocol = Protocol::PLAIN;
+
 impl Scenario {
     /// The nodes that start with empty disks, outside of the cluster.
     pub fn joiners(&self) -> BTreeSet<u8> {
@@ -83,6 +92,7 @@ impl Scenario {
         self.faults
             .iter()
             .find_map(|fault| if let FaultKind::Protocol { habits } = &fault.kind { Some(habits) } else { None })
+            .or(self.application().map(|_| &OF_DRIVERS))
     }
 
     /// Whether sessions start with `dialect = postgresql`, as those of the server do.
@@ -99,7 +109,7 @@ impl Scenario {
     pub(crate) fn validate_start(&self) -> Result<(), Error> {
         let mut seen = BTreeSet::new();
         for (i, Fault { when, kind }) in self.faults.iter().enumerate() {
-            if !matches!(kind, FaultKind::Joiner { .. } | FaultKind::Ballast { .. } | FaultKind::Protocol { .. }) {
+            if !kind.is_from_start() {
                 continue;
             }
             let name = kind.name();

@@ -41,6 +41,16 @@ pub enum When {
         /// Counts from 1.
         count: u64,
     },
+    /// When the cluster has committed the `count`-th transaction of the scenario's clients. Its answer has not left yet.
+    Committed {
+        /// Counts from 1.
+        count: u64,
+    },
+    /// When the `count`-th term gets a leader.
+    Elected {
+        /// Counts from 1.
+        count: u64,
+    },
 }
 
 impl When {
@@ -60,7 +70,7 @@ impl When {
     /// The node whose event the fault waits for, with the name of the event in JSON.
     pub(crate) fn node_mut(&mut self) -> Option<(&'static str, &mut u8)> {
         match self {
-            Self::Time { .. } => None,
+            Self::Time { .. } | Self::Committed { .. } | Self::Elected { .. } => None,
             Self::Synced { node, .. } => Some(("synced", node)),
             Self::Appended { node, .. } => Some(("appended", node)),
             Self::Applied { node, .. } => Some(("applied", node)),
@@ -90,6 +100,8 @@ impl fmt::Display for When {
             Self::Leads { node, count } => write!(f, "when n{node} becomes leader, time {count}"),
             Self::Votes { node, count: 1 } => write!(f, "when n{node} grants its first vote"),
             Self::Votes { node, count } => write!(f, "when n{node} grants vote {count}"),
+            Self::Committed { count } => write!(f, "at commit {count} of the clients"),
+            Self::Elected { count } => write!(f, "at election {count}"),
         }
     }
 }

@@ -1,6 +1,6 @@
 //! What faults can do to a cluster.
 
-use super::{Activity, Damage, Partition, Target};
+use super::{Activity, Aim, Damage, FaultKind, Partition, Target};
 use crate::fate::MessageKind;
 
 /// An action for later.
@@ -14,6 +14,17 @@ pub trait World {
 
     /// Runs an action after a delay, unless all faults are cancelled before.
     fn later(&self, after_us: u64, then: Later);
+
+    /// The node that has this part now, if any.
+    fn find(&self, _aim: Aim) -> Option<u8> {
+        None
+    }
+
+    /// Lets a further fault happen now, and records it like a scheduled one.
+    fn inject(&self, _fault: &FaultKind) {}
+
+    /// Lets a new client send SQL to a node.
+    fn ask(&self, _node: u8, _sql: &str) {}
 
     /// Stops a node that is up. A power loss can also destroy unsynced data.
     fn crash(&self, node: u8, power_loss: bool);

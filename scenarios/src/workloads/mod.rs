@@ -6,13 +6,14 @@
 //!
 //! # Adding a workload
 //!
-//! Write its file, for example starting from `unique.rs`. Declare the module here, and add it at the end of the list of
+//! Write its file, for example starting from `unique.rs`. Declare the module here, and add it before `file` in the list of
 //! `collect`. The names of operations must be unique among all workloads, because traces store them without the
 //! workload's name.
 
 mod append;
 mod bank;
 mod ddl;
+mod file;
 mod foreign_key;
 mod generated;
 mod index;
@@ -43,7 +44,8 @@ use crate::client::Client;
 use crate::draw::{Choices, DrawnData};
 use crate::judge::{CheckResult, Run};
 pub(crate) use generated::Belief;
-use session::{Ended, Session};
+use session::Ended;
+pub(crate) use session::{Session, is_expected};
 pub(crate) use sql::reads_clock;
 
 pub use append::MicroOperation;
@@ -52,8 +54,8 @@ pub use foreign_key::OnDelete;
 pub use locks::Guard;
 pub(crate) use register::first_value;
 pub use rows::RowOperation;
-pub(crate) use run::persist;
 pub use run::{FinalRead, Setup, SetupError, run_client, run_final, run_oldest, run_setup, run_write};
+pub(crate) use run::{backoff_us, persist};
 pub use shared_tables::Start;
 pub use write_skew::Isolation;
 
@@ -113,7 +115,8 @@ macro_rules! define {
         )*
 
         impl WorkloadKind {
-            pub const ALL: [Self; [$($name),*].len()] = [$(Self::$Workload),*];
+            /// The workloads that seeds draw. The last one of the list needs a scenario file, so it is left out.
+            pub const ALL: [Self; [$($name),*].len() - 1] = *[$(Self::$Workload),*].first_chunk().expect("it is shorter");
 
             /// The name on the command line.
             pub fn name(self) -> &'static str {
@@ -146,7 +149,7 @@ macro_rules! define {
             }
 
             pub(crate) fn definition(&self) -> Box<dyn Definition> {
-                match *self { $(Self::$Workload { $($field),* } => Box::new($Workload { $($field),* }),)* }
+                match self.clone() { $(Self::$Workload { $($field),* } => Box::new($Workload { $($field),* }),)* }
             }
 
             /// Returns the kinds of numbers that name rows in operations. Each comes with the workload's number of such
@@ -167,7 +170,7 @@ macro_rules! define {
                 operation: &Operation,
                 oldest: u64,
             ) -> Ended {
-                match *self {
+                match self.clone() {
                     $(Self::$Workload { $($field),* } => {
                         $Workload { $($field),* }.perform(session, operation, oldest).await
                     })*
@@ -230,10 +233,11 @@ macro_rules! define {
     (@number $numbers:ident $field:ident) => { let _ = $field; };
 }
 
-// The order decides which bytes of a seed or of a fuzzing corpus select a workload, so new files go to the end.
+// The order decides which bytes of a seed or of a fuzzing corpus select a workload, so new files go to the end, right
+// before `file`.
 collect! { [
     register bank append write_skew long_fork time_travel unique foreign_key index ddl sql job_queue shared_tables locks
-    types objects generated
+    types objects generated file
 ] }
 
 /// What differs between workloads. `self` has the data.
@@ -274,6 +278,11 @@ pub(crate) trait Definition {
 
     /// Checks the fields that are no numbers of rows. An error holds the name of the field and the reason.
     fn validate(&self) -> Result<(), (&'static str, String)> {
+        Ok(())
+    }
+
+    /// Checks an operation against the data. An error holds the reason.
+    fn accepts(&self, _operation: &Operation) -> Result<(), String> {
         Ok(())
     }
 
@@ -405,7 +414,7 @@ impl Workload {
 
     /// The files of earlier revisions have a table of their own, and commits that are later than the simulated time.
     pub(crate) fn allows_earlier_files(&self) -> bool {
-        !self.needs_time() && !matches!(self.kind(), WorkloadKind::Sql | WorkloadKind::Generated)
+        !self.needs_time() && !matches!(self.kind(), WorkloadKind::Sql | WorkloadKind::Generated | WorkloadKind::File)
     }
 
     /// Whether its statements are written in PostgreSQL's dialect.

@@ -314,6 +314,6 @@ pub(super) async fn retry<C: Client>(
     Ok(())
 }
 
-pub(super) fn backoff_us(tries: u32) -> u64 {
+pub(crate) fn backoff_us(tries: u32) -> u64 {
     (BACKOFF_US << tries.min(16)).min(MAX_BACKOFF_US)
 }

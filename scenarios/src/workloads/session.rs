@@ -1,6 +1,8 @@
 //! A client's session: runs statements and transactions, and records what they saw.
 
 use crate::client::{Client, Executed, Failure, VALUES_PER_CLIENT};
+use crate::file::run::Memory;
+use crate::file::transcript::Transcript;
 use crate::recorder::{Attempt, Fact, Finding, Recorder, Script, Surprise};
 use crate::shown::Shown as _;
 use checkers::history::{Micro, Outcome, Transaction};
@@ -13,13 +15,15 @@ use std::collections::BTreeMap;
 
 /// A client that runs operations, with its record.
 pub(crate) struct Session<'a, C: Client> {
-    pub(super) client: &'a mut C,
+    pub(crate) client: &'a mut C,
     recorder: &'a mut Recorder,
     /// The value that this client last saw in each register.
     pub(super) seen: BTreeMap<u32, i64>,
     /// The newest log index that this client has seen.
     pub(super) position: u64,
     values: i64,
+    /// What the scripts of a scenario file keep.
+    pub(crate) memory: Memory,
 }
 
 /// Why an operation ends early.
@@ -50,7 +54,7 @@ pub(crate) enum Ended {
 impl<'a, C: Client> Session<'a, C> {
     /// `position` is the newest log index that the client knows so far.
     pub(super) fn new(client: &'a mut C, recorder: &'a mut Recorder, position: u64) -> Self {
-        Self { client, recorder, seen: BTreeMap::new(), position, values: 0 }
+        Self { client, recorder, seen: BTreeMap::new(), position, values: 0, memory: Memory::default() }
     }
 
     /// Returns a value that is written only once in the whole run.
@@ -66,7 +70,7 @@ impl<'a, C: Client> Session<'a, C> {
     }
 
     /// Begins the record of an operation. Its outcome is *failed* until the client sends something that may commit.
-    pub(super) fn invoke(&mut self, name: &'static str) {
+    pub(crate) fn invoke(&mut self, name: &'static str) {
         let transaction = Transaction {
             // Operations get their ids when the records of all clients are merged.
             id: 0,
@@ -87,6 +91,7 @@ impl<'a, C: Client> Session<'a, C> {
             whole: false,
             register: None,
             body: Body::default(),
+            transcript: None,
         });
     }
 
@@ -95,13 +100,23 @@ impl<'a, C: Client> Session<'a, C> {
     }
 
     /// The current operation.
-    pub(super) fn record(&mut self) -> &mut Transaction {
+    pub(crate) fn record(&mut self) -> &mut Transaction {
         &mut self.attempt().transaction
     }
 
     /// The statements of the current operation, if it is a transaction on shared tables.
     pub(super) fn body(&mut self) -> &mut Body {
         &mut self.attempt().body
+    }
+
+    /// The statements of the current operation, if it is a script of a scenario file.
+    pub(crate) fn transcript(&mut self) -> &mut Option<Box<Transcript>> {
+        &mut self.attempt().transcript
+    }
+
+    /// Counts a check of a rule that holds.
+    pub(crate) fn count_comparison(&mut self) {
+        self.recorder.compared += 1;
     }
 
     /// What the client knows of its own schema.
@@ -411,7 +426,7 @@ fn oldest_kept(error: &Error) -> Option<u64> {
 }
 
 /// Whether faults or other clients can explain an error. The simulator looks for the cause of each one at the node that gives it.
-pub(super) fn is_expected(error: &Error) -> bool {
+pub(crate) fn is_expected(error: &Error) -> bool {
     let has_lost_transaction = matches!(
         error.state,
         SqlState::NO_ACTIVE_TRANSACTION

@@ -256,7 +256,8 @@ impl Report {
     }
 }
 
-fn evidence(finding: &Finding) -> String {
+/// A finding with all its lines.
+pub fn evidence(finding: &Finding) -> String {
     let Finding { checker, anomaly, message, evidence, .. } = finding;
     let mut text = format!("\nfound by {checker}: {anomaly}\n  {message}\n");
     for line in evidence {

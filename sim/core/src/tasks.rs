@@ -66,6 +66,7 @@ struct Tasks {
 thread_local! {
     /// In nanoseconds since the universe began.
     static NOW: Cell<u64> = const { Cell::new(0) };
+    static STEPS: Cell<u64> = const { Cell::new(0) };
     static CURRENT: Cell<Option<Task>> = const { Cell::new(None) };
     static TASKS: RefCell<Option<Tasks>> = const { RefCell::new(None) };
 }
@@ -78,6 +79,16 @@ fn with<T>(act: impl FnOnce(&mut Tasks) -> T) -> T {
 #[inline]
 pub fn now_ns() -> u64 {
     NOW.get()
+}
+
+/// How often a task has begun to run. In each such *step*, one task runs until it waits.
+pub fn steps() -> u64 {
+    STEPS.get()
+}
+
+/// Lets another seed decide from now on which of the ready tasks runs first.
+pub fn reseed(seed: u64) {
+    with(|tasks| tasks.dice = Dice::of([seed, 0, 0, 0]));
 }
 
 /// The virtual time in nanoseconds, or `None` if this thread does not run a universe.
@@ -93,6 +104,18 @@ pub fn current() -> Task {
 
 /// Runs a task and those that it starts, until it is done. Then the others are dropped.
 pub fn run<T: 'static>(seed: u64, main: impl Future<Output = T> + 'static) -> T {
+    run_interrupted(seed, main, u64::MAX, || true).expect("nothing has stopped the run")
+}
+
+/// Like [`run`], but calls `interrupt` after this many [steps]. If that returns false, the run ends there without a result.
+pub fn run_interrupted<T: 'static>(
+    seed: u64,
+    main: impl Future<Output = T> + 'static,
+    after_steps: u64,
+    interrupt: impl FnOnce() -> bool,
+) -> Option<T> {
+    let mut interrupt = Some(interrupt);
+    STEPS.set(0);
     NOW.set(0);
     let dice = Dice::of([seed, 0, 0, 0]);
     let tasks = Tasks {
@@ -117,12 +140,16 @@ pub fn run<T: 'static>(seed: u64, main: impl Future<Output = T> + 'static) -> T 
             drop(with(|tasks| mem::take(&mut tasks.dead)));
         }
         if let Some(output) = result.take() {
-            return output;
+            return Some(output);
+        }
+        if steps() == after_steps && interrupt.take().is_some_and(|interrupt| !interrupt()) {
+            return None;
         }
         let Some((task, mut work)) = with(Tasks::next) else {
             with(Tasks::pass_time);
             continue;
         };
+        STEPS.set(steps() + 1);
         CURRENT.set(Some(task));
         let polled = work.as_mut().poll(&mut context);
         CURRENT.set(None);

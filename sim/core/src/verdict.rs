@@ -23,6 +23,8 @@ pub enum Verdict {
     GaveUp(Finding),
     /// The engine or the simulator panicked.
     Panic(Finding),
+    /// The user's transactions broke one of the user's own rules. That is no bug of the database.
+    Rule(Finding),
 }
 
 /// What was found, and where.
@@ -73,7 +75,7 @@ impl Verdict {
     pub fn exit_code(&self) -> u8 {
         match self {
             Self::Pass => 0,
-            Self::Safety(_) => 1,
+            Self::Safety(_) | Self::Rule(_) => 1,
             Self::Liveness(_) => 3,
             Self::Determinism(_) => 4,
             Self::Vacuous(_) => 5,
@@ -92,6 +94,7 @@ impl Verdict {
             Self::Vacuous(_) => "vacuous",
             Self::GaveUp(_) => "gave-up",
             Self::Panic(_) => "panic",
+            Self::Rule(_) => "rule",
         }
     }
 
@@ -104,7 +107,8 @@ impl Verdict {
             | Self::Determinism(finding)
             | Self::Vacuous(finding)
             | Self::GaveUp(finding)
-            | Self::Panic(finding) => Some(finding),
+            | Self::Panic(finding)
+            | Self::Rule(finding) => Some(finding),
         }
     }
 
@@ -123,7 +127,8 @@ impl Verdict {
             | Self::Liveness(found)
             | Self::Determinism(found)
             | Self::Vacuous(found)
-            | Self::GaveUp(found) => format!("{}/{}/{}", self.class(), found.checker, found.anomaly),
+            | Self::GaveUp(found)
+            | Self::Rule(found) => format!("{}/{}/{}", self.class(), found.checker, found.anomaly),
         }
     }
 

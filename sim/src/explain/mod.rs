@@ -2,16 +2,18 @@
 //! similar runs that pass.
 
 mod blame;
-mod compare;
+pub(crate) mod compare;
 #[cfg(test)]
 mod examples;
 pub mod html;
 pub mod inspect;
 mod last_steps;
-mod names;
+pub(crate) mod names;
 pub mod narrate;
 mod near;
+pub(crate) mod odds;
 pub(crate) mod plain;
 pub(crate) mod post_mortem;
+pub(crate) mod recording;
 mod statements;
 mod suspects;

@@ -43,6 +43,15 @@ impl Names {
                 operations.entry((client, transaction)).or_insert(*id);
             }
         }
+        // The requests of PostgreSQL's protocol are bytes. But its clients learn at which index they have committed.
+        let commits: BTreeMap<u64, u64> = told.iter().filter_map(|told| Some((told.commit?, told.id))).collect();
+        for event in film {
+            if let What::Applies { index, entry, .. } = &event.what
+                && let (Some(id), Some((_, transaction))) = (commits.get(index), transactions(entry).next())
+            {
+                operations.entry(transaction).or_insert(*id);
+            }
+        }
         Self { operations }
     }
 

@@ -15,8 +15,9 @@ pub use crate::explain::blame::Decisive;
 use crate::explain::blame::{blame, blame_decisive, core, decide, event_at};
 use crate::explain::names::{self, Names, mentions};
 use crate::explain::statements;
+use crate::play::Footage;
 use crate::run::film::{Event, What};
-use crate::run::verdict::Finding;
+use crate::run::verdict::{Finding, Verdict};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Sentence {
@@ -71,6 +72,21 @@ impl Account {
         let mut account = Self { film, told, finding, blamed, decisive, names };
         account.thin_probes();
         account
+    }
+
+    /// The account of a filmed run.
+    pub(crate) fn of(footage: &Footage, outcome: &Verdict) -> Self {
+        let Verdict::Rule(finding) = outcome else {
+            return Self::new(&footage.film, footage.record.told(), outcome.finding());
+        };
+        // The engine has done nothing wrong, and the finding says itself what is to blame.
+        let decisive = Decisive { at_ns: finding.time_us * 1_000, event: finding.event, text: finding.message.clone() };
+        Self {
+            blamed: finding.operations.iter().map(|&id| (id, "part of the evidence".to_owned())).collect(),
+            finding: Some(finding.clone()),
+            decisive: Some(decisive),
+            ..Self::new(&footage.film, footage.record.told(), None)
+        }
     }
 
     /// Whether a text names an operation to blame.

@@ -6,6 +6,7 @@ use std::time::Duration;
 use checkers::history::Outcome;
 use commands::{Progress, files};
 use scenarios::{Scenario, Told};
+use sim_core::host::cores;
 use sim_core::report::Undone as _;
 use sim_core::saved::Saved;
 use sim_core::trace::Trace;
@@ -14,6 +15,8 @@ use crate::explain::compare::{compare, same_names};
 use crate::explain::html::{self, Edge, Operation};
 use crate::explain::narrate::Account;
 use crate::explain::near::{self, Near};
+use crate::explain::odds::{self, Odds};
+use crate::explain::recording::Recording;
 use crate::explain::suspects;
 use crate::host::{WallClock, interrupt};
 use crate::play::{play, watch};
@@ -22,7 +25,10 @@ use crate::run::verdict::{Finding, REVISION, Verdict};
 use crate::systems::Offered;
 use crate::universe::Watch;
 
-/// The time limit of the search for a run that passes.
+/// About how many events all branches for the plot of the odds may have together. That takes a few seconds.
+const ODDS_EVENTS: u64 = 3_000_000;
+
+/// The time limit of the search for a run that passes, and that of the plot.
 const SEARCH: Duration = Duration::from_secs(10);
 
 /// Plays a scenario and writes its post-mortem to a file. `replay` is the command that plays it again.
@@ -40,14 +46,30 @@ pub fn report<S: Offered>(file: &Saved, out: &Path) -> anyhow::Result<Verdict> {
 
 /// Plays a scenario of the cluster and returns its page.
 pub fn page(scenario: &Scenario, replay: &str) -> (String, Verdict) {
-    let (report, footage) = watch(scenario, FILM);
-    let account = Account::new(&footage.film, footage.record.told(), report.outcome.finding());
+    let recording = Recording::of(scenario.clone());
+    let account = recording.account();
     let passing = account.finding.as_ref().and_then(|_| nearest(scenario)).map(|Near { what, scenario, without }| {
         // Filming slows a run down, so the search has not filmed.
         let (_, footage) = watch(&scenario, FILM);
         let told = same_names(&account.told, footage.record.told(), without);
         compare(what, &account, &Account::new(&footage.film, told, None))
     });
+    let mut page = html::Report { passing, odds: odds_of(&recording), ..data(&recording, account, replay) };
+    page.evidence =
+        suspects::after(page.evidence, &suspects::of_cluster(scenario, &recording.report, &recording.footage.film));
+    (html::render(&page), recording.report.outcome)
+}
+
+/// Estimates the odds of a failure with as many branches as [`ODDS_EVENTS`] allows. A long run gets none.
+fn odds_of(recording: &Recording) -> Option<Odds> {
+    let events = recording.footage.film.last().map_or(0, |event| event.n);
+    let branches = (ODDS_EVENTS / odds::MOMENTS / events.max(1)).min(16);
+    (branches >= 3)
+        .then(|| odds::estimate(recording, &odds::Options { branches, jobs: cores(), time_limit: SEARCH }))?
+}
+
+/// What the page shows of the run itself, without playing any other.
+pub(crate) fn data(Recording { scenario, report, .. }: &Recording, account: Account, replay: &str) -> html::Report {
     let found = account.finding.clone().unwrap_or_else(Finding::nothing);
     let mut drawn = scenario.summary();
     let remarks = report.remarks.lines(&report.counts).into_iter();
@@ -55,7 +77,7 @@ pub fn page(scenario: &Scenario, replay: &str) -> (String, Verdict) {
         remarks
             .map(|(label, text)| (if label.is_empty() { String::new() } else { format!("not done: {label}") }, text)),
     );
-    let page = html::Report {
+    html::Report {
         title: format!("universe {}: {}", scenario.seed, report.outcome.signature()),
         seed: scenario.seed,
         revision: REVISION.to_string(),
@@ -67,7 +89,7 @@ pub fn page(scenario: &Scenario, replay: &str) -> (String, Verdict) {
         anomaly: found.anomaly,
         message: found.message,
         cycle: cycle(&found.evidence, &account.told),
-        evidence: suspects::after(found.evidence, &suspects::of_cluster(scenario, &report, &footage.film)),
+        evidence: found.evidence,
         found_event: found.event,
         found_ns: found.time_us * 1_000,
         found_node: found.node,
@@ -81,9 +103,9 @@ pub fn page(scenario: &Scenario, replay: &str) -> (String, Verdict) {
         phases: phases(&account.film),
         operations: account.told.iter().map(|told| operation(told, &account)).collect(),
         events: account.film.into_iter().filter(|event| !is_echo(&event.what)).collect(),
-        passing,
-    };
-    (html::render(&page), report.outcome)
+        passing: None,
+        odds: None,
+    }
 }
 
 const FILM: Watch = Watch { film: true, decisions: false, states: false };

@@ -86,7 +86,8 @@ pub fn of_system<S: System>(scenario: &S::Scenario, report: &Report) -> Vec<Stri
 
 /// Plays the variants, and compares them with the run.
 fn rank<T>(run: Spectrum, variants: &[T], play: impl Fn(&T) -> Spectrum) -> Vec<String> {
-    if run.outcome.is_pass() {
+    // No place in the engine is to blame for a broken rule of the user.
+    if matches!(run.outcome, Verdict::Pass | Verdict::Rule(_)) {
         return Vec::new();
     }
     let progress = Progress::new(variants.len() as u64, "similar runs", None);

@@ -3,20 +3,26 @@
 use std::rc::Rc;
 
 use engine::sql::types::Value;
-use scenarios::{Client, Executed, Failure};
+use scenarios::{Answer, Client, Executed, Failure, Workload};
 
 use super::Orrery;
 use super::client::SimClient;
-use super::postgres::PostgresClient;
-use crate::universe::Universe;
+use super::postgres::{Driver, PostgresClient};
+use crate::universe::{FIRST_OWN_CLIENT, Universe};
 
 pub enum AnyClient {
     Native(SimClient),
     Postgres(Box<PostgresClient>),
+    Driver(Box<Driver>),
 }
 
 impl AnyClient {
     pub fn new(universe: Rc<Universe<Orrery>>, id: u32) -> Self {
+        if let Workload::File { isolation, .. } = universe.scenario.workload
+            && (1..FIRST_OWN_CLIENT).contains(&id)
+        {
+            return Self::Driver(Box::new(Driver::new(universe, id, isolation)));
+        }
         match universe.scenario.protocol().cloned() {
             None => Self::Native(SimClient::new(universe, id)),
             Some(habits) => Self::Postgres(Box::new(PostgresClient::new(universe, id, habits))),
@@ -24,12 +30,13 @@ impl AnyClient {
     }
 }
 
-/// Evaluates the same expression for either kind of client.
+/// Evaluates the same expression for each kind of client.
 macro_rules! either {
     ($any:expr, $client:ident => $expression:expr) => {
         match $any {
             AnyClient::Native($client) => $expression,
             AnyClient::Postgres($client) => $expression,
+            AnyClient::Driver($client) => $expression,
         }
     };
 }
@@ -60,7 +67,16 @@ impl Client for AnyClient {
             Self::Native(client) => client.execute(sql, params).await,
             // Its future is large, and would be a part of each workload's.
             Self::Postgres(client) => Box::pin(client.execute(sql, params)).await,
+            Self::Driver(client) => client.execute(sql, params).await,
         }
+    }
+
+    async fn open_session(&mut self) -> u64 {
+        either!(self, client => Box::pin(client.open_session()).await)
+    }
+
+    async fn send(&mut self, sql: &str) -> Answer {
+        either!(self, client => Box::pin(client.send(sql)).await)
     }
 
     async fn sleep(&mut self, duration_us: u64) {

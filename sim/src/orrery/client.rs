@@ -16,7 +16,7 @@ use scenarios::{Client, Executed, Failure};
 
 use super::{Orrery, Packet, earlier};
 use crate::hardware::network::Address;
-use crate::universe::{Universe, now_ns, sleep_ns};
+use crate::universe::{Universe, now_ns};
 
 pub struct SimClient {
     universe: Rc<Universe<Orrery>>,
@@ -348,6 +348,6 @@ impl Client for SimClient {
     }
 
     async fn sleep(&mut self, duration_us: u64) {
-        sleep_ns(duration_us * 1_000).await;
+        self.universe.pause_client(duration_us).await;
     }
 }

@@ -25,6 +25,11 @@ pub fn copy(storage: &StorageOptions, disk: &SimDisk) -> Result<(), Error> {
         StorageOptions::BitCask { .. } => files!("node-1": "raft/log", "store/data"),
         StorageOptions::BTree { .. } => files!("node-1-btree": "raft/log", "store/data", "store/log.1"),
     };
+    write(files.iter().copied(), disk)
+}
+
+/// Writes files durably, each with its path and its content.
+pub fn write<'a>(files: impl Iterator<Item = (&'a str, &'a [u8])>, disk: &SimDisk) -> Result<(), Error> {
     for (path, bytes) in files {
         let (directory, _) = path.split_once('/').expect("each file is in a directory");
         disk.create_dir(directory)?;

@@ -22,7 +22,7 @@ const LAST_BATCHES: u64 = 4 << 20;
 
 /// Reads a node's gauges. `clients` may be connected.
 pub fn read(
-    OrreryNode { node, disk, .. }: &OrreryNode,
+    OrreryNode { node, disk, checks_all_data, .. }: &OrreryNode,
     options: &EngineOptions,
     clients: u64,
 ) -> Result<Vec<Gauge>, mvcc::Error> {
@@ -37,8 +37,10 @@ pub fn read(
         // A session that is idle with locks ends soon, and so does the link of a gateway that is gone.
         gauge("locks", node.locks().len() as u64, 0),
         gauge("files", disk.files().len() as u64, FILES),
-        gauge("uncollected-versions", store.uncollected()? as u64, 0),
     ];
+    if *checks_all_data {
+        gauges.push(gauge("uncollected-versions", store.uncollected()? as u64, 0));
+    }
     if raft.role() == Role::Leader {
         // With a retention of 1, a new collection is due as soon as the last one is applied. A follower can also keep
         // entries of an earlier leader, until new ones replace them.
@@ -72,7 +74,9 @@ pub fn read(
         let bound = most_garbage(&status, compact_garbage_percent, compact_min_bytes);
         gauges.push(gauge("garbage-bytes", status.garbage_disk_size(), bound));
     }
-    if let (AnyStorage::BTree(tree), StorageOptions::BTree { log_bytes, .. }) = (store.storage(), &options.storage) {
+    if let (AnyStorage::BTree(tree), StorageOptions::BTree { log_bytes, .. }) = (store.storage(), &options.storage)
+        && *checks_all_data
+    {
         // The survey also fails if keys are out of order, or if a page has no use or two.
         let Survey { log, pool, .. } = tree.survey()?;
         gauges.push(gauge("pool-pages", pool.pages as u64, pool.capacity as u64));

@@ -16,6 +16,7 @@ mod packet;
 mod postgres;
 mod rescue;
 mod running;
+pub(crate) mod still;
 mod temporary;
 mod witness;
 
@@ -26,6 +27,7 @@ use std::sync::Arc;
 
 use engine::sql::ParsedStatements;
 use rand_core::Rng as _;
+use scenarios::file::Application;
 use scenarios::streams::stream;
 use scenarios::{Activity, Scenario, StorageOptions, Target};
 
@@ -94,6 +96,13 @@ impl System for Orrery {
     }
 
     fn format(&self, disk: &SimDisk) {
+        if let Some(application) = self.scenario.application() {
+            // Any other store is filled from the log.
+            let has_store =
+                matches!(self.scenario.engine.storage, StorageOptions::BTree { page_size: Application::PAGE_SIZE, .. });
+            let files = application.files().filter(|(path, _)| has_store || *path == LOG);
+            return earlier::write(files, disk).expect("a new disk takes files");
+        }
         if self.scenario.engine.earlier_files {
             return earlier::copy(&self.scenario.engine.storage, disk).expect("a new disk takes files");
         }

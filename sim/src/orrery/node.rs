@@ -13,12 +13,13 @@ use engine::sql::Locking;
 use engine::sql::types::Dialect;
 use engine::storage;
 use engine_postgres::Response;
+use scenarios::file::MAX_STATEMENT_STEPS;
 use scenarios::{AnyStorage, EngineOptions, FaultKind, Scenario};
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::causes::{Causes, Watch};
 use super::disk::NodeDisk;
-use super::postgres::{Host, Order};
+use super::postgres::{Host, Order, client_of};
 use super::running::{self, Running};
 use super::temporary::NodeFiles;
 use super::{Packet, SNAPSHOT, contents, gauges, locks};
@@ -40,6 +41,10 @@ pub struct OrreryNode {
     options: EngineOptions,
     /// Whether the cluster starts with fewer members than the universe has nodes.
     pub has_joiners: bool,
+    /// See [`Scenario::checks_all_data`].
+    pub checks_all_data: bool,
+    /// The last entry of a large setup, which no log has.
+    pub end_of_large_setup: Option<u64>,
     /// The output of the last turn, without its messages and replies, which are moved into the universe's output.
     /// Witnesses read the rest.
     pub ready: Ready,
@@ -107,6 +112,8 @@ impl OrreryNode {
             disk: disk.clone(),
             options: scenario.engine.clone(),
             has_joiners: !scenario.joiners().is_empty(),
+            checks_all_data: scenario.checks_all_data(),
+            end_of_large_setup: scenario.application().filter(|it| it.is_large()).map(|it| it.end_of_setup().0),
             ready: Ready::default(),
             host: scenario.protocol().map(|_| Host::new(scenario, seed)),
             jobs: Vec::new(),
@@ -118,6 +125,11 @@ impl OrreryNode {
             paces: Dice::of([seed, 0, 0, 0]),
             client_timeout_ms: scenario.client_timeout_ms,
         })
+    }
+
+    /// The sessions, each with its statement that has no answer yet.
+    pub fn statements(&self) -> Vec<(u64, Option<String>)> {
+        self.watch.statements()
     }
 
     /// Gives the node an input. Each input must come this way, so that the checker of causes sees what it leads to.
@@ -147,7 +159,12 @@ fn config(scenario: &Scenario, id: u8) -> Config {
     let joiners = scenario.joiners();
     let is_known = |peer: &u8| joiners.contains(&id) || !joiners.contains(peer);
     let peers: BTreeSet<u8> = (1..=scenario.nodes).filter(|&peer| peer != id).filter(is_known).collect();
-    let usual = if scenario.protocol().is_some() {
+    let usual = if scenario.application().is_some() {
+        // A statement takes real time here, so one that never ends needs a limit.
+        let mut of_server = engine_postgres::gateway_options();
+        (of_server.statements.settings.steps, of_server.most.steps) = (MAX_STATEMENT_STEPS, MAX_STATEMENT_STEPS);
+        of_server
+    } else if scenario.protocol().is_some() {
         engine_postgres::gateway_options()
     } else {
         GatewayOptions {
@@ -416,6 +433,15 @@ impl Node for OrreryNode {
 
     fn log(&self, first: u64, last: u64) -> impl Iterator<Item = (u64, u64)> {
         self.node.raft().entries(first, last).iter().map(content)
+    }
+
+    fn entry(&self, index: u64) -> Option<Entry> {
+        self.node.raft().entry(index).filter(|_| index > self.node.raft().base_index()).cloned()
+    }
+
+    fn committers(&self) -> Vec<(u64, u32)> {
+        let decided = self.ready.applied.iter().filter_map(|(index, decided)| Some((*index, decided.as_ref()?)));
+        decided.filter(|(index, it)| it.fate == Ok(*index)).map(|(index, it)| (index, client_of(it.client))).collect()
     }
 
     fn unpersisted(&self) -> Option<u64> {

@@ -10,7 +10,7 @@ use corosensei::stack::DefaultStack;
 use corosensei::{Coroutine, CoroutineResult};
 use engine::node::{Done, Job, Replica};
 use engine::sql::executor::Spill;
-use scenarios::{AnyStorage, Scenario, WorkloadKind};
+use scenarios::{AnyStorage, FaultKind, Scenario, WorkloadKind};
 
 use super::disk::NodeDisk;
 use super::postgres::Parts;
@@ -31,9 +31,14 @@ thread_local! {
     static STACKS: RefCell<Vec<DefaultStack>> = const { RefCell::new(Vec::new()) };
 }
 
-/// How large the stack of each statement of a universe must be. Only scripts can have statements of any depth.
+/// How large the stack of each statement of a universe must be. Only scripts and visitors can have statements of any depth.
 pub(super) fn stack_bytes(scenario: &Scenario) -> usize {
-    if scenario.workload.kind() == WorkloadKind::Sql { stacks::ANY_STATEMENT } else { stacks::SHALLOW }
+    let has_visitors = scenario.faults.iter().any(|fault| matches!(fault.kind, FaultKind::Statement { .. }));
+    if matches!(scenario.workload.kind(), WorkloadKind::Sql | WorkloadKind::File) || has_visitors {
+        stacks::ANY_STATEMENT
+    } else {
+        stacks::SHALLOW
+    }
 }
 
 pub(super) struct Running {

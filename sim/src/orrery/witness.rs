@@ -21,6 +21,8 @@ pub struct OrreryWitness {
     ledger: Ledger,
     audit: Audit,
     committed: Committed,
+    /// Whether the audit's model has all data. It gets them from the log, which lacks a large setup.
+    knows_data: bool,
     /// By node id: whether a part of the log was not durable when the node recovered.
     unsafe_since_start: Vec<bool>,
     /// By node id: whether the node has ever made a promise that its disk could forget.
@@ -74,6 +76,7 @@ impl Witness<Orrery> for OrreryWitness {
             ledger: Ledger::default(),
             committed: Committed::default(),
             audit: Audit::new(nodes),
+            knows_data: true,
             unsafe_since_start: vec![false; places],
             promised_too_much: vec![false; places],
         }
@@ -83,17 +86,26 @@ impl Witness<Orrery> for OrreryWitness {
         self.audit.appends.ends_turn(node);
     }
 
-    fn opened(&mut self, OrreryNode { node, has_joiners, .. }: &OrreryNode, slot: &Slot<Packet>) -> Vec<What> {
+    fn opened(
+        &mut self,
+        OrreryNode { node, has_joiners, end_of_large_setup, .. }: &OrreryNode,
+        slot: &Slot<Packet>,
+    ) -> Vec<What> {
         if *has_joiners {
             self.audit.stop_counting();
         }
         let (id, raft) = (node.id(), node.raft());
+        if let Some(last) = end_of_large_setup.filter(|_| std::mem::take(&mut self.knows_data)) {
+            let term = raft.term_at(last).unwrap_or(0);
+            self.committed.0 = (1..=last).map(|index| Entry { index, term, payload: Payload::Empty }).collect();
+        }
         self.unsafe_since_start[usize::from(id)] = !slot.disk.is_durable(LOG);
         self.audit.rules.starts(id, &self.committed.log(raft, raft.last_index()));
         self.audit.note_members(raft.persisted_entries());
         let (store, replica) = (node.machine().store(), &self.audit.replica);
         let store = &*store;
-        let is_known = !raft.lacks_state() && replica.has_followed(&self.committed.log(raft, store.applied()));
+        let is_known =
+            self.knows_data && !raft.lacks_state() && replica.has_followed(&self.committed.log(raft, store.applied()));
         let check = || replica.check_all(store, store.applied(), places::RECOVER_STORE);
         let mistake = slot.observe(|| if is_known { store.storage().unnoticed(check) } else { None });
         let mut films: Vec<What> = mistake.into_iter().map(film).collect();
@@ -212,7 +224,7 @@ impl Witness<Orrery> for OrreryWitness {
             let applies = format!("applies entry {index}, {label}");
             let mistake = wrong.map(|place| Mistake { text: format!("{applies}: {ruling}"), place });
             // This is reported once, for the first node that applies the entry.
-            let broken = replica.broken_by(*index);
+            let broken = replica.broken_by(*index).filter(|_| self.knows_data);
             let broken =
                 broken.map(|Mistake { text, place }| Mistake { text: format!("{applies}: now {text}"), place });
             let (wrong, decided) = (wrong.is_some(), Decided::digest(decided.as_ref()));
@@ -220,7 +232,7 @@ impl Witness<Orrery> for OrreryWitness {
             // A collection of old versions can damage any key. After a commit, only its own keys are compared, because
             // that is cheaper.
             let check = || {
-                if node.raft().lacks_state() || !replica.has_followed(log) {
+                if !self.knows_data || node.raft().lacks_state() || !replica.has_followed(log) {
                     None
                 } else if replica.collects(*index) {
                     replica.check_collection(store, *index)

@@ -12,6 +12,9 @@ use crate::run::report::{Counts, number, seconds};
 /// How many faults and how many statements the text names. The others are only counted.
 const NAMED: usize = 3;
 
+/// The name in [`Counts::faults`] of those that did not happen.
+pub(crate) const HELD_BACK: &str = "held back by the atlas";
+
 /// What a run left undone. [`Counts`] has the numbers.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
@@ -22,6 +25,9 @@ pub struct Remarks {
     pub faults_ended_us: Option<u64>,
     /// The statements of scripts that ended in errors, those with syntax errors first.
     pub failed_statements: Vec<FailedStatement>,
+    /// Whether the run is one of a scenario file, whose author may wait for a fault that the atlas has held back.
+    #[serde(skip)]
+    pub(crate) is_of_file: bool,
 }
 
 impl Undone for Remarks {
@@ -37,6 +43,10 @@ impl Undone for Remarks {
             let end = seconds(self.faults_ended_us.unwrap_or(counts.virtual_us));
             lines.push(("scheduled faults", format!("{count} never happened: the faults ended at {end}")));
             name(&mut lines, &self.faults_not_fired, |fault| format!("{}: {}", fault.when, fault.kind));
+        }
+        if let Some(&count) = counts.faults.get(HELD_BACK).filter(|_| self.is_of_file) {
+            let why = "so that the data survive; --mode unrestricted lets them happen";
+            lines.push(("damage", format!("the atlas held back {} of the faults, {why}", number(count))));
         }
         if !self.failed_statements.is_empty() {
             lines.push(("statements", format!("{} ended in errors", number(self.failed_statements.len() as u64))));

@@ -15,9 +15,11 @@ pub fn draw(scenario: &Scenario) -> String {
 }
 
 /// The kinds of faults that are counted by their effects instead of their names.
-const BY_EFFECT: [&str; 11] = [
+const BY_EFFECT: [&str; 14] = [
+    "aimed",
     "clock jump",
     "crash",
+    "delayed",
     "evictions",
     "lose kind",
     "lose sector",
@@ -26,6 +28,7 @@ const BY_EFFECT: [&str; 11] = [
     "restore image",
     "rot",
     "save image",
+    "statement",
     "wipe",
 ];
 

@@ -62,7 +62,7 @@ impl System for Cluster {
             played.idle = idle(scenario, &footage.record);
         }
         if purpose == Purpose::Story {
-            let account = Account::new(&footage.film, footage.record.told(), played.report.outcome.finding());
+            let account = Account::of(&footage, &played.report.outcome);
             let note = |Sentence { at_ns, event, text, .. }| Note { at_ns, event, text };
             played.story = account.story().into_iter().map(note).collect();
         }
@@ -86,7 +86,9 @@ impl System for Cluster {
 
     fn expected_faults(overrides: &Overrides) -> Vec<&'static str> {
         // If only some kinds of faults are allowed, it is no surprise that others are missing.
-        let is_hostile = overrides.faults.unwrap_or_default() == FaultsMode::Full;
+        let is_hostile = overrides.faults.unwrap_or_default() == FaultsMode::Full
+            && overrides.fault_classes.is_none()
+            && overrides.file.is_none();
         if is_hostile { report::countable().collect() } else { Vec::new() }
     }
 

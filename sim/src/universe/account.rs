@@ -42,6 +42,7 @@ impl<S: System> Universe<S> {
             faults_not_fired: self.faults_not_fired(),
             faults_ended_us: self.peace.get().map(|ns| ns / 1_000),
             failed_statements: record.all.failed_statements(),
+            is_of_file: self.scenario.application().is_some(),
         };
         let counts = Counts {
             events: self.digest.borrow().events(),
@@ -76,6 +77,8 @@ impl<S: System> Universe<S> {
             record: record.all,
             // Added when the cluster has come to rest.
             film: Vec::new(),
+            steps: Vec::new(),
+            log: Vec::new(),
             decisions,
             states: self.states.take().unwrap_or_default(),
         }

@@ -12,6 +12,8 @@ use crate::run::film::{Event, What};
 
 pub struct Camera<S: System> {
     events: Vec<Event>,
+    /// For each event: the [step](tasks::steps) in which it happened.
+    steps: Vec<u64>,
     /// Messages that have not arrived yet: from the message's number on the network to its index in `events`.
     flying: BTreeMap<u64, usize>,
     /// The indexes in `events` of faults that last for a while.
@@ -31,6 +33,7 @@ impl<S: System> Camera<S> {
         let places = usize::from(nodes) + 1;
         Self {
             events: Vec::new(),
+            steps: Vec::new(),
             flying: BTreeMap::new(),
             lasting: Vec::new(),
             logs: vec![[0; 4]; places],
@@ -40,19 +43,20 @@ impl<S: System> Camera<S> {
         }
     }
 
-    pub fn into_events(self) -> Vec<Event> {
-        self.events
+    /// The events, and the step of each.
+    pub fn into_events(self) -> (Vec<Event>, Vec<u64>) {
+        (self.events, self.steps)
     }
 
     /// The events of a run that ends with a panic. The step that panicked has passed probes that are not on the film
     /// yet. They are added as events of this number and node, and not before `at_ns`.
-    pub fn into_last_events(mut self, n: u64, at_ns: u64, node: Option<u8>) -> Vec<Event> {
+    pub fn into_last_events(mut self, n: u64, at_ns: u64, node: Option<u8>) -> (Vec<Event>, Vec<u64>) {
         // Some events are only on the film, and can be later than the last one that was counted.
         let at_ns = self.events.last().map_or(at_ns, |last| last.at_ns.max(at_ns));
         for (name, count) in self.passed_probes() {
             self.events.push(Event { n, at_ns, node, what: What::Probe { name: name.to_string(), count } });
         }
-        self.events
+        self.into_events()
     }
 
     /// The probes that were passed since the last call, with their counts.
@@ -99,6 +103,7 @@ impl<S: System> Universe<S> {
             if matches!(what, What::Fault { until_ns: Some(_), .. }) {
                 camera.lasting.push(camera.events.len());
             }
+            camera.steps.push(tasks::steps());
             camera.events.push(Event { n: self.digest.borrow().events(), at_ns: tasks::now_ns(), node, what });
         }
     }

@@ -11,7 +11,7 @@ use crate::hardware::draw::{Dice, chance};
 use crate::hardware::network::Address;
 
 pub struct Episodes {
-    seed: u64,
+    pub seed: Cell<u64>,
     /// The lost kinds, each with its rate in parts per million and its end in nanoseconds.
     losing: RefCell<Vec<(MessageKind, u32, u64)>>,
     /// How many messages were sent during episodes. This numbers the random choices.
@@ -20,7 +20,7 @@ pub struct Episodes {
 
 impl Episodes {
     pub fn new(seed: u64) -> Self {
-        Self { seed, losing: RefCell::default(), looked: Cell::new(0) }
+        Self { seed: Cell::new(seed), losing: RefCell::default(), looked: Cell::new(0) }
     }
 }
 
@@ -45,7 +45,7 @@ impl<S: System> Universe<S> {
         let Some(&(_, ppm, _)) = losing.iter().find(|(lost, ..)| *lost == kind) else { return false };
         self.episodes.looked.set(self.episodes.looked.get() + 1);
         let link = address(from) << 8 ^ address(to) << 40;
-        let mut dice = Dice::of([self.episodes.seed, link, kind as u64, self.episodes.looked.get()]);
+        let mut dice = Dice::of([self.episodes.seed.get(), link, kind as u64, self.episodes.looked.get()]);
         let lost = chance(&mut dice, ppm);
         if lost {
             self.count("message of a kind lost");

@@ -163,6 +163,10 @@ impl<P> Slot<P> {
         if self.hurt.get() { None } else { self.disk.unseen(look) }
     }
 
+    pub(crate) fn is_paused(&self) -> bool {
+        self.paused.get()
+    }
+
     /// Whether its disk may lack something that it had: from the damage until the node has everything again.
     pub(super) fn is_damaged(&self) -> bool {
         self.rotten.get()
@@ -191,7 +195,7 @@ impl<S: System> Universe<S> {
 
     /// The engine's seed, which is another one in each process of the node.
     pub fn life_seed(&self, id: u8, life: u32) -> u64 {
-        stream(self.scenario.seed, "node", u64::from(id) << 32 | u64::from(life)).next_u64()
+        stream(self.scenario.seed, "node", u64::from(id) << 32 | u64::from(life)).next_u64() ^ self.salt()
     }
 
     /// Handles the end of a process that ended by itself.

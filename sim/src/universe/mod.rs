@@ -6,7 +6,9 @@
 
 mod account;
 mod camera;
+mod committed;
 mod damage;
+mod direction;
 mod episode;
 mod excuse;
 mod links;
@@ -25,28 +27,32 @@ pub mod system;
 mod traffic;
 mod translate;
 mod trigger;
+mod visitors;
 mod world;
 
 use std::any::Any;
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
-use std::rc::Rc;
+use std::rc::{Rc, Weak};
 
 use checkers::raft::Monitor;
 use checkers::timestamps::Stamp;
 use rand_core::Rng as _;
+use scenarios::file::Logged;
 use scenarios::streams::stream;
 use scenarios::{BEGINNING_MS, Scenario};
 use sim_core::signal::{self, Signal};
 use sim_core::tasks;
 
 use crate::hardware::clock::NodeClock;
+use crate::hardware::draw::Dice;
 use crate::hardware::network::Network;
 use crate::run::digest::Digest;
 use crate::run::film::Event;
 use crate::run::story::Moment;
 use crate::run::verdict::Finding;
 use camera::Camera;
+use committed::Committed;
 use episode::Episodes;
 use operator::Operator;
 use record::Occurrence;
@@ -54,15 +60,21 @@ use reigns::Reigns;
 use schedule::Timeline;
 use traffic::Mailbox;
 use trigger::Triggers;
+use visitors::Visitors;
 
+pub(crate) use direction::Direction;
 pub use lives::{Death, Slot};
+pub(crate) use phases::run_directed;
 pub use phases::{Played, run_on, wreck_of};
 pub use sim_core::tasks::here;
 pub use system::System;
-pub(crate) use tasks::{now_ns, sleep_ns};
+pub(crate) use tasks::now_ns;
 
 // Earlier releases had these here.
 pub use crate::orrery::{Packet, run, wreck};
+
+/// The simulator's own clients have the id 0, or one from here on.
+pub(crate) const FIRST_OWN_CLIENT: u32 = 9_000;
 
 /// The state that all tasks of a run share. The tasks run on one thread, so cells are enough.
 pub struct Universe<S: System> {
@@ -71,6 +83,12 @@ pub struct Universe<S: System> {
     pub system: S,
     /// By id - 1.
     nodes: Vec<Slot<S::Packet>>,
+    /// By id - 1: the last process of each node, which its task owns.
+    processes: Vec<RefCell<Weak<RefCell<S::Node>>>>,
+    committed: Committed,
+    visitors: Visitors,
+    /// The source of the new random choices, once the run has become a branch.
+    branch: RefCell<Option<Dice>>,
     /// The quorum until the members change.
     quorum: usize,
     /// By client id.
@@ -131,6 +149,8 @@ struct Rescued {
     /// The node that panicked, if it was one.
     node: Option<u8>,
     film: Vec<Event>,
+    steps: Vec<u64>,
+    log: Vec<Logged>,
 }
 
 thread_local! {
@@ -164,6 +184,10 @@ impl<S: System> Universe<S> {
             network: RefCell::new(network),
             system,
             nodes,
+            processes: (0..scenario.nodes).map(|_| RefCell::default()).collect(),
+            committed: Committed::new(&scenario, filmed),
+            visitors: Visitors::default(),
+            branch: RefCell::default(),
             quorum: (usize::from(scenario.nodes) - scenario.joiners().len()) / 2 + 1,
             mailboxes: RefCell::default(),
             sent: Signal::default(),
@@ -196,7 +220,7 @@ impl<S: System> Universe<S> {
             scenario,
         });
         UNIVERSE.set(Some(Rc::clone(&universe) as Rc<dyn Any>));
-        if universe.scenario.engine.earlier_files {
+        if universe.scenario.starts_with_files() {
             universe.observe_earlier_files();
         }
         for id in 1..=universe.scenario.nodes {
@@ -226,8 +250,9 @@ impl<S: System> Universe<S> {
             let events = universe.digest.try_borrow().map_or(0, |digest| digest.events());
             let (last_ns, node) = (universe.last_ns.get(), universe.acting.get());
             let camera = universe.camera.try_borrow_mut().ok().and_then(|mut camera| camera.take());
-            let film = camera.map(|camera| camera.into_last_events(events, last_ns, node)).unwrap_or_default();
-            Some(Rescued { events, last_ns, node, film })
+            let (film, steps) = camera.map(|camera| camera.into_last_events(events, last_ns, node)).unwrap_or_default();
+            let log = universe.committed.log.try_borrow().map(|log| log.clone()).unwrap_or_default();
+            Some(Rescued { events, last_ns, node, film, steps, log })
         })
     }
 

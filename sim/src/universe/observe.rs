@@ -3,6 +3,7 @@
 use checkers::Violation;
 use checkers::raft::{HardState, Voter};
 use checkers::timestamps::Stamp;
+use scenarios::file::Application;
 use scenarios::streams::stream;
 use scenarios::{MessageKind, Target, When};
 
@@ -14,21 +15,32 @@ use crate::hardware::disk::{DiskOptions, SimDisk};
 impl<S: System> Universe<S> {
     /// Tells the monitor that the log with which all nodes start is committed.
     pub(super) fn observe_earlier_files(&self) {
+        if let Some((last, term)) =
+            self.scenario.application().filter(|it| it.is_large()).map(Application::end_of_setup)
+        {
+            // These entries are compacted, so nobody ever compares their contents.
+            return self.inherit(last, term, || (0..last).map(|_| (term, 0)));
+        }
         let disk = SimDisk::new(DiskOptions::default(), stream(0, "disk", 0));
         self.system.format(&disk);
         let node = match self.system.open(1, 0, &disk) {
             Ok(node) if node.repair() == Repair::Nothing => node,
             other => {
                 let why = other.map_or_else(|death| death.to_string(), |node| format!("{:?}", node.repair()));
-                let message = format!("the files of an earlier revision do not open: {why}");
+                let message = format!("the files with which the nodes start do not open: {why}");
                 return self.report("versions", "earlier-files", message, Vec::new(), None);
             }
         };
-        let (Status { last, last_term, .. }, mut monitor) = (node.status(), self.monitor.borrow_mut());
+        let Status { last, last_term, .. } = node.status();
+        self.inherit(last, last_term, || node.log(1, last));
+    }
+
+    fn inherit<L: Iterator<Item = (u64, u64)>>(&self, last: u64, last_term: u64, log: impl Fn() -> L) {
+        let mut monitor = self.monitor.borrow_mut();
         for place in 1..=usize::from(self.scenario.nodes) {
             monitor
                 .term(place, last_term)
-                .and_then(|()| monitor.appended(place, 1, node.log(1, last)))
+                .and_then(|()| monitor.appended(place, 1, log()))
                 .and_then(|()| monitor.persisted(place, last))
                 .and_then(|()| monitor.committed(place, last))
                 .expect("equal logs break no rule");
@@ -87,6 +99,7 @@ impl<S: System> Universe<S> {
         drop(monitor);
         self.judge(result, id);
         self.check_durable(id, term);
+        self.follow_commits(node, status.commit);
         self.observe_status(id, &status);
     }
 
@@ -134,6 +147,7 @@ impl<S: System> Universe<S> {
             }
         }
         self.observe_status(id, &status);
+        self.follow_commits(node, status.commit);
         self.observe_packets(id, &status, output, output.persisted.is_some() || node.lacks_state());
         if let Some(&(last, _)) = output.applied.last() {
             let mut monitor = self.monitor.borrow_mut();
@@ -176,13 +190,13 @@ impl<S: System> Universe<S> {
             slot.contents.replace(node.contents(index).unwrap_or_else(|error| vec![error]));
         }
         if slot.wanted.replace(false) {
-            match node.state() {
+            match if self.scenario.checks_all_data() { node.state() } else { Ok(0) } {
                 Ok(digest) => slot.state.set(Some((status.applied, digest))),
                 Err(error) => self.stop_unreadable(id, &error),
             }
         }
         // The replicas were found equal, so one of them is enough. The last measurement is that without clients.
-        if slot.measured.get() == Some(0) && self.remaining().first() == Some(&id) {
+        if slot.measured.get() == Some(0) && self.remaining().first() == Some(&id) && self.scenario.checks_all_data() {
             match node.check_data() {
                 Ok(violation) => {
                     // A rescue can apply the whole log again, so only every fourth seed tries it.
@@ -309,6 +323,8 @@ impl<S: System> Universe<S> {
                 slot.reigns.set(slot.reigns.get() + 1);
                 let reigns = slot.reigns.get();
                 self.happened(|when| matches!(when, When::Leads { node, count } if node == id && count <= reigns));
+                let elections = self.leaders.borrow().len() as u64;
+                self.happened(|when| matches!(when, When::Elected { count } if count <= elections));
             }
             result = result.and_then(|()| monitor.leader(place, status.term));
         }

@@ -10,16 +10,17 @@ use std::panic::{self, AssertUnwindSafe};
 use std::pin::pin;
 use std::rc::Rc;
 
+use engine::sql::SqlState;
 use madsim::runtime::Runtime;
+use scenarios::file::Logged;
 use scenarios::{Fate, FinalRead, Mode, Recorder, Scenario, Setup, SetupError, run_client, run_final, run_setup};
 
-use super::camera::Camera;
 use super::operator::is_majority;
 use super::pace::Timed;
 use super::record::Occurrence;
 use super::standstill::{Standing, describe};
 use super::system::System;
-use super::{Rescued, Universe, Watch, tasks};
+use super::{Direction, Rescued, Universe, Watch, tasks};
 use crate::run::film::{Event, What};
 use crate::run::pace::Pace;
 use crate::run::remarks::Remarks;
@@ -55,6 +56,10 @@ pub struct Played {
     pub record: Recorder,
     /// Every event, if the run was filmed.
     pub film: Vec<Event>,
+    /// For each of them: the [step](tasks::steps) in which it happened.
+    pub steps: Vec<u64>,
+    /// The committed log, if the run was filmed.
+    pub log: Vec<Logged>,
     /// The faults that random choices led to, if they were kept.
     pub decisions: Vec<Fate>,
     /// Hashes of the abstract states that the cluster was in, if they were kept.
@@ -63,6 +68,15 @@ pub struct Played {
 
 /// Runs a scenario on this thread.
 pub fn run_on<S: System>(scenario: Rc<Scenario>, watch: Watch) -> Played {
+    run_directed::<S>(scenario, watch, Direction::Through).expect("nothing has halted the run")
+}
+
+/// Like [`run_on`]. There is no result if the direction halts the run.
+pub(crate) fn run_directed<S: System>(
+    scenario: Rc<Scenario>,
+    watch: Watch,
+    direction: Direction<'_, S>,
+) -> Option<Played> {
     let seed = scenario.seed;
     let universe = async move {
         let universe = Universe::<S>::begin(scenario, watch);
@@ -76,12 +90,15 @@ pub fn run_on<S: System>(scenario: Rc<Scenario>, watch: Watch) -> Played {
         if recovered {
             universe.come_to_rest(&mut played).await;
         }
-        played.film = universe.camera.take().filter(|_| watch.film).map(Camera::into_events).unwrap_or_default();
+        if let Some(camera) = universe.camera.take().filter(|_| watch.film) {
+            ((played.film, played.steps), played.log) = (camera.into_events(), universe.committed.log.take());
+        }
         played
     };
     let runtime = Runtime::with_seed_and_config(seed, madsim::Config::default());
+    let run = || tasks::run_interrupted(seed, universe, direction.steps(), || direction.follow(&Universe::current()));
     // madsim would print a line about its task for each panic.
-    let played = runtime.block_on(async { panic::catch_unwind(AssertUnwindSafe(|| tasks::run(seed, universe))) });
+    let played = runtime.block_on(async { panic::catch_unwind(AssertUnwindSafe(run)) });
     let played = played.unwrap_or_else(|panic| panic::resume_unwind(panic));
     Universe::<S>::end();
     played
@@ -90,9 +107,11 @@ pub fn run_on<S: System>(scenario: Rc<Scenario>, watch: Watch) -> Played {
 /// The result of this thread's universe after a panic.
 pub fn wreck_of<S: System>(message: String) -> Played {
     // State that was borrowed at the time of the panic is left out.
-    let Rescued { events: event, last_ns, node, mut film } = Universe::<S>::rescue().unwrap_or_default();
+    let Rescued { events: event, last_ns, node, mut film, mut steps, log } =
+        Universe::<S>::rescue().unwrap_or_default();
     let at_ns = film.last().map_or(last_ns, |last| last.at_ns);
     film.push(Event { n: event, at_ns, node, what: What::Violation { text: message.clone() } });
+    steps.resize(film.len(), tasks::steps());
     let finding = Finding {
         checker: "engine".into(),
         anomaly: "panic".into(),
@@ -114,6 +133,8 @@ pub fn wreck_of<S: System>(message: String) -> Played {
         probes: engine::probe::counts(),
         record: Recorder::new(),
         film,
+        steps,
+        log,
         decisions: Vec::new(),
         states: BTreeSet::new(),
     }
@@ -361,7 +382,7 @@ impl<S: System> Universe<S> {
                     // The first line summarizes the rest.
                     let message = if evidence.is_empty() { String::new() } else { evidence.remove(0) };
                     let operations = recorder.ids(&check.operations);
-                    return Verdict::Safety(Finding { operations, ..finding(&anomaly, message, evidence) });
+                    return self.unexpected(Finding { operations, ..finding(&anomaly, message, evidence) });
                 }
                 scenarios::Verdict::GaveUp { reason } => {
                     // The next checkers still run, because a violation matters more than a check that gave up.
@@ -378,8 +399,15 @@ impl<S: System> Universe<S> {
         record.all.stamps = self.stamps.take();
         let stats = record.all.stats();
         record.checks.push(("raft".into(), self.monitor.borrow().comparisons()));
-        record.checks.push(("replicas".into(), u64::from(self.scenario.nodes)));
-        let verdict = self.judge_clients(&record.all, last, &mut record.checks);
+        if self.scenario.checks_all_data() {
+            record.checks.push(("replicas".into(), u64::from(self.scenario.nodes)));
+        }
+        let of_cluster = record.checks.len();
+        let mut verdict = self.judge_clients(&record.all, last, &mut record.checks);
+        // The user's rules come last, because a bug of the engine can break them too.
+        if verdict.is_pass() {
+            verdict = self.judge_rules(&record.all, last.is_some(), &mut record.checks);
+        }
         // A run that tested nothing must not pass.
         if verdict.is_pass() {
             if stats.ok == 0 || stats.commits == 0 {
@@ -388,8 +416,7 @@ impl<S: System> Universe<S> {
             }
             // If the disks were destroyed early, some checkers of the history have nothing to compare, but not all.
             let idle = |(_, comparisons): &&(String, u64)| *comparisons == 0;
-            // The first two are the monitor of Raft and the comparison of replicas.
-            let history = record.checks.iter().skip(2).map(|(_, comparisons)| comparisons).sum::<u64>();
+            let history = record.checks.iter().skip(of_cluster).map(|(_, comparisons)| comparisons).sum::<u64>();
             if let Some((checker, _)) = record.checks.iter().find(idle).filter(|_| last.is_some() || history == 0) {
                 let message = format!("the checker {checker} had nothing to compare");
                 return Verdict::Vacuous(self.finding("vacuity", "no-comparisons", message, Vec::new()));
@@ -417,7 +444,14 @@ impl<S: System> Universe<S> {
         if let Some(finding) = self.violation.take() {
             return Verdict::Safety(finding);
         }
-        Verdict::Safety(self.finding("answers", phase, error.to_string(), Vec::new()))
+        if let SetupError::Sql { error: cause, .. } = error
+            && self.scenario.application().is_some()
+            && matches!(cause.state, SqlState::UNDEFINED_TABLE | SqlState::INVALID_SCHEMA_NAME)
+        {
+            let message = format!("the schema `sim` is reserved, but a script has changed it: {error}");
+            return Verdict::Vacuous(self.finding("vacuity", "reserved-schema", message, Vec::new()));
+        }
+        self.unexpected(self.finding("answers", phase, error.to_string(), Vec::new()))
     }
 
     /// The cluster was too slow without faults. A violation that was found before explains more.

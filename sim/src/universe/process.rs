@@ -1,5 +1,6 @@
 //! One process of a node: passes packets and time to the system under test, and lets its disk operations take time.
 
+use std::cell::RefCell;
 use std::convert::Infallible;
 use std::rc::Rc;
 
@@ -34,9 +35,12 @@ async fn run<S: System>(universe: &Rc<Universe<S>>, id: u8, life: u32) -> Result
     }
     universe.note_store(id, node.has_new_store());
     let silent = universe.note_opened(id, &node.repair(), node.status().recovering);
+    // No borrow lasts beyond a step, so the debugger can look at the node between any two.
+    let node = Rc::new(RefCell::new(node));
+    universe.processes[usize::from(id) - 1].replace(Rc::downgrade(&node));
     // The node takes no input before the time of its recovery has passed.
     wait_for_disk(universe, id, &disk).await;
-    universe.observe_restart(id, &node, silent);
+    universe.observe_restart(id, &node.borrow(), silent);
     tasks::spawn(id, tick(Rc::clone(universe), id));
     let mut output = Output::default();
     // One turn per round: all inputs that have arrived share one sync and one round of messages.
@@ -47,27 +51,31 @@ async fn run<S: System>(universe: &Rc<Universe<S>>, id: u8, life: u32) -> Result
         universe.acting.set(Some(id));
         let now_ns = tasks::now_ns();
         disk.tell_time_us(now_ns / 1_000);
-        node.work(now_ns)?;
+        node.borrow_mut().work(now_ns)?;
         resume_caught_panic();
-        while take_input(universe, id, &mut node)? {}
+        while take_input(universe, id, &mut node.borrow_mut())? {}
         let mut more = true;
         // `ready` returns before the disk is done, because disk operations take no time by themselves. Nothing may
         // leave the node before that time has passed.
         while more {
             universe.acting.set(Some(id));
-            universe.observe_write(id, &node);
-            more = node.ready(&mut output)?;
+            universe.observe_write(id, &node.borrow());
+            more = node.borrow_mut().ready(&mut output)?;
             resume_caught_panic();
-            universe.observe(id, &node, &output);
+            universe.observe(id, &node.borrow(), &output);
             slot.sending.set(!output.packets.is_empty());
             wait_for_disk(universe, id, &disk).await;
+            if universe.committed.is_awaited.take() {
+                // The fault comes before the answer, even if the disk has taken no time.
+                tasks::sleep_ns(1).await;
+            }
             slot.sending.set(false);
             for (to, packet) in output.packets.drain(..) {
                 universe.send(Address::Node(id), to, packet);
             }
         }
         universe.observe_rest(id);
-        if slot.stopping.get() && node.shut_down()? {
+        if slot.stopping.get() && node.borrow_mut().shut_down()? {
             return Err(Death::ShutDown);
         }
     }

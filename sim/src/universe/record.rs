@@ -103,7 +103,7 @@ impl Occurrence<'_> {
             Self::Pauses { .. } => Some("pause"),
             Self::Reinstated { .. } => Some("reinstated"),
             Self::Damage { name, .. } | Self::Counted { name } => Some(name),
-            Self::HeldBack { .. } => Some("held back by the atlas"),
+            Self::HeldBack { .. } => Some(crate::run::remarks::HELD_BACK),
             _ => None,
         }
     }

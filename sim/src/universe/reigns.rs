@@ -18,7 +18,7 @@ use crate::hardware::network::{Endpoints, Partition, PartitionId};
 const LONGER: u32 = 20;
 
 pub struct Reigns {
-    seed: u64,
+    pub seed: Cell<u64>,
     /// After at most how many messages most leaders are cut off. `None` while the fault is not active.
     pub longest: Cell<Option<u32>>,
     /// The present leader, until it is cut off.
@@ -44,7 +44,7 @@ struct Leader {
 impl Reigns {
     pub fn new(seed: u64) -> Self {
         Self {
-            seed,
+            seed: Cell::new(seed),
             longest: Cell::new(None),
             leader: Cell::new(None),
             reach: Cell::new(None),
@@ -60,7 +60,7 @@ impl<S: System> Universe<S> {
         let Some(longest) = self.reigns.longest.get() else { return };
         self.count("short reigns");
         // The choices depend only on the node and the term, so they stay the same if a shrinker removes other faults.
-        let mut dice = Dice::of([self.reigns.seed, u64::from(node), term, 0]);
+        let mut dice = Dice::of([self.reigns.seed.get(), u64::from(node), term, 0]);
         let (bits, messages) = (dice.draw(), below(&mut dice, u64::from(longest) + 1) as u32);
         // Some leaders last long enough for clients to work with two at a time.
         let messages = if (bits >> 32).is_multiple_of(4) { messages * LONGER } else { messages };

@@ -53,7 +53,9 @@ impl<S: System> Universe<S> {
             self.read_oldest(&mut played.record).await?;
         }
         // A client that leaves takes along what it waits for, so the first look comes before that.
-        let mut compared = self.wait_for_gauges(self.scenario.clients.len() as u64 + OWN_CLIENTS).await?;
+        let mut compared = self
+            .wait_for_gauges(self.scenario.clients.len() as u64 + OWN_CLIENTS + u64::from(self.visitors.count.get()))
+            .await?;
         compared += self.wait_for_gauges(0).await?;
         played.checks.push(("gauges".into(), compared));
         Ok(())
@@ -107,7 +109,7 @@ impl<S: System> Universe<S> {
         }
         record.merge(recorder);
         match self.judge_clients(record, None, &mut Vec::new()) {
-            verdict @ Verdict::Safety(_) => Err(verdict),
+            verdict @ (Verdict::Safety(_) | Verdict::Rule(_)) => Err(verdict),
             _ => Ok(()),
         }
     }

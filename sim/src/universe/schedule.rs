@@ -108,7 +108,7 @@ impl<S: System> Universe<S> {
     /// The time or the event of a scheduled fault has come.
     pub(super) fn fire(&self, when: When, kind: &FaultKind) {
         self.timeline.fired.borrow_mut().insert(when);
-        self.inject(kind);
+        self.inject_scheduled(kind);
     }
 
     /// The scheduled faults that have not happened. A restart is none: it only ends a crash, as the end of the faults does.

@@ -9,7 +9,7 @@ use std::rc::Rc;
 
 use checkers::Violation;
 use checkers::raft::{self, HardState, Monitor, Voters};
-use engine::raft::Plan;
+use engine::raft::{Entry, Plan};
 use scenarios::{Activity, Client, MessageKind, Scenario, Target};
 
 use super::{Death, Slot, Universe};
@@ -213,6 +213,16 @@ pub trait Node {
 
     /// The term and a hash of the content of each log entry from `first` to `last`.
     fn log(&self, first: u64, last: u64) -> impl Iterator<Item = (u64, u64)>;
+
+    /// An entry of the log, unless it is compacted. The rules of scenario files and the debugger need the entries.
+    fn entry(&self, _index: u64) -> Option<Entry> {
+        None
+    }
+
+    /// The transactions that the last turn has applied as committed: the log index and the client of each.
+    fn committers(&self) -> Vec<(u64, u32)> {
+        Vec::new()
+    }
 
     /// The first log entry that the next [`Node::ready`] will write, if it writes any.
     fn unpersisted(&self) -> Option<u64>;

@@ -18,11 +18,13 @@ pub struct Mailbox<P> {
     /// Several can arrive at the same moment, before the client looks.
     packets: VecDeque<P>,
     signal: Rc<Signal>,
+    /// The node to which the client has last sent something.
+    pub(super) gateway: Option<u8>,
 }
 
 impl<P> Default for Mailbox<P> {
     fn default() -> Self {
-        Self { packets: VecDeque::new(), signal: Rc::default() }
+        Self { packets: VecDeque::new(), signal: Rc::default(), gateway: None }
     }
 }
 
@@ -42,6 +44,11 @@ impl<S: System> Universe<S> {
         drop(network);
         self.record(&Occurrence::Sent { from, to, kind, term, fingerprint, sent, text });
         self.film_flight(sent);
+        if let (Address::Client(client), Address::Node(node)) = (from, to)
+            && let Some(mailbox) = self.mailboxes.borrow_mut().get_mut(&client)
+        {
+            mailbox.gateway = Some(node);
+        }
         if let (Address::Node(id), MessageKind::VoteGranted) = (from, kind) {
             let votes = &self.node(id).votes;
             votes.set(votes.get() + 1);

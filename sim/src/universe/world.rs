@@ -1,9 +1,9 @@
 //! The universe as scheduled faults see it: implements [`World`] for [`Universe`].
 
-use scenarios::{Activity, Damage, Later, MessageKind, Target, World};
+use scenarios::{Activity, Aim, Damage, FaultKind, Later, MessageKind, Target, World};
 
 use super::links::BadLinks;
-use super::system::System;
+use super::system::{Role, System};
 use super::{Universe, tasks, translate};
 
 impl<S: System> World for Universe<S> {
@@ -13,6 +13,27 @@ impl<S: System> World for Universe<S> {
 
     fn later(&self, after_us: u64, then: Later) {
         self.plan(tasks::now_ns() + after_us * 1_000, move |universe| then(universe));
+    }
+
+    fn find(&self, aim: Aim) -> Option<u8> {
+        let running = (1..=self.scenario.nodes).filter(|&id| self.node(id).up.get());
+        let mut nodes = running.filter_map(|id| Some((id, self.node(id).status.get()?)));
+        match aim {
+            Aim::Leader => {
+                nodes.filter(|(_, it)| it.role == Role::Leader).max_by_key(|(_, it)| it.term).map(|(id, _)| id)
+            }
+            Aim::Follower => nodes.find(|(_, it)| it.role == Role::Follower { led: true }).map(|(id, _)| id),
+            Aim::Gateway { client } => self.mailboxes.borrow().get(&client)?.gateway,
+            other => unreachable!("{other} is no part that a node can have"),
+        }
+    }
+
+    fn inject(&self, fault: &FaultKind) {
+        Self::inject(self, fault);
+    }
+
+    fn ask(&self, node: u8, sql: &str) {
+        self.visit(node, sql);
     }
 
     fn crash(&self, node: u8, power_loss: bool) {

@@ -48,13 +48,19 @@ fn list(values: &[impl ToString]) -> String {
     values.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
 }
 
-/// The error for the victim of a deadlock.
-pub(super) fn deadlock<S: Storage>(cycle: &[(u64, Lock)], store: &Store<S>) -> Result<Error, Failure> {
+/// What each of some locks is on, by the catalog in a store.
+pub fn targets<S: Storage>(locks: &[Lock], store: &Store<S>) -> Result<Vec<String>, Failure> {
     let mut txn = Txn::new(store.applied(), Isolation::Snapshot, true);
     let relations = Catalog::new(&View::new(store, &mut txn)).relations()?;
-    let tables = || relations.values().filter_map(Relation::table);
-    let waits = cycle.iter().zip(cycle.iter().cycle().skip(1)).map(|((session, lock), (holder, _))| {
-        format!("session {session} waits for {}, blocked by session {holder}", target(lock, table_of(lock, tables())))
+    Ok(locks.iter().map(|lock| target(lock, table_of(lock, relations.values().filter_map(Relation::table)))).collect())
+}
+
+/// The error for the victim of a deadlock.
+pub(super) fn deadlock<S: Storage>(cycle: &[(u64, Lock)], store: &Store<S>) -> Result<Error, Failure> {
+    let (sessions, locks): (Vec<u64>, Vec<Lock>) = cycle.iter().cloned().unzip();
+    let waits = sessions.iter().zip(targets(&locks, store)?).zip(sessions.iter().cycle().skip(1));
+    let waits = waits.map(|((session, target), holder)| {
+        format!("session {session} waits for {target}, blocked by session {holder}")
     });
     let message = format!("deadlock detected: {}", waits.collect::<Vec<_>>().join("; "));
     Ok(Error::new(SqlState::DEADLOCK_DETECTED, message)

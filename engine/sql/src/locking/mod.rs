@@ -11,6 +11,7 @@
 pub(crate) mod describe;
 mod locker;
 
+pub use self::describe::targets;
 use std::cell::RefMut;
 
 pub use locker::{Locker, Next, lost};

@@ -211,6 +211,11 @@ impl SimDisk {
         found
     }
 
+    /// Lets another seed decide all further random choices.
+    pub fn reseed(&self, seed: u64) {
+        self.state.borrow_mut().draws = decisions::Draws::new(seed);
+    }
+
     /// Whether the device holds a file as the page cache shows it. Also true if there is no such file, because then
     /// nothing can be lost.
     pub fn is_durable(&self, path: &str) -> bool {

@@ -238,6 +238,11 @@ impl<M: Clone> Network<M> {
         }
     }
 
+    /// Lets another seed decide the fates and the latencies of all further messages.
+    pub fn reseed(&mut self, seed: u64) {
+        self.seed = seed;
+    }
+
     /// Lets a fault hit a message, whatever the rates say. It does nothing while faults are off.
     pub fn set_fate(&mut self, name: Name, fate: Fate) {
         self.fates.entry(name).or_default().push(fate);

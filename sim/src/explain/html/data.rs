@@ -6,6 +6,7 @@
 use serde::{Serialize, Serializer};
 
 use crate::explain::narrate::{Decisive, Sentence};
+use crate::explain::odds::Odds;
 use crate::run::film::Event;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
@@ -54,6 +55,8 @@ pub struct Report {
     pub operations: Vec<Operation>,
     /// The comparison with a similar run that passes, if one was found.
     pub passing: Option<Comparison>,
+    /// The probability of the failure over time, if it was estimated.
+    pub odds: Option<Odds>,
 }
 
 /// A dependency: one operation must come before another.

@@ -14,19 +14,21 @@ use checkers::evidence::frame::{self, Parts};
 pub use data::{Comparison, Edge, Fate, Operation, Report};
 
 pub use crate::explain::narrate::{Decisive, Sentence};
+pub use crate::explain::odds::{Odds, Point, Turn};
 pub use crate::run::film::{Event, What};
 
 const BODY: &str = include_str!("page.html");
 const STYLE: &str = include_str!("page.css");
 
 /// The scripts share one scope, so each must come after those that it uses.
-const SCRIPTS: [&str; 9] = [
+const SCRIPTS: [&str; 10] = [
     include_str!("model.js"),
     include_str!("view.js"),
     include_str!("scene.js"),
     include_str!("traffic.js"),
     include_str!("panel.js"),
     include_str!("map.js"),
+    include_str!("odds.js"),
     include_str!("text.js"),
     include_str!("page.js"),
     include_str!("selftest.js"),
@@ -36,4 +38,19 @@ const SCRIPTS: [&str; 9] = [
 pub fn render(report: &Report) -> String {
     let data = serde_json::to_string(report).expect("a report is plain data");
     frame::page(&Parts { title: &report.title, style: STYLE, body: BODY, data: &data, scripts: &SCRIPTS })
+}
+
+/// Returns the page with a further part: its data, which becomes `run.live`, its HTML, its style and its script. This page may
+/// ask the server from which it came.
+pub(crate) fn render_live(report: &Report, live: &serde_json::Value, body: &str, style: &str, script: &str) -> String {
+    #[derive(serde::Serialize)]
+    struct Data<'a> {
+        #[serde(flatten)]
+        report: &'a Report,
+        live: &'a serde_json::Value,
+    }
+    let data = serde_json::to_string(&Data { report, live }).expect("a report is plain data");
+    let (body, style, scripts) = ([body, BODY].concat(), [STYLE, style].concat(), [&SCRIPTS[..], &[script]].concat());
+    let page = frame::page(&Parts { title: &report.title, style: &style, body: &body, data: &data, scripts: &scripts });
+    page.replacen("default-src 'none'", "default-src 'none'; connect-src 'self'", 1)
 }

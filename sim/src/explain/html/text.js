@@ -33,7 +33,7 @@ function fillHead() {
   if (run.passed) fact('length', `${clock(END, 3)} s`);
   fact('revision', run.revision);
   const decisive = element('decisive');
-  decisive.hidden = !run.decisive;
+  decisive.hidden = !run.decisive || run.class === 'rule';
   if (run.decisive) {
     const { at_ns: at, text } = run.decisive;
     decisive.append(make('b', '', `Decisive: ${clock(at)} s`), make('span', '', text));
@@ -64,7 +64,9 @@ function fillEvidence() {
     box.append(make('h2', '', 'The scenario'), drawnTable());
     return;
   }
-  if (blamed.length) {
+  // The evidence for a rule of the user has the statements of the operations to blame.
+  box.classList.toggle('rule', run.class === 'rule');
+  if (blamed.length && run.class !== 'rule') {
     box.append(
       make(
         'h2',
@@ -217,6 +219,7 @@ function comparison() {
 function fillTabs() {
   const tabs = [];
   if (run.passing) tabs.push(['The nearest run that passes', comparison()]);
+  if (run.odds) tabs.push(['When it became certain', oddsPlot()]);
   if (!run.passed || run.evidence.length) tabs.push(['The scenario', drawnTable()]);
   const column = make('section', 'column tabs');
   const bar = element('tabs');

@@ -16,6 +16,7 @@ use crate::cli::{Fixed, print, print_json};
 use crate::explain::{inspect, post_mortem};
 use crate::host::interrupt;
 use crate::run::trace;
+use crate::run::verdict::Verdict;
 use crate::search::sweep::cli::seeds;
 use crate::systems::{self, Kind, with_system};
 
@@ -132,9 +133,11 @@ impl Inspect {
             }
             Self::Probes { seeds, overrides, json } => {
                 interrupt::listen()?;
-                let counts = match overrides.system {
-                    Some(kind) => with_system!(kind, S => inspect::probes_of::<S>(seeds, &overrides.of::<S>()?)),
-                    None => inspect::count_probes(seeds, |_| true, &|seed| systems::draw(seed, &overrides.options())),
+                let counts = if let Some(kind) = overrides.system {
+                    with_system!(kind, S => inspect::probes_of::<S>(seeds, &overrides.of::<S>()?))
+                } else {
+                    let fixed = overrides.options()?;
+                    inspect::count_probes(seeds, |_| true, &|seed| systems::draw(seed, fixed))
                 };
                 if json {
                     print_json(&counts)?;
@@ -174,6 +177,9 @@ fn shrink_trace<S: System>(file: &Saved, out: &Path, options: &shrink::Options, 
         print_json(&shrunk)?;
     } else {
         print(&shrunk.gain.text())?;
+        if let Verdict::Rule(finding) = &shrunk.report.outcome {
+            print(&sim_core::report::evidence(finding))?;
+        }
         let line = shrunk.report.outcome.line(shrunk.report.seed);
         print(&format!("{line} | replay: cargo run -p sim -- replay {}\n", out.display()))?;
     }

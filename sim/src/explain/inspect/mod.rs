@@ -55,8 +55,11 @@ pub fn show(path: &Path) -> anyhow::Result<(String, u8)> {
 /// Plays a scenario of the cluster, and returns the text of [`show`].
 pub(crate) fn show_cluster(scenario: &Scenario) -> (String, Verdict) {
     let (report, footage) = watch(scenario, FILM);
-    let account = Account::new(&footage.film, footage.record.told(), report.outcome.finding());
-    let mut text = found(&account, &suspects::of_cluster(scenario, &report, &footage.film));
+    let account = Account::of(&footage, &report.outcome);
+    let mut text = match &report.outcome {
+        Verdict::Rule(finding) => sim_core::report::evidence(finding).trim_start().to_owned(),
+        _ => found(&account, &suspects::of_cluster(scenario, &report, &footage.film)),
+    };
     text.push_str(&report::draw(scenario));
     if !scenario.faults.is_empty() || !scenario.fates.is_empty() {
         text.push_str("\nwhat goes wrong\n");

@@ -94,8 +94,12 @@ impl History {
         self
     }
 
-    /// A node opens with a log up to this index. Only the first call counts.
-    pub fn begin_after(&mut self, index: Index) {
+    /// A node opens with a log up to this index. Only the first call counts. `is_setup` says that these entries are the setup of
+    /// a scenario file. They decide nothing about later ones, because no transaction has an older snapshot.
+    pub fn begin_after(&mut self, index: Index, is_setup: bool) {
+        if self.inherited.is_none() && is_setup {
+            self.applied = index;
+        }
         self.inherited.get_or_insert(index);
     }
 

@@ -115,7 +115,7 @@ impl Watch {
         node.take_events(&mut events);
         let gateway = Gateway::new(config.gateway.clone(), disk.clone());
         let Causes { cluster, processes } = &mut *causes.borrow_mut();
-        cluster.history.begin_after(node.raft().last_index());
+        cluster.history.begin_after(node.raft().last_index(), cluster.scenario.application().is_some());
         let life = (config.id, seed);
         processes.insert(life, Process { gateway, table: Table::new(0, config.gateway.resend_ticks) });
         Self { causes: Rc::clone(causes), life, events, judged: 0, has_news: false, found: None }
@@ -145,6 +145,15 @@ impl Watch {
 
     pub fn supports_next_version(&self) {
         self.causes.borrow_mut().cluster.history.upgraded.insert(self.life.0);
+    }
+
+    /// The sessions, each with its statement that has no answer yet.
+    pub fn statements(&self) -> Vec<(ClientId, Option<String>)> {
+        let sessions = &self.causes.borrow().processes[&self.life].gateway.sessions;
+        sessions
+            .iter()
+            .map(|(&client, session)| (client, session.statement.as_ref().map(|it| it.sql.to_string())))
+            .collect()
     }
 
     pub fn check(&self) -> Result<(), Violation> {

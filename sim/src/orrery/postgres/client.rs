@@ -19,7 +19,7 @@ use super::answer::Answer;
 use super::batch::{Batch, End, Prepared, Statement};
 use super::socket::{Dialer, Silence, Slowness, Socket};
 use crate::hardware::draw::{Dice, below, chance};
-use crate::universe::{Universe, now_ns, sleep_ns};
+use crate::universe::{Universe, now_ns};
 
 /// Tells the dice of these clients from others of the same seed.
 const DICE: u64 = u64::from_be_bytes(*b"postgres");
@@ -122,7 +122,9 @@ impl PostgresClient {
         let options = format!(
             "-c default_transaction_isolation=snapshot -c implicit_locks={locks} -c statement_timeout={timeout_ms}"
         );
-        let settings = [("user".to_owned(), "orrery".to_owned()), ("options".to_owned(), options)].into();
+        // Beside the tables of a scenario file, the simulator's own ones have their schema.
+        let schema = if self.universe.scenario.application().is_some() { " -c search_path=sim" } else { "" };
+        let settings = [("user".to_owned(), "orrery".to_owned()), ("options".to_owned(), options + schema)].into();
         let mut socket = self.dialer.dial(&self.universe, self.gateway);
         socket.write(&greeting(&Greeting::Startup { minor: 0, settings }));
         match read(&mut socket, End::ReadyForQuery, u64::MAX).await {
@@ -459,6 +461,6 @@ impl Client for PostgresClient {
     }
 
     async fn sleep(&mut self, duration_us: u64) {
-        sleep_ns(duration_us * 1_000).await;
+        self.universe.pause_client(duration_us).await;
     }
 }

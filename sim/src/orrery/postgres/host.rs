@@ -84,8 +84,13 @@ impl Parts {
     }
 }
 
+/// The client that has a session. The session of a native client has that client's id.
+pub fn client_of(session: ClientId) -> u32 {
+    SocketId::of(session).client
+}
+
 impl SocketId {
-    fn session(self) -> ClientId {
+    pub(super) fn session(self) -> ClientId {
         u64::from(self.number) * CLIENTS + u64::from(self.client)
     }
 

@@ -6,16 +6,19 @@
 //!
 //! [`client`] takes the statements of any workload. [`batch`] turns each one into messages, in a [style](scenarios::Style) that
 //! the seed draws, and [`answer`] turns the server's messages back into an output. So the checkers judge the sessions as they
-//! judge the node. [`socket`] and [`host`] are the two ends of a [`tcp`] connection.
+//! judge the node. [`socket`] and [`host`] are the two ends of a [`tcp`] connection. The scripts of scenario files have a plain
+//! [`driver`] in place of the first three.
 
 mod answer;
 mod batch;
 mod client;
+mod driver;
 mod host;
 mod socket;
 mod tcp;
 
 pub use client::PostgresClient;
-pub(super) use host::{Host, Order, Parts};
+pub use driver::Driver;
+pub(super) use host::{Host, Order, Parts, client_of};
 pub(super) use socket::Dialer;
 pub use tcp::Segment;

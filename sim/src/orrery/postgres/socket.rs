@@ -112,6 +112,11 @@ impl Socket {
         send(&self.universe, self.node, Segment { socket: self.id, content: Content::Leave });
     }
 
+    /// The id under which the nodes know the session of this connection.
+    pub fn session(&self) -> u64 {
+        self.id.session()
+    }
+
     /// How many bytes have arrived so far.
     pub fn received(&self) -> u64 {
         self.endpoint.received

@@ -18,6 +18,7 @@ use sim_core::{System, shrink};
 use crate::cli::{Fixed, print, print_json};
 use crate::explain::post_mortem;
 use crate::logging;
+use crate::run::verdict::Verdict;
 use crate::systems::{self, Kind, Offered, with_system};
 
 /// Play many universes in parallel
@@ -145,11 +146,11 @@ fn sweep_system<S: Offered>(arguments: SweepArguments) -> anyhow::Result<u8> {
         progress: true,
     };
     interrupt::listen()?;
-    let fixed = overrides.options();
+    let fixed = overrides.options()?;
     let mut summary = match overrides.system {
         _ if guided => S::sweep_guided(&options)?,
         Some(_) => sweep(&options)?,
-        None => sweep_of(&options, &|seed| systems::draw(seed, &fixed))?,
+        None => sweep_of(&options, &|seed| systems::draw(seed, fixed))?,
     };
     summary.require_probes = require_probes;
     // This process sweeps only one shard, so the others are not missing.
@@ -186,6 +187,9 @@ fn explain_one<S: Offered>(seed: u64, file: &Saved, shrink: Option<&shrink::Opti
                 trace = small.trace();
                 trace.save(&path)?;
                 eprintln!("seed {seed}: {}\n{}", path.display(), small.gain.text());
+                if let Verdict::Rule(finding) = &trace.outcome {
+                    eprint!("{}", sim_core::report::evidence(finding));
+                }
             }
             // For example, a run that differs each time may pass now. Its trace stays as it is.
             Err(error) => eprintln!("seed {seed}: cannot shrink: {error}"),

@@ -378,6 +378,7 @@ pub fn invented(seed: u64, events: usize) -> Report {
         ("-", "4.655 000 s  n4 is leader in term 3"),
     ];
     Report {
+        odds: None,
         title: text("universe 7291: bank"),
         seed: 7_291,
         revision: text("ab12cd3"),

@@ -6,6 +6,7 @@
 //! - `console`: commands after `$ `, each followed by its standard output. In that output, `...` stands for any text
 //!   within a line, and a line of only `...` for any number of lines.
 //! - `diff`: an edit that the reader makes.
+//! - `toml`: lines of the example that the README plays.
 //!
 //! Nothing is compiled here. `cargo run` stands for a program that is already built, and the edit of the tutorial for
 //! the planted bug that does the same.
@@ -19,6 +20,9 @@ use pulldown_cmark::{CodeBlockKind, Event, Parser, Tag, TagEnd};
 use super::read;
 
 const SIM: &str = env!("CARGO_BIN_EXE_sim");
+
+/// The scenario file that the README quotes and plays.
+const EXAMPLE: &str = "scenarios/examples/double-booking.toml";
 
 /// The planted bug that has the same effect as the edit of the tutorial.
 const TUTORIAL_BUG: &str = "raft-uptodate-index-only";
@@ -71,6 +75,11 @@ impl Step {
                 let text = text.strip_prefix("$ ").expect("a console block begins with a command");
                 let parts = text.split("\n$ ").map(|part| part.split_once('\n').unwrap_or((part, "")));
                 parts.map(|(line, quoted)| Step::command(line, Some(quoted))).collect()
+            }
+            "toml" => {
+                let example = read(EXAMPLE);
+                assert!(text.lines().all(|line| example.contains(line)), "the quote differs from {EXAMPLE}:\n{text}");
+                Vec::new()
             }
             "diff" => {
                 let mut lines = text.lines();
@@ -170,6 +179,9 @@ impl Drop for Server {
 #[test]
 fn the_readme_s_simulator_prints_what_is_quoted() {
     let directory = tempfile::tempdir().unwrap();
+    let example = directory.path().join(EXAMPLE);
+    std::fs::create_dir_all(example.parent().unwrap()).unwrap();
+    std::fs::write(example, read(EXAMPLE)).unwrap();
     let mut compared = 0;
     for step in Step::all_of_page("README.md") {
         match step {

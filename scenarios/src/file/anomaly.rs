@@ -1,0 +1,239 @@
+//! Finds the transactions that have broken a rule, and names their anomaly.
+//!
+//! Scripts are any SQL, so their reads are not known. Instead, the statements of a transaction run again on the [`Replica`],
+//! right before and right after another one's commit. If an answer differs, the statement depends on that commit. If the
+//! statement has read before that commit, it has *missed* it: an anti-dependency, in the terms of Adya ("Weak Consistency", 1999).
+//! The names are those of Berenson et al. ("A Critique of ANSI SQL Isolation Levels", 1995).
+
+use std::collections::BTreeSet;
+
+use engine::sql::client::begins_with;
+use engine::sql::{self, Kind, Output, Prepared, SqlState};
+
+use super::replica::{Logged, Replica};
+use super::rules::Attempt;
+use super::transcript::{Ending, Sent};
+use crate::client::Rows;
+
+/// The most pairs of concurrent transactions that are examined for one explanation.
+const MAX_PAIRS: usize = 300;
+
+/// The most transactions that are shown if no anomaly is found.
+const MAX_SHOWN: usize = 3;
+
+/// A run up to the moment at which a rule is broken.
+pub(super) struct History<'a> {
+    pub replica: Replica,
+    /// In the order of their ids.
+    pub attempts: &'a [Attempt<'a>],
+    /// The entries that have committed a transaction, each with its attempt unless it is no script's.
+    pub commits: Vec<(&'a Logged, Option<&'a Attempt<'a>>)>,
+}
+
+/// Where the search begins.
+#[derive(Clone, Copy)]
+pub(super) enum Suspect<'a> {
+    /// The rule broke with this attempt.
+    Attempt(&'a Attempt<'a>),
+    /// Only the offending rows are known. A column `serial` names transactions.
+    Rows(&'a Rows),
+}
+
+pub(super) struct Explanation {
+    /// The end of a sentence, like ` by a write skew of T1 and T2`.
+    pub cause: String,
+    pub lines: Vec<String>,
+    pub operations: Vec<u64>,
+}
+
+struct Anomaly<'a> {
+    /// With its article.
+    name: &'static str,
+    how: String,
+    attempts: Vec<&'a Attempt<'a>>,
+}
+
+pub(super) fn explain<'a>(history: &History<'a>, suspect: Suspect<'a>) -> Explanation {
+    let named: Vec<&Attempt<'_>> = match suspect {
+        Suspect::Attempt(attempt) => vec![attempt],
+        Suspect::Rows(rows) => {
+            let column = rows.columns.iter().position(|name| name == "serial");
+            let serials: BTreeSet<u64> =
+                rows.rows.iter().filter_map(|row| row[column?].as_ref()?.parse().ok()).collect();
+            history.attempts.iter().filter(|attempt| serials.contains(&attempt.transcript.serial)).collect()
+        }
+    };
+    let mut budget = MAX_PAIRS;
+    // How an attempt ends cannot explain what its commit has broken.
+    let mishap = |attempt| history.mishap_of(attempt).filter(|_| matches!(suspect, Suspect::Rows(_)));
+    let own = named.iter().find_map(|attempt| history.anomaly_of(attempt, &mut budget).or_else(|| mishap(attempt)));
+    // An earlier anomaly can have prepared the failure.
+    let others = history.commits.iter().rev().filter_map(|(_, attempt)| *attempt);
+    let (anomaly, by) = match own {
+        Some(anomaly) => (Some(anomaly), " by"),
+        None => (others.into_iter().find_map(|attempt| history.anomaly_of(attempt, &mut budget)), ", probably by"),
+    };
+    let (cause, how, mut shown) = match (anomaly, suspect) {
+        (Some(Anomaly { name, how, attempts }), _) => (format!("{by} {name}"), how, attempts),
+        (None, _) if budget == 0 => {
+            (String::new(), "shrink the trace to find the transactions that matter".to_owned(), Vec::new())
+        }
+        (None, _) => {
+            let how =
+                "no anomaly was found: the transactions probably break the rule also one after the other".to_owned();
+            let last = history.commits.iter().rev().filter_map(|(_, attempt)| *attempt);
+            (String::new(), how, last.take(MAX_SHOWN - named.len().min(MAX_SHOWN)).collect())
+        }
+    };
+    if by != " by" {
+        shown.extend(named.iter().take(MAX_SHOWN));
+    }
+    shown.sort_by_key(|attempt| attempt.id);
+    shown.dedup_by_key(|attempt| attempt.id);
+    let lines = [vec![how], history.interleave(&shown)].concat();
+    Explanation { cause, lines, operations: shown.iter().map(|attempt| attempt.id).collect() }
+}
+
+impl<'a> History<'a> {
+    /// Applies an entry. Returns whether it has committed a transaction.
+    pub fn apply(&mut self, logged: &'a Logged) -> bool {
+        let Some(session) = self.replica.apply(&logged.entry) else { return false };
+        let of_session = || self.attempts.iter().rev().filter(|attempt| attempt.transcript.session == session);
+        let was_told = |attempt: &&Attempt<'_>| {
+            attempt.transcript.statements.iter().any(|sent| sent.committed == Some(logged.entry.index))
+        };
+        // A session has one statement at a time, and ends when it gets no answer.
+        let attempt = of_session().find(was_told).or_else(|| of_session().find(|it| it.invoke <= logged.at_ns));
+        self.commits.push((logged, attempt));
+        true
+    }
+
+    fn commits_of(&self, attempt: &Attempt<'_>) -> impl Iterator<Item = &'a Logged> {
+        let id = attempt.id;
+        self.commits.iter().filter(move |(_, of)| of.is_some_and(|of| of.id == id)).map(|(logged, _)| *logged)
+    }
+
+    /// An anomaly in which this attempt is the later one.
+    fn anomaly_of(&self, attempt: &'a Attempt<'a>, budget: &mut usize) -> Option<Anomaly<'a>> {
+        let (id, own) = (attempt.id, self.commits_of(attempt).last());
+        let is_earlier_try =
+            |other: &&Attempt<'_>| other.transcript.serial == attempt.transcript.serial && other.id != id;
+        if own.is_some()
+            && let Some(other) =
+                self.attempts.iter().filter(is_earlier_try).find(|it| self.commits_of(it).next().is_some())
+        {
+            let (first, second) = (id.min(other.id), id.max(other.id));
+            let how = format!("the client gave T{first} up and ran it again as T{second}, but both have committed");
+            return Some(Anomaly { name: "a repeated commit", how, attempts: vec![other, attempt] });
+        }
+        let first = attempt.transcript.statements.iter().find_map(|sent| sent.snapshot)?;
+        let is_concurrent = |logged: &Logged| {
+            logged.entry.index > first
+                && own.map_or(Some(logged.at_ns) <= attempt.complete, |own| logged.entry.index < own.entry.index)
+        };
+        for (commit, other) in self.commits.iter().rev().filter(|(logged, _)| is_concurrent(logged)) {
+            let Some(other) = other.filter(|other| other.id != id) else { continue };
+            *budget = budget.checked_sub(1)?;
+            let index = commit.entry.index;
+            let (missed, seen): (Vec<_>, Vec<_>) =
+                self.dependent_queries(attempt, index).into_iter().partition(|(snapshot, _)| *snapshot < index);
+            if missed.is_empty() {
+                continue;
+            }
+            let (theirs, that) = (commit.rows(), other.id);
+            let common: Vec<_> = own.iter().flat_map(|own| own.rows()).filter(|row| theirs.contains(row)).collect();
+            let reads_common =
+                |(_, query): &(_, _)| self.replica.scratch(index - 1, attempt.invoke).reads_any(query, &common);
+            // After the other one's own write, a query with EXISTS no longer changes its answer. So its reads count too.
+            let is_missed = |own: &Logged| {
+                let reads_own = |query| self.replica.scratch(index - 1, other.invoke).reads_any(&query, &own.rows());
+                !self.dependent_queries(other, own.entry.index).is_empty()
+                    || seen.is_empty() && other.transcript.statements.iter().flat_map(queries_in).any(reads_own)
+            };
+            let (name, how) = if missed.iter().any(reads_common) {
+                ("a lost update", format!("T{id} read a row before T{that} changed it, and then wrote that row"))
+            } else if own.is_some_and(is_missed) {
+                (
+                    "a write skew",
+                    format!(
+                        "T{} and T{} each missed what the other one wrote, and both committed",
+                        id.min(that),
+                        id.max(that)
+                    ),
+                )
+            } else if !seen.is_empty() {
+                ("a read skew", format!("T{id} read some data before the commit of T{that}, and some after it"))
+            } else {
+                continue;
+            };
+            return Some(Anomaly { name, how, attempts: vec![other, attempt] });
+        }
+        None
+    }
+
+    /// An ending that is no anomaly of isolation, but that the application may not expect.
+    fn mishap_of(&self, attempt: &'a Attempt<'a>) -> Option<Anomaly<'a>> {
+        let (id, ending) = (attempt.id, attempt.transcript.ending.as_ref().unwrap_or(&Ending::Unknown));
+        if *ending == Ending::Unknown && self.commits_of(attempt).next().is_some() {
+            let how = format!("T{id} has committed, but its client got no answer");
+            return Some(Anomaly { name: "an unacknowledged commit", how, attempts: vec![attempt] });
+        }
+        let (name, what) = match ending.error()?.state {
+            SqlState::DEADLOCK_DETECTED => ("a deadlock", "waited for a transaction that waited for it"),
+            SqlState::SERIALIZATION_FAILURE => ("a conflict", "used data that a concurrent transaction has changed"),
+            _ => return None,
+        };
+        let overlaps = |other: &&Attempt<'_>| {
+            other.id != id
+                && Some(other.invoke) < attempt.complete
+                && other.complete.is_none_or(|end| end > attempt.invoke)
+        };
+        let attempts = self.attempts.iter().filter(overlaps).take(MAX_SHOWN).chain([attempt]).collect();
+        Some(Anomaly { name, how: format!("T{id} {what}, and was rolled back"), attempts })
+    }
+
+    /// The queries of an attempt whose answers the commit at this index changes, each with the snapshot that it has read.
+    fn dependent_queries(&self, attempt: &Attempt<'_>, index: u64) -> Vec<(u64, Prepared)> {
+        let [mut before, mut after] = [index - 1, index].map(|position| self.replica.scratch(position, attempt.invoke));
+        let mut queries = Vec::new();
+        for sent in &attempt.transcript.statements {
+            for prepared in queries_in(sent) {
+                // An error is an answer too. A statement that needs a sequence always ends in one, because none can move here.
+                let answers: [Result<Output, SqlState>; 2] = [&mut before, &mut after]
+                    .map(|scratch| scratch.execute(&prepared, &[]).map_err(|error| error.state));
+                queries.extend(sent.snapshot.filter(|_| answers[0] != answers[1]).map(|snapshot| (snapshot, prepared)));
+            }
+        }
+        queries
+    }
+
+    /// The statements and the commits of some attempts, in the order of time.
+    fn interleave(&self, attempts: &[&Attempt<'_>]) -> Vec<String> {
+        let (mut heads, mut steps) = (Vec::new(), Vec::new());
+        for attempt @ Attempt { id, client, name, transcript, .. } in attempts {
+            let retry = if transcript.attempt > 0 { format!(", retry {}", transcript.attempt) } else { String::new() };
+            heads.push(format!("  T{id} is {name:?} of client {client} (serial {}{retry})", transcript.serial));
+            steps.extend(transcript.statements.iter().map(|sent| (sent.at, *id, sent.to_string())));
+            let is_unseen =
+                |logged: &&Logged| transcript.statements.iter().all(|it| it.committed != Some(logged.entry.index));
+            let unseen = self.commits_of(attempt).filter(is_unseen);
+            steps.extend(unseen.map(|logged| (logged.at_ns, *id, "(the cluster commits it)".to_owned())));
+        }
+        steps.sort();
+        let width = attempts.iter().map(|attempt| attempt.id.to_string().len()).max().unwrap_or(0);
+        let line = |(ns, id, text): (u64, u64, String)| {
+            format!("  {}.{:06} s  T{id:<width$}  {text}", ns / 1_000_000_000, ns / 1_000 % 1_000_000)
+        };
+        heads.into_iter().chain(steps.into_iter().map(line)).collect()
+    }
+}
+
+/// The statements of a text that answer from their snapshot.
+fn queries_in(sent: &Sent) -> Vec<Prepared> {
+    let statements = sql::parse_all(&sent.sql).unwrap_or_default();
+    // An INSERT can have a condition. Other writes, and ON CONFLICT, wait for a lock and then read again.
+    let is_insert =
+        statements.len() == 1 && begins_with(&sent.sql, "INSERT") && !sent.sql.to_lowercase().contains("conflict");
+    let queries = statements.into_iter().filter(|it| is_insert || it.kind() == Kind::Query && it.as_of().is_none());
+    queries.map(Prepared::new).collect()
+}

@@ -1,0 +1,240 @@
+//! What a user simulates: a setup, transactions and invariants, as a trace stores them.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+use std::str::FromStr;
+use std::sync::OnceLock;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::script::{self, DEFAULT_SEED, Script, Value, Variables};
+use super::setup::{self, Image};
+use super::source::{Mistake, Source, suggest};
+
+/// The most steps of one statement of a script, and of one invariant. A step is a row that an operator looks at.
+pub const MAX_STATEMENT_STEPS: u64 = 10_000_000;
+
+/// The most retries of one transaction.
+pub(super) const MAX_RETRIES: u32 = 100;
+
+/// The variables that the client sets before each attempt.
+pub(super) const OF_ATTEMPT: [&str; 3] = ["client_id", "serial", "attempt"];
+
+/// In bytes. The deepest statement needs that much in a build without optimisation.
+const STACK: usize = 128 << 20;
+
+/// The tables, the transactions and the rules of a scenario file.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct Application {
+    /// SQL that runs once, before the cluster starts.
+    pub(super) setup: Vec<Source>,
+    /// What each client starts with.
+    pub(super) variables: BTreeMap<String, String>,
+    pub(super) transactions: Vec<Transaction>,
+    pub(super) invariants: Vec<Invariant>,
+    /// After which endings a client runs a script again.
+    pub(super) retry: BTreeSet<Retry>,
+    /// How often it does that at most.
+    pub(super) retries: u32,
+    /// The SQLSTATEs of errors that the application expects.
+    pub(super) expected: BTreeSet<String>,
+    /// Whether some seeds give many transactions the same random values.
+    pub(super) hot_spots: bool,
+    #[serde(skip)]
+    pub(super) loaded: Cache,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Transaction {
+    pub name: String,
+    /// How often it is drawn, relative to the others.
+    pub weight: u32,
+    pub script: Source,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Invariant {
+    pub name: String,
+    /// Whether it is checked only when the run has come to rest, and not after every commit.
+    pub is_final: bool,
+    /// It must return no row.
+    pub query: Source,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Retry {
+    Conflict,
+    Deadlock,
+    Unknown,
+}
+
+/// The `default_transaction_isolation` of the clients.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum IsolationLevel {
+    ReadCommitted,
+    /// PostgreSQL calls it REPEATABLE READ.
+    Snapshot,
+    Serializable,
+}
+
+/// What is derived from an application once, and shared by all its universes. It takes no part in comparisons.
+#[derive(Clone, Default)]
+pub(super) struct Cache(OnceLock<std::sync::Arc<Result<Loaded, Mistake>>>);
+
+pub(super) struct Loaded {
+    /// In the order of the transactions.
+    pub scripts: Vec<Script>,
+    /// The same. The names of operations are static, so these few bytes are never freed.
+    pub names: Vec<&'static str>,
+    pub image: Image,
+}
+
+impl Application {
+    /// Of the B+ tree in its [files](Self::files), in bytes.
+    pub const PAGE_SIZE: u32 = 4_096;
+
+    /// Parses the scripts, runs the setup, and tries the invariants. Only the first call does any work.
+    pub(super) fn load(&self) -> Result<&Loaded, Mistake> {
+        let load = || {
+            // A thread of its own has the default knobs, and its probes count for no universe.
+            let thread = std::thread::Builder::new().stack_size(STACK);
+            std::thread::scope(|scope| {
+                let loading =
+                    thread.spawn_scoped(scope, || self.load_here()).expect("the machine has room for a thread");
+                loading.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)).into()
+            })
+        };
+        self.loaded.0.get_or_init(load).as_ref().as_ref().map_err(Mistake::clone)
+    }
+
+    fn load_here(&self) -> Result<Loaded, Mistake> {
+        let sources = || self.transactions.iter().map(|transaction| &transaction.script);
+        let parse = |source: &Source| Script::parse(&source.text).map_err(|flaw| source.mistake(flaw));
+        let scripts = sources().map(parse).collect::<Result<Vec<_>, _>>()?;
+        let mut given = self.first_variables();
+        given.extend(OF_ATTEMPT.map(|name| (name.to_owned(), Value::Int(1))));
+        for (script, source) in scripts.iter().zip(sources()) {
+            script::check(script, &scripts, &given).map_err(|flaw| source.mistake(flaw))?;
+        }
+        let image = setup::run(&self.setup)?;
+        super::rules::check(self, &image)?;
+        let names = self.transactions.iter().map(|transaction| &*transaction.name.clone().leak()).collect();
+        Ok(Loaded { scripts, names, image })
+    }
+
+    pub(super) fn loaded(&self) -> &Loaded {
+        self.load().expect("the scenario is valid")
+    }
+
+    /// The variables with which a client starts.
+    pub(super) fn first_variables(&self) -> Variables {
+        let usual = [("scale", 1), ("default_seed", DEFAULT_SEED), ("random_seed", DEFAULT_SEED)];
+        let usual = usual.into_iter().map(|(name, value)| (name.to_owned(), Value::Int(value)));
+        usual.chain(self.variables.iter().map(|(name, text)| (name.clone(), Value::Text(text.clone())))).collect()
+    }
+
+    pub(super) fn position_of(&self, name: &str) -> Option<usize> {
+        self.transactions.iter().position(|transaction| transaction.name == name)
+    }
+
+    /// The files with which each node starts, by their paths: a log with the setup, and a B+ tree that has applied it.
+    pub fn files(&self) -> impl Iterator<Item = (&str, &[u8])> {
+        self.loaded().image.files.iter().map(|(path, bytes)| (path.as_str(), bytes.as_slice()))
+    }
+
+    /// The index and the term of the setup's last entry.
+    pub fn end_of_setup(&self) -> (u64, u64) {
+        self.loaded().image.end
+    }
+
+    /// Whether the setup is too large to be read or applied again in each universe. The log then begins after it.
+    pub fn is_large(&self) -> bool {
+        self.loaded().image.is_large
+    }
+
+    /// Checks an application from a trace. An error holds the reason.
+    pub(crate) fn validate(&self) -> Result<(), String> {
+        if self.transactions.iter().all(|transaction| transaction.weight == 0) {
+            return Err("no transaction has a weight above 0".to_owned());
+        }
+        if self.retries > MAX_RETRIES {
+            return Err(format!("{} retries are more than {MAX_RETRIES}", self.retries));
+        }
+        self.load().map(drop).map_err(|mistake| mistake.to_string())
+    }
+
+    /// Checks an operation from a trace. An error holds the reason.
+    pub(crate) fn accepts(&self, name: &str, values: &[i64]) -> Result<(), String> {
+        let position = self.position_of(name).ok_or_else(|| format!("there is no transaction {name:?}"))?;
+        match self.loaded().scripts[position].randoms {
+            wanted if wanted == values.len() => Ok(()),
+            wanted => Err(format!("{name:?} draws {wanted} values, and not {}", values.len())),
+        }
+    }
+
+    pub(crate) fn describe(&self, isolation: IsolationLevel) -> String {
+        let names: Vec<&str> = self.transactions.iter().map(|transaction| transaction.name.as_str()).collect();
+        let rules: Vec<String> = self.invariants.iter().map(|invariant| format!("{:?}", invariant.name)).collect();
+        let causes: Vec<String> = self.retry.iter().map(|cause| format!("{cause:?}").to_lowercase()).collect();
+        let retry = match causes.join(", ") {
+            causes if causes.is_empty() || self.retries == 0 => "no retries".to_owned(),
+            causes => format!("up to {} retries after: {causes}", self.retries),
+        };
+        let rules = if rules.is_empty() { "no invariants".to_owned() } else { rules.join(", ") };
+        format!("{} under {isolation}; {retry}; {rules}", names.join(", "))
+    }
+}
+
+impl IsolationLevel {
+    /// From the weakest to the strongest.
+    pub const ALL: &[Self] = &[Self::ReadCommitted, Self::Snapshot, Self::Serializable];
+
+    fn name(self) -> &'static str {
+        match self {
+            Self::ReadCommitted => "read committed",
+            Self::Snapshot => "snapshot",
+            Self::Serializable => "serializable",
+        }
+    }
+}
+
+impl fmt::Display for IsolationLevel {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(self.name())
+    }
+}
+
+impl FromStr for IsolationLevel {
+    type Err = String;
+
+    fn from_str(name: &str) -> Result<Self, String> {
+        match name.to_lowercase().replace(['-', '_'], " ").trim() {
+            // PostgreSQL treats the two alike.
+            "read committed" | "read uncommitted" => Ok(Self::ReadCommitted),
+            "snapshot" | "snapshot isolation" | "repeatable read" => Ok(Self::Snapshot),
+            "serializable" | "serialisable" => Ok(Self::Serializable),
+            _ => Err(suggest(name, Self::ALL.iter().map(|level| level.name()))),
+        }
+    }
+}
+
+impl PartialEq for Cache {
+    fn eq(&self, _: &Self) -> bool {
+        true
+    }
+}
+
+impl Eq for Cache {}
+
+impl fmt::Debug for Cache {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("..")
+    }
+}

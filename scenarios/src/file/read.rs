@@ -1,0 +1,327 @@
+//! Reads a scenario file. Each mistake is reported with its place.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::{Range, RangeInclusive};
+use std::sync::Arc;
+
+use toml::Spanned;
+use toml::de::{DeTable, DeValue};
+
+use super::application::{Application, Cache, Invariant, MAX_RETRIES, OF_ATTEMPT, Retry, Transaction};
+use super::script::is_name;
+use super::source::{Flaw, Mistake, Source};
+use super::{ScenarioFile, faults};
+use crate::faults::{FaultChoice, FaultClass};
+use crate::validate::{MAX_CLIENTS, MAX_NODES, MAX_STEPS_PER_CLIENT};
+
+const KEYS: [&str; 17] = [
+    "nodes",
+    "clients",
+    "ops",
+    "duration",
+    "isolation",
+    "timeout",
+    "retry",
+    "retries",
+    "expect",
+    "hot_spots",
+    "faults",
+    "setup",
+    "setup_files",
+    "variables",
+    "transaction",
+    "invariant",
+    "fault",
+];
+
+const DEFAULT_RETRIES: u32 = 10;
+
+/// Returns the path for messages and the content of a file that the scenario file names, or why it cannot be read.
+type Open<'a> = &'a dyn Fn(&str) -> Result<(String, Vec<u8>), String>;
+
+impl ScenarioFile {
+    /// Reads the content of the file at `path`, runs its setup, and checks its scripts and invariants. `open` gets the name of
+    /// each further file. It returns the path and the content of that file, or why it cannot be read.
+    pub fn read(path: &str, content: &[u8], open: Open<'_>) -> Result<Self, Mistake> {
+        let source = Source::of_file(path, content);
+        let file = Reader { source: &source, open }.file().map_err(|flaw| source.mistake(flaw))?;
+        file.application.load()?;
+        Ok(file)
+    }
+}
+
+/// A value of TOML with its key and its place.
+#[derive(Clone, Copy)]
+pub(super) struct Item<'a> {
+    pub key: &'a str,
+    pub value: &'a Spanned<DeValue<'a>>,
+}
+
+/// A table of TOML whose keys are all known.
+pub(super) struct Table<'a> {
+    pub at: usize,
+    pub items: BTreeMap<&'a str, Item<'a>>,
+}
+
+pub(super) fn syntax_error(error: &toml::de::Error) -> Flaw {
+    let suggestion = match error.message() {
+        message if message.contains("escape") => "put a text with backslashes between ''' and '''",
+        message if message.contains("duplicate") => "give each key once, and begin each entry of a list like [[fault]]",
+        _ => "write each line as key = value, with a text in quotes",
+    };
+    Flaw::new(error.span().map_or(0, |span| span.start), error.message().trim_end(), suggestion)
+}
+
+impl<'a> Table<'a> {
+    pub fn new(at: usize, table: &'a DeTable<'a>, known: &[&str]) -> Result<Self, Flaw> {
+        let mut items = BTreeMap::new();
+        for (spanned, value) in table {
+            let key: &str = spanned.get_ref();
+            if !known.contains(&key) {
+                let mut flaw = Flaw::unknown(spanned.span().start, "key", key, known.iter().copied());
+                if KEYS.contains(&key) {
+                    "move it to the top of the file, before the first [table]".clone_into(&mut flaw.suggestion);
+                }
+                return Err(flaw);
+            }
+            items.insert(key, Item { key, value });
+        }
+        Ok(Self { at, items })
+    }
+
+    pub fn get<T>(&self, key: &str, read: impl FnOnce(Item<'a>) -> Result<T, Flaw>) -> Result<Option<T>, Flaw> {
+        self.items.get(key).copied().map(read).transpose()
+    }
+
+    /// The one item that the table has of these keys.
+    pub fn one_of(&self, what: &str, keys: &[&str]) -> Result<Item<'a>, Flaw> {
+        let mut found = keys.iter().filter_map(|key| self.items.get(key));
+        match (found.next(), found.next()) {
+            (Some(item), None) => Ok(*item),
+            (Some(first), Some(second)) => {
+                Err(second.flaw(format!("this {what} has `{}` already", first.key), "remove one of the two"))
+            }
+            (None, _) => Err(Flaw::new(
+                self.at,
+                format!("this {what} is not complete"),
+                format!("add `{}`", keys.join("` or `")),
+            )),
+        }
+    }
+}
+
+impl<'a> Item<'a> {
+    fn span(self) -> Range<usize> {
+        self.value.span()
+    }
+
+    pub fn flaw(self, message: impl Into<String>, suggestion: impl Into<String>) -> Flaw {
+        Flaw::new(self.span().start, message, suggestion)
+    }
+
+    pub fn unknown<'k>(self, what: &str, name: &str, known: impl IntoIterator<Item = &'k str>) -> Flaw {
+        Flaw::unknown(self.span().start, what, name, known)
+    }
+
+    fn needs(self, wanted: &str) -> Flaw {
+        self.flaw(format!("`{}` cannot have this value", self.key), format!("write {wanted}"))
+    }
+
+    pub fn text(self) -> Result<&'a str, Flaw> {
+        self.value.get_ref().as_str().ok_or_else(|| self.needs("a text in quotes"))
+    }
+
+    fn boolean(self) -> Result<bool, Flaw> {
+        self.value.get_ref().as_bool().ok_or_else(|| self.needs("true or false"))
+    }
+
+    pub fn number(self, range: RangeInclusive<u32>) -> Result<u32, Flaw> {
+        let number = self.value.get_ref().as_integer().and_then(|it| u32::from_str_radix(it.as_str(), it.radix()).ok());
+        let wanted = || self.needs(&format!("a whole number from {} to {}", range.start(), range.end()));
+        number.filter(|number| range.contains(number)).ok_or_else(wanted)
+    }
+
+    /// In microseconds.
+    pub fn duration(self, range: RangeInclusive<u64>) -> Result<u64, Flaw> {
+        let text = self.text().map_err(|_| self.needs("a time in quotes, like \"2s\" or \"150ms\""))?;
+        faults::parse_duration(text, range)
+            .map_err(|wanted| self.flaw(format!("`{}` cannot be {text:?}", self.key), wanted))
+    }
+
+    /// A single value counts as a list of one.
+    pub fn list(self) -> Vec<Self> {
+        match self.value.get_ref() {
+            DeValue::Array(values) => values.iter().map(|value| Self { key: self.key, value }).collect(),
+            _ => vec![self],
+        }
+    }
+
+    fn table(self, known: &[&str]) -> Result<Table<'a>, Flaw> {
+        let wanted = || self.needs(&format!("a line [[{}]], and its keys below it", self.key));
+        Table::new(self.span().start, self.value.get_ref().as_table().ok_or_else(wanted)?, known)
+    }
+}
+
+struct Reader<'a> {
+    source: &'a Source,
+    open: Open<'a>,
+}
+
+impl Reader<'_> {
+    fn file(&self) -> Result<ScenarioFile, Flaw> {
+        let document = DeTable::parse(&self.source.text).map_err(|error| syntax_error(&error))?;
+        let top = Table::new(0, document.get_ref(), &KEYS)?;
+        let nodes = top.get("nodes", |item| item.number(1..=MAX_NODES.into()))?.map(|nodes| nodes as u8);
+        let clients = top.get("clients", |item| item.number(1..=MAX_CLIENTS))?;
+        let duration_us = top.get("duration", |item| item.duration(crate::Overrides::DURATIONS_US))?;
+        let bounds = faults::Bounds { nodes, clients, duration_us };
+        let fault = |item: Item<'_>| faults::read(&item.table(&faults::keys())?, &bounds);
+        let isolation = |item: Item<'_>| {
+            let name = item.text()?;
+            name.parse()
+                .map_err(|suggestion: String| item.flaw(format!("there is no isolation level `{name}`"), suggestion))
+        };
+        Ok(ScenarioFile {
+            path: self.source.file.clone(),
+            nodes,
+            clients,
+            ops: top.get("ops", |item| item.number(1..=MAX_STEPS_PER_CLIENT as u32))?.map(|ops| ops as usize),
+            duration_us,
+            timeout_ms: top.get("timeout", |item| item.duration(200_000..=15_000_000))?.map(|us| (us / 1_000) as u32),
+            isolation: top.get("isolation", isolation)?,
+            random_faults: top.get("faults", random_faults)?,
+            faults: all(&top, "fault").into_iter().map(fault).collect::<Result<_, _>>()?,
+            application: Arc::new(self.application(&top)?),
+        })
+    }
+
+    fn application(&self, top: &Table<'_>) -> Result<Application, Flaw> {
+        let of_files = all(top, "setup_files").into_iter().map(|item| self.other_file(item));
+        let setup =
+            of_files.chain(all(top, "setup").into_iter().map(|item| self.inline(item))).collect::<Result<_, _>>()?;
+        let (mut transactions, mut names) = (Vec::new(), BTreeSet::new());
+        for item in all(top, "transaction") {
+            let table = item.table(&["name", "weight", "script", "file"])?;
+            let script = table.one_of("transaction", &["script", "file"])?;
+            transactions.push(Transaction {
+                name: name(&table, "transaction", &mut names)?,
+                weight: table.get("weight", |item| item.number(0..=1_000_000))?.unwrap_or(1),
+                script: if script.key == "file" { self.other_file(script)? } else { self.inline(script)? },
+            });
+        }
+        if transactions.iter().all(|transaction| transaction.weight == 0) {
+            let suggestion = "add a [[transaction]] with a name and a script; `sim new` writes an example";
+            return Err(Flaw::new(0, "the file has no transaction with a weight above 0", suggestion));
+        }
+        let (mut invariants, mut names) = (Vec::new(), BTreeSet::new());
+        for item in all(top, "invariant") {
+            let table = item.table(&["name", "never", "finally"])?;
+            let query = table.one_of("invariant", &["never", "finally"])?;
+            let name = name(&table, "invariant", &mut names)?;
+            invariants.push(Invariant { name, is_final: query.key == "finally", query: self.inline(query)? });
+        }
+        let retry = top.get("retry", |item| item.list().into_iter().map(retry).collect())?;
+        Ok(Application {
+            setup,
+            variables: top.get("variables", |item| self.variables(item))?.unwrap_or_default(),
+            transactions,
+            invariants,
+            retry: retry.unwrap_or_else(|| [Retry::Conflict, Retry::Deadlock].into()),
+            retries: top.get("retries", |item| item.number(0..=MAX_RETRIES))?.unwrap_or(DEFAULT_RETRIES),
+            expected: all(top, "expect").into_iter().map(sqlstate).collect::<Result<_, _>>()?,
+            hot_spots: top.get("hot_spots", Item::boolean)?.unwrap_or(true),
+            loaded: Cache::default(),
+        })
+    }
+
+    fn variables(&self, item: Item<'_>) -> Result<BTreeMap<String, String>, Flaw> {
+        let table = item.value.get_ref().as_table().ok_or_else(|| item.needs("a table like { scale = 10 }"))?;
+        let mut variables = BTreeMap::new();
+        for (key, value) in table {
+            let (name, item): (&str, _) = (key.get_ref(), Item { key: key.get_ref(), value });
+            if !name.chars().all(is_name)
+                || !name.starts_with(|c: char| !c.is_ascii_digit())
+                || OF_ATTEMPT.contains(&name)
+            {
+                let message = format!("a variable cannot be called `{name}`");
+                return Err(Flaw::new(
+                    key.span().start,
+                    message,
+                    "choose another name of letters, digits and underscores",
+                ));
+            }
+            let text = match value.get_ref() {
+                DeValue::String(text) => text.to_string(),
+                DeValue::Integer(number) if number.radix() == 10 => number.as_str().to_owned(),
+                DeValue::Float(_) | DeValue::Boolean(_) => self.source.text[item.span()].replace('_', ""),
+                _ => return Err(item.needs("a decimal number or a text")),
+            };
+            variables.insert(name.to_owned(), text);
+        }
+        Ok(variables)
+    }
+
+    fn inline(&self, item: Item<'_>) -> Result<Source, Flaw> {
+        let (text, spelled) = (item.text()?, &self.source.text[item.span()]);
+        let quotes = if spelled.starts_with("'''") || spelled.starts_with("\"\"\"") { 3 } else { 1 };
+        // TOML drops a line break right after the opening quotes.
+        let inner = spelled[quotes..].strip_prefix('\n').unwrap_or(&spelled[quotes..]);
+        let (line, column) = self.source.place(item.span().end - inner.len());
+        let has_escapes = !inner.starts_with(text);
+        Ok(Source { file: self.source.file.clone(), line, column, has_escapes, text: text.to_owned() })
+    }
+
+    fn other_file(&self, item: Item<'_>) -> Result<Source, Flaw> {
+        let unreadable = |why| item.flaw(why, "give its path from the folder of this file");
+        let (path, content) = (self.open)(item.text()?).map_err(unreadable)?;
+        if content.starts_with(b"PGDMP") || content.starts_with(&[0x1f, 0x8b]) {
+            return Err(item.flaw(format!("{path} is an archive, and no SQL"), "write it with pg_dump --format plain"));
+        }
+        Ok(Source::of_file(&path, &content))
+    }
+}
+
+fn all<'a>(table: &Table<'a>, key: &str) -> Vec<Item<'a>> {
+    table.items.get(key).map(|item| item.list()).unwrap_or_default()
+}
+
+fn name(table: &Table<'_>, what: &str, taken: &mut BTreeSet<String>) -> Result<String, Flaw> {
+    let item = table.one_of(what, &["name"])?;
+    let name = item.text()?;
+    if name.trim().is_empty() || name.contains(char::is_control) {
+        return Err(item.needs("a few words in one line"));
+    }
+    if !taken.insert(name.to_owned()) {
+        return Err(item.flaw(format!("an earlier {what} has this name"), "choose another name"));
+    }
+    Ok(name.to_owned())
+}
+
+fn retry(item: Item<'_>) -> Result<Retry, Flaw> {
+    match item.text()? {
+        "conflict" => Ok(Retry::Conflict),
+        "deadlock" => Ok(Retry::Deadlock),
+        "unknown" => Ok(Retry::Unknown),
+        other => Err(item.unknown("cause of a retry", other, ["conflict", "deadlock", "unknown"])),
+    }
+}
+
+fn sqlstate(item: Item<'_>) -> Result<String, Flaw> {
+    let is_code = |text: &&str| text.len() == 5 && text.bytes().all(|byte| byte.is_ascii_alphanumeric());
+    let code = item.text().ok().filter(is_code).ok_or_else(|| item.needs("SQLSTATEs in quotes, like [\"23505\"]"))?;
+    Ok(code.to_ascii_uppercase())
+}
+
+fn random_faults(item: Item<'_>) -> Result<FaultChoice, Flaw> {
+    if item.value.get_ref().is_array() {
+        let class = |item: Item<'_>| {
+            let name = item.text()?;
+            FaultClass::named(name).ok_or_else(|| item.unknown("class of faults", name, FaultClass::names()))
+        };
+        return item.list().into_iter().map(class).collect::<Result<_, _>>().map(FaultChoice::of);
+    }
+    let text = item
+        .text()
+        .map_err(|_| item.needs("\"none\", \"light\", \"full\" or a list of classes; a single fault is a [[fault]]"))?;
+    text.parse().map_err(|suggestion: String| item.flaw(format!("`faults` cannot be {text:?}"), suggestion))
+}

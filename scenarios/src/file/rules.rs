@@ -1,0 +1,291 @@
+//! Judges a run by the rules of its application: the invariants and the assertions.
+//!
+//! A [`Replica`] applies the committed log, and each invariant is evaluated after each commit. So an invariant sees every state
+//! that the database ever had, also one that no client has read.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use engine::sql::types::{Dialect, Value};
+use engine::sql::{self, Prepared, SqlState};
+
+use super::anomaly::{self, History, Suspect};
+use super::application::{Application, Invariant, MAX_STATEMENT_STEPS};
+use super::replica::{Logged, Replica};
+use super::setup::Image;
+use super::source::{Flaw, Mistake};
+use super::transcript::{Ending, Transcript};
+use crate::client::Rows;
+use crate::recorder::Recorder;
+use crate::scenario::Scenario;
+
+const CREATE_TOLD: &str = "CREATE TABLE sim.told (serial bigint PRIMARY KEY, client integer, name text, variables jsonb, \
+                           outcome text, sqlstate text, attempts integer)";
+const FILL_TOLD: &str = "INSERT INTO sim.told SELECT (r->>0)::bigint, (r->>1)::integer, r->>2, r->3, r->>4, r->>5, (r->>6)::integer \
+                         FROM jsonb_array_elements($1::jsonb) AS rows (r)";
+
+/// A script that aborts less often may only have had bad luck with its data.
+const MANY_ABORTS: usize = 3;
+
+/// How many offending rows are shown.
+const SHOWN_ROWS: usize = 10;
+
+/// Why a run does not pass for its application.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Objection {
+    pub kind: ObjectionKind,
+    /// A stable name without spaces.
+    pub name: String,
+    pub message: String,
+    pub evidence: Vec<String>,
+    /// When a rule was broken, in nanoseconds. `None` for the end of the run.
+    pub at_ns: Option<u64>,
+    /// The ids of the operations that the evidence shows.
+    pub operations: Vec<u64>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum ObjectionKind {
+    Invariant,
+    Assertion,
+    /// The scripts did not run well enough to test anything.
+    Vacuous,
+}
+
+/// An attempt of a script, with its id in the history.
+#[derive(Clone, Copy)]
+pub(super) struct Attempt<'a> {
+    pub id: u64,
+    pub client: u64,
+    pub name: &'a str,
+    /// In nanoseconds.
+    pub invoke: u64,
+    pub complete: Option<u64>,
+    pub transcript: &'a Transcript,
+}
+
+/// Tries each invariant on the tables of the setup.
+pub(super) fn check(application: &Application, image: &Image) -> Result<(), Mistake> {
+    let replica = Replica::on(image.store.clone(), Dialect::Postgres).expect("a node has written the store");
+    for invariant @ Invariant { query, .. } in &application.invariants {
+        evaluate(&replica, invariant, &[], 0).map_err(|error| query.mistake(Flaw::of_sql(0, &query.text, &error)))?;
+    }
+    Ok(())
+}
+
+/// Judges a run of a scenario file by the merged record of its clients and by its committed log. `is_at_rest` says whether the
+/// cluster has recovered in the end. Returns how often a rule was checked, which is 0 for any other scenario.
+pub fn judge(scenario: &Scenario, recorder: &Recorder, log: &[Logged], is_at_rest: bool) -> Result<u64, Objection> {
+    let Some(application) = scenario.application() else { return Ok(0) };
+    let attempts = recorder.by_name().filter_map(|(id, attempt)| {
+        let (checkers::history::Transaction { client, invoke, complete, .. }, name) =
+            (&attempt.transaction, attempt.name);
+        Some(Attempt {
+            id,
+            client: *client,
+            name,
+            invoke: *invoke,
+            complete: *complete,
+            transcript: attempt.transcript.as_ref()?,
+        })
+    });
+    let attempts: Vec<Attempt<'_>> = attempts.collect();
+    let is_refuted = |attempt: &&Attempt<'_>| matches!(attempt.transcript.ending, Some(Ending::Assertion { .. }));
+    let refuted = attempts.iter().filter(is_refuted).min_by_key(|attempt| attempt.complete);
+    let mut comparisons = recorder.compared;
+    if application.invariants.is_empty() && refuted.is_none() {
+        return check_vacuity(&attempts).map(|()| comparisons);
+    }
+    let mut history = History { replica: Replica::of(scenario), attempts: &attempts, commits: Vec::new() };
+    let mut check = |history: &History<'_>, at_ns: Option<u64>| {
+        let time = at_ns.or(log.last().map(|last| last.at_ns + 1)).unwrap_or(0);
+        for invariant in application.invariants.iter().filter(|it| !it.is_final || at_ns.is_none()) {
+            comparisons += 1;
+            match evaluate(&history.replica, invariant, &attempts, time) {
+                Ok(rows) if rows.rows.is_empty() => {}
+                result => return Err(broken(history, invariant, result, at_ns)),
+            }
+        }
+        Ok(())
+    };
+    check(&history, Some(0))?;
+    for logged in log.iter().take_while(|logged| refuted.is_none_or(|it| Some(logged.at_ns) <= it.complete)) {
+        if history.apply(logged) {
+            check(&history, Some(logged.at_ns))?;
+        }
+    }
+    if let Some(attempt) = refuted {
+        return Err(refutation(&history, attempt));
+    }
+    // If the scripts did not run, a rule about their results may be broken for that reason alone.
+    let vacuity = check_vacuity(&attempts);
+    if is_at_rest && !vacuity.as_ref().is_err_and(|objection| objection.name != NOTHING_DONE) {
+        check(&history, None)?;
+    }
+    vacuity.map(|()| comparisons)
+}
+
+/// Runs the query of an invariant on the present state, with what the clients were told before a time.
+fn evaluate(
+    replica: &Replica,
+    invariant: &Invariant,
+    attempts: &[Attempt<'_>],
+    at_ns: u64,
+) -> Result<Rows, sql::Error> {
+    let mut scratch = replica.scratch(replica.applied(), at_ns);
+    if invariant.query.text.to_lowercase().contains("told") {
+        scratch.execute(&Prepared::new(sql::parse(CREATE_TOLD)?), &[])?;
+        scratch.execute(&Prepared::new(sql::parse(FILL_TOLD)?), &[Value::from(told(attempts, at_ns).as_str())])?;
+    }
+    scratch.query(&invariant.query.text)
+}
+
+/// The rows of `sim.told` as a JSON array. A transaction that still runs has an unknown outcome.
+fn told(attempts: &[Attempt<'_>], at_ns: u64) -> String {
+    let begun = attempts.iter().filter(|attempt| attempt.invoke < at_ns);
+    let is_lost = |it: &&Attempt<'_>| it.transcript.ending == Some(Ending::Unknown);
+    let lost: BTreeSet<u64> = begun.clone().filter(is_lost).map(|attempt| attempt.transcript.serial).collect();
+    let last: BTreeMap<u64, &Attempt<'_>> = begun.map(|attempt| (attempt.transcript.serial, attempt)).collect();
+    let row = |Attempt { client, name, complete, transcript, .. }: &Attempt<'_>| {
+        let is_over = complete.is_some_and(|complete| complete < at_ns) && !transcript.is_retried;
+        let ending = transcript.ending.as_ref().filter(|_| is_over);
+        let outcome = match ending {
+            Some(Ending::Ok) => "ok",
+            // An earlier attempt without an answer may have committed.
+            Some(_) if !lost.contains(&transcript.serial) => "failed",
+            _ => "unknown",
+        };
+        let (name, state) =
+            (serde_json::json!(name), serde_json::json!(ending.and_then(Ending::error).map(|it| it.state.code())));
+        let Transcript { serial, variables, attempt, .. } = transcript;
+        format!("[{serial},{client},{name},{variables},\"{outcome}\",{state},{}]", attempt + 1)
+    };
+    format!("[{}]", last.into_values().map(row).collect::<Vec<_>>().join(","))
+}
+
+fn broken(
+    history: &History<'_>,
+    invariant: &Invariant,
+    result: Result<Rows, sql::Error>,
+    at_ns: Option<u64>,
+) -> Objection {
+    let rule = format!("the invariant {:?}", invariant.name);
+    let objection = |message, evidence, operations| Objection {
+        kind: ObjectionKind::Invariant,
+        name: slug(&invariant.name),
+        message,
+        evidence,
+        at_ns,
+        operations,
+    };
+    let rows = match result {
+        Ok(rows) => rows,
+        Err(error) => {
+            let evidence = vec![format!("{}: {error}", invariant.query.name_line(0))];
+            // With a name of its own, shrinking cannot take it for a broken rule.
+            let objection = objection(format!("{rule} cannot be evaluated"), evidence, Vec::new());
+            return Objection { name: format!("error-in-{}", objection.name), ..objection };
+        }
+    };
+    let mut evidence = vec![format!("its query ({}) returns:", invariant.query.name_line(0))];
+    evidence.extend(rows.lines().take(SHOWN_ROWS).map(|line| format!("  {line}")));
+    evidence
+        .extend((rows.rows.len() > SHOWN_ROWS).then(|| format!("  and {} more rows", rows.rows.len() - SHOWN_ROWS)));
+    if at_ns == Some(0) {
+        return objection(format!("{rule} is broken by the setup, before any transaction"), evidence, Vec::new());
+    }
+    let suspect = match (at_ns, history.commits.last()) {
+        (Some(_), Some((_, Some(attempt)))) => Suspect::Attempt(attempt),
+        (Some(_), _) => {
+            return objection(format!("{rule} is broken by a statement of a visitor"), evidence, Vec::new());
+        }
+        (None, _) => Suspect::Rows(&rows),
+    };
+    let explanation = anomaly::explain(history, suspect);
+    evidence.extend(explanation.lines);
+    let when = if at_ns.is_some() { "" } else { " in the end" };
+    objection(format!("{rule} is broken{when}{}", explanation.cause), evidence, explanation.operations)
+}
+
+fn refutation(history: &History<'_>, attempt: &Attempt<'_>) -> Objection {
+    let Some(Ending::Assertion { place, condition, values }) = &attempt.transcript.ending else {
+        unreachable!("an assertion has ended the attempt")
+    };
+    let explanation = anomaly::explain(history, Suspect::Attempt(attempt));
+    let with = if values.is_empty() { String::new() } else { format!(", with {values}") };
+    Objection {
+        kind: ObjectionKind::Assertion,
+        name: slug(attempt.name),
+        message: format!("an assertion of {:?} fails in T{}{}", attempt.name, attempt.id, explanation.cause),
+        evidence: [vec![format!("{place}: {condition}{with}")], explanation.lines].concat(),
+        at_ns: attempt.complete,
+        operations: explanation.operations,
+    }
+}
+
+/// The name of the objection to a run without a success.
+const NOTHING_DONE: &str = "no-transaction-succeeded";
+
+fn check_vacuity(attempts: &[Attempt<'_>]) -> Result<(), Objection> {
+    let endings = |name: Option<&str>| -> Vec<&Ending> {
+        let last = attempts.iter().filter(|it| !it.transcript.is_retried && name.is_none_or(|name| it.name == name));
+        last.filter_map(|attempt| attempt.transcript.ending.as_ref()).collect()
+    };
+    let all = endings(None);
+    let vacuous = |name: &str, message| {
+        let mut counts: BTreeMap<&str, (usize, String)> = BTreeMap::new();
+        for (place, why) in all.iter().filter_map(|ending| ending.own_failure()) {
+            counts.entry(place).or_insert((0, why)).0 += 1;
+        }
+        let evidence =
+            counts.into_iter().map(|(place, (count, why))| format!("{place}, {count} times: {why}")).collect();
+        Err(Objection {
+            kind: ObjectionKind::Vacuous,
+            name: name.to_owned(),
+            message,
+            evidence,
+            at_ns: None,
+            operations: Vec::new(),
+        })
+    };
+    if all.iter().any(|ending| ending.is_endless()) {
+        return vacuous("endless-statement", format!("a statement was stopped after {MAX_STATEMENT_STEPS} steps"));
+    }
+    let failed = all.iter().filter(|ending| ending.own_failure().is_some()).count();
+    let succeeded = all.iter().filter(|ending| ***ending == Ending::Ok).count();
+    if failed > succeeded {
+        return vacuous(
+            "failed-statements",
+            format!("{failed} transactions ended in errors of their own, and only {succeeded} succeeded"),
+        );
+    }
+    // Other data do not help against these errors, such as a column that does not exist.
+    let classes = [SqlState::SYNTAX_ERROR, SqlState::FEATURE_NOT_SUPPORTED];
+    let is_wrong = |ending: &&Ending| {
+        ending.error().is_some_and(|it| classes.iter().any(|&class| it.state.has_class_of(class)))
+            && ending.own_failure().is_some()
+    };
+    let names: BTreeSet<&str> = attempts.iter().map(|attempt| attempt.name).collect();
+    for name in names {
+        let own = endings(Some(name));
+        let aborted = own.iter().filter(|ending| matches!(ending, Ending::Aborted { .. })).count();
+        if (own.iter().any(is_wrong) || aborted >= MANY_ABORTS) && !own.contains(&&Ending::Ok) {
+            return vacuous(
+                "failed-statements",
+                format!("the transaction {name:?} has a wrong statement or command, and never succeeded"),
+            );
+        }
+    }
+    if succeeded == 0 {
+        let message = format!("none of {} attempts succeeded before the time of the clients was over", attempts.len());
+        return vacuous(NOTHING_DONE, message);
+    }
+    Ok(())
+}
+
+/// A name as a part of a signature, like `no-seat-is-sold-twice`.
+fn slug(name: &str) -> String {
+    let words: Vec<&str> = name.split(|c: char| !c.is_alphanumeric()).filter(|word| !word.is_empty()).collect();
+    if words.is_empty() { "unnamed".to_owned() } else { words.join("-").to_lowercase() }
+}

@@ -1,0 +1,177 @@
+//! Texts that a user has written, and mistakes in them.
+//!
+//! A [`Source`] is a script or some SQL, with the place at which it begins in its file. So an offset in the text becomes the
+//! line and the column of a [`Mistake`], also if the text stands inside a string of the scenario file.
+
+use std::fmt;
+
+use encoding_rs::{Encoding, WINDOWS_1252};
+use engine::sql;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+/// How many characters of a long line a mistake shows on either side of its column.
+const AROUND: usize = 60;
+
+/// A text, and where it begins.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Source {
+    /// Only for messages: the file is never read again.
+    pub file: String,
+    /// From 1, like the column.
+    pub line: u32,
+    pub column: u32,
+    /// Whether the file spells the text with escapes. Places within the text then cannot be found in the file.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_escapes: bool,
+    pub text: String,
+}
+
+/// What is wrong in a scenario file or in a file that it names, where it is, and what to do.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub struct Mistake {
+    pub file: String,
+    /// From 1, like the column.
+    pub line: u32,
+    pub column: u32,
+    pub message: String,
+    pub suggestion: String,
+    /// The line with the mistake, and below it a mark at the column.
+    excerpt: String,
+}
+
+/// A mistake at a byte of some text, which does not know its file.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Flaw {
+    pub at: usize,
+    pub message: String,
+    pub suggestion: String,
+}
+
+impl Flaw {
+    pub fn new(at: usize, message: impl Into<String>, suggestion: impl Into<String>) -> Self {
+        Self { at, message: message.into(), suggestion: suggestion.into() }
+    }
+
+    /// A name that does not exist. The suggestion is a similar one, or else the list of all.
+    pub fn unknown<'a>(at: usize, what: &str, name: &str, known: impl IntoIterator<Item = &'a str>) -> Self {
+        Self::new(at, format!("there is no {what} `{name}`"), suggest(name, known))
+    }
+
+    /// An error of the statement `sql`, which begins at the byte `at`.
+    pub fn of_sql(at: usize, sql: &str, error: &sql::Error) -> Self {
+        let within = error.position.map_or_else(|| first_word(sql), |position| offset_of(sql, position));
+        let detail = error.field(sql::Field::Context).or(error.field(sql::Field::Detail));
+        let detail = detail.map_or(String::new(), |detail| format!(" ({detail})"));
+        let otherwise = || "correct the statement: docs/database/limits.md lists the SQL that Orrery lacks".to_owned();
+        let message = format!("error {}: {}{detail}", error.state.code(), error.message);
+        Self::new(at + within, message, error.hint.clone().unwrap_or_else(otherwise))
+    }
+}
+
+/// What to write instead of a name that does not exist.
+pub fn suggest<'a>(name: &str, known: impl IntoIterator<Item = &'a str>) -> String {
+    let known: Vec<&str> = known.into_iter().collect();
+    let lower = name.to_lowercase();
+    let distances = known.iter().map(|other| (strsim::osa_distance(&lower, &other.to_lowercase()), other));
+    match distances.min().filter(|(distance, _)| *distance <= name.chars().count().div_ceil(3)) {
+        Some((_, nearest)) => format!("did you mean `{nearest}`?"),
+        None => format!("choose one of: {}", known.join(", ")),
+    }
+}
+
+/// The offset of the first line that is neither empty nor a comment.
+pub(crate) fn first_word(sql: &str) -> usize {
+    let mut rest = sql.trim_start();
+    while rest.starts_with("--") {
+        rest = rest.split_once('\n').map_or("", |(_, rest)| rest).trim_start();
+    }
+    sql.len() - rest.len()
+}
+
+/// The offset of a line and a column, which both count from 1.
+fn offset_of(text: &str, (line, column): (u64, u64)) -> usize {
+    let start: usize = text.split_inclusive('\n').take(line.saturating_sub(1) as usize).map(str::len).sum();
+    start + text[start..].chars().take(column.saturating_sub(1) as usize).map(char::len_utf8).sum::<usize>()
+}
+
+impl Source {
+    /// A whole file. A byte-order mark or a `client_encoding` of `pg_dump` names its encoding. Any other file is UTF-8 if it
+    /// can be, and else Windows-1252.
+    pub fn of_file(file: &str, bytes: &[u8]) -> Self {
+        let mut text = match str::from_utf8(bytes) {
+            Ok(text) => text.strip_prefix('\u{feff}').unwrap_or(text).to_owned(),
+            Err(_) => declared_encoding(bytes).unwrap_or(WINDOWS_1252).decode(bytes).0.into_owned(),
+        };
+        // If only some lines end like this, their carriage returns are data.
+        if text.matches("\r\n").count() == text.matches('\n').count() {
+            text = text.replace("\r\n", "\n");
+        }
+        Self { file: file.to_owned(), line: 1, column: 1, has_escapes: false, text }
+    }
+
+    /// The line and the column of a byte of the text.
+    pub fn place(&self, at: usize) -> (u32, u32) {
+        let before = &self.text[..if self.has_escapes { 0 } else { self.text.floor_char_boundary(at) }];
+        let count = |text: &str| text.chars().count() as u32;
+        match before.rsplit_once('\n') {
+            Some((_, line)) => (self.line.saturating_add(before.matches('\n').count() as u32), 1 + count(line)),
+            None => (self.line, self.column.saturating_add(count(before))),
+        }
+    }
+
+    /// The place of a byte like `shop.toml:12`.
+    pub fn name_line(&self, at: usize) -> String {
+        format!("{}:{}", self.file, self.place(at).0)
+    }
+
+    pub fn mistake(&self, Flaw { at, message, suggestion }: Flaw) -> Mistake {
+        let (before, after) = self.text.split_at(self.text.floor_char_boundary(at));
+        let shown = |c: char| if c.is_control() { ' ' } else { c };
+        let mut before: Vec<char> = before.chars().rev().take_while(|&c| c != '\n').take(AROUND).map(shown).collect();
+        before.reverse();
+        let after = after.chars().take_while(|&c| c != '\n').take(AROUND).map(shown);
+        let excerpt =
+            format!("  {}\n  {}^", before.iter().copied().chain(after).collect::<String>(), " ".repeat(before.len()));
+        let (line, column) = self.place(at);
+        Mistake { file: self.file.clone(), line, column, message, suggestion, excerpt }
+    }
+}
+
+fn declared_encoding(bytes: &[u8]) -> Option<&'static Encoding> {
+    let head = String::from_utf8_lossy(&bytes[..bytes.len().min(4_096)]).to_lowercase();
+    let name = head.split_once("client_encoding = '")?.1.split_once('\'')?.0;
+    let label = name.replace("latin9", "iso-8859-15").replace("win", "windows-").replace('_', "-");
+    Encoding::for_label(label.as_bytes())
+}
+
+impl fmt::Display for Mistake {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { file, line, column, message, suggestion, excerpt } = self;
+        write!(f, "{file}:{line}:{column}: {message}\n{excerpt}\n{suggestion}")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_file_reads_the_same_in_each_encoding() {
+        let utf16: Vec<u8> = "\u{feff}é\r\n2".encode_utf16().flat_map(u16::to_le_bytes).collect();
+        for bytes in ["é\n2".as_bytes(), "\u{feff}é\r\n2".as_bytes(), b"\xe9\n2", &utf16] {
+            assert_eq!(Source::of_file("a", bytes).text, "é\n2");
+        }
+        assert!(Source::of_file("a", b"SET client_encoding = 'WIN1251';\xe9").text.ends_with('й'));
+        assert_eq!(Source::of_file("a", b"'\r\n'\n").text, "'\r\n'\n");
+    }
+
+    #[test]
+    fn a_place_counts_from_the_beginning_of_the_text() {
+        let source = Source { line: 7, column: 10, ..Source::of_file("a", "äb\ncd".as_bytes()) };
+        assert_eq!([0, 2, 5].map(|at| source.place(at)), [(7, 10), (7, 11), (8, 2)]);
+        assert_eq!(Source { has_escapes: true, ..source }.place(5), (7, 10));
+    }
+}

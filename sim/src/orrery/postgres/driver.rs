@@ -1,0 +1,172 @@
+//! A plain driver for PostgreSQL, for the scripts of scenario files.
+//!
+//! It sends each text once, as a simple query, and takes the results as texts. If its connection ends without an answer, it cannot
+//! know what has happened. So unlike [`client`](super::client), it never repeats anything: that is the application's decision.
+
+use std::rc::Rc;
+
+use bytes::{Bytes, BytesMut};
+use engine::sql::types::Value;
+use engine::sql::{Error, SqlState};
+use engine_postgres::message::{Backend, Frontend, Greeting, Status};
+use scenarios::file::IsolationLevel;
+use scenarios::{Answer, Client, Executed, Failure, Rows};
+
+use super::super::Orrery;
+use super::socket::{Dialer, Silence, Socket};
+use crate::hardware::draw::{Dice, below, chance};
+use crate::universe::{Universe, now_ns};
+
+/// Tells the dice of these clients from others of the same seed.
+const DICE: u64 = u64::from_be_bytes(*b"a driver");
+
+/// The pause after a node has refused a connection, in microseconds.
+const REDIAL_US: u64 = 20_000;
+
+pub struct Driver {
+    universe: Rc<Universe<Orrery>>,
+    id: u32,
+    isolation: IsolationLevel,
+    dice: Dice,
+    dialer: Dialer,
+    /// The node of the next connection.
+    gateway: u8,
+    socket: Option<Socket>,
+}
+
+impl Drop for Driver {
+    fn drop(&mut self) {
+        self.universe.system.dialers.borrow_mut().push(std::mem::take(&mut self.dialer));
+    }
+}
+
+impl Driver {
+    /// Clients begin with different gateways, depending on their ids.
+    pub fn new(universe: Rc<Universe<Orrery>>, id: u32, isolation: IsolationLevel) -> Self {
+        let (dice, gateway) =
+            (Dice::of([universe.scenario.seed, DICE, id.into(), 0]), id % u32::from(universe.scenario.nodes));
+        Self { universe, id, isolation, dice, dialer: Dialer::new(id), gateway: gateway as u8 + 1, socket: None }
+    }
+
+    /// Gives a connection up. The next one goes to another node.
+    fn hang_up(&mut self, socket: Socket) {
+        socket.abort();
+        self.gateway = self.gateway % self.universe.scenario.nodes + 1;
+    }
+}
+
+/// Reads the answer to a query or to the startup message. `None` if the connection ends before.
+async fn read(socket: &mut Socket) -> Option<Answer> {
+    let (mut results, mut rows, mut error) = (Vec::new(), Rows::default(), None);
+    loop {
+        let message = match socket.read().await {
+            Ok(message) => message,
+            Err(Silence::Lost) => return None,
+            Err(Silence::Malformed(error)) => panic!("the server breaks the protocol: {error}"),
+        };
+        match message {
+            Backend::RowDescription(columns) => rows.columns = columns.into_iter().map(|column| column.name).collect(),
+            Backend::DataRow(row) => {
+                let values = row.into_values().expect("the server sends whole rows").into_iter();
+                rows.rows.push(values.map(|value| Some(String::from_utf8_lossy(&value?).into_owned())).collect());
+            }
+            Backend::CommandComplete(tag) => {
+                rows.tag = tag;
+                results.push(std::mem::take(&mut rows));
+            }
+            Backend::CopyIn { .. } => {
+                socket.write(&encode(&Frontend::CopyFail("a script has no data for COPY".to_owned())));
+            }
+            Backend::Error(fields) => {
+                let told = fields.to_error().expect("an error has a state");
+                if fields.get(b'S') == Some("FATAL") || told.state == SqlState::STATEMENT_COMPLETION_UNKNOWN {
+                    return None;
+                }
+                error = Some(Failure::Failed(told));
+            }
+            Backend::ReadyForQuery(status) => {
+                let mut answer = Answer::new(error.map_or(Ok(results), Err));
+                answer.is_in_transaction = Some(status != Status::Idle);
+                (answer.snapshot, answer.committed) = (socket.positions.snapshot, socket.positions.committed);
+                return Some(answer);
+            }
+            // Notices, settings and the data of COPY TO mean nothing to a script.
+            _ => {}
+        }
+    }
+}
+
+fn encode(message: &Frontend) -> BytesMut {
+    let mut bytes = BytesMut::new();
+    message.encode(&mut bytes);
+    bytes
+}
+
+impl Client for Driver {
+    fn id(&self) -> u64 {
+        self.id.into()
+    }
+
+    fn now(&self) -> u64 {
+        now_ns()
+    }
+
+    async fn execute(&mut self, _: &str, _: &[Value]) -> Result<Executed, Failure> {
+        Err(Failure::Failed(Error::unsupported("a statement with parameters on the connection of a script")))
+    }
+
+    async fn sleep(&mut self, duration_us: u64) {
+        self.universe.pause_client(duration_us).await;
+    }
+
+    async fn open_session(&mut self) -> u64 {
+        loop {
+            let (mut socket, is_new) = match self.socket.take() {
+                Some(socket) => (socket, false),
+                None => (self.dialer.dial(&self.universe, self.gateway), true),
+            };
+            if is_new {
+                let settings =
+                    [("user", "orrery".to_owned()), ("default_transaction_isolation", self.isolation.to_string())];
+                let mut bytes = BytesMut::new();
+                Greeting::Startup { minor: 0, settings: settings.map(|(name, value)| (name.to_owned(), value)).into() }
+                    .encode(&mut bytes);
+                socket.write(&bytes);
+            }
+            if if is_new { read(&mut socket).await.is_some() } else { !socket.has_ended().await } {
+                return self.socket.insert(socket).session();
+            }
+            self.hang_up(socket);
+            self.sleep(REDIAL_US).await;
+        }
+    }
+
+    async fn send(&mut self, sql: &str) -> Answer {
+        if sql.contains('\0') {
+            return Answer::new(Err(Failure::Failed(Error::new(
+                SqlState::SYNTAX_ERROR,
+                "SQL cannot contain a zero byte",
+            ))));
+        }
+        let lost =
+            || Answer::new(Err(Failure::Unknown { reason: "the connection has ended without an answer".to_owned() }));
+        let Some(mut socket) = self.socket.take() else { return lost() };
+        socket.begin_statement(None);
+        socket.write(&encode(&Frontend::Query(Bytes::copy_from_slice(sql.as_bytes()))));
+        let scenario = &self.universe.scenario;
+        let answer = if chance(&mut self.dice, scenario.protocol().map_or(0, |habits| habits.disconnect_ppm)) {
+            // The statement may be anywhere by then: on its way, running, or committed.
+            socket.pause(below(&mut self.dice, 8_000 * scenario.network.latency.mean_us)).await;
+            self.universe.count("client disconnected");
+            None
+        } else {
+            read(&mut socket).await
+        };
+        let Some(answer) = answer else {
+            self.hang_up(socket);
+            return lost();
+        };
+        self.socket = Some(socket);
+        answer
+    }
+}

@@ -1,0 +1,170 @@
+//! The command `live`: a page that plays a universe, and whose visitor changes its future.
+//!
+//! The page is the [report](crate::explain::html) of a whole run, with a curtain over what has not happened yet. What the visitor
+//! does becomes a fault at the present time, and the run is played again with it. Its past stays the same, because a run repeats
+//! exactly. So the state of this server is only a scenario, and it can be saved as a trace at any time.
+
+mod http;
+
+use std::path::PathBuf;
+
+use anyhow::ensure;
+use clap::Args;
+use scenarios::file::parse_fault;
+use scenarios::{Fault, FaultKind, Scenario, When};
+use serde::Deserialize;
+use serde_json::json;
+use sim_core::trace::Trace;
+
+use self::http::{Asked, Page, Server};
+use crate::cli::{Fixed, print};
+use crate::explain::narrate::moment;
+use crate::explain::recording::Recording;
+use crate::explain::{html, post_mortem};
+use crate::host::stacks;
+use crate::systems::{Cluster, Kind};
+
+#[derive(Args)]
+pub(crate) struct Arguments {
+    /// A trace to play, instead of a seed
+    #[arg(conflicts_with_all = ["seed", "Fixed"])]
+    trace: Option<PathBuf>,
+    /// The seed of the universe [default: 1]
+    #[arg(long, value_name = "N")]
+    seed: Option<u64>,
+    #[command(flatten)]
+    overrides: Fixed,
+    /// The port on 127.0.0.1 [default: any free one]
+    #[arg(long)]
+    port: Option<u16>,
+}
+
+/// What the page asks for. `at_ns` is its present moment.
+#[derive(Deserialize)]
+#[serde(tag = "do", rename_all = "snake_case", deny_unknown_fields)]
+enum Wish {
+    /// `keys` are those of a fault in a scenario file, without its time.
+    Fault {
+        at_ns: u64,
+        keys: String,
+    },
+    /// A new client sends SQL to a node.
+    Send {
+        at_ns: u64,
+        node: u8,
+        sql: String,
+    },
+    /// A query runs on a copy of a node's replica.
+    Peek {
+        at_ns: u64,
+        node: u8,
+        sql: String,
+    },
+    Undo,
+}
+
+struct Visit {
+    recording: Recording,
+    /// How many of the last faults of the scenario the visitor has added.
+    added: usize,
+}
+
+pub(super) fn run(Arguments { trace, seed, overrides, port }: &Arguments) -> anyhow::Result<u8> {
+    ensure!(
+        overrides.system.is_none_or(|kind| kind == Kind::Cluster),
+        "the live view shows a cluster: leave out --system"
+    );
+    let scenario = match trace {
+        Some(path) => super::load(path)?,
+        None => Scenario::draw(seed.unwrap_or(1), overrides.options()?),
+    };
+    let server = Server::bind(port.unwrap_or(0))?;
+    let mut visit = Visit { recording: Recording::of(scenario), added: 0 };
+    print(&format!("ready: http://{}/\n", server.address()))?;
+    // The visitor's queries run on this thread.
+    let serve = || server.serve(|asked| visit.answer(asked));
+    std::thread::scope(|scope| drop(stacks::spawn(scope, "live", stacks::ANY_STATEMENT, serve)));
+    Ok(0)
+}
+
+impl Visit {
+    fn answer(&mut self, asked: Asked) -> Result<Page, String> {
+        let Recording { scenario, report, .. } = &self.recording;
+        match asked {
+            Asked::View => {
+                let added = &scenario.faults[scenario.faults.len() - self.added..];
+                let added: Vec<_> = added
+                    .iter()
+                    .map(|fault| json!({"at_ns": fault.when.us().map(|us| us * 1_000), "text": fault.kind.to_string()}))
+                    .collect();
+                let live = json!({"added": added, "peace_ns": self.peace_ns(), "checks": report.checks});
+                let data = post_mortem::data(
+                    &self.recording,
+                    self.recording.account(),
+                    "cargo run -p sim -- replay live.json",
+                );
+                Ok(Page::Html(html::render_live(
+                    &data,
+                    &live,
+                    include_str!("live.html"),
+                    include_str!("live.css"),
+                    include_str!("live.js"),
+                )))
+            }
+            Asked::Trace => {
+                let trace = Trace::<Cluster>::new(scenario.clone(), report.digest.clone(), report.outcome.clone());
+                Ok(Page::Json(serde_json::to_string_pretty(&trace).expect("a trace is plain data") + "\n"))
+            }
+            Asked::Wish(body) => {
+                let wish = serde_json::from_slice(&body)
+                    .map_err(|error| format!("this is no request of the page: {error}"))?;
+                self.grant(wish).map(|answer| Page::Json(answer.to_string()))
+            }
+        }
+    }
+
+    fn grant(&mut self, wish: Wish) -> Result<serde_json::Value, String> {
+        let mut scenario = self.recording.scenario.clone();
+        let (at_ns, kind) = match wish {
+            Wish::Peek { at_ns, node, sql } => {
+                if !(1..=scenario.nodes).contains(&node) {
+                    return Err(format!("there is no node {node}"));
+                }
+                let place = self.recording.place_at(at_ns);
+                let rows = self.recording.replica(place, node)?.query(&sql, self.recording.footage.film[place].at_ns);
+                return rows.map(|rows| json!(rows)).map_err(|error| error.to_string());
+            }
+            Wish::Undo => {
+                self.added = self.added.checked_sub(1).ok_or("there is nothing to undo")?;
+                scenario.faults.pop();
+                self.recording = Recording::of(scenario);
+                return Ok(json!({}));
+            }
+            Wish::Send { at_ns, node, sql } => (at_ns, FaultKind::Statement { node, sql }),
+            Wish::Fault { at_ns, keys } => {
+                let fault = parse_fault("the fault", &format!("at = \"0s\", {keys}"), &scenario);
+                (at_ns, fault.map_err(|mistake| format!("{}; {}", mistake.message, mistake.suggestion))?.kind)
+            }
+        };
+        let us = at_ns / 1_000 + 1;
+        if us >= self.peace_ns() / 1_000 {
+            return Err(format!(
+                "the clients and the faults end at {}: rewind to before that",
+                moment(self.peace_ns())
+            ));
+        }
+        scenario.faults.push(Fault { when: When::Time { us }, kind });
+        scenario.validate().map_err(|error| error.to_string())?;
+        (self.recording, self.added) = (Recording::of(scenario), self.added + 1);
+        Ok(json!({}))
+    }
+
+    /// From this time on, no fault happens.
+    fn peace_ns(&self) -> u64 {
+        let Recording { report, footage, .. } = &self.recording;
+        report
+            .remarks
+            .faults_ended_us
+            .map_or_else(|| footage.film.last().map_or(0, |event| event.at_ns), |us| us * 1_000)
+    }
+}

@@ -1,0 +1,52 @@
+//! Clients from outside of the workload, each of which sends one text of SQL. The film has their answers.
+
+use std::cell::Cell;
+
+use scenarios::{Client as _, Failure};
+
+use super::system::System;
+use super::{Universe, tasks};
+use crate::run::film::What;
+use crate::run::verdict::{Finding, Verdict};
+
+/// Above the clients of any scenario, and far below those of the simulator.
+const FIRST_ID: u32 = 2_000;
+
+#[derive(Default)]
+pub(super) struct Visitors {
+    pub count: Cell<u32>,
+    /// How many of them may have changed data.
+    writers: Cell<u32>,
+}
+
+impl<S: System> Universe<S> {
+    /// Lets a new client send SQL. It begins with this node as its gateway.
+    pub(super) fn visit(&self, node: u8, sql: &str) {
+        let (Visitors { count, writers }, nodes) = (&self.visitors, u32::from(self.scenario.nodes));
+        let id = FIRST_ID.next_multiple_of(nodes) + count.replace(count.get() + 1) * nodes + u32::from(node) - 1;
+        writers.set(writers.get() + 1);
+        let (universe, sql) = (Self::current(), sql.to_owned());
+        tasks::spawn(tasks::UNIVERSE, async move {
+            let mut client = S::connect(universe.clone(), id);
+            client.open_session().await;
+            let answer = client.send(&sql).await;
+            if answer.committed.is_none() && !matches!(answer.result, Err(Failure::Unknown { .. })) {
+                universe.visitors.writers.update(|writers| writers - 1);
+            }
+            let words = match answer.result {
+                Ok(results) => results.iter().map(ToString::to_string).collect::<Vec<_>>().join("; "),
+                Err(failure) => failure.to_string(),
+            };
+            universe.film(None, What::Note { text: format!("the visitor's answer to {sql}: {words}") });
+        });
+    }
+
+    /// The verdict for answers that the workload does not expect. A visitor who has changed its tables explains them better
+    /// than a bug of the engine does.
+    pub(super) fn unexpected(&self, finding: Finding) -> Verdict {
+        if self.visitors.writers.get() == 0 {
+            return Verdict::Safety(finding);
+        }
+        Verdict::Rule(Finding { message: format!("after a visitor has changed data: {}", finding.message), ..finding })
+    }
+}
