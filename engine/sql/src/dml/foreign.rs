@@ -172,14 +172,15 @@ impl References {
             }
             let Consequences { target: Some((target, _)), rows } = consequences else { continue };
             let keys = child.foreign_keys.iter().filter(|key| key.table == parent.name);
-            let columns: Vec<usize> = keys.clone().flat_map(|key| &key.columns).copied().collect();
+            let columns: BTreeSet<usize> = rows.values().flat_map(|row| &row.assigned).copied().collect();
+            let columns = Vec::from_iter(columns);
             for event in [Event::Update, Event::Delete] {
                 if rows.values().any(|row| row.new.is_some() == (event == Event::Update)) {
                     writing.begin(&target, event, &columns)?;
                 }
             }
-            let mut changes: Vec<Change> = Vec::with_capacity(rows.len());
-            for (row_key, Consequence { old, new, defaults }) in rows {
+            let mut changes: Vec<(Change, Vec<usize>)> = Vec::with_capacity(rows.len());
+            for (row_key, Consequence { old, new, assigned, defaults }) in rows {
                 // A trigger can skip or undo the action, and leave a reference to nothing. So can a generated column, in a
                 // foreign key that an earlier version has accepted.
                 for key in keys.clone().filter(|key| target.triggers.is_some() || child.sets_generated(key).is_some()) {
@@ -191,10 +192,24 @@ impl References {
                         writing.references.want(&child, &child.foreign_keys[position], new);
                     }
                 }
-                changes.push(Change { key: row_key, old: Some(old), new });
+                changes.push((Change { key: row_key, old: Some(old), new }, assigned));
             }
             claim_table(writing.txn, &child, Mode::RowExclusive);
-            writing.write_all(&target, changes)?;
+            if target.triggers.is_none() {
+                writing.write_all(&target, changes.into_iter().map(|(change, _)| change).collect())?;
+                continue;
+            }
+            for (change, assigned) in changes {
+                // A row trigger for UPDATE OF a column fires only for the rows in which an action assigns that column.
+                let is_update = change.new.is_some();
+                if is_update {
+                    writing.before_statement(&target, Event::Update, &assigned)?;
+                }
+                writing.write(&target, change)?;
+                if is_update {
+                    writing.before_statement(&target, Event::Update, &columns)?;
+                }
+            }
         }
         Ok(())
     }
@@ -242,6 +257,9 @@ impl References {
                 let row = consequences.rows.entry(row_key).or_insert_with(|| Consequence::none(old));
                 // Once one foreign key deletes the row, the actions of others no longer matter.
                 let Some(new) = &mut row.new else { continue };
+                if action != Action::Cascade || after.is_some() {
+                    row.assigned.extend(&key.columns);
+                }
                 match (action, &after) {
                     (Action::Refuse, _) => unreachable!("it has no consequences"),
                     (Action::Cascade, None) => row.new = None,
@@ -281,13 +299,15 @@ struct Consequence {
     old: Row,
     /// `None` if the row is deleted.
     new: Option<Row>,
+    /// The columns that the actions assign.
+    assigned: Vec<usize>,
     /// The foreign keys that were set to their defaults, whose references have to be checked.
     defaults: Vec<usize>,
 }
 
 impl Consequence {
     fn none(old: Row) -> Self {
-        Self { new: Some(old.clone()), old, defaults: Vec::new() }
+        Self { new: Some(old.clone()), old, assigned: Vec::new(), defaults: Vec::new() }
     }
 }
 

@@ -131,10 +131,12 @@ impl Writing<'_> {
     /// Lets triggers change the new row. Returns false if one of them skips the write.
     pub(super) fn before_row(&mut self, table: &Table, rows: &mut Pair) -> Result<bool> {
         let Some(group) = self.queue.group_of_row(table, rows) else { return Ok(true) };
+        // A trigger sees the values as their columns hold them. Generated columns come later.
         for (column, value) in table.columns.iter().zip(rows[1].iter_mut().flatten()) {
             if let Some(digits) = column.details.digits {
                 *value = value.fit(digits)?;
             }
+            super::write::fit_length(value, column)?;
         }
         self.fire_before(group, true, rows)
     }

@@ -124,7 +124,7 @@ fn check_value(table: &Table, column: &Column, value: &mut Value) -> Result<()> 
 }
 
 #[inline]
-fn fit_length(value: &mut Value, column: &Column) -> Result<()> {
+pub(super) fn fit_length(value: &mut Value, column: &Column) -> Result<()> {
     if let Some(max) = column.max_length
         && !value.fit_length(max)
     {
