@@ -6,8 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use engine::raft::Plan;
 use scenarios::Scenario;
 
-use super::Universe;
 use super::system::{Gauge, Node as _, System};
+use super::{Slot, Universe};
 
 pub(super) struct Operator {
     plan: RefCell<Option<Plan>>,
@@ -51,7 +51,11 @@ impl<S: System> Universe<S> {
             observers: observers.iter().copied().filter(|id| !voters.contains(id)).collect(),
             priorities: preferred.iter().map(|&id| (id, 1)).collect(),
         };
-        if !is_majority(&plan.voters, |id| self.node(id).new.get() || !self.node(id).is_damaged()) {
+        // A joiner counts though it still recovers, unless a fault has damaged the disk with which it will join.
+        let is_good = |slot: &Slot<S::Packet>| {
+            !slot.is_damaged() || slot.new.get() && !slot.rotten.get() && !slot.rotten_store.get()
+        };
+        if !is_majority(&plan.voters, |id| is_good(self.node(id))) {
             return self.hold_back(voters[0]);
         }
         self.operator.voters.borrow_mut().insert(plan.voters.clone());
