@@ -262,6 +262,8 @@ impl Gateway {
             ReplyBody::Failed(error) => {
                 Case { client, statement: &statement, transaction: before, gateway: self, node, cluster }.judge(error)
             }
+            // An earlier attempt can have committed, while this one got its locks from a new leader.
+            ReplyBody::Executed { committed: Some(_), .. } => Ok(()),
             ReplyBody::Executed { .. } => check_resumption(client, &statement, node, cluster),
             ReplyBody::Connected(_) | ReplyBody::Redirected(_) => Ok(()),
         }
