@@ -112,7 +112,6 @@ impl Levels {
         let file = load(&self.path)?;
         files::check_writable(&self.failures.join("writable"))?;
         interrupt::listen()?;
-        // Most failures are expected here, so the sweeps do not print each broken rule.
         let (mut levels, progress) =
             (Vec::new(), Progress::new(IsolationLevel::ALL.len() as u64, "levels swept", None));
         for &isolation in IsolationLevel::ALL {
