@@ -2,7 +2,7 @@
 
 use super::{
     BTree, BTreeOptions, Batch, BitCask, BitCaskOptions, Block, Cost, Entry, Error, Flushing, KeyRange, Lent, Memory,
-    Packed, Pair, Status, Storage, Survey,
+    Packed, Pair, Progress, Status, Storage, Survey,
 };
 use engine_base::disk::Disk;
 
@@ -107,6 +107,12 @@ macro_rules! any_storage {
             fn compact_step(&mut self) -> Result<bool, Error> {
                 match self {
                     $(Self::$Engine(store) => store.compact_step(),)*
+                }
+            }
+
+            fn shrink_step(&mut self) -> Result<Progress, Error> {
+                match self {
+                    $(Self::$Engine(store) => store.shrink_step(),)*
                 }
             }
 

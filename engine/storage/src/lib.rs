@@ -101,6 +101,11 @@ pub trait Storage {
     fn compact_step(&mut self) -> Result<bool, Error> {
         Ok(false)
     }
+    /// Begins or continues to give unused space back to the disk, by a step of bounded size. After [`Progress::Done`] or a
+    /// [full disk](Error::is_full), the next call begins again.
+    fn shrink_step(&mut self) -> Result<Progress, Error> {
+        Ok(Progress::Done)
+    }
     /// Makes all applied batches durable.
     fn flush(&mut self) -> Result<(), Error>;
     /// Whether nothing outlives the process, so that a flush has no effect.
@@ -129,6 +134,17 @@ pub trait Storage {
     fn room_to_spill(&self) -> Result<Option<u64>, Error> {
         Ok(None)
     }
+}
+
+/// How far work has come that is done in steps.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Progress {
+    /// The next step can follow at once.
+    More,
+    /// The next step would wait for something else, such as the disk.
+    Waiting,
+    Done,
 }
 
 /// Operations that take effect together or not at all.

@@ -19,7 +19,7 @@ use std::fmt;
 pub use deferring::{DeferringDisk, DeferringFile};
 pub use memory::{MemCounters, MemDisk, MemFile, MemLock};
 #[cfg(unix)]
-pub use os::{OsDisk, OsFile, OsLock};
+pub use os::{OsDisk, OsFile, OsLock, SyncMode};
 #[doc(hidden)]
 pub use tail::{Content, TailCheck};
 

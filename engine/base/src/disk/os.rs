@@ -23,18 +23,38 @@ use std::thread::{self, JoinHandle};
 use super::{Disk, Error, ErrorKind, File, check_path};
 use crate::latch::Latch;
 
+/// What [`File::sync`] asks of the operating system. Directories are synced in each mode.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum SyncMode {
+    /// `fsync`
+    #[default]
+    Full,
+    /// `fdatasync`, which leaves out what is not needed to read the data, such as the time of the last change.
+    Data,
+    /// Nothing. The files survive the end of the process, but a power failure can leave them in any state.
+    Off,
+}
+
 /// A directory of the operating system as a disk. Clones share it.
 #[derive(Clone, Debug)]
 pub struct OsDisk {
     root: Arc<PathBuf>,
     /// Whether the warning about directories that cannot be synced was logged.
     warned: Arc<AtomicBool>,
+    sync: SyncMode,
 }
 
 impl OsDisk {
     /// Uses an existing directory as the root.
     pub fn new(root: PathBuf) -> Self {
-        Self { root: Arc::new(root), warned: Arc::default() }
+        Self { root: Arc::new(root), warned: Arc::default(), sync: SyncMode::Full }
+    }
+
+    /// The same disk, whose files are synced in this mode.
+    #[must_use]
+    pub fn with_sync(self, sync: SyncMode) -> Self {
+        Self { sync, ..self }
     }
 
     /// Uses a directory as the root. Creates it durably if it is missing. If it is new or empty, only its owner may use it.
@@ -105,6 +125,7 @@ impl Disk for OsDisk {
             file: Arc::new(self.open_file("open", path)?),
             path: path.to_owned(),
             write_back: Latch::default(),
+            sync: self.sync,
         })
     }
 
@@ -191,6 +212,7 @@ pub struct OsFile {
     path: String,
     /// The last write-back, until a sync has taken its result.
     write_back: Latch<Option<JoinHandle<io::Result<()>>>>,
+    sync: SyncMode,
 }
 
 impl OsFile {
@@ -219,7 +241,12 @@ impl File for OsFile {
     fn sync(&self) -> Result<(), Error> {
         // The kernel reports a lost write once, and may have reported it to the write-back.
         let written = self.write_back.write().take().map_or(Ok(()), |thread| thread.join().expect("it only syncs"));
-        written.and_then(|()| self.file.sync_all()).map_err(|error| self.failed("sync", &error))
+        let sync = |()| match self.sync {
+            SyncMode::Full => self.file.sync_all(),
+            SyncMode::Data => self.file.sync_data(),
+            SyncMode::Off => Ok(()),
+        };
+        written.and_then(sync).map_err(|error| self.failed("sync", &error))
     }
 
     #[cfg(any(target_os = "linux", target_os = "freebsd"))]
@@ -232,7 +259,7 @@ impl File for OsFile {
 
     fn write_back(&self) {
         let mut write_back = self.write_back.write();
-        if write_back.is_none() {
+        if write_back.is_none() && self.sync != SyncMode::Off {
             let file = Arc::clone(&self.file);
             match thread::Builder::new().name("write-back".into()).spawn(move || file.sync_data()) {
                 Ok(thread) => *write_back = Some(thread),

@@ -25,7 +25,7 @@ pub(super) mod tests;
 
 use std::sync::Arc;
 
-use super::{Batch, Block, Error, Flushing, KeyRange, Pair, Status, Storage};
+use super::{Batch, Block, Error, Flushing, KeyRange, Pair, Progress, Status, Storage};
 use compaction::Compaction;
 use data::Data;
 use engine_base::disk::{self, Disk, File};
@@ -75,6 +75,8 @@ pub struct BitCask<D: Disk> {
     compaction: Option<Compaction<D::File>>,
     /// Whether a compaction is due for which the disk had no space.
     put_off: bool,
+    /// The generation that [`Storage::shrink_step`] replaces.
+    shrinks: Option<u64>,
     record: RecordBuffer,
     /// The last field, so that the store stays locked until it has closed its file. A reader may keep that longer.
     _lock: D::Lock,
@@ -166,7 +168,7 @@ impl<D: Disk> BitCask<D> {
         let data = Arc::new(Data::new(file, paths.data.clone(), end));
         let current = Generation { number: generation, data, keydir, end };
         let (compaction, put_off, record) = (None, false, RecordBuffer::new());
-        let mut store = Self { disk, paths, options, current, compaction, put_off, record, _lock: lock };
+        let mut store = Self { disk, paths, options, current, compaction, put_off, shrinks: None, record, _lock: lock };
         if options.compact_on_open && store.has_garbage(0) {
             match store.compact() {
                 Err(error) if error.is_full() => {}
@@ -285,6 +287,29 @@ impl<D: Disk> Storage for BitCask<D> {
         let result = self.unless_full(result);
         self.current.data.or_fail(result)?;
         Ok(self.compaction.is_some())
+    }
+
+    /// Compacts the file, which needs space for a copy of the live pairs.
+    fn shrink_step(&mut self) -> Result<Progress, Error> {
+        self.current.data.check()?;
+        if self.shrinks.is_none() {
+            // A compaction that is under way may have copied what is garbage by now.
+            let result = self.give_up_compaction();
+            self.current.data.or_fail(result)?;
+        }
+        let old = *self.shrinks.get_or_insert(self.current.number);
+        if self.current.number == old {
+            self.compact_step()?;
+        }
+        if self.current.number == old && self.compaction.is_some() {
+            return Ok(Progress::More);
+        }
+        self.shrinks = None;
+        if self.current.number == old {
+            self.put_off = self.has_garbage(self.options.compact_garbage_bytes);
+            return Err(disk::Error::new("compact", &self.paths.data, disk::ErrorKind::NoSpace).into());
+        }
+        Ok(Progress::Done)
     }
 
     fn flush(&mut self) -> Result<(), Error> {

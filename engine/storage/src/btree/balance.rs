@@ -16,9 +16,9 @@ use engine_base::disk::Disk;
 const SLACK: usize = 10;
 
 /// A key that divides two neighbours, as a branch stores it.
-struct Separator {
-    key: Vec<u8>,
-    spill: Option<Spill>,
+pub(super) struct Separator {
+    pub key: Vec<u8>,
+    pub spill: Option<Spill>,
 }
 
 /// The fewest cells of a node that is not the root. A branch with one child would be in vain.
@@ -38,6 +38,11 @@ fn middle(level: u8, cells: &[Cell<'_>]) -> usize {
 }
 
 impl<D: Disk> Pages<D> {
+    /// The bytes in use in a leaf that sorted insertions have filled.
+    pub fn sorted_fill(&self) -> usize {
+        self.page_size() - self.page_size() / SLACK
+    }
+
     /// Whether both parts of these cells are nodes that fit into a page.
     fn can_cut(&self, level: u8, cells: &[Cell<'_>], at: usize) -> bool {
         let fits = |part: &[Cell<'_>]| part.len() >= least(level) && packed(level, part) <= self.page_size();
@@ -59,7 +64,7 @@ impl<D: Disk> Pages<D> {
     }
 
     /// The shortest key that is greater than one cell, and not greater than the next.
-    fn separator(&mut self, left: &Cell<'_>, right: &Cell<'_>) -> Result<Separator, Error> {
+    pub fn separator(&mut self, left: &Cell<'_>, right: &Cell<'_>) -> Result<Separator, Error> {
         let (mut key, mut same) = (right.key(), left.shares(right));
         if same < key.len() {
             key.truncate(same + 1);
@@ -76,7 +81,7 @@ impl<D: Disk> Pages<D> {
     }
 
     /// Inserts a cell at the end of a path. Splits nodes that are full.
-    fn insert(&mut self, path: Path, cell: &Cell<'_>) -> Result<(), Error> {
+    pub fn insert(&mut self, path: Path, cell: &Cell<'_>) -> Result<(), Error> {
         let &(number, position) = path.last().expect("a path has a node");
         if self.change(number)?.insert(position, cell) { Ok(()) } else { self.split(path, cell) }
     }
@@ -123,15 +128,36 @@ impl<D: Disk> Pages<D> {
             if number == ROOT {
                 return self.shrink();
             }
-            if !self.read(number)?.is_underfull() || !self.join(&path)? {
+            if !self.read(number)?.is_underfull() || !self.join(&path, middle)? {
                 return Ok(());
             }
         }
         Ok(())
     }
 
-    /// Joins the node that a path leads to with a neighbour. Returns whether the parent has lost a child.
-    fn join(&mut self, path: &Path) -> Result<bool, Error> {
+    /// Fills the leaf that a path leads to with pairs of the next child of its parent, about as far as sorted insertions would.
+    /// Returns whether it has taken all of them.
+    pub fn fill(&mut self, path: Path) -> Result<bool, Error> {
+        let Some(&(parent, position)) = path.last() else { return Ok(false) };
+        let (parent, full) = (self.read(parent)?, self.sorted_fill());
+        let leaf = self.child(&parent, position)?;
+        if position + 1 == parent.count() || leaf.used() >= full - full / SLACK {
+            return Ok(false);
+        }
+        let filled = |level, cells: &[Cell<'_>]| {
+            let ends: Vec<usize> = (leaf.count() + 1..cells.len()).collect();
+            leaf.count() + ends.partition_point(|&end| packed(level, &cells[..end]) <= full)
+        };
+        let has_merged = self.join(&path, filled)?;
+        if has_merged {
+            self.balance(path)?;
+        }
+        Ok(has_merged)
+    }
+
+    /// Joins the node that a path leads to with a neighbour. If one page cannot hold both, moves their border towards where
+    /// `middle` puts it. Returns whether the parent has lost a child.
+    fn join(&mut self, path: &Path, middle: impl Fn(u8, &[Cell<'_>]) -> usize) -> Result<bool, Error> {
         let &(parent_number, position) = path.last().expect("only the root has no parent");
         let parent = self.read(parent_number)?;
         let second = (position + 1).min(parent.count() - 1);
@@ -175,7 +201,13 @@ impl<D: Disk> Pages<D> {
     }
 
     /// Removes what divided two nodes of a level. Between branches, its spill still belongs to a key that has moved down.
-    fn remove_separator(&mut self, parent: PageNo, at: usize, level: u8, spill: Option<Spill>) -> Result<(), Error> {
+    pub fn remove_separator(
+        &mut self,
+        parent: PageNo,
+        at: usize,
+        level: u8,
+        spill: Option<Spill>,
+    ) -> Result<(), Error> {
         if level == 0 {
             self.drop_spill(spill)?;
         }

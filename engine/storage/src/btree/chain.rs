@@ -58,6 +58,16 @@ impl<D: Disk> Pages<D> {
         (spill.key as usize + spill.value as usize).div_ceil(self.page_size() - BYTES)
     }
 
+    /// The page of a spill that is last in the file.
+    pub fn highest_page(&mut self, spill: Spill) -> Result<PageNo, Error> {
+        let (mut number, mut highest) = (spill.page, spill.page);
+        for _ in 1..self.chain_len(spill) {
+            number = u32_at(self.read(number)?.bytes(), NEXT);
+            highest = highest.max(number);
+        }
+        Ok(highest)
+    }
+
     /// Frees the pages of a spill.
     pub fn drop_spill(&mut self, spill: Option<Spill>) -> Result<(), Error> {
         let Some(spill) = spill else { return Ok(()) };

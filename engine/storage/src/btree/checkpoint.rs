@@ -4,7 +4,7 @@
 //! written, the disk writes the data file back in the background. A short sync follows, and the old log is removed.
 
 use super::pages::Pages;
-use crate::Error;
+use crate::{Error, Progress};
 use engine_base::disk::Disk;
 
 knob! {
@@ -40,6 +40,16 @@ impl<D: Disk> Pages<D> {
             }
         }
         Ok(())
+    }
+
+    /// Begins a checkpoint, however short the log is, or does the next step of one.
+    pub fn hasten_checkpoint(&mut self) -> Result<Progress, Error> {
+        if self.log.has_old() {
+            self.checkpoint(u64::MAX)?;
+        } else {
+            self.log.begin()?;
+        }
+        Ok(if self.checkpoint.writes_back { Progress::Waiting } else { Progress::More })
     }
 
     /// Begins the write-back of the data file, once. Returns whether it is under way.

@@ -93,6 +93,18 @@ impl<F: File> DataFile<F> {
         Ok(())
     }
 
+    /// The number of pages that the file has space for.
+    pub fn len(&self) -> PageNo {
+        self.len
+    }
+
+    /// Drops the pages from `end` on, durably.
+    pub fn cut(&mut self, end: PageNo) -> Result<(), Error> {
+        self.file.set_len(self.offset(end))?;
+        self.len = end;
+        self.sync()
+    }
+
     pub fn read(&self, number: PageNo) -> Result<Page, Error> {
         let mut page = Page::new(self.page_size);
         if number >= self.len {

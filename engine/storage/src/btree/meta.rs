@@ -71,6 +71,9 @@ impl<D: Disk> Pages<D> {
             let left = self.meta(FREE_PAGES)?.saturating_sub(1);
             self.set_meta(FREE, u32_at(page.bytes(), NEXT))?;
             self.set_meta(FREE_PAGES, left)?;
+            if let Some(tail) = &mut self.tail {
+                tail.take(free);
+            }
             return Ok(free);
         }
         let mut number = self.meta(PAGES)?;
@@ -85,13 +88,44 @@ impl<D: Disk> Pages<D> {
     }
 
     pub fn free(&mut self, number: PageNo) -> Result<(), Error> {
-        let next = self.meta(FREE)?;
+        self.link_free(number)?;
+        let pages = self.meta(FREE_PAGES)?;
+        self.set_meta(FREE_PAGES, pages + 1)
+    }
+
+    /// Puts a page into the list of free ones: first, unless the store shrinks and has to get rid of it.
+    pub fn link_free(&mut self, number: PageNo) -> Result<(), Error> {
+        let previous = self.tail.as_mut().map_or(0, |tail| tail.add(number));
+        let next = self.next_free(previous)?;
         let page = self.change(number)?;
         page.reset(Kind::Free);
         put(page.bytes_mut(), NEXT, next.to_be_bytes());
-        let pages = self.meta(FREE_PAGES)?;
-        self.set_meta(FREE, number)?;
-        self.set_meta(FREE_PAGES, pages + 1)
+        self.set_next_free(previous, number)
+    }
+
+    /// The free page after another one, or the first one after 0. 0 is the end of the list.
+    pub fn next_free(&mut self, previous: PageNo) -> Result<PageNo, Error> {
+        if previous == 0 {
+            return self.meta(FREE);
+        }
+        let page = self.read(previous)?;
+        if !page.is(Kind::Free) {
+            return Err(self.file.corrupt(previous, "a free page is in use"));
+        }
+        Ok(u32_at(page.bytes(), NEXT))
+    }
+
+    pub fn set_next_free(&mut self, previous: PageNo, next: PageNo) -> Result<(), Error> {
+        if previous == 0 {
+            return self.set_meta(FREE, next);
+        }
+        put(self.change(previous)?.bytes_mut(), NEXT, next.to_be_bytes());
+        Ok(())
+    }
+
+    pub fn set_page_counts(&mut self, all: u32, free: u32) -> Result<(), Error> {
+        self.set_meta(PAGES, all)?;
+        self.set_meta(FREE_PAGES, free)
     }
 
     /// The first page of the list of free ones, or 0.

@@ -3,6 +3,8 @@
 //! ```text
 //! BTree    batches, lookups, scans
 //!   tree, balance, chain, meta      what the pages mean: nodes, long pairs, free pages
+//!     bulk                          how large batches load and free whole leaves
+//!     shrink                        how free pages go back to the disk
 //!     versions                      which version of each page the data file must have
 //!     pages                         transactions: commit, undo, redo
 //!       pool, replacement           the pages in memory
@@ -22,6 +24,7 @@
 //! a file, and does not open any more.
 
 mod balance;
+mod bulk;
 mod chain;
 mod checkpoint;
 mod directory;
@@ -38,6 +41,7 @@ mod read_ahead;
 mod replacement;
 mod sample;
 mod scan;
+mod shrink;
 mod survey;
 #[cfg(test)]
 mod tests;
@@ -49,6 +53,7 @@ use std::sync::Arc;
 pub use self::replacement::Replacement;
 pub use self::survey::{Level, PoolUse, Survey};
 
+use self::bulk::{LARGE_BATCH, Operation};
 use self::directory::{DAMAGE, DAMAGED, DATA, Directory};
 use self::file::{DataFile, MAX_PAGE, MIN_PAGE, is_page_size};
 use self::health::{Health, is_full};
@@ -56,18 +61,23 @@ use self::log::Log;
 use self::meta::Totals;
 use self::node::Cell;
 use self::page::Page;
-use self::pages::{MIN_POOL, Pages};
+use self::pages::{MIN_POOL, Pages, SPACE_PER_BYTE};
 use self::pool::Pool;
 use self::scan::Scan;
 use self::tree::Cut;
 use super::bitcask::check_size;
-use super::{Batch, Block, Cost, Entry, Error, Flushing, KeyRange, Pair, Status, Storage};
+use super::{Batch, Block, Cost, Entry, Error, Flushing, KeyRange, Pair, Progress, Status, Storage};
 use engine_base::disk::{self, Disk, ErrorKind, File as _};
 use engine_base::latch::Latch;
 
 knob! {
     /// A store that is closed leaves a log of fewer bytes as it is.
     SHORT_LOG = "btree.short_log", 64 << 10, at least 0
+}
+
+knob! {
+    /// How many pages a step visits or changes when the store shrinks.
+    SHRINK_PAGES = "btree.shrink_pages", 128, at least 1
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -152,9 +162,19 @@ impl<D: Disk> BTree<D> {
         Ok(Self { pages: Latch::new(pages), health, directory, options, status, page_size, _lock: lock })
     }
 
+    /// The size of a page in bytes.
+    pub fn page_size(&self) -> usize {
+        self.page_size as usize
+    }
+
     /// Reads the whole store, checks it, and tells what its pages are used for.
     pub fn survey(&self) -> Result<Survey, Error> {
         self.read(survey::survey)
+    }
+
+    /// How the buffer pool is used. It reads nothing.
+    pub fn pool_use(&self) -> PoolUse {
+        PoolUse::of(&self.pages.read())
     }
 
     /// Runs reads that have no effect, not even on the pages in memory. Whoever watches a simulation needs them: it must go on
@@ -220,10 +240,10 @@ impl<D: Disk> BTree<D> {
         self.health.note(result)
     }
 
-    /// Applies a batch, or undoes it if the disk is full.
-    fn commit(&self, batch: &Batch) -> Result<Status, Error> {
+    /// Runs a transaction, or undoes it if the disk is full.
+    fn commit<T>(&self, transaction: impl FnOnce(&mut Pages<D>) -> Result<T, Error>) -> Result<T, Error> {
         let mut pages = self.pages.write();
-        match run(&mut pages, batch) {
+        match transaction(&mut pages) {
             Err(error) if is_full(&error) => {
                 pages.abort().map_err(|error| self.health.end(error))?;
                 let freed = pages.free_log(self.options.log_bytes);
@@ -235,10 +255,10 @@ impl<D: Disk> BTree<D> {
     }
 
     /// Does a step of a checkpoint. If the disk is full, the log stays as it is until there is space.
-    fn checkpoint(&self) -> Result<(), Error> {
+    fn checkpoint(&self, log_bytes: u64) -> Result<(), Error> {
         let result = {
             let mut pages = self.pages.write();
-            let result = pages.checkpoint(self.options.log_bytes);
+            let result = pages.checkpoint(log_bytes);
             self.note(&mut pages, result)
         };
         match result {
@@ -268,10 +288,14 @@ fn run<D: Disk>(pages: &mut Pages<D>, batch: &Batch) -> Result<Status, Error> {
     let Totals { mut keys, mut size } = pages.totals()?;
     // In the order of the keys, an operation finds the pages of the one before in memory. Of several on a key, the last one
     // stays the last.
-    let mut operations: Vec<&(Vec<u8>, Option<Vec<u8>>)> = batch.operations.iter().collect();
+    let mut operations: Vec<&Operation> = batch.operations.iter().collect();
     operations.sort_by_key(|(key, _)| key);
-    let mut finger = None;
-    for (key, value) in operations {
+    let is_large = operations.len() >= LARGE_BATCH.get();
+    if is_large && operations.iter().all(|(_, value)| value.is_none()) {
+        operations = pages.free_leaves(&operations, |pair| (keys, size) = (keys - 1, size - pair as u64))?;
+    }
+    let (mut rest, mut finger) = (&operations[..], None);
+    while let Some((key, value)) = rest.split_off_first() {
         let old = match value {
             Some(value) => pages.set(key, value, &mut finger)?,
             None => pages.remove(key, &mut finger)?,
@@ -281,6 +305,14 @@ fn run<D: Disk>(pages: &mut Pages<D>, batch: &Batch) -> Result<Status, Error> {
         }
         if let Some(value) = value {
             (keys, size) = (keys + 1, size + (key.len() + value.len()) as u64);
+        }
+        // A split has ended the finger, and the next keys may fill more leaves.
+        if is_large && finger.is_none() {
+            let loaded;
+            (loaded, rest) = rest.split_at(pages.load_leaves(rest)?);
+            keys += loaded.len() as u64;
+            size +=
+                loaded.iter().map(|(key, value)| (key.len() + value.as_ref().map_or(0, Vec::len)) as u64).sum::<u64>();
         }
     }
     pages.set_totals(Totals { keys, size })?;
@@ -334,18 +366,37 @@ impl<D: Disk> Storage for BTree<D> {
         if batch.is_empty() {
             return Ok(());
         }
-        self.status = self.commit(&batch)?;
+        self.status = self.commit(|pages| run(pages, &batch))?;
         // If this fails, the batch is applied nevertheless; the store then has to be opened again.
-        self.checkpoint()
+        self.checkpoint(self.options.log_bytes)
     }
 
     /// Continues a checkpoint.
     fn compact_step(&mut self) -> Result<bool, Error> {
         self.health.check()?;
         if self.pages.read().log.has_old() {
-            self.checkpoint()?;
+            self.checkpoint(self.options.log_bytes)?;
         }
         Ok(self.pages.read().log.has_old())
+    }
+
+    fn shrink_step(&mut self) -> Result<Progress, Error> {
+        self.health.check()?;
+        let progress;
+        (progress, self.status) = self.commit(|pages| {
+            pages.require_space(pages.page_size())?;
+            let affordable =
+                pages.log.free_space()?.map_or(u64::MAX, |free| free / 2 / SPACE_PER_BYTE / self.page_size);
+            let progress = pages.shrink_step(affordable.clamp(1, SHRINK_PAGES.get() as u64) as usize)?;
+            Ok((progress, status(pages)?))
+        })?;
+        // The next steps need the space of the log.
+        self.checkpoint(self.options.log_bytes.min(self.disk().free_space()?.map_or(u64::MAX, |free| free / 4)))?;
+        if progress != Progress::Done && self.pages.read().shrink.is_none() {
+            // The checkpoint was undone for lack of space. To begin again would end in the same way.
+            return Err(disk::Error::new("shrink", self.directory.file(DATA), ErrorKind::NoSpace).into());
+        }
+        Ok(progress)
     }
 
     fn flush(&mut self) -> Result<(), Error> {
@@ -357,12 +408,12 @@ impl<D: Disk> Storage for BTree<D> {
         self.health.check()?;
         let Some(pages) = self.pages.get_mut() else { return Ok(()) };
         // A checkpoint that is under way does not cover the latest changes.
-        pages.end_checkpoint()?;
-        if pages.log.len() >= SHORT_LOG.get() as u64 {
-            pages.checkpoint(0)?;
-            pages.end_checkpoint()?;
+        let mut result = pages.end_checkpoint();
+        if result.is_ok() && pages.log.len() >= SHORT_LOG.get() as u64 {
+            result = pages.checkpoint(0).and_then(|()| pages.end_checkpoint());
         }
-        Ok(())
+        // After a failed sync, a later read would take a dropped page for damage.
+        self.health.note(result)
     }
 
     fn flushing(&self) -> Option<Flushing> {

@@ -37,11 +37,13 @@ const SPILL: usize = 12;
 const SPILLED: u16 = 1 << 15;
 
 /// The most bytes of a key that a page of this size stores in a cell. Four cells with such keys fit into a branch.
+#[inline]
 pub(super) fn stored(page_size: usize) -> usize {
     page_size / 8
 }
 
 /// The most bytes of a cell. Four of them fit into a page, so a node can always be split.
+#[inline]
 fn most(page_size: usize) -> usize {
     (page_size - SLOTS) / 4
 }
@@ -66,25 +68,30 @@ pub(super) struct Cell<'a> {
 }
 
 impl<'a> Cell<'a> {
+    #[inline]
     pub fn new(key: &'a [u8], value: &'a [u8], spill: Option<Spill>) -> Self {
         Self { prefix: &[], suffix: key, value, spill }
     }
 
     /// The stored part of the key.
+    #[inline]
     pub fn key(&self) -> Vec<u8> {
         [self.prefix, self.suffix].concat()
     }
 
     /// Whether this is the stored part of the key.
+    #[inline]
     pub fn has_key(&self, key: &[u8]) -> bool {
         key.strip_prefix(self.prefix) == Some(self.suffix)
     }
 
+    #[inline]
     fn key_len(&self) -> usize {
         self.prefix.len() + self.suffix.len()
     }
 
     /// The length of the whole value.
+    #[inline]
     pub fn value_len(&self) -> usize {
         self.value.len() + self.spill.map_or(0, |spill| spill.value as usize)
     }
@@ -95,6 +102,7 @@ impl<'a> Cell<'a> {
     }
 
     /// The child that a cell of a branch leads to.
+    #[inline]
     pub fn child(&self) -> PageNo {
         u32_at(self.value, 0)
     }
@@ -105,10 +113,12 @@ impl<'a> Cell<'a> {
     }
 
     /// The bytes of this cell in a page, without its slot, if the page shares this many bytes of the key.
+    #[inline]
     fn size(&self, shared: usize) -> usize {
         CELL + self.spill.map_or(0, |_| SPILL) + self.key_len() - shared.min(self.key_len()) + self.value.len()
     }
 
+    #[inline]
     fn write(&self, shared: usize, out: &mut [u8]) {
         let mut at = 0;
         let mut push = |bytes: &[u8]| {
@@ -131,6 +141,7 @@ impl<'a> Cell<'a> {
 }
 
 /// Whether a pair needs no spill.
+#[inline]
 pub(super) fn fits_cell(key: &[u8], value: usize, page_size: usize) -> bool {
     key.len() <= stored(page_size) && SLOT + CELL + key.len() + value <= most(page_size)
 }
@@ -155,29 +166,67 @@ pub(super) fn packed(level: u8, cells: &[Cell<'_>]) -> usize {
     SLOTS + shared + placed(level, cells).map(|cell| SLOT + cell.size(shared)).sum::<usize>()
 }
 
+/// The cells of a leaf that is filled from left to right.
+pub(super) struct Leaf<'a>(Vec<Cell<'a>>);
+
+impl<'a> Leaf<'a> {
+    pub fn of(page: &'a Page) -> Self {
+        Self(page.cells())
+    }
+
+    pub fn cells(&self) -> &[Cell<'a>] {
+        &self.0
+    }
+
+    /// Adds cells with ascending keys as long as a page needs at most `bytes` for all. Returns the first one that does not fit.
+    /// They must have their keys in one piece.
+    pub fn fill(&mut self, cells: impl Iterator<Item = Cell<'a>>, bytes: usize) -> Option<Cell<'a>> {
+        let mut shared = self.0[0].key();
+        let mut unshared = SLOTS + self.0.iter().map(|cell| SLOT + cell.size(0)).sum::<usize>();
+        for cell in cells {
+            if !cell.suffix.starts_with(&shared) {
+                shared.truncate(self.0[0].shares(&cell));
+            }
+            unshared += SLOT + cell.size(0);
+            // The page has the prefix once.
+            if unshared - self.0.len() * shared.len() > bytes {
+                return Some(cell);
+            }
+            self.0.push(cell);
+        }
+        None
+    }
+}
+
 impl Page {
+    #[inline]
     pub fn level(&self) -> u8 {
         self.bytes()[LEVEL]
     }
 
     /// The number of cells.
+    #[inline]
     pub fn count(&self) -> usize {
         self.field(COUNT)
     }
 
+    #[inline]
     fn field(&self, at: usize) -> usize {
         usize::from(u16_at(self.bytes(), at))
     }
 
+    #[inline]
     fn set_field(&mut self, at: usize, value: usize) {
         put(self.bytes_mut(), at, (value as u16).to_be_bytes());
     }
 
+    #[inline]
     fn prefix(&self) -> &[u8] {
         &self.bytes()[self.size() - self.field(PREFIX)..]
     }
 
     /// The position of the first cell that has a key.
+    #[inline]
     pub fn first_key(&self) -> usize {
         usize::from(self.level() > 0).min(self.count())
     }
@@ -192,15 +241,18 @@ impl Page {
     }
 
     /// The bytes of a cell from its start on, to the end of the page.
+    #[inline]
     fn cell_bytes(&self, position: usize) -> &[u8] {
         &self.bytes()[self.field(SLOTS + position * SLOT)..]
     }
 
+    #[inline]
     pub fn cell(&self, position: usize) -> Cell<'_> {
         let prefix = if position < self.first_key() { &[] } else { self.prefix() };
         decode(prefix, self.cell_bytes(position)).expect("the page was checked")
     }
 
+    #[inline]
     pub fn has_spill(&self, position: usize) -> bool {
         u16_at(self.cell_bytes(position), 2) & SPILLED != 0
     }
@@ -342,12 +394,14 @@ impl Page {
 }
 
 /// The key in a cell, without the prefix of its node.
+#[inline]
 fn suffix(bytes: &[u8]) -> &[u8] {
     let start = if u16_at(bytes, 2) & SPILLED == 0 { CELL } else { CELL + SPILL };
     &bytes[start..start + usize::from(u16_at(bytes, 0))]
 }
 
 /// Reads the cell at the start of these bytes. `None` if it goes past their end.
+#[inline]
 fn decode<'a>(prefix: &'a [u8], mut bytes: &'a [u8]) -> Option<Cell<'a>> {
     let head = bytes.split_off(..CELL)?;
     let (key, value) = (u16_at(head, 0), u16_at(head, 2));

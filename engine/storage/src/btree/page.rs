@@ -59,19 +59,23 @@ impl Page {
         Self(zeros(size).into())
     }
 
+    #[inline]
     pub fn bytes(&self) -> &[u8] {
         &self.0
     }
 
     /// The bytes, to change them. Copies the page first if it is shared.
+    #[inline]
     pub fn bytes_mut(&mut self) -> &mut [u8] {
         Arc::make_mut(&mut self.0)
     }
 
+    #[inline]
     pub fn size(&self) -> usize {
         self.0.len()
     }
 
+    #[inline]
     pub fn lsn(&self) -> Lsn {
         u64_at(&self.0, 0)
     }
@@ -80,6 +84,7 @@ impl Page {
         put(self.bytes_mut(), 0, lsn.to_be_bytes());
     }
 
+    #[inline]
     pub fn is(&self, kind: Kind) -> bool {
         self.0[KIND] == kind as u8
     }
@@ -119,18 +124,22 @@ fn checksum(bytes: &[u8], generation: u64) -> u32 {
     hasher.finalize()
 }
 
+#[inline]
 pub(super) fn u16_at(bytes: &[u8], at: usize) -> u16 {
     u16::from_be_bytes(bytes[at..at + 2].try_into().expect("two bytes"))
 }
 
+#[inline]
 pub(super) fn u32_at(bytes: &[u8], at: usize) -> u32 {
     u32::from_be_bytes(bytes[at..at + 4].try_into().expect("four bytes"))
 }
 
+#[inline]
 pub(super) fn u64_at(bytes: &[u8], at: usize) -> u64 {
     u64::from_be_bytes(bytes[at..at + 8].try_into().expect("eight bytes"))
 }
 
+#[inline]
 pub(super) fn put<const N: usize>(bytes: &mut [u8], at: usize, value: [u8; N]) {
     bytes[at..at + N].copy_from_slice(&value);
 }

@@ -19,8 +19,9 @@ use super::page::{HEADER, Lsn, Page, PageNo};
 use super::patch;
 use super::pool::Pool;
 use super::read_ahead::Streak;
+use super::shrink::{Shrink, Tail};
 use crate::Error;
-use engine_base::disk::Disk;
+use engine_base::disk::{self, Disk};
 
 knob! {
     /// A transaction that has changed this many pages logs them before it changes more. They are then still in the
@@ -35,6 +36,9 @@ knob! {
 
 /// The fewest pages of a pool. A change needs the page twice.
 pub(super) const MIN_POOL: usize = 4;
+
+/// To move a page changes two, and the log may take 6 times the size of each.
+pub(super) const SPACE_PER_BYTE: u64 = 12;
 
 pub(super) struct Pages<D: Disk> {
     pub file: DataFile<D::File>,
@@ -54,6 +58,10 @@ pub(super) struct Pages<D: Disk> {
     pub is_watched: bool,
     pub checkpoint: Checkpoint,
     pub streak: Streak,
+    /// `None` unless the store shrinks.
+    pub shrink: Option<Shrink>,
+    /// `None` unless the store has chosen the end to which it shrinks.
+    pub tail: Option<Tail>,
 }
 
 impl<D: Disk> Pages<D> {
@@ -71,12 +79,27 @@ impl<D: Disk> Pages<D> {
             is_watched: false,
             checkpoint: Checkpoint::default(),
             streak: Streak::default(),
+            shrink: None,
+            tail: None,
         }
     }
 
     /// Whether pages have changed since the last commit or abort.
     pub fn is_in_transaction(&self) -> bool {
         self.open != 0 || !self.before.is_empty()
+    }
+
+    /// How many pages have changed since the last step of a checkpoint, which follows each transaction.
+    pub fn changed_pages(&self) -> usize {
+        self.before.len() + self.checkpoint.changed
+    }
+
+    /// Fails unless the disk has space to log that pages with so many bytes change. A disk that defers writes would not tell.
+    pub fn require_space(&self, bytes: usize) -> Result<(), Error> {
+        if self.log.free_space()?.is_some_and(|free| free < SPACE_PER_BYTE * bytes as u64) {
+            return Err(disk::Error::new("shrink", "the store", disk::ErrorKind::NoSpace).into());
+        }
+        Ok(())
     }
 
     pub fn page_size(&self) -> usize {
@@ -221,6 +244,8 @@ impl<D: Disk> Pages<D> {
 
     /// Undoes the open transaction.
     pub fn abort(&mut self) -> Result<(), Error> {
+        // They describe what the transaction has done.
+        (self.shrink, self.tail) = (None, None);
         for (number, before) in std::mem::take(&mut self.before) {
             *self.pool.get(number).expect("a changed page is in the pool") = before;
         }

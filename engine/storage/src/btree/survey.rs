@@ -50,14 +50,17 @@ pub struct PoolUse {
     pub misses: u64,
 }
 
+impl PoolUse {
+    pub(super) fn of<D: Disk>(Pages { pool, capacity, .. }: &Pages<D>) -> Self {
+        Self { capacity: *capacity, pages: pool.len(), dirty: pool.dirty_len(), hits: pool.hits, misses: pool.misses }
+    }
+}
+
 impl Survey {
     /// What is known without a look at the tree.
     pub(super) fn of_counters<D: Disk>(pages: &mut Pages<D>) -> Result<Self, Error> {
         let ((all, free), Totals { keys, size }) = (pages.page_counts()?, pages.totals()?);
-        let Pages { pool, capacity, log, .. } = &*pages;
-        let (hits, misses) = (pool.hits, pool.misses);
-        let pool = PoolUse { capacity: *capacity, pages: pool.len(), dirty: pool.dirty_len(), hits, misses };
-        let log = log.end() - log.first();
+        let (pool, log) = (PoolUse::of(pages), pages.log.end() - pages.log.first());
         Ok(Self { page_size: pages.page_size(), pages: all, free, keys, size, log, pool, ..Self::default() })
     }
 }

@@ -24,10 +24,10 @@ pub(super) enum Cut<'a> {
 pub(super) type Path = Vec<(PageNo, usize)>;
 
 /// What a leaf had for a key: the length of the value, and what the cell has spilled.
-type Old = (usize, Option<Spill>);
+pub(super) type Old = (usize, Option<Spill>);
 
 /// The place of the last change. A batch changes keys in ascending order, so the next key is often in the same leaf, and
-/// needs no search from the root. A bulk load searches once for each leaf.
+/// needs no search from the root.
 pub(super) struct Finger {
     path: Path,
     /// The separator behind the leaf, as a cell of a branch. The last leaf has none.
@@ -36,19 +36,24 @@ pub(super) struct Finger {
 
 impl Finger {
     /// Whether a key that is not less than the last one certainly belongs into the same leaf.
-    fn covers(&self, key: &[u8]) -> bool {
+    #[inline]
+    pub fn covers(&self, key: &[u8]) -> bool {
         self.end.as_ref().is_none_or(|(branch, position)| {
             let Cell { prefix, suffix, .. } = branch.cell(*position);
             key.strip_prefix(prefix).map_or_else(|| key < prefix, |rest| rest < suffix)
         })
     }
 
-    fn place(&self) -> (PageNo, usize) {
+    pub fn is_at_root(&self) -> bool {
+        self.path.len() == 1
+    }
+
+    pub fn place(&self) -> (PageNo, usize) {
         *self.path.last().expect("a path has a leaf")
     }
 
     /// Ends the finger before branches change. Otherwise they would be copied for it.
-    fn into_path(self) -> Path {
+    pub fn into_path(self) -> Path {
         self.path
     }
 }
@@ -194,7 +199,7 @@ impl<D: Disk> Pages<D> {
     }
 
     /// The place of a key, or where it would be, and what is there.
-    fn reach(&mut self, key: &[u8], last: Option<Finger>) -> Result<(Finger, Option<Old>), Error> {
+    pub fn reach(&mut self, key: &[u8], last: Option<Finger>) -> Result<(Finger, Option<Old>), Error> {
         let is_near = last.as_ref().is_some_and(|last| last.covers(key));
         let Finger { mut path, mut end } = last.unwrap_or(Finger { path: Path::new(), end: None });
         let (number, leaf) = if is_near && let Some((number, _)) = path.pop() {

@@ -118,6 +118,11 @@ impl<D: Disk> Log<D> {
         Ok(self.len() >= log_bytes.min(affordable))
     }
 
+    /// What the disk has left now.
+    pub fn free_space(&self) -> Result<Option<u64>, Error> {
+        Ok(self.directory.disk().free_space()?)
+    }
+
     /// The LSN of the first record that the data file may need.
     pub fn first(&self) -> Lsn {
         self.old.as_ref().map_or(self.current.start, |old| old.start)

@@ -4,6 +4,7 @@ mod crash;
 mod damage;
 mod long;
 mod shape;
+mod shrink;
 mod space;
 
 use std::cell::Cell;

@@ -76,6 +76,7 @@ fn finds_neighbours(store: &BTree<MemDisk>, model: &Map, key: &[u8]) {
 fn the_tree_stays_in_shape() {
     check!().with_type::<(u8, Vec<Step>)>().with_iterations(effort::scaled(60)).with_max_len(60).for_each(
         |(options, steps)| {
+            LARGE_BATCH.set(if options % 2 == 0 { 1 } else { usize::MAX });
             let (disk, options) = (MemDisk::new(), ALL[usize::from(*options) % ALL.len()]);
             let (mut store, mut model) = (open(&disk, options).unwrap(), Map::new());
             for step in steps {
@@ -132,6 +133,27 @@ fn sorted_insertions_leave_nearly_full_leaves() {
     for (Survey { levels, .. }, percent) in [(sorted, 88), (shuffled, 55)] {
         let Level { nodes, used, .. } = levels[0];
         assert!(used * 100 > u64::from(nodes) * 4_096 * percent, "{used} bytes in {nodes} leaves");
+    }
+}
+
+/// The keys go between others, which stay.
+#[test]
+fn large_batches_visit_each_leaf_and_not_each_key() {
+    let mut store = open(&MemDisk::new(), BTreeOptions::default()).unwrap();
+    let others = Batch { operations: [b"a", b"z"].map(|key| (key.to_vec(), Some(vec![]))).into() };
+    store.apply(others.clone()).unwrap();
+    let mut model = after(Map::new(), &others);
+    for value in [Some(vec![7; 10]), None] {
+        let keys = (0..100_000).map(|number| format!("table/row/{number:08}").into_bytes());
+        let batch = Batch { operations: keys.map(|key| (key, value.clone())).collect() };
+        model = after(model, &batch);
+        let before = store.pool_use().hits;
+        store.apply(batch).unwrap();
+        let requests = store.pool_use().hits - before;
+        assert!(requests < 20_000, "{requests} requests for pages");
+        assert_eq!(contents(&store).unwrap(), model);
+        let leaves = &store.survey().unwrap().levels[0];
+        assert!(if value.is_some() { leaves.fill_percent(4_096) >= 88 } else { leaves.nodes == 1 }, "{leaves:?}");
     }
 }
 
