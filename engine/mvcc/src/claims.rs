@@ -39,6 +39,9 @@ pub struct Claims {
     /// The ranges in each of the two.
     ranges: [BTreeSet<Lock>; 2],
     memory: usize,
+    /// Lowers [`MEMORY`].
+    #[serde(skip)]
+    pub(super) limit: Option<usize>,
     #[serde(skip)]
     #[doc(hidden)]
     pub attempt: Attempt,
@@ -119,12 +122,18 @@ impl Claims {
                 self.memory -= LOCK + lock.key.len();
                 if lock.end.is_some() {
                     self.ranges[list as usize].remove(&lock);
-                } else if let Some(modes) = self.keys.get_mut(&lock.key) {
-                    modes[list as usize] &= !(1 << lock.mode as u8);
-                    if *modes == [0; 2] {
-                        self.keys.remove(&lock.key);
-                    }
+                } else {
+                    Self::forget_key(&mut self.keys, list, &lock);
                 }
+            }
+        }
+    }
+
+    fn forget_key(keys: &mut BTreeMap<Key, [u8; 2]>, list: List, lock: &Lock) {
+        if let Some(modes) = keys.get_mut(&lock.key) {
+            modes[list as usize] &= !(1 << lock.mode as u8);
+            if *modes == [0; 2] {
+                keys.remove(&lock.key);
             }
         }
     }
@@ -141,6 +150,26 @@ impl Claims {
         self.roll_back(self.attempt.start);
         let known = std::mem::take(&mut self.attempt.known);
         self.begin(known);
+    }
+
+    /// Ends a run. If it has escalated, drops its locks on the rows that it has written there. The lock table would take tens of
+    /// milliseconds for them, and the commit validates these rows anyway.
+    #[doc(hidden)]
+    pub fn drop_escalated(&mut self) {
+        let start = self.attempt.start.locks;
+        let is_escalation = |lock: &&Lock| lock.mode > Mode::FOR_SHARE && space::is_all_data(lock, &lock.key);
+        let escalations: Vec<Lock> = self.locks.iter().skip(start).filter(is_escalation).cloned().collect();
+        if escalations.is_empty() || self.attempt.is_explicit {
+            return;
+        }
+        let is_covered = |lock: &Lock| {
+            lock.end.is_none() && escalations.iter().any(|all| all.mode == lock.mode && all.covers(&lock.key))
+        };
+        let covered = self.locks.extract_if(start.., |lock| is_covered(lock));
+        for lock in covered {
+            self.memory -= LOCK + lock.key.len();
+            Self::forget_key(&mut self.keys, List::Locks, &lock);
+        }
     }
 
     /// Whether the statement has claimed locks, and has not got any yet.
@@ -187,6 +216,10 @@ impl Claims {
         if space::is_data(key) {
             return self.claim(key, if is_removal { Mode::FOR_UPDATE } else { Mode::FOR_NO_KEY_UPDATE });
         }
+        // The lock on the object covers it.
+        if space::is_altered(key) {
+            return;
+        }
         self.claim(key, Mode::AccessExclusive);
         if key.first() == Some(&OBJECT) {
             self.claim(&[SCHEMA], Mode::AccessExclusive);
@@ -195,17 +228,20 @@ impl Claims {
 
     /// A read of the schema or for a constraint. Statistics need no lock, because each plan gives the same rows.
     pub(super) fn read(&mut self, key: &[u8], is_validated: bool) {
-        match key.first() {
-            Some(&OBJECT) => self.claim(key, Mode::AccessShare),
-            _ if space::is_data(key) => self.claim(key, Mode::FOR_SHARE),
-            _ => return,
-        }
-        if is_validated {
-            self.validate(key, Mode::FOR_SHARE);
+        if key.first() == Some(&OBJECT) {
+            self.claim(key, Mode::AccessShare);
+            if is_validated {
+                self.validate(&space::altered(key), Mode::FOR_SHARE);
+            }
+        } else if space::is_data(key) {
+            self.claim(key, Mode::FOR_SHARE);
+            if is_validated {
+                self.validate(key, Mode::FOR_SHARE);
+            }
         }
     }
 
-    /// Like [`Claims::read`]. The lock on [`SCHEMA`] protects a range of the catalog.
+    /// Like [`Claims::read`]. The lock on [`SCHEMA`] protects a range of the catalog, except against TRUNCATE.
     pub(super) fn read_range(&mut self, (start, end): &KeyRange) {
         let next = |key: &[u8]| Key::from([key, &[0]].concat());
         let key = match start {
@@ -219,6 +255,10 @@ impl Claims {
             Bound::Unbounded => Key::from([u8::MAX]),
         };
         if key < end {
+            if key.first() == Some(&OBJECT) {
+                let (key, end) = (space::placed(&key).into(), Some(space::placed(&end).into()));
+                self.add_range(List::Locks, Lock { key, end, mode: Mode::Share });
+            }
             let lock = Lock { key, end: Some(end), mode: Mode::FOR_SHARE };
             if space::is_data(&lock.key) && !self.escalates(&lock.key, lock.mode) {
                 self.add_range(List::Locks, lock.clone());
@@ -236,8 +276,13 @@ impl Claims {
     }
 
     fn escalates(&mut self, key: &[u8], mode: Mode) -> bool {
+        // Most claims of a large transaction repeat its last escalation.
+        if self.locks.last().is_some_and(|last| last.mode == mode && space::is_all_data(last, key)) {
+            return true;
+        }
         let is_forced = self.attempt.known.escalates;
-        if !space::is_data(key) || !is_forced && self.memory <= MEMORY.get() {
+        let limit = MEMORY.get().min(self.limit.unwrap_or(usize::MAX));
+        if !space::is_data(key) || !is_forced && self.memory <= limit {
             return false;
         }
         self.index();
@@ -246,7 +291,7 @@ impl Claims {
         let is_within = |key: &&Key| all.covers(key);
         let keys = self.keys.range::<Key, _>(&all.key..).map(|(key, _)| key).take_while(is_within);
         let escalates = is_forced || ranges.contains(&all) || {
-            let many = MEMORY.get() / LOCK / 64;
+            let many = limit / LOCK / 64;
             keys.chain(ranges.range(&all..).map(|range| &range.key).take_while(is_within)).take(many).count() == many
         };
         if escalates {

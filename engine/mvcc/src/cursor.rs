@@ -2,9 +2,11 @@
 
 use std::borrow::Cow;
 use std::ops::{ControlFlow, Range};
+use std::sync::Arc;
 
 use super::layout::{self, VersionKey, VersionRef};
 use super::reader::Reader;
+use super::stages::Parts;
 use super::{Cursor, Error, Lent, Scan, Version};
 use engine_storage::{Block, KeyRange, Pair, Storage};
 
@@ -36,6 +38,8 @@ impl Cursor for Pairs<'_> {
 /// just removed a row's last version and its tombstone, reading on would show the version before.
 pub(super) struct Visible<'a, S: Storage> {
     reader: Reader<'a, S>,
+    /// `None` if the snapshot sees all parts of commits up to its position.
+    parts: Option<Arc<Parts>>,
     reverse: bool,
     /// The first and the last storage key of what is left of the range.
     low: Vec<u8>,
@@ -56,11 +60,11 @@ pub(super) struct Visible<'a, S: Storage> {
 }
 
 impl<'a, S: Storage> Visible<'a, S> {
-    pub fn new(reader: Reader<'a, S>, range: &KeyRange, reverse: bool) -> Self {
+    pub fn new(reader: Reader<'a, S>, parts: Option<Arc<Parts>>, range: &KeyRange, reverse: bool) -> Self {
         let (low, high) = layout::ends(range);
         let (key, value) = (Vec::new(), Vec::new());
         let (block, rest, sees_all, goes_on, has_begun) = (None, 0..0, false, true, false);
-        Self { reader, reverse, low, high, block, rest, sees_all, goes_on, key, value, has_begun }
+        Self { reader, parts, reverse, low, high, block, rest, sees_all, goes_on, key, value, has_begun }
     }
 
     /// Whether the cursor has returned a key, or one behind it.
@@ -80,8 +84,10 @@ impl<'a, S: Storage> Visible<'a, S> {
             self.rest = position..block.up_to(&self.high);
             self.goes_on = self.rest.end == block.len();
         }
+        let hidden = self.parts.as_ref().and_then(|parts| parts.first_hidden(self.reader.at));
+        let all_seen_up_to = hidden.map_or(self.reader.at, |first| first - 1);
         // Looking at all keys pays only if many are read.
-        self.sees_all = 4 * self.rest.len() >= block.len() && block.noted(all_seen_from) <= self.reader.at;
+        self.sees_all = 4 * self.rest.len() >= block.len() && block.noted(all_seen_from) <= all_seen_up_to;
         self.block = Some(block);
         Ok(true)
     }
@@ -95,7 +101,7 @@ impl<'a, S: Storage> Visible<'a, S> {
                 }
                 return Ok(None);
             };
-            let (key, newest) = take_key(block, &mut self.rest, self.reverse, self.reader.at)?;
+            let (key, newest) = take_key(block, &mut self.rest, self.reverse, self.reader.at, self.parts.as_deref())?;
             if self.rest.is_empty() && self.goes_on {
                 let key = VersionKey::of_stem(key.stem().to_vec(), self.reader.at, false);
                 if let Some(position) = self.look_up(&key)? {
@@ -157,6 +163,7 @@ fn take_key<'b>(
     rest: &mut Range<usize>,
     reverse: bool,
     at: Version,
+    parts: Option<&Parts>,
 ) -> Result<(VersionRef<'b>, Option<usize>), Error> {
     let next = |rest: &Range<usize>| if reverse { rest.end - 1 } else { rest.start };
     let mut position = next(rest);
@@ -165,7 +172,10 @@ fn take_key<'b>(
     loop {
         // Forward, versions ascend: the last one that is not too new wins. Backward, they descend: the first such one
         // wins.
-        if version.version() <= at && (newest.is_none() || !reverse) {
+        if version.version() <= at
+            && (newest.is_none() || !reverse)
+            && parts.is_none_or(|parts| parts.is_visible(version.version(), at))
+        {
             newest = Some((position, version.is_tombstone()));
         }
         take_position(rest, reverse);

@@ -3,11 +3,18 @@
 //! Of each key's versions up to the watermark only the newest is needed, and not even that one if it is a tombstone. A
 //! [`Sweep`] goes through all versions in the order of their storage keys, so a key's older versions go first and its
 //! tombstone last. Others can read and write between any two steps, and a crash there does not bring a removed key back.
+//!
+//! Two more things are garbage once the watermark has passed them: the parts of an aborted [stage](super::stages), and all keys of
+//! a [retired](super::space::retired) prefix. What tells so is removed last. The marker of a prefix stands behind all data, and
+//! stages are forgotten at the end of a sweep.
 
 use std::ops::Bound;
 
-use super::layout::{self, SWEPT, VersionRef};
-use super::{Error, Version};
+use super::layout::{self, SWEPT, VersionKey, VersionRef};
+use super::space::RETIRED;
+use super::stages::{Fate, Stages};
+use super::{Error, ROWS, Version};
+use engine_storage::encoding::keycode::prefix_range;
 use engine_storage::{Batch, Storage};
 
 knob! {
@@ -17,7 +24,7 @@ knob! {
 }
 
 knob! {
-    /// How many versions a step of a sweep looks at. An idle node does a step per tick, and has to finish some time.
+    /// How many versions a step of a sweep looks at. An idle node may do only a step per tick, and has to finish some time.
     pub(super) SWEEP_STEP = "mvcc.sweep_step", 4096, at least 16
 }
 
@@ -25,20 +32,67 @@ knob! {
 /// written anew.
 const LOOKS_PER_WRITE: usize = 4;
 
-/// Whether no position from `watermark` on needs a pair of the storage. `next` is the storage key after it.
-pub(super) fn is_garbage(key: &[u8], next: Option<&[u8]>, watermark: Version) -> Result<bool, Error> {
-    if layout::is_meta(key) {
-        // A time applies until the next one.
-        let is_over = |next| layout::time_position(next).is_some_and(|position| position <= watermark);
-        return Ok(layout::time_position(key).is_some() && next.is_some_and(is_over));
+/// Decides what no position from a watermark on needs.
+pub(super) struct Garbage {
+    watermark: Version,
+    /// What the storage keys of each retired prefix begin with, and where it was retired. Ascending, and none within another.
+    retired: Vec<(Vec<u8>, Version)>,
+}
+
+impl Garbage {
+    pub fn below(watermark: Version, storage: &impl Storage, stages: &Stages) -> Result<Self, Error> {
+        let mut retired: Vec<(Vec<u8>, Version)> = Vec::new();
+        for entry in storage.entries(layout::versions_in(&prefix_range(&[RETIRED, ROWS]))) {
+            let (stored, mut key) = (entry?.key, Vec::new());
+            let marker = VersionRef::parse(&stored)?;
+            marker.user_key_into(&mut key)?;
+            let start = layout::common_start(&key[1..]);
+            let position = stages.parts.committed_at(marker.version()).filter(|position| *position <= watermark);
+            if marker.is_tombstone() && retired.last().is_none_or(|(outer, _)| !start.starts_with(outer)) {
+                retired.extend(position.map(|position| (start, position)));
+            }
+        }
+        Ok(Self { watermark, retired })
     }
-    let version = VersionRef::parse(key)?;
-    if version.version() > watermark || version.is_tombstone() {
-        return Ok(version.version() <= watermark);
+
+    fn is_retired(&self, key: &[u8], committed: Version) -> bool {
+        let before = &self.retired[..self.retired.partition_point(|(start, _)| start.as_slice() <= key)];
+        before.last().is_some_and(|(start, position)| key.starts_with(start) && committed <= *position)
     }
-    let Some(next) = next else { return Ok(false) };
-    let next = VersionRef::parse(next)?;
-    Ok(next.version() <= watermark && next.is_of_same_key(version))
+
+    /// Whether a pair of the storage is garbage. `next` is the storage key after it.
+    pub fn has(&self, key: &[u8], next: Option<&[u8]>, storage: &impl Storage, stages: &Stages) -> Result<bool, Error> {
+        let watermark = self.watermark;
+        if layout::is_meta(key) {
+            // A time applies until the next one.
+            let is_over = |next| layout::time_position(next).is_some_and(|position| position <= watermark);
+            return Ok(layout::time_position(key).is_some() && next.is_some_and(is_over));
+        }
+        let version = VersionRef::parse(key)?;
+        match stages.parts.fate(version.version()) {
+            Fate::Open(_) => return Ok(false),
+            Fate::Aborted(position) => return Ok(position <= watermark),
+            Fate::Committed(position) if position > watermark => return Ok(false),
+            Fate::Committed(position) if version.is_tombstone() || self.is_retired(key, position) => return Ok(true),
+            Fate::Committed(_) => {}
+        }
+        let Some(next) = next else { return Ok(false) };
+        let next = VersionRef::parse(next)?;
+        if next.version() > watermark || !next.is_of_same_key(version) {
+            return Ok(false);
+        }
+        if stages.parts.is_visible(next.version(), watermark) {
+            return Ok(true);
+        }
+        // The version that replaces this one may stand behind parts that do not count.
+        let last = VersionKey::of_stem(version.stem().to_vec(), watermark, false);
+        for later in storage.entries((Bound::Excluded(key.to_vec()), Bound::Included(last.into_bytes()))) {
+            if stages.parts.is_visible(VersionRef::parse(&later?.key)?.version(), watermark) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
 }
 
 /// A garbage collection that is under way.
@@ -46,6 +100,8 @@ pub(super) struct Sweep {
     /// The watermark when the sweep began, which judges all versions alike. If a later one came into effect between two
     /// versions of a key, the sweep would keep the first and remove the tombstone after it.
     watermark: Version,
+    /// `None` before the first step.
+    garbage: Option<Garbage>,
     /// Where the storage keys begin that are left to look at; `None` after the last one.
     from: Option<Bound<Vec<u8>>>,
     /// How many versions it has looked at.
@@ -56,7 +112,7 @@ pub(super) struct Sweep {
 
 impl Sweep {
     pub fn new(watermark: Version) -> Self {
-        Self { watermark, from: Some(layout::collected().0), seen: 0, written: 0 }
+        Self { watermark, garbage: None, from: Some(layout::collected().0), seen: 0, written: 0 }
     }
 
     pub fn watermark(&self) -> Version {
@@ -77,9 +133,13 @@ impl Sweep {
         self.seen <= LOOKS_PER_WRITE * self.written
     }
 
-    /// Removes the garbage among the next versions, and returns how many that were.
-    pub fn step(&mut self, storage: &mut impl Storage) -> Result<u64, Error> {
+    /// Removes the garbage among the next versions, up to `most` of them, and returns how many that were.
+    pub fn step(&mut self, storage: &mut impl Storage, stages: &mut Stages, most: usize) -> Result<u64, Error> {
         let Some(from) = self.from.clone() else { return Ok(0) };
+        let rule = match &mut self.garbage {
+            Some(rule) => rule,
+            none => none.insert(Garbage::below(self.watermark, storage, stages)?),
+        };
         let mut garbage = Vec::new();
         let rest = {
             let mut entries = storage.entries((from, layout::collected().1)).peekable();
@@ -87,11 +147,14 @@ impl Sweep {
                 let Some(entry) = entries.next() else { break };
                 let key = entry?.key;
                 let next = entries.peek().and_then(|next| next.as_ref().ok()).map(|next| &*next.key);
-                if is_garbage(&key, next, self.watermark)? {
+                if rule.has(&key, next, storage, stages)? {
                     if VersionRef::parse(&key).is_ok_and(VersionRef::is_tombstone) {
                         probe!("a deleted row's last trace was collected");
                     }
                     garbage.push(key.into_owned());
+                    if garbage.len() == most {
+                        break;
+                    }
                 }
             }
             entries.next().transpose()?.map(|entry| Bound::Included(entry.key.into_owned()))
@@ -105,7 +168,9 @@ impl Sweep {
         if rest.is_none() {
             let mut batch = Batch::default();
             batch.set(SWEPT.to_vec(), self.watermark.to_be_bytes().to_vec());
+            stages.keys_to_forget(storage, self.watermark)?.into_iter().for_each(|key| batch.delete(key));
             storage.apply(batch)?;
+            stages.forget(self.watermark);
         }
         // Only now: if the disk is full, the step is done again.
         self.from = rest;

@@ -7,8 +7,9 @@
 
 use std::ops::Bound;
 
+use super::stages::StageId;
 use super::{Error, Version};
-use engine_storage::encoding::keycode::{escape_into, unescape_into};
+use engine_storage::encoding::keycode::{escape_into, prefix_range, unescape_into};
 use engine_storage::{self as storage, KeyRange};
 
 /// The first byte of every storage key.
@@ -33,6 +34,25 @@ pub(super) fn time_key(version: Version) -> Vec<u8> {
 pub(super) fn time_position(key: &[u8]) -> Option<Version> {
     let position = key.strip_prefix(TIME)?;
     Some(Version::from_be_bytes(position.try_into().ok()?))
+}
+
+/// The prefix of the keys of [stages](super::stages). The id follows, and in the key of a part its position, both big-endian.
+const STAGE: &[u8] = &[META, 0, 4];
+
+pub(super) fn stage_key(id: StageId, part: Option<Version>) -> Vec<u8> {
+    let numbers = [Some(id.0), part].into_iter().flatten().flat_map(u64::to_be_bytes);
+    STAGE.iter().copied().chain(numbers).collect()
+}
+
+/// Reverses [`stage_key`]. `None` if it is another kind of key.
+pub(super) fn parse_stage_key(key: &[u8]) -> Option<(StageId, Option<Version>)> {
+    let (id, part) = key.strip_prefix(STAGE)?.split_first_chunk()?;
+    let part = if part.is_empty() { None } else { Some(Version::from_be_bytes(part.try_into().ok()?)) };
+    Some((StageId(u64::from_be_bytes(*id)), part))
+}
+
+pub(super) fn stages() -> KeyRange {
+    prefix_range(STAGE)
 }
 
 /// The kinds of a version, the last byte of its storage key.
@@ -199,6 +219,13 @@ pub(super) fn ends((start, end): &KeyRange) -> (Vec<u8>, Vec<u8>) {
 pub(super) fn behind(mut stem: Vec<u8>) -> Vec<u8> {
     stem.extend_from_slice(&[u8::MAX; SUFFIX]);
     stem
+}
+
+/// What the storage keys begin with of all keys that begin with these bytes.
+pub(super) fn common_start(bytes: &[u8]) -> Vec<u8> {
+    let mut start = prefix(bytes);
+    start.truncate(start.len() - prefix(&[]).len() + 1);
+    start
 }
 
 /// The part of a storage key before the position, which all versions of the key share.

@@ -13,6 +13,7 @@ extern crate engine_testing;
 
 mod claims;
 mod cursor;
+mod gap;
 mod garbage;
 mod layout;
 pub mod locks;
@@ -25,9 +26,11 @@ mod scan;
 #[doc(hidden)]
 pub mod space;
 mod spill;
+mod stages;
 mod store;
 mod txn;
 mod view;
+mod writes;
 
 use std::borrow::Cow;
 use std::cell::RefMut;
@@ -42,9 +45,11 @@ pub use overlay::{with_writers, without_writes};
 pub use past::Past;
 #[doc(hidden)]
 pub use spill::SpillId;
+#[doc(hidden)]
+pub use stages::{Ending, OpenStage, Stage, StageId};
 pub use store::Store;
 #[doc(hidden)]
-pub use store::{Export, Head};
+pub use store::{Count, Export, Head, Outgoing, Part, Written};
 pub use txn::{Commit, Conflict, Txn};
 pub use view::View;
 

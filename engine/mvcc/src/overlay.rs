@@ -17,6 +17,8 @@ use engine_storage::{KeyRange, Report, is_empty_range};
 struct Overlay<'a> {
     base: &'a dyn Transaction,
     is_read_only: bool,
+    /// Whether its notes will reach `base`.
+    keeps_notes: bool,
     log: RefCell<Vec<Own>>,
     /// The positions in `log` of the writes to each key, ascending.
     keys: RefCell<BTreeMap<Vec<u8>, Vec<usize>>>,
@@ -33,7 +35,7 @@ pub fn with_writers<T, E: From<Error>>(
         return work(txn);
     }
     let first = txn.fresh_row();
-    let overlay = Overlay::new(txn, txn.modes().1, first);
+    let overlay = Overlay { keeps_notes: true, ..Overlay::new(txn, txn.modes().1, first) };
     let result = work(&mut Handle { overlay: &overlay, end: usize::MAX })?;
     let Overlay { log, last_row, notes, .. } = overlay;
     for note in notes.into_inner() {
@@ -62,6 +64,7 @@ impl<'a> Overlay<'a> {
         Self {
             base,
             is_read_only,
+            keeps_notes: false,
             log: RefCell::default(),
             keys: RefCell::default(),
             notes: RefCell::default(),
@@ -166,7 +169,7 @@ impl Transaction for Handle<'_> {
 
     fn note(&mut self, note: Vec<u8>) -> bool {
         self.overlay.notes.borrow_mut().push(note);
-        !self.overlay.is_read_only || self.modes().1
+        self.overlay.keeps_notes
     }
 
     fn meta(&self, key: &[u8]) -> Result<Option<Vec<u8>>, Error> {

@@ -6,12 +6,15 @@
 //! block.
 
 use std::borrow::Cow;
+use std::ops::Bound;
+use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
 use super::cursor::Visible;
 use super::layout::{self, VersionKey, VersionRef};
 use super::scan::SnapshotScan;
 use super::spill::SpilledScan;
+use super::stages::Parts;
 use super::view::Merge;
 use super::{Change, Cursor, Error, Scan, Store, TakePair, Txn, Version};
 use engine_base::latch::Latch;
@@ -80,20 +83,24 @@ impl<'a, S: Storage> Reader<'a, S> {
 
     /// Finds a version by its storage key, as [`Storage::find`] does.
     pub fn find(self, key: &[u8], reverse: bool) -> Result<Option<(Block, usize)>, Error> {
-        self.look(|storage| storage.find(key, reverse))
+        self.look(|store| Ok(store.storage().find(key, reverse)?))
     }
 
-    fn look<T>(self, look: impl FnOnce(&S) -> Result<T, storage::Error>) -> Result<T, Error> {
+    fn look<T>(self, look: impl FnOnce(&Store<S>) -> Result<T, Error>) -> Result<T, Error> {
         self.pause();
         self.with(|store| {
             store.check_readable(self.at)?;
-            Ok(look(store.storage())?)
+            look(store)
         })
     }
 
     /// Finds the version of a key that the snapshot sees.
     pub fn visible(self, key: &VersionKey) -> Result<Option<(Block, usize)>, Error> {
-        let Some((block, position)) = self.look(|storage| storage.find_last(key.as_bytes()))? else { return Ok(None) };
+        let found = self.look(|store| {
+            let below = store.below_hidden(key, self.at)?;
+            Ok(store.storage().find_last(below.as_ref().unwrap_or(key).as_bytes())?)
+        });
+        let Some((block, position)) = found? else { return Ok(None) };
         let found = block.key(position);
         let is_there = key.is_of_same_key(found) && !VersionRef::parse(found)?.is_tombstone();
         Ok(is_there.then_some((block, position)))
@@ -127,12 +134,14 @@ impl<'a, S: Storage> Reader<'a, S> {
         Ok(found.is_some())
     }
 
-    /// Reads many keys under one lock. Returns false, and reads nothing, if the store is not in memory.
+    /// Reads many keys under one lock. Returns false, and reads nothing, if the store is not in memory, or has parts of commits
+    /// that the snapshot does not see.
     pub fn lend_all(self, keys: &Packed, take: TakePair<'_>) -> Result<bool, Error> {
         let mut wanted = Packed::with_capacity(keys.iter().len());
         keys.iter().for_each(|key| wanted.push_with(|bytes| layout::version_into(bytes, key, self.at)));
-        self.look(|storage| {
-            let Some(found) = storage.lend_last(&wanted) else { return Ok(false) };
+        self.look(|store| {
+            let is_plain = store.hidden_parts(self.at).is_none();
+            let Some(found) = store.storage().lend_last(&wanted).filter(|_| is_plain) else { return Ok(false) };
             for (number, ((key, wanted), found)) in keys.iter().zip(wanted.iter()).zip(found).enumerate() {
                 if let Some((_, value)) = found.filter(|(found, _)| layout::is_value_for(found, wanted)) {
                     take(number, (key, value));
@@ -149,6 +158,20 @@ impl<'a, S: Storage> Reader<'a, S> {
         self.with(|store| spilled.get(store.storage(), key, up_to))
     }
 
+    /// The first key behind this one that has any version, or that the transaction has used.
+    pub fn next_key(self, txn: &Txn, key: &[u8]) -> Result<Option<Vec<u8>>, Error> {
+        let behind = (Bound::Excluded(key.to_vec()), Bound::Unbounded);
+        self.look(|store| {
+            let mut stored = None;
+            if let Some(entry) = store.storage().entries(layout::versions_in(&behind)).next() {
+                VersionRef::parse(&entry?.key)?.user_key_into(stored.insert(Vec::new()))?;
+            }
+            let spilled = txn.spilled().map_or(Ok(None), |spilled| spilled.first_key(store.storage(), &behind))?;
+            let own = txn.own_in(&behind).next().map(|(key, _)| key.clone());
+            Ok([stored, spilled, own].into_iter().flatten().min())
+        })
+    }
+
     /// Like [`Reader::scan`], with a transaction's spilled writes up to a savepoint on top.
     pub fn scan_with_spilled(self, txn: &'a Txn, range: &KeyRange, up_to: usize) -> Result<Scan<'a>, Error> {
         let stored = self.scan(range)?;
@@ -158,14 +181,17 @@ impl<'a, S: Storage> Reader<'a, S> {
 
     /// Reads a range in one direction.
     pub fn cursor(self, range: &KeyRange, reverse: bool) -> Result<Box<dyn Cursor + 'a>, Error> {
-        self.with(|store| store.check_readable(self.at))?;
-        Ok(Box::new(Visible::new(self, range, reverse)))
+        Ok(Box::new(Visible::new(self, self.hidden_parts()?, range, reverse)))
     }
 
     /// Reads a range in both directions.
     pub fn scan(self, range: &KeyRange) -> Result<Scan<'a>, Error> {
-        self.with(|store| store.check_readable(self.at))?;
-        Ok(Box::new(SnapshotScan::new(self, range)))
+        Ok(Box::new(SnapshotScan::new(self, self.hidden_parts()?, range)))
+    }
+
+    /// See [`Store::hidden_parts`]. Fails if the snapshot cannot be read.
+    fn hidden_parts(self) -> Result<Option<Arc<Parts>>, Error> {
+        self.with(|store| store.check_readable(self.at).map(|()| store.hidden_parts(self.at).cloned()))
     }
 }
 

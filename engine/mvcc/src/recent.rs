@@ -4,11 +4,15 @@
 //! since, and the table can have millions of rows. So the store looks for changes among the keys of these commits. They are
 //! in memory only: after a restart, or if the snapshot is older than what is kept, the store scans the range. Both ways
 //! find the same change, so replicas decide alike whatever they remember.
+//!
+//! Of the commits whose keys are forgotten, the tables are kept. So a long transaction needs no scan of a table that the others
+//! have left alone.
 
-use std::collections::VecDeque;
-use std::ops::{Bound, Range};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::ops::{Bound, Range, RangeBounds as _};
 
 use super::Version;
+use super::space::group_of;
 use engine_storage::{KeyRange, Packed};
 
 knob! {
@@ -24,12 +28,22 @@ pub(super) struct Recent {
     keys: Packed,
     /// All commits after this position are here.
     since: Version,
+    /// For each table, the last forgotten commit that has changed it.
+    tables: BTreeMap<Vec<u8>, Version>,
+    /// All forgotten commits after this position are in `tables`.
+    tables_since: Version,
 }
 
 impl Recent {
     /// Knows nothing before the position `applied`.
     pub fn new(applied: Version) -> Self {
-        Self { commits: VecDeque::new(), keys: Packed::default(), since: applied }
+        Self {
+            commits: VecDeque::new(),
+            keys: Packed::default(),
+            since: applied,
+            tables: BTreeMap::new(),
+            tables_since: applied,
+        }
     }
 
     fn end(&self) -> usize {
@@ -56,8 +70,8 @@ impl Recent {
         }
         let last = self.commits.back().map_or(self.since, |(last, _)| *last);
         assert!(last < position, "the keys of position {position} come after those of {last}");
-        while let Some((forgotten, _)) = self.commits.pop_front_if(|(_, keys)| end - keys.start > most) {
-            self.since = forgotten;
+        while let Some((forgotten, keys)) = self.commits.pop_front_if(|(_, keys)| end - keys.start > most) {
+            self.forget(forgotten, keys);
         }
         self.commits.push_back((position, start..end));
         let first = self.commits[0].1.start;
@@ -65,6 +79,38 @@ impl Recent {
             self.keys.remove_first(first);
             self.commits.iter_mut().for_each(|(_, keys)| *keys = keys.start - first..keys.end - first);
         }
+    }
+
+    fn forget(&mut self, position: Version, keys: Range<usize>) {
+        self.since = self.since.max(position);
+        for table in keys.map(|number| group_of(self.keys.get(number))) {
+            match self.tables.get_mut(table) {
+                Some(last) => *last = position.max(*last),
+                None => drop(self.tables.insert(table.to_vec(), position)),
+            }
+        }
+        if self.tables.len() > KEPT.get() {
+            (self.tables, self.tables_since) = (BTreeMap::new(), self.since);
+        }
+    }
+
+    /// Notes a commit of which only the tables are known. It counts as forgotten, while the keys of earlier ones stay.
+    pub fn commit_tables(&mut self, position: Version, tables: BTreeSet<Vec<u8>>) {
+        self.tables.extend(tables.into_iter().map(|table| (table, position)));
+        self.since = position;
+    }
+
+    /// The tables in a range that forgotten commits have changed after a position, as prefixes. `None` if they are not known.
+    pub fn forgotten_tables(&self, (start, end): &KeyRange, position: Version) -> Option<impl Iterator<Item = &[u8]>> {
+        let first = match start {
+            Bound::Included(key) | Bound::Excluded(key) => group_of(key),
+            Bound::Unbounded => &[],
+        };
+        let is_within = move |table: &Vec<u8>| (Bound::Unbounded, end.as_ref()).contains(table);
+        let tables = self.tables.range::<[u8], _>((Bound::Included(first), Bound::Unbounded));
+        let tables = tables.take_while(move |(table, _)| !self.covers(position) && is_within(table));
+        let changed = tables.filter(move |(_, last)| **last > position).map(|(table, _)| table.as_slice());
+        (position >= self.tables_since).then_some(changed)
     }
 
     /// The first of these keys that is not `before`.
@@ -82,9 +128,13 @@ impl Recent {
         position >= self.since
     }
 
-    /// The keys that have changed after a position.
+    /// Whether all changes of a range after a position are known.
+    pub fn covers_range(&self, range: &KeyRange, position: Version) -> bool {
+        self.forgotten_tables(range, position).is_some_and(|mut tables| tables.next().is_none())
+    }
+
+    /// The keys that have changed after a position, without the forgotten ones.
     pub fn keys_since(&self, position: Version) -> impl Iterator<Item = &[u8]> {
-        assert!(self.covers(position), "changes after {position} are forgotten");
         self.commits
             .iter()
             .rev()
@@ -95,7 +145,7 @@ impl Recent {
 
     /// The first key of a range that has changed after a position, and the first position at which it has.
     pub fn change_since(&self, range: &KeyRange, position: Version) -> Option<(&[u8], Version)> {
-        assert!(self.covers(position), "changes after {position} are forgotten");
+        assert!(self.covers_range(range, position), "changes after {position} are forgotten");
         let (start, end) = range;
         let after = self.commits.partition_point(|(commit, _)| *commit <= position);
         let mut first: Option<(&[u8], Version)> = None;

@@ -1,7 +1,10 @@
 //! Reads a range at a snapshot from both ends.
 
+use std::sync::Arc;
+
 use super::cursor::Visible;
 use super::reader::Reader;
+use super::stages::Parts;
 use super::{Cursor as _, Error};
 use engine_storage::{KeyRange, Pair, Storage};
 
@@ -12,8 +15,11 @@ pub(super) struct SnapshotScan<'a, S: Storage> {
 }
 
 impl<'a, S: Storage> SnapshotScan<'a, S> {
-    pub fn new(reader: Reader<'a, S>, range: &KeyRange) -> Self {
-        Self { front: Visible::new(reader, range, false), back: Visible::new(reader, range, true) }
+    pub fn new(reader: Reader<'a, S>, parts: Option<Arc<Parts>>, range: &KeyRange) -> Self {
+        Self {
+            front: Visible::new(reader, parts.clone(), range, false),
+            back: Visible::new(reader, parts, range, true),
+        }
     }
 }
 

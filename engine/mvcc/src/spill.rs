@@ -13,12 +13,13 @@
 
 use std::collections::VecDeque;
 use std::ops::{Bound, Range};
+use std::sync::Arc;
 
 use super::layout::{SPILLED, invalid};
 use super::reader::Reader;
 use super::view::Own;
 use super::{Change, Error};
-use engine_storage::encoding::keycode::{escape_into, prefix_range, unescape};
+use engine_storage::encoding::keycode::{escape_into, prefix_range, unescape_into};
 use engine_storage::{self as storage, KeyRange, Storage};
 
 knob! {
@@ -53,7 +54,7 @@ impl SpillId {
     }
 
     fn key(self, key: &[u8], sequence: usize) -> Vec<u8> {
-        let mut bytes = Vec::with_capacity(key.len() + 24);
+        let mut bytes = Vec::with_capacity(key.len() + 32);
         bytes.push(SPILLED);
         bytes.extend_from_slice(&self.0.to_be_bytes());
         escape_into(&mut bytes, key);
@@ -100,6 +101,8 @@ pub(super) struct Spilled {
     pub count: usize,
     /// The sequence numbers that were rolled back, in ascending ranges that do not touch.
     undone: Vec<Range<usize>>,
+    /// The store watches this, to learn that the transaction is gone.
+    pub lease: Arc<()>,
 }
 
 /// What a transaction has done with a key.
@@ -113,7 +116,7 @@ pub(super) struct Use {
 
 impl Spilled {
     pub fn new(id: SpillId) -> Self {
-        Self { id, count: 0, undone: Vec::new() }
+        Self { id, count: 0, undone: Vec::new(), lease: Arc::default() }
     }
 
     pub fn has_writes(&self) -> bool {
@@ -148,6 +151,17 @@ impl Spilled {
         }
     }
 
+    /// The first key of a range that was written or read, also if that is undone.
+    pub fn first_key(&self, storage: &impl Storage, range: &KeyRange) -> Result<Option<Vec<u8>>, Error> {
+        storage.scan_keys(self.id.range(range)).next().map(|stored| user_key(&stored?)).transpose()
+    }
+
+    /// What a single pair of the storage says.
+    pub fn use_of(&self, stored: &[u8], value: Vec<u8>) -> Result<Use, Error> {
+        let ((stem, sequence), (change, was_read)) = (split(stored)?, decode(value)?);
+        Ok(Use { key: user_key(stem)?, change: change.filter(|_| self.last_kept(sequence) == sequence), was_read })
+    }
+
     /// Takes about this many bytes of keys from one end of a storage range, and returns none only if the range has no
     /// more. A reader names the sequence number `up_to` which it sees writes, and does not learn which keys were read.
     pub fn take(
@@ -167,9 +181,7 @@ impl Spilled {
                 if size >= bytes {
                     break;
                 }
-                let escaped = stem.get(1 + size_of::<SpillId>()..).ok_or_else(|| no_write(stem))?;
-                let (key, _) = unescape(escaped).map_err(storage::Error::from)?;
-                uses.push(Use { key, change: None, was_read: false });
+                uses.push(Use { key: user_key(stem)?, change: None, was_read: false });
                 writes = 0;
             }
             size += stored.len() + value.len();
@@ -201,6 +213,14 @@ impl Spilled {
 fn split(key: &[u8]) -> Result<(&[u8], usize), Error> {
     let (stem, sequence) = key.split_last_chunk().ok_or_else(|| no_write(key))?;
     Ok((stem, u64::from_be_bytes(*sequence) as usize))
+}
+
+/// The user's key in a storage key or its stem.
+fn user_key(stored: &[u8]) -> Result<Vec<u8>, Error> {
+    let escaped = stored.get(1 + size_of::<SpillId>()..).ok_or_else(|| no_write(stored))?;
+    let mut key = Vec::with_capacity(escaped.len());
+    unescape_into(&mut key, escaped).map_err(storage::Error::from)?;
+    Ok(key)
 }
 
 fn decode(mut value: Vec<u8>) -> Result<(Option<Change>, bool), Error> {

@@ -4,24 +4,33 @@
 //! oldest readable position, takes a position too when it moves. What no readable position sees is then removed step by
 //! step (`garbage`).
 
+mod census;
 mod copy;
 mod head;
 mod large;
+mod outgoing;
+mod staging;
 
 use std::borrow::Cow;
 use std::ops::Bound;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use self::census::Tally;
+pub use self::census::{Count, Written};
 pub use self::copy::Export;
 pub use self::head::Head;
 use self::large::Spills;
-use super::garbage::{SWEEP_STEP, Sweep, is_garbage};
+pub use self::outgoing::Outgoing;
+pub use self::staging::Part;
+use super::garbage::{Garbage, SWEEP_STEP, Sweep};
 use super::layout::{self, APPLIED, SWEPT, VersionKey, VersionRef, WATERMARK, invalid};
 use super::reader::Reader;
 use super::recent::Recent;
+use super::stages::{Changes, Parts, Stages};
 use super::{Commit, Conflict, Cursor, Error, ROWS, Scan, Snapshot, Time, Version};
-use engine_storage::{Batch, Entry, KeyRange, Pair, Storage};
+use engine_base::disk;
+use engine_storage::{Batch, Entry, KeyRange, Pair, Progress, Storage};
 
 pub struct Store<S: Storage> {
     storage: S,
@@ -31,10 +40,17 @@ pub struct Store<S: Storage> {
     sweep: Option<Sweep>,
     /// For how many more steps of garbage collection the disk has space.
     sweep_steps: u64,
+    /// For how many removals in one step it has space.
+    sweep_keys: usize,
+    /// The watermark of the last garbage collection that has ended.
+    swept: Version,
+    /// `None` unless the caller counts writes.
+    tally: Option<Tally>,
     /// The time of the last commit that had one; 0 before the first.
     time: Time,
     recent: Recent,
     spills: Spills,
+    stages: Stages,
     /// The last position that may have changed the schema.
     schema: Version,
     /// Tells this store from others, for [`Snapshot`].
@@ -62,9 +78,13 @@ impl<S: Storage> Store<S> {
             watermark: 0,
             sweep: None,
             sweep_steps: u64::MAX,
+            sweep_keys: usize::MAX,
+            swept: 0,
+            tally: None,
             time: 0,
             recent,
             spills,
+            stages: Stages::default(),
             schema: 0,
             number: 0,
             exports,
@@ -88,6 +108,9 @@ impl<S: Storage> Store<S> {
             return Err(invalid(format!("applied {applied}, watermark {watermark}, swept {swept} are out of order")));
         }
         self.spills = Spills::find(storage, applied)?;
+        // A copy that is not complete comes here after each of its parts.
+        self.stages = if applied == 0 { Stages::default() } else { Stages::load(storage)? };
+        self.swept = swept;
         self.sweep = (swept < watermark).then(|| Sweep::new(watermark));
         (self.recent, self.number) = (Recent::new(applied), OPENED.fetch_add(1, Ordering::Relaxed));
         (self.applied, self.watermark, self.schema) = (applied, watermark, applied);
@@ -114,6 +137,12 @@ impl<S: Storage> Store<S> {
         self.watermark
     }
 
+    /// The watermark up to which all garbage is removed.
+    #[doc(hidden)]
+    pub fn swept(&self) -> Version {
+        self.swept
+    }
+
     /// Identifies the contents at a position, if it is readable.
     pub(super) fn snapshot(&self, position: Version) -> Option<Snapshot> {
         let is_readable = (self.watermark..=self.applied).contains(&position);
@@ -131,6 +160,7 @@ impl<S: Storage> Store<S> {
         // Versions of a key are neighbours in order, so the last key up to this one is the version to read, if the key
         // has one.
         let last = VersionKey::new(key, at, false);
+        let last = self.below_hidden(&last, at)?.unwrap_or(last);
         let Some(Entry { key, value }) = self.storage.last_up_to(last.as_bytes())? else { return Ok(None) };
         if !last.is_of_same_key(&key) || VersionRef::parse(&key)?.is_tombstone() {
             return Ok(None);
@@ -165,11 +195,18 @@ impl<S: Storage> Store<S> {
         Ok(())
     }
 
+    /// The parts of commits, if a snapshot does not see all of those up to its position.
+    pub(super) fn hidden_parts(&self, at: Version) -> Option<&Arc<Parts>> {
+        self.stages.parts.first_hidden(at).map(|_| &self.stages.parts)
+    }
+
     /// The newest version of a key. A tombstone counts as one.
     pub fn latest_version(&self, key: &[u8]) -> Result<Option<Version>, Error> {
         let last = VersionKey::new(key, self.last_committed(), false);
+        let last = self.below_hidden(&last, self.applied)?.unwrap_or(last);
         let newest = self.storage.last_up_to(last.as_bytes())?.filter(|entry| last.is_of_same_key(&entry.key));
-        newest.map(|entry| Ok(VersionRef::parse(&entry.key)?.version())).transpose()
+        let Some(Entry { key, .. }) = newest else { return Ok(None) };
+        Ok(self.stages.parts.committed_at(VersionRef::parse(&key)?.version()))
     }
 
     /// The version of the first key in a range that has one newer than `since`. A tombstone counts as one.
@@ -178,7 +215,7 @@ impl<S: Storage> Store<S> {
     }
 
     fn change_since(&self, range: &KeyRange, since: Version) -> Result<Option<(Vec<u8>, Version)>, Error> {
-        if self.recent.covers(since) {
+        if self.recent.covers_range(range, since) {
             return Ok(self.recent.change_since(range, since).map(|(key, version)| (key.to_vec(), version)));
         }
         probe!("a range was scanned for changes that are no longer in memory");
@@ -190,10 +227,11 @@ impl<S: Storage> Store<S> {
         for entry in self.storage.entries(layout::versions_in(range)) {
             let Entry { key, .. } = entry?;
             let found = VersionRef::parse(&key)?;
-            if found.version() > since && found.version() <= self.last_committed() {
+            let Some(version) = self.stages.parts.committed_at(found.version()) else { continue };
+            if version > since && version <= self.last_committed() {
                 let mut user_key = Vec::new();
                 found.user_key_into(&mut user_key)?;
-                return Ok(Some((user_key, found.version())));
+                return Ok(Some((user_key, version)));
             }
         }
         Ok(None)
@@ -272,7 +310,8 @@ impl<S: Storage> Store<S> {
     }
 
     /// The time of the last commit at or before a position.
-    fn time_up_to(&self, position: Version) -> Result<Time, Error> {
+    #[doc(hidden)]
+    pub fn time_up_to(&self, position: Version) -> Result<Time, Error> {
         let key = layout::time_key(position);
         let Some(Entry { key, value }) = self.storage.last_up_to(&key)? else { return Ok(0) };
         if layout::time_position(&key).is_none() {
@@ -314,9 +353,25 @@ impl<S: Storage> Store<S> {
         writes: impl IntoIterator<Item = (Vec<u8>, Option<Vec<u8>>)>,
         meta: impl IntoIterator<Item = (Vec<u8>, Option<Vec<u8>>)>,
     ) -> Result<(), Error> {
+        if self.stages.open().is_empty() {
+            return self.commit_timed(time, version, writes, meta, Changes::default());
+        }
+        let writes: Vec<_> = writes.into_iter().collect();
+        let losers = self.stages_losing_to(version, &writes)?;
+        self.commit_timed(time, version, writes, meta, losers)
+    }
+
+    fn commit_timed(
+        &mut self,
+        time: Option<Time>,
+        version: Version,
+        writes: impl IntoIterator<Item = (Vec<u8>, Option<Vec<u8>>)>,
+        meta: impl IntoIterator<Item = (Vec<u8>, Option<Vec<u8>>)>,
+        stages: Changes,
+    ) -> Result<(), Error> {
         // Only a later time needs an entry: a commit without one has the time of the commit before.
         let later = time.filter(|time| *time > self.time);
-        self.commit_batch(version, writes, meta, later.map(|time| (layout::time_key(version), time)))?;
+        self.commit_batch(version, writes, meta, later.map(|time| (layout::time_key(version), time)), stages)?;
         self.time = later.unwrap_or(self.time);
         Ok(())
     }
@@ -329,7 +384,7 @@ impl<S: Storage> Store<S> {
         writes: impl IntoIterator<Item = (Vec<u8>, Option<Vec<u8>>)>,
         meta: impl IntoIterator<Item = (Vec<u8>, Option<Vec<u8>>)>,
     ) -> Result<(), Error> {
-        self.commit_batch(version, writes, meta, None)
+        self.commit_at(None, version, writes, meta)
     }
 
     fn commit_batch(
@@ -338,6 +393,7 @@ impl<S: Storage> Store<S> {
         writes: impl IntoIterator<Item = (Vec<u8>, Option<Vec<u8>>)>,
         meta: impl IntoIterator<Item = (Vec<u8>, Option<Vec<u8>>)>,
         time: Option<(Vec<u8>, Time)>,
+        stages: Changes,
     ) -> Result<(), Error> {
         assert!(version > self.applied, "position {version} is not after {}", self.applied);
         self.undo_unfinished()?;
@@ -357,6 +413,9 @@ impl<S: Storage> Store<S> {
             if key.first() != Some(&ROWS) {
                 self.schema = version;
             }
+            if let Some(tally) = &mut self.tally {
+                tally.note(None, &key, value.as_deref());
+            }
             let storage_key = VersionKey::in_place(key, version, value.is_none());
             batch.set(storage_key.into_bytes(), value.unwrap_or_default());
         }
@@ -365,6 +424,7 @@ impl<S: Storage> Store<S> {
         if let Some((key, time)) = time {
             batch.set(key, time.to_be_bytes().to_vec());
         }
+        stages.add_to(&mut batch)?;
         // In the same batch as the writes, so that a crash cannot separate them.
         batch.set(applied_key, applied);
         self.storage.apply_lent(&mut batch)?;
@@ -373,6 +433,7 @@ impl<S: Storage> Store<S> {
             self.spare = batch;
         }
         self.recent.commit(version);
+        self.stages.apply(stages);
         self.applied = version;
         self.keep_sweeping(written)
     }
@@ -389,16 +450,25 @@ impl<S: Storage> Store<S> {
     /// Moves the watermark, as the event at a new position. Each later commit removes some of what no snapshot from there on
     /// sees, and so does [`Store::maintain`].
     pub fn move_watermark(&mut self, version: Version, watermark: Version) -> Result<(), Error> {
-        assert!(version > self.applied, "position {version} is not after {}", self.applied);
         assert!(watermark >= self.watermark, "watermark {watermark} is before {}", self.watermark);
         assert!(watermark <= version, "watermark {watermark} is after position {version}");
-        self.undo_unfinished()?;
         let mut batch = Batch::default();
-        batch.set(APPLIED.to_vec(), version.to_be_bytes().to_vec());
         batch.set(WATERMARK.to_vec(), watermark.to_be_bytes().to_vec());
-        self.storage.apply(batch)?;
-        (self.applied, self.watermark) = (version, watermark);
+        self.move_to(version, batch, self.stages_below(version, watermark))?;
+        self.watermark = watermark;
         self.sweep.get_or_insert_with(|| Sweep::new(watermark));
+        Ok(())
+    }
+
+    /// Applies a batch that commits nothing, as the event at a new position.
+    fn move_to(&mut self, version: Version, mut batch: Batch, stages: Changes) -> Result<(), Error> {
+        assert!(version > self.applied, "position {version} is not after {}", self.applied);
+        self.undo_unfinished()?;
+        batch.operations.insert(0, (APPLIED.to_vec(), Some(version.to_be_bytes().to_vec())));
+        stages.add_to(&mut batch)?;
+        self.storage.apply(batch)?;
+        self.stages.apply(stages);
+        self.applied = version;
         Ok(())
     }
 
@@ -420,13 +490,36 @@ impl<S: Storage> Store<S> {
         Ok(self.storage.compact_step()? || self.sweep.is_some())
     }
 
+    /// Like [`Store::maintain`], for a caller that waits for garbage collection. Fails if the disk has no space for a step of it.
+    #[doc(hidden)]
+    pub fn maintain_step(&mut self) -> Result<Progress, Error> {
+        self.storage.compact_step()?;
+        if self.sweep.is_some() && Arc::strong_count(&self.exports) > 1 {
+            return Ok(Progress::Waiting);
+        }
+        if self.sweep.is_some() && self.sweep_keys == 0 {
+            let error = disk::Error::new("collect", "the store", disk::ErrorKind::NoSpace);
+            return Err(Error::Storage(error.into()));
+        }
+        if let Some(steps) = self.sweep_steps.checked_sub(1) {
+            self.sweep_steps = steps;
+            self.sweep_step()?;
+        }
+        Ok(if self.sweep.is_some() { Progress::More } else { Progress::Done })
+    }
+
     /// Lets garbage collection use this many bytes of the disk, until the next call. `None` is no limit. Returns how many of
     /// them it may need.
     #[doc(hidden)]
     pub fn limit_collection(&mut self, space: Option<u64>) -> u64 {
         // A removal is a key of some 32 bytes.
-        let keys = SWEEP_STEP.get().min(self.storage.status().keys as usize).max(1);
-        let step = self.storage.cost().of(keys, 32 * keys);
+        let cost = |keys| self.storage.cost().of(keys, 32 * keys);
+        let most = SWEEP_STEP.get().min(self.storage.status().keys as usize).max(1);
+        // Smaller steps go on where the disk is nearly full, which is where they are needed most.
+        let mut sizes = std::iter::successors(Some(most), |keys| Some(keys / 2).filter(|&keys| keys > 0));
+        let keys = sizes.find(|&keys| space.is_none_or(|space| cost(keys) <= space)).unwrap_or(0);
+        let step = cost(keys.max(1));
+        self.sweep_keys = if keys == most { usize::MAX } else { keys };
         self.sweep_steps = space.map_or(u64::MAX, |space| space / step);
         if self.sweep.is_some() { space.map_or(0, |_| self.sweep_steps * step) } else { 0 }
     }
@@ -448,8 +541,9 @@ impl<S: Storage> Store<S> {
     fn sweep_step(&mut self) -> Result<u64, Error> {
         let Some(sweep) = &mut self.sweep else { return Ok(0) };
         assert!(sweep.watermark() <= self.watermark, "garbage collection removes versions that can still be read");
-        let removed = sweep.step(&mut self.storage)?;
+        let removed = sweep.step(&mut self.storage, &mut self.stages, self.sweep_keys.max(1))?;
         if sweep.is_done() {
+            self.swept = sweep.watermark();
             // The watermark may have moved since the sweep began.
             self.sweep = (sweep.watermark() < self.watermark).then(|| Sweep::new(self.watermark));
         }
@@ -458,13 +552,18 @@ impl<S: Storage> Store<S> {
 
     /// How many versions and times are left that garbage collection has to remove. For observers.
     pub fn uncollected(&self) -> Result<usize, Error> {
+        let garbage = Garbage::below(self.watermark, &self.storage, &self.stages)?;
         let mut entries = self.storage.entries(layout::collected()).peekable();
         let mut count = 0;
         while let Some(entry) = entries.next() {
             let next = entries.peek().and_then(|next| next.as_ref().ok());
-            count += usize::from(is_garbage(&entry?.key, next.map(|next| &*next.key), self.watermark)?);
+            count += usize::from(self.is_garbage(&garbage, &entry?.key, next.map(|next| &*next.key))?);
         }
         Ok(count)
+    }
+
+    fn is_garbage(&self, garbage: &Garbage, key: &[u8], next: Option<&[u8]>) -> Result<bool, Error> {
+        Ok(self.stages.is_over(key, self.watermark) || garbage.has(key, next, &self.storage, &self.stages)?)
     }
 
     /// A digest of what the store stands for, to compare replicas. It leaves out what garbage collection has to remove,
@@ -472,11 +571,12 @@ impl<S: Storage> Store<S> {
     pub fn digest(&self) -> Result<u64, Error> {
         let mut hasher = crc32fast::Hasher::new();
         let mut bytes = 0u64;
+        let garbage = Garbage::below(self.watermark, &self.storage, &self.stages)?;
         let mut pairs = self.storage.scan((Bound::Unbounded, layout::collected().1)).peekable();
         while let Some(pair) = pairs.next() {
             let (key, value) = pair?;
             let next = pairs.peek().and_then(|next| next.as_ref().ok());
-            if key == SWEPT || is_garbage(&key, next.map(|(key, _)| key.as_slice()), self.watermark)? {
+            if key == SWEPT || self.is_garbage(&garbage, &key, next.map(|(key, _)| key.as_slice()))? {
                 continue;
             }
             for part in [&key, &value] {

@@ -1,7 +1,7 @@
 //! A transaction's own state: its snapshot, its buffered writes, and the reads that its commit validates.
 //!
-//! The state is plain data. It can be stored or sent, and continued over any replica that has applied its snapshot. Only
-//! an embedded database lets writes [spill](super::spill), which ties the transaction to its store.
+//! The state is plain data. It can be stored or sent, and continued over any replica that has applied its snapshot. But
+//! writes that [spill](super::spill) tie the transaction to its store.
 
 mod locking;
 
@@ -16,6 +16,11 @@ use super::spill::{SpillId, Spilled};
 use super::{Change, Claims, Error, Isolation, Read, RowNumber, Savepoint, Store, Version};
 use engine_base::latch::Latch;
 use engine_storage::{Batch, KeyRange, Storage};
+
+knob! {
+    /// A transaction that can spill does so when its writes take more memory than this. Nobody else uses the store meanwhile.
+    BUFFER = "mvcc.write_buffer", 8 << 20, at least 0
+}
 
 /// The memory of a buffered write besides its key and value, roughly.
 const WRITE: usize = 192;
@@ -58,6 +63,10 @@ pub struct Txn {
 struct Overflow {
     /// The memory of the writes since the last spill, roughly.
     buffered: usize,
+    /// See [`Txn::added_bytes`].
+    added: u64,
+    /// See [`Txn::within_memory`].
+    memory: Option<usize>,
     /// The writes before those in memory.
     spilled: Option<Box<Spilled>>,
 }
@@ -74,6 +83,7 @@ impl PartialEq for Overflow {
 pub struct Commit {
     pub snapshot: Version,
     /// The writes in ascending order of their keys, each key once. `None` removes a key.
+    #[serde(with = "crate::writes")]
     pub writes: Vec<(Vec<u8>, Option<Vec<u8>>)>,
     /// Keys that must not have changed since the snapshot.
     pub read_keys: Vec<Vec<u8>>,
@@ -128,6 +138,15 @@ impl Txn {
     #[must_use]
     pub fn identified(self, client: u64, number: u64) -> Self {
         Self { identity: (client, number), ..self }
+    }
+
+    /// Lets writes spill and locks escalate early enough that both together take about so many bytes. Beyond 24 MiB, this changes
+    /// nothing.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn within_memory(mut self, bytes: usize) -> Self {
+        self.overflow.memory = Some(bytes);
+        self
     }
 
     /// Declares that nobody else commits before this transaction does, as for a single statement in an embedded
@@ -193,6 +212,12 @@ impl Txn {
         !self.writes.is_empty() || self.spilled().is_some_and(Spilled::has_writes)
     }
 
+    /// The bytes of all rows and index entries that it has set, also of those that it has replaced or rolled back since.
+    #[doc(hidden)]
+    pub fn added_bytes(&self) -> u64 {
+        self.overflow.added
+    }
+
     pub(super) fn has_written_only_rows(&self) -> bool {
         let ends = [self.writes.first_key_value(), self.writes.last_key_value()];
         self.spilled().is_none() && ends.into_iter().flatten().all(|(key, _)| super::space::is_data(key))
@@ -235,7 +260,8 @@ impl Txn {
     }
 
     pub(super) fn record_key(&self, key: &[u8], read: Read) {
-        if !self.claims_key(key, read) && self.validates(read) {
+        let is_estimate = key.first() == Some(&super::space::ESTIMATES);
+        if !is_estimate && !self.claims_key(key, read) && self.validates(read) {
             self.reads.borrow_mut().add_key(key);
         }
     }
@@ -257,6 +283,9 @@ impl Txn {
         }
         if let Some(mut claims) = self.implicit_claims() {
             claims.wrote(&key, value.is_none());
+        }
+        if let Some(value) = value.as_ref().filter(|_| super::space::is_data(&key)) {
+            self.overflow.added += (key.len() + value.len()) as u64;
         }
         self.overflow.buffered += WRITE + 2 * key.len() + value.as_ref().map_or(0, Vec::len);
         // The key itself goes to the commit, which can use its spare memory.
@@ -321,7 +350,7 @@ impl Txn {
 
     fn validate_by<S: Storage>(&self, reader: Reader<'_, S>) -> Result<Result<(), Conflict>, Error> {
         if self.claims.is_some() && reader.with(|store| self.is_untouched(store))? {
-            return Ok(Ok(()));
+            return self.spilled().map_or(Ok(Ok(())), |spilled| Store::validate_spilled(reader, spilled));
         }
         if let Err(conflict) = reader.with(|store| store.validate_existing(&self.existing(), self.snapshot))? {
             return Ok(Err(conflict));
@@ -361,6 +390,19 @@ impl Txn {
         self.overflow.buffered
     }
 
+    /// Whether the keys and values that are written in memory have more than this many bytes.
+    #[doc(hidden)]
+    pub fn is_larger_than(&self, bytes: usize) -> bool {
+        let size = |(key, value): (&Vec<u8>, &Change)| key.len() + value.as_ref().map_or(0, Vec::len);
+        self.buffered() > bytes && self.writes.iter().map(size).sum::<usize>() > bytes
+    }
+
+    /// Whether the writes in memory are so many that they should spill.
+    #[doc(hidden)]
+    pub fn should_spill(&self) -> bool {
+        self.buffered() > BUFFER.get().min(self.overflow.memory.map_or(usize::MAX, |bytes| bytes / 3))
+    }
+
     pub(super) fn spilled(&self) -> Option<&Spilled> {
         self.overflow.spilled.as_deref()
     }
@@ -380,22 +422,33 @@ impl Txn {
     pub(super) fn spill_batch(&self, id: SpillId) -> Batch {
         let read = &self.reads.borrow().keys;
         let only_read = read.iter().filter(|key| !self.writes.contains_key(*key));
-        let mut replaced: BTreeMap<&[u8], &Change> = BTreeMap::new();
-        let writes = self.undo.iter().enumerate().rev().map(|(number, (key, before))| {
-            let change = replaced.remove(&key[..]).unwrap_or_else(|| &self.writes[key]);
-            replaced.extend(before.as_ref().map(|before| (&key[..], before)));
-            id.pair(key, self.spilled_count() + number + 1, Some(change), read.contains(key))
+        let mut numbered: Vec<_> = self.undo.iter().zip(self.spilled_count() + 1..).collect();
+        numbered.sort_by_key(|((key, _), _)| key);
+        let by_key = numbered.chunk_by(|((a, _), _), ((b, _), _)| a == b);
+        let writes = by_key.zip(&self.writes).flat_map(|(numbered, (key, last))| {
+            assert_eq!(numbered[0].0.0, *key, "the undo log has the keys of the writes");
+            // Each write has kept the one before it.
+            let changes = numbered.iter().filter_map(|((_, before), _)| before.as_ref()).chain([last]);
+            let was_read = read.contains(key);
+            numbered
+                .iter()
+                .zip(changes)
+                .map(move |((_, sequence), change)| id.pair(key, *sequence, Some(change), was_read))
         });
         let pairs = writes.chain(only_read.map(|key| id.pair(key, 0, None, true)));
-        Batch { operations: pairs.map(|(key, value)| (key, Some(value))).collect() }
+        let mut batch = Batch { operations: Vec::with_capacity(self.undo.len()) };
+        pairs.for_each(|(key, value)| batch.set(key, value));
+        batch
     }
 
     /// Frees the memory of what [`Txn::spill_batch`] has returned.
-    pub(super) fn note_spilled(&mut self, id: SpillId) {
-        self.overflow.spilled.get_or_insert_with(|| Box::new(Spilled::new(id))).count += self.undo.len();
+    pub(super) fn note_spilled(&mut self, id: SpillId) -> &Spilled {
+        let spilled = self.overflow.spilled.get_or_insert_with(|| Box::new(Spilled::new(id)));
+        spilled.count += self.undo.len();
         self.overflow.buffered = 0;
         self.writes.clear();
         self.undo.clear();
         self.reads.get_mut().keys.clear();
+        spilled
     }
 }

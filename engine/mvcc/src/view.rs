@@ -1,23 +1,19 @@
 //! A transaction over a store, as the SQL layer uses it.
 
 use std::borrow::Cow;
-use std::cell::RefMut;
+use std::cell::{RefCell, RefMut};
 use std::sync::atomic::AtomicBool;
 
 use super::cursor::Pairs;
+use super::gap::Gap;
 use super::past::{Past, PastView};
 use super::reader::Reader;
 use super::{
     Change, Claims, Cursor, Error, Head, Isolation, Read, RowNumber, Savepoint, Scan, Snapshot, Store, TakePair,
-    Transaction, Txn, read_each,
+    Transaction, Txn, read_each, space,
 };
 use engine_base::latch::Latch;
 use engine_storage::{KeyRange, Packed, Pair, Report, Storage, is_empty_range};
-
-knob! {
-    /// A transaction that can spill does so when its writes take more memory than this.
-    BUFFER = "mvcc.write_buffer", 16 << 20, at least 0
-}
 
 /// A store at the transaction's snapshot, with the transaction's own writes on top.
 pub struct View<'a, S: Storage> {
@@ -26,18 +22,19 @@ pub struct View<'a, S: Storage> {
     /// The store, if writes may spill into it.
     spill: Option<&'a Latch<Store<S>>>,
     head: Option<&'a Head>,
+    gap: RefCell<Gap>,
 }
 
 impl<'a, S: Storage> View<'a, S> {
     /// Runs `txn` over a replica's store, which must have applied its snapshot.
     pub fn new(store: &'a Store<S>, txn: &'a mut Txn) -> Self {
-        Self { reader: Reader::new(store, txn.snapshot()), txn, spill: None, head: None }
+        Self { reader: Reader::new(store, txn.snapshot()), txn, spill: None, head: None, gap: RefCell::default() }
     }
 
     /// Like [`View::new`], but others may use the store, and change it.
     #[doc(hidden)]
     pub fn shared(store: &'a Latch<Store<S>>, txn: &'a mut Txn) -> Self {
-        Self { reader: Reader::shared(store, txn.snapshot()), txn, spill: None, head: None }
+        Self { reader: Reader::shared(store, txn.snapshot()), txn, spill: None, head: None, gap: RefCell::default() }
     }
 
     /// Like [`View::shared`], and many writes spill into the store. See [`Txn::spill_id`] for what the caller owes then.
@@ -55,10 +52,11 @@ impl<'a, S: Storage> View<'a, S> {
 
     fn write(&mut self, key: Vec<u8>, value: Change) -> Result<(), Error> {
         if let Some(store) = self.spill
-            && self.txn.buffered() > BUFFER.get()
+            && self.txn.should_spill()
         {
             store.write().spill(self.txn)?;
         }
+        self.gap.get_mut().note_write(&key);
         self.txn.write(key, value)
     }
 
@@ -165,14 +163,23 @@ impl<S: Storage> Transaction for View<'_, S> {
     }
 
     fn exists(&self, key: &[u8]) -> Result<bool, Error> {
-        if self.txn.implicit_claims().is_none() || self.txn.own(key).is_some() {
-            return Ok(self.read(key, Read::Constraint)?.is_some());
+        if self.gap.borrow().has(key) {
+            probe!("a new key has needed no lookup");
+            self.txn.record_existence(key, false);
+            return Ok(false);
+        }
+        if let Some(own) = self.txn.own(key) {
+            return Ok(own.is_some());
         }
         if let Some(own) = self.reader.spilled(self.txn, key, usize::MAX)? {
             return Ok(own.is_some());
         }
         let exists = self.reader.get(key)?.is_some();
         self.txn.record_existence(key, exists);
+        // The entries of an index would take turns with the rows, and end each gap.
+        if !exists && space::is_row(key) {
+            self.gap.borrow_mut().note_miss(key, || self.reader.next_key(self.txn, key))?;
+        }
         Ok(exists)
     }
 

@@ -29,7 +29,7 @@ impl<S: Storage> Store<S> {
     #[doc(hidden)]
     pub fn export(&self) -> Result<Export, Error> {
         let read = |range| self.storage.scan(range).collect::<Result<Vec<_>, _>>();
-        let metadata = read(prefix_range(&layout::meta_key(&[])))?.into_iter();
+        let metadata = [read(layout::stages())?, read(prefix_range(&layout::meta_key(&[])))?].concat().into_iter();
         let positions = read((Bound::Included(APPLIED.to_vec()), Bound::Included(SWEPT.to_vec())))?;
         let from = layout::collected().0;
         Ok(Export { position: self.applied, metadata, from, positions, _keeps_garbage: Arc::clone(&self.exports) })

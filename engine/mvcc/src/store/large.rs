@@ -9,6 +9,7 @@
 //! commit takes the position. Others can read between any two steps, but they must not commit between steps 1 and 3.
 
 use std::ops::Bound;
+use std::sync::{Arc, Weak};
 
 use super::Store;
 use crate::layout::VersionKey;
@@ -28,10 +29,14 @@ knob! {
 #[derive(Default)]
 pub(super) struct Spills {
     next: SpillId,
+    /// The key spaces of transactions that may still be running.
+    running: Vec<(SpillId, Weak<()>)>,
     /// The key spaces of transactions that have ended.
     ended: Vec<SpillId>,
     /// The transaction that has versions beyond the applied position, and its writes whose versions are not removed yet.
     unfinished: Option<(SpillId, KeyRange)>,
+    /// See [`Store::note_free_space`].
+    free: Option<u64>,
 }
 
 impl Spills {
@@ -67,6 +72,7 @@ impl<S: Storage> Store<S> {
     /// Moves the writes that a transaction has in memory into the store. If that fails, the transaction stays as it was.
     #[doc(hidden)]
     pub fn spill(&mut self, txn: &mut Txn) -> Result<(), Error> {
+        txn.spilled().map_or(Ok(()), |spilled| self.check_spilled_here(spilled, txn.snapshot()))?;
         // The writes take the space of leftovers first.
         for _ in 0..=txn.buffered() / CHUNK.get() {
             if !self.discard_step(None)? {
@@ -77,15 +83,31 @@ impl<S: Storage> Store<S> {
         let id = txn.spill_id().unwrap_or(self.spills.next);
         self.spills.next = SpillId(self.spills.next.0.max(id.0 + 1));
         self.storage.apply(txn.spill_batch(id))?;
-        txn.note_spilled(id);
+        let is_new = txn.spilled().is_none();
+        let lease = &txn.note_spilled(id).lease;
+        self.spills.running.extend(is_new.then(|| (id, Arc::downgrade(lease))));
         Ok(())
+    }
+
+    /// Fails if the store was replaced by a copy of another one since the transaction has spilled. Its writes are gone then.
+    pub(super) fn check_spilled_here(&self, spilled: &Spilled, snapshot: Version) -> Result<(), Error> {
+        if self.spills.running.iter().any(|(_, lease)| lease.as_ptr() == Arc::as_ptr(&spilled.lease)) {
+            return Ok(());
+        }
+        Err(Error::SnapshotTooOld { snapshot, watermark: self.watermark })
+    }
+
+    /// Tells how many bytes the disk has left, for a storage that does not know that itself.
+    #[doc(hidden)]
+    pub fn note_free_space(&mut self, bytes: Option<u64>) {
+        self.spills.free = bytes;
     }
 
     fn check_room(&self) -> Result<(), storage::Error> {
         // With enough free pages, only the log grows. So the pages of a transaction that has filled the disk can be used.
         let reserve = RESERVE.get() as u64;
         let needed = if self.storage.status().garbage_disk_size() < reserve { reserve } else { reserve / 4 };
-        match self.storage.room_to_spill()? {
+        match self.storage.room_to_spill()?.or(self.spills.free) {
             Some(room) if room < needed => {
                 Err(disk::Error::new("write a large transaction to", "data", ErrorKind::NoSpace).into())
             }
@@ -116,11 +138,12 @@ impl<S: Storage> Store<S> {
 
     /// Other transactions have mostly changed far fewer keys than a large one, so only those are looked up if they are known.
     fn ranges_to_validate(&self, id: SpillId, since: Version) -> Vec<KeyRange> {
-        if !self.recent.covers(since) {
+        let Some(tables) = self.recent.forgotten_tables(&(Bound::Unbounded, Bound::Unbounded), since) else {
             return vec![id.all()];
-        }
+        };
         let single = |key: &[u8]| id.range(&(Bound::Included(key.to_vec()), Bound::Included(key.to_vec())));
-        self.recent.keys_since(since).map(single).collect()
+        let tables = tables.map(|table| id.range(&prefix_range(table)));
+        self.recent.keys_since(since).map(single).chain(tables).collect()
     }
 
     fn next_uses(&self, spilled: &Spilled, rest: &mut KeyRange) -> Result<Option<Vec<Use>>, Error> {
@@ -176,7 +199,15 @@ impl<S: Storage> Store<S> {
     /// Notes that a transaction has ended, with or without a commit.
     #[doc(hidden)]
     pub fn end_spill(&mut self, id: SpillId) {
+        self.spills.running.retain(|(running, _)| *running != id);
         self.spills.ended.push(id);
+    }
+
+    /// Does [`Store::end_spill`] for each transaction that was dropped.
+    #[doc(hidden)]
+    pub fn end_dropped_spills(&mut self) {
+        let dropped = self.spills.running.extract_if(.., |(_, lease)| lease.strong_count() == 0);
+        self.spills.ended.extend(dropped.map(|(id, _)| id));
     }
 
     /// Whether a transaction that has ended has left something to discard.

@@ -1,7 +1,9 @@
+mod gap;
 mod golden;
 mod model;
 mod readers;
 mod recent;
 mod schedule;
 mod snapshot;
+mod stages;
 mod sweep;

@@ -20,6 +20,7 @@ impl Txn {
     #[doc(hidden)]
     pub fn take_locks(&mut self, implicit: bool) -> &mut Claims {
         let claims = self.claims.get_or_insert_default().get_mut();
+        claims.limit = self.overflow.memory.map(|bytes| bytes / 3 * 2);
         claims.implicit |= implicit && !self.past;
         claims
     }
@@ -64,6 +65,9 @@ impl Txn {
     }
 
     pub(crate) fn record_existence(&self, key: &[u8], exists: bool) {
+        if self.implicit_claims().is_none() {
+            return self.record_key(key, Read::Constraint);
+        }
         self.record_key(key, Read::Data);
         if let Some(mut claims) = self.claims().filter(|_| exists) {
             claims.claim(key, Mode::FOR_KEY_SHARE);
@@ -90,11 +94,10 @@ impl Txn {
         claims.reads().iter().filter(|read| read.mode == Mode::FOR_KEY_SHARE).map(|read| read.key.to_vec()).collect()
     }
 
-    /// Whether the transaction could certainly commit now. This looks at what others have changed, so a long transaction
-    /// does not pay for all its writes in each statement.
+    /// Whether it is certain that no write or read in memory has a conflict. This looks at what others have changed, so a long
+    /// transaction does not pay for all its writes in each statement.
     pub(super) fn is_untouched<S: Storage>(&self, store: &Store<S>) -> Result<bool, Error> {
-        let changed = store.keys_since(self.snapshot).filter(|_| self.spilled().is_none());
-        let (Some(changed), Some(claims)) = (changed, self.claims()) else { return Ok(false) };
+        let (Some(changed), Some(claims)) = (store.keys_since(self.snapshot), self.claims()) else { return Ok(false) };
         let reads = self.reads.borrow();
         for key in changed {
             let is_touched = match claims.read_mode(key) {
