@@ -17,7 +17,7 @@ use std::sync::Arc;
 
 use super::config::{Members, Plan, is_majority};
 use super::core::{NotLeader, Raft, State};
-use super::message::Payload;
+use super::message::{Index, NodeId, Payload};
 use super::progress::Progress;
 
 /// Why a change of the members or of the leader has not begun.
@@ -48,6 +48,12 @@ impl Raft {
     /// Whether the latest plan is carried out and committed.
     pub fn are_members_final(&self) -> bool {
         self.config.is_settled() && self.is_config_committed()
+    }
+
+    /// Up to which entry a member is known to have the log. Only a leader knows that.
+    pub fn replicated_on(&self, id: NodeId) -> Option<Index> {
+        let State::Leader(leader) = &self.state else { return None };
+        if id == self.id { Some(self.log.last_index()) } else { leader.peers.get(&id).map(Progress::position) }
     }
 
     /// Begins a change. Like any proposal, it can get lost with its leader.

@@ -22,6 +22,8 @@ pub(super) struct Rounds {
     confirming: Vec<(NodeId, u64)>,
     /// The reads (node, token) for the next round.
     waiting: Vec<(NodeId, u64)>,
+    /// The peers that were not needed to confirm the last round, if only a quorum is asked.
+    pub(super) spared: Vec<NodeId>,
 }
 
 impl Rounds {
@@ -36,6 +38,12 @@ impl Rounds {
 }
 
 impl Raft {
+    /// Lets a leader send a round only to the peers that have confirmed the last one, which halves the messages for a read on
+    /// three nodes. If one of them fails, the round waits for the answers to the next heartbeat.
+    pub fn ask_only_a_quorum(&mut self) {
+        self.asks_only_a_quorum = true;
+    }
+
     /// Asks for a read index, which [`Raft::take_reads`] reports under `token`. It never does if a message is lost or
     /// there is no leader. The host then asks again, under a new token, because answers can come late and more than
     /// once.
@@ -109,6 +117,11 @@ impl Raft {
         let acked = |id| if id == self.id { rounds.round } else { leader.peers[&id].acked_round };
         if self.config.reached(acked) < rounds.round {
             return;
+        }
+        if self.asks_only_a_quorum {
+            let late = leader.peers.iter().filter(|(_, peer)| peer.acked_round < rounds.round);
+            rounds.spared.clear();
+            rounds.spared.extend(late.map(|(id, _)| *id));
         }
         let index = rounds.index;
         if rounds.confirming.len() > 1 {

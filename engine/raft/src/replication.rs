@@ -97,7 +97,7 @@ impl Raft {
             }
             if peer.heartbeat_due {
                 send(Message::Append(peer.append(log, peer.next - 1, &[], commit, round)));
-            } else if peer.sent_round < round {
+            } else if peer.sent_round < round && !leader.rounds.spared.contains(&to) {
                 // A round of reads needs any answer. An append behind everything sent would be rejected if earlier ones
                 // are only late, and make them look lost. So name a position that is known to match.
                 send(Message::Append(peer.append(log, peer.position().max(log.base_index()), &[], commit, round)));
