@@ -33,7 +33,7 @@
 //! | [`types`] | values, their types, and casts |
 //! | [`schema`] | definitions of tables, sequences and routines; the encoding of rows and keys |
 //! | **`syntax`** | the lexer, the parser and the syntax tree |
-//! | `settings` | what SET changes, and a session's clock and random numbers |
+//! | `settings` | what SET changes, and a session's clock, random numbers and notifications |
 //! | `catalog` | stores definitions, roles and statistics, and resolves names |
 //! | `locking` | the locks that a statement claims |
 //! | `system` | the tables of `pg_catalog` and `information_schema` |
@@ -87,15 +87,20 @@ mod syntax;
 mod system;
 pub mod types;
 
+#[doc(hidden)]
+pub use catalog::{Account, Verifier};
 pub use catalog::{ColumnStatistics, Statistics, stored_table};
 #[doc(hidden)]
-pub use ddl::before_commit;
+pub use ddl::{before_commit, concurrent::is_step, estimate::Estimates};
 pub use error::notice::{Notice, Severity};
 #[doc(hidden)]
 pub use error::panics::catch_panic;
 pub use error::{Error, Failure, Field, Fields, SqlState};
 pub use executor::output::{Output, Write};
 pub use functions::environment::Environment;
+pub use names::SessionId;
+#[doc(hidden)]
+pub use names::spelling::nearest;
 pub use plan::Plan;
 pub use schema::sequence;
 pub use session::block::Block;
@@ -104,14 +109,20 @@ pub use session::execute::{execute, execute_with};
 pub use session::outdated::{Outdated, outdated_objects};
 pub use session::prepared::Prepared;
 pub use session::{SessionState, Step};
+pub use settings::inbox::{Delivery, Inbox, Notification};
+pub use settings::{Locking, Options, Reported, ServerSetting, ServerSettings, Variables};
 #[doc(hidden)]
-pub use settings::inputs;
-pub use settings::{Locking, Options, Reported, Variables};
+pub use settings::{inbox::Subscription, signals::Signals};
+#[doc(hidden)]
+pub use settings::{inputs, monitor};
 pub use syntax::as_of::AsOf;
 pub use syntax::ast::{Kind, Setting, Statement};
 #[doc(hidden)]
 pub use syntax::client;
+#[doc(hidden)]
+pub use syntax::normal::{Category, normalized, query_id};
 pub use syntax::parsed::ParsedStatements;
+pub use syntax::redact::redact_passwords;
 pub use syntax::{Limits, parse, parse_all, parse_all_within, parse_within};
 pub use types::description::Description;
 

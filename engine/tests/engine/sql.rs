@@ -34,8 +34,8 @@ macro_rules! scripts {
 scripts! {
     additions, aggregates, alter, arrays, conflicts, ctes, dialect, drivers, errors, everyday, executor, expressions, foreign_keys,
     functions, index_conditions, indexes, insert, joins, many_joins, nan, objects, nested_queries, optimizer, pg_catalog, psql,
-    row_functions, rows, schema, select, sets, settings, spelling, subqueries, time_travel, transactions, types,
-    unique, views,
+    hidden_rows, owners_rights, row_functions, row_security, rows, schema, select, sets, settings, spelling, subqueries, time_travel, transactions, types,
+    passwords, unique, views,
 }
 
 /// A database with temporary files and an added function: `collatz(n)` is the number after n in its Collatz sequence.
@@ -60,6 +60,21 @@ fn stored_in_format_1() {
 #[test]
 fn stored_with_catalog_3() {
     run_on_stored(include_bytes!("../stored/catalog-3/data"), include_str!("../stored/catalog-3.slt"));
+}
+
+#[test]
+fn stored_with_policies() {
+    run_on_stored(include_bytes!("../stored/catalog-4/data"), include_str!("../stored/catalog-4.slt"));
+}
+
+#[test]
+fn stored_with_retired_prefixes() {
+    run_on_stored(include_bytes!("../stored/catalog-5/data"), include_str!("../stored/catalog-5.slt"));
+}
+
+#[test]
+fn stored_with_partial_and_invalid_indexes() {
+    run_on_stored(include_bytes!("../stored/catalog-6/data"), include_str!("../stored/catalog-6.slt"));
 }
 
 #[test]

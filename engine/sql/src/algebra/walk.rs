@@ -7,6 +7,7 @@
 use std::ops::Bound;
 
 use super::{Expr, JoinMethod, KeyRange, Node, SortKey, Subquery, SubqueryKind};
+use crate::functions::Function;
 
 impl Expr {
     /// Whether it matters how often the expression is evaluated.
@@ -14,6 +15,12 @@ impl Expr {
         let mut found = false;
         self.walk(0, &mut |_, expr| found |= matches!(expr, Self::Call(function, _) if function.has_effects()));
         found
+    }
+
+    pub(crate) fn calls_routine(&self) -> bool {
+        let mut calls = false;
+        self.walk(0, &mut |_, expr| calls |= matches!(expr, Self::Call(Function::Routine(_), _)));
+        calls
     }
 
     /// Calls `f` with each direct operand. The plan of a subquery is not an operand, but the left side of its `IN` is.

@@ -268,6 +268,7 @@ impl Binder<'_> {
         });
         let args = args.collect::<Result<_>>()?;
         self.has_locks.update(|has| has || function.may_wait());
+        self.uses.may_write.update(|may| may || function.notifies());
         if function.reads_catalog() {
             if function.shows_locks() {
                 self.need_locks()?;

@@ -19,8 +19,10 @@ use crate::types::Column;
 pub(crate) struct Target {
     pub table: Arc<Table>,
     pub checks: Vec<Check>,
-    /// Whether one of `checks` calls a routine, which may read tables.
+    /// Whether one of `checks` calls a routine, which may read tables, or one of `policies` may read tables.
     pub checks_call_routines: bool,
+    /// `None` if row-level security checks no written row.
+    pub policies: Option<Box<super::PolicyChecks>>,
     /// The generated and hidden columns, in the order of their evaluation.
     pub generated: Vec<Set>,
     pub triggers: Option<Arc<super::Triggers>>,
@@ -96,7 +98,14 @@ impl Binder<'_> {
             condition
                 .walk(0, &mut |_, expr| checks_call_routines |= matches!(expr, Expr::Call(Function::Routine(_), _)));
         }
-        Ok(Target { generated: self.generated(&table)?, table, checks, checks_call_routines, triggers: None })
+        Ok(Target {
+            generated: self.generated(&table)?,
+            table,
+            checks,
+            checks_call_routines,
+            policies: None,
+            triggers: None,
+        })
     }
 
     /// The bound DEFAULT of a column; NULL if it has none.
@@ -188,7 +197,11 @@ impl Binder<'_> {
         let scope = Scope::of_table(&table, alias);
         let conflict = insert.conflict.as_ref().map(|conflict| self.conflict(conflict, &table, alias)).transpose()?;
         let returning = self.returning(insert.returning.as_deref(), &table, &scope)?;
-        Ok(Insert { target: self.written(table)?, source, conflict, returning })
+        let (reads, mut target) = (self.reads_target.take() || names_key, self.written(Arc::clone(&table))?);
+        if let Some(guard) = self.guard(&table)? {
+            guard.insert(&mut target, reads, updates)?;
+        }
+        Ok(Insert { target, source, conflict, returning })
     }
 
     fn conflict(&self, conflict: &ast::Conflict, table: &Table, alias: &str) -> Result<OnConflict> {
@@ -213,7 +226,7 @@ impl Binder<'_> {
                     keys.push(None);
                 }
                 for (position, index) in table.indexes.iter().enumerate() {
-                    if index.unique && same(index.columns.iter().map(|by| by.column).collect()) {
+                    if table.is_key(index) && same(index.columns.iter().map(|by| by.column).collect()) {
                         keys.push(Some(position));
                     }
                 }
@@ -228,7 +241,7 @@ impl Binder<'_> {
                 self.arbiters(table, alias, keys, condition.as_ref())?
             }
             ast::ConflictTarget::Constraint(name) => {
-                let index = table.indexes.iter().position(|index| index.unique && index.name == *name);
+                let index = table.indexes.iter().position(|index| table.is_key(index) && index.name == *name);
                 if index.is_none() && (table.primary_key.is_empty() || *name != table.primary_key_name()) {
                     let message = format!("table {:?} has no unique constraint {name:?}", table.qualified_name());
                     return Err(Error::new(SqlState::UNDEFINED_OBJECT, message).into());
@@ -279,35 +292,44 @@ impl Binder<'_> {
         let table = self.table(&update.table, [(Privilege::Update, true)])?;
         let alias = update.alias.as_deref().unwrap_or(table.bare_name());
         let width = table.columns.len();
-        let (source, (columns, scope)) = self.with(&update.with, update.recursive, Context::default(), &|context| {
-            let others = (&update.from[..], update.filter.as_ref());
-            let From { node, scope } = self.joined(&table, alias, others, context)?;
-            let scoped = self.scoped(&scope, context, "UPDATE");
-            let (columns, values): (Vec<usize>, Vec<Expr>) =
-                self.assignments(&update.assignments, &table, scoped)?.into_iter().unzip();
-            self.require_select(&table, &values)?;
-            // The old row and its key stay in front; the new values go between these and the columns of other tables.
-            let (stays, rest) = ((0..=width).map(Expr::Column), (width + 1..node.width()).map(Expr::Column));
-            let source = super::select::project(node, stays.chain(values).chain(rest).collect());
-            Ok((source, (columns, scope)))
-        })?;
+        let (mut source, (columns, scope)) =
+            self.with(&update.with, update.recursive, Context::default(), &|context| {
+                let others = (&update.from[..], update.filter.as_ref());
+                let From { node, scope } = self.joined(&table, alias, others, context)?;
+                let scoped = self.scoped(&scope, context, "UPDATE");
+                let (columns, values): (Vec<usize>, Vec<Expr>) =
+                    self.assignments(&update.assignments, &table, scoped)?.into_iter().unzip();
+                self.require_select(&table, &values)?;
+                // The old row and its key stay in front; the new values go between these and the columns of other tables.
+                let (stays, rest) = ((0..=width).map(Expr::Column), (width + 1..node.width()).map(Expr::Column));
+                let source = super::select::project(node, stays.chain(values).chain(rest).collect());
+                Ok((source, (columns, scope)))
+            })?;
         let returning = self.returning(update.returning.as_deref(), &table, &without_key(scope, width))?;
         let mut target = self.written(Arc::clone(&table))?;
         let is_kept = |column| !columns.contains(&column) && !table.extras.generated.contains_key(&column);
         target.checks.retain(|check| !check.spares(is_kept));
+        let reads = self.reads_target.take();
+        if let Some(guard) = self.guard(&table)? {
+            guard.update(&mut target, &mut source, reads)?;
+        }
         Ok(Update { target, source, columns, returning })
     }
 
     pub fn delete(&self, delete: &ast::Delete) -> Result<Delete> {
         let table = self.table(&delete.table, [(Privilege::Delete, true)])?;
         let alias = delete.alias.as_deref().unwrap_or(table.bare_name());
-        let (source, scope) = self.with(&delete.with, delete.recursive, Context::default(), &|context| {
+        let (mut source, scope) = self.with(&delete.with, delete.recursive, Context::default(), &|context| {
             let others = (&delete.using[..], delete.filter.as_ref());
             let From { node, scope } = self.joined(&table, alias, others, context)?;
             Ok((node, scope))
         })?;
         let returning =
             self.returning(delete.returning.as_deref(), &table, &without_key(scope, table.columns.len()))?;
+        let reads = self.reads_target.take();
+        if let Some(guard) = self.guard(&table)? {
+            guard.delete(&mut source, reads)?;
+        }
         Ok(Delete { target: self.written(table)?, source, returning })
     }
 
@@ -324,16 +346,16 @@ impl Binder<'_> {
             from = self.join(from, other, JoinKind::Inner, &ast::JoinCondition::None, context.into())?;
         }
         // A lateral item of FROM can read the written table too.
-        let mut outer = Vec::new();
-        from.node.walk(0, &mut |depth, expr| match expr {
-            Expr::Outer { level, column } if *level == depth => outer.push(Expr::Column(*column)),
-            _ => {}
-        });
+        let (mut outer, mut joins) = (Vec::new(), &from.node);
+        while let Node::Join(join) = joins {
+            join.right.for_each_outer_column(&mut |column| outer.push(Expr::Column(column)));
+            joins = &join.left;
+        }
         self.require_select(table, &outer)?;
         let Some(filter) = filter else { return Ok(from) };
         let mut predicate = self.scoped(&from.scope, context, "WHERE").condition(filter, "WHERE")?;
         self.require_select(table, [&predicate])?;
-        self.use_hidden(&from.node, 0, &mut predicate)?;
+        self.use_hidden(&mut from.node, 0, &mut predicate)?;
         Ok(From { node: Node::Filter { input: Box::new(from.node), predicate }, scope: from.scope })
     }
 
@@ -343,6 +365,7 @@ impl Binder<'_> {
         for expr in exprs {
             expr.for_each_column(&mut |column| reads |= column < table.columns.len());
         }
+        self.reads_target.update(|earlier| earlier || reads);
         if reads { self.catalog.require(Privilege::Select, table.id, table.qualified_name()) } else { Ok(()) }
     }
 

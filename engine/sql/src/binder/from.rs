@@ -109,7 +109,7 @@ impl Binder<'_> {
             if table.name == "pg_locks" {
                 self.need_locks()?;
             }
-            let rows = table.rows(&*self.listing()?, self.catalog)?;
+            let rows = self.system_rows(table)?;
             let output = |(name, datatype): (&str, DataType)| Output {
                 name: name.to_string(),
                 datatype: Some(if self.is_postgres() { datatype } else { datatype.widest() }),
@@ -148,11 +148,12 @@ impl Binder<'_> {
                 if let Some((mode, wait)) = context.locks.of(called) {
                     self.catalog.require(Privilege::Update, table.id, table.qualified_name())?;
                     self.has_locks.set(true);
-                    let node = target(&table, called).node;
+                    let node = self.guarded(target(&table, called).node, &table, true)?;
                     scope.locks.push((table.columns.len(), RowLock { table, mode, wait }));
                     return Ok(From { node, scope });
                 }
-                Ok(From { node: Node::Scan(Box::new(Scan::all(table, called.to_string()))), scope })
+                let scan = Node::Scan(Box::new(Scan::all(Arc::clone(&table), called.to_string())));
+                Ok(From { node: self.guarded(scan, &table, false)?, scope })
             }
             Some(Relation::View(view)) => {
                 if self.views.get() == MAX_VIEWS {

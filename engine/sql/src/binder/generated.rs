@@ -1,13 +1,18 @@
 //! Binds generated columns, and the [hidden ones](crate::schema::Extras) of expression indexes and partial indexes.
 
+use std::collections::BTreeSet;
+use std::ops::RangeInclusive;
+use std::sync::Arc;
+
 use super::volatility::volatility;
 use super::{Binder, Context, Result, Scope, Typed, typed};
-use crate::algebra::{Binary, Expr, JoinKind, Node};
+use crate::algebra::{Binary, Expr, Is, JoinKind, Node};
 use crate::catalog::Caller;
 use crate::error::{Error, SqlState};
+use crate::functions::Function;
 use crate::schema::{Index, Table};
 use crate::syntax::{ast, parse_expression};
-use crate::types::{DataType, Volatility};
+use crate::types::{DataType, Value, Volatility};
 
 impl Binder<'_> {
     fn over_row(&self, table: &Table, text: &str) -> Result<Typed> {
@@ -70,30 +75,61 @@ impl Binder<'_> {
         table.extras.generated.iter().map(bind).collect()
     }
 
-    /// Lets a condition read hidden columns in place of their expressions, so that the optimizer finds their indexes. The
-    /// columns of `node` begin at `offset`.
-    pub(super) fn use_hidden(&self, node: &Node, offset: usize, condition: &mut Expr) -> Result<()> {
+    /// Lets a condition read hidden columns in place of their expressions, and tells the scans which partial indexes have all their
+    /// rows. So the optimizer finds these indexes. The columns of `node` begin at `offset`.
+    pub(super) fn use_hidden(&self, node: &mut Node, offset: usize, condition: &mut Expr) -> Result<()> {
         match node {
             // Where an outer join has no row, an expression need not be NULL.
             Node::Join(join) if matches!(join.kind, JoinKind::Inner | JoinKind::Left) => {
-                self.use_hidden(&join.left, offset, condition)?;
+                self.use_hidden(&mut join.left, offset, condition)?;
                 if join.kind == JoinKind::Inner {
-                    self.use_hidden(&join.right, offset + join.left.width(), condition)?;
+                    self.use_hidden(&mut join.right, offset + join.left.width(), condition)?;
                 }
             }
-            Node::Scan(scan) => {
-                for &column in
-                    scan.table.extras.generated.keys().filter(|&&column| guard(&scan.table, column).is_none())
-                {
-                    let mut meaning = self.meaning(&scan.table, column)?;
-                    let is_computed = !matches!(meaning, Expr::Constant(_) | Expr::Column(_));
-                    if is_computed && volatility(&meaning, &scan.table) == Volatility::Immutable {
-                        meaning.map_columns(&mut |column| offset + column);
-                        substitute(condition, &meaning, offset + column);
-                    }
+            Node::Scan(scan) if !scan.table.extras.generated.is_empty() => {
+                let implied = self.implied_indexes(&scan.table, offset, condition)?;
+                if !implied.is_empty() {
+                    Arc::make_mut(&mut scan.table).extras.indexing.implied = implied;
                 }
+                self.substitute_keys(&scan.table, offset, condition)?;
             }
             _ => {}
+        }
+        Ok(())
+    }
+
+    /// The ids of the sparse indexes that have each row for which a condition holds.
+    fn implied_indexes(&self, table: &Table, offset: usize, condition: &Expr) -> Result<BTreeSet<u32>> {
+        let mut implied = BTreeSet::new();
+        for index in table.indexes.iter().filter(|index| table.extras.indexing.sparse.contains(&index.id)) {
+            // A routine can have got another body since it has chosen the rows.
+            let Some(guard) = index.columns.last().filter(|by| table.is_computed(by.column)) else { continue };
+            let mut needed = with_values(self.meaning(table, guard.column)?);
+            needed.map_columns(&mut |column| offset + column);
+            if implies(&with_values(condition.clone()), &needed) {
+                implied.insert(index.id);
+            }
+        }
+        Ok(implied)
+    }
+
+    fn substitute_keys(&self, table: &Table, offset: usize, condition: &mut Expr) -> Result<()> {
+        let readable = table.indexes.iter().filter(|index| table.can_read(index));
+        for column in readable.flat_map(|index| table.hidden_columns(index)) {
+            let stored = Expr::Column(offset + column);
+            let mut meaning = self.meaning(table, column)?;
+            if matches!(meaning, Expr::Constant(_) | Expr::Column(_)) || !Self::is_immutable_over(table, &meaning) {
+                continue;
+            }
+            meaning.map_columns(&mut |column| offset + column);
+            match guard(table, column) {
+                Some(guard) if guard == column => {}
+                _ if table.is_computed(column) => {
+                    substitute(condition, &meaning, &Expr::Call(Function::Coalesce, vec![stored, meaning.clone()]));
+                }
+                Some(_) => {}
+                None => substitute(condition, &meaning, &stored),
+            }
         }
         Ok(())
     }
@@ -115,7 +151,7 @@ impl Binder<'_> {
         let mut found = Vec::from_iter(
             fits(&table.primary_key.iter().copied().map(Expr::Column).collect::<Vec<_>>()).then_some(None),
         );
-        for (position, index) in table.indexes.iter().enumerate().filter(|(_, index)| index.unique) {
+        for (position, index) in table.indexes.iter().enumerate().filter(|(_, index)| table.is_key(index)) {
             let own = index.columns.iter().map(|by| self.meaning(table, by.column).map(with_values));
             let mut own = own.collect::<Result<Vec<_>>>()?;
             let needed = own.pop_if(|_| table.options(&index.name).is_partial);
@@ -145,11 +181,11 @@ fn guard(table: &Table, column: usize) -> Option<usize> {
     index.columns.last().map(|by| by.column)
 }
 
-fn substitute(expr: &mut Expr, meaning: &Expr, column: usize) {
+fn substitute(expr: &mut Expr, meaning: &Expr, new: &Expr) {
     if expr == meaning {
-        *expr = Expr::Column(column);
+        expr.clone_from(new);
     } else {
-        expr.for_each_operand_mut(&mut |operand| substitute(operand, meaning, column));
+        expr.for_each_operand_mut(&mut |operand| substitute(operand, meaning, new));
     }
 }
 
@@ -169,10 +205,37 @@ fn with_values(mut expr: Expr) -> Expr {
     expr
 }
 
+/// Whether `needed` is true for each row for which `given` is. It finds only simple cases.
 fn implies(given: &Expr, needed: &Expr) -> bool {
     match (given, needed) {
         (_, Expr::Binary(Binary::And, a, b)) => implies(given, a) && implies(given, b),
+        _ if given == needed => true,
         (Expr::Binary(Binary::And, a, b), _) => implies(a, needed) || implies(b, needed),
-        _ => given == needed,
+        (_, Expr::Binary(Binary::Or, a, b)) => implies(given, a) || implies(given, b),
+        (_, Expr::Is { expr, what: Is::Null, negated: true }) => {
+            given.as_comparison().is_some_and(|(op, column, _)| {
+                use Binary::{Equal, Greater, GreaterOrEqual, Less, LessOrEqual};
+                **expr == Expr::Column(column) && matches!(op, Equal | Less | LessOrEqual | Greater | GreaterOrEqual)
+            })
+        }
+        _ => integers(given).zip(integers(needed)).is_some_and(|((column, given), (other, needed))| {
+            column == other && needed.contains(given.start()) && needed.contains(given.end())
+        }),
     }
+}
+
+/// A column, and the range of halves that a comparison with an integer allows for it. An odd number stands for all fractions
+/// between two integers, since the column may hold such.
+fn integers(condition: &Expr) -> Option<(usize, RangeInclusive<i128>)> {
+    let (op, column, Expr::Constant(Value::Integer(bound))) = condition.as_comparison()? else { return None };
+    let bound = 2 * i128::from(*bound);
+    let range = match op {
+        Binary::Equal => bound..=bound,
+        Binary::Less => i128::MIN..=bound - 1,
+        Binary::LessOrEqual => i128::MIN..=bound,
+        Binary::Greater => bound + 1..=i128::MAX,
+        Binary::GreaterOrEqual => bound..=i128::MAX,
+        _ => return None,
+    };
+    Some((column, range))
 }

@@ -4,13 +4,14 @@ use std::cell::{Cell, OnceCell};
 use std::sync::Arc;
 
 use super::trigger::old_and_new;
-use super::{Binder, Output, Result, Scope};
+use super::{Binder, Output, Query, Result, Scope};
 use crate::catalog::Catalog;
 use crate::error::Failure;
 use crate::functions::Registry;
 use crate::names::QualifiedName;
-use crate::schema::{Column, Table};
-use crate::system::{Described, Listing, Text, TextBinder};
+use crate::schema::{Column, Row, Table};
+use crate::syntax::ast;
+use crate::system::{Described, Listing, SystemTable, Text, TextBinder};
 use crate::types::Dialect;
 
 /// Binds stored texts for the system tables, with the functions of the statement that reads these tables.
@@ -33,14 +34,33 @@ impl TextBinder for StoredTexts {
 
 impl Binder<'_> {
     /// What the system tables and their functions show. It is read once for each statement.
-    pub(super) fn listing(&self) -> Result<Arc<Listing>> {
+    pub fn listing(&self) -> Result<Arc<Listing>> {
         self.momentary.set(true);
-        let listing = match self.listing.get() {
-            Some(listing) => Arc::clone(listing),
-            None => Arc::new(Listing::new(self.catalog, self.functions.natives(), self.text_binder(), self.variables)?),
+        let new = || {
+            let (natives, is_lazy) = (self.functions.natives(), self.defers_rows.get());
+            Listing::new(self.catalog, natives, self.text_binder(), self.variables, is_lazy).map(Arc::new)
         };
+        let listing = self.listing.get().cloned().map_or_else(new, Ok)?;
         listing.use_at(self.depth.get());
         Ok(Arc::clone(self.listing.get_or_init(|| listing)))
+    }
+
+    /// Like [`Binder::result`], but a system table may have a [placeholder](SystemTable::placeholder) instead of its rows. That is only
+    /// possible if the plan [is momentary](Binder::is_momentary).
+    pub fn result_with_placeholders(&self, query: &ast::Query) -> Result<Query> {
+        self.defers_rows.set(true);
+        let result = self.result(query);
+        self.defers_rows.set(false);
+        result
+    }
+
+    pub(super) fn system_rows(&self, table: &SystemTable) -> Result<Vec<Row>> {
+        let listing = self.listing()?;
+        if self.defers_rows.get() && table.has_lookups() {
+            Ok(table.placeholder())
+        } else {
+            table.rows(&listing, self.catalog)
+        }
     }
 
     fn text_binder(&self) -> Box<dyn TextBinder> {

@@ -29,6 +29,9 @@ impl Load {
 impl Binder<'_> {
     pub fn load(&self, table: &ast::Name, names: &[String]) -> Result<Load> {
         let table = self.table(table, [(Privilege::Insert, true)])?;
+        if self.guard(&table)?.is_some() {
+            return Err(Error::unsupported("COPY FROM with row-level security").with_hint("use INSERT").into());
+        }
         let is_generated = |position: usize| table.extras.generated.contains_key(&position);
         let mut columns = Vec::new();
         for name in names {

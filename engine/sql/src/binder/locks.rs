@@ -52,7 +52,8 @@ impl Binder<'_> {
         let locks = (first_key..).zip(&scope.locks).filter(|(_, (_, lock))| lock.mode != Mode::FOR_KEY_SHARE);
         let marks = locks.map(|(key, (_, lock))| {
             let table = Typed::constant(i64::from(lock.table.id).into());
-            self.function("row mark", vec![table, Typed::new(Expr::Column(key), Some(DataType::Text))])
+            let name = Typed::constant(hex::encode(&lock.table.name).into());
+            self.function("row mark", vec![table, name, Typed::new(Expr::Column(key), Some(DataType::Text))])
         });
         Ok(self.function("concat", marks.collect::<Result<_>>()?)?.expr)
     }

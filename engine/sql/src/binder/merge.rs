@@ -1,11 +1,13 @@
 //! Binds MERGE: an outer join of the source with the table, which computes the clause and the new values for each row.
 
+use std::sync::Arc;
+
 use super::from::{From, target};
 use super::select::project;
 use super::{Binder, Context, Result, Target};
 use crate::algebra::{Binary, Expr, Is, JoinKind, Node};
 use crate::error::{Error, SqlState};
-use crate::schema::{Privilege, Table};
+use crate::schema::{PolicyCommand, Privilege, Table};
 use crate::syntax::ast::{self, MergeAction};
 use crate::types::Value;
 
@@ -36,7 +38,7 @@ impl Binder<'_> {
             MergeAction::Nothing => Privilege::Select,
         });
         let table = self.table(&merge.table, needs.chain([Privilege::Select]).map(|privilege| (privilege, true)))?;
-        let (source, ()) = self.with(&merge.with, merge.recursive, Context::default(), &|context| {
+        let (mut source, ()) = self.with(&merge.with, merge.recursive, Context::default(), &|context| {
             let (alias, on) =
                 (merge.alias.as_deref().unwrap_or(&merge.table.name), ast::JoinCondition::On(merge.on.clone()));
             let joined = self.join(target(&table, alias), &merge.source, JoinKind::Right, &on, context.into())?;
@@ -53,7 +55,17 @@ impl Binder<'_> {
             _ => &[],
         });
         let columns = assigned.map(|(name, _)| table.column_position(name)).collect::<Result<_>>()?;
-        Ok(Merge { target: self.written(table)?, source, columns, clauses: clauses.collect() })
+        let mut target = self.written(Arc::clone(&table))?;
+        if let Some(guard) = self.guard(&table)? {
+            let actions = merge.clauses.iter().filter_map(|clause| match clause.action {
+                MergeAction::Insert { .. } => Some(PolicyCommand::Insert),
+                MergeAction::Update(_) => Some(PolicyCommand::Update),
+                MergeAction::Delete => Some(PolicyCommand::Delete),
+                MergeAction::Nothing => None,
+            });
+            guard.merge(&mut target, &mut source, &actions.collect::<Vec<_>>())?;
+        }
+        Ok(Merge { target, source, columns, clauses: clauses.collect() })
     }
 
     fn merged(

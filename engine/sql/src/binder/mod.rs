@@ -21,6 +21,7 @@ mod locals;
 mod locks;
 mod merge;
 mod operator;
+mod policy;
 mod query;
 mod records;
 mod reference;
@@ -36,7 +37,7 @@ mod typed;
 mod volatility;
 mod window;
 
-use std::cell::{Cell, OnceCell};
+use std::cell::{Cell, OnceCell, RefCell};
 
 use std::sync::Arc;
 
@@ -57,6 +58,7 @@ pub(crate) use dml::{Delete, Insert, OnConflict, Returning, Target, Update};
 pub(crate) use load::Load;
 pub(crate) use locals::Locals;
 pub(crate) use merge::{Merge, Merging};
+pub(crate) use policy::{PolicyCheck, PolicyChecks};
 pub(crate) use routine::Invocation;
 pub(crate) use stored::Rename;
 pub(crate) use trigger::{Armed, Reaction, TSVECTOR_TRIGGER, Triggers};
@@ -91,12 +93,18 @@ pub(crate) struct Binder<'a> {
     /// That of the session, or of the table or view whose text is being bound.
     dialect: Cell<Dialect>,
     listing: OnceCell<Arc<Listing>>,
+    /// Whether system tables with lookups get placeholders, which the caller replaces.
+    defers_rows: Cell<bool>,
     /// The variables of the routine that the statement belongs to.
     locals: Option<&'a Locals<'a>>,
     stages: stages::Stages,
     is_in_stored: Cell<bool>,
     /// Whether the rows go to a routine or a later stage, and not to the client.
     is_internal: Cell<bool>,
+    /// Whether the write that is being bound reads a column of its table.
+    reads_target: Cell<bool>,
+    /// The conditions of policies that are being bound, each with the numbers of its table and its user.
+    open_policies: RefCell<Vec<(u32, u32, String)>>,
     pub uses: routine::Uses,
 }
 
@@ -191,10 +199,13 @@ impl<'a> Binder<'a> {
             variables: None,
             dialect: Cell::default(),
             listing: OnceCell::new(),
+            defers_rows: Cell::default(),
             locals: None,
             stages: stages::Stages::default(),
             is_in_stored: Cell::default(),
             is_internal: Cell::default(),
+            reads_target: Cell::default(),
+            open_policies: RefCell::default(),
             uses: routine::Uses::default(),
         }
     }
@@ -273,9 +284,8 @@ impl<'a> Binder<'a> {
     /// A view is stored as text, so it is parsed and bound again for each statement.
     fn locked_view(&self, view: &View, locks: Locks<'_>) -> Result<Query> {
         let context = Context { shapes: Some(&view.shapes), locks, ..Context::default() };
-        self.catalog.as_owner(view.id, || {
-            self.in_dialect(view.dialect, || self.bind_query(&parse_query(&view.query)?, context))
-        })
+        self.catalog
+            .in_view(view, || self.in_dialect(view.dialect, || self.bind_query(&parse_query(&view.query)?, context)))
     }
 
     /// Binds a CHECK condition over the columns of its table.

@@ -24,7 +24,7 @@ use crate::types::{DataType, Value};
 #[derive(Default)]
 pub(crate) struct Uses {
     pub routines: RefCell<Vec<u32>>,
-    /// Whether an expression calls a volatile function.
+    /// Whether an expression calls a volatile routine, or notifies.
     pub may_write: Cell<bool>,
     /// Whether an expression calls `current_query`.
     pub reads_query: Cell<bool>,

@@ -41,7 +41,7 @@ impl Binder<'_> {
         let (mut node, scope) = (from.node, from.scope);
         if let Some(filter) = &select.filter {
             let mut predicate = self.scoped(&scope, context, "WHERE").condition(filter, "WHERE")?;
-            self.use_hidden(&node, 0, &mut predicate)?;
+            self.use_hidden(&mut node, 0, &mut predicate)?;
             node = Node::Filter { input: Box::new(node), predicate };
         }
         let aggregates = Aggregates { width: node.width(), calls: RefCell::default(), windows: select.windows.clone() };

@@ -87,7 +87,8 @@ impl Binder<'_> {
     /// Binds a view or a default that a signature refers to. It may refer to the routine again.
     pub(super) fn in_definition<T>(&self, bind: impl FnOnce() -> Result<T>) -> Result<T> {
         if self.views.get() == MAX_VIEWS {
-            let message = format!("views and defaults of parameters are nested more than {MAX_VIEWS} levels deep");
+            let message =
+                format!("views, policies and defaults of parameters are nested more than {MAX_VIEWS} levels deep");
             return fail(SqlState::STATEMENT_TOO_COMPLEX, message);
         }
         self.views.update(|views| views + 1);
@@ -110,8 +111,10 @@ impl Binder<'_> {
         };
         self.uses.routines.borrow_mut().push(routine.id);
         let (name, gives_rows) = (name.name.as_str().into(), routine.returns_set);
+        let properties = routine.attributes.is_security_definer.then(|| self.catalog.properties(routine.id));
         Ok(Called {
             name,
+            definer: properties.transpose()?.map(|properties| properties.owner),
             routine: Arc::new(routine),
             types,
             returns,

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Catalog, Object, Result, put};
+use super::{Catalog, Object, Referent, Result, put};
 use crate::error::{Error, SqlState};
 use crate::names::QualifiedName;
 use crate::schema::Table;
@@ -93,7 +93,8 @@ impl Catalog<'_> {
     /// The sequences of a table, or of one of its columns. A change of owner writes the table, so this needs no validation.
     pub fn owned(&self, table: &Table, column: Option<usize>) -> Result<Vec<Sequence>> {
         let is_meant = |(id, position)| id == table.id && column.is_none_or(|column| column == position);
-        let owned = self.objects(Read::Data)?.into_iter().filter_map(|(_, object)| match object {
+        let referrers = self.referrers(&Referent::Id(table.id), Read::Data)?;
+        let owned = referrers.into_iter().filter_map(|(_, object)| match object {
             Object::Sequence(sequence) if sequence.owner.is_some_and(is_meant) => Some(sequence),
             _ => None,
         });

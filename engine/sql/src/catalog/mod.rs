@@ -10,6 +10,10 @@
 //! | `4`, enum number | its labels |
 //! | `5`, number of an object | its owner, grants and comments |
 //! | `6`, name | a role |
+//! | `7`, number of a role | its password |
+//! | `8`, … | which objects [refer](referrers) to which |
+//! | `9`, table number, index id | how far an unfinished index [is filled](progress) |
+//! | `30`, table number | the [statistics that a node collected](estimates) |
 //!
 //! The objects of a schema share one namespace. Catalog reads are [`Read::Schema`], which every
 //! commit validates, so no statement outruns a schema change. A [`Catalog`] also records what it reads: a cached plan
@@ -17,10 +21,16 @@
 
 mod caller;
 mod definitions;
+pub(crate) mod estimates;
 mod object;
+mod passwords;
+mod policies;
 mod privileges;
+mod progress;
+pub(crate) mod referrers;
 mod resolve;
 pub(crate) mod statistics;
+mod verifier;
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
@@ -36,17 +46,23 @@ use crate::settings::Variables;
 use crate::syntax::ast;
 use crate::types::Dialect;
 use engine_mvcc::locks::Entry;
-use engine_mvcc::space::{OBJECT, SCHEMA};
+use engine_mvcc::space::{self, OBJECT, SCHEMA};
 use engine_mvcc::{Isolation, Read, Transaction};
+use engine_storage::KeyRange;
 use engine_storage::encoding::{keycode, value};
 
 pub(crate) use caller::Caller;
 pub(crate) use definitions::Enumeration;
 pub(crate) use object::Object;
 pub use object::stored_table;
+pub use passwords::Account;
+pub(crate) use policies::Enforced;
 pub(crate) use privileges::{EVERYBODY, Properties, Role, WITHHELD, has_privileges};
+pub(crate) use progress::Progress;
+pub(crate) use referrers::Referent;
 pub(crate) use resolve::Mention;
 pub use statistics::{ColumnStatistics, Statistics};
+pub use verifier::Verifier;
 
 const NEXT_TABLE: &[u8] = &[SCHEMA];
 
@@ -118,6 +134,8 @@ pub(crate) struct Catalog<'a> {
     is_in_stored: Cell<bool>,
     /// The role whose privileges count instead of the session's.
     deputy: RefCell<Option<Role>>,
+    /// The number of the innermost view whose query is being bound.
+    view: Cell<Option<u32>>,
     /// Where a text names objects, while somebody wants to know.
     pub mentions: RefCell<Option<Vec<Mention>>>,
 }
@@ -138,6 +156,7 @@ impl<'a> Catalog<'a> {
             variables,
             is_in_stored: Cell::default(),
             deputy: RefCell::default(),
+            view: Cell::default(),
             mentions: RefCell::default(),
         }
     }
@@ -184,13 +203,13 @@ impl<'a> Catalog<'a> {
         Ok(object)
     }
 
-    /// The statistics of a table; `None` if ANALYZE has not run.
-    pub fn statistics(&self, table: u32) -> Result<Option<Statistics>> {
-        let key = statistics::key(table);
-        let bytes = self.txn.get(&key, Read::Schema)?;
-        let found = Statistics::decode(bytes.as_deref())?;
-        self.remember(key, bytes);
-        Ok(found)
+    /// The statistics of a table; `None` if it was never analyzed.
+    pub fn statistics(&self, table: &Table) -> Result<Option<Statistics>> {
+        estimates::newest(table, |key| {
+            let bytes = self.txn.get(&key, Read::Schema)?;
+            self.remember(key, bytes.clone());
+            Ok(bytes)
+        })
     }
 
     fn remember(&self, key: Vec<u8>, bytes: Option<Vec<u8>>) {
@@ -270,7 +289,10 @@ impl<'a> Catalog<'a> {
 
     /// All objects, by name. Unlike other reads, this scan is not recorded for cached plans.
     pub fn objects(&self, read: Read) -> Result<Vec<(QualifiedName, Object)>> {
-        let range = keycode::prefix_range(&[OBJECT]);
+        self.objects_in(keycode::prefix_range(&[OBJECT]), read)
+    }
+
+    fn objects_in(&self, range: KeyRange, read: Read) -> Result<Vec<(QualifiedName, Object)>> {
         let mut objects = Vec::new();
         for pair in self.txn.scan(range, read)? {
             let (key, bytes) = pair?;
@@ -296,8 +318,27 @@ impl<'a> Catalog<'a> {
 
     /// The views that directly read a table or view.
     pub fn dependents(&self, name: &QualifiedName) -> Result<Vec<View>> {
-        let views = self.objects(Read::Schema)?.into_iter().filter_map(|(_, object)| View::of(&object));
+        let referrers = self.referrers(&Referent::Name(name.clone()), Read::Schema)?;
+        let views = referrers.iter().filter_map(|(_, object)| View::of(object));
         Ok(views.filter(|view| view.shapes.iter().any(|(shape, _)| shape == name)).collect())
+    }
+
+    /// All tables that have policies.
+    pub fn with_policies(&self) -> Result<Vec<Table>> {
+        let referrers = self.referrers(&Referent::Unknown, Read::Schema)?;
+        let tables = referrers.into_iter().filter_map(|(_, object)| match object {
+            Object::Table(table) if !table.policies().is_empty() => Some(table),
+            _ => None,
+        });
+        Ok(tables.collect())
+    }
+
+    /// Runs `bind` for the query of a view, with the privileges and the policies of its owner.
+    pub fn in_view<T>(&self, view: &View, bind: impl FnOnce() -> Result<T>) -> Result<T> {
+        let outer = self.view.replace(Some(view.id));
+        let bound = self.as_owner(view.id, bind);
+        self.view.set(outer);
+        bound
     }
 }
 
@@ -313,22 +354,47 @@ pub(crate) fn is_unchanged(seen: &Seen, txn: &dyn Transaction) -> Result<bool> {
 }
 
 pub(crate) fn put(txn: &mut dyn Transaction, name: &QualifiedName, object: Object) -> Result<()> {
+    announce_change(txn, name)?;
+    store(txn, name, object)
+}
+
+fn store(txn: &mut dyn Transaction, name: &QualifiedName, object: Object) -> Result<()> {
+    referrers::update(txn, name, Some(&object))?;
     Ok(txn.set(object_key(&name.encode()), object.encode()?)?)
 }
 
-pub(crate) fn put_table(txn: &mut dyn Transaction, mut table: Table) -> Result<()> {
+/// Makes the transactions conflict that have read an object under a lock, see [`space::altered`].
+fn announce_change(txn: &mut dyn Transaction, name: &QualifiedName) -> Result<()> {
+    let key = object_key(&name.encode());
+    // The caller writes the object, which the commit validates.
+    if txn.read(&key, Read::Data)?.is_some() {
+        txn.delete(space::altered(&key))?;
+    }
+    Ok(())
+}
+
+pub(crate) fn put_table(txn: &mut dyn Transaction, table: Table) -> Result<()> {
+    announce_change(txn, &table.qualified_name())?;
+    put_indexes(txn, table)
+}
+
+/// Like [`put_table`], if all that has changed is a new index, or that one is finished. Readers with locks take no notice.
+pub(crate) fn put_indexes(txn: &mut dyn Transaction, mut table: Table) -> Result<()> {
     let mut options = std::mem::take(&mut table.extras.options);
     options.retain(|name, options| table.has_part(name) && *options != Options::default());
     table.extras.options = options;
-    put(txn, &table.qualified_name(), Object::Table(table))
+    store(txn, &table.qualified_name(), Object::Table(table))
 }
 
 pub(crate) fn remove(txn: &mut dyn Transaction, name: &QualifiedName) -> Result<()> {
+    announce_change(txn, name)?;
+    referrers::update(txn, name, None)?;
     Ok(txn.delete(object_key(&name.encode()))?)
 }
 
 /// Allocates the number of a new table or view. Concurrent allocations conflict, so numbers are unique.
 pub(crate) fn next_table(txn: &mut dyn Transaction) -> Result<u32> {
+    referrers::complete(txn)?;
     let id = match txn.get(NEXT_TABLE, Read::Schema)? {
         Some(bytes) => value::deserialize(&bytes)?,
         None => 1u32,

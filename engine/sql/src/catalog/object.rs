@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use super::{OBJECT, Result, View};
 use crate::names::QualifiedName;
 use crate::schema::sequence::Sequence;
-use crate::schema::{Column, Details, Extras, Routine, Table};
+use crate::schema::{Column, Details, Extras, Indexing, Placement, Routine, RowSecurity, Table};
 use crate::types::Dialect;
 use engine_storage::encoding::value;
 
@@ -48,6 +48,9 @@ enum Stored {
     Routines(Vec<Routine>),
     /// A domain with a check that is NOT VALID.
     Domain2(Whole, Extras),
+    Table4(Whole, Extras, RowSecurity),
+    Table5(Whole, Extras, RowSecurity, Placement),
+    Table6(Whole, Extras, RowSecurity, Placement, Indexing),
 }
 
 /// A table with the fields that it does not serialize itself.
@@ -105,6 +108,24 @@ impl Object {
     pub(super) fn encode(self) -> Result<Vec<u8>> {
         let is_new = |column: &Column| !column.datatype.is_basic() || column.details != Details::default();
         Ok(value::serialize(&match self {
+            Self::Table(mut table) if table.extras.indexing != Indexing::default() => {
+                let mut extras = std::mem::take(&mut table.extras);
+                let security = std::mem::take(&mut extras.security);
+                let placement = std::mem::take(&mut extras.placement);
+                let indexing = std::mem::take(&mut extras.indexing);
+                Stored::Table6(table.into(), extras, security, placement, indexing)
+            }
+            Self::Table(mut table) if table.extras.placement != Placement::default() => {
+                let mut extras = std::mem::take(&mut table.extras);
+                let (security, placement) =
+                    (std::mem::take(&mut extras.security), std::mem::take(&mut extras.placement));
+                Stored::Table5(table.into(), extras, security, placement)
+            }
+            Self::Table(mut table) if table.extras.security != RowSecurity::default() => {
+                let (security, extras) =
+                    (std::mem::take(&mut table.extras.security), std::mem::take(&mut table.extras));
+                Stored::Table4(table.into(), extras, security)
+            }
             Self::Table(mut table) if table.extras != Extras::default() => {
                 let extras = std::mem::take(&mut table.extras);
                 Stored::Table3(table.into(), extras)
@@ -143,6 +164,15 @@ impl Object {
             Stored::Sequence(sequence) => Self::Sequence(sequence),
             Stored::Enum(id) => Self::Enum(id),
             Stored::Table3(table, extras) => Self::Table(Table { extras, ..table.into() }),
+            Stored::Table4(table, extras, security) => {
+                Self::Table(Table { extras: Extras { security, ..extras }, ..table.into() })
+            }
+            Stored::Table5(table, extras, security, placement) => {
+                Self::Table(Table { extras: Extras { security, placement, ..extras }, ..table.into() })
+            }
+            Stored::Table6(table, extras, security, placement, indexing) => {
+                Self::Table(Table { extras: Extras { security, placement, indexing, ..extras }, ..table.into() })
+            }
             Stored::Schema(id) => Self::Schema(id),
             Stored::Extension(id, schema) => Self::Extension(id, schema),
             Stored::Routines(all) => Self::Routines(all),

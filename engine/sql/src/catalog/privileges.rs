@@ -1,7 +1,7 @@
 //! Roles, and the owners, grants and comments of objects.
 //!
-//! Privileges are checked when a statement is bound. There is no authentication: a client whose user name is no role when it
-//! connects is the superuser. Its statements read none of these keys.
+//! Privileges are checked when a statement is bound. A client whose user name is no role is the superuser, if its connection
+//! lets it in. The statements of that superuser read none of these keys.
 //!
 //! A session keeps its roles by number, so it follows a role to a new name, and never becomes a new role of the old name. A
 //! dropped role has only the privileges of PUBLIC. A transaction in the past is checked against the present keys.
@@ -104,6 +104,11 @@ fn denied(message: &str, hint: &str) -> Failure {
 
 impl Catalog<'_> {
     fn fetch<T: DeserializeOwned>(&self, key: Vec<u8>) -> Result<Option<T>> {
+        self.fetch_as(FORMAT, key)
+    }
+
+    /// The value of a key, also in the past that of the present.
+    pub(super) fn fetch_as<T: DeserializeOwned>(&self, format: Format, key: Vec<u8>) -> Result<Option<T>> {
         let bytes = match self.txn.present() {
             None => self.txn.get(&key, Read::Schema)?,
             Some(present) => {
@@ -111,13 +116,18 @@ impl Catalog<'_> {
                 present.pairs(&range)?.pop().map(|(_, bytes)| bytes)
             }
         };
-        let found = bytes.as_deref().map(|bytes| FORMAT.deserialize(bytes)).transpose()?;
+        let found = bytes.as_deref().map(|bytes| format.deserialize(bytes)).transpose()?;
         self.remember(key, bytes);
         Ok(found)
     }
 
     pub fn properties(&self, id: u32) -> Result<Properties> {
         Ok(self.fetch(Properties::key(id))?.unwrap_or_default())
+    }
+
+    /// One of [`Catalog::all_properties`].
+    pub fn stored_properties(&self, id: u32, read: Read) -> Result<Option<Properties>> {
+        Ok(self.txn.get(&Properties::key(id), read)?.map(|bytes| FORMAT.deserialize(&bytes)).transpose()?)
     }
 
     /// Those that are stored, by the numbers of their objects.
@@ -174,7 +184,7 @@ impl Catalog<'_> {
     }
 
     /// The role with a number, even if it has been dropped. `name` is a name that it had.
-    fn role_numbered(&self, id: u32, name: &str) -> Result<Role> {
+    pub fn role_numbered(&self, id: u32, name: &str) -> Result<Role> {
         if id == 0 {
             return Ok(Role::built_in());
         }

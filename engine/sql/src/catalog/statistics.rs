@@ -72,29 +72,54 @@ impl Statistics {
 
     /// Scans a table and stores its new statistics.
     pub fn collect(txn: &mut dyn Transaction, table: &Table) -> Result<(), Failure> {
+        Self::of(txn, table, |_| Ok(()))?.put(txn, table.id)
+    }
+
+    pub(crate) fn put(&self, txn: &mut dyn Transaction, table: u32) -> Result<(), Failure> {
+        Ok(txn.set(key(table), value::serialize(self)?)?)
+    }
+
+    /// Scans a table. `count` learns of each piece of work, with its bytes, and can end the scan.
+    pub(crate) fn of(
+        txn: &dyn Transaction,
+        table: &Table,
+        count: impl Fn(usize) -> Result<(), Failure>,
+    ) -> Result<Self, Failure> {
+        let sampled = |bytes: &[u8]| table.decode_row(bytes).map(|row| row.into_iter().map(abridged).collect());
         let mut sample: Vec<Row> = Vec::new();
         let mut rows = 0u64;
-        for pair in txn.scan(table.range(None), Read::Data)? {
-            let (_, bytes) = pair?;
+        let mut cursor = txn.cursor(table.range(None), false, Read::Data)?;
+        while let Some((_, bytes)) = cursor.next(false)? {
+            count(bytes.len())?;
             // Reservoir sampling: row n enters the sample with probability SAMPLE / n, in place of a random earlier
             // row. The "random" place is a hash, so that the same rows always give the same sample.
             if sample.len() < SAMPLE.get() {
-                sample.push(table.decode_row(&bytes)?);
+                sample.push(sampled(bytes)?);
             } else {
                 let place = splitmix64(splitmix64(u64::from(table.id)) ^ rows) % (rows + 1);
                 if let Some(row) = usize::try_from(place).ok().and_then(|place| sample.get_mut(place)) {
-                    *row = table.decode_row(&bytes)?;
+                    *row = sampled(bytes)?;
                 }
             }
             rows += 1;
         }
         let columns = (0..table.columns.len()).map(|column| {
             let values = sample.iter_mut().map(|row| std::mem::replace(&mut row[column], Value::Null)).collect();
-            self::column(values, rows)
+            count(sample.len() * size_of::<Value>())?;
+            Ok(self::column(values, rows))
         });
-        let statistics = Self { rows, columns: columns.collect() };
-        txn.set(key(table.id), value::serialize(&statistics)?)?;
-        Ok(())
+        Ok(Self { rows, columns: columns.collect::<Result<_, Failure>>()? })
+    }
+}
+
+/// Keeps long texts from filling the memory. Only their beginning can become a bound, and a checksum keeps them distinct.
+fn abridged(value: Value) -> Value {
+    match &value {
+        Value::Text(text) if text.len() > 4 * MAX_BOUND => {
+            let beginning: String = text.chars().take(MAX_BOUND).collect();
+            format!("{beginning}{:08x}", crc32fast::hash(text.as_bytes())).into()
+        }
+        _ => value,
     }
 }
 

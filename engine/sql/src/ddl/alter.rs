@@ -4,10 +4,10 @@ use super::passes::{self, Pass};
 use super::sequence::identity_column;
 use super::{Change, Result};
 use crate::algebra::Expr;
-use crate::catalog::{Object, Statistics, put_table};
-use crate::dml::{check_row, deferred, put_row, rows_of};
+use crate::catalog::{Object, Statistics, put_table, referrers};
+use crate::dml::deferred;
 use crate::error::{Error, SqlState};
-use crate::executor;
+use crate::executor::{self, Spool};
 use crate::locking::claim_table;
 use crate::schema::{Column, Details, IndexColumn, Row, Table};
 use crate::syntax::ast::{self, Alteration};
@@ -20,7 +20,7 @@ struct Conversion {
     /// The names of the columns, with their new types.
     columns: Vec<(String, Column)>,
     /// All rows, with the new values.
-    rows: Vec<Row>,
+    rows: Spool,
 }
 
 impl Change<'_> {
@@ -30,8 +30,9 @@ impl Change<'_> {
             Some(Object::View(view)) => return self.alter_view(view, alter),
             _ => {}
         }
-        let before = self.meanings(&alter.table.resolved())?;
         let mut table = self.table(&alter.table)?;
+        referrers::complete(self.txn)?;
+        let before = self.meanings(&alter.table.resolved())?;
         claim_table(self.txn, &table, Mode::AccessExclusive);
         let suits_view = |operation| matches!(operation, &Alteration::RenameColumn { .. } | &Alteration::Tune(_));
         if table.extras.view.is_some() && !alter.operations.iter().all(suits_view) {
@@ -41,7 +42,12 @@ impl Change<'_> {
         while !rest.is_empty() {
             let together;
             (together, rest) = rest.split_at(passes::together(&table, rest));
+            self.check_new_types(&before.conditions, &table, together)?;
             self.alter_together(&mut table, together)?;
+            if let ([Alteration::RenameColumn { from, to }], false) = (together, before.conditions.is_empty()) {
+                self.follow_name(&before.conditions, from, to)?;
+                table = self.table(&alter.table)?;
+            }
         }
         let cascades =
             alter.operations.iter().any(|operation| matches!(operation, Alteration::DropColumn { cascade: true, .. }));
@@ -68,6 +74,14 @@ impl Change<'_> {
     pub(super) fn alter(&mut self, table: &mut Table, operation: &Alteration) -> Result<()> {
         match operation {
             Alteration::SwitchTriggers { name, disables } => super::trigger::switch(table, name.as_deref(), *disables),
+            Alteration::EnableRowSecurity(is_enabled) => {
+                table.extras.security.is_enabled = *is_enabled;
+                Ok(())
+            }
+            Alteration::ForceRowSecurity(is_forced) => {
+                table.extras.security.is_forced = *is_forced;
+                Ok(())
+            }
             Alteration::AddColumn { column, constraints, index, if_not_exists } => {
                 let exists = table.columns.iter().any(|other| !other.dropped && other.name == column.name);
                 if exists && *if_not_exists {
@@ -84,7 +98,8 @@ impl Change<'_> {
                     let columns = vec![IndexColumn { column: position, descending: false }];
                     self.add_index(table, &name, columns, false, false)?;
                 }
-                self.check_rows(table)
+                // The rows have been checked if they were rewritten.
+                self.check_one_row(table)
             }
             Alteration::DropColumn { name, if_exists, cascade } => {
                 if *if_exists && !table.columns.iter().any(|column| !column.dropped && column.name == *name) {
@@ -173,7 +188,7 @@ impl Change<'_> {
     fn fill(&mut self, table: &mut Table, position: usize) -> Result<()> {
         let default = self.bind(|binder| binder.default_of(table, position))?;
         if default.has_effects() || table.extras.generated.contains_key(&position) {
-            return self.rewrite(table, table, |row, context| {
+            return self.rewrite(&table.clone(), table, |row, context| {
                 executor::evaluate(&default, &[], context).map(|value| row[position] = value)
             });
         }
@@ -182,15 +197,6 @@ impl Change<'_> {
         if let Some(length) = column.max_length {
             // A default that is too long stays so, and fails the check of the rows if there are any.
             column.missing.fit_length(length);
-        }
-        Ok(())
-    }
-
-    /// Checks that all rows satisfy NOT NULL, the maximum lengths and the CHECK constraints.
-    pub(super) fn check_rows(&self, table: &Table) -> Result<()> {
-        let target = self.validated(table)?;
-        for row in rows_of(table, &*self.txn)? {
-            check_row(&target, row?.1, || self.context())?;
         }
         Ok(())
     }
@@ -226,7 +232,7 @@ impl Change<'_> {
             }
             Ok(new)
         };
-        let rows = rows_of(table, &*self.txn)?.map(|row| convert(row?.1)).collect::<Result<_>>()?;
+        let rows = self.changed_rows(table, convert)?;
         Ok(Some(Conversion { columns, rows }))
     }
 
@@ -289,28 +295,6 @@ impl Change<'_> {
         }
         // The statistics hold values of the old type.
         Statistics::remove(self.txn, table.id)
-    }
-
-    /// Changes all rows of `before`, and stores them as rows of `table`, perhaps under new keys.
-    pub(super) fn rewrite(
-        &mut self,
-        before: &Table,
-        table: &Table,
-        change: impl Fn(&mut Row, &executor::Context<'_>) -> Result<()>,
-    ) -> Result<()> {
-        // The new rows are computed before anything is deleted, since the scan reads the same keys.
-        let mut rows: Vec<Row> = rows_of(before, &*self.txn)?.map(|row| Ok(row?.1)).collect::<Result<_>>()?;
-        rows.iter_mut().try_for_each(|row| change(row, &self.context()))?;
-        self.replace_rows(before, table, rows)
-    }
-
-    fn replace_rows(&mut self, before: &Table, table: &Table, rows: Vec<Row>) -> Result<()> {
-        let target = self.validated(table)?;
-        self.clear(before.whole_range())?;
-        for row in rows {
-            put_row(table, &check_row(&target, row, || self.context())?, self.txn)?;
-        }
-        Ok(())
     }
 
     pub(super) fn drop_column(&mut self, table: &mut Table, name: &str, cascade: bool) -> Result<()> {
@@ -431,6 +415,7 @@ pub(super) fn rename_in(condition: &str, from: &str, to: &str) -> String {
 
 pub(super) fn retire(table: &mut Table, position: usize) {
     table.extras.generated.remove(&position);
+    table.extras.indexing.computed.remove(&position);
     // The column stays in stored rows, so it keeps its place; new rows have NULL there.
     let column = &mut table.columns[position];
     (column.dropped, column.nullable, column.default) = (true, true, None);

@@ -2,12 +2,11 @@
 
 use super::{Change, Result};
 use crate::catalog::{Object, put, put_table, remove};
-use crate::dml::{deferred, has_key, refers, rows_of, violation};
+use crate::dml::deferred;
 use crate::error::{Error, SqlState};
 use crate::names::QualifiedName;
-use crate::schema::{Deferral, Index, Options, Row, Table};
+use crate::schema::{Deferral, Index, Options, Table};
 use crate::syntax::ast::{Constraint, ConstraintDef};
-use crate::types::Value;
 
 pub(super) fn must_have(table: &Table, name: &str) -> Result<()> {
     if table.has_part(name) {
@@ -19,10 +18,6 @@ pub(super) fn must_have(table: &Table, name: &str) -> Result<()> {
         )
         .into())
     }
-}
-
-fn values(row: &Row, columns: impl Iterator<Item = usize>) -> Vec<Value> {
-    columns.map(|column| row[column].clone()).collect()
 }
 
 impl Change<'_> {
@@ -47,27 +42,13 @@ impl Change<'_> {
     pub(super) fn validate(&self, table: &Table, name: &str) -> Result<()> {
         if let Some(key) = table.foreign_keys.iter().find(|key| key.name == name) {
             let parent = if key.table == table.name { table.clone() } else { self.table_named(&key.parent())? };
-            for row in rows_of(table, &*self.txn)? {
-                let values = values(&row?.1, key.columns.iter().copied());
-                if refers(table, key, &values) && !has_key(&parent, &key.referenced, &values, &*self.txn)? {
-                    return Err(violation(table, key, &values, &parent));
-                }
-            }
+            self.check_references(table, key, &parent)
         } else if let Some(index) = table.indexes.iter().find(|index| index.constraint && index.name == name) {
-            for row in rows_of(table, &*self.txn)? {
-                deferred::duplicate(
-                    table,
-                    index,
-                    &values(&row?.1, index.columns.iter().map(|by| by.column)),
-                    &*self.txn,
-                )?
-                .map_or(Ok(()), Err)?;
-            }
+            self.check_distinct(table, index)
         } else {
             must_have(table, name)?;
-            self.check_rows(table)?;
+            self.check_rows(table)
         }
-        Ok(())
     }
 
     /// Checks the foreign keys from and to a column whose values have changed.
@@ -103,6 +84,12 @@ impl Change<'_> {
                 format!("table {:?} has no plain unique index {index:?}", table.qualified_name()),
             )
         })?;
+        if !table.is_finished(&table.indexes[position]) {
+            let error = Error::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, format!("index {index:?} is not valid"));
+            return Err(error
+                .with_hint("wait for CREATE INDEX CONCURRENTLY, or drop the index and create it again")
+                .into());
+        }
         let columns = table.indexes[position].columns.iter().map(|by| table.columns[by.column].name.clone()).collect();
         self.remove_index(table, position)?;
         let constraint = if is_primary { Constraint::PrimaryKey(columns) } else { Constraint::Unique(columns) };

@@ -8,7 +8,7 @@ use super::{Change, Result};
 use crate::algebra::Node;
 use crate::binder::{self, Binder, Query};
 use crate::catalog::{Object, View, put_table};
-use crate::dml::{check_row, put_row};
+use crate::dml::check_row;
 use crate::error::{Error, SqlState};
 use crate::executor::Spool;
 use crate::executor::output::Output;
@@ -148,9 +148,10 @@ impl Change<'_> {
                 (column.max_length, column.details) = (now.max_length, now.details);
             }
         }
-        self.clear(table.whole_range())?;
+        // Retiring the rows would change the definition, and readers would wait for that.
+        self.delete_rows(&table)?;
         if with_data {
-            self.insert_all(&table, |binder| binder.view(&view))?;
+            self.as_owner_of(table.id, |change| change.insert_all(&table, |binder| binder.view(&view)))?;
         }
         table.extras.view.as_mut().expect("it is a materialized view").is_populated = with_data;
         if table == before { Ok(()) } else { put_table(self.txn, table) }
@@ -169,7 +170,7 @@ impl Change<'_> {
                 .iter()
                 .map(|column| values.next().filter(|_| !column.dropped).unwrap_or(Value::Null).cast(column.datatype));
             let row = check_row(&target, row.collect::<std::result::Result<_, _>>()?, || self.context())?;
-            put_row(table, &row, self.txn)?;
+            self.insert(table, &row)?;
             count += 1;
         }
         Ok(count)

@@ -394,7 +394,7 @@ fn check_reference(table: &Table, columns: &[usize], other: &Table, referenced: 
         || other
             .indexes
             .iter()
-            .any(|index| index.unique && sorted(index.columns.iter().map(|by| by.column).collect()) == wanted);
+            .any(|index| other.is_key(index) && sorted(index.columns.iter().map(|by| by.column).collect()) == wanted);
     if !is_key {
         return invalid(format!(
             "a foreign key must refer to a primary key or unique columns of {:?}",

@@ -1,7 +1,7 @@
 //! DROP and TRUNCATE.
 
 use super::{Change, Result};
-use crate::catalog::{Object, Statistics, View, put_table, remove};
+use crate::catalog::{Object, Statistics, View, put_table, referrers, remove};
 use crate::error::{Error, SqlState};
 use crate::locking::claim_table;
 use crate::names::QualifiedName;
@@ -58,6 +58,14 @@ impl Change<'_> {
                 _ => tables.push(self.table(name)?),
             }
         }
+        if !tables.is_empty() {
+            referrers::complete(self.txn)?;
+        }
+        // Their own policies are no reason to keep what these read.
+        for mut table in tables.iter().filter(|table| !table.policies().is_empty()).cloned() {
+            table.policies_mut().clear();
+            put_table(self.txn, table)?;
+        }
         // Tables of one statement may refer to each other, so all outside references are checked before any table is
         // dropped.
         let dropped: Vec<QualifiedName> = tables.iter().map(Table::qualified_name).collect();
@@ -90,7 +98,7 @@ impl Change<'_> {
                 put_table(self.txn, parent)?;
             }
         }
-        self.clear(table.whole_range())?;
+        self.discard_table(table)?;
         for index in table.all_indexes() {
             remove(self.txn, &table.name_of_part(&index.name))?;
         }
@@ -102,7 +110,8 @@ impl Change<'_> {
     /// Drops the views that read `name`, and those that read them; without `cascade`, fails if there are any.
     fn drop_dependents(&mut self, name: &QualifiedName, cascade: bool) -> Result<()> {
         self.drop_routines_of_type(name, cascade)?;
-        let views = self.catalog().dependents(name)?;
+        let (views, with_policies) = (self.catalog().dependents(name)?, self.catalog().with_policies()?);
+        self.drop_policies_on(name, &with_policies, cascade)?;
         for View { name: view, .. } in views {
             if !cascade {
                 return Err(dependent(format!("view {view:?} depends on {name:?}")).into());
@@ -162,6 +171,7 @@ impl Change<'_> {
     pub(super) fn drop_view(&mut self, name: &ast::Name, if_exists: bool, cascade: bool) -> Result<()> {
         match self.object(&name.resolved())? {
             Some(Object::View(_)) => {
+                referrers::complete(self.txn)?;
                 self.drop_dependents(&name.resolved(), cascade)?;
                 self.erase(&name.resolved())
             }
@@ -210,7 +220,7 @@ impl Change<'_> {
                 self.alter_owned(table, None, &[ast::SequenceOption::Restart(None)])?;
             }
         }
-        self.clear_tables(&tables)
+        self.clear_tables(&tables, truncate.is_in_routine)
     }
 }
 

@@ -1,11 +1,12 @@
 //! CREATE INDEX and DROP INDEX, and the indexes of constraints.
 
+use super::concurrent::built_by;
 use super::create::push_column;
 use super::{Change, Result};
-use crate::catalog::{Object, put, put_table, remove};
-use crate::dml::put_entry;
+use crate::algebra;
+use crate::catalog::{Object, Progress, put, put_indexes, put_table, remove};
 use crate::error::{Error, SqlState};
-use crate::locking::claim_table;
+use crate::locking::{Writers, claim_schema, claim_table, unclaimed};
 use crate::names::QualifiedName;
 use crate::schema::{Column, Index, IndexColumn, Options, Table, Unbuilt};
 use crate::syntax::ast::{self, Expr};
@@ -15,7 +16,11 @@ use engine_mvcc::locks::Mode;
 impl Change<'_> {
     pub(super) fn create_index(&mut self, create: &ast::CreateIndex) -> Result<()> {
         let mut table = self.table(&create.table)?;
-        claim_table(self.txn, &table, Mode::Share);
+        let builder = self.builder(create);
+        if let Some(index) = builder.and_then(|builder| built_by(&table, builder)) {
+            return self.continue_index(table, &index);
+        }
+        claim_table(self.txn, &table, if builder.is_some() { Mode::ShareUpdateExclusive } else { Mode::Share });
         let name = match &create.name {
             Some(name)
                 if create.if_not_exists
@@ -46,23 +51,37 @@ impl Change<'_> {
         }
         let condition = condition.map(|(_, text)| text);
         match create.options.method.as_deref() {
-            None | Some("hash") => self.build_index(&mut table, &name, create, condition.as_deref())?,
+            None | Some("hash") => self.as_owner_of(table.id, |change| {
+                let columns = change.index_columns(&mut table, create, condition.as_deref())?;
+                let index = change.enter_index(&mut table, &name, columns, create.unique, false)?;
+                Writers::BesideBuild.fence(change.txn, &table)?;
+                if let Some(builder) = builder {
+                    return change.begin_index(&mut table, &index, builder);
+                }
+                Writers::Ordinary.fence(change.txn, &table)?;
+                change.load_index(&table, &index)
+            })?,
             Some("gin" | "gist" | "spgist" | "brin") if !create.unique => {
                 self.record_index(&mut table, &name, create, condition)?;
             }
             Some(method) => return Err(Error::unsupported(format!("this index with the method {method}")).into()),
         }
-        put_table(self.txn, table)
+        self.store_indexes(table)
     }
 
-    fn build_index(
-        &mut self,
+    /// Stores a table with a new or finished index. The caller has locked the table in a mode that lets readers pass.
+    pub(super) fn store_indexes(&mut self, table: Table) -> Result<()> {
+        claim_schema(self.txn);
+        unclaimed(self.txn, |txn| put_indexes(txn, table))
+    }
+
+    /// The keys of a new index, and then its condition. Adds the hidden columns that these need.
+    fn index_columns(
+        &self,
         table: &mut Table,
-        name: &str,
         create: &ast::CreateIndex,
         condition: Option<&str>,
-    ) -> Result<()> {
-        let before = table.clone();
+    ) -> Result<Vec<IndexColumn>> {
         let guard = condition.map(|text| self.hide(table, text)).transpose()?;
         let mut columns: Vec<IndexColumn> = Vec::with_capacity(create.keys.len());
         for (key, descending) in &create.keys {
@@ -80,11 +99,7 @@ impl Change<'_> {
             columns.push(IndexColumn { column, descending: *descending });
         }
         columns.extend(guard.map(|column| IndexColumn { column, descending: false }));
-        if table.columns.len() == before.columns.len() {
-            return self.add_index(table, name, columns, create.unique, false);
-        }
-        table.indexes.push(Index { unique: create.unique, ..self.new_index(table, name, columns)? });
-        self.rewrite(table, table, |_, _| Ok(()))
+        Ok(columns)
     }
 
     /// Adds a hidden column, and returns its position.
@@ -122,7 +137,7 @@ impl Change<'_> {
     }
 
     /// Takes the name and a number for an index.
-    fn new_index(&mut self, table: &Table, name: &str, columns: Vec<IndexColumn>) -> Result<Index> {
+    fn new_index(&mut self, table: &mut Table, name: &str, columns: Vec<IndexColumn>) -> Result<Index> {
         let full = table.name_of_part(name);
         self.must_be_free(&full)?;
         // The table may not be stored yet, so the check above does not find it.
@@ -134,9 +149,7 @@ impl Change<'_> {
             .into());
         }
         put(self.txn, &full, Object::Index(table.qualified_name()))?;
-        // The number of a dropped index may be reused, since its entries were deleted.
-        let id = table.all_indexes().map(|index| index.id + 1).max().unwrap_or(0);
-        Ok(Index { id, name: name.to_string(), columns, unique: false, constraint: false })
+        Ok(Index { id: table.place_index()?, name: name.to_string(), columns, unique: false, constraint: false })
     }
 
     /// Adds an index, with entries for all existing rows. Fails if it is unique and they are not. The caller stores
@@ -149,12 +162,40 @@ impl Change<'_> {
         unique: bool,
         constraint: bool,
     ) -> Result<()> {
+        let index = self.enter_index(table, name, columns, unique, constraint)?;
+        self.load_index(table, &index)
+    }
+
+    /// Adds an index without entries.
+    fn enter_index(
+        &mut self,
+        table: &mut Table,
+        name: &str,
+        columns: Vec<IndexColumn>,
+        unique: bool,
+        constraint: bool,
+    ) -> Result<Index> {
         let index = Index { unique, constraint, ..self.new_index(table, name, columns)? };
-        self.for_each_pair(table.range(None), |txn, (key, row)| {
-            put_entry(table, &index, &table.decode_row(&row)?, &table.parse_row_key(&key)?, txn)
-        })?;
-        table.indexes.push(index);
-        Ok(())
+        table.indexes.push(index.clone());
+        let hidden = table.hidden_columns(&index);
+        if !hidden.is_empty() && table.options(name).is_partial {
+            table.extras.indexing.sparse.insert(index.id);
+        }
+        // A routine can get another body, which would not find the entries of the present one. So its results are stored.
+        let generated = self.expressions_for(table, &index)?;
+        if !generated.iter().any(|(column, expr)| hidden.contains(column) && expr.calls_routine()) {
+            table.extras.indexing.computed.extend(hidden);
+        }
+        Ok(index)
+    }
+
+    /// The generated columns of a table, if an index needs any of them computed.
+    pub(super) fn expressions_for(&self, table: &Table, index: &Index) -> Result<Vec<(usize, algebra::Expr)>> {
+        if table.hidden_columns(index).is_empty() {
+            Ok(Vec::new())
+        } else {
+            self.bind(|binder| binder.generated(table))
+        }
     }
 
     /// Removes an index, by its position in [`Table::all_indexes`]. The caller stores the table.
@@ -168,7 +209,11 @@ impl Change<'_> {
                 super::alter::retire(table, by.column);
             }
         }
-        self.clear(table.range(Some(&index)))?;
+        table.extras.indexing.sparse.remove(&index.id);
+        if table.extras.indexing.unfinished.remove(&index.id).is_some() {
+            Progress::remove(self.txn, table, index.id)?;
+        }
+        self.discard_index(table, &index)?;
         remove(self.txn, &table.name_of_part(&index.name))
     }
 
@@ -222,9 +267,10 @@ impl Change<'_> {
         let wanted = columns(&table.indexes[position]);
         let mut primary = table.primary_key.clone();
         primary.sort_unstable();
-        let others = table.indexes.iter().enumerate().filter(|(other, index)| *other != position && index.unique);
+        let others =
+            table.indexes.iter().enumerate().filter(|(other, index)| *other != position && table.is_key(index));
         // Another key with the same columns can serve the foreign keys instead.
-        if !table.indexes[position].unique
+        if !table.is_key(&table.indexes[position])
             || primary == wanted
             || others.into_iter().any(|(_, index)| columns(index) == wanted)
         {

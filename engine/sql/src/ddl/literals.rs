@@ -4,6 +4,7 @@ use super::{Change, Result};
 use crate::catalog::{Caller, Object, put};
 use crate::error::{Error, Failure};
 use crate::names::quote;
+use crate::schema::Policy;
 use crate::system::Text;
 use crate::types::{DataType, Value};
 use engine_mvcc::Read;
@@ -61,6 +62,9 @@ impl Change<'_> {
                     table
                         .expressions_mut()
                         .try_for_each(|text| self.respell(text, Text::Expression(old), None, edit))?;
+                    for text in table.policies_mut().iter_mut().flat_map(Policy::conditions_mut) {
+                        self.respell(text, Text::Expression(old), None, edit)?;
+                    }
                     for (at, column) in table.columns.iter_mut().enumerate() {
                         column
                             .default

@@ -9,6 +9,9 @@ use crate::error::{Error, SqlState};
 use crate::executor::output::Output;
 use crate::names::{self, PUBLIC, QualifiedName, TEMPORARY};
 use crate::schema::Deferral;
+use crate::settings::Variables;
+use crate::settings::inbox::Subscription;
+use crate::settings::signals::Signal;
 use crate::syntax::ast::{Managed, Management, Name, ObjectKind, Part, Subject};
 use engine_mvcc::Read;
 
@@ -54,14 +57,18 @@ impl Change<'_> {
                 self.fill_schema(name, owner.as_deref(), objects)?;
             }
             Managed::CreateExtension(name) => self.create_extension(name, *is_optional)?,
-            Managed::Role { name, is_new, attributes, groups, has_password } => {
-                self.put_role(name, *is_new, attributes)?;
+            Managed::Role { name, is_new, attributes, groups, password } => {
+                // A password alone has rules of its own about who may change it.
+                if !attributes.is_empty() || password.is_none() {
+                    self.put_role(name, *is_new, attributes)?;
+                }
                 self.set_membership(groups, std::slice::from_ref(name), true)?;
-                if *has_password {
-                    self.notice("the password is not stored: the server does not authenticate its clients".into());
+                if let Some(password) = password {
+                    self.set_password(name, password)?;
                 }
             }
             Managed::Membership { groups, members, grants } => self.set_membership(groups, members, *grants)?,
+            Managed::Policy(change) => self.change_policy(change, *is_optional)?,
             Managed::Grant(grant) => self.grant(grant)?,
             Managed::Comment(subject, part, text) => self.comment(subject, part, text.clone())?,
             Managed::Owner(subject, role) => match self.must_subject(subject)? {
@@ -75,7 +82,16 @@ impl Change<'_> {
             Managed::Refresh { view, with_data } => self.refresh(view.clone(), *with_data)?,
             Managed::SetConstraints { names, defers } => self.set_constraints(names, *defers)?,
             Managed::SetUser(setting) => return self.set_user(setting).map(|()| Output::Set),
+            Managed::Listen(channel) => Signal::Subscribe(Subscription::Listen(channel.clone())).add(Some(self.txn))?,
+            Managed::Unlisten(which) => Signal::Subscribe(Subscription::Unlisten(which.clone())).add(Some(self.txn))?,
+            Managed::Notify { channel, payload } => Signal::notify(channel, payload)?.add(Some(self.txn))?,
+            Managed::AlterSystem(setting) => self.alter_system(setting)?,
             Managed::DiscardTemporary { of_others } => self.discard(*of_others)?,
+            Managed::DiscardOrphansOfNode(node) => self.discard_orphans_of(*node)?,
+            Managed::Estimate(prefixes) => return self.estimate(prefixes),
+            Managed::Vacuum { tables, is_full, analyzes, is_in_routine } => {
+                self.vacuum(tables, *is_full, *analyzes, *is_in_routine)?;
+            }
             Managed::Maintain { objects, analyzes } => self.maintain(objects, *analyzes)?,
         }
         Ok(if tag == "ALTER TABLE" { Output::AlterTable } else { Output::Define { tag: tag.clone() } })
@@ -199,6 +215,11 @@ impl Change<'_> {
                 trigger.ok_or_else(|| missing("trigger", &Name::new(name)))?.comment = text;
                 return put_table(self.txn, table);
             }
+            (Part::Policy(name), Object::Table(mut table)) => {
+                let position = super::policy::position(&table, name)?;
+                table.policies_mut()[position].comment = text;
+                return put_table(self.txn, table);
+            }
             (Part::Whole, _) => None,
             (Part::Column(name), Object::Table(table)) => Some(table.column_position(name)?),
             (Part::Column(name), Object::View(view)) => Some(
@@ -286,13 +307,27 @@ impl Change<'_> {
         })
     }
 
-    fn maintain(&mut self, objects: &[Name], analyzes: bool) -> Result<()> {
+    fn discard_orphans_of(&mut self, node: u8) -> Result<()> {
+        self.session().require_superuser("DISCARD ORPHANED TEMP")?;
+        let inputs = self.environment.variables.and_then(Variables::inputs);
+        self.drop_all(&|name, _| {
+            let number = name.schema.strip_prefix(TEMPORARY).and_then(|rest| rest.strip_prefix('_')?.parse().ok());
+            number.zip(inputs).is_some_and(|(number, inputs)| inputs.is_orphan_of(node, number))
+        })
+    }
+
+    /// The full names of the tables.
+    pub(super) fn maintained(&self, objects: &[Name]) -> Result<Vec<Name>> {
         let find = |name: &Name| {
             Ok(Name::of(
                 &self.must_subject(&Subject { kind: ObjectKind::Table, name: name.clone(), arguments: None })?.name,
             ))
         };
-        let objects = objects.iter().map(find).collect::<Result<Vec<_>>>()?;
+        objects.iter().map(find).collect()
+    }
+
+    pub(super) fn maintain(&mut self, objects: &[Name], analyzes: bool) -> Result<()> {
+        let objects = self.maintained(objects)?;
         if analyzes {
             return self.analyze(&objects);
         }

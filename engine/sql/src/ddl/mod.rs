@@ -3,28 +3,34 @@
 //! A schema change consists of ordinary writes, so it commits or fails with its transaction. It writes the definition
 //! of the table, which every statement on the table reads with validation. Where it depends on the rows, it reads all
 //! of them with validation. It therefore conflicts with every concurrent transaction on the table, and one of the two
-//! waits, or fails if it takes no locks.
+//! waits, or fails if it takes no locks. CREATE INDEX spares readers, and with [CONCURRENTLY](concurrent) writers too.
 
 mod alter;
+pub(crate) mod concurrent;
 mod constraints;
 mod copy;
 mod create;
 mod drop;
+pub(crate) mod estimate;
 mod index;
 mod literals;
 mod manage;
 mod passes;
+mod password;
+mod policy;
+mod policy_texts;
 mod rename;
 mod resolve;
 mod roles;
 mod routine;
+mod rows;
 mod schema_objects;
 mod sequence;
+mod system;
 mod trigger;
 mod types;
+mod vacuum;
 mod views;
-
-use std::ops::Bound;
 
 use crate::binder::{Binder, Target};
 use crate::catalog::{Catalog, Object, Properties, Statistics, next_table, remove};
@@ -40,12 +46,10 @@ use crate::schema::Table;
 use crate::settings::Options;
 use crate::syntax::ast::{self, Node};
 use crate::types::Dialect;
-use engine_mvcc::{Read, Transaction};
-use engine_storage::encoding::value;
-use engine_storage::{KeyRange, Pair};
+use engine_mvcc::Transaction;
 
 knob! {
-    /// How many bytes of rows or index entries a schema change reads at once.
+    /// How many bytes of keys a schema change sorts or deletes at once.
     PART = "ddl.memory", 8 << 20, at least 0
 }
 
@@ -92,7 +96,8 @@ pub fn before_commit(txn: &mut dyn Transaction) -> Result<()> {
     catch_panic(|| {
         deferred::check(&[], txn)?;
         for at in 0..txn.notes().len() {
-            if let Note::Drop(table) = value::deserialize(&txn.notes()[at])? {
+            let note = Note::read(&txn.notes()[at])?;
+            if let Some(Note::Drop(table)) = note {
                 drop_at_commit(table, txn)?;
             }
         }
@@ -118,6 +123,17 @@ impl Change<'_> {
     /// The catalog with the search path and the user of the session.
     fn session(&self) -> Catalog<'_> {
         Catalog::of_session(&*self.txn, self.environment.variables)
+    }
+
+    /// Does a part of the change as the owner of a table. The owner's routines must not get the rights of a superuser who only
+    /// maintains the table.
+    fn as_owner_of<T>(&mut self, table: u32, part: impl FnOnce(&mut Change<'_>) -> Result<T>) -> Result<T> {
+        let mut variables = self.environment.variables().into_owned();
+        variables.lookup_mut().definer = Some(self.catalog().properties(table)?.owner);
+        part(&mut Change {
+            txn: self.txn,
+            environment: Environment { variables: Some(&variables), ..self.environment },
+        })
     }
 
     fn notice(&self, text: String) {
@@ -242,36 +258,6 @@ impl Change<'_> {
         Ok(target)
     }
 
-    /// Deletes all keys in a range.
-    fn clear(&mut self, range: KeyRange) -> Result<()> {
-        self.for_each_pair(range, |txn, (key, _)| Ok(txn.delete(key)?))
-    }
-
-    /// Reads a range in parts, and lets `write` use the transaction in between. It must not add keys to the range.
-    fn for_each_pair(
-        &mut self,
-        (mut start, end): KeyRange,
-        mut write: impl FnMut(&mut dyn Transaction, Pair) -> Result<()>,
-    ) -> Result<()> {
-        let most = PART.get();
-        loop {
-            let (mut pairs, mut size) = (Vec::new(), 0);
-            // Validated at commit, so that a concurrent insert into the range is not missed.
-            for pair in self.txn.scan((start, end.clone()), Read::Constraint)? {
-                let (key, value) = pair?;
-                size += size_of::<Pair>() + key.len() + value.len();
-                pairs.push((key, value));
-                if size > most {
-                    break;
-                }
-            }
-            let last = pairs.last().filter(|_| size > most).map(|(key, _)| key.clone());
-            pairs.into_iter().try_for_each(|pair| write(self.txn, pair))?;
-            let Some(last) = last else { return Ok(()) };
-            start = Bound::Excluded(last);
-        }
-    }
-
     fn analyze(&mut self, names: &[ast::Name]) -> Result<()> {
         let tables: Vec<Table> = if names.is_empty() {
             let objects = self.catalog().objects(self.catalog().to_show())?;
@@ -284,7 +270,10 @@ impl Change<'_> {
             names.iter().map(|name| self.table(name)).collect::<Result<_>>()?
         };
         for table in &tables {
-            Statistics::collect(self.txn, table)?;
+            let context = self.context();
+            let statistics = Statistics::of(&*self.txn, table, |length| context.count_row(length))?;
+            drop(context);
+            statistics.put(self.txn, table.id)?;
         }
         Ok(())
     }

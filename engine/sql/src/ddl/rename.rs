@@ -8,7 +8,7 @@ use crate::binder::Rename;
 use crate::catalog::{Object, put, remove};
 use crate::dml::deferred;
 use crate::names::QualifiedName;
-use crate::schema::Table;
+use crate::schema::{Policy, Table};
 use crate::system::Text;
 use crate::types::Dialect;
 use engine_mvcc::Read;
@@ -34,11 +34,12 @@ impl Change<'_> {
 
     pub(super) fn rename_all(&mut self, rename: Rename<'_>) -> Result<()> {
         // All texts are bound before the first name changes.
-        let mut changed = Vec::new();
+        let (mut changed, mut moved) = (Vec::new(), Vec::new());
         for (name, old) in self.catalog().objects(Read::Schema)? {
             // A deferred violation knows its table by name.
-            if let (Object::Table(table), Some(_)) = (&old, rename(&name)) {
+            if let (Object::Table(table), Some(to)) = (&old, rename(&name)) {
                 deferred::check_table(table, self.txn)?;
+                moved.push((self.conditions_to_move(table, &to)?, name.clone(), to));
             }
             let new = self.renamed(old.clone(), rename)?;
             if new != old || rename(&name).is_some() {
@@ -58,6 +59,7 @@ impl Change<'_> {
                 put(self.txn, &name, object)?;
             }
         }
+        moved.iter().try_for_each(|(conditions, from, to)| self.follow_name(conditions, &from.name, &to.name))?;
         // A text may still need an old name, as in `table.column`.
         changed.iter().try_for_each(|(_, object)| self.bind_texts(object))
     }
@@ -101,6 +103,7 @@ impl Change<'_> {
         let binder = self.binder(&catalog).with_dialect(table.dialect);
         let in_text = |text: &mut String| binder.rename_in(text, Text::Expression(&old), rename).map(|new| *text = new);
         table.expressions_mut().try_for_each(in_text)?;
+        table.policies_mut().iter_mut().flat_map(Policy::conditions_mut).try_for_each(in_text)?;
         table.columns.iter_mut().flat_map(|column| &mut column.default).try_for_each(in_text)?;
         if let Some(view) = &mut table.extras.view {
             let mut shapes = view.relations();

@@ -22,7 +22,7 @@ fn privileges_of(object: &Object) -> (&'static [Privilege], Option<Privilege>) {
 }
 
 impl Change<'_> {
-    fn role(&self, name: &str) -> Result<Role> {
+    pub(super) fn role(&self, name: &str) -> Result<Role> {
         match name {
             "current_user" | "current_role" => self.session().user(),
             "session_user" => self.session().session_user(),
@@ -40,7 +40,7 @@ impl Change<'_> {
     }
 
     /// The number of a role that an object will refer to. Writing the role makes a concurrent DROP ROLE conflict.
-    fn keep_role(&mut self, name: &str) -> Result<u32> {
+    pub(super) fn keep_role(&mut self, name: &str) -> Result<u32> {
         let role = self.role(name)?;
         if role.id != 0 {
             role.put(self.txn)?;
@@ -84,7 +84,10 @@ impl Change<'_> {
         if if_exists && self.catalog().role(name)?.is_none() {
             return Ok(());
         }
-        let Role { id, name, .. } = self.stored_role(name)?;
+        let role = self.stored_role(name)?;
+        role.delete_password(self.txn)?;
+        self.check_no_policy_for(&role)?;
+        let Role { id, name, .. } = role;
         if [self.session().user()?.id, self.session().session_user()?.id].contains(&id) {
             let error = Error::new(SqlState::OBJECT_IN_USE, format!("role {name:?} is the user of this session"));
             return Err(error.with_hint("drop it as another user").into());

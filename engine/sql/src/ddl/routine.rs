@@ -6,11 +6,11 @@
 use super::drop::dependent;
 use super::{Change, Result};
 use crate::binder::Rename;
-use crate::catalog::{Object, Properties, View, put, remove};
+use crate::catalog::{Object, Properties, Referent, View, put, remove};
 use crate::error::{Error, SqlState, fail};
 use crate::executor::output::Output;
 use crate::names::QualifiedName;
-use crate::schema::{Attributes, Declared, Language, Parameter, ParameterMode, Routine, Table};
+use crate::schema::{Attributes, Declared, Language, Parameter, ParameterMode, Policy, Routine, Table};
 use crate::syntax::ast::{Attribute, CreateRoutine, ObjectKind, RoutineAction, RoutineChange, Setting, Subject};
 use crate::syntax::parse_expression;
 use crate::system::Text;
@@ -91,7 +91,8 @@ impl Change<'_> {
     fn create_routine(&mut self, create: &CreateRoutine, is_procedure: bool, replaces: bool) -> Result<()> {
         let name = QualifiedName::of_routine(&self.session().place(&create.name)?.schema, &create.name.name);
         let mut routine = self.definition(create, is_procedure)?;
-        routine.id = match self.overloads(&name)?.iter().find(|old| old.signature().eq(routine.signature())) {
+        let overloads = self.overloads(&name)?;
+        routine.id = match overloads.iter().find(|old| old.signature().eq(routine.signature())) {
             None => self.new_id()?,
             Some(old) if replaces => {
                 self.session().require_owner(old.id, &name)?;
@@ -106,6 +107,9 @@ impl Change<'_> {
         };
         // It is stored first, because its body may call it.
         self.put_routine(&name, routine.id, Some(routine.clone()))?;
+        if !overloads.is_empty() && overloads.iter().all(|old| old.id != routine.id) {
+            self.check_new_overload(&name, &routine)?;
+        }
         self.bind(|binder| binder.check_defaults(&routine))?;
         let checks = Value::from(self.environment.variables().text("check_function_bodies"));
         if checks.cast(DataType::Boolean) == Ok(false.into()) {
@@ -183,13 +187,15 @@ impl Change<'_> {
 
     /// Drops the routines whose signatures have an object as a type; without `cascade`, fails if there are any.
     pub(super) fn drop_routines_of_type(&mut self, object: &QualifiedName, cascade: bool) -> Result<()> {
-        let enumeration =
-            if let Some(Object::Enum(id)) = self.object(object)? { Some(DataType::Enum(id)) } else { None };
+        let (enumeration, referent) = match self.object(object)? {
+            Some(Object::Enum(id)) => (Some(DataType::Enum(id)), Referent::Id(id)),
+            _ => (None, Referent::Name(object.clone())),
+        };
         let is_it = |declared: &mut Declared| match declared {
             Declared::Plain(datatype) => Some(datatype.element()) == enumeration,
             other => other.name_mut().is_some_and(|name| name == object),
         };
-        for (name, found) in self.catalog().objects(Read::Schema)? {
+        for (name, found) in self.catalog().referrers(&referent, Read::Schema)? {
             let Object::Routines(mut all) = found else { continue };
             all.retain_mut(|routine| routine.types_mut().any(is_it));
             if !cascade && !all.is_empty() {
@@ -225,7 +231,7 @@ impl Change<'_> {
         views.iter().try_for_each(|view| if cascade { self.drop_with_dependents(view) } else { is_in_use(view) })
     }
 
-    fn calls(&self, text: &str, kind: Text<'_>, dialect: Dialect, routine: &Routine) -> Result<bool> {
+    pub(super) fn calls(&self, text: &str, kind: Text<'_>, dialect: Dialect, routine: &Routine) -> Result<bool> {
         let catalog = self.catalog();
         let binder = self.binder(&catalog).with_dialect(dialect);
         binder.rename_in(text, kind, &|_| None)?;
@@ -235,7 +241,9 @@ impl Change<'_> {
     /// Removes the parts of a table that call a routine. Returns whether there are any.
     fn release(&mut self, table: &mut Table, name: &QualifiedName, routine: &Routine) -> Result<bool> {
         let (old, mut callers) = (table.clone(), Vec::new());
-        for text in table.expressions_mut().map(|text| &*text).chain(old.columns.iter().flat_map(|own| &own.default)) {
+        let others = old.columns.iter().flat_map(|own| &own.default);
+        let others = others.chain(old.policies().iter().flat_map(Policy::conditions));
+        for text in table.expressions_mut().map(|text| &*text).chain(others) {
             callers.extend(self.calls(text, Text::Expression(&old), old.dialect, routine)?.then(|| text.clone()));
         }
         let (calls, is_trigger) = (|text: &String| callers.contains(text), routine.returns == Some(Declared::Trigger));
@@ -244,6 +252,7 @@ impl Change<'_> {
             .triggers
             .retain(|own| !(is_trigger && own.function_name() == *name || own.condition.iter().any(calls)));
         table.checks.retain(|check| !calls(&check.condition));
+        table.policies_mut().retain(|policy| !policy.conditions().any(calls));
         for (at, column) in old.columns.iter().enumerate() {
             table.columns[at].default.take_if(|text| calls(text));
             if !column.dropped && table.extras.generated.get(&at).is_some_and(calls) {

@@ -1,14 +1,14 @@
 //! Creates and changes sequences, also those of SERIAL and identity columns.
 
 use super::{Change, Result};
+use crate::catalog::referrers::drawn_sequence;
 use crate::catalog::{Caller, Object, put, put_table};
 use crate::error::{Error, SqlState};
 use crate::names::{QualifiedName, quote};
 use crate::schema::sequence::{Sequence, Steps};
 use crate::schema::{Column, Identity, Table};
-use crate::syntax::ast::{self, Expr, SequenceOption};
-use crate::syntax::parse_expression;
-use crate::types::{DataType, Value};
+use crate::syntax::ast::{self, SequenceOption};
+use crate::types::DataType;
 
 fn invalid<T>(message: impl Into<String>) -> Result<T> {
     Err(Error::new(SqlState::INVALID_PARAMETER_VALUE, message).into())
@@ -26,21 +26,8 @@ pub(super) fn mentions(text: &str, QualifiedName { name, .. }: &QualifiedName) -
 
 /// Whether the default of a column is the next value of a sequence.
 pub(super) fn draws_from(column: &Column, sequence: &QualifiedName) -> bool {
-    let Some(Ok(Expr::Call(mut call))) =
-        column.default.as_deref().filter(|text| mentions(text, sequence)).map(parse_expression)
-    else {
-        return false;
-    };
-    while call.name == "nextval" || call.name == "regclass" {
-        match call.args.pop() {
-            Some(Expr::Call(inner)) => call = inner,
-            Some(Expr::Literal(Value::Text(name))) => {
-                return QualifiedName::from_sql(&name) == *sequence;
-            }
-            _ => break,
-        }
-    }
-    false
+    column.default.as_deref().is_some_and(|text| mentions(text, sequence))
+        && drawn_sequence(column).is_some_and(|drawn| drawn == *sequence)
 }
 
 pub(super) fn identity_column(table: &Table, name: &str) -> Result<usize> {

@@ -9,6 +9,7 @@ use crate::binder::TSVECTOR_TRIGGER;
 use crate::catalog::put_table;
 use crate::dml::Writing;
 use crate::error::{Error, SqlState, fail};
+use crate::locking::{claim_placement, unclaimed};
 use crate::names::{self, QualifiedName};
 use crate::schema::{Event, Privilege, Table, Trigger};
 use crate::syntax::ast::{Name, ObjectKind};
@@ -138,14 +139,27 @@ impl Change<'_> {
     }
 
     /// Deletes all rows of some tables, between their TRUNCATE triggers.
-    pub(super) fn clear_tables(&mut self, tables: &[Table]) -> Result<()> {
+    pub(super) fn clear_tables(&mut self, tables: &[Table], is_in_routine: bool) -> Result<()> {
         let armed = tables.iter().filter(|table| !table.extras.triggers.is_empty());
         let targets = armed.map(|table| self.bind(|binder| binder.written(Arc::new(table.clone()))));
         let targets = targets.collect::<Result<Vec<_>>>()?;
         let mut writing = Writing::new(self.txn, &[], self.environment);
         targets.iter().try_for_each(|target| writing.begin(target, Event::Truncate, &[]))?;
-        let mut change = Change { txn: writing.txn, environment: self.environment };
-        tables.iter().try_for_each(|table| change.clear(table.whole_range()))?;
+        for table in tables {
+            let mut change = Change { txn: writing.txn, environment: self.environment };
+            // A trigger may have changed it, and the statement may name it twice.
+            let before = change.table_named(&table.qualified_name())?;
+            if is_in_routine {
+                // The statement that has called the routine may go on to write under the present prefix.
+                change.delete_rows(&before)?;
+            } else if change.discard_table(&before)? {
+                let mut after = before.clone();
+                after.next_generation()?;
+                writing.redefine(&before, &after);
+                claim_placement(writing.txn, &after);
+                unclaimed(writing.txn, |txn| put_table(txn, after))?;
+            }
+        }
         writing.finish()
     }
 }

@@ -6,7 +6,7 @@ use super::constraints::must_have;
 use super::drop::dependent;
 use super::sequence::{draws_from, mentions};
 use super::{Change, Result};
-use crate::catalog::{Enumeration, Object, Statistics, View, put, put_table};
+use crate::catalog::{Enumeration, Object, Referent, Statistics, View, put, put_table};
 use crate::error::{Error, Failure, SqlState};
 use crate::names::QualifiedName;
 use crate::schema::{Column, Table};
@@ -152,8 +152,13 @@ impl Change<'_> {
 
     /// The names of the tables with a column that needs an object.
     pub(super) fn users(&self, object: &Object) -> Result<Vec<QualifiedName>> {
-        let all = self.catalog().objects(Read::Schema)?.into_iter();
-        let users = all.filter(
+        let all = match object {
+            Object::Sequence(sequence) => {
+                self.catalog().referrers(&Referent::Name(sequence.name.clone()), Read::Schema)
+            }
+            _ => self.catalog().objects(Read::Schema),
+        };
+        let users = all?.into_iter().filter(
             |(_, user)| matches!(user, Object::Table(table) if table.columns.iter().any(|column| uses(column, object))),
         );
         Ok(users.map(|(name, _)| name).collect())
@@ -171,8 +176,8 @@ impl Change<'_> {
         })?;
         of.put(self.txn)?;
         for name in self.users(&Object::Enum(id))? {
-            let table = self.table_named(&name)?;
-            self.rewrite(&table, &table, |row, _| {
+            let mut table = self.table_named(&name)?;
+            self.rewrite(&table.clone(), &mut table, |row, _| {
                 for value in row {
                     relabel(value, &of.labels[position]);
                 }
@@ -251,6 +256,9 @@ impl Change<'_> {
     pub(super) fn check_texts(&mut self, gone: &ast::Name, cascades: bool) -> Result<()> {
         let objects = self.catalog().objects(Read::Schema)?;
         for (name, mut object) in objects {
+            if let Object::Table(table) = &mut object {
+                self.release_policies(table, &gone.resolved(), cascades)?;
+            }
             if !mentions(&texts_of(object.clone()), &gone.resolved()) {
                 continue;
             }

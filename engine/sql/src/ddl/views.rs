@@ -1,5 +1,6 @@
 //! Keeps views valid. They are stored as texts, so a change of their tables could break them, or give them another meaning.
 
+use super::policy_texts::Condition;
 use super::{Change, Result};
 use crate::algebra::Expr;
 use crate::catalog::{Object, View, put};
@@ -11,10 +12,17 @@ use crate::types::DataType;
 /// The types of a view's results, and how many names belong to enclosing queries. A name that its own table loses moves there.
 type Meaning = (Vec<Option<DataType>>, usize);
 
+/// The texts that read a table, as they were before a change.
+pub(super) struct Meanings {
+    views: Vec<(QualifiedName, Meaning)>,
+    /// Those of policies.
+    pub conditions: Vec<Condition>,
+}
+
 impl Change<'_> {
-    /// The views that read a table, with their meanings.
-    pub(super) fn meanings(&self, table: &QualifiedName) -> Result<Vec<(QualifiedName, Meaning)>> {
-        let mut all = Vec::new();
+    /// The views and policies that read a table, with their meanings.
+    pub(super) fn meanings(&self, table: &QualifiedName) -> Result<Meanings> {
+        let (mut all, with_policies) = (Vec::new(), self.catalog().with_policies()?);
         for view in self.catalog().dependents(table)? {
             let query = match self.bind(|binder| binder.view(&view)) {
                 Err(Failure::Sql(_)) => continue,
@@ -31,21 +39,22 @@ impl Change<'_> {
                 query.columns.iter().filter(|_| self.is_postgres()).map(|column| column.datatype.map(DataType::widest));
             all.push((view.name, (types.collect(), outer)));
         }
-        Ok(all)
+        Ok(Meanings { views: all, conditions: self.conditions_on(table, &with_policies)? })
     }
 
-    /// Like [`Change::check_views`], also for views whose meanings have changed.
+    /// Like [`Change::check_views`], also for views and policies whose meanings have changed.
     pub(super) fn keep_meanings(
         &mut self,
         table: &QualifiedName,
-        before: &[(QualifiedName, Meaning)],
+        Meanings { views: before, conditions }: &Meanings,
         cascades: bool,
     ) -> Result<()> {
+        self.keep_conditions(conditions, cascades)?;
         if before.is_empty() {
             return Ok(());
         }
         self.check_views(table, cascades)?;
-        for (view, _) in self.meanings(table)?.into_iter().filter(|now| !before.contains(now)) {
+        for (view, _) in self.meanings(table)?.views.into_iter().filter(|now| !before.contains(now)) {
             if !cascades {
                 return Err(Error::new(
                     SqlState::DEPENDENT_OBJECTS,
@@ -80,6 +89,7 @@ impl Change<'_> {
             .clone_from(to);
         let before = self.meanings(&view.name)?;
         put(self.txn, &alter.table.resolved(), Object::View(view))?;
+        self.follow_name(&before.conditions, from, to)?;
         self.keep_meanings(&alter.table.resolved(), &before, false)
     }
 

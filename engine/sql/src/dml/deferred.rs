@@ -10,6 +10,7 @@ use crate::catalog::Catalog;
 use crate::error::{Error, Failure};
 use crate::names::QualifiedName;
 use crate::schema::{Deferral, Index, Table};
+use crate::settings::signals::Signal;
 use crate::types::Value;
 use engine_mvcc::Transaction;
 use engine_storage::encoding::value;
@@ -28,9 +29,16 @@ pub(crate) enum Note {
     },
     /// The number of a table with ON COMMIT DROP.
     Drop(u32),
+    /// The transaction is a step of its statement, and not the last one.
+    Step,
 }
 
 impl Note {
+    /// `None` for the note of a [`Signal`].
+    pub fn read(note: &[u8]) -> Result<Option<Self>> {
+        Ok(if Signal::is_one(note) { None } else { Some(value::deserialize(note)?) })
+    }
+
     pub fn add(&self, txn: &mut dyn Transaction) -> Result<()> {
         if txn.note(value::serialize(self)?) {
             Ok(())
@@ -67,7 +75,12 @@ pub(super) fn postpone(
 }
 
 /// The error if several rows have these values in the index of a deferrable UNIQUE constraint.
-pub fn duplicate(table: &Table, index: &Index, values: &[Value], txn: &dyn Transaction) -> Result<Option<Failure>> {
+pub(super) fn duplicate(
+    table: &Table,
+    index: &Index,
+    values: &[Value],
+    txn: &dyn Transaction,
+) -> Result<Option<Failure>> {
     if values.contains(&Value::Null) {
         return Ok(None);
     }
@@ -81,7 +94,7 @@ pub fn duplicate(table: &Table, index: &Index, values: &[Value], txn: &dyn Trans
 pub(crate) fn check(names: &[String], txn: &dyn Transaction) -> Result<()> {
     let catalog = Catalog::new(txn);
     for note in &*txn.notes() {
-        let Note::Violation { table, constraint, values } = value::deserialize(note)? else { continue };
+        let Some(Note::Violation { table, constraint, values }) = Note::read(note)? else { continue };
         let Some(table) = catalog.table(&table)?.filter(|_| names.is_empty() || names.contains(&constraint)) else {
             continue;
         };

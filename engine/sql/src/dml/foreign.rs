@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 use std::sync::Arc;
 
-use super::write::{Change, key_detail};
+use super::write::{Change, key_detail, shown_values};
 use super::{Writing, deferred};
 use crate::algebra::{Access, Binary, Expr, KeyRange, Node, Scan};
 use crate::binder::{Binder, Target};
@@ -356,7 +356,7 @@ fn missing_table(name: &QualifiedName) -> Failure {
 }
 
 fn still_referred_to(parent: &Table, child: &Table, key: &ForeignKey, values: &[Value]) -> Failure {
-    let values: Vec<String> = values.iter().map(ToString::to_string).collect();
+    let values = shown_values(parent, values);
     let message = format!(
         "the row ({}) of table {:?} is still referenced by foreign key constraint {:?} of table {:?}",
         values.join(", "),
@@ -374,7 +374,7 @@ fn still_referred_to(parent: &Table, child: &Table, key: &ForeignKey, values: &[
 /// The error for a reference to a row that does not exist.
 pub(crate) fn violation(table: &Table, key: &ForeignKey, values: &[Value], parent: &Table) -> Failure {
     let names: Vec<&str> = key.columns.iter().map(|&column| table.columns[column].name.as_str()).collect();
-    let values: Vec<String> = values.iter().map(ToString::to_string).collect();
+    let values = shown_values(table, values);
     let message = format!(
         "table {:?} violates foreign key constraint {:?}: ({}) = ({}) is not present in table {:?}",
         table.qualified_name(),
@@ -393,8 +393,14 @@ pub(crate) fn violation(table: &Table, key: &ForeignKey, values: &[Value], paren
 /// Whether a row has these values in its primary key or a unique index. `columns` may be in another order than the
 /// key's.
 pub(crate) fn has_key(table: &Table, columns: &[usize], values: &[Value], txn: &dyn Transaction) -> Result<bool> {
+    let Some(key) = constraint_key(table, columns, values)? else { return Ok(false) };
+    Ok(txn.exists(&key)?)
+}
+
+/// The storage key that [`has_key`] looks for. `None` if a value is NULL.
+pub(crate) fn constraint_key(table: &Table, columns: &[usize], values: &[Value]) -> Result<Option<Vec<u8>>> {
     if values.contains(&Value::Null) {
-        return Ok(false);
+        return Ok(None);
     }
     let mut row: Row = vec![Value::Null; table.columns.len()];
     for (&column, value) in columns.iter().zip(values) {
@@ -402,14 +408,13 @@ pub(crate) fn has_key(table: &Table, columns: &[usize], values: &[Value], txn: &
     }
     let same = |others: &[usize]| others.len() == columns.len() && others.iter().all(|other| columns.contains(other));
     if !table.primary_key.is_empty() && same(&table.primary_key) {
-        let key = table.row_key(&RowKey::of(table, &row));
-        return Ok(txn.exists(&key)?);
+        return Ok(Some(table.row_key(&RowKey::of(table, &row))));
     }
-    for index in table.indexes.iter().filter(|index| index.unique) {
+    for index in table.indexes.iter().filter(|index| table.is_key(index)) {
         let by: Vec<usize> = index.columns.iter().map(|by| by.column).collect();
         if same(&by) {
             let (key, _) = table.index_entry(index, &row, &RowKey::number(&[]));
-            return Ok(txn.exists(&key)?);
+            return Ok(Some(key));
         }
     }
     let message = format!("a foreign key refers to columns of table {:?} that are no key", table.qualified_name());
@@ -440,6 +445,7 @@ pub(crate) fn matching(
     let (index, prefix) = match prefix_of(table.primary_key.clone()) {
         Some(prefix) => (None, prefix),
         None => (0..table.indexes.len())
+            .filter(|&position| table.can_read(&table.indexes[position]))
             .find_map(|position| by_index(position).map(|prefix| (Some(position), prefix)))
             .unwrap_or_default(),
     };

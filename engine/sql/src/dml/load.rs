@@ -32,9 +32,8 @@ pub(crate) fn load(load: &Load, writing: &mut Writing<'_>) -> Result<u64> {
         })?;
         for row in rows {
             let change = Change { key: RowKey::number(&[]), old: None, new: Some(row) };
-            let written =
-                writing.write(&load.target, change).map_err(|failure| at(failure, load, line_of(done), None))?;
-            count += u64::from(written.is_some());
+            let written = writing.write_all(&load.target, vec![change]);
+            count += written.map_err(|failure| at(failure, load, line_of(done), None))?;
             done += 1;
         }
     }
@@ -44,10 +43,11 @@ pub(crate) fn load(load: &Load, writing: &mut Writing<'_>) -> Result<u64> {
 /// Converts the given values to the types of their columns, and adds the defaults.
 fn complete(load: &Load, given: &[Value], line: i64, context: &Context<'_>) -> Result<Row> {
     context.step(1)?;
-    let values = load.exprs.iter().enumerate().map(|(column, expr)| {
-        executor::evaluate(expr, given, context).map_err(|failure| at(failure, load, line, Some(column)))
-    });
-    values.collect()
+    let mut row = Row::with_capacity(load.exprs.len());
+    for (column, expr) in load.exprs.iter().enumerate() {
+        row.push(executor::evaluate(expr, given, context).map_err(|failure| at(failure, load, line, Some(column)))?);
+    }
+    Ok(row)
 }
 
 fn at(failure: Failure, load: &Load, line: i64, column: Option<usize>) -> Failure {

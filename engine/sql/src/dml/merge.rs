@@ -38,9 +38,15 @@ pub(crate) fn merge(Merge { target, source, clauses, columns }: &Merge, writing:
     };
     writing.with_rows(&target.table, source, |writing, rows| {
         let changes = rows.filter_map(|row| row.and_then(&mut change_for).transpose());
+        let admit = |writing: &mut Writing<'_>, change: Change| {
+            let event = if change.new.is_some() { Event::Update } else { Event::Delete };
+            change.old.iter().try_for_each(|old| writing.admit_old(target, event, old)).map(|()| change)
+        };
         if writing.is_watched() {
-            return changes.map(|change| Ok(u64::from(writing.write(target, change?)?.is_some()))).sum();
+            let write = |change: Result<Change>| admit(writing, change?).and_then(|one| writing.write(target, one));
+            return changes.map(write).map(|written| Ok(u64::from(written?.is_some()))).sum();
         }
-        writing.write_all(target, changes.collect::<Result<_>>()?)
+        let changes = changes.map(|change| admit(writing, change?)).collect::<Result<_>>()?;
+        writing.write_all(target, changes)
     })
 }

@@ -9,8 +9,10 @@
 
 pub(crate) mod deferred;
 mod foreign;
+pub(crate) mod hidden;
 mod load;
 mod merge;
+mod policy;
 mod trigger;
 mod write;
 mod writing;
@@ -29,10 +31,10 @@ use crate::schema::{Event, Row, Table};
 use crate::types::Value;
 use engine_mvcc::{Past, Read, Transaction};
 
-pub(crate) use foreign::{has_key, refers, violation};
+pub(crate) use foreign::{constraint_key, has_key, refers, violation};
 pub(crate) use load::load;
 pub(crate) use merge::merge;
-pub(crate) use write::{check_row, put_entry, put_row, rows_of};
+pub(crate) use write::{check_row, duplicate, put_row, rows_of};
 pub(crate) use writing::Writing;
 
 use foreign::References;
@@ -162,7 +164,7 @@ fn insert_rows(insert: &Insert, rows: impl Iterator<Item = Result<Row>>, writing
         let mut rows = [None, Some(row?)];
         let goes_on = target.triggers.is_none() || writing.before_row(&target.table, &mut rows)?;
         let (true, [_, Some(row)]) = (goes_on, rows) else { continue };
-        let row = writing.check_row(target, row)?;
+        let row = writing.check_row(target, Event::Insert, row)?;
         if let Some(conflict) = conflict
             && let Some((key, old)) = conflicting(&target.table, conflict, &row, writing.txn)?
         {
@@ -171,6 +173,8 @@ fn insert_rows(insert: &Insert, rows: impl Iterator<Item = Result<Row>>, writing
                 let message = "ON CONFLICT DO UPDATE cannot update the same row twice";
                 return Err(Error::new(SqlState::CARDINALITY_VIOLATION, message).into());
             }
+            // PostgreSQL evaluates WHERE first, which shows it a row that the user may not see.
+            writing.admit_old(target, Event::Update, &old)?;
             // The expressions read the existing row, then the proposed one (`excluded`).
             let both: Row = old.iter().chain(&row).cloned().collect();
             let new = writing.evaluate(start_of_update.as_mut(), |context| {
@@ -306,11 +310,12 @@ fn updates(
         for (&column, value) in columns.iter().zip(&mut rest) {
             new[column].set(value);
         }
-        let new = writing.check_row(target, new)?;
+        let new = writing.check_row(target, Event::Update, new)?;
         if returning.is_some() {
             written.push(new.iter().chain(rest).cloned().collect());
         }
         row.truncate(width);
+        writing.complete(target, Some(&mut row))?;
         changes.push(Change { key, old: Some(row), new: Some(new) });
     }
     Ok(changes)
@@ -339,6 +344,7 @@ pub(crate) fn delete(delete: &Delete, writing: &mut Writing<'_>) -> Result<Writt
                 returned.written.push(row[..width].iter().chain(&row[width + 1..]).cloned().collect());
             }
             row.truncate(width);
+            writing.complete(target, Some(&mut row))?;
             changes.push(Change { key, old: Some(row), new: None });
         }
         count += changes.len();

@@ -1,6 +1,7 @@
 //! Writes rows and their index entries, and checks all constraints except foreign keys.
 
 use super::References;
+use super::hidden::is_to_remove;
 use crate::binder::{Check, Target};
 use crate::error::{Error, Failure, Field, SqlState};
 use crate::executor;
@@ -15,7 +16,7 @@ type Result<T> = std::result::Result<T, Failure>;
 
 /// The longest text in a primary key or an index, in bytes. Stays below the storage layer's own limit even after
 /// encoding.
-const MAX_KEY: usize = 8 << 10;
+pub(super) const MAX_KEY: usize = 8 << 10;
 
 /// A row that is inserted, updated or deleted.
 pub(super) struct Change {
@@ -52,7 +53,7 @@ fn with_failing_row(error: Error, table: &Table, row: &Row, context: &executor::
     /// PostgreSQL shows as many characters of each value.
     const SHOWN_CHARACTERS: usize = 64;
     let (catalog, zone) = (context.caller().catalog()?, context.caller().zone()?);
-    if !catalog.permits(&catalog.user()?, Privilege::Select, table.id)? {
+    if table.has_row_security() || !catalog.permits(&catalog.user()?, Privilege::Select, table.id)? {
         return Ok(error);
     }
     let show = |value: &Value| {
@@ -101,7 +102,7 @@ fn constrain<'c>(target: &Target, row: &mut Row, context: &impl Fn() -> executor
 }
 
 #[inline]
-fn check_value(table: &Table, column: &Column, value: &mut Value) -> Result<()> {
+pub(super) fn check_value(table: &Table, column: &Column, value: &mut Value) -> Result<()> {
     match value {
         Value::Null if !column.nullable => {
             let message = format!(
@@ -135,7 +136,7 @@ pub(super) fn fit_length(value: &mut Value, column: &Column) -> Result<()> {
 }
 
 /// Checks the length of a value in a key.
-fn check_key(table: &Table, column: usize, row: &Row) -> Result<()> {
+pub(super) fn check_key(table: &Table, column: usize, row: &Row) -> Result<()> {
     if row[column].heap_size() > MAX_KEY {
         let (name, length) = (&table.columns[column].name, row[column].heap_size());
         let message =
@@ -180,13 +181,10 @@ pub(crate) fn put_row(table: &Table, row: &Row, txn: &mut dyn Transaction) -> Re
 }
 
 /// Inserts an index entry. Fails if it must be unique and exists.
-pub(crate) fn put_entry(
-    table: &Table,
-    index: &Index,
-    row: &Row,
-    key: &RowKey,
-    txn: &mut dyn Transaction,
-) -> Result<()> {
+fn put_entry(table: &Table, index: &Index, row: &Row, key: &RowKey, txn: &mut dyn Transaction) -> Result<()> {
+    if !table.belongs_into(index, row) {
+        return Ok(());
+    }
     let (entry, value) = table.index_entry(index, row, key);
     if is_alone(index, row) && txn.exists(&entry)? {
         let columns: Vec<usize> = index.columns.iter().map(|by| by.column).collect();
@@ -196,12 +194,12 @@ pub(crate) fn put_entry(
 }
 
 /// The error for a duplicate key.
-pub(super) fn duplicate(table: &Table, columns: &[usize], row: &Row, name: &str) -> Failure {
+pub(crate) fn duplicate(table: &Table, columns: &[usize], row: &Row, name: &str) -> Failure {
     let columns = &columns[..columns.len() - usize::from(table.options(name).is_partial)];
     let hidden = |column: usize| table.extras.generated.get(&column).filter(|_| table.columns[column].dropped);
     let names: Vec<&str> =
         columns.iter().map(|&column| hidden(column).unwrap_or(&table.columns[column].name).as_str()).collect();
-    let values: Vec<String> = columns.iter().map(|&column| row[column].to_string()).collect();
+    let values = shown_values(table, columns.iter().map(|&column| &row[column]));
     let detail = format!("{} already exists.", key_detail(table, columns, &values));
     let (names, values) = (names.join(", "), values.join(", "));
     let message = format!(
@@ -210,6 +208,11 @@ pub(super) fn duplicate(table: &Table, columns: &[usize], row: &Row, name: &str)
     );
     let error = Error::new(SqlState::UNIQUE_VIOLATION, message).with_constraint(&table.qualified_name(), name);
     error.with_field(Field::Detail, detail).into()
+}
+
+/// The values of a key for an error. Under row-level security they may come from a row that the user cannot see.
+pub(super) fn shown_values<'v>(table: &Table, values: impl IntoIterator<Item = &'v Value>) -> Vec<String> {
+    values.into_iter().map(|value| if table.has_row_security() { "hidden".into() } else { value.to_string() }).collect()
 }
 
 /// How the detail of an error about a key begins: `Key (a, b)=(1, 2)`. Frameworks take the columns from it.
@@ -254,6 +257,9 @@ pub(super) fn remove_old(table: &Table, changes: &[Change], txn: &mut dyn Transa
         for index in &table.indexes {
             let before = table.index_entry(index, old, key);
             if moved || new.as_ref().is_none_or(|new| table.index_entry(index, new, key) != before) {
+                if !is_to_remove(table, index, old, &before, txn)? {
+                    continue;
+                }
                 txn.delete(before.0)?;
                 // A unique index can be the target of a foreign key, which FOR KEY SHARE protects.
                 if let Some(mut claims) = txn.claims().filter(|claims| claims.implicit && index.unique) {

@@ -37,8 +37,8 @@ pub(crate) struct Writing<'a> {
     pub is_staged: bool,
     /// If it is interleaved, the state that its queries read.
     start: Option<Savepoint>,
-    /// The state that its CHECK constraints read, if one of them calls a routine.
-    start_of_checks: Option<Past>,
+    /// The state that its CHECK constraints and policies read, if one of them may read tables.
+    pub(super) start_of_checks: Option<Past>,
     /// The tables of an interleaved statement, whose definitions must not change.
     tables: Vec<Arc<Table>>,
     pub(super) references: References,
@@ -184,9 +184,17 @@ impl<'a> Writing<'a> {
         self.before_statement(target, event, columns)
     }
 
-    /// [`check_row`], where only a volatile function sees the writes of the statement.
+    /// Expects another definition of a table from now on, because the statement itself has stored that.
+    pub fn redefine(&mut self, before: &Table, after: &Table) {
+        self.tables.iter_mut().filter(|table| ***table == *before).for_each(|table| *table = Arc::new(after.clone()));
+    }
+
+    /// [`check_row`], where only a volatile function sees the writes of the statement. The policies come first.
     #[inline]
-    pub(super) fn check_row(&mut self, target: &Target, row: Row) -> Result<Row> {
+    pub(super) fn check_row(&mut self, target: &Target, event: Event, mut row: Row) -> Result<Row> {
+        if target.policies.is_some() {
+            self.admit_new(target, event, &mut row)?;
+        }
         let Some(start) = self.start_of_checks.as_mut().filter(|_| target.checks_call_routines) else {
             return check_row(target, row, || self.context());
         };
@@ -201,7 +209,8 @@ impl<'a> Writing<'a> {
         if self.is_staged && !self.is_stored(table, &key, rows[0].as_ref())? || !self.before_row(table, &mut rows)? {
             return Ok(None);
         }
-        rows[1] = rows[1].take().map(|new| self.check_row(target, new)).transpose()?;
+        let event = if rows[0].is_some() { Event::Update } else { Event::Insert };
+        rows[1] = rows[1].take().map(|new| self.check_row(target, event, new)).transpose()?;
         if !self.is_stored(table, &key, rows[0].as_ref())? {
             let message = format!(
                 "a trigger or function has changed a row of {:?} that its statement changes",
@@ -209,7 +218,8 @@ impl<'a> Writing<'a> {
             );
             return Err(Error::new(SqlState::TRIGGERED_DATA_CHANGE, message).with_hint("use an AFTER trigger").into());
         }
-        let old = if self.is_interleaved() { rows[0].clone() } else { rows[0].take() };
+        let mut old = if self.is_interleaved() { rows[0].clone() } else { rows[0].take() };
+        self.complete(target, old.as_mut())?;
         let change = Change { key: key.clone(), old, new: rows[1].clone() };
         let key = apply(table, vec![change], self.txn, &mut self.references)?.unwrap_or(key);
         self.after_row(table, &rows)?;
@@ -222,8 +232,10 @@ impl<'a> Writing<'a> {
         if self.is_interleaved() {
             return changes.into_iter().map(|change| Ok(u64::from(self.write(target, change)?.is_some()))).sum();
         }
-        for Change { new, .. } in &mut changes {
-            *new = new.take().map(|new| self.check_row(target, new)).transpose()?;
+        for Change { old, new, .. } in &mut changes {
+            let event = if old.is_some() { Event::Update } else { Event::Insert };
+            self.complete(target, old.as_mut())?;
+            *new = new.take().map(|new| self.check_row(target, event, new)).transpose()?;
         }
         let count = changes.len() as u64;
         apply(&target.table, changes, self.txn, &mut self.references).map(|_| count)

@@ -108,8 +108,14 @@ states! {
     NO_ACTIVE_TRANSACTION = b"25P01", "no_active_sql_transaction";
     /// The transaction has failed, and accepts nothing but its end.
     IN_FAILED_TRANSACTION = b"25P02", "in_failed_sql_transaction";
+    /// An open transaction has waited too long for its client.
+    IDLE_IN_TRANSACTION_TIMEOUT = b"25P03";
     /// There is no prepared statement with this name.
     INVALID_STATEMENT_NAME = b"26000";
+    /// The client may not log in, whatever its password.
+    INVALID_AUTHORIZATION_SPECIFICATION = b"28000", "invalid_authorization_specification";
+    /// The password is wrong, or the user is unknown.
+    INVALID_PASSWORD = b"28P01", "invalid_password";
     /// The object cannot be dropped or changed, because others depend on it.
     DEPENDENT_OBJECTS = b"2BP01", "dependent_objects_still_exist";
     /// There is no cursor or portal with this name.
@@ -184,18 +190,25 @@ states! {
     DISK_FULL = b"53100", "disk_full";
     /// The statement exceeds its memory limit.
     OUT_OF_MEMORY = b"53200", "out_of_memory";
+    TOO_MANY_CONNECTIONS = b"53300";
     /// The statement exceeds another limit of the implementation.
     PROGRAM_LIMIT_EXCEEDED = b"54000", "program_limit_exceeded";
     /// The statement is nested too deeply.
     STATEMENT_TOO_COMPLEX = b"54001", "statement_too_complex";
     /// The object is in use.
     OBJECT_IN_USE = b"55006", "object_in_use";
+    /// The setting cannot change in this way.
+    CANT_CHANGE_RUNTIME_PARAM = b"55P02", "cant_change_runtime_param";
     /// A lock is in use, and the statement does not wait for it any longer.
     LOCK_NOT_AVAILABLE = b"55P03", "lock_not_available";
     /// The statement needs the lock table before it can run. A session handles this, so its client never sees it.
     LOCKS_FIRST = b"55L01";
     /// Like [`SqlState::LOCKS_FIRST`], for values of a sequence.
     SEQUENCE_FIRST = b"55L02";
+    /// Like [`SqlState::LOCKS_FIRST`], for facts about the server.
+    FACTS_FIRST = b"55L03";
+    /// Like [`SqlState::LOCKS_FIRST`], for the work of VACUUM.
+    VACUUM_FIRST = b"55L09";
     /// The statement was cancelled, or exceeded its time limit.
     QUERY_CANCELED = b"57014", "query_canceled";
     /// The server or its node has stopped.
@@ -205,6 +218,8 @@ states! {
     SYSTEM_ERROR = b"58000";
     /// Reading or writing a temporary file failed.
     IO_ERROR = b"58030", "io_error";
+    /// A file with settings of the server is wrong.
+    CONFIG_FILE_ERROR = b"F0000", "config_file_error";
     /// The versions that the snapshot reads were garbage-collected.
     SNAPSHOT_TOO_OLD = b"72000", "snapshot_too_old";
     NO_ACTIVE_HANDLER = b"0Z002", "stacked_diagnostics_accessed_without_active_handler";
@@ -230,8 +245,6 @@ states! {
     INVALID_JSON_TEXT = b"22032", "invalid_json_text";
     RESTRICT_VIOLATION = b"23001", "restrict_violation";
     EXCLUSION_VIOLATION = b"23P01", "exclusion_violation";
-    INVALID_AUTHORIZATION_SPECIFICATION = b"28000", "invalid_authorization_specification";
-    INVALID_PASSWORD = b"28P01", "invalid_password";
     INVALID_TRANSACTION_TERMINATION = b"2D000", "invalid_transaction_termination";
     SYNTAX_ERROR_OR_ACCESS_RULE_VIOLATION = b"42000", "syntax_error_or_access_rule_violation";
     INVALID_NAME = b"42602", "invalid_name";
@@ -260,7 +273,7 @@ impl SqlState {
 
     /// Whether the session handles the state itself, and runs the statement again.
     pub(crate) fn is_of_session(self) -> bool {
-        matches!(self, Self::LOCKS_FIRST | Self::SEQUENCE_FIRST)
+        matches!(self, Self::LOCKS_FIRST | Self::SEQUENCE_FIRST | Self::FACTS_FIRST | Self::VACUUM_FIRST)
     }
 
     pub fn code(&self) -> &str {

@@ -17,7 +17,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use super::{Clock, Context};
 use crate::error::{Error, Failure, SqlState};
-use crate::settings::meter::Meter;
+use crate::settings::meter::{BYTES_PER_STEP, Meter};
 use crate::settings::{STEPS_PER_MILLISECOND, Settings, Variables};
 use crate::types::Value;
 
@@ -99,6 +99,14 @@ impl Context<'_> {
     #[inline]
     pub(super) fn touch_row(&self, length: usize) -> Result<(), Failure> {
         if length as u64 >= CHECKPOINT { self.touch(length) } else { Ok(()) }
+    }
+
+    /// Counts a row or an entry of so many bytes that a schema change reads or writes. That is work for the host and for the
+    /// timeout, but `max_steps` does not limit it: nobody can change the schema for fewer rows.
+    pub(crate) fn count_row(&self, length: usize) -> Result<(), Failure> {
+        self.budget.bytes.update(|bytes| bytes + BYTES_PER_STEP + length as u64);
+        // The context may end before its next checkpoint.
+        self.check_bytes()
     }
 
     /// Counts the work of a function. Its arguments count before it runs, so that a node never begins a long call

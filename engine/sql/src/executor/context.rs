@@ -185,6 +185,11 @@ impl<'a> Context<'a> {
         self.spill
     }
 
+    /// Whether both rows and writes can leave the memory. A statement gains nothing from one without the other.
+    pub(super) fn spills_writes(&self) -> bool {
+        self.spill.is_some() && self.txn.is_some_and(Transaction::can_spill)
+    }
+
     pub(super) fn out_of_memory(&self) -> Failure {
         let message = format!("the statement needs more than {} bytes of memory", self.settings.memory);
         Error::new(SqlState::OUT_OF_MEMORY, message).with_hint("raise work_mem, or ask for fewer rows").into()

@@ -18,6 +18,7 @@ use super::{Boxed, Context, Operator, Outer};
 use crate::algebra::{Expr, SortKey};
 use crate::error::{Failure, SqlState};
 use crate::types::Value;
+use engine_storage::Lent;
 
 /// A row to sort. `prefix` holds the part of the key that decides most comparisons, see [`Keys::prefixes`]; it is set
 /// just before sorting.
@@ -30,7 +31,7 @@ struct Entry {
 
 knob! {
     /// The most runs that one merge reads.
-    FAN_IN = "sort.fan_in", 64, at least 2
+    pub(super) FAN_IN = "sort.fan_in", 64, at least 2
 }
 
 /// Collects rows, then returns them sorted by their byte keys.
@@ -165,7 +166,7 @@ impl<'a> Sorter<'a> {
 }
 
 /// Appends a record of a run: the length of the key, the key, the row.
-fn record_into(bytes: &mut Vec<u8>, key: &[u8], row: impl FnOnce(&mut Vec<u8>)) {
+pub(super) fn record_into(bytes: &mut Vec<u8>, key: &[u8], row: impl FnOnce(&mut Vec<u8>)) {
     bytes.extend_from_slice(&(key.len() as u32).to_le_bytes());
     bytes.extend_from_slice(key);
     row(bytes);
@@ -238,7 +239,7 @@ pub(super) struct Merge {
 }
 
 impl Merge {
-    fn new(runs: impl Iterator<Item = File>, width: usize) -> Result<Self, Failure> {
+    pub fn new(runs: impl Iterator<Item = File>, width: usize) -> Result<Self, Failure> {
         let readers: Vec<Reader> = runs.map(|file| Reader::new(Rc::new(file))).collect();
         let mut merge = Self { width, readers, heads: BinaryHeap::new(), current: Head::default(), started: false };
         for run in 0..merge.readers.len() {
@@ -261,6 +262,11 @@ impl Merge {
         self.current.row.clear();
         self.current.row.extend_from_slice(row);
         Ok(true)
+    }
+
+    /// The key and the rest of the next record.
+    pub fn next_record(&mut self) -> Result<Option<Lent<'_>>, Failure> {
+        Ok(self.advance()?.then_some((&self.current.key[..], &self.current.row[..])))
     }
 
     /// Moves the next record in sort order to `current`. Returns false at the end.

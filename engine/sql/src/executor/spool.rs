@@ -9,6 +9,7 @@ use super::{Batch, Context, WANTED, open, values};
 use crate::algebra::Node;
 use crate::error::Failure;
 use crate::schema::Row;
+use crate::types::Value;
 
 knob! {
     /// More bytes of rows go to a file, if the transaction's writes can leave the memory too.
@@ -29,7 +30,7 @@ impl Spool {
         if let Node::Values { rows, .. } = node {
             return Ok(Self(Place::Memory(Some(values(rows, ctx)?))));
         }
-        let most = if ctx.spill().is_some() && ctx.txn()?.can_spill() { IN_MEMORY.get() } else { usize::MAX };
+        let most = if ctx.spills_writes() { IN_MEMORY.get() } else { usize::MAX };
         let (mut source, mut rows, mut size) = (open(node, ctx)?, Vec::new(), 0);
         while size <= most {
             let Some(batch) = source.next_batch()? else { return Ok(Self(Place::Memory(Some(rows)))) };
@@ -42,6 +43,24 @@ impl Spool {
             batch.iter().try_for_each(|row| writer.write_row(row))?;
         }
         Ok(Self::in_file(Rc::new(writer.finish()?), node.width()))
+    }
+
+    /// Like [`Spool::of`], for rows that no plan returns.
+    pub fn of_rows(
+        mut source: impl Iterator<Item = Result<Row, Failure>>,
+        width: usize,
+        ctx: &Context<'_>,
+    ) -> Result<Self, Failure> {
+        let most = if ctx.spills_writes() { IN_MEMORY.get() } else { usize::MAX };
+        let (mut rows, mut size) = (Vec::new(), 0);
+        while size <= most {
+            let Some(row) = source.next().transpose()? else { return Ok(Self(Place::Memory(Some(rows)))) };
+            size += size_of::<Row>() + size_of_val(&row[..]) + row.iter().map(Value::heap_size).sum::<usize>();
+            rows.push(row);
+        }
+        let mut writer = Writer::new(ctx)?;
+        rows.into_iter().map(Ok).chain(source).try_for_each(|row| writer.write_row(&row?))?;
+        Ok(Self::in_file(Rc::new(writer.finish()?), width))
     }
 
     fn in_file(file: Rc<File>, width: usize) -> Self {

@@ -3,6 +3,7 @@
 //! A lock of a session is counted, and lasts until it is unlocked as often. A statement that fails takes and releases none.
 
 use crate::functions::{Argument, Scalar};
+use crate::settings::monitor::pid;
 use crate::types::{DataType, Value};
 use engine_mvcc::Claims;
 use engine_mvcc::locks::Lock;
@@ -20,7 +21,7 @@ macro_rules! functions {
                 void()
             }),
             Scalar::of_session("pg_backend_pid", &[], DataType::Integer, |claims, _| {
-                Value::Integer(claims.attempt.known.session as i64)
+                Value::Integer(pid(claims.attempt.known.session).into())
             }),
         ];
     };

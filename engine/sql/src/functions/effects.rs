@@ -8,7 +8,7 @@ use std::sync::LazyLock;
 use super::registry::is_built_in;
 use super::{Registry, Scalar};
 use crate::names::is_system;
-use crate::syntax::ast::{Managed, Name, Node, Statement};
+use crate::syntax::ast::{Name, Node, Statement};
 
 /// For which arguments a function has a result. The planner evaluates a call early, or for more rows, only if it cannot fail.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -24,6 +24,8 @@ pub(super) enum Totality {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Effect {
     ChangesSequence,
+    /// Adds a notification, for which the transaction must commit through the log.
+    Notifies,
     /// Takes an advisory lock that ends with the transaction.
     LocksForTransaction,
     /// Reads the lock table of the cluster.
@@ -42,6 +44,10 @@ impl Scalar {
 
     pub(crate) const fn changes_sequence(self) -> Self {
         Self { effect: Some(Effect::ChangesSequence), ..self }
+    }
+
+    pub(crate) const fn notifies(self) -> Self {
+        Self { effect: Some(Effect::Notifies), ..self }
     }
 
     pub(crate) const fn locks_for_transaction(self) -> Self {
@@ -69,7 +75,7 @@ impl Statement {
         match &self.node {
             Node::Query(_) => !self.locks_rows && !self.calls.iter().any(|call| counts_as_write(&call.name)),
             Node::Transaction(_) | Node::Show(_) | Node::Types(_) => true,
-            Node::Manage(statement) => matches!(statement.what, Managed::SetConstraints { .. } | Managed::SetUser(_)),
+            Node::Manage(statement) => statement.what.is_read_only(),
             // EXPLAIN ANALYZE executes its statement.
             Node::Explain { analyze, statement } => !analyze || matches!(**statement, Node::Query(_)),
             _ => false,
@@ -84,11 +90,12 @@ fn may_be_routine(call: &Name) -> bool {
     }
 }
 
-/// Whether a built-in function with this name changes a sequence, or takes a lock that ends with the transaction.
+/// Whether a built-in function with this name changes a sequence, notifies, or takes a lock that ends with the transaction.
 fn counts_as_write(name: &str) -> bool {
     static NAMES: LazyLock<Vec<&str>> = LazyLock::new(|| {
-        let writes =
-            |function: &&Scalar| matches!(function.effect, Some(Effect::ChangesSequence | Effect::LocksForTransaction));
+        let writes = |function: &&Scalar| {
+            matches!(function.effect, Some(Effect::ChangesSequence | Effect::Notifies | Effect::LocksForTransaction))
+        };
         Registry::default().all().filter(writes).map(Scalar::name).collect()
     });
     NAMES.contains(&name)

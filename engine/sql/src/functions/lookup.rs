@@ -122,6 +122,10 @@ pub(super) static FUNCTIONS: &[Scalar] = lookups! {
     "has_any_column_privilege"[ANY, TEXT][ANY, ANY, TEXT] -> Boolean = access::on_columns(reader, args.0, 1)?;
     "has_column_privilege"[ANY, ANY, TEXT][ANY, ANY, ANY, TEXT] -> Boolean = access::on_columns(reader, args.0, 2)?;
     "has_database_privilege"[ANY, TEXT][ANY, ANY, TEXT] -> Boolean = access::on_database(reader, args.0)?;
+    "row_security_active"[ANY] -> Boolean = match args.relation(&reader)?.and_then(Item::table) {
+        Some(table) => reader.caller.catalog()?.row_security(table)?.is_some(),
+        None => false,
+    };
     "pg_has_role"[ANY, TEXT][ANY, ANY, TEXT] -> Boolean = access::on_role(reader, args.0)?;
     ..
     Scalar::of_catalog("format_type", &[INTEGER, INTEGER], Text, |listing, _, args| match args {
@@ -192,7 +196,7 @@ fn description(listing: &Listing, class: i64, oid: i64) -> Option<String> {
 
 /// The second argument is the number of a column, or the system table that lists the object.
 fn comment<'l>(listing: &'l Listing, args: Arguments<'_>) -> Option<&'l str> {
-    let (class, text) = comments::all(listing).get(&(args.oid(), args.integer(1)))?;
+    let (class, text) = comments::find(listing, args.oid(), args.integer(1))?;
     (args.text(1).is_empty() || system_table(None, args.text(1))?.oid == *class as i64).then_some(text)
 }
 

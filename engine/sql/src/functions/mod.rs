@@ -20,8 +20,10 @@ mod extensions;
 mod format;
 mod general;
 mod json;
+mod login;
 mod lookup;
 mod marks;
+mod monitoring;
 mod network;
 mod numeric;
 pub(crate) mod operators;
@@ -31,6 +33,7 @@ mod registry;
 pub(crate) mod routine;
 mod search;
 mod session;
+mod signals;
 mod system;
 mod table;
 mod text;
@@ -259,7 +262,7 @@ impl Scalar {
             // Outside of a statement there is nothing in the catalog, and no storage that could fail.
             Code::Catalog(call) => {
                 let result = match listing {
-                    Some(listing) => call(listing, Caller::ANYBODY, args),
+                    Some(listing) => listing.read(Caller::ANYBODY, |reader| call(reader.listing, reader.caller, args)),
                     None => call(&Listing::empty(Registry::default().natives(), None), Caller::ANYBODY, args),
                 };
                 result.map_err(|failure| match failure {
@@ -348,7 +351,7 @@ pub enum Function {
     /// COALESCE: the first argument that is not NULL. Later ones are not evaluated.
     Coalesce,
     Scalar(&'static Scalar),
-    /// A function that reads the system catalog, and the catalog as it was when the statement was planned.
+    /// A function that reads the system catalog, and what its statement knows of the catalog.
     Catalog(&'static Scalar, Arc<Listing>),
     Window(Arc<window::Window>),
     /// A function from CREATE FUNCTION. Only the executor can call it.
@@ -412,6 +415,11 @@ impl Function {
         )
     }
 
+    /// Whether the function adds to its transaction, as a volatile routine can.
+    pub(crate) fn notifies(&self) -> bool {
+        matches!(self, Self::Scalar(Scalar { effect: Some(Effect::Notifies), .. }))
+    }
+
     /// Whether the session must fetch the lock table before the function runs.
     pub(crate) fn shows_locks(&self) -> bool {
         matches!(self, Self::Scalar(Scalar { effect: Some(Effect::ShowsLocks), .. }))
@@ -445,7 +453,7 @@ impl Function {
                 Ok(call(&mut *locking::claims(caller.txn()?)?, args))
             }
             Self::Catalog(Scalar { code: Code::Catalog(call), .. }, listing) if !self.is_null_for(args) => {
-                call(listing, caller, args)
+                listing.read(caller, |reader| call(reader.listing, caller, args))
             }
             _ => Ok(self.call(args)?),
         }

@@ -45,6 +45,8 @@ static REPLACEABLE: &[&[Scalar]] = &[
     collected::FUNCTIONS,
     super::variadic::FUNCTIONS,
     session::FUNCTIONS,
+    super::signals::NOTIFY,
+    super::signals::FUNCTIONS,
     super::routine::built_in::FUNCTIONS,
     advisory::FUNCTIONS,
     marks::FUNCTIONS,
@@ -56,6 +58,8 @@ static REPLACEABLE: &[&[Scalar]] = &[
     extensions::trigram::FUNCTIONS,
     extensions::unaccent::FUNCTIONS,
     extensions::uuid::FUNCTIONS,
+    super::monitoring::FUNCTIONS,
+    super::login::FUNCTIONS,
 ];
 
 impl Registry {

@@ -3,16 +3,25 @@
 use crate::catalog::{Catalog, Relation};
 use crate::error::{Error, Failure, SqlState};
 use crate::names::QualifiedName;
+use crate::names::SessionId;
 use crate::schema::{Table, keys};
 use engine_mvcc::locks::Lock;
-use engine_mvcc::space::{ADVISORY, OBJECT};
+use engine_mvcc::space::{ADVISORY, OBJECT, WRITERS};
 use engine_mvcc::{Isolation, Store, Txn, View};
 use engine_storage::Storage;
+
+/// The stored name of the table, if a lock is on a whole one.
+pub(crate) fn relation_of(lock: &Lock) -> Option<&[u8]> {
+    match &*lock.key {
+        [OBJECT, name @ ..] | [WRITERS, _, name @ ..] if lock.end.is_none() => Some(name),
+        _ => None,
+    }
+}
 
 /// The table that a lock is about.
 pub(crate) fn table_of<'t>(lock: &Lock, mut tables: impl Iterator<Item = &'t Table>) -> Option<&'t Table> {
     use std::ops::RangeBounds as _;
-    match lock.key.strip_prefix(&[OBJECT]) {
+    match relation_of(lock) {
         Some(name) => tables.find(|table| table.name.as_bytes() == name),
         None => tables.find(|table| table.whole_range().contains(&lock.key.to_vec())),
     }
@@ -23,7 +32,7 @@ pub(crate) fn target(lock: &Lock, table: Option<&Table>) -> String {
     if let Some(numbers) = advisory_numbers(&lock.key) {
         return format!("advisory lock {}", list(&numbers));
     }
-    match (lock.key.strip_prefix(&[OBJECT]), table) {
+    match (relation_of(lock), table) {
         (Some(name), _) => format!("table {:?}", QualifiedName::decode(&String::from_utf8_lossy(name))),
         (None, Some(table)) if lock.end.is_some() => format!("a range of table {:?}", table.qualified_name()),
         (None, Some(table)) => row(table, &lock.key),
@@ -38,6 +47,7 @@ pub(super) fn row(table: &Table, key: &[u8]) -> String {
     let columns = table.key_columns(index);
     let values: Vec<_> = columns.iter().map_while(|column| keys::decode(&mut rest, column.descending).ok()).collect();
     match index {
+        _ if table.has_row_security() => format!("a row of table {:?}", table.qualified_name()),
         Some(index) => format!("entry ({}) of index {:?}", list(&values), index.name),
         None if values.is_empty() => format!("a row of table {:?}", table.qualified_name()),
         None => format!("row ({}) of table {:?}", list(&values), table.qualified_name()),
@@ -57,7 +67,8 @@ pub fn targets<S: Storage>(locks: &[Lock], store: &Store<S>) -> Result<Vec<Strin
 
 /// The error for the victim of a deadlock.
 pub(super) fn deadlock<S: Storage>(cycle: &[(u64, Lock)], store: &Store<S>) -> Result<Error, Failure> {
-    let (sessions, locks): (Vec<u64>, Vec<Lock>) = cycle.iter().cloned().unzip();
+    let (sessions, locks): (Vec<u32>, Vec<Lock>) =
+        cycle.iter().map(|(session, lock)| (SessionId(*session).process(), lock.clone())).unzip();
     let waits = sessions.iter().zip(targets(&locks, store)?).zip(sessions.iter().cycle().skip(1));
     let waits = waits.map(|((session, target), holder)| {
         format!("session {session} waits for {target}, blocked by session {holder}")

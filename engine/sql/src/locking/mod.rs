@@ -10,11 +10,13 @@
 
 pub(crate) mod describe;
 mod locker;
+mod writers;
 
 pub use self::describe::targets;
 use std::cell::RefMut;
 
 pub use locker::{Locker, Next, lost};
+pub(crate) use writers::{Writers, unclaimed};
 
 use crate::catalog::{Catalog, object_key};
 use crate::error::{Error, Failure, SqlState};
@@ -23,7 +25,7 @@ use crate::schema::{Privilege, Table};
 use crate::settings::Variables;
 use crate::syntax::ast::{LockTables, Wait};
 use engine_mvcc::locks::{Lock, Mode};
-use engine_mvcc::{Claims, Isolation, Transaction};
+use engine_mvcc::{Claims, Isolation, Transaction, space};
 
 pub fn locks_first() -> Error {
     Error::new(SqlState::LOCKS_FIRST, "the statement needs locks").with_hint("run it in a session")
@@ -46,7 +48,21 @@ pub(super) fn need_listing(txn: &dyn Transaction) -> Result<(), Error> {
 /// Claims a table, if the transaction takes implicit locks.
 pub(crate) fn claim_table(txn: &dyn Transaction, table: &Table, mode: Mode) {
     if let Some(mut claims) = txn.claims().filter(|claims| claims.implicit) {
-        claims.claim(&object_key(&table.name), mode);
+        writers::claim(&mut claims, table, mode);
+    }
+}
+
+/// Claims what a change needs that only moves a table to another prefix, if the transaction takes implicit locks.
+pub(crate) fn claim_placement(txn: &dyn Transaction, table: &Table) {
+    if let Some(mut claims) = txn.claims().filter(|claims| claims.implicit) {
+        claims.claim(&space::placed(&object_key(&table.name)), Mode::Exclusive);
+    }
+}
+
+/// Claims what each other change of a definition has to, if the transaction takes implicit locks.
+pub(crate) fn claim_schema(txn: &dyn Transaction) {
+    if let Some(mut claims) = txn.claims().filter(|claims| claims.implicit) {
+        claims.claim(&[space::SCHEMA], Mode::AccessExclusive);
     }
 }
 
@@ -108,10 +124,15 @@ pub(crate) fn lock_tables(
             table.qualified_name(),
         )?;
         let key = object_key(&table.name);
+        // The writers beside the build of an index have the table only in ROW SHARE mode.
+        let misses_writers = matches!(statement.mode, Mode::Share | Mode::ShareRowExclusive);
+        let group = misses_writers.then(|| Writers::BesideBuild.lock(&table));
+        let mut keys = std::iter::once(&key).chain(&group);
         let mut claims = claims(txn)?;
         if statement.waits {
-            claims.claim(&key, statement.mode);
-        } else if !(claims.try_claim(&key, Mode::AccessShare) && claims.try_claim(&key, statement.mode)) {
+            keys.for_each(|key| claims.claim(key, statement.mode));
+        } else if !(claims.try_claim(&key, Mode::AccessShare) && keys.all(|key| claims.try_claim(key, statement.mode)))
+        {
             return Err(not_available(&format!("table {:?}", name.name)).into());
         }
     }

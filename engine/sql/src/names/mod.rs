@@ -2,9 +2,11 @@
 
 mod qualified;
 pub(crate) mod quote;
+mod session;
 pub(crate) mod spelling;
 
 pub use qualified::QualifiedName;
+pub use session::SessionId;
 
 pub const PUBLIC: &str = "public";
 pub const CATALOG: &str = "pg_catalog";
@@ -25,6 +27,8 @@ pub struct Lookup {
     pub role: User,
     /// The number of the role that owns the running SECURITY DEFINER routine.
     pub definer: Option<u32>,
+    /// Whether policies filter the rows of a statement. If not, a statement that they bind is an error.
+    pub row_security: bool,
 }
 
 /// A role that a setting names.

@@ -11,6 +11,7 @@ use super::conjuncts::{all, is_known, parts};
 use super::estimate::way_cost;
 use super::facts::Facts;
 use crate::algebra::{Access, Binary, Expr, Is, KeyRange, Scan};
+use crate::functions::Function;
 use crate::schema::Table;
 use crate::types::{DataType, Value};
 
@@ -80,6 +81,10 @@ impl Facts<'_> {
         if let Some(way) = best.and_then(|best| ways.into_iter().nth(best)) {
             (scan.access, implied) = (way.access, way.implied);
         }
+        // A scan whose bound fails to evaluate reads all rows, and the policies must hold then too.
+        if scan.table.is_guarded() {
+            implied.clear();
+        }
         let kept = conditions.into_iter().enumerate().filter(|(nth, _)| !implied.contains(nth));
         scan.filter = all(kept.map(|(_, condition)| condition).collect());
     }
@@ -115,7 +120,7 @@ pub(super) fn is_covered(scan: &Scan, index: usize) -> bool {
 pub(super) fn keys(table: &Table) -> impl Iterator<Item = (Option<usize>, Vec<usize>, bool)> {
     let primary = (!table.primary_key.is_empty()).then(|| (None, table.primary_key.clone(), true));
     let indexes =
-        table.indexes.iter().enumerate().map(|(position, index)| {
+        table.indexes.iter().enumerate().filter(|(_, index)| table.can_read(index)).map(|(position, index)| {
             (Some(position), index.columns.iter().map(|by| by.column).collect(), index.unique)
         });
     primary.into_iter().chain(indexes)
@@ -184,17 +189,31 @@ fn key_range(prefix: &[Expr], branch: &Branch) -> KeyRange {
 }
 
 /// The conditions as plain comparisons of columns, to derive ranges from. `x IS NAN` is `x = 'NaN'`. A REAL column loses
-/// its cast to FLOAT, because keys convert a FLOAT to REAL without rounding errors.
+/// its cast to FLOAT, because keys convert a FLOAT to REAL without rounding errors. A computed column loses the expression for
+/// the rows that lack it, because its index has all values.
 fn as_comparisons<'c>(scan: &Scan, conditions: &'c [Expr]) -> Cow<'c, [Expr]> {
     let has_nan = |datatype| matches!(datatype, DataType::Real | DataType::Float | DataType::Numeric);
-    if !scan.table.columns.iter().any(|column| has_nan(column.datatype)) {
+    if scan.table.extras.indexing.computed.is_empty()
+        && !scan.table.columns.iter().any(|column| has_nan(column.datatype))
+    {
         return conditions.into();
     }
     let mut conditions = conditions.to_vec();
     for condition in &mut conditions {
+        as_stored(scan, condition);
         to_comparison(scan, condition);
     }
     conditions.into()
+}
+
+fn as_stored(scan: &Scan, expr: &mut Expr) {
+    if let Expr::Call(Function::Coalesce, args) = expr
+        && let [Expr::Column(position), _] = args[..]
+        && scan.table.is_computed(scan.columns[position])
+    {
+        *expr = Expr::Column(position);
+    }
+    expr.for_each_operand_mut(&mut |operand| as_stored(scan, operand));
 }
 
 fn to_comparison(scan: &Scan, condition: &mut Expr) {
@@ -246,7 +265,9 @@ fn known(column: usize, scan: &Scan, conditions: &[Expr]) -> Known {
     let is_column = |position: usize| scan.columns.get(position) == Some(&column);
     let is_nullable = !scan.table.primary_key.contains(&column);
     // Only values whose keys compare as the values do.
-    let fits = |expr: &Expr| scan.table.columns.get(column).is_some_and(|column| is_value(expr, column.datatype));
+    // A policy mostly compares a column with a function of the session, as in `owner = current_user`.
+    let is_key = |expr: &Expr, datatype| is_value(expr, datatype) || scan.table.is_guarded() && is_fixed(expr);
+    let fits = |expr: &Expr| scan.table.columns.get(column).is_some_and(|column| is_key(expr, column.datatype));
     for (nth, condition) in conditions.iter().enumerate() {
         match condition {
             Expr::Between { expr, low, high, negated: false }

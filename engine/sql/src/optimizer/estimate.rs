@@ -251,6 +251,8 @@ impl Facts<'_> {
         });
         // The filter still has the conditions that gave the bounds, but not those that gave the prefix. So the prefix
         // counts here, and the bounds count with the filter.
+        // Under policies, the filter keeps all conditions.
+        let equal = if scan.table.is_guarded() { 1.0 } else { equal };
         let rows = (table_rows * f64::min(equal, 1.0) * filtered).min(looked);
         Estimate { rows, cost: way_cost(scan, looked) }
     }

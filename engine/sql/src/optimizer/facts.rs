@@ -44,7 +44,7 @@ impl<'a> Facts<'a> {
         if let Some(found) = self.found.borrow().get(&table.id) {
             return found.clone();
         }
-        let found = self.catalog.statistics(table.id).unwrap_or_else(|failure| {
+        let found = self.catalog.statistics(table).unwrap_or_else(|failure| {
             *self.failure.borrow_mut() = Some(failure);
             None
         });
@@ -62,6 +62,8 @@ impl<'a> Facts<'a> {
     pub(super) fn column(&self, table: &Table, column: usize) -> ColumnFacts {
         let statistics = self.statistics(table);
         let rows = self.rows(table);
+        // ANALYZE takes the values that a computed column lacks for NULLs.
+        let statistics = statistics.filter(|_| !table.is_computed(column));
         // A column that was added since ANALYZE has no statistics.
         let analyzed = statistics.as_ref().and_then(|statistics| statistics.columns.get(column));
         let distinct = match analyzed {
@@ -76,6 +78,8 @@ impl<'a> Facts<'a> {
         };
         let nulls = analyzed.map_or(0.0, |analyzed| analyzed.nulls as f64 / rows.max(1.0));
         let analyzed = analyzed.is_some();
+        // The estimates of EXPLAIN would tell which values the hidden rows have.
+        let statistics = statistics.filter(|_| !table.is_guarded());
         ColumnFacts { rows: rows.max(1.0), distinct: distinct.max(1.0), nulls, statistics, column, analyzed }
     }
 }
@@ -83,7 +87,10 @@ impl<'a> Facts<'a> {
 /// Whether the primary key or a unique index consists of this column alone.
 pub(super) fn is_unique(table: &Table, column: usize) -> bool {
     table.primary_key == [column]
-        || table.indexes.iter().any(|index| index.unique && matches!(&index.columns[..], [by] if by.column == column))
+        || table
+            .indexes
+            .iter()
+            .any(|index| table.is_key(index) && matches!(&index.columns[..], [by] if by.column == column))
 }
 
 /// The statistics of one column.

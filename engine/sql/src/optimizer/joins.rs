@@ -226,7 +226,9 @@ impl Facts<'_> {
         let Node::Scan(mut scan) = node else { unreachable!("it is a scan") };
         let fallible = parts(scan.filter.take());
         // The filter's own conditions that can fail come last, so the join conditions reduce the rows they see.
-        let (fallible, mut filter): (Vec<Expr>, Vec<Expr>) = fallible.into_iter().partition(can_fail);
+        // Nothing may overtake a policy.
+        let may_wait = |condition: &Expr| !scan.table.is_guarded() && can_fail(condition);
+        let (fallible, mut filter): (Vec<Expr>, Vec<Expr>) = fallible.into_iter().partition(may_wait);
         filter.append(&mut conditions);
         filter.extend(fallible);
         scan.filter = all(filter);

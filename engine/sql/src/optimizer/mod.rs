@@ -15,6 +15,9 @@
 //! is evaluated only for rows for which the original plan evaluates it too. (Which rows a LIMIT without ORDER BY
 //! returns is up to the plan.) Without ORDER BY, rows may come in another order. The result depends only on the plan
 //! and the statistics from ANALYZE, so every replica makes the same plan.
+//!
+//! **The policies of row-level security stay at the front of their scan's filter**, so that no expression of the user is
+//! evaluated for a hidden row. That does not depend on which expressions can fail.
 
 mod access;
 mod conjuncts;
@@ -50,6 +53,15 @@ pub(crate) fn optimize(mut node: Node, facts: &Facts<'_>) -> Node {
     factor::factor(&mut node);
     let node = unnest::unnest(node);
     facts.query(node, None)
+}
+
+/// Optimizes a condition that is part of no plan, with its subqueries.
+pub(crate) fn optimize_condition(condition: &mut Expr, facts: &Facts<'_>) {
+    if depth_of_queries(condition) <= MAX_DEPTH {
+        fold::fold_expr(condition);
+        unnest::in_expr(condition);
+        facts.in_expr(condition);
+    }
 }
 
 /// The depth of the operator tree, subqueries included.

@@ -214,7 +214,7 @@ impl Facts<'_> {
             return false;
         }
         let mut best: Option<(f64, Scan)> = None;
-        for index in 0..scan.table.indexes.len() {
+        for index in (0..scan.table.indexes.len()).filter(|&index| scan.table.can_read(&scan.table.indexes[index])) {
             let only = is_covered(scan, index);
             let access = Access { index: Some(index), ranges: vec![KeyRange::all()], only };
             for reverse in [false, true] {

@@ -42,7 +42,7 @@ pub(super) fn unnest(node: Node) -> Node {
     }
 }
 
-fn in_expr(expr: &mut Expr) {
+pub(super) fn in_expr(expr: &mut Expr) {
     expr.for_each_operand_mut(&mut in_expr);
     if let Expr::Subquery(subquery) = expr {
         let plan = std::mem::replace(&mut subquery.plan, Node::Nothing { width: 0 });

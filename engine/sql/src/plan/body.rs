@@ -2,9 +2,11 @@
 
 use std::sync::Arc;
 
-use super::{Environment, Result, types};
+use super::{Environment, Result, system_rows, types};
 use crate::algebra::Node;
-use crate::binder::{Binder, Delete, Insert, Invocation, Load, Merge, Output as Named, Query, Returning, Update};
+use crate::binder::{
+    Binder, Delete, Insert, Invocation, Load, Merge, Output as Named, Query, Returning, Target, Update,
+};
 use crate::catalog::{Catalog, Object};
 use crate::dml::{self, Writing, Written};
 use crate::error::Error;
@@ -52,20 +54,31 @@ pub(super) enum Body {
 impl Body {
     pub fn new(node: &ast::Node, binder: &Binder<'_>, facts: &Facts<'_>, environment: Environment<'_>) -> Result<Self> {
         let optimized = |node: Node| if environment.options.optimize { optimizer::optimize(node, facts) } else { node };
+        let with_optimized_policies = |mut target: Target| {
+            for policies in target.policies.iter_mut().filter(|_| environment.options.optimize) {
+                policies.conditions_mut().for_each(|condition| optimizer::optimize_condition(condition, facts));
+            }
+            target
+        };
         Ok(match node {
             ast::Node::Transaction(kind) => unreachable!("{kind:?} is for the session"),
             ast::Node::Query(query) => {
-                let Query { node, columns } = binder.result(query)?;
+                let Query { mut node, columns } = binder.result_with_placeholders(query)?;
+                if binder.is_momentary() {
+                    system_rows::fill(&mut node, &*binder.listing()?, facts.catalog(), environment)?;
+                }
                 let modifiers = columns.iter().map(|column| column.modifiers.clone()).collect();
                 Self::Query { node: optimized(node), columns: columns.iter().map(Named::column).collect(), modifiers }
             }
             ast::Node::Insert(insert) => {
                 let insert = binder.insert(insert)?;
-                Self::Insert(Insert { source: optimized(insert.source), ..insert })
+                let target = with_optimized_policies(insert.target);
+                Self::Insert(Insert { target, source: optimized(insert.source), ..insert })
             }
             ast::Node::Update(update) => {
                 let update = binder.update(update)?;
-                Self::Update(Update { source: optimized(update.source), ..update })
+                let target = with_optimized_policies(update.target);
+                Self::Update(Update { target, source: optimized(update.source), ..update })
             }
             ast::Node::Delete(delete) => {
                 let delete = binder.delete(delete)?;
@@ -73,7 +86,8 @@ impl Body {
             }
             ast::Node::Merge(merge) => {
                 let merge = binder.merge(merge)?;
-                Self::Merge(Merge { source: optimized(merge.source), ..merge })
+                let target = with_optimized_policies(merge.target);
+                Self::Merge(Merge { target, source: optimized(merge.source), ..merge })
             }
             ast::Node::Load { table, columns } => Self::Load(binder.load(table, columns)?),
             ast::Node::Explain { analyze, statement } => {
@@ -170,9 +184,9 @@ impl Body {
         })
     }
 
-    fn explain(&self, analyze: bool, writing: &mut Writing<'_>) -> Result<String> {
-        let (environment, savepoint) = (writing.environment, writing.txn.savepoint());
-        let (title, node) = match self {
+    /// What EXPLAIN shows: the title of a statement that writes, and the query.
+    pub fn explained(&self) -> Option<(Option<String>, &Node)> {
+        Some(match self {
             Self::Query { node, .. } => (None, node),
             Self::Insert(insert) => (Some(format!("Insert: {}", insert.target.table.qualified_name())), &insert.source),
             Self::Update(update) => {
@@ -184,10 +198,16 @@ impl Body {
             Self::Delete(delete) => (Some(format!("Delete: {}", delete.target.table.qualified_name())), &delete.source),
             Self::Merge(merge) => (Some(format!("Merge: {}", merge.target.table.qualified_name())), &merge.source),
             Self::Load(_) | Self::Call(..) | Self::Staged { .. } | Self::Explain { .. } | Self::Direct(_) => {
-                return Err(Error::unsupported("EXPLAIN of this statement").into());
+                return None;
             }
-        };
-        let profile = Profile::new(environment.clock);
+        })
+    }
+
+    fn explain(&self, analyze: bool, writing: &mut Writing<'_>) -> Result<String> {
+        let (environment, savepoint) = (writing.environment, writing.txn.savepoint());
+        let (title, node) = self.explained().ok_or_else(|| Error::unsupported("EXPLAIN of this statement"))?;
+        let monitored = environment.variables.and_then(|variables| variables.inputs()?.monitored());
+        let profile = Profile::new(environment.clock.or_else(|| monitored?.monitor.stopwatch()));
         if analyze {
             let mut start = Past::at(savepoint);
             let past = writing.txn.writer().map(|_| writing.txn.past(&mut start));
@@ -200,7 +220,7 @@ impl Body {
         let text = {
             let catalog = Catalog::new(&*writing.txn);
             let facts = Facts::new(&catalog);
-            let text = explain(node, title, &facts, analyze.then_some(&profile));
+            let text = explain(node, title, Some(&facts), analyze.then_some(&profile));
             if let Some(failure) = facts.into_failure() {
                 return Err(failure);
             }

@@ -12,9 +12,14 @@ use crate::functions::Function;
 use crate::optimizer::Facts;
 use crate::types::Value;
 
-/// Renders a plan below an optional title. Each line has the estimated number of rows and the estimated cost, inputs
-/// included; with a profile also the measured values.
-pub(crate) fn explain(node: &Node, title: Option<String>, facts: &Facts<'_>, profile: Option<&Profile>) -> String {
+/// Renders a plan below an optional title. With facts, each line has the estimated number of rows and the estimated cost,
+/// inputs included; with a profile also the measured values.
+pub(crate) fn explain(
+    node: &Node,
+    title: Option<String>,
+    facts: Option<&Facts<'_>>,
+    profile: Option<&Profile>,
+) -> String {
     let mut explain = Explain { text: String::new(), facts, profile };
     let mut depth = 0;
     if let Some(title) = title {
@@ -28,7 +33,7 @@ pub(crate) fn explain(node: &Node, title: Option<String>, facts: &Facts<'_>, pro
 
 struct Explain<'a> {
     text: String,
-    facts: &'a Facts<'a>,
+    facts: Option<&'a Facts<'a>>,
     profile: Option<&'a Profile>,
 }
 
@@ -44,8 +49,9 @@ impl Explain<'_> {
 
     fn node(&mut self, node: &Node, depth: usize) {
         let mut line = describe(node);
-        let estimate = self.facts.estimate(node);
-        let _ = write!(line, " (rows≈{:.0}, cost≈{:.0})", estimate.rows, estimate.cost);
+        if let Some(estimate) = self.facts.map(|facts| facts.estimate(node)) {
+            let _ = write!(line, " (rows≈{:.0}, cost≈{:.0})", estimate.rows, estimate.cost);
+        }
         if let Some(profile) = self.profile {
             let Tally { rows, starts, time } = profile.tally(node);
             let _ = write!(line, " (rows {rows}, starts {starts}");
@@ -201,7 +207,11 @@ fn key_range(KeyRange { prefix, low, high }: &KeyRange, columns: &[usize], scan:
 }
 
 fn column_name(scan: &Scan, column: usize) -> String {
-    scan.table.columns.get(column).map_or_else(|| "#row".to_string(), |column| column.name.clone())
+    match (scan.table.columns.get(column), scan.table.extras.generated.get(&column)) {
+        (None, _) => "#row".to_string(),
+        (Some(hidden), Some(expression)) if hidden.dropped => format!("[{expression}]"),
+        (Some(column), _) => column.name.clone(),
+    }
 }
 
 fn join(join: &Join) -> String {

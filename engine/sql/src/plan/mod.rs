@@ -2,6 +2,7 @@
 
 mod body;
 pub(crate) mod explain;
+mod system_rows;
 mod types;
 
 use std::sync::Arc;
@@ -20,6 +21,7 @@ use crate::names::Lookup;
 use crate::optimizer::Facts;
 use crate::schema::Modifiers;
 use crate::settings::inputs::Inputs;
+use crate::settings::monitor::Outline;
 use crate::settings::{Options, Variables};
 use crate::syntax::ast::{self, Statement};
 use crate::types::{Column, DataType, Dialect, Value};
@@ -43,7 +45,7 @@ pub struct Plan {
     optimized: bool,
     dialect: Dialect,
     /// How its names were resolved, and the schema of temporary tables.
-    lookup: (Arc<Lookup>, Option<u64>),
+    lookup: (Arc<Lookup>, Option<u128>),
     /// Whether it asks for explicit locks, or uses a sequence.
     has_locks: bool,
     /// It keeps the bodies of the routines and triggers; `None` if the plan has none.
@@ -61,6 +63,12 @@ pub struct Plan {
 }
 
 type Result<T> = std::result::Result<T, Failure>;
+
+impl Outline for Plan {
+    fn outline(&self) -> Option<String> {
+        self.body.explained().map(|(title, node)| explain::explain(node, title, None, None))
+    }
+}
 
 impl Plan {
     /// Like [`Plan::new`], with the interpreter for the routines that it calls. A statement of a routine has `locals` instead of parameters.
@@ -88,7 +96,8 @@ impl Plan {
         let momentary = binder.is_momentary() || computed || matches!(body, Body::Direct(_));
         let (optimized, has_locks) = (environment.options.optimize, binder.has_locks());
         let uses = binder.uses;
-        let interpreter = (!uses.routines.take().is_empty() || matches!(body, Body::Call(..))).then(new_interpreter);
+        let has_routines = !uses.routines.take().is_empty() || matches!(body, Body::Call(..));
+        let interpreter = (has_routines || uses.may_write.get()).then(new_interpreter);
         let seen = catalog.into_seen();
         let current = Latch::new(txn.schema().filter(|_| txn.present().is_none() || !has_privileges(&seen)));
         Ok(Self {

@@ -2,7 +2,6 @@
 
 use super::frame::{Frame, Outcome};
 use super::{Programs, Result};
-use crate::catalog::Catalog;
 use crate::error::{Error, Failure, SqlState, fail};
 use crate::functions::environment::Environment;
 use crate::functions::routine::{Called, Firing, Interpreter, Run, Site, Stack, Task, Variable};
@@ -97,7 +96,7 @@ impl Called {
 
     #[inline(never)]
     fn configure<'a>(&'a self, frame: &mut Frame<'a>) -> Result<()> {
-        let Routine { id, returns_set, dialect, attributes, .. } = &*self.routine;
+        let Routine { returns_set, dialect, attributes, .. } = &*self.routine;
         (frame.returns, frame.returns_set, frame.is_volatile) =
             (self.returns.as_ref(), *returns_set, self.is_volatile());
         let dialect = (*dialect != frame.environment().dialect()).then(|| ("dialect".into(), dialect.name().into()));
@@ -108,9 +107,8 @@ impl Called {
                 result => result?,
             }
         }
-        if attributes.is_security_definer {
-            let owner = Catalog::new(&*frame.txn).properties(*id)?.owner;
-            frame.settings().lookup_mut().definer = Some(owner);
+        if self.definer.is_some() {
+            frame.settings().lookup_mut().definer = self.definer;
         }
         frame.step()
     }

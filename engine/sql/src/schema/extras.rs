@@ -1,15 +1,15 @@
-//! What most tables do not have: generated columns, triggers, and options of constraints and indexes.
+//! What most tables do not have: generated columns, triggers, policies, and options of constraints and indexes.
 //!
 //! An index over an expression is an ordinary index over a *hidden* column, which is generated and counts as dropped. A partial
-//! index has one more hidden column at its end: true where its condition holds, and otherwise NULL, so that other rows never
-//! conflict. Each index therefore has one entry for each row, and neither the optimizer nor the storage knows of these kinds.
+//! index has one more hidden column at its end: true where its condition holds, and otherwise NULL. [`Indexing`] says which
+//! rows lack such values, and which have no entries.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Action, ForeignKey, Index, Table, Trigger};
+use super::{Action, ForeignKey, Index, Indexing, Placement, RowSecurity, Table, Trigger};
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Extras {
@@ -22,6 +22,18 @@ pub struct Extras {
     pub options: BTreeMap<String, Options>,
     pub unbuilt: Vec<Unbuilt>,
     pub triggers: Vec<Trigger>,
+    /// The catalog stores it beside the rest. It is public only so that `..Extras::default()` works everywhere.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub security: RowSecurity,
+    /// Like `security`.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub placement: Placement,
+    /// Like `security`.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub indexing: Indexing,
 }
 
 /// What makes a table a materialized view.

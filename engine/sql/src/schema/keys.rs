@@ -1,8 +1,8 @@
 //! Storage keys of rows and index entries.
 //!
-//! A key consists of a byte for the key space, the table's number, 0 for a row or 1 plus the number of an index, and
-//! encoded values. Encoded values compare bytewise as the values do. They contain few zero bytes, because the store
-//! must escape each of these.
+//! A key consists of a byte for the key space, the table's number, 0 for a row or 1 plus the number
+//! of an index, and encoded values. Encoded values compare bytewise as the values do. They contain few zero bytes,
+//! because the store must escape each of these.
 //!
 //! | value | encoding |
 //! |---|---|
@@ -85,20 +85,6 @@ impl RowKey {
         hex::decode_to_slice(text.as_bytes(), &mut bytes).map_err(|_| invalid())?;
         Ok(Self(bytes))
     }
-
-    /// Like [`Table::row_key`], for a table of which only the id is known.
-    pub(crate) fn in_table(&self, table: u32) -> Vec<u8> {
-        let mut bytes = Vec::new();
-        prefix_into(&mut bytes, table, None);
-        bytes.extend_from_slice(&self.0);
-        bytes
-    }
-}
-
-fn prefix_into(bytes: &mut Vec<u8>, table: u32, index: Option<&Index>) {
-    bytes.push(ROWS);
-    integer_into(bytes, i64::from(table));
-    integer_into(bytes, index.map_or(0, |index| i64::from(index.id) + 1));
 }
 
 impl Table {
@@ -125,7 +111,23 @@ impl Table {
 
     /// Appends what [`Table::prefix`] returns.
     pub fn prefix_into(&self, bytes: &mut Vec<u8>, index: Option<&Index>) {
-        prefix_into(bytes, self.id, index);
+        bytes.push(ROWS);
+        integer_into(bytes, self.storage_number());
+        integer_into(bytes, index.map_or(0, |index| i64::from(self.index_number(index)) + 1));
+    }
+
+    /// The common prefix of all keys of the table.
+    pub(crate) fn whole_prefix(&self) -> Vec<u8> {
+        let mut bytes = vec![ROWS];
+        integer_into(&mut bytes, self.storage_number());
+        bytes
+    }
+
+    /// The range of the entries of all indexes from a number on.
+    pub(crate) fn indexes_from(&self, number: u32) -> KeyRange {
+        let mut start = self.whole_prefix();
+        integer_into(&mut start, i64::from(number) + 1);
+        (Bound::Included(start), self.whole_range().1)
     }
 
     /// The range of all entries of an index, or of all rows (`None`).
@@ -135,9 +137,7 @@ impl Table {
 
     /// The range of all keys of the table: its rows, and the entries of all indexes that it has or had.
     pub fn whole_range(&self) -> KeyRange {
-        let mut bytes = vec![ROWS];
-        integer_into(&mut bytes, i64::from(self.id));
-        range_of(&bytes)
+        range_of(&self.whole_prefix())
     }
 
     /// The index entry for a row, as key and value. In a unique index, if no indexed value is NULL, the key consists

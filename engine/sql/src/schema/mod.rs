@@ -1,13 +1,16 @@
 //! The schema: tables with their columns, keys, indexes and constraints, and the encoding of rows and keys.
 //!
-//! A row is stored under its primary key, or under a row number if the table has none. Each index has one entry for
-//! each row: the indexed values, followed by the row's key. In a unique index, an entry without NULLs consists of the
+//! A row is stored under its primary key, or under a row number if the table has none. An index has one entry for
+//! each of its rows: the indexed values, followed by the row's key. In a unique index, an entry without NULLs consists of the
 //! values alone. Two transactions that insert the same values thus write the same key, and the second one fails.
 
 mod extras;
+mod indexing;
 pub mod keys;
 mod modifiers;
 mod names;
+mod placement;
+mod policy;
 mod privilege;
 mod routine;
 pub mod row;
@@ -21,8 +24,11 @@ use serde::{Deserialize, Serialize};
 use crate::types::{DataType, Dialect, Value};
 
 pub use extras::{Deferral, Extras, Materialized, Options, Unbuilt};
+pub(crate) use indexing::{Builder, Indexing};
 pub use keys::RowKey;
 pub(crate) use modifiers::Modifiers;
+pub(crate) use placement::Placement;
+pub(crate) use policy::{Policy, PolicyCommand, RowSecurity};
 pub(crate) use privilege::Privilege;
 pub(crate) use routine::{Attributes, Declared, Language, Parameter, ParameterMode, Routine};
 pub(crate) use rule::Rule;
@@ -34,7 +40,7 @@ pub type Row = Vec<Value>;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Table {
-    /// The number in its storage keys; never reused.
+    /// Never reused. The number in its storage keys follows from it.
     pub id: u32,
     /// As it is stored: outside of `public`, the schema and the character 1F come first. So it is in the other fields that
     /// name a table, a domain or a function.
@@ -98,7 +104,7 @@ pub enum Identity {
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Index {
-    /// The number in its storage keys, unique within the table.
+    /// Unique within the table. It is also the number in its storage keys, unless that of a dropped index is retired.
     pub id: u32,
     /// Without the schema, which is that of the table. Unique among the objects there.
     pub name: String,

@@ -29,6 +29,12 @@ impl Table {
         self.key_name.clone().unwrap_or_else(|| format!("{}_pkey", self.bare_name()))
     }
 
+    /// The names of its indexes, among which the system tables also list the primary key.
+    pub(crate) fn index_names(&self) -> impl Iterator<Item = String> {
+        let primary = (!self.primary_key.is_empty()).then(|| self.primary_key_name());
+        primary.into_iter().chain(self.all_indexes().map(|index| index.name.clone()))
+    }
+
     /// The position of a column; an error with a suggestion if the table has no such column.
     pub(crate) fn column_position(&self, name: &str) -> Result<usize, Failure> {
         let columns = || self.columns.iter().enumerate().filter(|(_, column)| !column.dropped);

@@ -1,9 +1,9 @@
 //! Compares the stored rows with all that their tables promise: indexes, constraints, domains and generated values.
 //!
 //! `orrery inspect --check` runs this on a directory, and the simulator at the end of each universe. It streams the rows, so it
-//! needs little memory. An index is right if each entry is the one that its row should have, and there are as many entries as
-//! rows. That covers partial indexes and those on expressions, because they index [hidden columns](crate::schema::Extras), whose
-//! values are computed again like those of generated columns.
+//! needs little memory. An index is right if each entry is the one that its row should have, and no row that belongs into
+//! it lacks one. Only an unfinished index may lack entries. Partial indexes and those on expressions index
+//! [hidden columns](crate::schema::Extras), whose values are computed again like those of generated columns.
 //!
 //! Rows may rightly disagree with some expressions, which are left out: constraints that are NOT VALID, expressions that are not
 //! immutable, and those that call a routine, whose body can have been replaced.
@@ -12,13 +12,13 @@ use std::cmp::Ordering;
 
 use serde::Serialize;
 
-use crate::algebra::Expr;
 use crate::binder::{Binder, Target};
 use crate::catalog::{Catalog, Object};
+use crate::dml::hidden::{Generated, complete};
 use crate::dml::{check_row, has_key, refers, rows_of};
 use crate::error::Failure;
 use crate::executor::{self, Context};
-use crate::functions::{Function, Registry};
+use crate::functions::Registry;
 use crate::routine::new_interpreter;
 use crate::schema::{Column, Index, Row, RowKey, Table};
 use crate::syntax::parse_expression;
@@ -31,7 +31,7 @@ type Result<T> = std::result::Result<T, Failure>;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Inconsistency {
-    /// `check`, `column`, `foreign key`, `generated column`, `index`, `primary key` or `table`.
+    /// `check`, `column`, `dependency`, `foreign key`, `generated column`, `index`, `primary key` or `table`.
     pub kind: &'static str,
     pub name: String,
     /// With its schema, unless that is `public`.
@@ -45,7 +45,11 @@ pub fn inconsistencies(txn: &dyn Transaction, functions: &Registry) -> Result<Ve
     let functions = &functions.with_interpreter(new_interpreter);
     let (catalog, mut found) = (Catalog::new(txn), Vec::new());
     let binder = &Binder::new(&catalog, functions, &[]);
-    for (_, object) in catalog.objects(Read::Schema)? {
+    for (name, object) in catalog.objects(Read::Schema)? {
+        if !catalog.knows_references(&name, &object)? {
+            let reason = format!("the {} is not listed with an object that it depends on", object.kind());
+            found.push(Inconsistency { kind: "dependency", name: name.name.clone(), table: name.to_string(), reason });
+        }
         if let Object::Table(table) = &object {
             let mut examination = Examination { table, binder, txn, functions, found: &mut found };
             examination.keys()?;
@@ -114,27 +118,39 @@ impl<'a> Examination<'a> {
             self.add("primary key", &table.primary_key_name(), reason);
         }
         let rows = count(table.range(None))?;
-        let mut keys = rows;
+        let (first_clean, mut known) = (table.first_clean_number(), 0);
+        let generated = match self.binder.generated(table) {
+            // An expression that cannot be bound any more is outdated.
+            Err(Failure::Sql(_)) => Vec::new(),
+            other => other?,
+        };
         for index in &table.indexes {
             let entries = count(table.range(Some(index)))?;
-            keys += entries;
-            let mut reason = self.wrong_entry(index)?;
-            if reason.is_none() && entries != rows {
+            if table.index_number(index) >= first_clean {
+                known += entries;
+            }
+            if generated.is_empty() && index.columns.iter().any(|by| table.is_computed(by.column)) {
+                continue;
+            }
+            let mut reason = self.wrong_entry(index, &generated)?;
+            if reason.is_none() && entries != rows && table.is_finished(index) {
                 reason = self.first_row("has no entry of its own", |key, row| {
-                    let (entry, value) = table.index_entry(index, row, key);
-                    Ok(txn.get(&entry, Read::Data)? != Some(value))
+                    let mut row = row.clone();
+                    complete(table, &generated, &mut row, &self.context())?;
+                    let (entry, value) = table.index_entry(index, &row, key);
+                    Ok(table.belongs_into(index, &row) && txn.get(&entry, Read::Data)? != Some(value))
                 })?;
             }
             self.add("index", &index.name, reason);
         }
-        // A new index can get the number of a dropped one, and would inherit such entries.
-        let strays = count(table.whole_range())? - keys;
+        // A new index can get the number of a dropped one that is not retired, and would inherit such entries.
+        let strays = count(table.indexes_from(first_clean))? - known;
         self.add("table", table.bare_name(), (strays > 0).then(|| format!("{strays} entries belong to no index")));
         Ok(())
     }
 
     /// Describes the first entry that is not that of a row, or that repeats a unique value.
-    fn wrong_entry(&self, index: &Index) -> Result<Option<String>> {
+    fn wrong_entry(&self, index: &Index, generated: &Generated) -> Result<Option<String>> {
         let table = self.table;
         let mut repeats = Repeats { columns: index.columns.iter().map(|by| by.column).collect(), last: None };
         for pair in self.txn.scan(table.range(Some(index)), Read::Data)? {
@@ -143,8 +159,14 @@ impl<'a> Examination<'a> {
             let Some(bytes) = self.txn.get(&table.row_key(&key), Read::Data)? else {
                 return Ok(Some("an entry has no row".to_owned()));
             };
-            let row = table.decode_row(&bytes)?;
-            if table.index_entry(index, &row, &key) != entry {
+            let mut row = table.decode_row(&bytes)?;
+            match complete(table, generated, &mut row, &self.context()) {
+                Err(Failure::Sql(error)) => {
+                    return Ok(Some(format!("it fails for the row {}: {}", self.shown(&row), error.message)));
+                }
+                other => other?,
+            }
+            if !table.belongs_into(index, &row) || table.index_entry(index, &row, &key) != entry {
                 return Ok(Some(format!("the row {} has an entry with other values", self.shown(&row))));
             }
             if (index.unique || index.constraint) && repeats.sees_again(&row) {
@@ -170,7 +192,7 @@ impl<'a> Examination<'a> {
 
     fn outside_of_domain(&self, position: usize, column: &Column) -> Result<Option<String>> {
         let mut checks = self.binder.domain_checks(column)?;
-        checks.retain(|check| !check.is_unvalidated && !calls_routine(&check.condition));
+        checks.retain(|check| !check.is_unvalidated && !check.condition.calls_routine());
         let of_value = Table { columns: vec![column.clone()], ..Table::new("", self.table.dialect) };
         checks.retain(|check| Binder::is_immutable_over(&of_value, &check.condition));
         if checks.is_empty() {
@@ -222,7 +244,7 @@ impl<'a> Examination<'a> {
                 continue;
             }
             let condition = self.binder.check(table, &parse_expression(&check.condition)?)?;
-            if !calls_routine(&condition) {
+            if !condition.calls_routine() {
                 let is_violated =
                     |_: &RowKey, row: &Row| Ok(executor::truth(&condition, row, &self.context())? == Some(false));
                 let reason = self.first_row(&format!("violates {}", check.condition), is_violated)?;
@@ -242,17 +264,24 @@ impl<'a> Examination<'a> {
         };
         for (position, expr) in generated {
             let text = &table.extras.generated[&position];
-            if calls_routine(&expr) || !self.is_immutable(text)? {
+            if expr.calls_routine() || !self.is_immutable(text)? {
                 continue;
             }
             let target = Target {
+                policies: None,
                 table: table.clone().into(),
                 checks: Vec::new(),
                 checks_call_routines: false,
                 generated: vec![(position, expr)],
                 triggers: None,
             };
+            let is_unfilled =
+                |index: &Index| !table.is_finished(index) && table.hidden_columns(index).contains(&position);
+            let may_be_lacking = table.is_computed(position) || table.indexes.iter().any(is_unfilled);
             let differs = |_: &RowKey, row: &Row| {
+                if may_be_lacking && row[position] == Value::Null {
+                    return Ok(false);
+                }
                 // Without the stored value, a write that wrongly keeps it cannot confirm itself.
                 let mut fresh = row.clone();
                 fresh[position] = Value::Null;
@@ -283,10 +312,4 @@ impl Repeats {
         let is_equal = |last: Row| self.columns.iter().all(|&at| last[at].compare(&row[at]) == Some(Ordering::Equal));
         self.last.replace(row.clone()).is_some_and(is_equal)
     }
-}
-
-fn calls_routine(expr: &Expr) -> bool {
-    let mut calls = false;
-    expr.walk(0, &mut |_, expr| calls |= matches!(expr, Expr::Call(Function::Routine(_), _)));
-    calls
 }

@@ -87,6 +87,9 @@ impl Prepared {
         if let Some(inputs) = inputs.filter(|_| plan.may_read_query()) {
             inputs.set_query(self.text.clone());
         }
+        if let Some(monitored) = inputs.and_then(Inputs::monitored) {
+            monitored.monitor.planned(Arc::clone(&plan) as _);
+        }
         if let Some(known) = inputs.and_then(Inputs::description)
             && plan.columns().is_some_and(|columns| !known.has(columns))
         {

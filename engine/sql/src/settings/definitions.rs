@@ -11,7 +11,7 @@ const fn unbounded(_: &Settings) -> u64 {
 }
 
 // Sorted by name, as SHOW ALL lists them.
-pub(super) const DEFINITIONS: [Definition; 22] = [
+pub(super) const DEFINITIONS: [Definition; 25] = [
     Definition {
         name: "application_name",
         form: Form::Text(|values| &mut values.application_name),
@@ -41,6 +41,17 @@ pub(super) const DEFINITIONS: [Definition; 22] = [
         name: "extra_float_digits",
         form: Form::Fixed(&["1", "2", "3"]),
         about: "Has no effect: floats are shown with the fewest digits that identify them.",
+    },
+    Definition {
+        name: "idle_in_transaction_session_timeout",
+        form: Form::Number(Number {
+            unit: Unit::Milliseconds,
+            range: (1, u64::MAX),
+            unlimited: true,
+            get: |values| Slot::Long(&mut values.idle_timeout),
+            most: unbounded,
+        }),
+        about: "How long a server waits for the client of an open transaction; 0 means no limit.",
     },
     Definition {
         name: "implicit_locks",
@@ -103,9 +114,19 @@ pub(super) const DEFINITIONS: [Definition; 22] = [
         about: "Whether statements are optimized.",
     },
     Definition {
+        name: "password_encryption",
+        form: Form::Fixed(&["scram-sha-256"]),
+        about: "How passwords are stored; psql asks before it makes a verifier.",
+    },
+    Definition {
         name: "role",
         form: Form::Text(|values| &mut Arc::make_mut(&mut values.lookup).role.name),
         about: "The role of SET ROLE.",
+    },
+    Definition {
+        name: "row_security",
+        form: Form::Switch(|values| &mut Arc::make_mut(&mut values.lookup).row_security),
+        about: "With off, a statement fails if policies would filter its rows.",
     },
     Definition {
         name: "search_path",

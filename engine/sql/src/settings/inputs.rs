@@ -4,26 +4,37 @@
 //! same inputs again, so it leaves no gap in a sequence. Its notices and its changes of settings wait here for the session.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
+use std::sync::{Arc, OnceLock};
 
 use sha2::{Digest, Sha256};
 
 use crate::error::notice::Notice;
 use crate::error::{Error, Failure, SqlState};
+use crate::names::SessionId;
+use crate::schema::Builder;
 use crate::schema::sequence::{Blocks, Position, Sequence, Wanted};
-use crate::settings::Pending;
+use crate::settings::inbox::Inbox;
 use crate::settings::meter::Meter;
+use crate::settings::monitor::{Facts, Monitored, Used};
+use crate::settings::{Pending, ServerSettings};
 use crate::types::{Description, TimestampTz};
 use engine_base::latch::Latch;
-use engine_mvcc::{Time, Transaction};
+use engine_mvcc::{Time, Transaction, Version};
 
 const MAX_NOTICES: usize = 10_000;
 
 #[derive(Debug)]
 pub struct Inputs {
     seed: [u64; 3],
+    /// See [`SessionId::gateway`].
+    gateway: u64,
     blocks: Arc<Blocks>,
+    pub inbox: Arc<Inbox>,
+    /// `None` outside of a server.
+    pub server: Option<Arc<dyn ServerSettings>>,
+    /// Whether the host answers [`SqlState::VACUUM_FIRST`].
+    pub can_vacuum: bool,
     /// When the transaction and the statement began; `u64::MAX` without a clock.
     times: [AtomicU64; 2],
     /// Whether the statement has changed `draws`. Most do not, and need not take the latch.
@@ -38,6 +49,11 @@ pub struct Inputs {
     /// The client's text of the last statement that could call `current_query`. Other statements do not take this latch.
     query: Latch<Option<Arc<str>>>,
     pub(super) meter: Meter,
+    monitored: OnceLock<Monitored>,
+    /// Whether the statement has asked the monitor for facts.
+    has_facts: AtomicBool,
+    /// The position of the session's last commit; 0 before the first one.
+    last_commit: AtomicU64,
 }
 
 #[derive(Debug, Default)]
@@ -51,6 +67,10 @@ struct Draws {
     /// The instance of the last `nextval`.
     last: Option<u64>,
     wanted: Option<Wanted>,
+    wants_full_vacuum: bool,
+    has_vacuumed: bool,
+    /// See [`Inputs::allow_steps`].
+    builder: Option<Builder>,
     /// What the statement has set, for the session to adopt.
     settings: Vec<Pending>,
     notices: Vec<Notice>,
@@ -81,7 +101,11 @@ impl Inputs {
     pub fn new(seed: [u64; 3], blocks: Arc<Blocks>) -> Self {
         Self {
             seed,
+            gateway: 0,
             blocks,
+            inbox: Arc::default(),
+            server: None,
+            can_vacuum: false,
             times: [u64::MAX; 2].map(AtomicU64::new),
             has_drawn: AtomicBool::new(false),
             draws: Latch::default(),
@@ -91,7 +115,27 @@ impl Inputs {
             description: Latch::default(),
             query: Latch::default(),
             meter: Meter::default(),
+            monitored: OnceLock::new(),
+            has_facts: false.into(),
+            last_commit: 0.into(),
         }
+    }
+
+    /// Names the session, so that its temporary tables can be told from those of other nodes.
+    #[must_use]
+    pub fn of_session(self, session: SessionId) -> Self {
+        Self { gateway: session.gateway(), ..self }
+    }
+
+    /// Whether a temporary schema with this number was left by an incarnation of `node` other than that of this session.
+    pub(crate) fn is_orphan_of(&self, node: u8, schema: u128) -> bool {
+        let gateway = (schema >> 64) as u64;
+        SessionId(gateway).node() == node && gateway != self.gateway
+    }
+
+    /// The end of the name of the session's schema for temporary tables, once it has used that.
+    pub(crate) fn temporary_schema(&self) -> Option<u128> {
+        Some(u128::from(self.gateway) << 64 | u128::from(self.temporary()?))
     }
 
     /// A new statement begins.
@@ -99,6 +143,12 @@ impl Inputs {
     pub fn begin(&self, time: Option<Time>, is_in_transaction: bool) {
         self.is_in_transaction.store(is_in_transaction, Relaxed);
         self.meter.begin();
+        if self.has_facts.load(Relaxed)
+            && let Some(monitored) = self.monitored()
+        {
+            self.has_facts.store(false, Relaxed);
+            *monitored.used.write() = Used::default();
+        }
         self.rewind_effects();
         for place in &self.times[usize::from(is_in_transaction)..] {
             place.store(time.unwrap_or(u64::MAX), Relaxed);
@@ -107,6 +157,7 @@ impl Inputs {
             let draws = &mut *self.draws.write();
             self.has_drawn.store(false, Relaxed);
             (draws.statements, draws.randoms, draws.wanted) = (draws.statements + 1, 0, None);
+            (draws.has_vacuumed, draws.builder) = (false, None);
             draws
                 .sequences
                 .values_mut()
@@ -162,6 +213,31 @@ impl Inputs {
     #[inline]
     pub fn description(&self) -> Option<Arc<Description>> {
         if self.is_described.load(Relaxed) { self.description.read().clone() } else { None }
+    }
+
+    /// Gives the session a monitor. It keeps its first one.
+    pub fn monitor(&self, monitored: Monitored) {
+        self.monitored.get_or_init(|| monitored);
+    }
+
+    #[inline]
+    pub fn monitored(&self) -> Option<&Monitored> {
+        self.monitored.get()
+    }
+
+    /// What the statement knows of its server; `None` without a monitor.
+    pub(crate) fn facts(&self) -> Result<Option<Arc<Facts>>, Error> {
+        self.has_facts.store(true, Relaxed);
+        self.monitored().map(Monitored::facts).transpose()
+    }
+
+    /// Notes that the session has committed writes.
+    pub fn committed(&self, position: Version) {
+        self.last_commit.store(position, Relaxed);
+    }
+
+    pub(crate) fn last_commit(&self) -> Option<Version> {
+        Some(self.last_commit.load(Relaxed)).filter(|&position| position > 0)
     }
 
     pub fn set_query(&self, text: Option<Arc<str>>) {
@@ -280,6 +356,32 @@ impl Inputs {
             Error::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, "this session has not used the sequence yet")
                 .with_hint("call nextval first")
         })
+    }
+
+    /// Stops the statement, unless the host has done its VACUUM.
+    pub(crate) fn vacuum(&self, is_full: bool) -> Result<(), Error> {
+        self.draw(|draws| {
+            draws.wants_full_vacuum = is_full;
+            if draws.has_vacuumed { Ok(()) } else { Err(Error::new(SqlState::VACUUM_FIRST, "the host has to vacuum")) }
+        })
+    }
+
+    pub fn wants_full_vacuum(&self) -> bool {
+        self.draws.read().wants_full_vacuum
+    }
+
+    pub fn grant_vacuum(&self) {
+        self.draw(|draws| draws.has_vacuumed = true);
+    }
+
+    /// Promises to run the statement again after the commit of each of its steps. No other statement may ever have this identity.
+    pub fn allow_steps(&self, identity: [u64; 3]) {
+        self.draw(|draws| draws.builder = Some(identity));
+    }
+
+    /// The identity of a statement that may take steps.
+    pub(crate) fn builder(&self) -> Option<Builder> {
+        self.draws.read().builder
     }
 
     /// What the statement has stopped for.

@@ -7,7 +7,7 @@
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 /// So many bytes count as one step. A simple function needs about as long for them as an operator for a row.
-const BYTES_PER_STEP: u64 = 128;
+pub(crate) const BYTES_PER_STEP: u64 = 128;
 
 #[derive(Debug)]
 pub struct Meter {

@@ -4,11 +4,15 @@
 //! a maximum. Where there is no clock, [`STEPS_PER_MILLISECOND`] steps count as one millisecond of `statement_timeout`.
 
 mod definitions;
+pub(crate) mod inbox;
 pub mod inputs;
 pub(crate) mod meter;
+pub mod monitor;
 mod number;
 mod options;
 mod reported;
+mod server;
+pub(crate) mod signals;
 mod texts;
 mod users;
 
@@ -18,6 +22,7 @@ use std::sync::Arc;
 use self::definitions::DEFINITIONS;
 pub use self::options::{Locking, Options, STEPS_PER_MILLISECOND, Settings};
 pub use self::reported::Reported;
+pub use self::server::{ServerSetting, ServerSettings};
 pub(crate) use self::users::Pending;
 use crate::VERSION;
 use crate::error::{Error, SqlState};
@@ -72,6 +77,7 @@ struct Values {
     read_only: bool,
     locking: Locking,
     lock_timeout: u64,
+    idle_timeout: u64,
     application_name: String,
     dialect: Dialect,
     zone: Zone,
@@ -154,11 +160,12 @@ impl Variables {
             isolation,
             locking,
             lock_timeout: u64::MAX,
+            idle_timeout: u64::MAX,
             read_only: false,
             application_name: String::new(),
             dialect,
             zone: Zone::default(),
-            lookup: Arc::new(Lookup { search_path: PUBLIC.into(), ..Lookup::default() }),
+            lookup: Arc::new(Lookup { search_path: PUBLIC.into(), row_security: true, ..Lookup::default() }),
             texts: None,
         };
         Self { given: Arc::new((values.clone(), most)), values, inputs: None }
@@ -193,8 +200,8 @@ impl Variables {
         Arc::make_mut(&mut self.values.lookup)
     }
 
-    pub(crate) fn temporary(&self) -> Option<u64> {
-        self.inputs()?.temporary()
+    pub(crate) fn temporary(&self) -> Option<u128> {
+        self.inputs()?.temporary_schema()
     }
 
     pub(crate) fn zone(&self) -> &Zone {
@@ -276,8 +283,8 @@ impl Variables {
         let Setting { name, value, .. } = setting;
         let Some(name) = name else {
             // As in PostgreSQL, the user stays.
-            let search_path = initial.lookup.search_path.clone();
-            let lookup = Arc::new(Lookup { search_path, ..(*self.values.lookup).clone() });
+            let (search_path, row_security) = (initial.lookup.search_path.clone(), initial.lookup.row_security);
+            let lookup = Arc::new(Lookup { search_path, row_security, ..(*self.values.lookup).clone() });
             self.values = Values { lookup, ..initial.clone() };
             return Ok(());
         };
@@ -288,7 +295,8 @@ impl Variables {
         if let Some(which) = UserSetting::named(name) {
             return self.set_user(which, value.as_deref(), None);
         }
-        let Definition { name, form, .. } = definition(name)?;
+        let unknown = |error| if self.find_of_server(name).is_some() { server::cannot_set(name) } else { error };
+        let Definition { name, form, .. } = definition(name).map_err(unknown)?;
         // The accessors need `&mut`, so they read from a copy.
         let initial = &mut initial.clone();
         match (form, value) {
@@ -358,8 +366,10 @@ impl Variables {
         if let Some((name, value)) = CONSTANTS.iter().find(|(constant, _)| *constant == name) {
             return Ok((name, (*value).to_string()));
         }
-        let definition = definition(name)?;
-        Ok((definition.name, self.value(definition)))
+        match definition(name) {
+            Ok(definition) => Ok((definition.name, self.value(definition))),
+            Err(unknown) => self.find_of_server(name).map(|setting| (setting.name, setting.value)).ok_or(unknown),
+        }
     }
 
     /// All settings, for `pg_settings` and `current_setting`.
@@ -401,6 +411,8 @@ impl Variables {
         };
         let texts = texts::honoured().map(|(name, about)| vec![name.into(), self.text(name).into(), about.into()]);
         let mut rows: Vec<Vec<Value>> = DEFINITIONS.iter().map(row).chain(texts).collect();
+        let of_server = self.of_server().into_iter();
+        rows.extend(of_server.map(|setting| vec![setting.name.into(), setting.value.into(), setting.about.into()]));
         rows.sort_by(|a, b| a[0].sort_order(&b[0]));
         rows
     }
@@ -418,6 +430,11 @@ impl Variables {
             Form::Fixed(choices) => choices[0].to_string(),
         }
     }
+}
+
+/// Whether SET knows a name.
+pub(crate) fn is_of_session(name: &str) -> bool {
+    texts::is_one(name) || DEFINITIONS.iter().any(|definition| definition.name == name)
 }
 
 fn definition(name: &str) -> Result<&'static Definition, Error> {

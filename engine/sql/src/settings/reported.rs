@@ -1,7 +1,10 @@
 //! The settings that a client follows without asking. PostgreSQL's protocol announces each change of them.
 
+use std::time::Duration;
+
 use super::Variables;
 use crate::error::notice::Severity;
+use crate::names::User;
 use crate::types::Style;
 
 /// As PostgreSQL spells them.
@@ -31,6 +34,12 @@ pub struct Reported {
     pub style: Style,
     /// Whether a SET LOCAL is in effect.
     pub has_local_settings: bool,
+    /// The number of the role that has logged in.
+    pub login_role: u32,
+    /// The number of the role whose privileges the session has now.
+    pub current_role: u32,
+    /// `idle_in_transaction_session_timeout`.
+    pub idle_timeout: Option<Duration>,
 }
 
 impl Variables {
@@ -38,6 +47,17 @@ impl Variables {
     pub fn reported(&self, has_local_settings: bool) -> Reported {
         let value = |name: &str| self.show(&name.to_ascii_lowercase(), self.modes()).expect("the setting exists").1;
         let settings = NAMES.iter().map(|&name| (name, value(name))).collect();
-        Reported { settings, least_severity: self.least_severity(), style: self.style(), has_local_settings }
+        let number = |user: &User| user.identity.map_or(0, |identity| identity.id);
+        let lookup = self.lookup();
+        let idle_timeout = Some(self.values.idle_timeout).filter(|ms| *ms < u64::MAX).map(Duration::from_millis);
+        Reported {
+            settings,
+            least_severity: self.least_severity(),
+            style: self.style(),
+            has_local_settings,
+            login_role: number(&lookup.login),
+            current_role: lookup.user().map_or(0, number),
+            idle_timeout,
+        }
     }
 }

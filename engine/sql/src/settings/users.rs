@@ -5,8 +5,8 @@
 
 use std::sync::Arc;
 
-use super::{Setting, Variables, invalid};
-use crate::error::Error;
+use super::{Setting, Variables};
+use crate::error::{Error, SqlState};
 use crate::names::{Identity, Lookup, User};
 use crate::syntax::ast::UserSetting;
 
@@ -55,7 +55,10 @@ impl Variables {
                 lookup.login = user;
                 Arc::make_mut(&mut self.given).0 = self.values.clone();
             }
-            (UserSetting::Login, _) => return Err(invalid("login", "changed", "connect again, or use SET ROLE")),
+            (UserSetting::Login, _) => {
+                let error = Error::new(SqlState::INVALID_PARAMETER_VALUE, "the login of a session cannot change");
+                return Err(error.with_hint("connect again, or use SET ROLE"));
+            }
         }
         Ok(())
     }

@@ -16,9 +16,11 @@ mod grammar;
 mod keyword;
 mod lexer;
 mod message;
+pub(crate) mod normal;
 pub(crate) mod parsed;
 mod parser;
 mod plpgsql;
+pub(crate) mod redact;
 mod rewrite;
 mod script;
 mod stored;
@@ -28,7 +30,7 @@ mod tests;
 
 pub(crate) use grammar::transaction::isolation;
 pub(crate) use lexer::{Lexer, Token, TokenKind};
-pub(crate) use parser::Parser;
+pub(crate) use parser::{MAX_NAME, Parser};
 pub(crate) use plpgsql::parse_body;
 pub(crate) use rewrite::row::compare_rows;
 

@@ -18,7 +18,7 @@ use crate::error::{Error, SqlState};
 const MAX_RECURSION: usize = 64;
 
 /// The maximum length of a name, in bytes.
-const MAX_NAME: usize = 128;
+pub(crate) const MAX_NAME: usize = 128;
 
 /// The tokens of a text, and a place among them.
 #[derive(Debug)]

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use super::references::Reference;
 use super::{Item, Kind, Known, Listing, OWNER, Reader, Result, array, oid};
-use crate::catalog::{EVERYBODY, Role, WITHHELD};
+use crate::catalog::{Catalog, EVERYBODY, Role, WITHHELD};
 use crate::error::{Error, Failure, SqlState};
 use crate::schema::Privilege;
 use crate::types::Value;
@@ -17,7 +17,7 @@ const DATABASE_OWNER: (i64, &str) = (6_171, "pg_database_owner");
 const LETTERS: [char; 10] = ['a', 'r', 'w', 'd', 'D', 'x', 't', 'X', 'U', 'C'];
 
 /// PUBLIC has 0.
-pub(super) fn role_oid(id: u32) -> i64 {
+pub(crate) fn role_oid(id: u32) -> i64 {
     match id {
         0 => OWNER,
         EVERYBODY => 0,
@@ -125,17 +125,30 @@ pub(super) fn word(privilege: Privilege) -> Value {
     format!("{privilege:?}").to_uppercase().into()
 }
 
-/// `pg_roles` and `pg_authid`.
-pub(super) fn roles(listing: &Listing) -> Vec<Known> {
-    let row = |(oid, name): (i64, &str), has: &dyn Fn(&str) -> bool| {
+/// What everybody sees, whether or not a role has a password.
+pub(super) const HIDDEN_PASSWORD: &str = "********";
+
+/// `pg_authid`.
+pub(super) fn roles_with_passwords(listing: &Listing, catalog: &Catalog<'_>) -> Result<Vec<Known>> {
+    catalog.require_superuser("reading pg_authid")?;
+    roles(listing, |role| Ok(catalog.password(role.id)?.map(|verifier| verifier.to_string()).into()))
+}
+
+/// `pg_roles`.
+pub(super) fn roles(listing: &Listing, password: impl Fn(&Role) -> Result<Value>) -> Result<Vec<Known>> {
+    let row = |(oid, name): (i64, &str), password: Value, has: &dyn Fn(&str) -> bool| {
         row! {
+            rolpassword: password,
             rolname: name, rolsuper: has("superuser"), rolinherit: has("inherit"), rolcreaterole: has("createrole"),
             rolcreatedb: has("createdb"), rolcanlogin: has("login"), rolreplication: has("replication"),
             rolconnlimit: -1, rolbypassrls: has("bypassrls"), oid: oid,
         }
     };
-    let stored = listing.roles.iter().map(|role| row((role_oid(role.id), &role.name), &|word| role.has(word)));
-    stored.chain(listing.is_postgres.then(|| row(DATABASE_OWNER, &|word| word == "inherit"))).collect()
+    let stored = listing
+        .roles
+        .iter()
+        .map(|role| Ok(row((role_oid(role.id), &role.name), password(role)?, &|word| role.has(word))));
+    stored.chain(listing.is_postgres.then(|| Ok(row(DATABASE_OWNER, Value::Null, &|word| word == "inherit")))).collect()
 }
 
 /// `pg_user`.
@@ -144,6 +157,7 @@ pub(super) fn users(listing: &Listing) -> Vec<Known> {
         row! {
             usename: &*role.name, usesysid: role_oid(role.id), usecreatedb: role.has("createdb"),
             usesuper: role.has("superuser"), userepl: role.has("replication"), usebypassrls: role.has("bypassrls"),
+            passwd: HIDDEN_PASSWORD,
         }
     };
     listing.roles.iter().filter(|role| role.has("login")).map(row).collect()

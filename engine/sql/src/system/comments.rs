@@ -3,12 +3,19 @@
 use std::collections::BTreeMap;
 
 use super::relations::number;
-use super::{Class, Known, Listing, PUBLIC, constraints, keys, triggers};
+use super::{Class, Known, Listing, PUBLIC, constraints, keys, policies, triggers};
 
 /// By the OID of the object, and the number of its column or 0.
 pub(crate) type Comments = BTreeMap<(i64, i64), (Class, String)>;
 
-pub(crate) fn all(listing: &Listing) -> &Comments {
+/// The comment on an object or on one of its columns.
+pub(crate) fn find(listing: &Listing, oid: i64, column: i64) -> Option<&(Class, String)> {
+    // A listing that lacks the object notes that.
+    listing.around(oid);
+    all(listing).get(&(oid, column))
+}
+
+fn all(listing: &Listing) -> &Comments {
     listing.comments.get_or_init(|| {
         let mut all = Comments::new();
         // Without it, `pg_dump` removes the comment from the target.
@@ -16,7 +23,7 @@ pub(crate) fn all(listing: &Listing) -> &Comments {
         let mut add = |class, oid, column, text: Option<&String>| {
             all.extend(text.map(|text| ((oid, column), (class, text.clone()))));
         };
-        for item in &listing.items {
+        for item in &listing.loaded {
             for (position, text) in &item.properties.comments {
                 let column = match (*position, item.table()) {
                     (Some(at), Some(table)) if table.columns.get(at).is_none_or(|column| column.dropped) => continue,
@@ -32,6 +39,9 @@ pub(crate) fn all(listing: &Listing) -> &Comments {
             for constraint in constraints::of(item) {
                 add(Class::Constraint, constraint.oid, 0, constraint.options().comment.as_ref());
             }
+            for (oid, policy) in policies::of(table) {
+                add(Class::Policy, oid, 0, policy.comment.as_ref());
+            }
             for (oid, trigger) in triggers::of(table) {
                 add(Class::Trigger, oid, 0, trigger.comment.as_ref());
             }
@@ -42,6 +52,7 @@ pub(crate) fn all(listing: &Listing) -> &Comments {
 
 /// `pg_description`.
 pub(super) fn rows(listing: &Listing) -> Vec<Known> {
+    listing.need_subjects();
     let rows = all(listing).iter().map(|(&(oid, column), (class, text))| {
         row! { objoid: oid, classoid: *class as i64, objsubid: column, description: text.as_str() }
     });

@@ -38,6 +38,7 @@ pub(super) fn referenced<'l>(listing: &'l Listing, key: &ForeignKey) -> Option<K
     keys(listing.table(&key.parent())?).into_iter().find(|index| {
         let positions = index.positions();
         index.is_unique
+            && index.is_valid
             && index.condition.is_none()
             && index.parts.len() == key.referenced.len()
             && key.referenced.iter().all(|column| positions.contains(column))
@@ -139,5 +140,5 @@ impl Constraint<'_> {
 
 /// `pg_constraint`.
 pub(super) fn rows(reader: Reader<'_>) -> Result<Vec<Known>> {
-    reader.items.iter().flat_map(of).map(|constraint| constraint.row(reader)).collect()
+    reader.items().flat_map(of).map(|constraint| constraint.row(reader)).collect()
 }

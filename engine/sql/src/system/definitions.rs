@@ -7,7 +7,7 @@ use crate::schema::{Privilege, Table};
 /// `pg_enum`.
 pub(super) fn labels(listing: &Listing) -> Vec<Known> {
     let mut rows = Vec::new();
-    for item in &listing.items {
+    for item in listing.items() {
         let Kind::Enum(of) = &item.kind else { continue };
         rows.extend(of.labels.iter().zip(item.oid + 2..).map(|(label, oid)| {
             row! { oid: oid, enumtypid: item.oid, enumsortorder: label.order, enumlabel: &*label.name }
@@ -17,7 +17,7 @@ pub(super) fn labels(listing: &Listing) -> Vec<Known> {
 }
 
 pub(super) fn all_sequences(listing: &Listing) -> impl Iterator<Item = (&Item, &Sequence)> {
-    listing.items.iter().filter_map(|item| if let Kind::Sequence(of) = &item.kind { Some((item, of)) } else { None })
+    listing.items().filter_map(|item| if let Kind::Sequence(of) = &item.kind { Some((item, of)) } else { None })
 }
 
 /// The table and the position of the column that own a sequence, and whether that is an identity column.

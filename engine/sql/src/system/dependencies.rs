@@ -10,7 +10,7 @@ use super::keys::{Part, keys};
 use super::relations::{defaults_of, number, numbered};
 use super::{
     Class, DEFAULTS, Described, FIRST, Item, KEY, Kind, Known, ROW_TYPE, RULE, Reader, Result, definitions, extensions,
-    oid, routines, triggers, types,
+    oid, policies, routines, triggers, types,
 };
 use crate::catalog::View;
 use crate::schema::{Routine, Table};
@@ -39,7 +39,7 @@ fn column(table: &Table, number: i64) -> Address {
 
 pub(super) fn rows(reader: Reader<'_>) -> Result<Vec<Known>> {
     let mut graph = Graph { reader, edges: BTreeSet::new() };
-    reader.items.iter().try_for_each(|item| graph.item(item))?;
+    reader.items().try_for_each(|item| graph.item(item))?;
     for of in types::all(&reader) {
         if let Some((extension, _)) = of.extension(&reader) {
             graph.add(whole(Class::Type, of.oid), whole(Class::Extension, extension.oid), MEMBER);
@@ -121,6 +121,11 @@ impl Graph<'_> {
             self.on_columns(index, table, &key.positions(), AUTOMATIC);
             let mut texts = key.parts.iter().filter_map(Part::expression).chain(key.condition);
             texts.try_for_each(|text| self.on_text(index, Some(table), text))?;
+        }
+        for (oid, policy) in policies::of(table) {
+            let own = whole(Class::Policy, oid);
+            self.add(own, column(table, 0), AUTOMATIC);
+            policy.conditions().try_for_each(|text| self.on_text(own, Some(table), text))?;
         }
         for (oid, trigger) in triggers::of(table) {
             let own = whole(Class::Trigger, oid);

@@ -2,7 +2,7 @@
 
 use super::{DATABASE, Known, Listing, OWNER, PG_CATALOG, Reader, Result, access};
 use crate::locking;
-use crate::settings::Shown;
+use crate::settings::{ServerSetting, Shown};
 
 /// The encoding UTF-8, as PostgreSQL numbers it.
 const UTF8: i64 = 6;
@@ -18,13 +18,15 @@ pub(super) fn rows(listing: &Listing, table: &str) -> Vec<Known> {
             datconnlimit: -1, dattablespace: SPACE, datcollate: "C", datctype: "C",
         }],
         "pg_namespace" => listing.schemas.iter().map(|(name, oid)| schema(listing, name, *oid)).collect(),
-        "pg_settings" => listing.settings.iter().map(setting).collect(),
+        "pg_settings" => {
+            listing.settings.iter().map(setting).chain(listing.server_settings.iter().map(server_setting)).collect()
+        }
         "pg_tablespace" => vec![row! { oid: SPACE, spcname: "pg_default", spcowner: OWNER }],
         _ => Vec::new(),
     }
 }
 
-/// `pg_stat_activity`. The engine knows only the session that asks.
+/// `pg_stat_activity` without a server, where the engine knows only the session that asks.
 pub(super) fn activity(Reader { caller, .. }: Reader<'_>) -> Result<Option<Known>> {
     let Ok(catalog) = caller.catalog() else { return Ok(None) };
     let user = catalog.session_user()?;
@@ -59,5 +61,13 @@ fn setting(setting: &Shown) -> Known {
         context: if setting.can_change { "user" } else { "internal" }, vartype: setting.datatype,
         source: if setting.value == setting.initial { "default" } else { "session" },
         boot_val: &*setting.initial, reset_val: &*setting.initial, pending_restart: false,
+    }
+}
+
+fn server_setting(setting: &ServerSetting) -> Known {
+    row! {
+        name: setting.name, setting: &*setting.value, short_desc: setting.about, vartype: "string",
+        context: if setting.is_reloadable { "sighup" } else { "postmaster" }, source: setting.source,
+        boot_val: &*setting.default, reset_val: &*setting.value, pending_restart: setting.awaits_restart,
     }
 }

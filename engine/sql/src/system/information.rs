@@ -35,7 +35,7 @@ pub(super) fn rows(reader: Reader<'_>, name: &str) -> Result<Vec<Known>> {
         return Ok(schemas(&reader));
     }
     let (mut rows, identities) = (Vec::new(), identities(&reader));
-    for item in reader.items.iter().filter(|item| !reader.is_of_others(item.schema())) {
+    for item in reader.items().filter(|item| !reader.is_of_others(item.schema())) {
         match (name, &item.kind, &item.view) {
             (_, Kind::Table(_), Some(_)) => {}
             ("tables", Kind::Table(_) | Kind::View, _) => rows.push(table(item)),

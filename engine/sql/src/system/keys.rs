@@ -7,6 +7,7 @@ use crate::schema::{Column, Deferral, Index, Options, Table, Unbuilt};
 use crate::types::DataType;
 
 /// An index, or the primary key, which PostgreSQL shows as an index too.
+#[expect(clippy::struct_excessive_bools, reason = "they are columns of `pg_index`")]
 pub(crate) struct Key<'t> {
     pub table: &'t Table,
     pub oid: i64,
@@ -16,6 +17,8 @@ pub(crate) struct Key<'t> {
     pub is_unique: bool,
     pub is_primary: bool,
     pub is_constraint: bool,
+    /// False until CREATE INDEX CONCURRENTLY has finished it.
+    pub is_valid: bool,
 }
 
 #[derive(Clone, Copy)]
@@ -58,6 +61,7 @@ pub(super) fn keys(table: &Table) -> Vec<Key<'_>> {
         is_unique: true,
         is_primary: true,
         is_constraint: true,
+        is_valid: true,
     });
     let unbuilt = table.extras.unbuilt.iter().map(|index| Key::unbuilt(table, index));
     primary.into_iter().chain(table.indexes.iter().map(|index| Key::built(table, index))).chain(unbuilt).collect()
@@ -79,6 +83,7 @@ impl<'t> Key<'t> {
             is_unique: index.unique || index.constraint,
             is_primary: false,
             is_constraint: index.constraint,
+            is_valid: table.is_finished(index),
         }
     }
 
@@ -191,7 +196,7 @@ pub(super) fn indexes(listing: &Listing) -> Vec<Known> {
             indexrelid: key.oid, indrelid: oid(key.table.id), indnatts: key.all_parts().count() as i64,
             indnkeyatts: key.parts.len() as i64, indisunique: key.is_unique, indisprimary: key.is_primary,
             indimmediate: !key.is_constraint || options.deferral == Deferral::Never,
-            indisvalid: true, indisready: true, indislive: true,
+            indisvalid: key.is_valid, indisready: true, indislive: true,
             indkey: vector(key.all_parts().map(|part| part.position().map_or(0, |at| number(key.table, at)))),
             indcollation: vector(key.parts.iter().map(|part| types::plain(listing, part.datatype).collation)),
             indclass: vector(classes), indoption: vector(parts().map(order)),

@@ -1,30 +1,33 @@
-//! The objects of the database, read once for a statement, and found by name or by OID.
+//! The objects of the database as one statement sees them, found by name or by OID. A listing can have only [a part](super::part)
+//! of them.
 //!
 //! What few statements need is computed on demand. A listing binds no stored text: a [`Reader`] does that.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Deref;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use super::comments::Comments;
+use super::part::{self, Extent, Wanted};
 use super::{
     BLOCK, Class, FIRST, INFORMATION, Natives, PG_CATALOG, ROW_TYPE, Result, TEMPORARY_SCHEMA, TextBinder, keys, oid,
     system_table, types,
 };
-use crate::catalog::{Caller, Catalog, Enumeration, Object, Properties, Role, View};
+use crate::catalog::{Caller, Catalog, Enumeration, Object, Properties, Role, View, referrers};
 use crate::names::{self, EXTENSIONS, PUBLIC, QualifiedName, quote};
 use crate::schema::sequence::Sequence;
 use crate::schema::{Routine, Table};
-use crate::settings::{Shown, Variables};
+use crate::settings::{ServerSetting, Shown, Variables};
 use crate::types::Dialect;
 use engine_mvcc::locks::Entry;
 
-/// Everything in the database that the system tables show, as it was when the statement was planned.
+/// What the system tables show of the database.
 #[derive(Default)]
 pub struct Listing {
     /// In the order of their names.
-    pub(super) items: Vec<Item>,
+    pub(super) loaded: Vec<Item>,
+    pub(super) extent: Extent,
     /// The positions of the items, by their OIDs.
     positions: BTreeMap<i64, usize>,
     /// The OIDs of all schemas, also of those that are not stored.
@@ -35,8 +38,9 @@ pub struct Listing {
     pub(super) roles: Vec<Role>,
     pub(super) natives: Natives,
     /// `None` outside of a statement.
-    pub(super) binder: Option<Box<dyn TextBinder>>,
+    pub(super) binder: Option<Arc<dyn TextBinder>>,
     pub(super) settings: Vec<Shown>,
+    pub(super) server_settings: Vec<ServerSetting>,
     pub(super) locks: Arc<[Entry]>,
     /// Whether the session has PostgreSQL's dialect. Only then do the tables imitate its quirks.
     pub(super) is_postgres: bool,
@@ -126,14 +130,15 @@ impl Item {
     }
 }
 
-fn items(catalog: &Catalog<'_>) -> Result<Vec<Item>> {
-    let (mut items, mut properties) = (Vec::new(), catalog.all_properties(catalog.to_show())?);
-    for (name, object) in
-        [(QualifiedName::of_schema(PUBLIC), Object::Schema(0))].into_iter().chain(catalog.objects(catalog.to_show())?)
-    {
+/// The items of all objects, or of those that are wanted.
+fn items(catalog: &Catalog<'_>, wanted: Option<&BTreeSet<Wanted>>) -> Result<Vec<Item>> {
+    let read = catalog.to_show();
+    let objects = wanted.map_or_else(|| catalog.objects(read), |wanted| part::objects(catalog, wanted))?;
+    let mut items = Vec::new();
+    for (name, object) in [(QualifiedName::of_schema(PUBLIC), Object::Schema(0))].into_iter().chain(objects) {
         let mut view = View::of(&object);
         let mut add = |id, kind| {
-            let properties = properties.remove(&id).unwrap_or_default();
+            let properties = Properties::default();
             items.push(Item { id, oid: oid(id), name: name.clone(), kind, view: view.take(), properties });
         };
         match object {
@@ -148,42 +153,71 @@ fn items(catalog: &Catalog<'_>) -> Result<Vec<Item>> {
             Object::Index(_) => {}
         }
     }
+    let mut all = wanted.is_none().then(|| catalog.all_properties(read)).transpose()?;
+    for item in &mut items {
+        let stored = match &mut all {
+            Some(all) => all.remove(&item.id),
+            None => catalog.stored_properties(item.id, read)?,
+        };
+        item.properties = stored.unwrap_or_default();
+    }
     Ok(items)
 }
 
 impl Listing {
     /// A listing without objects.
     pub(crate) fn empty(natives: Natives, binder: Option<Box<dyn TextBinder>>) -> Self {
-        Self { natives, binder, ..Self::default() }
+        Self { natives, binder: binder.map(Arc::from), ..Self::default() }
     }
 
+    /// With `is_lazy`, objects are only read when [`Listing::read`] needs them.
     pub(crate) fn new(
         catalog: &Catalog<'_>,
         natives: Natives,
         binder: Box<dyn TextBinder>,
         variables: Option<&Variables>,
+        is_lazy: bool,
     ) -> Result<Self> {
-        let (items, temporary) = (items(catalog)?, catalog.temporary());
-        let mut schemas =
-            BTreeMap::from([("pg_catalog".into(), PG_CATALOG), ("information_schema".into(), INFORMATION)]);
-        // A schema comes before its objects. A temporary one is not stored, and borrows an OID from the first of them.
-        for item in items.iter().filter(|item| item.schema() != EXTENSIONS) {
-            let offset = if matches!(item.kind, Kind::Schema) { 0 } else { TEMPORARY_SCHEMA };
-            schemas.entry(item.schema().to_string()).or_insert(item.oid + offset);
-        }
-        // The catalog may be within a view, whose names do not use the search path.
-        let path = Catalog::of_session(catalog.txn(), catalog.variables()).searched();
-        Ok(Self {
-            positions: items.iter().map(|item| item.oid).zip(0..).collect(),
-            items,
-            schemas,
-            path,
-            temporary,
+        let session = Self {
+            // The catalog may be within a view, whose names do not use the search path.
+            path: Catalog::of_session(catalog.txn(), catalog.variables()).searched(),
+            temporary: catalog.temporary(),
             roles: catalog.roles()?,
             settings: variables.map_or_else(Vec::new, |variables| variables.listed(catalog.modes())),
+            server_settings: variables.map(Variables::of_server).unwrap_or_default(),
             locks: catalog.locks().unwrap_or_default(),
             is_postgres: variables.is_some_and(|variables| variables.dialect() == Dialect::Postgres),
             ..Self::empty(natives, Some(binder))
+        };
+        let is_lazy = is_lazy && referrers::is_complete(catalog.txn())?;
+        session.with_objects(catalog, Extent::of(is_lazy.then(BTreeSet::new), 0))
+    }
+
+    /// A listing for the same statement with other objects.
+    pub(super) fn with_objects(&self, catalog: &Catalog<'_>, extent: Extent) -> Result<Self> {
+        let loaded = items(catalog, extent.known.as_ref())?;
+        let mut schemas =
+            BTreeMap::from([("pg_catalog".into(), PG_CATALOG), ("information_schema".into(), INFORMATION)]);
+        // A schema comes before its objects. A temporary one is not stored, and borrows an OID from the first of them.
+        for item in loaded.iter().filter(|item| item.schema() != EXTENSIONS) {
+            let offset = if matches!(item.kind, Kind::Schema) { 0 } else { TEMPORARY_SCHEMA };
+            schemas.entry(item.schema().to_string()).or_insert(item.oid + offset);
+        }
+        Ok(Self {
+            positions: loaded.iter().map(|item| item.oid).zip(0..).collect(),
+            loaded,
+            extent,
+            schemas,
+            path: self.path.clone(),
+            temporary: self.temporary.clone(),
+            roles: self.roles.clone(),
+            natives: self.natives.clone(),
+            binder: self.binder.clone(),
+            settings: self.settings.clone(),
+            server_settings: self.server_settings.clone(),
+            locks: Arc::clone(&self.locks),
+            is_postgres: self.is_postgres,
+            ..Self::default()
         })
     }
 
@@ -194,13 +228,17 @@ impl Listing {
 
     /// Tables and materialized views.
     pub(super) fn tables(&self) -> impl Iterator<Item = &Table> {
-        self.items.iter().filter_map(Item::table)
+        self.items().filter_map(Item::table)
     }
 
     /// The items with a name. Only routines share one.
     pub(super) fn all_named(&self, name: &QualifiedName) -> &[Item] {
-        let rest = &self.items[self.items.partition_point(|item| item.name < *name)..];
-        &rest[..rest.iter().take_while(|item| item.name == *name).count()]
+        let rest = &self.loaded[self.loaded.partition_point(|item| item.name < *name)..];
+        let found = &rest[..rest.iter().take_while(|item| item.name == *name).count()];
+        if found.is_empty() && name.schema != EXTENSIONS {
+            self.need(|| Wanted::Called(name.name.clone()));
+        }
+        found
     }
 
     pub(super) fn named(&self, name: &QualifiedName) -> Option<&Item> {
@@ -213,11 +251,21 @@ impl Listing {
 
     pub(super) fn index(&self, name: &QualifiedName) -> Option<i64> {
         let of_table = |table| keys::keys(table).into_iter().map(|key| (key.full_name(), key.oid));
-        self.indexes.get_or_init(|| self.tables().flat_map(of_table).collect()).get(name).copied()
+        let all = self.indexes.get_or_init(|| self.loaded.iter().filter_map(Item::table).flat_map(of_table).collect());
+        self.need(|| Wanted::Called(name.name.clone()));
+        all.get(name).copied()
     }
 
     pub(crate) fn item(&self, oid: i64) -> Option<&Item> {
-        self.items.get(*self.positions.get(&oid)?)
+        let position = self.positions.get(&oid);
+        if position.is_none()
+            && oid >= FIRST
+            && (oid - FIRST) % BLOCK == 0
+            && let Ok(id) = u32::try_from((oid - FIRST) / BLOCK)
+        {
+            self.need(|| Wanted::Own(id));
+        }
+        self.loaded.get(*position?)
     }
 
     /// The item in whose block an OID is.

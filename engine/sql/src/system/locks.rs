@@ -5,20 +5,26 @@ use std::collections::BTreeSet;
 use super::tables::Known;
 use super::{Listing, oid};
 use crate::locking::describe;
+use crate::settings::monitor;
 use crate::types::Value;
-use engine_mvcc::locks::{Entry, Owner};
+use engine_mvcc::locks::{Entry, Mode, Owner};
 use engine_mvcc::space;
 
 /// A statement waits for all its locks at once. Only those that are in use have a row.
 pub fn rows(listing: &Listing) -> Vec<Known> {
     let shown = listing.locks.iter().filter(|entry| entry.waited_ms.is_none() || !entry.blockers.is_empty());
-    shown.map(|entry| row(listing, entry)).collect()
+    shown.filter(|entry| !is_second_half(entry)).map(|entry| row(listing, entry)).collect()
+}
+
+/// Whether a lock only completes one on a table or on the schema, as for the second group of writers.
+fn is_second_half(Entry { lock, waited_ms, .. }: &Entry) -> bool {
+    lock.key.first() == Some(&space::WRITERS) && lock.mode != Mode::RowExclusive && waited_ms.is_none()
 }
 
 fn row(listing: &Listing, Entry { owner, lock, waited_ms, blockers }: &Entry) -> Known {
     let (table, numbers) = (describe::table_of(lock, listing.tables()), describe::advisory_numbers(&lock.key));
     let kind = match lock.key.first() {
-        Some(&space::OBJECT) => "relation",
+        _ if describe::relation_of(lock).is_some() => "relation",
         Some(&space::ADVISORY) => "advisory",
         _ if lock.end.is_some() => "range",
         _ if space::is_data(&lock.key) => "tuple",
@@ -35,7 +41,7 @@ fn row(listing: &Listing, Entry { owner, lock, waited_ms, blockers }: &Entry) ->
     let parts = parts.into_iter().flatten().map(|part| Value::Integer(part & 0xffff_ffff));
     row.extend(["classid", "objid", "objsubid"].into_iter().zip(parts));
     row.extend([
-        ("pid", Value::Integer(owner.session as i64)),
+        ("pid", pid(owner.session)),
         ("mode", format!("{:?}Lock", lock.mode).into()),
         ("granted", waited_ms.is_none().into()),
         ("target", describe::target(lock, table).into()),
@@ -47,11 +53,15 @@ fn row(listing: &Listing, Entry { owner, lock, waited_ms, blockers }: &Entry) ->
 
 /// The sessions that a session waits for.
 pub fn blocking(listing: &Listing, session: &Value) -> Value {
-    let own = listing.locks.iter().filter(|entry| Value::Integer(entry.owner.session as i64) == *session);
+    let own = listing.locks.iter().filter(|entry| pid(entry.owner.session) == *session);
     sessions(own.flat_map(|entry| &entry.blockers))
 }
 
 fn sessions<'o>(owners: impl Iterator<Item = &'o Owner>) -> Value {
     let sessions: BTreeSet<u64> = owners.map(|owner| owner.session).collect();
-    Value::Array(sessions.into_iter().map(|session| Value::Integer(session as i64)).collect())
+    Value::Array(sessions.into_iter().map(pid).collect())
+}
+
+fn pid(session: u64) -> Value {
+    Value::Integer(monitor::pid(session).into())
 }

@@ -19,6 +19,7 @@ macro_rules! row {
 }
 
 pub(crate) mod access;
+pub(crate) mod activity;
 pub(crate) mod comments;
 pub(crate) mod constraints;
 pub(crate) mod definitions;
@@ -29,8 +30,11 @@ mod information;
 pub(crate) mod keys;
 mod listing;
 pub(crate) mod locks;
+mod lookups;
 mod methods;
 mod natives;
+mod part;
+mod policies;
 pub(crate) mod references;
 mod relations;
 pub(crate) mod routines;
@@ -43,6 +47,7 @@ use crate::catalog::{Caller, Catalog};
 use crate::error::Failure;
 use crate::types::{DataType, Value};
 pub(crate) use listing::{Item, Kind, Reader};
+pub(crate) use lookups::Lookup;
 pub(crate) use natives::{NativeScalar, Natives};
 use tables::Known;
 pub(crate) use texts::{Described, Text, TextBinder};
@@ -76,6 +81,7 @@ const TEMPORARY_SCHEMA: i64 = 6;
 const INDEXES: i64 = 16;
 const TRIGGERS: i64 = 3_072;
 const DEFAULTS: i64 = 4_096;
+const POLICIES: i64 = 5_888;
 const CHECKS: i64 = 6_144;
 const FOREIGN: i64 = 7_168;
 
@@ -91,11 +97,12 @@ pub(crate) enum Class {
     Rule = 2_618,
     Trigger = 2_620,
     Extension = 3_079,
+    Policy = 3_256,
 }
 
 /// Finds a system table. The search path includes `pg_catalog`, so its tables need no schema.
 pub(crate) fn system_table(schema: Option<&str>, name: &str) -> Option<&'static SystemTable> {
-    if schema.is_none() && !name.starts_with("pg_") {
+    if schema.is_none() && !name.starts_with("pg_") && !name.starts_with("orrery_") {
         return None;
     }
     let schema = schema.unwrap_or("pg_catalog");
@@ -110,8 +117,24 @@ impl SystemTable {
 
     /// Each row ends with one more value: `tableoid`.
     pub(crate) fn rows(&self, listing: &Listing, catalog: &Catalog<'_>) -> Result<Vec<Vec<Value>>> {
-        let reader = Reader { listing, caller: Caller::new(catalog.txn(), catalog.variables()) };
-        Ok(self.complete(self.known(reader)?))
+        // It needs the catalog itself, which knows whether the owner of a view is reading.
+        if self.name == "pg_authid" {
+            return Ok(self.complete(access::roles_with_passwords(listing, catalog)?));
+        }
+        let caller = Caller::new(catalog.txn(), catalog.variables());
+        Ok(self.complete(listing.read(caller, |reader| self.known(reader))?))
+    }
+
+    /// Stands for the rows until the plan knows which of them it needs. No row is as short as this one.
+    pub(crate) fn placeholder(&self) -> Vec<Vec<Value>> {
+        vec![vec![self.oid.into()]]
+    }
+
+    /// The table for which rows of a width are the placeholder.
+    pub(crate) fn of_placeholder(rows: &[Vec<Value>], width: usize) -> Option<&'static Self> {
+        let [row] = rows else { return None };
+        let [Value::Integer(oid)] = row[..] else { return None };
+        tables::TABLES.iter().find(|table| table.oid == oid && width > 1)
     }
 
     fn known(&self, reader: Reader<'_>) -> Result<Vec<Known>> {
@@ -122,7 +145,6 @@ impl SystemTable {
             "pg_attrdef" => relations::defaults(listing),
             "pg_attribute" => relations::attributes(reader)?,
             "pg_auth_members" => access::members(listing),
-            "pg_authid" | "pg_roles" => access::roles(listing),
             "pg_available_extensions" => extensions::available(listing),
             "pg_class" => relations::classes(reader)?,
             "pg_constraint" => constraints::rows(reader)?,
@@ -137,11 +159,16 @@ impl SystemTable {
             "pg_matviews" => relations::materialized_views(reader)?,
             "pg_opclass" => methods::classes(),
             "pg_opfamily" => methods::families(),
+            "pg_policies" => policies::definitions(reader)?,
+            "pg_policy" => policies::rows(listing),
             "pg_proc" => routines::rows(listing),
             "pg_rewrite" => relations::rules(listing),
+            "pg_roles" => access::roles(listing, |_| Ok(access::HIDDEN_PASSWORD.into()))?,
             "pg_sequence" => definitions::sequences(listing),
             "pg_sequences" => definitions::named_sequences(reader)?,
-            "pg_stat_activity" => Vec::from_iter(globals::activity(reader)?),
+            "pg_stat_activity" | "pg_stat_statements" | "orrery_node" | "orrery_members" => {
+                activity::rows(reader, self.name)?
+            }
             "pg_tables" => relations::tables(listing),
             "pg_trigger" => triggers::rows(listing),
             "pg_type" => types::rows(reader)?,

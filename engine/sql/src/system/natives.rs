@@ -5,7 +5,7 @@ use std::panic::RefUnwindSafe;
 use crate::types::{DataType, Volatility};
 
 /// A position in these lists gives a function its OID.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct Natives {
     pub scalars: Vec<&'static dyn NativeScalar>,
     pub aggregates: Vec<&'static str>,

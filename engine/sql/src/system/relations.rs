@@ -8,7 +8,7 @@ use super::types::{self, Type};
 use super::{
     DEFAULTS, INFORMATION, Item, Kind, Known, Listing, OWNER, PG_CATALOG, RULE, Reader, Result, oid, when, with_commas,
 };
-use crate::catalog::{Statistics, View, statistics};
+use crate::catalog::{View, estimates};
 use crate::names::{TEMPORARY, quote};
 use crate::schema::{Column, Identity, Table};
 use crate::types::DataType;
@@ -44,7 +44,7 @@ fn class(oid: i64, name: &str, kind: &str, columns: usize) -> Known {
 /// `pg_class`.
 pub(super) fn classes(reader: Reader<'_>) -> Result<Vec<Known>> {
     let mut rows = Vec::new();
-    for item in &reader.items {
+    for item in reader.items() {
         let own = match (&item.kind, &item.view) {
             (Kind::Table(table), _) => table_class(reader, item, table)?,
             (Kind::Sequence(_), _) => class(item.oid, item.bare(), "S", OF_SEQUENCES.len()),
@@ -73,12 +73,13 @@ pub(super) fn classes(reader: Reader<'_>) -> Result<Vec<Known>> {
 
 fn table_class(reader: Reader<'_>, item: &Item, table: &Table) -> Result<Known> {
     // The count is only shown, so it must not conflict with ANALYZE as a read of the schema would.
-    let analyzed = Statistics::decode(reader.caller.txn()?.get(&statistics::key(table.id), Read::Data)?.as_deref())?;
+    let analyzed = estimates::newest(table, |key| Ok(reader.caller.txn()?.get(&key, Read::Data)?))?;
     Ok(row! {
         class(item.oid, item.bare(), if item.view.is_some() { "m" } else { "r" }, numbered(table).count());
         relam: method("heap"), reltuples: analyzed.map_or(-1.0, |analyzed| analyzed.rows as f64),
         relhasindex: is_indexed(table), relchecks: table.checks.len() as i64, relhastriggers: has_triggers(table),
-        relispopulated: is_populated(table), relreplident: "d",
+        relispopulated: is_populated(table), relreplident: "d", relrowsecurity: table.has_row_security(),
+        relforcerowsecurity: table.extras.security.is_forced,
     })
 }
 
@@ -139,7 +140,7 @@ pub(super) fn attributes(reader: Reader<'_>) -> Result<Vec<Known>> {
         })
     };
     let mut rows = Vec::new();
-    for item in &reader.items {
+    for item in reader.items() {
         match (&item.kind, &item.view) {
             (Kind::Table(table), _) => {
                 rows.extend(table_attributes(&reader, table));
@@ -185,10 +186,11 @@ pub(super) fn tables(listing: &Listing) -> Vec<Known> {
         let table = item.table().filter(|_| item.view.is_none())?;
         Some(row! {
             schemaname: item.schema(), tablename: item.bare(), tableowner: listing.owner_name(item),
-            hasindexes: is_indexed(table), hasrules: false, hastriggers: has_triggers(table), rowsecurity: false,
+            hasindexes: is_indexed(table), hasrules: false, hastriggers: has_triggers(table),
+            rowsecurity: table.has_row_security(),
         })
     };
-    listing.items.iter().filter_map(row).collect()
+    listing.items().filter_map(row).collect()
 }
 
 /// The query of a view, as the tables that list views have it.
@@ -199,7 +201,7 @@ pub(super) fn definition(reader: Reader<'_>, view: &View) -> Result<String> {
 /// `pg_views`.
 pub(super) fn views(reader: Reader<'_>) -> Result<Vec<Known>> {
     let mut rows = Vec::new();
-    for item in &reader.items {
+    for item in reader.items() {
         let (Kind::View, Some(view)) = (&item.kind, &item.view) else { continue };
         rows.push(row! {
             schemaname: item.schema(), viewname: item.bare(), viewowner: reader.owner_name(item),
@@ -212,7 +214,7 @@ pub(super) fn views(reader: Reader<'_>) -> Result<Vec<Known>> {
 /// `pg_matviews`.
 pub(super) fn materialized_views(reader: Reader<'_>) -> Result<Vec<Known>> {
     let mut rows = Vec::new();
-    for item in &reader.items {
+    for item in reader.items() {
         let (Kind::Table(table), Some(view)) = (&item.kind, &item.view) else { continue };
         rows.push(row! {
             schemaname: item.schema(), matviewname: item.bare(), matviewowner: reader.owner_name(item),
@@ -231,5 +233,5 @@ pub(super) fn rules(listing: &Listing) -> Vec<Known> {
             is_instead: true, ev_action: &*view.query,
         })
     };
-    listing.items.iter().filter_map(row).collect()
+    listing.items().filter_map(row).collect()
 }

@@ -109,7 +109,7 @@ pub(super) fn languages() -> Vec<Known> {
 }
 
 pub(super) fn rows(listing: &Listing) -> Vec<Known> {
-    let own = listing.items.iter().filter_map(|item| Some(row(listing, item, item.routine()?)));
+    let own = listing.items().filter_map(|item| Some(row(listing, item, item.routine()?)));
     Native::all(listing).map(Native::row).chain(own).collect()
 }
 

@@ -179,16 +179,17 @@ fn own(listing: &Listing) -> &BTreeMap<i64, Type> {
         };
         Some(Type { oid, name: item.bare().into(), sql: String::new(), ..like })
     };
-    let all = listing.items.iter().filter_map(new).flat_map(Type::with_array);
+    let all = listing.loaded.iter().filter_map(new).flat_map(Type::with_array);
     listing.types.get_or_init(|| all.map(|of| (of.oid, of)).collect())
 }
 
 pub fn all(listing: &Listing) -> impl Iterator<Item = &Type> {
+    listing.need_subjects();
     TYPES.iter().chain(own(listing).values())
 }
 
 pub fn find(listing: &Listing, oid: i64) -> Option<&Type> {
-    by_oid(oid).or_else(|| own(listing).get(&oid))
+    by_oid(oid).or_else(|| listing.around(oid).and_then(|_| own(listing).get(&oid)))
 }
 
 pub fn named(name: &str) -> Option<&'static Type> {

@@ -111,6 +111,7 @@ golden_scripts! {
     optimizer_rules,
     optimizer_statistics,
     parameters,
+    row_security,
     savepoints,
     select,
     syntax,

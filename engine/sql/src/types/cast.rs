@@ -64,6 +64,11 @@ impl Value {
             (Self::Null, _) => Self::Null,
             (Self::Integer(n), To::Int2 | To::Int4 | To::Oid) if to.has_integer(n) => Self::Integer(n),
             (Self::Integer(n), To::Int2 | To::Int4 | To::Oid) => return Err(out_of_range(&n, to).into()),
+            (Self::Text(text), To::Int2 | To::Int4)
+                if let Some(n) = text.parse().ok().filter(|n| to.has_integer(*n)) =>
+            {
+                Self::Integer(n)
+            }
             (value, To::Int2 | To::Int4 | To::Oid) => value.cast_for(To::Integer, context)?.cast_for(to, context)?,
             (Self::Array(values), To::Array(_)) => Self::Array(
                 values.iter().map(|value| value.clone().cast_for(to.element(), context)).collect::<Result<_, _>>()?,

@@ -15,6 +15,8 @@ use crate::types::{SmolStr, Value, Volatility};
 pub struct Called {
     pub(crate) name: SmolStr,
     pub(crate) routine: Arc<Routine>,
+    /// The owner of a SECURITY DEFINER routine. It is read with the routine, which its own statement may drop before the call.
+    pub(crate) definer: Option<u32>,
     /// Those of all parameters.
     pub(crate) types: Vec<Type>,
     /// `None` is `void`.
@@ -47,6 +49,7 @@ impl Called {
             attributes: Attributes::default(),
         });
         Self {
+            definer: None,
             name: "DO".into(),
             routine,
             types: Vec::new(),

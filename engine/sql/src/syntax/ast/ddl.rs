@@ -9,6 +9,7 @@ pub(crate) struct Truncate {
     pub tables: Vec<Name>,
     pub restarts: bool,
     pub cascade: bool,
+    pub is_in_routine: bool,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -89,6 +90,7 @@ pub(crate) struct CreateIndex {
     pub name: Option<String>,
     pub table: Name,
     pub unique: bool,
+    pub is_concurrent: bool,
     pub if_not_exists: bool,
     /// Expressions with their texts, and whether they descend.
     pub keys: Vec<((Expr, String), bool)>,
@@ -202,6 +204,10 @@ pub(crate) enum Alteration {
         using: Option<Expr>,
     },
     AddConstraint(ConstraintDef),
+    /// ENABLE or DISABLE ROW LEVEL SECURITY.
+    EnableRowSecurity(bool),
+    /// FORCE or NO FORCE ROW LEVEL SECURITY.
+    ForceRowSecurity(bool),
     /// ENABLE or DISABLE TRIGGER; without a name for all.
     SwitchTriggers {
         name: Option<String>,

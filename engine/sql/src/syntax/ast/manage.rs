@@ -1,5 +1,7 @@
 //! The syntax trees of statements about schemas, roles, and what all kinds of objects have in common.
 
+use std::fmt;
+
 use super::{Name, Node, ObjectKind, RoutineType, Setting};
 use crate::schema::Privilege;
 
@@ -10,6 +12,16 @@ pub(crate) struct Management {
     /// IF EXISTS, or IF NOT EXISTS.
     pub is_optional: bool,
     pub what: Managed,
+}
+
+/// The text behind PASSWORD, or `None` for NULL.
+#[derive(Clone, PartialEq)]
+pub(crate) struct Password(pub Option<String>);
+
+impl fmt::Debug for Password {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("Password").finish_non_exhaustive()
+    }
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -27,7 +39,7 @@ pub(crate) enum Managed {
         is_new: bool,
         attributes: Vec<(&'static str, bool)>,
         groups: Vec<String>,
-        has_password: bool,
+        password: Option<Password>,
     },
     Membership {
         groups: Vec<String>,
@@ -35,6 +47,7 @@ pub(crate) enum Managed {
         grants: bool,
     },
     Grant(Grant),
+    Policy(Box<super::PolicyChange>),
     Comment(Subject, Part, Option<String>),
     Owner(Subject, String),
     Rename(Subject, String),
@@ -50,14 +63,47 @@ pub(crate) enum Managed {
     },
     /// SET ROLE or SET SESSION AUTHORIZATION.
     SetUser(Setting),
+    Listen(String),
+    /// `None` is all channels.
+    Unlisten(Option<String>),
+    Notify {
+        channel: String,
+        payload: String,
+    },
+    AlterSystem(Setting),
     DiscardTemporary {
         of_others: bool,
     },
-    /// VACUUM, CLUSTER and the like, for which there is nothing to do.
+    /// Drops the temporary tables that earlier incarnations of this node have left.
+    DiscardOrphansOfNode(u8),
+    Vacuum {
+        tables: Vec<Name>,
+        is_full: bool,
+        analyzes: bool,
+        is_in_routine: bool,
+    },
+    /// See [`Estimates`](crate::Estimates).
+    Estimate(Vec<Vec<u8>>),
+    /// CLUSTER, REINDEX and the like, for which there is nothing to do.
     Maintain {
         objects: Vec<Name>,
         analyzes: bool,
     },
+}
+
+impl Managed {
+    /// Whether nothing of it goes into the log.
+    pub fn is_read_only(&self) -> bool {
+        matches!(
+            self,
+            Self::SetConstraints { .. }
+                | Self::SetUser(_)
+                | Self::Listen(_)
+                | Self::Unlisten(_)
+                | Self::AlterSystem(_)
+                | Self::Estimate(_)
+        )
+    }
 }
 
 /// The object that a statement is about.
@@ -75,6 +121,7 @@ pub(crate) enum Part {
     Column(String),
     Constraint(String),
     Trigger(String),
+    Policy(String),
 }
 
 /// GRANT or REVOKE.

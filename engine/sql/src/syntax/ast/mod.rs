@@ -4,6 +4,7 @@ mod ddl;
 mod frame;
 mod manage;
 mod operators;
+mod policy;
 pub(crate) mod program;
 mod routine;
 mod setting;
@@ -12,6 +13,7 @@ pub(crate) use ddl::*;
 pub use frame::{Edge, Exclude, Frame, Unit};
 pub(crate) use manage::*;
 pub use operators::{Binary, Is, JoinKind, Quantifier, SetOperator, Unary, Wait};
+pub(crate) use policy::{PolicyAction, PolicyChange, PolicyClauses};
 pub(crate) use routine::*;
 pub use setting::Setting;
 pub(crate) use setting::UserSetting;
@@ -89,9 +91,39 @@ impl Statement {
     /// Whether a transaction keeps its snapshot from this statement on.
     pub(crate) fn takes_snapshot(&self) -> bool {
         match &self.node {
-            Node::Manage(statement) => !matches!(statement.what, Managed::SetConstraints { .. } | Managed::SetUser(_)),
+            Node::Manage(statement) => {
+                !statement.what.is_read_only() && !matches!(statement.what, Managed::Notify { .. })
+            }
             node => !matches!(node, Node::LockTables(_) | Node::Show(_) | Node::Types(_)),
         }
+    }
+
+    /// Whether the statement fails inside a transaction, because no rollback could undo it.
+    #[doc(hidden)]
+    pub fn refuses_transaction(&self) -> bool {
+        matches!(&self.node, Node::Manage(statement) if matches!(statement.what, Managed::AlterSystem(_)))
+    }
+
+    /// Whether the statement is a series of transactions, unless it runs within one.
+    #[inline]
+    #[doc(hidden)]
+    pub fn takes_steps(&self) -> bool {
+        matches!(&self.node, Node::CreateIndex(create) if create.is_concurrent)
+    }
+
+    /// The level at which the statement runs outside a transaction. A step would conflict with each writer if it validated its rows.
+    #[inline]
+    #[doc(hidden)]
+    pub fn isolation_alone(&self, usual: Isolation) -> Isolation {
+        if self.takes_steps() { Isolation::Snapshot } else { usual }
+    }
+
+    /// Whether the statement has its whole effect only outside a transaction.
+    #[doc(hidden)]
+    pub fn runs_alone(&self) -> bool {
+        self.refuses_transaction()
+            || self.takes_steps()
+            || matches!(&self.node, Node::Manage(statement) if matches!(statement.what, Managed::Vacuum { .. }))
     }
 }
 

@@ -30,13 +30,12 @@ pub enum Command {
     Deallocate(Option<String>),
     DiscardAll,
     DiscardPlans,
-    Unlisten,
 }
 
 /// The grammar of a statement behind its first word. It returns `None` for a statement that the node runs.
 type Rule = fn(&mut Parser<'_>) -> Result<Option<Command>>;
 
-const RULES: [(&str, Rule); 10] = [
+const RULES: [(&str, Rule); 9] = [
     ("CLOSE", |parser| Ok(Some(Command::Close(name_or_all(parser)?)))),
     ("COPY", |parser| Ok(Some(Command::Copy(Box::new(copy::copy(parser)?))))),
     ("DEALLOCATE", |parser| deallocate(parser).map(Some)),
@@ -46,7 +45,6 @@ const RULES: [(&str, Rule); 10] = [
     ("FETCH", |parser| Ok(Some(Command::Fetch(cursor::fetch(parser, true)?)))),
     ("MOVE", |parser| Ok(Some(Command::Fetch(cursor::fetch(parser, false)?)))),
     ("PREPARE", |parser| Ok(Some(Command::Prepare(prepare::prepare(parser)?)))),
-    ("UNLISTEN", |parser| unlisten(parser).map(Some)),
 ];
 
 /// Parses one statement, if the server runs it. Of any other statement, it reads only the first token.
@@ -84,13 +82,6 @@ fn discard(parser: &mut Parser<'_>) -> Result<Option<Command>> {
         // The node also knows DISCARD ORPHANED TEMP, which would drop the tables of other clients.
         None => Err(parser.expected("ALL, PLANS, SEQUENCES or TEMP")),
     }
-}
-
-fn unlisten(parser: &mut Parser<'_>) -> Result<Command> {
-    if !parser.eat("*") {
-        name(parser)?;
-    }
-    Ok(Command::Unlisten)
 }
 
 /// Takes the tokens of an item in a list, up to the comma or the closing parenthesis behind it, and returns their text.

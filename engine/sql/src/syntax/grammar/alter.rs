@@ -1,29 +1,25 @@
 //! ALTER TABLE, and the changes of a domain.
 
 use super::expression::{expression, stored_expression};
-use super::{column, define, manage, names, table, trigger, types};
+use super::{column, define, manage, names, policy, table, trigger, types};
 use crate::error::Error;
 use crate::schema::{Deferral, Identity};
 use crate::syntax::ast::{AlterTable, Alteration, Constraint, Node};
 use crate::syntax::{Parser, Result};
 
 /// Changes that other databases have.
-const MISSING: [&str; 21] = [
+const MISSING: [&str; 17] = [
     "CHANGE",
     "DEPENDS ON EXTENSION",
-    "DISABLE ROW LEVEL SECURITY",
     "DISABLE RULE",
     "DROP FOREIGN KEY",
     "DROP PRIMARY KEY",
     "ENABLE ALWAYS RULE",
     "ENABLE REPLICA",
-    "ENABLE ROW LEVEL SECURITY",
     "ENABLE RULE",
-    "FORCE ROW LEVEL SECURITY",
     "INHERIT",
     "MODIFY",
     "NO DEPENDS ON EXTENSION",
-    "NO FORCE ROW LEVEL SECURITY",
     "NO INHERIT",
     "NOT OF",
     "OF",
@@ -47,7 +43,7 @@ fn alteration(parser: &mut Parser<'_>) -> Result<Alteration> {
     if parser.at_any(&["ATTACH", "DETACH"]) {
         return Err(parser.unsupported("a partition"));
     }
-    if let Some(switch) = trigger::switch(parser)? {
+    if let Some(switch) = trigger::switch(parser)?.or_else(|| policy::switch(parser)) {
         return Ok(switch);
     }
     let verbs = [

@@ -11,7 +11,7 @@ pub(super) fn statement(parser: &mut Parser<'_>) -> Result<Option<Node>> {
     let Some(unique) = parser.choose(&[("CREATE INDEX", false), ("CREATE UNIQUE INDEX", true)]) else {
         return Ok(None);
     };
-    parser.eat("CONCURRENTLY");
+    let is_concurrent = parser.eat("CONCURRENTLY");
     let if_not_exists = parser.eat("IF NOT EXISTS");
     let name = if !if_not_exists && parser.at("ON") { None } else { Some(names::plain(parser)?) };
     let early_method = parser.after("USING", Parser::identifier)?;
@@ -28,7 +28,17 @@ pub(super) fn statement(parser: &mut Parser<'_>) -> Result<Option<Node>> {
     let condition = parser.after("WHERE", stored_expression)?;
     parser.after("TABLESPACE", Parser::identifier)?;
     options.is_partial = condition.is_some();
-    Ok(Some(Node::CreateIndex(CreateIndex { name, table, unique, if_not_exists, keys, condition, included, options })))
+    Ok(Some(Node::CreateIndex(CreateIndex {
+        name,
+        table,
+        unique,
+        is_concurrent,
+        if_not_exists,
+        keys,
+        condition,
+        included,
+        options,
+    })))
 }
 
 /// Skips NULLS DISTINCT, which is the default.

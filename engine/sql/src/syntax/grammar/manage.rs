@@ -2,7 +2,7 @@
 
 use super::{missing, names, roles, routine, table};
 use crate::syntax::ast::{Drop, Managed, Management, Name, Node, ObjectKind, Part, RoutineType, Subject};
-use crate::syntax::{Parser, Result};
+use crate::syntax::{Origin, Parser, Result};
 
 pub(super) fn statement(parser: &mut Parser<'_>) -> Result<Option<Node>> {
     let tags = [
@@ -60,15 +60,20 @@ pub(super) fn statement(parser: &mut Parser<'_>) -> Result<Option<Node>> {
                 defers: parser.eat("DEFERRED") || parser.expect("IMMEDIATE").map(|()| false)?,
             }
         }
+        "DISCARD ORPHANED TEMP" if parser.eat("OF NODE") => {
+            tag = "DISCARD TEMP";
+            let node = u8::try_from(parser.integer()?).map_err(|_| parser.expected("the id of a node"))?;
+            Managed::DiscardOrphansOfNode(node)
+        }
         _ if tag.starts_with("DISCARD") => {
             Managed::DiscardTemporary { of_others: std::mem::replace(&mut tag, "DISCARD TEMP").contains("ORPHANED") }
         }
-        _ => maintain(parser)?,
+        _ => maintain(parser, tag)?,
     };
     Ok(Some(node(tag, is_optional, what)))
 }
 
-fn node(tag: &str, is_optional: bool, what: Managed) -> Node {
+pub(super) fn node(tag: &str, is_optional: bool, what: Managed) -> Node {
     Node::Manage(Box::new(Management { tag: tag.into(), is_optional, what }))
 }
 
@@ -163,8 +168,12 @@ fn comment(parser: &mut Parser<'_>) -> Result<Managed> {
     }
     let (subject, part) = if let Some((name, column)) = parser.after("COLUMN", names::column)? {
         (Subject { kind: ObjectKind::Table, name, arguments: None }, Part::Column(column))
-    } else if let Some(kind) = parser.eat_any(&["CONSTRAINT", "TRIGGER"]) {
-        let part = parser.identifier().map(if kind == "TRIGGER" { Part::Trigger } else { Part::Constraint })?;
+    } else if let Some(kind) = parser.eat_any(&["CONSTRAINT", "TRIGGER", "POLICY"]) {
+        let part = parser.identifier().map(match kind {
+            "TRIGGER" => Part::Trigger,
+            "POLICY" => Part::Policy,
+            _ => Part::Constraint,
+        })?;
         parser.expect("ON")?;
         if parser.at("DOMAIN") && !parser.at_nth(1, "IS") && !parser.at_nth(1, ".") {
             return Err(parser.unsupported("COMMENT ON a constraint of a domain"));
@@ -181,7 +190,7 @@ fn comment(parser: &mut Parser<'_>) -> Result<Managed> {
     Ok(Managed::Comment(subject, part, text))
 }
 
-fn maintain(parser: &mut Parser<'_>) -> Result<Managed> {
+fn maintain(parser: &mut Parser<'_>, tag: &str) -> Result<Managed> {
     let option = |parser: &mut Parser<'_>| {
         let name = parser.identifier()?;
         let has_value = !parser.at_end() && !parser.at_any(&[",", ")"]);
@@ -197,5 +206,12 @@ fn maintain(parser: &mut Parser<'_>) -> Result<Managed> {
         return Err(parser.unsupported(form));
     }
     parser.after("USING", Parser::identifier)?;
-    Ok(Managed::Maintain { objects, analyzes: options.iter().any(|option| option == "analyze") })
+    let has = |wanted: &str| options.iter().any(|option| option == wanted);
+    Ok(match tag {
+        "VACUUM" => {
+            let is_in_routine = parser.origin == Origin::Routine;
+            Managed::Vacuum { tables: objects, is_full: has("full"), analyzes: has("analyze"), is_in_routine }
+        }
+        _ => Managed::Maintain { objects, analyzes: has("analyze") },
+    })
 }

@@ -7,11 +7,10 @@ use crate::error::Error;
 use crate::syntax::Parser;
 
 /// By their first words. The server runs COPY, cursors and PREPARE itself, so only the embedded database lacks them.
-const COMMANDS: [&str; 30] = [
+const COMMANDS: [&str; 26] = [
     "ALTER DEFAULT PRIVILEGES",
     "ALTER INDEX ALL IN TABLESPACE",
     "ALTER MATERIALIZED VIEW ALL IN TABLESPACE",
-    "ALTER SYSTEM",
     "ALTER TABLE ALL IN TABLESPACE",
     "CLOSE",
     "DEALLOCATE",
@@ -23,10 +22,8 @@ const COMMANDS: [&str; 30] = [
     "EXECUTE",
     "FETCH",
     "IMPORT FOREIGN SCHEMA",
-    "LISTEN",
     "LOAD",
     "MOVE",
-    "NOTIFY",
     "PREPARE TRANSACTION",
     "PREPARE",
     "REASSIGN OWNED",
@@ -37,14 +34,13 @@ const COMMANDS: [&str; 30] = [
     "SECURITY LABEL",
     "SET CATALOG",
     "SET XML OPTION",
-    "UNLISTEN",
 ];
 
 /// Commands of `SQLite` and `MySQL`.
 const OF_OTHERS: [&str; 6] = ["ATTACH", "DESC", "DESCRIBE", "KILL", "PRAGMA", "USE"];
 
 /// The kinds of objects that can follow CREATE, ALTER or DROP. A longer name stands before its own beginning.
-const OBJECTS: [&str; 28] = [
+const OBJECTS: [&str; 27] = [
     "ACCESS METHOD",
     "AGGREGATE",
     "CAST",
@@ -59,7 +55,6 @@ const OBJECTS: [&str; 28] = [
     "OPERATOR CLASS",
     "OPERATOR FAMILY",
     "OPERATOR",
-    "POLICY",
     "PUBLICATION",
     "RECURSIVE VIEW",
     "RULE",

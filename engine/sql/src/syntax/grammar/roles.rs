@@ -2,7 +2,7 @@
 
 use super::manage::{kind, subject};
 use crate::schema::Privilege;
-use crate::syntax::ast::{Grant, Managed, ObjectKind, Setting, UserSetting};
+use crate::syntax::ast::{Grant, Managed, ObjectKind, Password, Setting, UserSetting};
 use crate::syntax::{Parser, Result, syntax};
 
 const ATTRIBUTES: [&str; 7] = ["superuser", "createdb", "createrole", "inherit", "login", "replication", "bypassrls"];
@@ -16,13 +16,13 @@ pub(super) fn role(
     name: String,
     mut attributes: Vec<(&'static str, bool)>,
 ) -> Result<Managed> {
-    let (is_new, mut groups, mut has_password) = (!attributes.is_empty(), Vec::new(), false);
+    let (is_new, mut groups, mut password) = (!attributes.is_empty(), Vec::new(), None);
     parser.eat("WITH");
     while !parser.at_end() {
         if parser.eat("IN ROLE") {
             groups = parser.list(Parser::identifier)?;
         } else if parser.eat("PASSWORD") || parser.eat("ENCRYPTED PASSWORD") {
-            has_password = !parser.eat("NULL") && parser.string().map(|_| true)?;
+            password = Some(Password(if parser.eat("NULL") { None } else { Some(parser.string()?) }));
         } else if let Some(words) = MISSING.iter().find(|words| parser.at(words)) {
             return Err(parser.unsupported(format!("{words} for a role")));
         } else {
@@ -34,7 +34,7 @@ pub(super) fn role(
             ));
         }
     }
-    Ok(Managed::Role { name, is_new, attributes, groups, has_password })
+    Ok(Managed::Role { name, is_new, attributes, groups, password })
 }
 
 /// What follows SET, if that is a user.

@@ -1,9 +1,9 @@
 //! Chooses the family of a statement by its first words. Also parses the statements that belong to none.
 
-use super::{alter, define, dml, index, manage, missing, names, query, routine, table, transaction};
+use super::{alter, define, dml, index, manage, missing, names, policy, query, routine, signals, table, transaction};
 use crate::error::Error;
 use crate::syntax::ast::{Body, LockTables, Node, Truncate};
-use crate::syntax::{Parser, Result, TokenKind, syntax};
+use crate::syntax::{Origin, Parser, Result, TokenKind, syntax};
 use engine_mvcc::locks::Mode;
 
 /// Parses the statements of one family. It may have taken tokens when it finds that a statement is not its own.
@@ -11,7 +11,7 @@ type Family = fn(&mut Parser<'_>) -> Result<Option<Node>>;
 
 /// In the order in which they are asked. `ALTER TABLE t OWNER TO r` is for `manage`, for example, and other changes of
 /// a table are left to `alter`.
-const FAMILIES: [Family; 8] = [
+const FAMILIES: [Family; 10] = [
     manage::statement,
     transaction::statement,
     routine::statement,
@@ -19,6 +19,8 @@ const FAMILIES: [Family; 8] = [
     alter::statement,
     index::statement,
     define::statement,
+    signals::statement,
+    policy::statement,
     other,
 ];
 
@@ -140,7 +142,8 @@ fn truncate(parser: &mut Parser<'_>) -> Result<Node> {
     let tables = parser.list(names::user_table)?;
     let restarts = parser.eat("RESTART IDENTITY");
     parser.eat("CONTINUE IDENTITY");
-    Ok(Node::Truncate(Truncate { tables, restarts, cascade: manage::cascades(parser) }))
+    let is_in_routine = parser.origin == Origin::Routine;
+    Ok(Node::Truncate(Truncate { tables, restarts, cascade: manage::cascades(parser), is_in_routine }))
 }
 
 /// What follows EXPLAIN. A parenthesis there begins either options or a query.

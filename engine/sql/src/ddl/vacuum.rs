@@ -1,0 +1,35 @@
+//! VACUUM. All tables share one store and one watermark, so the host does the work for all of them at once.
+//!
+//! The statement checks its names and its user, and stops with [`VACUUM_FIRST`](crate::SqlState::VACUUM_FIRST). When it runs again, only its ANALYZE is
+//! left.
+
+use super::{Change, Result};
+use crate::error::notice::Severity;
+use crate::settings::Variables;
+use crate::syntax::ast::Name;
+
+impl Change<'_> {
+    pub(super) fn vacuum(&mut self, tables: &[Name], is_full: bool, analyzes: bool, is_in_routine: bool) -> Result<()> {
+        let Some(inputs) = self.environment.variables.and_then(Variables::inputs).filter(|inputs| inputs.can_vacuum)
+        else {
+            return self.maintain(tables, analyzes);
+        };
+        let tables = self.maintained(tables)?;
+        // PostgreSQL fails here. Released versions have accepted it, and to remove nothing changes no result.
+        if is_in_routine || inputs.is_in_transaction() {
+            let text = "VACUUM removes nothing inside a transaction or a routine: send it as a query of its own";
+            self.environment.variables().tell(Severity::Warning, text.into());
+            return if analyzes { self.analyze(&tables) } else { Ok(()) };
+        }
+        let gives_up_history = is_full && self.session().is_superuser()?;
+        inputs.vacuum(gives_up_history)?;
+        if is_full && !gives_up_history {
+            let text =
+                "only a superuser can give up the history and shrink the files, so this was a VACUUM without FULL";
+            self.environment.variables().tell(Severity::Warning, text.into());
+        } else if is_full && !tables.is_empty() {
+            self.notice("VACUUM FULL applies to all tables, because they share their history and their files".into());
+        }
+        if analyzes { self.analyze(&tables) } else { Ok(()) }
+    }
+}
