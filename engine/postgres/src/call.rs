@@ -1,11 +1,13 @@
 //! What a session asks of its node, and what comes back.
 
+use std::fmt;
 use std::sync::Arc;
 
 use engine::disk::Disk;
-use engine::node::protocol::{Reply, Request};
+use engine::node::protocol::{Reply, ReplyBody, Request};
 use engine::node::{self, Input, Node};
-use engine::sql::{Description, Notice, Reported};
+use engine::sql::monitor::Monitor;
+use engine::sql::{Description, Inbox, Notice, Reported};
 use engine::storage::Storage;
 
 /// A request, and what the node must know about it besides.
@@ -18,11 +20,24 @@ pub struct Call {
     pub takes_parts: bool,
     /// The columns that the client expects.
     pub(crate) description: Option<Arc<Description>>,
+    /// It comes with the first call after the login.
+    pub(crate) monitor: Option<NewMonitor>,
+}
+
+pub(crate) struct NewMonitor(pub Arc<dyn Monitor>);
+
+impl fmt::Debug for NewMonitor {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("NewMonitor")
+    }
 }
 
 impl Call {
     /// Gives the request to a node. Its reply comes from a later turn.
     pub fn submit<D: Disk, S: Storage>(self, node: &mut Node<D, S>) -> Result<(), node::Error> {
+        if let Some(NewMonitor(monitor)) = self.monitor {
+            node.monitor(self.request.client, monitor);
+        }
         node.expect_columns(self.request.client, self.description);
         node.step(Input::Client(self.request))
     }
@@ -30,7 +45,7 @@ impl Call {
 
 impl From<Request> for Call {
     fn from(request: Request) -> Self {
-        Self { request, takes_parts: false, description: None }
+        Self { request, takes_parts: false, description: None, monitor: None }
     }
 }
 
@@ -43,6 +58,8 @@ pub struct Response {
     /// `None` if no setting has changed.
     pub(crate) reported: Option<Reported>,
     pub(crate) may_have_temporary_tables: bool,
+    /// It comes with the reply that opens the session.
+    pub(crate) inbox: Option<Arc<Inbox>>,
 }
 
 impl Response {
@@ -52,6 +69,7 @@ impl Response {
             notices: node.take_full_notices(reply.client),
             reported: node.take_reported(reply.client),
             may_have_temporary_tables: node.has_temporary_tables(reply.client),
+            inbox: matches!(reply.body, ReplyBody::Connected(_)).then(|| node.inbox(reply.client)).flatten(),
             reply,
         }
     }

@@ -23,6 +23,8 @@ struct Activity {
     cancelled: AtomicBool,
     /// Whether the client has left.
     abandoned: AtomicBool,
+    /// Whether another session has ended this one.
+    terminated: AtomicBool,
 }
 
 impl Canceller {
@@ -44,6 +46,16 @@ impl Canceller {
     /// Says that the client has left, so that the session begins none of the statements that it has received.
     pub fn abandon(&self) {
         self.0.abandoned.store(true, Ordering::Relaxed);
+    }
+
+    /// Ends the session as if its client had left, and tells the client why.
+    pub(crate) fn terminate(&self) {
+        self.0.terminated.store(true, Ordering::Relaxed);
+        self.abandon();
+    }
+
+    pub(crate) fn is_terminated(&self) -> bool {
+        self.0.terminated.load(Ordering::Relaxed)
     }
 
     pub(crate) fn secret(&self) -> i32 {

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use engine::node::protocol::{Body, ClientId, Reply, ReplyBody, Request, next_transaction};
 use engine::sql::types::Value;
-use engine::sql::{self, Description, Kind, Limits, Output, SqlState};
+use engine::sql::{self, Category, Description, Kind, Limits, Output, SqlState};
 
 use crate::failure::Failure;
 use crate::message::Status;
@@ -24,8 +24,17 @@ pub struct Statement {
     pub writes: bool,
     /// Whether it has AS OF SYSTEM TIME, and so cannot join an open transaction.
     pub is_in_the_past: bool,
+    /// Whether it fails inside a transaction.
+    pub refuses_transaction: bool,
+    /// Whether no implicit transaction begins for it.
+    pub runs_alone: bool,
+    /// Whether it is a series of transactions if it runs alone.
+    pub takes_steps: bool,
     /// The columns that the client expects, if it has prepared the statement.
     pub description: Option<Arc<Description>>,
+    pub category: Category,
+    /// Its [`sql::query_id`], if it is a statement of the client.
+    pub id: Option<i64>,
 }
 
 impl Statement {
@@ -33,12 +42,40 @@ impl Statement {
         let statement = sql::parse_within(sql, LIMITS)?;
         let (kind, writes) = (statement.kind(), !statement.is_read_only());
         let is_in_the_past = statement.as_of().is_some() || matches!(kind, Kind::Begin { as_of: Some(_), .. });
-        Ok(Self { sql: sql.into(), kind, writes, is_in_the_past, description: None })
+        let (refuses_transaction, runs_alone) = (statement.refuses_transaction(), statement.runs_alone());
+        let category = match statement.category() {
+            Category::Read if writes => Category::Write,
+            category => category,
+        };
+        Ok(Self {
+            sql: sql.into(),
+            kind,
+            writes,
+            is_in_the_past,
+            refuses_transaction,
+            runs_alone,
+            takes_steps: statement.takes_steps(),
+            description: None,
+            category,
+            id: None,
+        })
     }
 
     /// A statement that only reads, and that the session need not parse.
     pub fn unparsed(sql: Arc<str>) -> Self {
-        Self { sql, kind: Kind::Query, writes: false, is_in_the_past: false, description: None }
+        let category = Category::Read;
+        Self {
+            sql,
+            kind: Kind::Query,
+            writes: false,
+            is_in_the_past: false,
+            refuses_transaction: false,
+            runs_alone: false,
+            takes_steps: false,
+            description: None,
+            category,
+            id: None,
+        }
     }
 
     /// Parses a part of what the client has sent, where the place of an error would mislead.

@@ -2,8 +2,8 @@
 
 use std::fmt::Debug;
 
-use engine::sql;
-use engine::sql::client::{self as syntax, Execute};
+use engine::sql::client::{self as syntax, Direction, Execute};
+use engine::sql::{self, Category};
 
 use crate::client::{LIMITS, Statement};
 use crate::copy::Copy;
@@ -26,7 +26,9 @@ impl Command {
         if syntax::is_empty(text) {
             return Ok(Self::Empty);
         }
-        let Some(command) = syntax::parse(text, LIMITS)? else { return Statement::parse(text).map(Self::Statement) };
+        let Some(command) = syntax::parse(text, LIMITS)? else {
+            return Ok(Self::Statement(Statement { id: Some(sql::query_id(text)), ..Statement::parse(text)? }));
+        };
         Ok(match command {
             syntax::Command::Copy(copy) => Self::Copy(Box::new(Copy::new(*copy)?)),
             syntax::Command::Declare(declare) => {
@@ -40,9 +42,27 @@ impl Command {
             syntax::Command::Deallocate(name) => Self::Preparation(Preparation::Deallocate(name)),
             syntax::Command::DiscardAll => Self::Preparation(Preparation::DiscardAll),
             syntax::Command::DiscardPlans => Self::Preparation(Preparation::DiscardPlans),
-            syntax::Command::Unlisten => Self::Preparation(Preparation::Unlisten),
             other => return Err(unknown(&other)),
         })
+    }
+
+    /// The id of its normal form, if that is known without another look at the text.
+    pub fn query_id(&self) -> Option<i64> {
+        if let Self::Statement(statement) = self { statement.id } else { None }
+    }
+
+    /// EXECUTE and FETCH can run another statement, which the caller must look up.
+    pub fn category(&self) -> Category {
+        match self {
+            Self::Statement(statement) | Self::Cursor(Cursor::Declare(_, statement)) => statement.category,
+            Self::Copy(copy) => match &copy.direction {
+                Direction::Out(_) => Category::Read,
+                Direction::Query(query) => Statement::parse(query).map_or(Category::Read, |query| query.category),
+                _ => Category::Write,
+            },
+            Self::Cursor(Cursor::Fetch(_)) => Category::Read,
+            _ => Category::Control,
+        }
     }
 }
 

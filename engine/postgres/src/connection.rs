@@ -1,5 +1,7 @@
 //! A connection as its host sees it: a state machine that says what to do next.
 
+use std::net::SocketAddr;
+use std::panic::AssertUnwindSafe;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
@@ -7,6 +9,7 @@ use std::task::{Context, Poll, Waker};
 
 use bytes::Bytes;
 use engine::node::protocol::{ClientId, Request};
+use engine::raft::NodeId;
 use engine::sql::{self, Output, SqlState};
 
 use crate::call::{Call, Response};
@@ -14,7 +17,10 @@ use crate::cancel::Canceller;
 use crate::client::Client;
 use crate::conversation::Conversation;
 use crate::failure::Failure;
+use crate::guard::{self, Guard, Patience};
+use crate::login;
 use crate::message::{Backend, CancelKey};
+use crate::monitor::{Arrival, Monitor, Origin, Signal};
 use crate::port::Port;
 use crate::report::Report;
 use crate::session::Session;
@@ -23,12 +29,17 @@ use crate::wire::{Peer, Wire};
 
 /// What the host must do for a [`Connection`], before it asks for the next effect.
 ///
-/// `Read`, `Admit` and `Await` come again until the host has answered them. The list is exhaustive, because a host cannot
+/// `Read`, `Encrypt`, `Admit` and `Await` come again until the host has answered them. The list is exhaustive, because a host cannot
 /// ignore any of them.
 #[derive(Debug)]
 pub enum Effect {
-    /// Wait for the client. Then call [`Connection::receive`], or [`Connection::close`] at the end of its bytes.
+    /// Wait for the client. Then call [`Connection::receive`], or [`Connection::close`] at the end of its bytes, or
+    /// [`Connection::time_out`] at the end of its [patience](Connection::patience). Stop waiting when
+    /// [`Connection::notified`] is done.
     Read,
+    /// Do the handshake of TLS. Then call [`Connection::encrypted`], or [`Connection::close`] if it has failed. This comes only if
+    /// a [`Guard`] offers encryption.
+    Encrypt,
     /// Send all these bytes to the client, or call [`Connection::close`] if it is gone. A client that reads slowly holds up its
     /// connection here.
     Write(Bytes),
@@ -82,28 +93,65 @@ pub struct Connection {
 }
 
 impl Connection {
-    /// A connection that begins with the client's startup message.
+    /// A connection that begins with the client's startup message. It believes any user name, even if there are passwords.
     pub fn remote() -> Self {
-        Self::new(|port| serve(port, Peer::Remote))
+        Self::new(|port| serve(port, Peer::Remote, None))
+    }
+
+    /// Like [`Connection::remote`], but the client must log in.
+    pub fn guarded(guard: Guard) -> Self {
+        Self::new(|port| serve(port, Peer::Remote, Some(guard)))
     }
 
     /// A connection for a client in this process. It has no startup message, and its output is always UTF-8.
     pub fn local() -> Self {
-        Self::new(|port| serve(port, Peer::Local))
+        Self::new(|port| serve(port, Peer::Local, None))
     }
 
-    /// A session without a client, which drops the temporary tables that the sessions of earlier processes have left. No other
-    /// session may exist yet.
-    pub fn dropping_orphans() -> Self {
-        Self::new(async |port| {
-            let drop_orphans = async { Session::connect(port).await?.drop_orphans().await };
+    /// A session without a client, which drops the temporary tables that earlier incarnations of a node have left. Without a
+    /// node, it drops those of all other sessions.
+    pub fn dropping_orphans(node: Option<NodeId>) -> Self {
+        Self::new(async move |port| {
+            let drop_orphans = async { Session::connect(port).await?.drop_orphans(node).await };
             drop_orphans.await.err()?.into_report().map(Report::into_sql)
         })
+    }
+
+    /// A session without a client, which gives the superuser `initial_password` unless it has a password. It ends with 28000 if
+    /// `needs_password` and no role has one then.
+    pub fn securing(initial_password: Option<String>, needs_password: bool) -> Self {
+        Self::new(async move |port| {
+            let secure = async { login::secure(Session::connect(port).await?, initial_password, needs_password).await };
+            secure.await.err()?.into_report().map(Report::into_sql)
+        })
+    }
+
+    /// Tells a client at once that the server has more than `limit` connections, and reads nothing.
+    pub fn refusing(limit: usize) -> Self {
+        Self::new(move |port| fail(Wire::new(port, Peer::Remote), guard::too_many_connections(limit)))
     }
 
     fn new<F: Future<Output = Option<sql::Error>> + Send + 'static>(task: impl FnOnce(Port) -> F) -> Self {
         let port = Port::default();
         Self { task: Some(Box::pin(task(port.clone()))), port }
+    }
+
+    /// Shows a new connection to a monitor. `address` is that of its client. The host must then answer
+    /// [`Node::wants_facts`](engine::node::Node::wants_facts).
+    ///
+    /// Any thread may call `wake`, when another session signals this one. The host then
+    /// [cancels](engine::node::Node::cancel) the session's statement. After [`Signal::Terminate`] it also stops waiting for
+    /// the client, and asks for the next effect.
+    #[must_use]
+    pub fn monitored(
+        self,
+        monitor: Monitor,
+        address: Option<SocketAddr>,
+        wake: impl Fn(ClientId, Signal) + Send + Sync + 'static,
+    ) -> Self {
+        let origin = Origin { address, ..Origin::default() };
+        self.port.mailbox().arrival = Some(Arrival { monitor, origin, wake: AssertUnwindSafe(Box::new(wake)) });
+        self
     }
 
     /// Goes on until the host has to do something.
@@ -114,6 +162,10 @@ impl Connection {
         let Some(task) = &mut self.task else { return Effect::End(None) };
         if let Poll::Ready(error) = task.as_mut().poll(&mut Context::from_waker(Waker::noop())) {
             self.task = None;
+            let arrival = self.port.mailbox().arrival.take();
+            if let (Some(arrival), Some(error)) = (arrival, &error) {
+                arrival.refuse(error);
+            }
             self.port.emit(Effect::End(error));
         }
         self.port.mailbox().effects.pop_front().expect("a connection says what it waits for")
@@ -124,14 +176,42 @@ impl Connection {
         self.port.mailbox().input.extend_from_slice(bytes);
     }
 
+    /// Is done when a connection that waits at [`Effect::Read`] has notifications for its client. A host without tasks can
+    /// instead ask for the next effect after each turn of the node.
+    pub fn notified(&self) -> impl Future<Output = ()> + use<> {
+        let inbox = self.port.mailbox().awaited_inbox.clone();
+        std::future::poll_fn(move |context| inbox.as_ref().map_or(Poll::Pending, |inbox| inbox.poll(context)))
+    }
+
     /// Says that the client is gone. The session still needs its node, to drop its temporary tables.
     pub fn close(&mut self) {
         self.port.mailbox().is_closed = true;
     }
 
+    /// How long the host should wait in the present [`Effect::Read`] or [`Effect::Encrypt`].
+    pub fn patience(&self) -> Patience {
+        self.port.mailbox().patience
+    }
+
+    /// Answers [`Effect::Read`] when the [patience](Connection::patience) is over. The connection tells its client, and ends.
+    pub fn time_out(&mut self) {
+        let mut mailbox = self.port.mailbox();
+        assert_ne!(mailbox.patience, Patience::Unlimited, "only a wait with a limit times out");
+        mailbox.has_timed_out = true;
+    }
+
+    /// Answers [`Effect::Encrypt`]. With the hash of the server's certificate (`tls-server-end-point` of RFC 5929), the client
+    /// can bind its login to this channel.
+    pub fn encrypted(&mut self, certificate_hash: Option<Vec<u8>>) {
+        let mut mailbox = self.port.mailbox();
+        assert!(mailbox.input.is_empty(), "the host reads nothing between the request for TLS and the handshake");
+        (mailbox.is_encrypted, mailbox.channel_binding) = (true, certificate_hash);
+    }
+
     /// Answers [`Effect::Admit`].
     pub fn admit(&mut self, Admission { client, numbers, secret }: Admission) -> Canceller {
         let canceller = Canceller::new(secret);
+        self.port.mailbox().canceller = Some(canceller.clone());
         self.port.mailbox().admitted = Some((Client::new(client, numbers), canceller.clone()));
         canceller
     }
@@ -166,9 +246,13 @@ impl Connection {
 }
 
 /// Serves a client until it leaves, or until an error ends the connection.
-async fn serve(port: Port, peer: Peer) -> Option<sql::Error> {
+async fn serve(port: Port, peer: Peer, guard: Option<Guard>) -> Option<sql::Error> {
     let mut wire = Wire::new(port.clone(), peer);
-    let report = converse(&mut wire, port, peer).await.err()?.into_report()?;
+    let report = converse(&mut wire, port, peer, guard.as_ref()).await.err()?.into_report()?;
+    fail(wire, report).await
+}
+
+async fn fail(mut wire: Wire, report: Report) -> Option<sql::Error> {
     // The client may be gone by now.
     if wire.put(&Backend::Error(report.clone().into_fields("FATAL"))).is_ok() {
         let _ = wire.flush().await;
@@ -176,13 +260,14 @@ async fn serve(port: Port, peer: Peer) -> Option<sql::Error> {
     Some(report.into_sql())
 }
 
-async fn converse(wire: &mut Wire, port: Port, peer: Peer) -> Result<(), Failure> {
+async fn converse(wire: &mut Wire, port: Port, peer: Peer, guard: Option<&Guard>) -> Result<(), Failure> {
     let session = match peer {
         Peer::Local => Session::connect(port).await?,
-        Peer::Remote => match startup::open(wire).await? {
-            Opening::Session(settings) => {
+        Peer::Remote => match startup::open(wire, guard).await? {
+            Opening::Session(request) => {
+                port.name_user(request.settings.get("user"));
                 let mut session = Session::connect(port).await?;
-                startup::introduce(wire, &mut session, &settings).await?;
+                startup::introduce(wire, &mut session, &request, guard).await?;
                 session
             }
             // As in PostgreSQL, there is no answer.

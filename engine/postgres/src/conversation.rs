@@ -4,6 +4,7 @@
 //! `extended` has the messages for prepared statements, and `copy` has COPY.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use engine::sql::client::statements as statements_of;
 use engine::sql::types::Value;
@@ -13,7 +14,9 @@ use crate::client::Statement;
 use crate::command::Command;
 use crate::extended::{Life, Portal, Prepared};
 use crate::failure::Failure;
+use crate::guard::Patience;
 use crate::message::{Backend, Frontend, Status};
+use crate::monitor::Watch;
 use crate::report::{Report, tag};
 use crate::rows::Results;
 use crate::session::Session;
@@ -37,7 +40,9 @@ impl<'w> Conversation<'w> {
 
     /// Serves the client until it leaves.
     pub async fn run(&mut self) -> Result<(), Failure> {
+        self.session.start_watch()?;
         let result = self.converse().await;
+        let result = self.watch_close(result);
         self.portals.clear();
         if let Err(Failure::Report(report)) = self.session.close().await {
             tracing::warn!(?report, "the temporary tables of a session stay until the next start");
@@ -48,7 +53,7 @@ impl<'w> Conversation<'w> {
     async fn converse(&mut self) -> Result<(), Failure> {
         self.ready()?;
         let (mut skipping, mut idle) = (false, true);
-        while let Some(message) = self.wire.receive().await? {
+        while let Some(message) = self.receive(idle).await? {
             if std::mem::take(&mut idle) {
                 self.session.canceller.set_busy(true);
             }
@@ -77,12 +82,28 @@ impl<'w> Conversation<'w> {
         Ok(())
     }
 
+    /// The next message, for which an open transaction may not wait for ever.
+    async fn receive(&mut self, is_idle: bool) -> Result<Option<Frontend>, Failure> {
+        if is_idle {
+            self.listen().await?;
+        }
+        let Some(limit) = self.session.idle_timeout() else { return self.wire.receive().await };
+        self.wire.set_patience(Patience::InTransaction(limit));
+        let message = self.wire.receive().await;
+        self.wire.set_patience(Patience::Unlimited);
+        message
+    }
+
     /// Reports an error to the client, and makes its transaction fail. Returns whether there was one.
     async fn report(&mut self, result: Result<(), Failure>) -> Result<bool, Failure> {
+        if self.session.canceller.is_terminated() {
+            return Err(Failure::Closed);
+        }
         self.notify()?;
         match result {
             Ok(()) => Ok(false),
             Err(Failure::Report(report)) => {
+                self.watch(|watch, _| watch.fail(&report));
                 self.wire.put(&Backend::Error(report.into_fields("ERROR")))?;
                 self.session.fail().await?;
                 Ok(true)
@@ -102,6 +123,7 @@ impl<'w> Conversation<'w> {
 
     /// Tells the client that a statement has succeeded.
     pub fn complete(&mut self, tag: String) -> Result<(), Failure> {
+        self.watch_complete(&tag);
         self.notify()?;
         self.report_encoding()?;
         self.wire.put(&Backend::CommandComplete(tag))
@@ -122,11 +144,13 @@ impl<'w> Conversation<'w> {
     async fn finish(&mut self) -> Result<(), Failure> {
         let result = self.session.finish().await;
         self.report(result).await?;
+        self.pass_notifications().await?;
         self.ready()
     }
 
     fn ready(&mut self) -> Result<(), Failure> {
         self.session.canceller.set_busy(false);
+        self.watch(Watch::rest);
         self.report_encoding()?;
         for (name, value) in self.session.take_changes() {
             self.wire.put(&Backend::ParameterStatus { name: name.into(), value })?;
@@ -146,12 +170,22 @@ impl<'w> Conversation<'w> {
         // Parse all of them first, so that none runs if there is a syntax error.
         let parse =
             |&statement: &&str| Command::parse(statement).map_err(|error| Report::from(error).within(text, statement));
-        let commands = statements.iter().map(parse).collect::<Result<Vec<_>, _>>()?;
+        let commands = statements.iter().map(parse).collect::<Result<Vec<_>, _>>();
+        let commands = commands.inspect_err(|_| self.watch(|watch, status| watch.reject(text, status)))?;
+        let is_solitary = |command: &Command| matches!(command, Command::Statement(one) if one.refuses_transaction);
+        if commands.len() > 1 && commands.iter().any(is_solitary) {
+            let message = "ALTER SYSTEM cannot run inside a transaction, and the statements of one query are one";
+            return Err(Report::error(SqlState::ACTIVE_TRANSACTION, message).with_hint("send it alone").into());
+        }
         if commands.is_empty() {
             self.wire.put(&Backend::EmptyQuery)?;
         }
         for (position, (command, statement)) in commands.iter().zip(&statements).enumerate() {
             let last = position + 1 == statements.len();
+            self.watch_begin(
+                || if let Command::Statement(own) = command { Arc::clone(&own.sql) } else { (*statement).into() },
+                command,
+            )?;
             self.simple(statement, command, last).await.map_err(|failure| failure.within(text, statement))?;
         }
         Ok(())
@@ -164,6 +198,10 @@ impl<'w> Conversation<'w> {
             Command::Cursor(cursor) => return self.cursor(cursor, &[], None).await,
             Command::Preparation(preparation) => return self.preparation(preparation).await,
             Command::Execute(call) => self.call(call, last).await?,
+            // The statements of one query are one transaction, which has no room for steps.
+            Command::Statement(statement) if statement.takes_steps && !last => {
+                self.execute(&Statement { runs_alone: false, ..statement.clone() }, &[], last).await?
+            }
             Command::Statement(statement) => self.execute(statement, &[], last).await?,
         };
         if let Some(columns) = results.columns() {

@@ -8,7 +8,7 @@ use engine::sql::types::Value;
 use engine::sql::{Failure, Kind, Output, Setting};
 use engine::storage::Storage;
 
-use crate::call::{Call, Response};
+use crate::call::{Call, NewMonitor, Response};
 
 const DIALECT: &str = "SET dialect = postgresql";
 
@@ -27,6 +27,9 @@ impl<S: Storage> Embedded<S> {
     /// Only if the storage fails. The errors of statements are in the response.
     pub fn answer(&mut self, call: Call) -> Result<Response, Failure> {
         let Request { client, request, body, .. } = call.request;
+        if let Some(NewMonitor(monitor)) = call.monitor {
+            self.0.monitor(monitor);
+        }
         self.0.expect_columns(call.description);
         let body = match body {
             Body::Connect => ReplyBody::Connected(1),
@@ -42,6 +45,7 @@ impl<S: Storage> Embedded<S> {
             }
         };
         Ok(Response {
+            inbox: matches!(body, ReplyBody::Connected(_)).then(|| self.0.inbox()),
             reply: Arc::new(Reply { client, request, body }),
             notices: self.0.take_full_notices(),
             reported: self.0.take_reported(),

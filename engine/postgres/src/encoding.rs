@@ -24,6 +24,11 @@ pub enum Encoding {
 /// The characters 0x80 to 0x9f of WIN1252, with `?` for the unassigned ones. The others are those of LATIN1.
 const WINDOWS: &str = "€?‚ƒ„…†‡ˆ‰Š‹Œ?Ž??‘’“”•–—˜™š›œ?žŸ";
 
+/// For clients: converts a text in the encoding with this name. `None` if the name or a character is unknown.
+pub fn to_utf8<'a>(encoding: &str, text: &'a [u8]) -> Option<Cow<'a, [u8]>> {
+    Encoding::parse(encoding).ok()?.decode(text).ok()
+}
+
 impl Encoding {
     pub fn parse(name: &str) -> Result<Self, sql::Error> {
         let letters: String = name.chars().filter(char::is_ascii_alphanumeric).collect();

@@ -78,6 +78,11 @@ impl Portal {
             savepoints: 0,
         }
     }
+
+    /// Its command, unless that has begun to run.
+    pub fn unstarted(&self) -> Option<&Command> {
+        (self.results.is_none() && !self.done).then_some(&self.command)
+    }
 }
 
 /// The types of a statement.
@@ -109,7 +114,8 @@ impl Conversation<'_> {
 
     fn parse(&mut self, name: String, sql: &[u8], oids: &[u32]) -> Result<(), Failure> {
         let query = self.wire.sql(sql)?;
-        let command = Command::parse(&query).map_err(|error| Report::from(error).within(&query, &query))?;
+        let command = Command::parse(&query).map_err(|error| Report::from(error).within(&query, &query));
+        let command = command.inspect_err(|_| self.watch(|watch, status| watch.reject(&query, status)))?;
         self.add_prepared(name, query.into(), command, oids)?;
         self.wire.put(&Backend::ParseComplete)
     }
@@ -191,6 +197,7 @@ impl Conversation<'_> {
         }
         // A query runs now, which saves planning it twice. Nobody notices, as it changes nothing.
         if let Command::Statement(statement @ Statement { kind: Kind::Query, writes: false, .. }) = &command {
+            self.watch_begin(|| Arc::clone(&text), &command)?;
             let started = self.execute_prepared(statement, &known, &params, self.wire.last_execute_follows()).await;
             let results = started.map_err(|failure| failure.within(&text, &text))?;
             let columns = results.columns().map(Cow::into_owned);
@@ -329,6 +336,11 @@ impl Conversation<'_> {
         if std::mem::replace(done, true) {
             return Err(Report::error(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, "the portal has run already").into());
         }
+        if results.is_some() {
+            self.watch(|watch, status| watch.resume(text, command, status));
+        } else {
+            self.watch_begin(|| Arc::clone(text), command)?;
+        }
         let last = self.wire.sync_follows();
         let results = match (command, results) {
             (_, Some(results)) => {
@@ -347,7 +359,11 @@ impl Conversation<'_> {
         };
         let (rows, more) = results.send(&mut self.session, self.wire, Some(formats), most).await?;
         *done = !more && !matches!(results.output(), Output::Select { .. });
-        if more { self.wire.put(&Backend::PortalSuspended) } else { self.complete(tag(text, results.output(), rows)) }
+        if more {
+            self.watch(|watch, _| watch.end(rows as u64));
+            return self.wire.put(&Backend::PortalSuspended);
+        }
+        self.complete(tag(text, results.output(), rows))
     }
 }
 

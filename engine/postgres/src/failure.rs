@@ -62,6 +62,10 @@ impl From<sql::Error> for Failure {
 
 impl From<Malformed> for Failure {
     fn from(error: Malformed) -> Self {
-        Self::End(Report::error(SqlState::PROTOCOL_VIOLATION, error.to_string()))
+        Self::End(match error {
+            Malformed::TooLarge { .. } => Report::error(SqlState::PROGRAM_LIMIT_EXCEEDED, error.to_string())
+                .with_hint("send less at once, or raise the setting of the server"),
+            _ => Report::error(SqlState::PROTOCOL_VIOLATION, error.to_string()),
+        })
     }
 }

@@ -7,9 +7,11 @@
 //! | layer | modules | what it does |
 //! | --- | --- | --- |
 //! | host | `connection`, `port`, `call` | turns the `async` functions below into a state machine |
-//! | protocol | `startup`, `conversation`, `extended` | answers the messages of the client |
+//! | protocol | `startup`, `conversation`, `extended`, `notify` | answers the messages of the client |
+//! | access | `guard`, `login`, `scram` | decides who gets a session |
 //! | statements | `command`, `prepare`, `cursor`, `marks`, `copy` | PREPARE, cursors and COPY, which become plain statements |
 //! | session | `session`, `stream`, `rows`, `client` | implicit transactions, results in parts, and the numbers of requests |
+//! | observation | [`monitor`] | what sessions do, for views, logs and metrics |
 //! | bytes | [`message`], `wire`, `value`, `binary`, `encoding` | messages, values and character sets |
 //!
 //! The protocol is version 3.0, as the chapter "Frontend/Backend Protocol" of PostgreSQL's manual describes it.
@@ -30,13 +32,18 @@ mod embedded;
 mod encoding;
 mod extended;
 mod failure;
+mod guard;
+mod login;
 mod marks;
 pub mod message;
+pub mod monitor;
+mod notify;
 mod options;
 mod port;
 mod prepare;
 mod report;
 mod rows;
+mod scram;
 mod session;
 mod startup;
 mod stream;
@@ -47,5 +54,7 @@ pub use call::{Call, Response};
 pub use cancel::Canceller;
 pub use connection::{Admission, Connection, Effect};
 pub use embedded::Embedded;
+pub use encoding::to_utf8;
+pub use guard::{Encryption, Guard, Locality, Patience};
 pub use options::gateway_options;
 pub use report::tag;

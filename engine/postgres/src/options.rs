@@ -9,6 +9,9 @@ use engine::sql::{self, Locking};
 /// A statement that needs more steps runs apart from the node: others wait for a few milliseconds at most.
 const STEPS_AT_ONCE: u64 = 5_000;
 
+/// A node applies a part of a commit in some milliseconds.
+const COMMIT_PART_BYTES: usize = 256 << 10;
+
 /// What the sessions of a [`Connection`](crate::Connection) start with, in the server and in the simulator. The host adds
 /// the length of its ticks.
 pub fn gateway_options() -> GatewayOptions {
@@ -23,8 +26,9 @@ pub fn gateway_options() -> GatewayOptions {
         isolation: Isolation::ReadCommitted,
         locking: Locking::On,
         dialect: Dialect::Postgres,
-        // COPY inserts a whole table in one transaction.
+        // One row can be that large, and so can what a statement returns.
         max_commit_bytes: 256 << 20,
+        commit_part_bytes: COMMIT_PART_BYTES,
         // The usual value is a knob, which only a simulation lowers.
         steps_at_once: usual.steps_at_once.min(STEPS_AT_ONCE),
         statements: sql::Options { settings, ..usual.statements },

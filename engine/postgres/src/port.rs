@@ -11,14 +11,16 @@ use std::task::Poll;
 
 use bytes::BytesMut;
 use engine::node::protocol::ClientId;
-use engine::sql::Output;
+use engine::sql::{Inbox, Output};
 use engine_base::latch::Latch;
 
-use crate::call::{Call, Response};
+use crate::call::{Call, NewMonitor, Response};
 use crate::cancel::Canceller;
 use crate::client::Client;
 use crate::connection::Effect;
 use crate::failure::Failure;
+use crate::guard::Patience;
+use crate::monitor::Arrival;
 use crate::report::Report;
 
 #[derive(Clone, Default)]
@@ -31,13 +33,27 @@ pub struct Mailbox {
     pub input: BytesMut,
     /// Whether the client is gone.
     pub is_closed: bool,
+    /// How long the host should wait for the client, and whether that time is over.
+    pub patience: Patience,
+    pub has_timed_out: bool,
+    /// Whether the host has done the handshake of TLS.
+    pub is_encrypted: bool,
+    pub channel_binding: Option<Vec<u8>>,
     pub admitted: Option<(Client, Canceller)>,
     /// The request that has no response yet.
     pub asked: Option<(ClientId, u64)>,
     pub parts: VecDeque<Output>,
     pub response: Option<Response>,
+    /// The inbox whose notifications would end the present [`Effect::Read`].
+    pub awaited_inbox: Option<Arc<Inbox>>,
     /// Why the host ends the connection.
     pub interruption: Option<Report>,
+    /// `None` without a monitor, and from the login on.
+    pub arrival: Option<Arrival>,
+    /// For the next call.
+    pub new_monitor: Option<NewMonitor>,
+    /// `None` before the admission.
+    pub canceller: Option<Canceller>,
 }
 
 impl Mailbox {
@@ -76,14 +92,43 @@ impl Port {
     /// Appends bytes of the client to `input`. Returns false at their end.
     pub async fn read(&self, input: &mut BytesMut) -> Result<bool, Failure> {
         let take = |mailbox: &mut Mailbox| {
+            if let Some(report) = mailbox.has_timed_out.then(|| mailbox.patience.report()) {
+                return Some(Err(Failure::End(report)));
+            }
             if mailbox.input.is_empty() {
-                return mailbox.is_closed.then_some(false);
+                let is_terminated = mailbox.canceller.as_ref().is_some_and(Canceller::is_terminated);
+                return (mailbox.is_closed || is_terminated).then_some(Ok(false));
             }
             input.extend_from_slice(&mailbox.input);
             mailbox.input.clear();
-            Some(true)
+            Some(Ok(true))
         };
-        self.wait(|| Effect::Read, take).await
+        self.wait(|| Effect::Read, take).await?
+    }
+
+    /// Waits for the handshake of TLS, and returns the channel binding.
+    pub async fn encrypt(&self) -> Result<Option<Vec<u8>>, Failure> {
+        let take = |mailbox: &mut Mailbox| {
+            if mailbox.is_closed {
+                return Some(Err(Failure::Closed));
+            }
+            mailbox.is_encrypted.then(|| Ok(mailbox.channel_binding.take()))
+        };
+        self.wait(|| Effect::Encrypt, take).await?
+    }
+
+    /// Waits until [`Port::read`] need not wait, or until `inbox` has something. Returns whether it was the former.
+    pub async fn await_client_or(&self, inbox: &Arc<Inbox>) -> Result<bool, Failure> {
+        let take = |mailbox: &mut Mailbox| {
+            // The host is asked to read at least once, so that a flood of notifications cannot lock the client out.
+            let has_asked = mailbox.awaited_inbox.replace(Arc::clone(inbox)).is_some();
+            let is_terminated = mailbox.canceller.as_ref().is_some_and(Canceller::is_terminated);
+            let has_client = !mailbox.input.is_empty() || mailbox.is_closed || is_terminated;
+            (has_client || has_asked && inbox.waiting() > 0).then_some(has_client)
+        };
+        let result = self.wait(|| Effect::Read, take).await;
+        self.mailbox().awaited_inbox = None;
+        result
     }
 
     /// Sends all of `output`, and removes it there.
@@ -102,6 +147,13 @@ impl Port {
         .await
     }
 
+    /// Tells the monitor who the client claims to be.
+    pub fn name_user(&self, user: Option<&String>) {
+        if let (Some(arrival), Some(user)) = (&mut self.mailbox().arrival, user) {
+            arrival.origin.user = user.as_str().into();
+        }
+    }
+
     pub async fn admission(&self) -> Result<(Client, Canceller), Failure> {
         self.wait(|| Effect::Admit, |mailbox| mailbox.admitted.take()).await
     }
@@ -111,7 +163,8 @@ impl Port {
         mailbox.check()?;
         assert!(mailbox.asked.is_none() && mailbox.response.is_none(), "a session has one request at a time");
         mailbox.asked = Some((call.request.client, call.request.request));
-        mailbox.effects.push_back(Effect::Call(call));
+        let monitor = mailbox.new_monitor.take();
+        mailbox.effects.push_back(Effect::Call(Call { monitor, ..call }));
         Ok(())
     }
 

@@ -1,4 +1,4 @@
-//! PREPARE, EXECUTE, DEALLOCATE, DISCARD and UNLISTEN.
+//! PREPARE, EXECUTE, DEALLOCATE and DISCARD.
 //!
 //! These statements share their names with the message Parse. A declared type becomes a cast around each use of its
 //! parameter. EXECUTE computes its arguments in a query of their own.
@@ -29,7 +29,6 @@ pub enum Preparation {
     Deallocate(Option<String>),
     DiscardPlans,
     DiscardAll,
-    Unlisten,
 }
 
 impl Preparation {
@@ -75,8 +74,6 @@ impl Conversation<'_> {
             }
             // A session has no plans of its own.
             Preparation::DiscardPlans => "DISCARD PLANS",
-            // There is no LISTEN, so the session listens to nothing. Pools send it all the same.
-            Preparation::Unlisten => "UNLISTEN",
             Preparation::DiscardAll if self.session.has_begun() => {
                 return Err(
                     Report::error(SqlState::ACTIVE_TRANSACTION, "DISCARD ALL cannot run inside a transaction").into()

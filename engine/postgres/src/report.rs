@@ -35,6 +35,14 @@ impl Report {
         Self { state, message: message.into(), position: None, character: None, others: Vec::new() }
     }
 
+    pub fn state(&self) -> SqlState {
+        self.state
+    }
+
+    pub fn message(&self) -> &str {
+        &self.message
+    }
+
     /// Says where the statement was, such as `COPY t, line 7`.
     #[must_use]
     pub fn with_context(mut self, context: String) -> Self {

@@ -5,18 +5,21 @@
 //! statement may turn out not to fit the client's encoding. An error then undoes the statement.
 
 use std::sync::{Arc, Weak};
+use std::time::Duration;
 
 use engine::node::protocol::Reply;
+use engine::raft::NodeId;
 use engine::sql::types::{Style, Value};
-use engine::sql::{Kind, Notice, Output, Reported, Severity, SqlState};
+use engine::sql::{Inbox, Kind, Notice, Output, Reported, Severity, SqlState};
 
-use crate::call::{Call, Response};
+use crate::call::{Call, NewMonitor, Response};
 use crate::cancel::Canceller;
 use crate::client::{Answer, Client, Statement};
 use crate::connection::Effect;
 use crate::encoding::Encoding;
 use crate::failure::Failure;
 use crate::message::{CancelKey, Status};
+use crate::monitor::Watch;
 use crate::port::Port;
 use crate::report::Report;
 use crate::rows::Results;
@@ -48,17 +51,20 @@ pub struct Session {
     pub encoding: Encoding,
     /// The notices that the client has yet to get.
     pub notices: Vec<Notice>,
+    pub inbox: Arc<Inbox>,
     may_have_temporary_tables: bool,
     /// Whether the transaction that has just ended has committed.
     outcome: Option<bool>,
     writes: u64,
+    /// `None` without a monitor, and before the login.
+    pub watch: Option<Watch>,
 }
 
 impl Session {
     pub async fn connect(port: Port) -> Result<Self, Failure> {
         let (mut client, canceller) = port.admission().await?;
         port.call(client.connect().into())?;
-        let Response { reply, reported, .. } = port.response().await?;
+        let Response { reply, reported, inbox, .. } = port.response().await?;
         client.connected(&reply)?;
         let ended = || Failure::End(Report::error(SqlState::CONNECTION_FAILURE, "the node has ended the session"));
         Ok(Self {
@@ -71,10 +77,21 @@ impl Session {
             known: Vec::new(),
             encoding: Encoding::Utf8,
             notices: Vec::new(),
+            inbox: inbox.ok_or_else(ended)?,
             may_have_temporary_tables: false,
             outcome: None,
             writes: 0,
+            watch: None,
         })
+    }
+
+    /// Shows the session to the monitor of its connection, once the client has logged in.
+    pub fn start_watch(&mut self) -> Result<(), Failure> {
+        let Some(arrival) = self.port.mailbox().arrival.take() else { return Ok(()) };
+        let watch = Watch::new(arrival, self.client.id(), self.canceller.clone(), &self.reported);
+        let watch = self.watch.insert(watch.map_err(|error| Failure::End(error.into()))?);
+        self.port.mailbox().new_monitor = Some(NewMonitor(watch.monitor()));
+        Ok(())
     }
 
     pub fn cancel_key(&self) -> CancelKey {
@@ -109,6 +126,18 @@ impl Session {
         Ok(answer)
     }
 
+    /// Runs a statement of the connection's start, in a transaction of its own. An error ends the connection.
+    pub async fn run_or_end(&mut self, sql: &str, params: &[Value]) -> Result<Answer, Failure> {
+        let run = async {
+            let answer = self.run(&Statement::parse(sql)?, params, true).await?;
+            self.finish().await.map(|()| answer)
+        };
+        run.await.map_err(|failure| match failure {
+            Failure::Report(report) => Failure::End(report.without_position()),
+            failure => failure,
+        })
+    }
+
     /// Opens or ends the implicit transaction, as the next statement needs it.
     async fn enter(&mut self, statement: &Statement, last: bool) -> Result<(), Failure> {
         self.canceller.check()?;
@@ -120,6 +149,8 @@ impl Session {
                     self.finish().await?;
                 }
             }
+            // What it does must not depend on when the Sync behind it arrives.
+            _ if statement.runs_alone => {}
             Kind::Savepoint(_) | Kind::Release(_) | Kind::RollbackTo(_) if self.implicit.is_some() => {
                 return Err(Report::error(
                     SqlState::NO_ACTIVE_TRANSACTION,
@@ -180,6 +211,12 @@ impl Session {
     /// Waits for the reply to the last call, and notes what comes with it.
     async fn reply(&mut self) -> Result<Arc<Reply>, Failure> {
         let response = self.port.response().await?;
+        if let Some(watch) = &mut self.watch {
+            watch.follow_reply(&response.reply, self.client.status());
+            if let Some(reported) = &response.reported {
+                watch.follow_settings(reported);
+            }
+        }
         self.notices.extend(response.notices);
         if let Some(reported) = response.reported {
             let encoding = reported.settings.iter().find(|(name, _)| *name == ENCODING);
@@ -240,7 +277,7 @@ impl Session {
         self.writes += u64::from(statement.writes);
         loop {
             let request = self.client.execute(statement, params.to_vec());
-            self.port.call(Call { request, takes_parts, description: statement.description.clone() })?;
+            self.port.call(Call { takes_parts, description: statement.description.clone(), ..request.into() })?;
             if takes_parts && let Some(first) = self.port.part().await? {
                 return Ok(Part::Early(first));
             }
@@ -275,14 +312,22 @@ impl Session {
         self.reported.style
     }
 
+    /// How long the open transaction may wait for the client, if there are both a transaction and a limit.
+    pub fn idle_timeout(&self) -> Option<Duration> {
+        self.reported.idle_timeout.filter(|_| self.status() != Status::Idle)
+    }
+
     pub fn wants_warnings(&self) -> bool {
         self.reported.least_severity <= Severity::Warning
     }
 
-    /// Gives up the session's roles, settings, advisory locks and temporary tables.
+    /// Gives up the session's roles, settings, channels, advisory locks and temporary tables.
     pub async fn reset(&mut self) -> Result<(), Failure> {
         self.control("RESET SESSION AUTHORIZATION").await?;
         self.control("RESET ALL").await?;
+        if self.inbox.is_listening() {
+            self.control("UNLISTEN *").await?;
+        }
         if self.may_have_temporary_tables {
             if self.status() == Status::Idle {
                 // The connection may be read-only by default.
@@ -324,9 +369,10 @@ impl Session {
         }
     }
 
-    /// Drops the temporary tables of all sessions.
-    pub async fn drop_orphans(&mut self) -> Result<(), Failure> {
-        self.control("DISCARD ORPHANED TEMP").await.map(drop)
+    /// See [`Connection::dropping_orphans`](crate::Connection::dropping_orphans).
+    pub async fn drop_orphans(&mut self, node: Option<NodeId>) -> Result<(), Failure> {
+        let of_node = node.map(|node| format!(" OF NODE {node}")).unwrap_or_default();
+        self.control(&format!("DISCARD ORPHANED TEMP{of_node}")).await.map(drop)
     }
 
     /// Commits the implicit transaction, or rolls it back if it has failed.

@@ -1,11 +1,13 @@
-//! The start of a connection: requests for encryption, the protocol's version, and the client's settings.
+//! The start of a connection: requests for encryption, the protocol's version, the login, and the client's settings.
 
 use std::collections::BTreeMap;
 
 use engine::sql::SqlState;
 
-use crate::client::{Statement, quoted};
+use crate::client::quoted;
 use crate::failure::Failure;
+use crate::guard::{Encryption, Guard, Patience};
+use crate::login;
 use crate::message::{Backend, CancelKey, Greeting};
 use crate::report::Report;
 use crate::session::Session;
@@ -13,20 +15,36 @@ use crate::wire::Wire;
 
 /// What a client has opened the connection for.
 pub enum Opening {
-    /// A session with these settings.
-    Session(BTreeMap<String, String>),
+    Session(SessionRequest),
     /// To cancel what another connection does.
     Cancel(CancelKey),
     /// The client has left.
     Nothing,
 }
 
-pub async fn open(wire: &mut Wire) -> Result<Opening, Failure> {
+pub struct SessionRequest {
+    pub settings: BTreeMap<String, String>,
+    /// What identifies the encrypted channel, if the client can bind its login to that.
+    channel_binding: Option<Vec<u8>>,
+}
+
+pub async fn open(wire: &mut Wire, guard: Option<&Guard>) -> Result<Opening, Failure> {
+    wire.set_patience(Patience::Login);
+    let offers_tls = guard.is_some_and(|guard| guard.encryption != Encryption::Refused);
+    let (mut is_encrypted, mut channel_binding) = (false, None);
     while let Some(greeting) = wire.receive_greeting().await? {
         match greeting {
+            Greeting::Tls if offers_tls && !is_encrypted => {
+                channel_binding = wire.encrypt().await?;
+                is_encrypted = true;
+            }
             Greeting::Tls | Greeting::Gssapi => wire.refuse_encryption(),
             Greeting::Cancel(key) => return Ok(Opening::Cancel(key)),
-            Greeting::Startup { minor, settings } => return negotiate(wire, minor, settings).map(Opening::Session),
+            Greeting::Startup { minor, settings } => {
+                guard.map_or(Ok(()), |guard| guard.check(is_encrypted)).map_err(Failure::End)?;
+                let settings = negotiate(wire, minor, settings)?;
+                return Ok(Opening::Session(SessionRequest { settings, channel_binding }));
+            }
         }
     }
     Ok(Opening::Nothing)
@@ -46,12 +64,23 @@ fn negotiate(
     Ok(settings)
 }
 
-/// Applies the client's settings, and tells it those of the server.
+/// Lets the client log in, applies its settings, and tells it those of the server.
 pub async fn introduce(
     wire: &mut Wire,
     session: &mut Session,
-    settings: &BTreeMap<String, String>,
+    SessionRequest { settings, channel_binding }: &SessionRequest,
+    guard: Option<&Guard>,
 ) -> Result<(), Failure> {
+    let user = settings.get("user").map_or("", String::as_str);
+    let mut ticket = None;
+    if let Some(guard) = guard {
+        ticket = Some(login::authenticate(wire, session, guard, user, channel_binding.as_deref()).await?);
+        wire.max_message_size = guard.max_message_size;
+        if let Some(timeout) = guard.idle_in_transaction_timeout {
+            set(session, "idle_in_transaction_session_timeout", &timeout.as_millis().to_string()).await?;
+        }
+    }
+    wire.set_patience(Patience::Unlimited);
     // A parameter of its own overrides the options.
     let (with_options, single): (Vec<_>, Vec<_>) = settings.iter().partition(|(name, _)| *name == "options");
     for (name, value) in with_options.into_iter().chain(single) {
@@ -73,9 +102,12 @@ pub async fn introduce(
             name => set_option(session, name, value).await?,
         }
     }
-    // Without passwords, everybody is who they say they are. This comes last, because it makes the settings so far the
-    // initial ones, and checks that the user may have the role among them.
-    set(session, "login", settings.get("user").map_or("", String::as_str)).await?;
+    // This comes last, because it makes the settings so far the initial ones, and checks that the user may have the role among
+    // them.
+    match ticket {
+        Some(ticket) => ticket.log_in(session).await?,
+        None => set(session, "login", user).await?,
+    }
     wire.put(&Backend::AuthenticationOk)?;
     wire.encoding = session.encoding;
     let others = [("client_encoding", wire.encoding.name().into()), ("in_hot_standby", "off".into())];
@@ -97,16 +129,8 @@ async fn set_option(session: &mut Session, name: &str, value: &str) -> Result<()
 
 async fn set(session: &mut Session, name: &str, value: &str) -> Result<(), Failure> {
     let sql = format!("SET {} TO {}", quoted(name, "\""), quoted(value, "'"));
-    let set = async {
-        session.run(&Statement::parse(&sql)?, &[], true).await?;
-        session.finish().await
-    };
-    match set.await {
-        Ok(()) => Ok(()),
-        // A connection does not start with other settings than its client wants.
-        Err(Failure::Report(report)) => Err(Failure::End(report.without_position())),
-        Err(failure) => Err(failure),
-    }
+    // A connection does not start with other settings than its client wants.
+    session.run_or_end(&sql, &[]).await.map(drop)
 }
 
 /// Reads settings such as `-c work_mem=1MB --optimizer=off`, as libpq passes them on from PGOPTIONS. A backslash makes

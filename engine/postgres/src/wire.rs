@@ -3,12 +3,15 @@
 //! Output is collected, and sent when the connection waits for the client, or when much has come together. So nobody has to
 //! think of flushing, and a client that reads slowly holds up only its own connection.
 
+use std::sync::Arc;
+
 use bytes::BytesMut;
-use engine::sql::SqlState;
+use engine::sql::{Inbox, SqlState};
 
 use crate::encoding::Encoding;
 use crate::failure::Failure;
-use crate::message::{Backend, Frontend, Greeting, Malformed};
+use crate::guard::Patience;
+use crate::message::{Backend, Frontend, Greeting, MAX_LONG_MESSAGE, Malformed};
 use crate::port::Port;
 use crate::report::Report;
 
@@ -30,6 +33,7 @@ pub struct Wire {
     peer: Peer,
     /// The encoding that the client was told.
     pub encoding: Encoding,
+    pub max_message_size: usize,
     input: BytesMut,
     output: BytesMut,
     flush_bytes: usize,
@@ -41,6 +45,7 @@ impl Wire {
             port,
             peer,
             encoding: Encoding::Utf8,
+            max_message_size: MAX_LONG_MESSAGE,
             input: BytesMut::new(),
             output: BytesMut::new(),
             flush_bytes: FLUSH_BYTES.get(),
@@ -54,12 +59,14 @@ impl Wire {
 
     /// The next message; `None` if the client has closed the connection.
     pub async fn receive(&mut self) -> Result<Option<Frontend>, Failure> {
-        self.decode(Frontend::decode).await
+        let max_size = self.max_message_size;
+        self.decode(|input| Frontend::decode(input, max_size)).await
     }
 
-    async fn decode<M>(
+    /// The next message that `decode` finds; `None` if the client has closed the connection.
+    pub async fn decode<M>(
         &mut self,
-        decode: fn(&mut BytesMut) -> Result<Option<M>, Malformed>,
+        decode: impl Fn(&mut BytesMut) -> Result<Option<M>, Malformed>,
     ) -> Result<Option<M>, Failure> {
         loop {
             if let Some(message) = decode(&mut self.input)? {
@@ -70,6 +77,15 @@ impl Wire {
                 return Ok(None);
             }
         }
+    }
+
+    /// Waits until the client has begun a message or has left, or until `inbox` has something. Returns whether it was the client.
+    pub async fn await_client_or(&mut self, inbox: &Arc<Inbox>) -> Result<bool, Failure> {
+        if !self.input.is_empty() {
+            return Ok(true);
+        }
+        self.flush().await?;
+        self.port.await_client_or(inbox).await
     }
 
     /// Converts an SQL text from the client's encoding.
@@ -100,6 +116,23 @@ impl Wire {
     /// The answer to a request for encryption is one letter, and no message.
     pub fn refuse_encryption(&mut self) {
         self.output.extend_from_slice(b"N");
+    }
+
+    /// Agrees to TLS, and lets the host shake hands. Returns the data that binds a login to this channel, if the host has any.
+    pub async fn encrypt(&mut self) -> Result<Option<Vec<u8>>, Failure> {
+        // Somebody between client and server may have added such bytes, and they would pass for encrypted ones.
+        if !self.input.is_empty() {
+            let message = "unencrypted data has followed the request for TLS";
+            return Err(Failure::End(Report::error(SqlState::PROTOCOL_VIOLATION, message)));
+        }
+        self.output.extend_from_slice(b"S");
+        self.flush().await?;
+        self.port.encrypt().await
+    }
+
+    /// Says how long the host should wait for the client from now on.
+    pub fn set_patience(&self, patience: Patience) {
+        self.port.mailbox().patience = patience;
     }
 
     /// A client in this process always gets UTF-8.

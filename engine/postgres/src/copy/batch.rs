@@ -90,7 +90,7 @@ impl Batch {
             row.push(Value::Null);
         }
         self.begin();
-        self.params.extend(row);
+        self.params.append(&mut row);
         self.next_line += 1;
         Ok(())
     }

@@ -105,8 +105,8 @@ pub struct Reader {
     line_end: Option<u8>,
 }
 
-/// A row as texts; `None` is NULL.
-type Row = Vec<Option<String>>;
+/// A row of texts and NULLs.
+type Row = Vec<Value>;
 
 impl Reader {
     pub fn new(format: Format) -> Self {
@@ -157,7 +157,7 @@ impl Reader {
                 return Ok(Some(row));
             }
             let names: Vec<&str> = self.format.fields.iter().map(|field| field.name.as_str()).collect();
-            if !row.iter().map(Option::as_deref).eq(names.iter().copied().map(Some)) {
+            if !row.into_iter().eq(names.iter().copied().map(Value::from)) {
                 return Err(wrong(&format!("does not have the names of the columns: {}", names.join(", "))));
             }
         }
@@ -177,6 +177,11 @@ impl Search {
     fn line(&mut self, data: &[u8], quotes: Option<(u8, u8)>) -> Option<usize> {
         let Self { at, quoted, escaped } = self;
         loop {
+            // Most bytes have no meaning.
+            let (quote, escape) = quotes.unwrap_or((b'\\', b'\\'));
+            if quote == escape && !*escaped {
+                *at += memchr::memchr3(b'\n', b'\r', quote, &data[*at..]).unwrap_or(data.len() - *at);
+            }
             let byte = *data.get(*at)?;
             match quotes {
                 _ if matches!(byte, b'\n' | b'\r') && !*quoted && !*escaped => return Some(*at),
@@ -195,7 +200,16 @@ impl Search {
 
 impl Format {
     fn read_text(&self, line: &[u8]) -> Result<Row, &'static str> {
-        let mut row = Vec::new();
+        let mut row = Vec::with_capacity(self.fields.len());
+        if self.delimiter.is_ascii() && memchr::memchr2(b'\\', 0, line).is_none() {
+            let line = str::from_utf8(line).map_err(|_| NO_TEXT)?;
+            let mut start = 0;
+            for end in memchr::memchr_iter(self.delimiter, line.as_bytes()).chain([line.len()]) {
+                let field = &line[std::mem::replace(&mut start, end + 1)..end];
+                row.push(if field == self.null { Value::Null } else { field.into() });
+            }
+            return Ok(row);
+        }
         let mut rest = line;
         loop {
             let mut escaped = false;
@@ -205,7 +219,7 @@ impl Format {
                 ends
             });
             let field = &rest[..length.unwrap_or(rest.len())];
-            row.push(if field == self.null.as_bytes() { None } else { Some(text(unescaped(field))?) });
+            row.push(if field == self.null.as_bytes() { Value::Null } else { text(&unescaped(field))? });
             match length {
                 Some(length) => rest = &rest[length + 1..],
                 None => return Ok(row),
@@ -231,13 +245,13 @@ impl Format {
                 Some(byte) if quoted || byte != self.delimiter => field.push(byte),
                 None if quoted => return Err("has a quote without an end"),
                 end => {
-                    let field = std::mem::take(&mut field);
                     let may_be_null = self
                         .fields
                         .get(row.len())
                         .map_or(!has_quotes, |field| if has_quotes { field.force_null } else { !field.force_not_null });
                     let null = may_be_null && field == self.null.as_bytes();
-                    row.push(if null { None } else { Some(text(field)?) });
+                    row.push(if null { Value::Null } else { text(&field)? });
+                    field.clear();
                     has_quotes = false;
                     if end.is_none() {
                         return Ok(row);
@@ -248,11 +262,10 @@ impl Format {
     }
 }
 
-fn text(bytes: Vec<u8>) -> Result<String, &'static str> {
-    String::from_utf8(bytes)
-        .ok()
-        .filter(|text| !text.contains('\0'))
-        .ok_or("is not valid UTF-8, or contains a zero byte")
+const NO_TEXT: &str = "is not valid UTF-8, or contains a zero byte";
+
+fn text(bytes: &[u8]) -> Result<Value, &'static str> {
+    str::from_utf8(bytes).ok().filter(|text| !text.contains('\0')).map(Value::from).ok_or(NO_TEXT)
 }
 
 /// Replaces the escapes of the text format.
@@ -332,7 +345,7 @@ mod tests {
             (&backslash, "\"a\\\"\n\\\\\",b\n", &[&[Some("a\"\n\\"), Some("b")]]),
         ] {
             let wanted: Vec<Row> =
-                wanted.iter().map(|row| row.iter().map(|field| field.map(str::to_owned)).collect()).collect();
+                wanted.iter().map(|row| row.iter().map(|field| Value::from(*field)).collect()).collect();
             for piece in [1, 3, 100] {
                 assert_eq!(read(format, data, piece).unwrap(), wanted, "{data:?} in pieces of {piece}");
             }
@@ -350,7 +363,7 @@ mod tests {
             }
             let again = read(&format, std::str::from_utf8(&data).unwrap(), 7).unwrap();
             let wanted: Vec<Row> =
-                rows.iter().flat_map(|&row| [vec![Some(row.into()), None], vec![Some(row.into())]]).collect();
+                rows.iter().flat_map(|&row| [vec![row.into(), Value::Null], vec![row.into()]]).collect();
             assert_eq!(again, wanted, "{format:?}");
         }
     }

@@ -168,7 +168,7 @@ impl Reader {
 
     fn next(&mut self, end: bool) -> Result<Option<Vec<Value>>, Failure> {
         match self {
-            Self::Text(reader, _) => Ok(reader.next(end)?.map(|row| row.into_iter().map(Value::from).collect())),
+            Self::Text(reader, _) => Ok(reader.next(end)?),
             Self::Binary(reader) => reader.next(end),
         }
     }

@@ -19,6 +19,10 @@ pub enum Backend {
     /// The client asked for a later version than 3.0, or for these extensions, and gets neither.
     NegotiateVersion(Vec<String>),
     AuthenticationOk,
+    /// The client must log in with one of these mechanisms of SASL.
+    AuthenticationSasl(Vec<String>),
+    AuthenticationContinue(Bytes),
+    AuthenticationFinal(Bytes),
     ParameterStatus {
         name: String,
         value: String,
@@ -41,6 +45,12 @@ pub enum Backend {
     EmptyQuery,
     Error(Fields),
     Notice(Fields),
+    /// What the session with this number of a process has said with NOTIFY.
+    Notification {
+        process: i32,
+        channel: String,
+        payload: String,
+    },
     CopyIn {
         is_binary: bool,
         columns: usize,
@@ -119,6 +129,9 @@ impl Backend {
             }
             b'R' => match body.0.try_get_i32()? {
                 0 => Self::AuthenticationOk,
+                10 => Self::AuthenticationSasl(body.texts()?),
+                11 => Self::AuthenticationContinue(body.0),
+                12 => Self::AuthenticationFinal(body.0),
                 method => return Err(Malformed::Value(method)),
             },
             b'S' => Self::ParameterStatus { name: body.text()?, value: body.text()? },
@@ -141,6 +154,7 @@ impl Backend {
             b'I' => Self::EmptyQuery,
             b'E' => Self::Error(Fields::decode(&mut body)?),
             b'N' => Self::Notice(Fields::decode(&mut body)?),
+            b'A' => Self::Notification { process: body.0.try_get_i32()?, channel: body.text()?, payload: body.text()? },
             b'G' => Self::CopyIn { is_binary: body.0.try_get_u8()? != 0, columns: body.list(Body::short)?.len() },
             b'H' => Self::CopyOut { is_binary: body.0.try_get_u8()? != 0, columns: body.list(Body::short)?.len() },
             b'd' => Self::CopyData(body.0),
@@ -173,9 +187,29 @@ impl Backend {
                 }
             }
             Self::AuthenticationOk => output.put_i32(0),
+            Self::AuthenticationSasl(mechanisms) => {
+                output.put_i32(10);
+                for mechanism in mechanisms {
+                    put_text(output, mechanism);
+                }
+                put_text(output, "");
+            }
+            Self::AuthenticationContinue(data) => {
+                output.put_i32(11);
+                output.put_slice(data);
+            }
+            Self::AuthenticationFinal(data) => {
+                output.put_i32(12);
+                output.put_slice(data);
+            }
             Self::ParameterStatus { name, value } => {
                 put_converted(output, name);
                 put_converted(output, value);
+            }
+            Self::Notification { process, channel, payload } => {
+                output.put_i32(*process);
+                put_converted(output, channel);
+                put_converted(output, payload);
             }
             Self::KeyData(key) => put_key(output, *key),
             Self::ReadyForQuery(status) => output.put_u8(*status as u8),
@@ -220,7 +254,10 @@ impl Backend {
     fn letter(&self) -> u8 {
         match self {
             Self::NegotiateVersion(_) => b'v',
-            Self::AuthenticationOk => b'R',
+            Self::AuthenticationOk
+            | Self::AuthenticationSasl(_)
+            | Self::AuthenticationContinue(_)
+            | Self::AuthenticationFinal(_) => b'R',
             Self::ParameterStatus { .. } => b'S',
             Self::KeyData(_) => b'K',
             Self::ReadyForQuery(_) => b'Z',
@@ -236,6 +273,7 @@ impl Backend {
             Self::EmptyQuery => b'I',
             Self::Error(_) => b'E',
             Self::Notice(_) => b'N',
+            Self::Notification { .. } => b'A',
             Self::CopyIn { .. } => b'G',
             Self::CopyOut { .. } => b'H',
             Self::CopyData(_) => b'd',

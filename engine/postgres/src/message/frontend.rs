@@ -7,7 +7,7 @@ use bytes::{Buf, BufMut, Bytes, BytesMut};
 use super::{Body, CancelKey, Malformed, put_body, put_key, put_list, put_text, take_body};
 
 /// The longest message with a statement or with data. Both limits are those of PostgreSQL.
-const MAX_LONG_MESSAGE: usize = (1 << 30) - 2;
+pub(crate) const MAX_LONG_MESSAGE: usize = (1 << 30) - 2;
 const MAX_SHORT_MESSAGE: usize = 10_000;
 
 /// The major version of the protocol.
@@ -32,6 +32,14 @@ pub enum Greeting {
         minor: u16,
         settings: BTreeMap<String, String>,
     },
+}
+
+/// A message of a login. Both have the same letter, so only their order tells them apart.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Sasl {
+    First { mechanism: String, data: Bytes },
+    Next(Bytes),
 }
 
 /// A message within a session. The empty name is that of the unnamed statement or portal.
@@ -125,15 +133,46 @@ impl Greeting {
     }
 }
 
+impl Sasl {
+    /// Takes the mechanism and the data of [`Sasl::First`] out of `input`, if the message is whole.
+    pub(crate) fn decode_first(input: &mut BytesMut) -> Result<Option<(String, Bytes)>, Malformed> {
+        let Some(mut body) = Self::decode_next(input)?.map(Body) else { return Ok(None) };
+        Ok(Some((body.text()?, body.value()?.unwrap_or_default())))
+    }
+
+    pub(crate) fn decode_next(input: &mut BytesMut) -> Result<Option<Bytes>, Malformed> {
+        match input.first() {
+            None | Some(b'p') => Ok(take_body(input, 1, MAX_SHORT_MESSAGE)?.map(|body| body.0)),
+            Some(&letter) => Err(Malformed::Type(letter)),
+        }
+    }
+
+    pub fn encode(&self, output: &mut BytesMut) {
+        output.put_u8(b'p');
+        put_body(output, |output| match self {
+            Self::First { mechanism, data } => {
+                put_text(output, mechanism);
+                output.put_u32(data.len() as u32);
+                output.put_slice(data);
+            }
+            Self::Next(data) => output.put_slice(data),
+        });
+    }
+}
+
 impl Frontend {
-    /// Takes the first message out of `input`, if it is whole.
-    pub(crate) fn decode(input: &mut BytesMut) -> Result<Option<Self>, Malformed> {
+    /// Takes the first message out of `input`, if it is whole. One above `max_size` fails as soon as its length has arrived.
+    pub(crate) fn decode(input: &mut BytesMut, max_size: usize) -> Result<Option<Self>, Malformed> {
         let Some(&letter) = input.first() else { return Ok(None) };
         let most = match letter {
             b'Q' | b'P' | b'B' | b'd' => MAX_LONG_MESSAGE,
             b'D' | b'E' | b'C' | b'H' | b'S' | b'c' | b'f' | b'X' => MAX_SHORT_MESSAGE,
             _ => return Err(Malformed::Type(letter)),
         };
+        let length = input[1..].first_chunk().map_or(0, |length| u32::from_be_bytes(*length) as usize);
+        if length > max_size && length <= most {
+            return Err(Malformed::TooLarge { length, most: max_size });
+        }
         let Some(mut body) = take_body(input, 1, most)? else { return Ok(None) };
         Ok(Some(match letter {
             b'Q' => Self::Query(body.raw_text()?),

@@ -12,7 +12,8 @@ mod values;
 
 pub use backend::{Backend, ColumnDescription, Fields, Row, Status};
 use bytes::{Buf, BufMut, Bytes, BytesMut, TryGetError};
-pub use frontend::{Bind, Frontend, Greeting, Target};
+pub(crate) use frontend::MAX_LONG_MESSAGE;
+pub use frontend::{Bind, Frontend, Greeting, Sasl, Target};
 pub use values::encode_value;
 
 /// What a client needs to cancel the work of its session.
@@ -30,6 +31,8 @@ pub enum Malformed {
     Type(u8),
     #[error("a message has the length {length}, and not 4 to {most}")]
     Length { length: usize, most: usize },
+    #[error("a message has {length} bytes, but max_message_size is {most}")]
+    TooLarge { length: usize, most: usize },
     #[error("a message ends in the middle of a field")]
     Truncated,
     #[error("a message has the invalid value {0} in a field")]
@@ -75,6 +78,11 @@ impl Body {
 
     fn text(&mut self) -> Result<String, Malformed> {
         Ok(String::from_utf8_lossy(&self.raw_text()?).into_owned())
+    }
+
+    /// Texts up to an empty one.
+    fn texts(&mut self) -> Result<Vec<String>, Malformed> {
+        std::iter::from_fn(|| self.text().map(|text| (!text.is_empty()).then_some(text)).transpose()).collect()
     }
 
     fn short(&mut self) -> Result<i16, Malformed> {
@@ -144,15 +152,15 @@ mod tests {
         bind.encode(&mut bytes);
         assert_eq!(bytes[..], *b"B\0\0\0\x19p\0s\0\0\x01\0\x01\0\x02\xff\xff\xff\xff\0\0\0\x017\0\0");
         for length in 0..bytes.len() {
-            assert_eq!(Frontend::decode(&mut BytesMut::from(&bytes[..length])), Ok(None));
+            assert_eq!(Frontend::decode(&mut BytesMut::from(&bytes[..length]), 100), Ok(None));
         }
         // The length says that the message is whole, but fields are missing.
         for length in 5..bytes.len() {
             let mut short = BytesMut::from(&bytes[..length]);
             short[4] = length as u8 - 1;
-            assert_eq!(Frontend::decode(&mut short), Err(Malformed::Truncated));
+            assert_eq!(Frontend::decode(&mut short, 100), Err(Malformed::Truncated));
         }
-        assert_eq!(Frontend::decode(&mut bytes), Ok(Some(bind)));
+        assert_eq!(Frontend::decode(&mut bytes, 100), Ok(Some(bind)));
         assert!(bytes.is_empty());
     }
 }
