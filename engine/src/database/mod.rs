@@ -21,11 +21,13 @@
 
 mod keys;
 mod locks;
+mod notify;
 mod session;
 mod shared;
 mod snapshots;
 #[cfg(test)]
 mod tests;
+mod vacuum;
 
 use std::path::Path;
 use std::sync::Arc;

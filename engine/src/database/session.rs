@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use super::locks::Patience;
+use super::notify::has_effects;
 use super::shared::{Shared, SpillGuard};
 use super::snapshots::{Hold, Release};
 use crate::locks::Request;
@@ -44,7 +45,9 @@ impl<S: Storage> Session<S> {
     pub(super) fn new(shared: Arc<Shared<S>>, number: u64) -> Self {
         let variables = Variables::new(shared.options.statements, Settings::UNLIMITED);
         let seed = [shared.snapshots.latest(), shared.now().unwrap_or(0), number];
-        let inputs = Arc::new(Inputs::new(seed, Arc::clone(&shared.blocks)));
+        let mut inputs = Inputs::new(seed, Arc::clone(&shared.blocks));
+        inputs.can_vacuum = true;
+        let inputs = Arc::new(inputs);
         Self {
             hold: shared.snapshots.hold(),
             shared,
@@ -72,6 +75,11 @@ impl<S: Storage> Session<S> {
         self.inputs.take_notices()
     }
 
+    /// Where the notifications arrive that the session has asked for with LISTEN.
+    pub fn inbox(&self) -> Arc<sql::Inbox> {
+        Arc::clone(&self.inputs.inbox)
+    }
+
     /// The settings that a client follows, if any setting has changed since the last call.
     pub fn take_reported(&mut self) -> Option<sql::Reported> {
         self.state.take_reported()
@@ -80,6 +88,12 @@ impl<S: Storage> Session<S> {
     /// Makes the next statements fail, unless they have the columns that were described to a client.
     pub fn expect_columns(&self, description: Option<Arc<sql::Description>>) {
         self.inputs.expect_columns(description);
+    }
+
+    /// Lets statements see the server that this session belongs to.
+    #[doc(hidden)]
+    pub fn monitor(&self, monitor: Arc<dyn sql::monitor::Monitor>) {
+        self.inputs.monitor(sql::monitor::Monitored::embedded(monitor));
     }
 
     /// Makes the open transaction fail, as an error in a statement would.
@@ -185,13 +199,17 @@ impl<S: Storage> Session<S> {
         let (is_reading, is_open) = (is_reading || prepared.statement().as_of().is_some(), self.in_transaction());
         let takes_locks = self.state.variables().locking() != Locking::Off;
         self.inputs.begin(self.shared.now(), is_open);
+        let takes_steps = !is_open && prepared.statement().takes_steps();
+        if takes_steps {
+            self.inputs.allow_steps([self.number, self.transactions, self.shared.head.applied()]);
+        }
         loop {
             let locks = &self.shared.locks;
             let may_meet_locks = || if is_reading { locks.blocks_queries() } else { locks.is_used() };
             let waits = takes_locks && !is_open && may_meet_locks();
             let result = if is_open {
                 self.in_open(prepared, &mut work)
-            } else if waits || self.locker.is_needed() {
+            } else if waits || takes_steps || self.locker.is_needed() {
                 self.alone_with_locks(prepared, &mut work)
             } else if is_reading {
                 self.read_alone(prepared, &mut work)
@@ -200,8 +218,17 @@ impl<S: Storage> Session<S> {
             };
             match result {
                 Ok(Some(output)) => return Ok(output),
+                // The work of all steps counts for `statement_timeout`.
+                Ok(None) if takes_steps => {
+                    self.inputs.rewind_effects();
+                    continue;
+                }
                 Ok(None) => {}
                 Err(failure) if failure.is(SqlState::SEQUENCE_FIRST) => self.reserve()?,
+                Err(failure) if failure.is(SqlState::VACUUM_FIRST) => {
+                    self.shared.vacuum(self.inputs.wants_full_vacuum())?;
+                    self.inputs.grant_vacuum();
+                }
                 Err(failure) => return Err(failure),
             }
             self.inputs.rewind();
@@ -245,7 +272,11 @@ impl<S: Storage> Session<S> {
         let mut txn = self.begin(prepared.statement().as_of(), self.state.variables().modes().0, true)?;
         let _release = Release(&self.hold);
         let result = work(&self.shared, &mut txn, self.state.variables());
-        lock(&self.shared, &mut self.locker, &mut txn, self.state.variables(), result)
+        let output = lock(&self.shared, &mut self.locker, &mut txn, self.state.variables(), result)?;
+        if output.is_some() && has_effects(&txn) {
+            self.shared.commit_for((self.number, &self.inputs.inbox), &mut self.shared.committing.write(), txn)?;
+        }
+        Ok(output)
     }
 
     /// Runs a statement that may write as a transaction of its own, while nobody has locks. It records no reads, because it
@@ -262,7 +293,7 @@ impl<S: Storage> Session<S> {
             let result = work(shared, &mut txn, variables);
             let _spill = shared.spill_guard(&txn);
             let result = lock(shared, &mut self.locker, &mut txn, variables, result);
-            let last = if matches!(result, Ok(Some(_))) && txn.has_writes() {
+            let last = if matches!(result, Ok(Some(_))) && has_effects(&txn) {
                 let committing = committing.get_or_insert_with(|| shared.committing.write());
                 if shared.locks.is_used() && variables.locking() != Locking::Off {
                     return Ok(None);
@@ -271,7 +302,9 @@ impl<S: Storage> Session<S> {
                     self.inputs.rewind();
                     continue;
                 }
-                shared.commit(committing, txn)?
+                let position = shared.commit_for((self.number, &self.inputs.inbox), committing, txn)?;
+                self.inputs.committed(position);
+                position
             } else {
                 at
             };
@@ -284,6 +317,7 @@ impl<S: Storage> Session<S> {
 
     fn alone_with_locks<T>(&mut self, prepared: &Prepared, work: &mut impl Work<S, T>) -> Result<Option<T>> {
         let ((isolation, read_only), as_of) = (self.state.variables().modes(), prepared.statement().as_of());
+        let isolation = prepared.statement().isolation_alone(isolation);
         let mut txn = self.begin(as_of, isolation, read_only || as_of.is_some())?;
         let _release = Release(&self.hold);
         let (shared, variables) = (&self.shared, self.state.variables());
@@ -291,13 +325,20 @@ impl<S: Storage> Session<S> {
         let result = work(shared, &mut txn, variables);
         let _spill = shared.spill_guard(&txn);
         let output = lock(shared, &mut self.locker, &mut txn, variables, result)?;
-        if output.is_some() && txn.has_writes() {
-            let committed = shared.commit(&mut shared.committing.write(), txn);
+        if output.is_some() && has_effects(&txn) {
+            let is_step = sql::is_step(&txn);
+            let committed = shared.commit_for((self.number, &self.inputs.inbox), &mut shared.committing.write(), txn);
             match committed {
                 Err(Failure::Sql(Error { state: SqlState::SERIALIZATION_FAILURE, .. })) => {
                     return shared.publish_all().map(|()| None);
                 }
-                committed => shared.publish(committed?)?,
+                committed => shared.publish(committed.inspect(|&position| self.inputs.committed(position))?)?,
+            }
+            if is_step {
+                if let Some(request) = self.locker.release(None, true) {
+                    shared.locks.tell(self.number, request, shared.snapshots.latest());
+                }
+                return Ok(None);
             }
         }
         Ok(output)
@@ -324,9 +365,11 @@ impl<S: Storage> Session<S> {
                 if !txn.notes.is_empty() {
                     sql::before_commit(&mut View::shared(&self.shared.store, &mut txn))?;
                 }
-                if txn.has_writes() {
-                    let position = self.shared.commit(&mut self.shared.committing.write(), txn)?;
+                if has_effects(&txn) {
+                    let sender = (self.number, &self.inputs.inbox);
+                    let position = self.shared.commit_for(sender, &mut self.shared.committing.write(), txn)?;
                     self.shared.publish(position)?;
+                    self.inputs.committed(position);
                 }
                 self.state.committed(variables);
                 Output::Commit
@@ -356,6 +399,7 @@ impl<S: Storage> Drop for Session<S> {
             tracing::warn!(%failure, "temporary tables remain until DISCARD ORPHANED TEMP");
         }
         self.shared.locks.leave(self.number);
+        self.shared.listeners.leave(self.number);
     }
 }
 

@@ -13,6 +13,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use super::DatabaseOptions;
 use super::locks::Locks;
+use super::notify::Listeners;
 use super::snapshots::{Hold, Snapshots};
 use crate::disk;
 use crate::mvcc::{self, Head, SpillId, Store, Time, Txn, Version, View};
@@ -43,6 +44,7 @@ pub(super) struct Shared<S: Storage> {
     pub snapshots: Snapshots,
     pub locks: Locks,
     pub blocks: Arc<Blocks>,
+    pub listeners: Listeners,
     /// Counts BEGINs, to tell the younger of two transactions at one snapshot.
     pub begins: AtomicU64,
     /// Held by the thread that commits.
@@ -125,6 +127,7 @@ impl<S: Storage> Shared<S> {
             snapshots,
             locks: Locks::default(),
             blocks: Arc::default(),
+            listeners: Listeners::default(),
             begins: AtomicU64::new(0),
             committing: Latch::default(),
             syncing: Latch::default(),
@@ -169,7 +172,7 @@ impl<S: Storage> Shared<S> {
     }
 
     /// Every change of the store that takes a position goes through this.
-    fn advance<T>(&self, change: impl FnOnce(&mut Store<S>) -> T) -> T {
+    pub fn advance<T>(&self, change: impl FnOnce(&mut Store<S>) -> T) -> T {
         let mut store = self.store.write();
         let result = change(&mut store);
         self.head.follow(&store);
@@ -203,7 +206,7 @@ impl<S: Storage> Shared<S> {
     }
 
     /// Frees the next position of what a failed large commit has written there. Nobody else may commit meanwhile.
-    fn remove_leftovers(&self) -> Result<()> {
+    pub fn remove_leftovers(&self) -> Result<()> {
         if self.spills && self.store.read().has_leftovers() {
             self.in_steps(Store::undo_step)?;
             self.store.write().discard_step(None)?;

@@ -40,7 +40,7 @@ impl From<Abort> for sql::Error {
             ),
             Abort::Resolved => (
                 SqlState::TRANSACTION_ROLLBACK,
-                "the transaction was aborted: its session ended before it committed".to_string(),
+                "the transaction was aborted: its session ended or was cut off before it committed".to_string(),
             ),
             Abort::Expired => {
                 let message = "the transaction began too long ago, so its outcome is no longer known";

@@ -5,9 +5,11 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::protocol::ClientId;
+use super::roster::RosterChange;
+use super::vacuum::Vacuum;
 use crate::encoding::{self, value::Format};
-use crate::mvcc::{Commit, Time, Version};
-use crate::sql::{Output, sequence};
+use crate::mvcc::{Commit, Part, StageId, Time, Version};
+use crate::sql::{Notification, Output, sequence};
 
 /// A replicated command. Applying it depends only on its content and on replicated state, so every replica decides
 /// alike.
@@ -68,6 +70,40 @@ pub enum Command {
     Upgrade { version: u8 },
     /// Lets the transactions with numbers below `horizon` expire, and examines the next `records` records of clients.
     Expire { horizon: u64, records: u32 },
+    /// `CommitLocked` of a transaction that has notified or was staged, whether it takes locks or not.
+    CommitExtended {
+        time: Option<Time>,
+        client: ClientId,
+        transaction: u64,
+        output: Output,
+        commit: Commit,
+        existing: Vec<Vec<u8>>,
+        is_attempt: bool,
+        /// If it commits, each replica hands these to its listeners. They are not stored.
+        notifications: Vec<Notification>,
+        /// The stage that has the writes. Then `commit` has none.
+        stage: Option<StageId>,
+    },
+    /// Changes the [roster](super::Roster) of the cluster with this id.
+    Roster { cluster: u64, change: RosterChange },
+    /// `Collect` for a VACUUM.
+    Vacuum { watermark: Version, vacuum: Vacuum },
+    /// Adds a part to the stage of a large commit.
+    Stage(Part),
+    /// Aborts a stage whose commit will not come.
+    Abandon { stage: StageId },
+    /// Sets or removes the statistics that a node has collected for a table.
+    Estimate { key: Vec<u8>, value: Option<Vec<u8>> },
+    /// A commit that more with the same number follow, as in CREATE INDEX CONCURRENTLY. It leaves no record. A copy of it has no
+    /// effect all the same, because it conflicts with the writes of the first one.
+    CommitStep {
+        time: Option<Time>,
+        client: ClientId,
+        transaction: u64,
+        commit: Commit,
+        existing: Vec<Vec<u8>>,
+        stage: Option<StageId>,
+    },
 }
 
 const FORMAT: Format = Format { what: "a command in the log", number: 1 };
@@ -80,7 +116,12 @@ impl Command {
     /// Checks a command of another gateway. Every replica must be able to apply it, and only the leader decides on upgrades and expiry.
     pub(super) fn check_proposal(bytes: &[u8]) -> Result<(), encoding::Error> {
         match Self::decode(bytes)? {
-            Self::Upgrade { .. } | Self::Expire { .. } => {
+            Self::CommitExtended { stage: Some(_), commit, .. } | Self::CommitStep { stage: Some(_), commit, .. }
+                if !commit.writes.is_empty() =>
+            {
+                Err(encoding::Error::Value("a staged commit has writes of its own".to_owned()))
+            }
+            Self::Upgrade { .. } | Self::Expire { .. } | Self::Vacuum { .. } | Self::Estimate { .. } => {
                 Err(encoding::Error::Value("only a leader proposes this command".to_owned()))
             }
             _ => Ok(()),
@@ -121,7 +162,7 @@ pub enum Abort {
         /// The oldest readable position.
         watermark: Version,
     },
-    /// A Resolve command for this transaction was applied first.
+    /// A Resolve command for this transaction was applied first, or its stage was abandoned.
     Resolved,
     /// The client has finished a later transaction since, so the outcome of this one is no longer known.
     Superseded,

@@ -11,13 +11,41 @@ use super::machine::{Applied, Machine};
 use super::protocol::ClientId;
 use super::session::{Execution, Waiting};
 use super::{Error, Ready};
-use crate::mvcc::{Txn, View};
-use crate::sql::{self, Output, SqlState, Variables};
+use crate::encoding;
+use crate::mvcc::{Commit, StageId, Txn, View};
+use crate::sql::{self, Notification, Output, Signals, SqlState, Variables};
 use crate::storage::Storage;
 
 knob! {
     /// No commit is proposed that leaves less space on the disk. Elections and questions take some too, and other programs.
     pub(super) SPARE_SPACE = "node.spare_space", 1 << 20, at least 0
+}
+
+/// What a commit needs besides the writes and reads of its transaction.
+pub(super) struct Request {
+    pub client: ClientId,
+    pub transaction: u64,
+    /// Whether an earlier attempt may still commit.
+    pub retry: bool,
+    output: Output,
+    /// These two are as in [`Waiting::Commit`].
+    variables: Option<Variables>,
+    pub again: Option<Execution>,
+    /// The keys that must still be there. `None` if the transaction takes no locks.
+    existing: Option<Vec<Vec<u8>>>,
+    notifications: Vec<Notification>,
+    is_step: bool,
+}
+
+impl Request {
+    pub fn new(client: ClientId, transaction: u64, retry: bool, output: Output, again: Option<Execution>) -> Self {
+        let (variables, existing, notifications, is_step) = Default::default();
+        Self { client, transaction, retry, output, variables, again, existing, notifications, is_step }
+    }
+}
+
+pub(super) fn unencodable(error: &encoding::Error) -> sql::Error {
+    sql::Error::new(SqlState::INTERNAL_ERROR, format!("the transaction cannot be encoded: {error}"))
 }
 
 impl Gateway {
@@ -33,9 +61,10 @@ impl Gateway {
     ) -> Result<(), Error> {
         let session = self.session(client);
         let held = txn.claims().map_or(Ok(()), |claims| session.locker.check_held(claims.locks()));
+        let notifies = Signals::notifies(&txn);
         let ready = match held {
             // SET TRANSACTION has made it writable.
-            Ok(()) if session.is_observing && txn.has_writes() => {
+            Ok(()) if session.is_observing && (txn.has_writes() || notifies) => {
                 Err(sql::Error::new(SqlState::READ_ONLY_TRANSACTION, "an observer takes no writes")
                     .with_hint("connect to a voter"))
             }
@@ -48,12 +77,14 @@ impl Gateway {
         };
         if let Err(error) = ready {
             session.fail(client, error, &mut out.replies);
-        } else if txn.has_writes() {
-            if let Err(error) = self.propose_commit(client, transaction, Output::Commit, txn, variables, None) {
+        } else if txn.has_writes() || notifies {
+            let request = Request { variables, ..Request::new(client, transaction, false, Output::Commit, None) };
+            if let Err(error) = self.propose_commit(request, txn) {
                 self.session(client).fail(client, error, &mut out.replies);
             }
         } else {
             session.state.committed(variables);
+            session.inbox().subscribe(Signals::of(&txn).subscriptions);
             // Without writes there is nothing to put into the log: the leader has confirmed what the transaction read.
             session.reply(client, executed(Output::Commit, Some(txn.snapshot())), &mut out.replies);
         }
@@ -80,40 +111,56 @@ impl Gateway {
         self.resolve(client, transaction)
     }
 
-    /// Proposes a commit. The session waits until it is applied here. Fails if the transaction is too large for the log or the
-    /// disk, and has no effect then.
-    pub(super) fn propose_commit(
-        &mut self,
-        client: ClientId,
-        transaction: u64,
-        output: Output,
-        txn: Txn,
-        variables: Option<Variables>,
-        again: Option<Execution>,
-    ) -> Result<(), sql::Error> {
+    /// Proposes a commit, or begins to stage it. The session waits until it is applied here. Fails if the transaction is too large
+    /// for the log or the disk, and has no effect then.
+    pub(super) fn propose_commit(&mut self, mut request: Request, txn: Txn) -> Result<(), sql::Error> {
+        self.space.admit(&txn)?;
+        let Signals { subscriptions, notifications } = Signals::of(&txn);
+        self.session(request.client).subscribing = (request.transaction, subscriptions);
         let takes_locks = txn.claims().is_some();
-        let (existing, is_attempt) = (txn.existing(), again.is_some());
-        let commit = txn.into_commit();
+        (request.existing, request.notifications) = (takes_locks.then(|| txn.existing()), notifications);
+        request.is_step = sql::is_step(&txn);
+        if self.needs_stage(&txn) {
+            self.begin_stage(request, txn);
+            return Ok(());
+        }
+        self.propose(request, txn.into_commit(), None)
+    }
+
+    /// Proposes the entry that decides a transaction.
+    pub(super) fn propose(
+        &mut self,
+        request: Request,
+        commit: Commit,
+        stage: Option<StageId>,
+    ) -> Result<(), sql::Error> {
+        let Request { client, transaction, output, variables, again, existing, notifications, is_step, .. } = request;
+        let (takes_locks, existing, is_attempt) = (existing.is_some(), existing.unwrap_or_default(), again.is_some());
         let keys = commit.writes.len();
         let command = match self.time {
+            time if is_step => Command::CommitStep { time, client, transaction, commit, existing, stage },
+            time if !notifications.is_empty() || stage.is_some() => Command::CommitExtended {
+                time,
+                client,
+                transaction,
+                output,
+                commit,
+                existing,
+                is_attempt,
+                notifications,
+                stage,
+            },
             time if takes_locks => {
                 Command::CommitLocked { time, client, transaction, output, commit, existing, is_attempt }
             }
             Some(time) => Command::CommitAt { time, client, transaction, output, commit },
             None => Command::Commit { client, transaction, output, commit },
         };
-        let command = command.encode().map_err(|error| {
-            sql::Error::new(SqlState::INTERNAL_ERROR, format!("the transaction cannot be encoded: {error}"))
-        })?;
+        let command = command.encode().map_err(|error| unencodable(&error))?;
         if self.session(client).locker.is_involved() {
             self.journal.gateway(|| GatewayEvent::CommitsWithLocks(Arc::clone(&command)));
         }
-        let (size, limit) = (command.len(), self.options.max_commit_bytes);
-        if size > limit {
-            let message = format!("the transaction is too large: {size} bytes, at most {limit}");
-            return Err(sql::Error::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message));
-        }
-        self.take_space(keys, size)?;
+        self.admit(keys, &command)?;
         self.session(client).waiting = Waiting::Commit { transaction, error: None, variables, again };
         if self.session(client).locker.is_involved() {
             self.proposals.expect((client, transaction), Arc::clone(&command));
@@ -122,6 +169,19 @@ impl Gateway {
             self.proposals.add((client, transaction), command, self.now);
         }
         Ok(())
+    }
+
+    /// Refuses a command that writes this many keys, if it is too large for the log or the disk.
+    pub(super) fn admit(&mut self, keys: usize, command: &[u8]) -> Result<(), sql::Error> {
+        let (size, limit) = (command.len(), self.options.max_commit_bytes);
+        if size > limit {
+            let message = format!("the transaction is too large: {size} bytes, at most {limit}");
+            let error = sql::Error::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message);
+            let hint = "the limit is for one row, and for the returned rows and the keys that were read for foreign keys or \
+                        under SERIALIZABLE: split the transaction";
+            return Err(if self.options.stages_commits() { error.with_hint(hint) } else { error });
+        }
+        self.take_space(keys, size)
     }
 
     /// Makes sure that a command of this size, which writes this many keys, can be logged and applied, together with those
@@ -191,10 +251,14 @@ impl Gateway {
             }
             probe!("a single statement runs again after a conflict");
             self.run_again(client, execution);
+        } else if machine.was_attempt() {
+            let Some(execution) = again.take() else { return Ok(()) };
+            return self.take_next_step(client, execution, out);
         } else if self.proposals.remove((client, decided)) {
             let (error, variables) = (error.take(), variables.take());
             if let Outcome::Committed { .. } = outcome {
                 session.state.committed(variables);
+                session.subscribe(decided);
             }
             session.reply(client, settled(outcome, error), &mut out.replies);
         }

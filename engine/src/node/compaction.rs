@@ -95,6 +95,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
         {
             tracing::info!(index = self.raft.base_index(), "a snapshot replaces the store");
             (state.download, state.uploads) = (None, Uploads::default());
+            self.backups.interrupt();
             state.install = Some(Install::new(&self.disk, self.raft.base_index())?);
         }
         Ok(())

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use super::answers::executed;
+use super::commits::Request;
 use super::gateway::Gateway;
 use super::job::{Canceller, Done, Job, Place};
 use super::machine::Machine;
@@ -11,7 +12,7 @@ use super::session::{Execution, Waiting};
 use super::{Error, Ready};
 use crate::sql::locking::Next;
 use crate::sql::types::Value;
-use crate::sql::{Failure, Prepared, SqlState};
+use crate::sql::{self, Failure, Prepared, Signals, SqlState};
 use crate::storage::Storage;
 
 impl Gateway {
@@ -29,7 +30,11 @@ impl Gateway {
             Ok((mut block, variables)) => {
                 session.locker.prepare(&mut block.txn, statement.statement(), variables.locking(), machine.applied());
                 let (request, place, cancelled) = (session.request, Place::Open(block), Arc::default());
-                self.run(Job { client, request, place, statement, params, variables, cancelled }, machine, out)
+                self.run(
+                    Job { client, request, place, statement, params, variables, cancelled, spills: false },
+                    machine,
+                    out,
+                )
             }
             Err(error) => {
                 session.fail(client, error, &mut out.replies);
@@ -41,8 +46,11 @@ impl Gateway {
     /// Runs a statement at once. If it needs too many steps or temporary files, hands it out as a job instead.
     pub(super) fn run<S: Storage>(&mut self, mut job: Job, machine: &Machine<S>, out: &mut Ready) -> Result<(), Error> {
         let deadline = self.deadline(&job.variables);
-        self.session(job.client).waiting = Waiting::Job(Canceller::new(&job, deadline));
+        let session = self.session(job.client);
+        session.waiting = Waiting::Job(Canceller::new(&job, deadline));
+        session.note_needs(&mut job.place);
         job.variables.inputs().inspect(|inputs| inputs.rewind());
+        job.spills = self.options.stages_commits();
         let result = job.run_at_once(&machine.store(), &self.options, self.space.temporary.is_some());
         if let Some(result) = result {
             return self.finish(job.done(result), out);
@@ -54,11 +62,17 @@ impl Gateway {
         Ok(())
     }
 
-    /// Makes the statement fail that a client waits for, if it runs as a job or waits for a lock.
+    /// Makes the statement fail that a client waits for, if it runs as a job, waits for a lock or sends parts of its commit.
+    /// One that takes steps fails after the present one.
     pub fn cancel(&mut self, client: ClientId) {
+        if let Some(session) = self.sessions.get_mut(&client) {
+            session.cancelled_request = Some(session.request);
+        }
         match self.sessions.get_mut(&client).map(|session| &mut session.waiting) {
             Some(Waiting::Job(canceller)) => canceller.cancel(),
             Some(Waiting::Locks(wait)) => wait.cancel(),
+            Some(Waiting::Stage(staging)) => staging.is_cancelled = true,
+            Some(Waiting::Vacuum(wait)) => wait.cancel(),
             _ => {}
         }
     }
@@ -66,11 +80,23 @@ impl Gateway {
     /// Takes back a statement that has run, at once or as a job. If its session no longer waits for it, nothing happens,
     /// and its transaction is rolled back.
     pub fn finish(&mut self, mut done: Done, out: &mut Ready) -> Result<(), Error> {
+        // The job may have written to the store, so a failure of that ends the node even if nobody waits for the job.
+        if let Err(Failure::Storage(error)) = done.result {
+            return Err(error.into());
+        }
         let session = self.sessions.get(&done.client).filter(|session| session.request == done.request);
         let Some(Waiting::Job(canceller)) = session.map(|session| &session.waiting) else { return Ok(()) };
         let has_failed_with = |state| done.result.as_ref().is_err_and(|failure| failure.is(state));
         if has_failed_with(SqlState::SEQUENCE_FIRST) {
             self.wait_for_sequence(done);
+            return Ok(());
+        }
+        if has_failed_with(SqlState::FACTS_FIRST) {
+            self.wait_for_facts(done);
+            return Ok(());
+        }
+        if has_failed_with(SqlState::VACUUM_FIRST) {
+            self.wait_for_vacuum(done);
             return Ok(());
         }
         if canceller.has_timed_out() && has_failed_with(SqlState::QUERY_CANCELED) {
@@ -135,13 +161,18 @@ impl Gateway {
             }
             // On a retry an earlier attempt may still be on its way to the log. The log must decide between the two, even
             // if this attempt has nothing to write.
-            (Place::Alone { txn, transaction, retry }, Ok(output)) if txn.has_writes() || retry => {
-                let again = txn.claims().map(|_| Execution { statement, params, transaction, retry: true, time: None });
-                if let Err(error) = self.propose_commit(client, transaction, output, txn, None, again) {
+            (Place::Alone { txn, transaction, retry }, Ok(output))
+                if txn.has_writes() || retry || Signals::notifies(&txn) =>
+            {
+                let may_run_again = txn.claims().is_some() || sql::is_step(&txn);
+                let again =
+                    may_run_again.then(|| Execution { statement, params, transaction, retry: true, time: None });
+                if let Err(error) = self.propose_commit(Request::new(client, transaction, retry, output, again), txn) {
                     self.fail_alone(client, transaction, retry, error, out)?;
                 }
             }
             (Place::Alone { txn, .. }, Ok(output)) => {
+                session.inbox().subscribe(Signals::of(&txn).subscriptions);
                 session.reply(client, executed(output, Some(txn.snapshot())), &mut out.replies);
             }
             (Place::Alone { transaction, retry, .. }, Err(error)) => {

@@ -27,6 +27,7 @@ pub(super) struct Expiry {
 
 impl<D: Disk, S: Storage> Node<D, S> {
     /// Lets the outcomes of transactions expire, between half of `positions` and twice as many log entries after they began.
+    /// Nodes that [follow their readers](Node::follow_readers) wait for the transactions that are under way.
     /// All clients must then take their numbers from [`super::protocol::next_transaction`].
     /// All members must run a program that has this call.
     pub fn expire_outcomes(&mut self, positions: u64) {
@@ -39,8 +40,12 @@ impl<D: Disk, S: Storage> Node<D, S> {
             return Ok(());
         };
         let expiry = self.machine.expiry();
+        // The parts of a commit take positions themselves.
+        let oldest = self.machine.store().oldest_staged().unwrap_or(self.machine.applied());
         // In whole steps, so that the leader recognises a command that still waits in its log.
-        let due = first_transaction_at((self.machine.applied() / retention).saturating_sub(1) * retention);
+        let needed =
+            self.collector.as_ref().map_or(u64::MAX, |it| it.oldest_transaction / first_transaction_at(retention));
+        let due = first_transaction_at((oldest / retention).saturating_sub(1).min(needed) * retention);
         if (due > expiry.horizon || expiry.next.is_some()) && self.gateway.has_space(0) {
             let horizon = expiry.next.map_or(due, |_| expiry.horizon);
             let command = Command::Expire { horizon, records: RECORDS.get() as u32 };

@@ -16,6 +16,7 @@ use super::answers::{executed, settled};
 use super::command::Abort;
 use super::job::{Job, Place};
 use super::journal::{GatewayEvent, Journal};
+use super::leaderless::Patience;
 use super::locks::{Call, Link};
 use super::machine::Machine;
 use super::past::{Past, Times, past};
@@ -26,7 +27,9 @@ use super::routes::Router;
 use super::sequences::Sequences;
 use super::session::{Execution, Session, Waiting};
 use super::space::Space;
+use super::staging::Stages;
 use super::statements::Statements;
+use super::vacuum::Vacuums;
 use super::{Error, GatewayOptions, Ready};
 use crate::locks;
 use crate::mvcc::{Time, Txn, Version};
@@ -52,6 +55,7 @@ pub(super) struct Gateway {
     pub(super) outcome_retention: Option<u64>,
     pub(super) proposals: Proposals,
     pub(super) sequences: Sequences,
+    pub(super) stages: Stages,
     /// The host's latest report of its clock; `None` if it never reported.
     pub(super) time: Option<Time>,
     pub(super) space: Space,
@@ -68,8 +72,14 @@ pub(super) struct Gateway {
     /// Whether a single query may have to wait for a table. Only the leader knows that without a message.
     pub(super) blocks_queries: bool,
     pub(super) journal: Journal,
+    pub(super) server_settings: Option<Arc<dyn sql::ServerSettings>>,
     /// Whether a job may have a deadline. If not, a tick need not look at the sessions.
     pub(super) has_timed_jobs: bool,
+    /// The clients whose statements have stopped for facts about the server.
+    pub(super) wanting_facts: Vec<ClientId>,
+    /// `None` waits for a leader for ever.
+    pub(super) patience: Option<Patience>,
+    pub(super) vacuums: Vacuums,
 }
 
 impl Gateway {
@@ -98,11 +108,16 @@ impl Gateway {
             leader: None,
             link: None,
             sequences: Sequences::new(splitmix64(seed) ^ u64::from(id) << 56),
+            stages: Stages::new(splitmix64(seed) ^ u64::from(id) << 56),
             links: splitmix64(seed) ^ u64::from(id) << 56,
             begins: 0,
             blocks_queries: false,
             journal: Journal::default(),
+            server_settings: None,
             has_timed_jobs: false,
+            wanting_facts: Vec::new(),
+            patience: None,
+            vacuums: Vacuums::default(),
         }
     }
 
@@ -200,7 +215,7 @@ impl Gateway {
         }
         session.request = request;
         session.answer = None;
-        if let Waiting::Commit { transaction, .. } = std::mem::replace(&mut session.waiting, Waiting::Nothing) {
+        if let Some(transaction) = std::mem::replace(&mut session.waiting, Waiting::Nothing).committing() {
             // The client has stopped waiting, so do not send the commit again. It may still be applied.
             self.proposals.remove((client, transaction));
         }
@@ -237,8 +252,10 @@ impl Gateway {
         self.end(client);
         let connection = self.next_connection;
         self.next_connection = self.next_connection.wrapping_add(2);
-        let inputs = Inputs::new([connection, client, request], Arc::clone(&self.sequences.blocks));
-        let variables = self.options.variables().with_inputs(Arc::new(inputs));
+        let mut inputs = Inputs::new([connection, client, request], Arc::clone(&self.sequences.blocks));
+        inputs.server.clone_from(&self.server_settings);
+        inputs.can_vacuum = self.vacuums.are_served;
+        let variables = self.options.variables().with_inputs(Arc::new(inputs.of_session(sql::SessionId(client))));
         let mut session = Session::new(client, connection, request, self.now, variables);
         session.reply(client, ReplyBody::Connected(connection), &mut out.replies);
         self.sessions.insert(client, session);
@@ -262,6 +279,9 @@ impl Gateway {
 
     /// Ends a session: rolls back its open transaction, releases its locks, and stops sending its proposals.
     fn end(&mut self, client: ClientId) {
+        if let Some(session) = self.sessions.get(&client) {
+            session.inbox().end();
+        }
         if self.sessions.remove(&client).is_some_and(|session| session.locker.is_involved()) {
             self.call(client, Call::Table(locks::Request::END));
         }
@@ -289,7 +309,7 @@ impl Gateway {
                 return Ok(());
             }
         };
-        let (time, session) = (self.time, self.session(client));
+        let (time, are_deferred, session) = (self.time, self.reads.are_deferred, self.session(client));
         if !begun {
             // The client is outside a transaction, so it has abandoned any that is still open here.
             session.state.roll_back();
@@ -311,8 +331,9 @@ impl Gateway {
                 }
             }
         }
-        // Under READ COMMITTED each statement reads a new snapshot.
-        let moves = |txn: &Txn| txn.moves() && !session.state.has_failed();
+        // Under READ COMMITTED each statement reads a new snapshot. So does the first query after a deferred read index.
+        let moves =
+            |txn: &Txn| (txn.moves() || are_deferred && session.locker.lacks_snapshot()) && !session.state.has_failed();
         let needs_snapshot = match kind {
             Kind::Begin { .. } => !open_here,
             Kind::Query => session.state.txn().is_none_or(moves),
@@ -351,10 +372,13 @@ impl Gateway {
     }
 
     fn wait_for_read(&mut self, client: ClientId, execution: Execution) {
+        let may_defer = self.reads.are_deferred;
         let session = self.session(client);
+        let begins = matches!(execution.statement.statement().kind(), Kind::Begin { as_of: None, .. });
+        let defers = may_defer && begins && session.state.variables().locking() == Locking::On;
         session.waiting = Waiting::Read(execution);
-        let request = session.request;
-        self.reads.add((client, request));
+        let waiter = (client, session.request);
+        if defers { self.reads.release(0, vec![waiter]) } else { self.reads.add(waiter) }
     }
 
     /// Whether requests wait for [`Gateway::start_reads`].
@@ -434,6 +458,7 @@ impl Gateway {
                 Some(version) => Txn::new(version, isolation, true).in_the_past(),
                 None => Txn::new(snapshot, isolation, read_only).identified(client, transaction),
             };
+            let txn = txn.within_memory(self.options.transaction_memory);
             let snapshot = txn.snapshot();
             self.begins += 1;
             session.locker.begin((snapshot, self.begins), session.state.variables().locking());
@@ -467,11 +492,16 @@ impl Gateway {
         }
         let variables = session.state.variables().clone();
         let (isolation, read_only) = variables.modes();
+        let isolation = statement.statement().isolation_alone(isolation);
+        if let Some(inputs) = variables.inputs().filter(|_| statement.statement().takes_steps()) {
+            inputs.allow_steps([client, transaction, 0]);
+        }
         // A subquery may lock rows, which a read-only transaction refuses.
         let may_lock = session.locker.is_needed() || self.blocks_queries;
         let is_plain_read = !writes && !may_lock;
         let read_only = read_only || past.is_some() || is_plain_read;
         let mut txn = Txn::new(past.unwrap_or(snapshot), isolation, read_only).identified(client, transaction);
+        txn = txn.within_memory(self.options.transaction_memory);
         if past.is_some() {
             txn = txn.in_the_past();
         }
@@ -480,6 +510,6 @@ impl Gateway {
             variables.locking() != Locking::Off && past.is_none() && (writes || self.blocks_queries),
         );
         let (place, cancelled) = (Place::Alone { txn, transaction, retry: writes && retry }, Arc::default());
-        self.run(Job { client, request, place, statement, params, variables, cancelled }, machine, out)
+        self.run(Job { client, request, place, statement, params, variables, cancelled, spills: false }, machine, out)
     }
 }

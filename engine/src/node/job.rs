@@ -13,8 +13,8 @@
 //! | waits for a job | a newer request, the end of the connection, the idle timeout | the job is cancelled, and the transaction is rolled back |
 //! | waits for something else, or is gone | the job returns | nothing |
 //!
-//! The watermark does not wait for jobs, because it moves at the same log index on every replica. A job whose snapshot is
-//! then too old fails, as the next statement of a transaction would.
+//! A job is one of the [readers](super::readers) of its gateway. If the watermark passes its snapshot all the same, it fails, as
+//! the next statement of a transaction would.
 
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -60,6 +60,8 @@ pub struct Job {
     pub(super) params: Vec<Value>,
     pub(super) variables: Variables,
     pub(super) cancelled: Arc<Signals>,
+    /// Whether many writes move to the store, because the gateway can stage their commit.
+    pub(super) spills: bool,
 }
 
 /// What a job and its node tell each other while the job runs.
@@ -196,8 +198,13 @@ impl Job {
         // The node keeps the time.
         let mut options = self.variables.options();
         options.settings.timeout = u64::MAX;
-        let mut view = View::shared(&replica.0, self.place.txn()).interrupted(pause, is_cancelled);
+        let view = if self.spills { View::spilling } else { View::shared };
+        let mut view = view(&replica.0, self.place.txn()).interrupted(pause, is_cancelled);
         let result = execute(&self.statement, &self.params, &mut view, &self.variables, options, files, take);
+        // Here, where the node does not wait for it.
+        if let Some(mut claims) = self.place.txn().claims() {
+            claims.drop_escalated();
+        }
         self.done(result)
     }
 
@@ -208,6 +215,14 @@ impl Job {
         gateway: &GatewayOptions,
         jobs_have_files: bool,
     ) -> Option<Result<Output, Failure>> {
+        // Only a job spills, so that is where the writes of many short statements leave the memory too.
+        if self.spills
+            && gateway.makes_jobs()
+            && self.place.txn().should_spill()
+            && !self.statement.statement().is_read_only()
+        {
+            return None;
+        }
         let mut options = self.variables.options();
         let max_steps = options.settings.steps;
         let at_once = gateway.steps_at_once.min(options.settings.timeout.saturating_mul(STEPS_PER_MILLISECOND));

@@ -9,7 +9,6 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::command::Command;
-use crate::mvcc::Version;
 use crate::raft::{Entry, Index, NotLeader, Raft, Term};
 
 #[derive(Default)]
@@ -42,13 +41,18 @@ impl Leader {
         }
     }
 
-    /// Proposes to collect the versions below a watermark, unless the previous such command is not applied yet.
-    pub fn propose_collection(&mut self, watermark: Version, applied: Index, raft: &mut Raft) {
+    /// Whether a command that moves the watermark is not applied yet.
+    pub fn is_collecting(&self, applied: Index, term: Term) -> bool {
+        term == self.term && applied < self.collecting
+    }
+
+    /// Proposes a command that moves the watermark, unless the previous one is not applied yet.
+    pub fn propose_collection(&mut self, command: &Command, applied: Index, raft: &mut Raft) {
         self.enter(raft.term());
         if applied < self.collecting {
             return;
         }
-        match (Command::Collect { watermark }).encode() {
+        match command.encode() {
             // On a node that no longer leads the proposal is dropped: a new leader makes its own.
             Ok(command) => self.collecting = raft.propose(command).unwrap_or(self.collecting),
             Err(error) => unreachable!("a watermark encodes: {error}"),

@@ -5,7 +5,7 @@
 //! happened completely or not at all. A retried commit is answered from the client's record. An entry that does not
 //! decode means a bug or corruption, and stops the node.
 
-use std::ops::Deref;
+use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -14,11 +14,12 @@ use super::command::{Abort, Command, Outcome};
 use super::expiry::Expiry;
 use super::job::Replica;
 use super::protocol::ClientId;
+use super::vacuum::Vacuum;
 use super::version::{NEXT_VERSION, VERSION};
 use crate::encoding::value::Format;
-use crate::mvcc::{self, Commit, Conflict, Store, Time, Version};
+use crate::mvcc::{self, Commit, Conflict, Ending, Stage, StageId, Store, Time, Version};
 use crate::raft::{Entry, Index, Payload};
-use crate::sql::Output;
+use crate::sql::{Delivery, Output};
 use crate::storage::{self, Storage};
 use engine_base::latch::Latch;
 
@@ -42,6 +43,8 @@ struct Terms {
     time: Option<Time>,
     existing: Vec<Vec<u8>>,
     is_attempt: bool,
+    stage: Option<StageId>,
+    is_step: bool,
 }
 
 /// What applying an entry decided about a client's transaction.
@@ -99,10 +102,14 @@ pub struct Machine<S: Storage> {
     flush_every: u64,
     /// Entries applied since the last flush. A restart applies them again.
     unflushed: u64,
-    /// The index of the last attempt that has failed without a record.
+    /// The index of the last failed attempt or step, which leave no record.
     attempt: Index,
     version: u8,
     expiry: Expiry,
+    /// The notifications that the last entry has committed.
+    deliveries: Vec<Delivery>,
+    /// The last VACUUM, until the node takes it.
+    vacuum: Option<Vacuum>,
 }
 
 impl<S: Storage> Machine<S> {
@@ -118,6 +125,8 @@ impl<S: Storage> Machine<S> {
             attempt: 0,
             version: VERSION,
             expiry: Expiry::default(),
+            deliveries: Vec::new(),
+            vacuum: None,
         }
     }
 
@@ -143,6 +152,11 @@ impl<S: Storage> Machine<S> {
         self.store.read()
     }
 
+    /// For the spilled writes of the node's own transactions, which are no replicated state.
+    pub(super) fn store_to_spill(&self) -> impl DerefMut<Target = Store<S>> {
+        self.store.write()
+    }
+
     pub(super) fn replica(&self) -> Replica<S> {
         Replica(Arc::clone(&self.store))
     }
@@ -157,14 +171,24 @@ impl<S: Storage> Machine<S> {
         self.applied.saturating_sub(self.unflushed)
     }
 
-    /// Whether the last entry was an attempt that has failed. Its transaction is then not decided yet.
+    /// Whether the last entry was a step, or an attempt that has failed. Its transaction is then not decided yet.
     pub(super) fn was_attempt(&self) -> bool {
         self.attempt == self.applied
+    }
+
+    /// The notifications that the last entry has committed.
+    pub(super) fn deliveries(&self) -> &[Delivery] {
+        &self.deliveries
+    }
+
+    pub(super) fn take_vacuum(&mut self) -> Option<Vacuum> {
+        self.vacuum.take()
     }
 
     /// Applies the next entry. Returns what it decided, if it was about a transaction.
     pub fn apply(&mut self, entry: &Entry) -> Result<Option<Applied>, mvcc::Error> {
         assert_eq!(entry.index, self.applied() + 1, "entries are applied in order, each once");
+        self.deliveries = Vec::new();
         let decided = match &entry.payload {
             // Who votes does not concern the state machine, but each entry moves the applied index.
             Payload::Empty | Payload::Reinstate { .. } | Payload::Members(_) | Payload::Base(_) => {
@@ -180,8 +204,39 @@ impl<S: Storage> Machine<S> {
                     Some(self.commit(entry.index, &terms, client, transaction, output, commit)?)
                 }
                 Command::CommitLocked { time, client, transaction, output, commit, existing, is_attempt } => {
-                    let terms = Terms { time, existing, is_attempt };
+                    let terms = Terms { time, existing, is_attempt, ..Terms::default() };
                     Some(self.commit(entry.index, &terms, client, transaction, output, commit)?)
+                }
+                Command::CommitExtended {
+                    time,
+                    client,
+                    transaction,
+                    output,
+                    commit,
+                    existing,
+                    is_attempt,
+                    notifications,
+                    stage,
+                } => {
+                    let terms = Terms { time, existing, is_attempt, stage, is_step: false };
+                    let applied = self.commit(entry.index, &terms, client, transaction, output, commit)?;
+                    // A later copy of the command has the outcome of the first one, with its version.
+                    if matches!(applied.outcome, Outcome::Committed { version, .. } if version == entry.index) {
+                        self.deliveries = Delivery::all(client, notifications);
+                    }
+                    Some(applied)
+                }
+                Command::CommitStep { time, client, transaction, commit, existing, stage } => {
+                    let terms = Terms { time, existing, is_attempt: true, stage, is_step: true };
+                    Some(self.commit(entry.index, &terms, client, transaction, Output::Commit, commit)?)
+                }
+                Command::Stage(part) => {
+                    self.store.write().add_part(entry.index, part)?;
+                    None
+                }
+                Command::Abandon { stage } => {
+                    self.store.write().abandon_stage(stage, entry.index, [])?;
+                    None
                 }
                 Command::Sequence(state) => {
                     state.apply(entry.index, &mut self.store.write())?;
@@ -197,11 +252,24 @@ impl<S: Storage> Machine<S> {
                     self.expire(entry.index, horizon, records as usize)?;
                     None
                 }
+                Command::Roster { cluster, change } => {
+                    change.apply(cluster, entry.index, &mut self.store.write())?;
+                    None
+                }
                 Command::Advance { time } => {
                     self.store.write().commit_at(Some(time), entry.index, [], [])?;
                     None
                 }
                 Command::Resolve { client, transaction } => Some(self.resolve(entry.index, client, transaction)?),
+                Command::Estimate { key, value } => {
+                    self.store.write().commit(entry.index, [(key, value)], [])?;
+                    None
+                }
+                Command::Vacuum { watermark, vacuum } => {
+                    self.move_watermark(entry.index, watermark)?;
+                    self.vacuum = Some(vacuum);
+                    None
+                }
                 Command::Collect { watermark } => {
                     self.move_watermark(entry.index, watermark)?;
                     None
@@ -261,7 +329,7 @@ impl<S: Storage> Machine<S> {
     fn commit(
         &mut self,
         index: Index,
-        &Terms { time, ref existing, is_attempt }: &Terms,
+        &Terms { time, ref existing, is_attempt, stage, is_step }: &Terms,
         client: ClientId,
         transaction: u64,
         output: Output,
@@ -269,37 +337,69 @@ impl<S: Storage> Machine<S> {
     ) -> Result<Applied, mvcc::Error> {
         if let Some(outcome) = self.outcome(client, transaction)? {
             probe!("a retried commit was answered from the table");
-            self.store.write().commit(index, [], [])?;
+            self.refuse(index, stage)?;
             return Ok(Applied { client, transaction, outcome });
         }
         let valid = self.store.read().validate(&commit)?;
         let valid = valid.and(self.store.read().validate_existing(existing, commit.snapshot)?);
-        if is_attempt && let Err(conflict) = valid {
+        let valid =
+            valid.map_err(Abort::from).and_then(|()| stage.and_then(|id| self.abort_of(id)).map_or(Ok(()), Err));
+        if is_attempt && let Err(abort) = valid {
             self.attempt = index;
-            self.store.write().commit(index, [], [])?;
-            return Ok(Applied { client, transaction, outcome: Outcome::Aborted(conflict.into()) });
+            self.refuse(index, stage)?;
+            return Ok(Applied { client, transaction, outcome: Outcome::Aborted(abort) });
         }
         let (outcome, writes) = match valid {
             Ok(()) => {
                 let Commit { snapshot, writes, .. } = commit;
                 (Outcome::Committed { snapshot, version: index, output }, writes)
             }
-            Err(conflict) => {
-                match conflict {
-                    Conflict::Write { .. } => probe!("a write lost against an earlier commit"),
-                    Conflict::Read { .. } => {}
-                    Conflict::TooOld { .. } => {
+            Err(abort) => {
+                match abort {
+                    Abort::Conflict { written: true, .. } => probe!("a write lost against an earlier commit"),
+                    Abort::TooOld { .. } => {
                         probe!("a snapshot is older than the watermark when its transaction commits");
                     }
+                    _ => {}
                 }
-                (Outcome::Aborted(conflict.into()), Vec::new())
+                (Outcome::Aborted(abort), Vec::new())
             }
         };
         // An abort is recorded too: a later copy of the command must not commit after the client was told of the
         // conflict.
         let record = self.encode(client, transaction, &outcome)?;
-        self.store.write().commit_at(time, index, writes, [record])?;
+        let record = Some(record).filter(|_| !is_step);
+        if is_step {
+            self.attempt = index;
+        }
+        match (stage, &outcome) {
+            (None, _) => self.store.write().commit_at(time, index, writes, record)?,
+            (Some(stage), Outcome::Committed { .. }) => {
+                self.store.write().commit_stage(stage, time, index, record)?;
+            }
+            (Some(stage), Outcome::Aborted(_)) => self.store.write().abandon_stage(stage, index, record)?,
+        }
         Ok(Applied { client, transaction, outcome })
+    }
+
+    /// Why a stage cannot commit, if its snapshot is not too old.
+    fn abort_of(&self, stage: StageId) -> Option<Abort> {
+        match self.store.read().stage(stage) {
+            Some(Stage::Open(_)) => None,
+            // No record answers the copy of a step.
+            Some(Stage::Ended(_, Ending::Conflict(version)) | Stage::Ended(version, Ending::Committed)) => {
+                Some(Abort::Conflict { version, written: true })
+            }
+            _ => Some(Abort::Resolved),
+        }
+    }
+
+    /// Applies a commit that neither takes effect nor leaves a record.
+    fn refuse(&mut self, index: Index, stage: Option<StageId>) -> Result<(), mvcc::Error> {
+        match stage {
+            Some(stage) => self.store.write().abandon_stage(stage, index, []),
+            None => self.store.write().commit(index, [], []),
+        }
     }
 
     /// Settles a transaction in doubt. The record makes a commit that stands later in the log answer `Resolved` too.

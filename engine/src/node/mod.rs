@@ -10,46 +10,59 @@
 //!
 //! A transaction runs on the node that its client is connected to (`session`), at a snapshot that the leader has
 //! confirmed with ReadIndex. It commits as one Raft command (`command`), which every replica validates alike when it
-//! applies it (`machine`). Statements that take long can run apart from the node (`job`). The leader also keeps the locks
+//! applies it (`machine`). The writes of a large one go ahead in parts (`staging`). Statements that take long can run apart from the node (`job`). The leader also keeps the locks
 //! for which statements wait (`locks`).
 
+mod analysis;
 mod answers;
+mod backup;
+mod census;
 mod command;
 mod commits;
 mod compaction;
 mod execution;
 mod expiry;
+mod facts;
 mod gateway;
 mod job;
 #[doc(hidden)]
 pub mod journal;
 mod leader;
+mod leaderless;
 mod locks;
 mod machine;
+mod notify;
 mod observe;
 mod options;
 mod past;
 mod proposals;
 pub mod protocol;
+mod readers;
 mod reads;
 mod repair;
 mod rescue;
+mod retention;
+mod roster;
 mod routes;
 mod sequences;
 mod session;
 mod shutdown;
 mod snapshot;
 mod space;
+mod staging;
 mod statements;
+mod steps;
 mod temporary;
 #[cfg(test)]
 mod tests;
 mod timeouts;
+pub(crate) mod vacuum;
 mod version;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+pub use backup::{Backup, BackupError, BackupHeader, BackupReader, BackupStep, RestoreError};
 pub use command::{Abort, Command, Outcome};
 pub use job::{Done, Job, Replica};
 pub use machine::{Applied, Decided, Machine};
@@ -60,7 +73,10 @@ pub use options::GatewayOptions;
 use protocol::{Body, Message, Reply, ReplyBody, Request};
 pub use repair::{Freshness, Repair, format, format_joining};
 pub use rescue::{Rescued, rescue};
+pub use retention::Retention;
+pub use roster::{Roster, RosterChange};
 pub use temporary::TemporaryFiles;
+pub use vacuum::Vacuum;
 pub use version::{NEXT_VERSION, VERSION};
 
 use crate::buggify::{Buggify, Site};
@@ -69,12 +85,14 @@ use crate::mvcc;
 use crate::raft::{self, HardState, Index, Log, NodeId, Raft};
 use crate::sql::ParsedStatements;
 use crate::storage::{self, Storage};
+use analysis::Analysis;
 use compaction::Compaction;
 use gateway::Gateway;
 use journal::GatewayEvent;
 use leader::Leader;
 use locks::{LockManager, LockMessage};
 use repair::Parts;
+use retention::Collector;
 use version::Versions;
 
 /// How a node is set up. `id` must stay the same for as long as its disk is in use.
@@ -88,7 +106,7 @@ pub struct Config {
     pub gateway: GatewayOptions,
     /// The store is flushed after this many applied entries, at least 1. A restart applies at most this many again.
     pub flush_every: u64,
-    /// How many of the latest positions stay readable with AS OF SYSTEM TIME; `None` keeps all.
+    /// How many of the latest positions stay readable with AS OF SYSTEM TIME; `None` keeps all. See also [`Retention`].
     pub retention: Option<u64>,
     /// The seed of [`Buggify`] in a simulated run; 0 turns it off.
     pub buggify: u64,
@@ -197,12 +215,17 @@ pub struct Node<D: Disk, S: Storage> {
     appended: space::Appended,
     machine: Machine<S>,
     compaction: Compaction<D>,
+    backups: backup::Backups,
     versions: Versions,
+    /// `None` unless the node [follows its readers](Node::follow_readers).
+    collector: Option<Box<Collector>>,
+    analysis: Analysis,
 
     /// The tick at which a shutdown stops waiting for a successor.
     shutdown: Option<u64>,
     gateway: Gateway,
     leader: Leader,
+    stage_progress: staging::Progress,
     /// `None` unless the node leads, and was asked for locks.
     lock_manager: Option<LockManager>,
     /// How many replies of this turn have released the locks of their statements.
@@ -243,7 +266,10 @@ impl<D: Disk, S: Storage> Node<D, S> {
         let (leader, is_new_turn, out) = (Leader::default(), true, Ready::default());
         let mut node = Self {
             compaction: Compaction::new(seed),
+            backups: backup::Backups::default(),
             versions: Versions::default(),
+            collector: None,
+            analysis: Analysis::default(),
 
             shutdown: None,
             config,
@@ -254,6 +280,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
             machine,
             gateway,
             leader,
+            stage_progress: staging::Progress::default(),
             lock_manager: None,
             released: 0,
             repair,
@@ -292,15 +319,18 @@ impl<D: Disk, S: Storage> Node<D, S> {
         match input {
             Input::Tick => {
                 self.raft.tick();
+                self.gateway.space.is_current = false;
                 let early = self.buggify.fires(Site::AskEarly);
                 self.gateway.tick(self.raft.leader(), early);
                 self.gateway.tick_jobs();
+                self.gateway.tick_leaderless(self.raft.leader().is_some(), &mut self.out)?;
                 self.gateway.tick_locks(&mut self.out)?;
                 if let Some(manager) = &mut self.lock_manager {
                     manager.tick(&self.config.gateway, &mut self.gateway.journal);
                 }
-                self.propose_collection();
+                self.tick_retention()?;
                 self.propose_expiry()?;
+                self.abandon_stages()?;
                 self.tick_compaction()?;
                 self.tick_version()?;
             }
@@ -323,7 +353,9 @@ impl<D: Disk, S: Storage> Node<D, S> {
             Input::Peer(Message::Locks(message)) => self.step_locks(*message),
             Input::Peer(Message::Snapshot(message)) => self.step_snapshot(*message)?,
             Input::Peer(Message::Version { from, version, .. }) => self.versions.note(from, version),
+            Input::Peer(Message::Readers { from, report, .. }) => self.note_readers(from, report),
             Input::Client(request) => self.step_client(request)?,
+            Input::Done(done) if self.analysis.is_of(&done) => self.finish_analysis(*done)?,
             Input::Done(done) => self.gateway.finish(*done, &mut self.out)?,
         }
         self.advance()
@@ -349,7 +381,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
     }
 
     /// Ends a turn: makes durable what must be, in one sync, then moves everything that may leave the node into
-    /// `ready`. Returns whether to call it again at once, because there is more to make durable or to read.
+    /// `ready`. Returns whether to call it again at once, because there is more to make durable, to read or to remove.
     pub fn ready(&mut self, ready: &mut Ready) -> Result<bool, Error> {
         self.store_base()?;
         self.out.asked = self.gateway.start_reads(&mut self.raft).map(|token| self.raft.mark(token));
@@ -367,6 +399,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
                 self.log.append(hard_state.take(), &[])?;
                 self.log.sync()?;
             }
+            self.gateway.space.is_current = false;
             self.log.append(hard_state, entries)?;
             self.log.sync()?;
             if let (Some(first), Some(last)) = (unpersisted.entries.first(), unpersisted.entries.last()) {
@@ -391,16 +424,16 @@ impl<D: Disk, S: Storage> Node<D, S> {
         self.advance()?;
         self.send_proposals();
         self.send_lock_messages();
-        if !self.disk.is_behind() {
-            self.machine.maintain()?;
-        }
+        let has_chores = self.maintain()? | self.discard_spilled()?;
         self.continue_snapshot()?;
         self.end_if_behind_peers()?;
         (self.is_new_turn, self.released) = (true, 0);
         // Swapped, so that the buffers of both are used again.
         std::mem::swap(ready, &mut self.out);
         self.out.clear();
-        Ok((self.raft.unpersisted().is_some() && !self.awaits_space()) || self.gateway.has_reads_to_start())
+        Ok((self.raft.unpersisted().is_some() && !self.awaits_space())
+            || self.gateway.has_reads_to_start()
+            || has_chores)
     }
 
     /// Applies the committed entries, and continues the sessions that waited for them.
@@ -414,12 +447,16 @@ impl<D: Disk, S: Storage> Node<D, S> {
                 self.versions.require(self.machine.version())?;
                 self.leader.applied(entry);
                 let decided = self.machine.apply(entry)?;
+                if let Some(vacuum) = self.machine.take_vacuum() {
+                    self.gateway.vacuum_decided(vacuum, self.machine.store().watermark());
+                }
                 if self.buggify.fires(Site::FlushEarly) {
                     self.machine.flush()?;
                 }
                 self.out.applied.push((entry.index, decided.as_ref().map(Decided::from)));
                 if let Some(decided) = decided {
                     self.gateway.settle(decided, &self.machine, &mut self.out)?;
+                    self.gateway.deliver(self.machine.deliveries());
                 }
             }
         }
@@ -428,10 +465,12 @@ impl<D: Disk, S: Storage> Node<D, S> {
         for (token, index) in self.raft.take_reads() {
             self.out.answered.push((self.raft.mark(token), index));
             self.gateway.read_confirmed(token, index);
+            self.backups.read_confirmed(token, index);
         }
         loop {
             self.gateway.run_reads(&self.machine, &mut self.out)?;
-            if !self.advance_locks()? && !self.gateway.reads.are_ready(self.machine.applied()) {
+            let has_staged = self.gateway.continue_stages(&self.machine, &mut self.out)?;
+            if !self.advance_locks()? && !has_staged && !self.gateway.reads.are_ready(self.machine.applied()) {
                 return Ok(());
             }
         }
@@ -505,17 +544,9 @@ impl<D: Disk, S: Storage> Node<D, S> {
         }
     }
 
-    /// As the leader, moves the watermark once twice the retention has accumulated, so that a sweep has enough to
-    /// remove.
-    fn propose_collection(&mut self) {
-        let Some(retention) = self.config.retention.filter(|_| self.raft.role() == raft::Role::Leader) else { return };
-        if !self.gateway.has_space(0) {
-            return;
-        }
-        let (applied, watermark) = (self.machine.applied(), self.machine.store().watermark());
-        if applied >= watermark + 2 * retention.max(1) {
-            self.leader.propose_collection(applied - retention, applied, &mut self.raft);
-        }
+    /// Replaces [`GatewayOptions::max_commit_bytes`].
+    pub fn limit_commits(&mut self, bytes: usize) {
+        self.gateway.options.max_commit_bytes = bytes;
     }
 
     /// See [`Raft::change_members`].

@@ -29,12 +29,14 @@ pub enum Wait {
     Entry(raft::Index),
     /// The log has to pass this time of AS OF.
     Time(Time),
-    /// The statement runs as a job.
+    /// The host has to run the statement as a job, or to tell it facts.
     Job,
     /// The lock table has to answer.
     Locks,
     /// Values of a sequence have to be reserved.
     Sequence,
+    /// The garbage has to be collected, or the files have to shrink.
+    Vacuum,
     /// The log has to decide the client's transaction with this number.
     Commit(u64),
     /// The request waits for a snapshot that nobody has asked for. A correct node never reports this.
@@ -52,9 +54,11 @@ impl<D: Disk, S: Storage> Node<D, S> {
                 let for_snapshot = self.gateway.reads.wait_of((client, session.request));
                 for_snapshot.or(execution.time.map(Wait::Time)).unwrap_or(Wait::Forgotten)
             }
-            Waiting::Job(_) => Wait::Job,
+            Waiting::Job(_) | Waiting::Facts(_) => Wait::Job,
+            Waiting::Vacuum(_) => Wait::Vacuum,
             Waiting::Locks(_) => Wait::Locks,
             Waiting::Sequence(_) => Wait::Sequence,
+            Waiting::Stage(staging) => Wait::Commit(staging.request.transaction),
             Waiting::Commit { transaction, .. } => Wait::Commit(*transaction),
         })
     }

@@ -14,6 +14,15 @@ knob! {
     STEPS_AT_ONCE = "node.steps_at_once", NO_JOBS, at least 0
 }
 
+/// With at least this many [`GatewayOptions::commit_part_bytes`], no commit is staged.
+const NO_STAGES: usize = 1 << 30;
+
+knob! {
+    /// Lets a simulation stage the smallest commits, from a first part of this size on. Each further part is four times as large,
+    /// up to [`GatewayOptions::commit_part_bytes`], so that a commit ends before its client gives up.
+    COMMIT_PART = "node.commit_part", NO_STAGES, at least 1
+}
+
 #[derive(Clone, Debug)]
 pub struct GatewayOptions {
     /// A proposal or read request is sent again after this many ticks without an answer. The locks of a gateway
@@ -33,6 +42,13 @@ pub struct GatewayOptions {
     pub dialect: Dialect,
     /// The most bytes in one commit's command.
     pub max_commit_bytes: usize,
+    /// A commit that writes more bytes goes through the log in parts of about this size, and the writes of a large transaction
+    /// leave the memory while it runs. All members must run a program that knows such parts. By default, with 1 GiB or more, each
+    /// commit is one command.
+    pub commit_part_bytes: usize,
+    /// About the most bytes of a transaction's writes and locks in memory. Beyond a third of this its writes spill, if commits are
+    /// cut into parts, and beyond two thirds its locks escalate. More than the default of 24 MiB has no effect.
+    pub transaction_memory: usize,
     /// The most parsed statements kept for reuse.
     pub cached_statements: usize,
     /// A statement that needs more steps is handed out as a [job](super::Job), which the host must run. A row is a
@@ -50,6 +66,15 @@ impl GatewayOptions {
     /// Whether the host has asked for long statements as jobs.
     pub(super) fn makes_jobs(&self) -> bool {
         self.steps_at_once < NO_JOBS as u64
+    }
+
+    pub(super) fn stages_commits(&self) -> bool {
+        self.part_bytes(0) < NO_STAGES
+    }
+
+    /// The size of a commit's part with this number.
+    pub(super) fn part_bytes(&self, number: u64) -> usize {
+        COMMIT_PART.get().saturating_mul(4_usize.saturating_pow(number as u32)).min(self.commit_part_bytes)
     }
 
     /// The settings of a new session.
@@ -73,6 +98,8 @@ impl Default for GatewayOptions {
             locking: Locking::Off,
             dialect: Dialect::Orrery,
             max_commit_bytes: 16 << 20,
+            commit_part_bytes: NO_STAGES,
+            transaction_memory: 24 << 20,
             cached_statements: 256,
             steps_at_once: STEPS_AT_ONCE.get() as u64,
             statements: Options { settings, ..statements },

@@ -13,6 +13,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 pub use super::locks::LockMessage;
+pub use super::readers::ReadersReport;
 pub use super::snapshot::SnapshotMessage;
 use crate::encoding::{self, value::Format};
 use crate::mvcc::Version;
@@ -138,6 +139,12 @@ pub enum Message {
         to: NodeId,
         version: u8,
     },
+    /// A gateway tells the leader which positions its readers need.
+    Readers {
+        from: NodeId,
+        to: NodeId,
+        report: ReadersReport,
+    },
 }
 
 const FORMAT: Format = Format { what: "a message between nodes", number: 1 };
@@ -161,7 +168,7 @@ impl Message {
     pub fn from(&self) -> NodeId {
         match self {
             Self::Raft(envelope) => envelope.from,
-            Self::Propose { from, .. } | Self::Version { from, .. } => *from,
+            Self::Propose { from, .. } | Self::Version { from, .. } | Self::Readers { from, .. } => *from,
             Self::Locks(message) => message.from,
             Self::Snapshot(message) => message.from,
         }
@@ -170,7 +177,7 @@ impl Message {
     pub fn to(&self) -> NodeId {
         match self {
             Self::Raft(envelope) => envelope.to,
-            Self::Propose { to, .. } | Self::Version { to, .. } => *to,
+            Self::Propose { to, .. } | Self::Version { to, .. } | Self::Readers { to, .. } => *to,
             Self::Locks(message) => message.to,
             Self::Snapshot(message) => message.to,
         }

@@ -5,15 +5,30 @@
 
 use std::collections::BTreeMap;
 
+use super::Node;
 use super::observe::Wait;
 use super::protocol::ClientId;
+use crate::disk::Disk;
 use crate::raft::{Index, Raft};
+use crate::storage::Storage;
 
 /// A client, and the number of its request.
 pub(super) type Waiter = (ClientId, u64);
 
+impl<D: Disk, S: Storage> Node<D, S> {
+    /// Lets the node confirm reads with fewer messages. As a leader it [asks only a quorum](Raft::ask_only_a_quorum). And a
+    /// transaction that takes its snapshot at its first query gets its read index then, instead of at BEGIN. Turns that only
+    /// read measure the free space once a tick.
+    pub fn economize_reads(&mut self) {
+        self.raft.ask_only_a_quorum();
+        self.gateway.reads.are_deferred = true;
+    }
+}
+
 #[derive(Default)]
 pub(super) struct Reads {
+    /// Whether BEGIN may do without a read index.
+    pub are_deferred: bool,
     /// Requests for the next ReadIndex request.
     waiting: Vec<Waiter>,
     next_token: u64,
@@ -62,6 +77,12 @@ impl Reads {
             probe!("a late read was asked for again");
             self.waiting.extend(group.waiting);
         }
+    }
+
+    /// Stops asking for the requests that have no read index yet, because all of them have failed.
+    pub fn forget_unconfirmed(&mut self) {
+        self.waiting.clear();
+        self.asked.clear();
     }
 
     /// The requests that wait for the answer under `token`.

@@ -136,7 +136,7 @@ impl Gateway {
     }
 
     /// Lets a statement run again or fail, unless its client has sent a newer request.
-    fn resume(
+    pub(super) fn resume(
         &mut self,
         (client, request): Waiter,
         result: Result<&Wanted, sql::Error>,

@@ -6,6 +6,9 @@ use super::Node;
 use super::job::{Canceller, Done};
 use super::locks::LockWait;
 use super::protocol::{ClientId, Reply, ReplyBody};
+use super::readers::Needs;
+use super::staging::Staging;
+use super::vacuum::VacuumWait;
 use crate::disk::Disk;
 use crate::mvcc::Time;
 use crate::sql::locking::Locker;
@@ -16,6 +19,8 @@ pub(super) struct Session {
     /// The connection's number, which all requests must carry.
     pub connection: u64,
     pub request: u64,
+    /// The last request that the host has cancelled.
+    pub cancelled_request: Option<u64>,
     /// The answer to its newest request, kept in case the client asks again.
     pub answer: Option<Arc<Reply>>,
     /// What its newest request waits for. A newer request replaces it.
@@ -24,6 +29,8 @@ pub(super) struct Session {
     pub locker: Locker,
     /// The client's number of the transaction that `state` has open, or had last.
     pub transaction: u64,
+    /// What its last statement needed.
+    pub last_needs: Needs,
     /// The tick at which its newest request came.
     pub active: u64,
     /// How many changes of the members the client was told of.
@@ -32,6 +39,8 @@ pub(super) struct Session {
     pub was_redirected: bool,
     /// Whether its transaction began on an observer.
     pub is_observing: bool,
+    /// The transaction that it has proposed last, and what that changes about its channels.
+    pub subscribing: (u64, Vec<sql::Subscription>),
 }
 
 #[expect(clippy::large_enum_variant, reason = "a box would cost each commit an allocation")]
@@ -45,6 +54,12 @@ pub(super) enum Waiting {
     Locks(Box<LockWait>),
     /// The reservation of a sequence.
     Sequence(Box<Done>),
+    /// The host, to tell facts about the server.
+    Facts(Box<Done>),
+    /// The work of its VACUUM.
+    Vacuum(Box<VacuumWait>),
+    /// A part of its commit to be applied here.
+    Stage(Box<Staging>),
     /// A Commit or Resolve command to be applied here.
     Commit {
         /// The client's number of the transaction.
@@ -56,6 +71,17 @@ pub(super) enum Waiting {
         /// The statement to run again after a conflict, if it is a transaction of its own.
         again: Option<Execution>,
     },
+}
+
+impl Waiting {
+    /// The transaction for which a command is on its way to the log.
+    pub fn committing(&self) -> Option<u64> {
+        match self {
+            Self::Stage(staging) => Some(staging.request.transaction),
+            Self::Commit { transaction, .. } => Some(*transaction),
+            _ => None,
+        }
+    }
 }
 
 /// A statement that waits for its snapshot.
@@ -75,15 +101,18 @@ impl Session {
         Self {
             connection,
             request,
+            cancelled_request: None,
             answer: None,
             waiting: Waiting::Nothing,
             state,
             locker,
             transaction: 0,
+            last_needs: Needs::default(),
             active: now,
             known_changes: 0,
             was_redirected: false,
             is_observing: false,
+            subscribing: (0, Vec::new()),
         }
     }
 
@@ -95,8 +124,11 @@ impl Session {
     /// Answers the newest request, and keeps the answer for a duplicate of it.
     pub fn reply(&mut self, client: u64, body: ReplyBody, replies: &mut Vec<Arc<Reply>>) {
         assert!(self.answer.is_none(), "a request is answered once");
-        if matches!(body, ReplyBody::Executed { .. }) {
+        if let ReplyBody::Executed { committed, .. } = body {
             self.state.adopt_settings();
+            if let (Some(position), Some(inputs)) = (committed, self.state.variables().inputs()) {
+                inputs.committed(position);
+            }
         }
         let reply = Arc::new(Reply { client, request: self.request, body });
         self.waiting = Waiting::Nothing;
@@ -121,6 +153,11 @@ impl<D: Disk, S: Storage> Node<D, S> {
     /// The settings that a client follows, if any setting has changed since the last call.
     pub fn take_reported(&mut self, client: ClientId) -> Option<Reported> {
         self.gateway.sessions.get_mut(&client)?.state.take_reported()
+    }
+
+    /// Lets the sessions that connect from now on show and change the settings of the host.
+    pub fn offer_settings(&mut self, settings: Arc<dyn sql::ServerSettings>) {
+        self.gateway.server_settings = Some(settings);
     }
 
     /// Makes the next statements of a client fail, unless they have the columns that were described to it.

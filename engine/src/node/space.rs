@@ -12,7 +12,9 @@ use std::sync::atomic::Ordering::Relaxed;
 use super::temporary::Usage;
 use super::{Error, Node};
 use crate::disk::{self, Disk, ErrorKind};
+use crate::mvcc::Txn;
 use crate::raft::{Index, Payload, Term};
+use crate::sql::{self, SqlState};
 use crate::storage::{Cost, Storage};
 
 /// The space of a node's disk, as its gateway counts it.
@@ -22,12 +24,33 @@ pub(super) struct Space {
     pub free: Option<u64>,
     /// What the commits of this turn will take. They are applied in the next turn at the earliest.
     promised: u64,
+    /// Whether `free` holds without a new measurement, which is a system call. Only a node that economizes reads relies on that,
+    /// until its next tick or write.
+    pub is_current: bool,
     pub cost: Cost,
+    /// See [`Node::limit_data`].
+    max_data: Option<u64>,
+    /// The bytes of the store, with the commits that were admitted in this turn.
+    data: u64,
     /// `None` if jobs have no temporary files.
     pub temporary: Option<Arc<Usage>>,
 }
 
 impl Space {
+    /// Fails if a transaction adds rows or index entries beyond the limit.
+    pub fn admit(&mut self, txn: &Txn) -> Result<(), sql::Error> {
+        let Some(limit) = self.max_data.filter(|_| txn.added_bytes() > 0) else { return Ok(()) };
+        // Writes that have left the memory are in the store already.
+        let size = self.data + if txn.spill_id().is_some() { 0 } else { txn.added_bytes() };
+        if size > limit {
+            let message = format!("the data would take {size} bytes, and its limit is {limit}");
+            let hint = "the transaction has no effect; use DELETE or DROP and then VACUUM FULL, or raise max_data_size";
+            return Err(sql::Error::new(SqlState::DISK_FULL, message).with_hint(hint));
+        }
+        self.data = size;
+        Ok(())
+    }
+
     /// Keeps space for a commit, also from temporary files.
     pub fn promise(&mut self, bytes: u64) {
         self.promised += bytes;
@@ -41,9 +64,19 @@ impl Space {
 pub(super) type Appended = Option<(Index, Term)>;
 
 impl<D: Disk, S: Storage> Node<D, S> {
+    /// Lets the gateway refuse commits that add rows or index entries, if the keys and values of its store would then take more
+    /// than so many bytes. The history counts too.
+    pub fn limit_data(&mut self, bytes: Option<u64>) {
+        self.gateway.space.max_data = bytes;
+    }
+
     /// Finds out what the disk has left, at the start of a turn.
     pub(super) fn measure_space(&mut self) -> Result<(), Error> {
         self.disk.catch_up()?;
+        if self.gateway.space.is_current && self.gateway.space.promised == 0 {
+            return Ok(());
+        }
+        self.gateway.space.is_current = self.gateway.reads.are_deferred;
         let promised = std::mem::take(&mut self.gateway.space.promised);
         let promised = if self.gateway.proposals.under_way() > 0 { promised } else { 0 };
         if let Some(usage) = &self.gateway.space.temporary {
@@ -53,6 +86,8 @@ impl<D: Disk, S: Storage> Node<D, S> {
         // Garbage collection and commits share the space.
         let for_collection = self.machine.replace(|store| {
             self.gateway.space.cost = store.storage().cost();
+            self.gateway.space.data = store.storage().status().size;
+            store.note_free_space(free);
             store.limit_collection(free.map(|free| free / 2))
         });
         self.gateway.space.free = free.map(|free| free - for_collection);

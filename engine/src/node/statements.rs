@@ -40,6 +40,10 @@ impl Statements {
             None => sql::parse_within(sql, limits).map(Arc::new),
         });
         let statement = Arc::new(Prepared::new(parsed?).with_text(Arc::clone(sql)));
+        if sql::redact_passwords(sql) != **sql {
+            // A password must not stay in memory.
+            return Ok(statement);
+        }
         // A full cache starts over, which saves tracking what was used last.
         if self.kept.len() >= self.most || self.length + sql.len() > KEPT.get() {
             self.kept.clear();

@@ -11,9 +11,11 @@ mod many_joins;
 mod panics;
 mod prepared;
 mod schedules;
+mod schema_changes;
 mod sessions;
 mod settings;
 mod threads;
+mod vacuum;
 
 use super::*;
 

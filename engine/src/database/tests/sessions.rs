@@ -82,7 +82,7 @@ fn garbage_waits_for_open_transactions_only() {
     reader.execute("BEGIN").unwrap();
     let before = database.position();
     let write = |writer: &mut Session<Memory>| {
-        (0..5).for_each(|_| drop(writer.execute("UPDATE t SET v = v + 1").unwrap()));
+        (0..10).for_each(|_| drop(writer.execute("UPDATE t SET v = v + 1").unwrap()));
     };
     write(&mut writer);
     assert_eq!(rows(&mut reader, "SELECT v FROM t"), [[0.into()]]);

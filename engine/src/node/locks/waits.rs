@@ -5,6 +5,7 @@
 //! | has advisory locks of its own | ends, because its client would go on as if it had them |
 //! | waits for locks | asks again, unless its earlier statements had locks |
 //! | waits for the commit of a single statement | runs it again; the log lets only one attempt commit |
+//! | sends the parts of a COMMIT | fails with 40001 |
 //! | waits for COMMIT | asks the log whether the commit is there |
 //! | has a transaction with locks open | fails with 40001 at its next statement |
 
@@ -16,7 +17,7 @@ use super::super::journal::GatewayEvent;
 use super::super::machine::Machine;
 use super::super::protocol::{ClientId, Reply, ReplyBody};
 use super::super::session::Waiting;
-use super::super::{Error, Ready};
+use super::super::{Error, Ready, commits};
 use super::{Answered, Call, Link};
 use crate::locks::Request;
 use crate::raft::Raft;
@@ -36,7 +37,12 @@ pub(in crate::node) struct LockWait {
 impl LockWait {
     /// Lets the wait end with the next tick.
     pub fn cancel(&mut self) {
-        self.deadline = Some((0, sql::Error::new(sql::SqlState::QUERY_CANCELED, "the statement was cancelled")));
+        self.end_with(sql::Error::new(sql::SqlState::QUERY_CANCELED, "the statement was cancelled"));
+    }
+
+    /// Lets the wait fail with the next tick.
+    pub fn end_with(&mut self, error: sql::Error) {
+        self.deadline = Some((0, error));
     }
 }
 
@@ -162,6 +168,10 @@ impl Gateway {
                 let done = self.take_wait(client, |_| true).expect("just found");
                 self.lock(done, out)?;
             }
+            Waiting::Stage(_) => match self.take_staging(client).expect("just found").request {
+                commits::Request { again: Some(execution), .. } => self.run_again(client, execution),
+                request => self.fail_alone(client, request.transaction, request.retry, locking::lost(), out)?,
+            },
             Waiting::Commit { again: again @ Some(_), .. } => {
                 let execution = again.take().expect("just matched");
                 self.run_again(client, execution);
@@ -171,7 +181,12 @@ impl Gateway {
                 error.get_or_insert_with(locking::lost);
                 self.resolve(client, transaction)?;
             }
-            Waiting::Nothing | Waiting::Read(_) | Waiting::Job(_) | Waiting::Sequence(_) => {}
+            Waiting::Nothing
+            | Waiting::Read(_)
+            | Waiting::Job(_)
+            | Waiting::Sequence(_)
+            | Waiting::Facts(_)
+            | Waiting::Vacuum(_) => {}
         }
         Ok(())
     }

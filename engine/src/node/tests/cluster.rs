@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use crate::disk::{Disk, MemDisk};
 use crate::node::protocol::{Message, Reply, Request};
-use crate::node::{self, Config, Error, Freshness, GatewayOptions, Input, Job, Node, Ready};
+use crate::node::{self, Config, Error, Freshness, GatewayOptions, Input, Job, Node, Ready, Retention};
 use crate::raft::{self, NodeId, Role};
 use crate::storage::{self, BitCask, BitCaskOptions};
 
@@ -38,6 +38,8 @@ pub(super) struct Cluster {
     /// Statements that no test has run yet, each with its node.
     pub jobs: Vec<(NodeId, Job)>,
     pub retention: Option<u64>,
+    /// With these, the nodes follow their readers.
+    pub limits: Option<Retention>,
     pub gateway: GatewayOptions,
     /// Nodes that have stopped with an error. If it is `None`, such an error fails the test.
     pub stopped: Option<Vec<(NodeId, Error)>>,
@@ -59,6 +61,7 @@ impl Cluster {
             delays: 0,
             jobs: Vec::new(),
             retention: None,
+            limits: None,
             gateway: GatewayOptions::default(),
             stopped: None,
         }
@@ -109,7 +112,10 @@ impl Cluster {
         assert!(host.node.is_none(), "node {id} runs already");
         host.lives += 1;
         let seed = host.lives * 100 + u64::from(id);
-        host.node = Some(Node::open(config, host.disk.clone(), seed, open_store(&host.disk))?);
+        let node = host.node.insert(Node::open(config, host.disk.clone(), seed, open_store(&host.disk))?);
+        if let Some(limits) = self.limits {
+            node.follow_readers(limits);
+        }
         Ok(())
     }
 
@@ -140,7 +146,7 @@ impl Cluster {
         while more {
             more = node.ready(&mut ready).unwrap();
             let lost = |message: &Message| match message {
-                Message::Raft(_) | Message::Snapshot(_) | Message::Version { .. } => false,
+                Message::Raft(_) | Message::Snapshot(_) | Message::Version { .. } | Message::Readers { .. } => false,
                 Message::Propose { .. } => self.lose_proposals,
                 Message::Locks(message) => self.lose_proposals && message.to_string().contains("commits"),
             };

@@ -189,3 +189,25 @@ fn a_statement_that_is_cancelled_fails_and_its_transaction_with_it() {
     assert_eq!(clients.execute(0, "SELECT 1", 3, true), Err(SqlState::IN_FAILED_TRANSACTION));
     assert_eq!(clients.execute(0, "ROLLBACK", 3, true), Ok(Output::Rollback));
 }
+
+#[test]
+fn a_schema_change_that_reads_many_rows_is_a_job_and_can_be_cancelled() {
+    for sql in [
+        "CREATE INDEX ON t (v)",
+        "ALTER TABLE t ADD CHECK (v = 0)",
+        "ALTER TABLE t ALTER v TYPE TEXT",
+        "ALTER TABLE t ADD FOREIGN KEY (id) REFERENCES t",
+        "ANALYZE t",
+    ] {
+        let mut clients = with_rows();
+        clients.send(0, statement(sql, 3, false));
+        let job = job(&mut clients);
+        clients.send(0, Body::Disconnect);
+        let done = job.run(&clients.cluster.node(1).unwrap().replica(), &|| {});
+        assert!(format!("{done:?}").contains("the statement was cancelled"), "{sql}");
+        clients.execute(1, sql, 1, false).unwrap();
+    }
+    let mut clients = with_rows();
+    clients.send(0, statement("ALTER TABLE t ADD c INTEGER DEFAULT 1", 3, false));
+    assert!(clients.cluster.jobs.is_empty());
+}

@@ -1,18 +1,26 @@
 //! Tests with a whole cluster and its clients.
 
+mod analysis;
 mod as_of;
+mod backups;
 mod budget;
 mod clients;
 mod cluster;
+mod facts;
 mod full;
 mod golden;
+mod indexes;
 mod jobs;
 mod members;
+mod notify;
 mod panics;
 mod power;
 mod promises;
 mod repair;
+mod retention;
+mod roster;
 mod snapshots;
+mod staging;
 mod temporary;
 
 use cluster::Cluster;

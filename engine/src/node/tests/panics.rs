@@ -18,6 +18,7 @@ impl Clients {
     }
 
     pub fn of(mut cluster: Cluster) -> Self {
+        cluster.replies.clear();
         cluster.start(1);
         cluster.elect();
         let mut clients = Self { cluster, connections: [0; 2], requests: 0 };
@@ -28,12 +29,17 @@ impl Clients {
         clients
     }
 
+    /// The next request of a client.
+    pub fn request(&mut self, client: usize, body: Body) -> Request {
+        self.requests += 1;
+        Request { client: client as u64 + 1, connection: self.connections[client], request: self.requests, body }
+    }
+
     /// Sends a request, and returns its number.
     pub fn send(&mut self, client: usize, body: Body) -> u64 {
-        self.requests += 1;
-        let (connection, request, client) = (self.connections[client], self.requests, client as u64 + 1);
-        self.cluster.request(1, Request { client, connection, request, body });
-        request
+        let request = self.request(client, body);
+        self.cluster.request(1, request);
+        self.requests
     }
 
     pub fn answer(&self, client: usize, request: u64) -> Option<ReplyBody> {

@@ -30,7 +30,11 @@ fn turn(node: &mut OnFaulty, input: Input) -> Vec<raft::Message> {
     }
     let message = |message| match message {
         Message::Raft(envelope) => envelope.message,
-        Message::Propose { .. } | Message::Locks(_) | Message::Snapshot(_) | Message::Version { .. } => {
+        Message::Propose { .. }
+        | Message::Locks(_)
+        | Message::Snapshot(_)
+        | Message::Version { .. }
+        | Message::Readers { .. } => {
             panic!("nothing was proposed")
         }
     };

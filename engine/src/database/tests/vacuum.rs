@@ -1,0 +1,70 @@
+//! VACUUM keeps what the history and open transactions read. VACUUM FULL keeps only the latter, and shrinks the files.
+
+use super::*;
+use crate::disk::{File as _, MemDisk};
+use crate::sql::{Output, SqlState};
+use engine_testing::faulty::FaultyDisk;
+
+const LOAD: &str = "CREATE TABLE t (k INTEGER PRIMARY KEY, v TEXT);
+    INSERT INTO t SELECT k, repeat('x', 400) FROM generate_series(1, 2000) AS k";
+
+fn open<D: Disk>(disk: &D, engine: Engine, history: u64) -> Database<AnyStorage<D>> {
+    let options = DatabaseOptions { history, ..DatabaseOptions::default() };
+    Database::on_any(AnyStorage::open(disk.clone(), DATA, engine).unwrap(), options).unwrap()
+}
+
+fn count<S: Storage>(session: &mut Session<S>, rest: &str) -> Result<String, SqlState> {
+    match session.execute(&format!("SELECT count(*) FROM t {rest}")).map(|mut outputs| outputs.remove(0)) {
+        Ok(Output::Select { rows, .. }) => Ok(rows[0][0].to_string()),
+        Err(Failure::Sql(error)) => Err(error.state),
+        other => panic!("{other:?}"),
+    }
+}
+
+fn size_of_files(disk: &impl Disk) -> u64 {
+    disk.list(DATA).unwrap().iter().map(|name| disk.open(&format!("{DATA}/{name}")).unwrap().len().unwrap()).sum()
+}
+
+#[test]
+fn vacuum_full_shrinks_the_files_once_nobody_reads_the_past() {
+    for engine in [Engine::BTree, Engine::BitCask] {
+        let disk = MemDisk::new();
+        let database = open(&disk, engine, 100);
+        let (mut session, mut reader) = (database.session(), database.session());
+        session.execute(LOAD).unwrap();
+        let past = format!("AS OF SYSTEM TIME {}", database.position());
+        session.execute("DELETE FROM t WHERE k > 1000; VACUUM").unwrap();
+        assert_eq!(count(&mut session, &past), Ok("2000".into()));
+        reader.execute("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1 FROM t").unwrap();
+        session.execute("DELETE FROM t WHERE k % 20 > 0; VACUUM FULL").unwrap();
+        assert_eq!(count(&mut session, &past), Err(SqlState::SNAPSHOT_TOO_OLD));
+        assert_eq!(count(&mut reader, ""), Ok("1000".into()));
+        reader.execute("VACUUM FULL; DO $$ BEGIN VACUUM; END $$").unwrap();
+        assert_eq!(count(&mut reader, ""), Ok("1000".into()));
+        reader.execute("ROLLBACK; VACUUM FULL ANALYZE").unwrap();
+        assert!(size_of_files(&disk) < 60_000, "{engine:?}: {} bytes", size_of_files(&disk));
+        drop((session, reader, database));
+        assert_eq!(count(&mut open(&disk, engine, 100).session(), ""), Ok("50".into()));
+    }
+}
+
+#[test]
+fn vacuum_collects_beyond_the_history() {
+    let database = open(&MemDisk::new(), Engine::BTree, 1);
+    database.session().execute(&format!("{LOAD}; DROP TABLE t; CREATE TABLE u (n INTEGER); VACUUM")).unwrap();
+    assert!(database.0.store.read().storage().status().size < 2_000);
+}
+
+#[test]
+fn on_a_nearly_full_disk_vacuum_works_or_says_why_not() {
+    let works_with = |space| {
+        let disk = FaultyDisk::default();
+        open(&disk, Engine::BTree, 100).session().execute(&format!("{LOAD}; DELETE FROM t WHERE k > 50")).unwrap();
+        let mut session = open(&disk, Engine::BTree, 100).session();
+        disk.limit_space(space);
+        let result = session.execute("VACUUM FULL").inspect_err(|failure| assert!(failure.is(SqlState::DISK_FULL)));
+        assert_eq!(count(&mut session, ""), Ok("50".into()));
+        result.is_ok() && size_of_files(&disk) < 60_000
+    };
+    assert_eq!([0, 20_000, 2 << 20].map(works_with), [false, false, true]);
+}

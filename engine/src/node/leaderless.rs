@@ -1,0 +1,85 @@
+//! Ends the waits of clients while the node knows no leader.
+//!
+//! A client of a node can send its request to another one. A client of PostgreSQL's protocol cannot, and would wait until a quorum
+//! is back. So after a while the gateway answers for the missing leader, and says what it knows:
+//!
+//! | the request | its answer |
+//! | --- | --- |
+//! | has sent nothing to the log, or only parts of a commit | `57P03`: it had no effect |
+//! | has proposed a commit | `40003`: the commit may still take effect |
+
+use super::commits::Request;
+use super::gateway::Gateway;
+use super::protocol::ClientId;
+use super::session::Waiting;
+use super::{Error, Node, Ready};
+use crate::disk::Disk;
+use crate::sql::{self, SqlState};
+use crate::storage::Storage;
+
+/// How long a gateway waits for a leader.
+pub(super) struct Patience {
+    limit_ticks: u64,
+    /// The last tick at which a leader was known.
+    last_led: u64,
+}
+
+impl<D: Disk, S: Storage> Node<D, S> {
+    /// Lets the requests that need a leader fail, once the node has known none for so many ticks. By default they wait.
+    pub fn limit_wait_for_leader(&mut self, ticks: u64) {
+        self.gateway.patience = Some(Patience { limit_ticks: ticks, last_led: self.gateway.now });
+    }
+}
+
+impl Gateway {
+    pub(super) fn tick_leaderless(&mut self, has_leader: bool, out: &mut Ready) -> Result<(), Error> {
+        let Some(patience) = &mut self.patience else { return Ok(()) };
+        if has_leader {
+            patience.last_led = self.now;
+        }
+        if self.now - patience.last_led < patience.limit_ticks {
+            return Ok(());
+        }
+        self.reads.forget_unconfirmed();
+        let clients: Vec<ClientId> = self.sessions.keys().copied().collect();
+        clients.into_iter().try_for_each(|client| self.give_up(client, out))
+    }
+
+    fn give_up(&mut self, client: ClientId, out: &mut Ready) -> Result<(), Error> {
+        let session = self.session(client);
+        match &mut session.waiting {
+            Waiting::Nothing | Waiting::Job(_) | Waiting::Facts(_) => {}
+            Waiting::Read(execution) => {
+                let error = if execution.retry { in_doubt() } else { no_quorum() };
+                session.fail(client, error, &mut out.replies);
+            }
+            // If an earlier attempt may commit, these two go on to ask the log, and so end at the next tick.
+            Waiting::Locks(wait) => wait.end_with(no_quorum()),
+            Waiting::Vacuum(wait) => wait.end_with(no_quorum()),
+            Waiting::Sequence(_) => {
+                let request = session.request;
+                self.resume((client, request), Err(no_quorum()), out)?;
+            }
+            Waiting::Stage(_) => {
+                let Request { transaction, retry, .. } = self.take_staging(client).expect("just found").request;
+                self.fail_alone(client, transaction, retry, no_quorum(), out)?;
+            }
+            &mut Waiting::Commit { transaction, .. } => {
+                session.fail(client, in_doubt(), &mut out.replies);
+                self.proposals.remove((client, transaction));
+            }
+        }
+        Ok(())
+    }
+}
+
+fn no_quorum() -> sql::Error {
+    sql::Error::new(SqlState::CANNOT_CONNECT_NOW, "this node cannot reach a majority of its cluster")
+        .with_hint("the statement had no effect; try another node, or see `orrery status`")
+}
+
+fn in_doubt() -> sql::Error {
+    let message = "this node cannot reach a majority of its cluster, so the outcome of the commit is unknown";
+    sql::Error::new(SqlState::STATEMENT_COMPLETION_UNKNOWN, message)
+        .with_hint("when the cluster is back, read the data to see whether it has committed")
+}

@@ -1,0 +1,178 @@
+//! Commits that are too large for one entry of the log.
+//!
+//! While a transaction runs, its writes spill into the store of its gateway. At COMMIT the gateway sends them through the log in
+//! parts, and each replica stores these as a *stage* that nobody sees. One more entry then commits the stage. So a node
+//! holds and applies only one part at a time, and others commit between two parts.
+//!
+//! | the gateway finds its stage | and |
+//! | --- | --- |
+//! | without the part that it has sent last | waits, and sends that part again after a while |
+//! | with all parts that it has sent | sends the next part, or after the last one the commit |
+//! | aborted | sends the commit at once, which fails like any other and so decides the transaction |
+//!
+//! Until the gateway has sent the commit, the transaction can have no effect. A stage that is left open takes space and holds
+//! the watermark back. So a gateway that gives up abandons its stage, and the leader abandons any stage that gets no more parts.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use super::command::Command;
+use super::commits::{Request, unencodable};
+use super::gateway::Gateway;
+use super::machine::Machine;
+use super::protocol::ClientId;
+use super::session::Waiting;
+use super::{Error, Node, Ready};
+use crate::disk::Disk;
+use crate::mvcc::{Outgoing, Stage, StageId, Txn};
+use crate::raft::Role;
+use crate::sql::{self, Failure, SqlState};
+use crate::storage::{self, Storage};
+use engine_base::mix::splitmix64;
+
+/// A stage is abandoned when its gateway could have sent the next part so many times.
+const ATTEMPTS: u64 = 30;
+
+/// The stages of a gateway.
+pub(super) struct Stages {
+    /// Counts them, from a start that no other gateway has.
+    count: u64,
+    /// The stages whose commit is not sent yet, and their clients.
+    clients: BTreeMap<StageId, ClientId>,
+}
+
+impl Stages {
+    pub fn new(start: u64) -> Self {
+        Self { count: start, clients: BTreeMap::new() }
+    }
+}
+
+/// A commit whose parts are on their way.
+pub(super) struct Staging {
+    pub request: Request,
+    outgoing: Outgoing,
+    pub is_cancelled: bool,
+}
+
+/// For each open stage: how many parts it has, and the tick at which the leader first saw that number.
+#[derive(Default)]
+pub(super) struct Progress(BTreeMap<StageId, (u64, u64)>);
+
+impl Gateway {
+    pub(super) fn needs_stage(&self, txn: &Txn) -> bool {
+        txn.spill_id().is_some() || self.options.stages_commits() && txn.is_larger_than(self.options.part_bytes(0))
+    }
+
+    /// The first part leaves with [`Gateway::continue_stages`].
+    pub(super) fn begin_stage(&mut self, request: Request, txn: Txn) {
+        let client = request.client;
+        self.stages.count = self.stages.count.wrapping_add(1);
+        let outgoing = Outgoing::new(StageId(splitmix64(self.stages.count)), txn);
+        self.stages.clients.insert(outgoing.stage(), client);
+        self.session(client).waiting = Waiting::Stage(Box::new(Staging { request, outgoing, is_cancelled: false }));
+    }
+
+    /// Takes the commit of a client, if it is sending parts. The part under way is not sent again.
+    pub(super) fn take_staging(&mut self, client: ClientId) -> Option<Box<Staging>> {
+        let waiting = &mut self.sessions.get_mut(&client)?.waiting;
+        match std::mem::replace(waiting, Waiting::Nothing) {
+            Waiting::Stage(staging) => {
+                self.proposals.remove((client, staging.request.transaction));
+                Some(staging)
+            }
+            other => {
+                *waiting = other;
+                None
+            }
+        }
+    }
+
+    /// Sends what comes next for each stage whose last part is applied. Returns whether there was one.
+    pub(super) fn continue_stages<S: Storage>(&mut self, machine: &Machine<S>, out: &mut Ready) -> Result<bool, Error> {
+        let mut has_moved = false;
+        for (id, client) in std::mem::take(&mut self.stages.clients) {
+            let Staging { outgoing, request, is_cancelled } = match self.sessions.get(&client).map(|it| &it.waiting) {
+                Some(Waiting::Stage(staging)) if staging.outgoing.stage() == id => &**staging,
+                _ => {
+                    self.proposals.send(abandon(id)?);
+                    continue;
+                }
+            };
+            self.stages.clients.insert(id, client);
+            let is_cancelled = *is_cancelled;
+            let stage = machine.store().stage(id);
+            let is_aborted =
+                outgoing.snapshot() < machine.store().watermark() || matches!(stage, Some(Stage::Ended(..)));
+            let applied = if let Some(Stage::Open(open)) = &stage { open.parts } else { 0 };
+            if applied < outgoing.parts() && !is_aborted && !is_cancelled {
+                continue;
+            }
+            let (transaction, retry) = (request.transaction, request.retry);
+            let staging = self.take_staging(client).expect("just found");
+            let cancelled = || sql::Error::new(SqlState::QUERY_CANCELED, "the statement was cancelled").into();
+            match if is_cancelled { Err(cancelled()) } else { self.send_next(staging, is_aborted, machine) } {
+                Ok(()) => {}
+                Err(Failure::Sql(error)) => self.fail_alone(client, transaction, retry, error, out)?,
+                Err(Failure::Storage(error)) => return Err(error.into()),
+            }
+            has_moved = true;
+        }
+        Ok(has_moved)
+    }
+
+    fn send_next<S: Storage>(
+        &mut self,
+        mut staging: Box<Staging>,
+        is_aborted: bool,
+        machine: &Machine<S>,
+    ) -> Result<(), Failure> {
+        let bytes = self.options.part_bytes(staging.outgoing.parts());
+        let part = if is_aborted { None } else { machine.store_to_spill().next_part(&mut staging.outgoing, bytes)? };
+        let Some(part) = part else {
+            let Staging { request, outgoing, .. } = *staging;
+            let stage = outgoing.stage();
+            self.propose(request, outgoing.into_rest(), Some(stage))?;
+            self.stages.clients.remove(&stage);
+            return Ok(());
+        };
+        probe!("a commit has sent a part");
+        let (Request { client, transaction, .. }, keys) = (&staging.request, part.writes.len());
+        let key @ (client, _) = (*client, *transaction);
+        let command = Command::Stage(part).encode().map_err(|error| unencodable(&error))?;
+        self.admit(keys, &command)?;
+        self.proposals.add(key, command, self.now);
+        self.session(client).waiting = Waiting::Stage(staging);
+        Ok(())
+    }
+}
+
+fn abandon(stage: StageId) -> Result<Arc<[u8]>, storage::Error> {
+    Ok(Command::Abandon { stage }.encode()?)
+}
+
+impl<D: Disk, S: Storage> Node<D, S> {
+    /// Removes some spilled writes of transactions that have ended. Returns whether there were any.
+    pub(super) fn discard_spilled(&self) -> Result<bool, Error> {
+        let mut store = self.machine.store_to_spill();
+        store.end_dropped_spills();
+        Ok(store.has_leftovers() && !self.disk.is_behind() && store.discard_step(None)?)
+    }
+
+    /// As the leader, proposes to abandon the stages that have got no part for too long.
+    pub(super) fn abandon_stages(&mut self) -> Result<(), Error> {
+        let before = std::mem::take(&mut self.stage_progress.0);
+        if self.raft.role() != Role::Leader {
+            return Ok(());
+        }
+        let (now, limit) = (self.gateway.now, ATTEMPTS.saturating_mul(self.config.gateway.resend_ticks));
+        for (stage, open) in self.machine.store().open_stages() {
+            let since = before.get(&stage).filter(|(parts, _)| *parts == open.parts).map_or(now, |(_, since)| *since);
+            self.stage_progress.0.insert(stage, (open.parts, since));
+            if now - since >= limit {
+                probe!("a stage without a gateway was abandoned");
+                self.leader.propose(abandon(stage)?, &mut self.raft);
+            }
+        }
+        Ok(())
+    }
+}
