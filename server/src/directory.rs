@@ -1,14 +1,15 @@
 //! The directory of a node: its lock, and the file `node.json`, which says what the directory is.
 //!
 //! ```text
-//! node.json   the format of the directory, and the node's id
+//! node.json   the format of the directory, the node's id, and what it knows of its cluster
 //! lock        locked by the process that uses the directory
+//! control     a socket for operators, while a server runs
 //! raft/       the log
 //! store/      the state that results from the log
 //! tmp/        the temporary files of statements that run now
 //! ```
 //!
-//! `node.json` is written last, so a directory without it was never in use. A directory that holds anything else is
+//! `node.json` is written before the store, so a directory without both was never in use. A directory that holds anything else is
 //! left alone.
 
 use std::num::NonZero;
@@ -17,11 +18,15 @@ use std::path::{Path, PathBuf};
 use engine::disk::{self, DeferringDisk, Disk, ErrorKind, File, OsDisk};
 use engine::node::{self, Rescued};
 use engine::raft::NodeId;
-use engine::storage::Storage;
+use engine::storage::{self, Storage};
 use serde::{Deserialize, Serialize};
 
-/// The version of the directory's format. In format 1, the log was never compacted. Up to format 2, it had no salt.
-const FORMAT: u64 = 3;
+use crate::cluster::{Enrolment, Membership};
+use crate::runtime::real;
+
+/// The version of the directory's format. In format 1, the log was never compacted. Up to format 2, it had no salt. Up to
+/// format 3, a node was in no cluster.
+const FORMAT: u64 = 4;
 const DESCRIPTION: &str = "node.json";
 const LOCK: &str = "lock";
 const LOG: &str = "raft";
@@ -81,12 +86,26 @@ impl Content {
 }
 
 /// The content of `node.json`.
-#[derive(Serialize, Deserialize)]
-struct Description {
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct Description {
     format: u64,
-    id: NonZero<NodeId>,
+    pub id: NonZero<NodeId>,
     /// The version of Orrery that created the directory, for people who read the file.
     created_by: String,
+    /// `None` until the node listens for peers.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cluster: Option<Membership>,
+}
+
+impl Description {
+    fn new(id: NonZero<NodeId>, cluster: Option<Membership>) -> Self {
+        Self { format: FORMAT, id, created_by: env!("CARGO_PKG_VERSION").into(), cluster }
+    }
+
+    /// The same with what the node now knows of its cluster.
+    pub fn with(&self, membership: &Membership) -> Self {
+        Self { cluster: Some(membership.clone()), ..self.clone() }
+    }
 }
 
 /// The format alone, which every version of the file has.
@@ -124,33 +143,50 @@ pub fn content(path: &Path) -> Result<Content, Error> {
 impl Directory {
     /// Opens and locks the directory of a node. Creates it if there is nothing yet.
     pub fn open(path: &Path) -> Result<Self, Error> {
-        // Look before anything is created, so that a wrong path leaves no trace.
-        require_node(path)?;
-        let disk = OsDisk::create(path).map_err(failed(path))?;
-        let lock = lock(path, &disk)?;
-        // Another process may have changed it until now.
-        let id = match require_node(path)? {
-            Content::Node => raise_format(path, &disk)?,
-            _ => create(path, &disk)?,
-        };
-        Ok(Self { disk, id, _lock: lock })
+        let (disk, lock) = acquire(path)?;
+        let place = Place { disk, path: path.into() };
+        let description = if place.is_in_use()? { place.raise_format()? } else { place.create()? };
+        Ok(Self { disk: place.disk, id: description.id.get(), _lock: lock })
     }
 }
 
+/// Locks a directory that holds a node or nothing. Creates it if it is missing.
+pub(crate) fn acquire(path: &Path) -> Result<(OsDisk, <OsDisk as Disk>::Lock), Error> {
+    // Look before anything is created, so that a wrong path leaves no trace.
+    require_node(path)?;
+    let disk = OsDisk::create(path).map_err(failed(path))?;
+    let lock = lock(path, &disk)?;
+    // Another process may have changed it until now.
+    require_node(path)?;
+    Ok((disk, lock))
+}
+
 /// Fails as a server would that starts on the directory of a node: reads `node.json` and the whole log, opens the store, and
-/// applies the entries that the store lacks. Changes nothing.
+/// applies the entries that the store lacks, unless it needs peers for that. Changes nothing.
 pub fn check_start(path: &Path) -> Result<(), crate::Error> {
-    let disk = DeferringDisk::dry_run(OsDisk::new(path.into()));
-    let _lock = lock(path, &disk)?;
-    crate::host::start(read(path, &disk)?.id.get(), &disk).map(drop)
+    start_dry(path).map(drop)
+}
+
+/// Starts the node of a directory, with all its changes in memory. Returns it with the lock of the directory.
+pub(crate) fn start_dry(path: &Path) -> Result<(crate::host::HostNode<OsDisk>, Option<disk::OsLock>), crate::Error> {
+    let place = Place { disk: DeferringDisk::dry_run(OsDisk::new(path.into())), path: path.into() };
+    let lock = lock(path, &place.disk)?;
+    Ok((crate::host::start(&place.read()?, &crate::Settings::default(), &place.disk, real::runtime().random()?)?, lock))
 }
 
 /// Completes the new directory `to` as a node. `store` is its store, a copy of the one in `from`. It gets what is left of the
 /// log in `from`, which does not change.
 pub fn rescue(from: &Path, to: &Path, store: impl Storage) -> Result<Rescued, crate::Error> {
-    let (source, target) = (OsDisk::new(from.into()), OsDisk::new(to.into()));
-    let rescued = node::rescue(&source, &target, store, crate::host::term_of)?;
-    create(to, &target)?;
+    rescue_on(&OsDisk::new(from.into()), OsDisk::new(to.into()), to, store)
+}
+
+/// [`rescue`] on any disks. `path` names the second one in errors.
+#[doc(hidden)]
+pub fn rescue_on<D: Disk>(from: &D, to: D, path: &Path, store: impl Storage) -> Result<Rescued, crate::Error> {
+    let target = Place { disk: to, path: path.into() };
+    // The numbers of transactions do not depend on terms, because each start has its own ids of clients.
+    let rescued = node::rescue(from, &target.disk, store, |_| 0)?;
+    target.write(&Description::new(NonZero::<NodeId>::MIN, None))?;
     Ok(rescued)
 }
 
@@ -168,63 +204,95 @@ fn require_node(path: &Path) -> Result<Content, Error> {
     }
 }
 
-/// Reads the node's id. Raises an older format, so that an older program does not take a newer log for a damaged one.
-fn raise_format(path: &Path, disk: &OsDisk) -> Result<NodeId, Error> {
-    let description = read(path, disk)?;
-    let id = description.id.get();
-    if description.format == FORMAT {
-        return Ok(id);
-    }
-    match write(path, disk, &Description { format: FORMAT, ..description }) {
-        // The node must start on a full disk. The next start tries again.
-        Err(Error::Disk { reason, .. }) if reason.kind == ErrorKind::NoSpace => Ok(id),
-        written => written,
-    }
+/// The directory of a node on any disk. Its user has locked it.
+pub(crate) struct Place<D> {
+    pub disk: D,
+    /// For errors.
+    pub path: PathBuf,
 }
 
-fn read(path: &Path, disk: &impl Disk) -> Result<Description, Error> {
-    let read = || {
-        let file = disk.open(DESCRIPTION)?;
-        let mut content = vec![0; file.len()? as usize];
-        file.read_at(&mut content, 0)?;
-        Ok(content)
-    };
-    let content = read().map_err(failed(path))?;
-    let damaged = |reason| Error::Damaged { path: path.into(), reason };
-    let Format { format } = serde_json::from_slice(&content).map_err(damaged)?;
-    if !(1..=FORMAT).contains(&format) {
-        return Err(Error::Format { path: path.into(), found: format });
+impl<D: Disk> Place<D> {
+    pub fn is_in_use(&self) -> Result<bool, Error> {
+        self.disk.exists(DESCRIPTION).map_err(failed(&self.path))
     }
-    serde_json::from_slice(&content).map_err(damaged)
-}
 
-/// Prepares the directory of the first node of a new cluster, and returns the node's id.
-fn create(path: &Path, disk: &OsDisk) -> Result<NodeId, Error> {
-    node::format(disk).map_err(|error| match error {
-        engine::storage::Error::Disk(error) => failed(path)(error),
-        error => failed(path)(disk::Error::new("create", LOG, ErrorKind::Other(error.to_string()))),
-    })?;
-    write(
-        path,
-        disk,
-        &Description { format: FORMAT, id: NonZero::<NodeId>::MIN, created_by: env!("CARGO_PKG_VERSION").into() },
-    )
-}
+    /// Reads the description. Raises an older format, so that an older program does not take a newer log for a damaged one.
+    pub fn raise_format(&self) -> Result<Description, Error> {
+        let old = self.read()?;
+        if old.format == FORMAT {
+            return Ok(old);
+        }
+        let description = Description { format: FORMAT, ..old };
+        match self.write(&description) {
+            // The node must start on a full disk. The next start tries again.
+            Err(Error::Disk { reason, .. }) if reason.kind == ErrorKind::NoSpace => Ok(description),
+            written => written.map(|()| description),
+        }
+    }
 
-fn write(path: &Path, disk: &OsDisk, description: &Description) -> Result<NodeId, Error> {
-    let mut content = serde_json::to_vec_pretty(description).expect("it has no maps");
-    content.push(b'\n');
-    let write = || {
-        let new = unfinished(DESCRIPTION);
-        let file = disk.open(&new)?;
-        file.set_len(0)?;
-        file.write_at(&content, 0)?;
-        file.sync()?;
-        disk.rename(&new, DESCRIPTION)?;
-        disk.sync_dir("")
-    };
-    write().map_err(failed(path))?;
-    Ok(description.id.get())
+    fn read(&self) -> Result<Description, Error> {
+        let read = || {
+            let file = self.disk.open(DESCRIPTION)?;
+            let mut content = vec![0; file.len()? as usize];
+            file.read_at(&mut content, 0)?;
+            Ok(content)
+        };
+        let content = read().map_err(failed(&self.path))?;
+        let damaged = |reason| Error::Damaged { path: self.path.clone(), reason };
+        let Format { format } = serde_json::from_slice(&content).map_err(damaged)?;
+        if !(1..=FORMAT).contains(&format) {
+            return Err(Error::Format { path: self.path.clone(), found: format });
+        }
+        serde_json::from_slice(&content).map_err(damaged)
+    }
+
+    /// Prepares the directory of a single node.
+    pub fn create(&self) -> Result<Description, Error> {
+        node::format(&self.disk).map_err(|error| self.cannot_format(error))?;
+        let description = Description::new(NonZero::<NodeId>::MIN, None);
+        self.write(&description).map(|()| description)
+    }
+
+    /// Fails if a single node has begun its log here.
+    pub fn require_no_log(&self) -> Result<(), Error> {
+        if self.disk.exists(LOG).map_err(failed(&self.path))? { Err(Error::Foreign(self.path.clone())) } else { Ok(()) }
+    }
+
+    /// Stores the id that a cluster has given to the node. [`Place::begin_joining`] must follow.
+    pub fn enroll(&self, Enrolment { id, cluster, voters, contacts }: Enrolment) -> Result<Description, Error> {
+        let description = Description::new(id, Some(Membership::new(cluster, voters, contacts)));
+        self.write(&description).map(|()| description)
+    }
+
+    /// Begins the log of a node that has got an id, and has never started.
+    pub fn begin_joining(&self, description: &Description, seed: u64) -> Result<(), Error> {
+        if description.cluster.as_ref().is_some_and(|membership| membership.starts.last().number == 0) {
+            node::format_joining(&self.disk, seed).map_err(|error| self.cannot_format(error))?;
+        }
+        Ok(())
+    }
+
+    fn cannot_format(&self, error: storage::Error) -> Error {
+        failed(&self.path)(match error {
+            storage::Error::Disk(error) => error,
+            error => disk::Error::new("create", LOG, ErrorKind::Other(error.to_string())),
+        })
+    }
+
+    pub fn write(&self, description: &Description) -> Result<(), Error> {
+        let mut content = serde_json::to_vec_pretty(description).expect("its maps have numbers as keys");
+        content.push(b'\n');
+        let write = || {
+            let new = unfinished(DESCRIPTION);
+            let file = self.disk.open(&new)?;
+            file.set_len(0)?;
+            file.write_at(&content, 0)?;
+            file.sync()?;
+            self.disk.rename(&new, DESCRIPTION)?;
+            self.disk.sync_dir("")
+        };
+        write().map_err(failed(&self.path))
+    }
 }
 
 /// The name of a file until it is complete.
@@ -259,8 +327,8 @@ mod tests {
     #[test]
     fn what_is_not_a_node_is_refused() {
         assert_eq!(
-            refused(&[("node.json", r#"{"format": 4, "id": "one"}"#)]),
-            "DIR has format 4, but this version of Orrery reads formats 1 to 3: use the version that wrote it"
+            refused(&[("node.json", r#"{"format": 5, "id": "one"}"#)]),
+            "DIR has format 5, but this version of Orrery reads formats 1 to 4: use the version that wrote it"
         );
         assert!(refused(&[("node.json", "")]).starts_with("DIR/node.json is damaged: "));
         assert_eq!(

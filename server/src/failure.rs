@@ -2,26 +2,41 @@
 
 use std::io;
 use std::net::SocketAddr;
+use std::path::PathBuf;
 
 use engine::disk::ErrorKind;
+use engine::raft::NodeId;
 use engine::{node, sql, storage};
 
-use crate::directory;
+use crate::{certificates, directory};
 
 /// Why the server ended, or could not start.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     #[error(transparent)]
     Directory(#[from] directory::Error),
+    #[error(transparent)]
+    Store(#[from] crate::settings::Mismatch),
     #[error("the node has stopped: {0}{hint}", hint = hint(.0))]
     Node(node::Error),
     #[error("cannot listen on {address}: {reason}")]
     Listen { address: SocketAddr, reason: io::Error },
     #[error(
-        "cannot listen on {0}: without passwords and encryption, the server accepts connections from this machine only; \
-         use 127.0.0.1 or [::1]"
+        "cannot listen on {0}: without passwords, the server accepts connections from this machine only. Use 127.0.0.1 or \
+         [::1], or set a password first: with --initial-password-file FILE, or with \
+         `orrery sql DIRECTORY -c \"ALTER ROLE orrery PASSWORD '...'\"`"
     )]
     Public(SocketAddr),
+    #[error("cannot open the audit log {}: {reason}", path.display())]
+    AuditLog { path: PathBuf, reason: io::Error },
+    #[error("{0} needs certificates: make them with `orrery certs DIRECTORY`, and add --certificates DIRECTORY")]
+    NeedsCertificates(&'static str),
+    #[error(transparent)]
+    Certificates(#[from] certificates::Error),
+    #[error("cannot set the initial password from {}: {reason}", path.display())]
+    PasswordFile { path: PathBuf, reason: String },
+    #[error("cannot listen on the Unix socket {}: {reason}", path.display())]
+    UnixSocket { path: PathBuf, reason: io::Error },
     #[error("the system gives no random numbers: {0}")]
     Random(getrandom::Error),
     #[error("the system gives no thread: {0}")]
@@ -34,6 +49,36 @@ pub enum Error {
     /// The connection of [`crate::Local`] cannot go on.
     #[error("{0}")]
     Connection(String),
+    #[error(
+        "node {0} has peers, and does nothing without them: start it with `orrery serve --peer-listen ADDRESS`, \
+         and connect to that server"
+    )]
+    Member(NodeId),
+    #[error("{0} needs --peer-listen, the address at which the other nodes reach this one")]
+    NeedsPeerListen(&'static str),
+    #[error("other nodes cannot dial {0}: give this node's name or address with --peer-advertise HOST:PORT")]
+    NeedsPeerAdvertise(SocketAddr),
+    #[error("cannot join the cluster: {0}. --join takes the address that a running node has as --peer-listen")]
+    Join(String),
+    #[error(
+        "{} has a database of its own, and so cannot join a cluster: choose a new directory, or leave out --join and let \
+         the other nodes join this one",
+        .0.display()
+    )]
+    JoinWithData(PathBuf),
+    #[error(
+        "the node at {address} belongs to cluster {other}, and this one to cluster {own}: to join it, choose a new \
+         directory"
+    )]
+    OtherCluster { address: String, own: String, other: String },
+    #[error(
+        "node {by} knows another process as node {id}, so {} is a copy or an old backup: to add a node, choose a new \
+         directory and --join",
+        path.display()
+    )]
+    Copied { path: PathBuf, id: NodeId, by: NodeId },
+    #[error("this node was removed from its cluster: to add it again, choose a new directory and --join")]
+    Removed,
 }
 
 /// What the operator can do about an error of the node.

@@ -1,232 +1,318 @@
-//! Runs a node on the files of a directory. Nothing else in this crate touches the engine's node.
+//! Runs a node on the files of a directory: gives it requests, messages of peers and time, and passes on what it hands out.
 //!
-//! The node is the only voter of its cluster, so it leads as soon as it has opened. The host passes requests in, and
-//! hands out the replies of a turn when everything behind them is durable. Long statements come out as a [`Job`], which can
-//! run on any thread, so that others need not wait for them.
+//! Replies and messages leave at the end of a turn, when everything behind them is durable. The thread does nothing else during
+//! a sync. The requests that arrive meanwhile wait in their sockets, and then share the next sync.
 
-use std::collections::BTreeSet;
-use std::ops::ControlFlow;
-use std::path::Path;
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::sync::Arc;
-use std::sync::atomic::AtomicU64;
-use std::time::{Duration, Instant, SystemTime};
+use std::time::Duration;
 
-use engine::disk::{DeferringDisk, OsDisk};
+use engine::disk::{DeferringDisk, Disk};
 use engine::node::protocol::ClientId;
-use engine::node::{self, Config, Done, Freshness, GatewayOptions, Input, Node, Ready, Replica, TemporaryFiles};
-use engine::raft::{self, NodeId, Role, Term};
-use engine::sql::Output;
+use engine::node::{self, Config, GatewayOptions, Input, Node, Ready, Retention, TemporaryFiles};
+use engine::raft::{self, Role};
 use engine::storage::{AnyStorage, Engine};
-use engine_postgres::{Admission, Call, Connection, Effect, Response, gateway_options};
+use engine_postgres::{Call, Response, gateway_options};
+use tokio::sync::mpsc::{UnboundedReceiver, WeakUnboundedSender};
 
-use crate::directory::{Directory, STORE};
+use crate::cluster::{Cluster, Orders, Status};
+use crate::directory::Description;
 use crate::failure::Error;
+use crate::hub::{Hub, Message, Waiter};
+use crate::job::Job;
+use crate::observe::{Figures, Turns, node_facts};
+use crate::runtime::Runtime;
+use crate::settings::{Settings, SharedSettings};
 
-/// The unit of the node's timeouts. Nothing is lost on the way within a process, so only garbage collection,
-/// `statement_timeout` and `lock_timeout` need it.
+/// The unit of all timeouts of the node and of its cluster. Ticks that a long turn has missed are not made up for, so a node
+/// never blames its peers for its own delay.
 pub const TICK: Duration = Duration::from_millis(25);
 
-/// The storage engine of new nodes.
-const ENGINE: Engine = Engine::BTree;
+/// Followers campaign after 0.5 to 1 s without a leader.
+const ELECTION_TICKS: u32 = 20;
 
-/// Each term has 2 to the power of this many numbers for transactions.
-const TRANSACTION_BITS: u32 = 40;
+/// After 5 s without a leader, the statements that need one fail.
+const LEADERLESS_TICKS: u64 = 200;
 
-type HostDisk = DeferringDisk<OsDisk>;
-type HostNode = Node<HostDisk, AnyStorage<HostDisk>>;
+/// The locks of a silent node are released after three times as long, which is 1.5 s.
+const RESEND_TICKS: u64 = 20;
 
-/// A statement that runs apart from the node.
-pub struct Job {
-    statement: node::Job,
-    replica: Replica<AnyStorage<HostDisk>>,
-    files: TemporaryFiles<OsDisk>,
-}
+/// The record of a client that has left is removed after 20 to 40 times the retention. A transaction expires after 10 times the
+/// retention at the earliest, long after its snapshot.
+const OUTCOME_RETENTIONS: u64 = 20;
 
-impl Job {
-    /// Runs the statement to its end. [`Host::finish`] takes the result.
-    pub fn run(self) -> Done {
-        self.statement.run_with(&self.replica, Some(&self.files), &|| {}, None)
-    }
+/// One row cannot be cut into parts, and a node hears nothing during an entry. With peers, a larger one would cost the leader its
+/// lead.
+const MAX_COMMIT_BYTES_WITH_PEERS: usize = 16 << 20;
 
-    /// Like [`Job::run`], and passes the rows of a query to `take` in parts.
-    pub fn stream(self, mut take: impl FnMut(Output) -> ControlFlow<()>) -> Done {
-        self.statement.run_with(&self.replica, Some(&self.files), &|| {}, Some(&mut take))
-    }
+pub type HostNode<D> = Node<DeferringDisk<D>, AnyStorage<DeferringDisk<D>>>;
 
-    pub fn client(&self) -> ClientId {
-        self.statement.client()
-    }
-}
-
-pub struct Host {
-    node: HostNode,
-    files: TemporaryFiles<OsDisk>,
+pub struct Host<D: Disk> {
+    node: HostNode<D>,
+    files: TemporaryFiles<D>,
     ready: Ready,
-    next_tick: Instant,
+    runtime: Arc<dyn Runtime>,
+    settings: SharedSettings,
     /// The time that the node was told last, in milliseconds since 1970. It never goes back.
     time: u64,
-    /// The last field, so that the directory stays locked until the node has closed its files.
-    _directory: Directory,
+    messages: UnboundedReceiver<Message>,
+    inbox: WeakUnboundedSender<Message>,
+    /// A client waits for one reply at a time.
+    waiting: BTreeMap<ClientId, Waiter>,
+    /// `None` if the node does not listen for peers.
+    cluster: Option<Cluster<D>>,
+    orders: Orders,
+    turns: Turns,
+    is_stopping: bool,
 }
 
-impl Host {
-    /// Opens the node in a directory, and creates one if the directory is missing or empty.
-    pub fn open(path: &Path) -> Result<Self, Error> {
-        let directory = Directory::open(path)?;
-        let files = TemporaryFiles::open(directory.disk.clone()).map_err(node::Error::from)?;
-        let mut node = start(directory.id, &DeferringDisk::new(directory.disk.clone()))?;
+/// Why a node has stopped without an error.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Ending {
+    Asked,
+    /// It is no member of its cluster any more.
+    Removed,
+}
+
+impl<D: Disk> Host<D> {
+    /// Opens the node that `description` describes. It takes the messages of `hub`.
+    pub fn open(
+        disk: &D,
+        description: &Description,
+        cluster: Option<Cluster<D>>,
+        hub: &Hub,
+        messages: UnboundedReceiver<Message>,
+    ) -> Result<Self, Error> {
+        let files = TemporaryFiles::open(disk.clone()).map_err(node::Error::from)?;
+        let mut node =
+            start(description, &hub.settings.get(), &DeferringDisk::new(disk.clone()), hub.runtime.random()?)?;
+        if cluster.is_none() && !is_alone(&node) {
+            return Err(Error::Member(description.id.get()));
+        }
         node.spill_to(&files);
-        Ok(Self { node, files, ready: Ready::default(), next_tick: Instant::now(), time: 0, _directory: directory })
+        node.expire_outcomes(OUTCOME_RETENTIONS * hub.settings.get().retention as u64);
+        node.limit_wait_for_leader(LEADERLESS_TICKS);
+        node.economize_reads();
+        node.follow_readers(retention(&hub.settings.get()));
+        if let Some(pause) = hub.settings.get().analyze_interval {
+            node.renew_statistics(ticks(pause));
+        }
+        Ok(Self {
+            node,
+            files,
+            ready: Ready::default(),
+            runtime: Arc::clone(&hub.runtime),
+            settings: hub.settings.clone(),
+            time: 0,
+            messages,
+            inbox: hub.weak_inbox(),
+            waiting: BTreeMap::new(),
+            cluster,
+            orders: Orders::default(),
+            turns: Turns::new(hub.settings.get().metrics_listen.is_some()),
+            is_stopping: false,
+        })
     }
 
-    /// A number for transactions that is higher than all that earlier processes have used with this directory: each
-    /// process has led in a later term, and uses fewer numbers than it leaves free.
-    pub fn first_transaction(&self) -> u64 {
-        self.node.raft().term() << TRANSACTION_BITS
+    /// Lets SQL show and change the settings.
+    pub fn offer_settings(&mut self, settings: &SharedSettings) {
+        let is_btree = matches!(self.node.machine().store().storage(), AnyStorage::BTree(_));
+        settings.note_engine(if is_btree { Engine::BTree } else { Engine::BitCask });
+        self.node.offer_settings(Arc::new(settings.clone()));
     }
 
-    pub fn next_tick(&self) -> Instant {
-        self.next_tick
+    pub fn is_alone(&self) -> bool {
+        is_alone(&self.node)
     }
 
-    /// Lets time pass, if the next tick is due.
-    pub fn tick(&mut self) -> Result<(), Error> {
-        let now = Instant::now();
-        if now >= self.next_tick {
-            self.next_tick = now + TICK;
-            self.node.step(Input::Tick)?;
+    /// Runs the node until it is told to stop, nobody can reach it any more, or it is removed from its cluster.
+    pub async fn run(mut self, start_job: impl Fn(Job<D>)) -> Result<Ending, Error> {
+        let mut next_tick = self.runtime.sleep(Duration::ZERO);
+        let mut has_work = false;
+        loop {
+            if has_work {
+                self.runtime.yield_now().await;
+            }
+            tokio::select! {
+                biased;
+                () = &mut next_tick => {
+                    next_tick = self.runtime.sleep(TICK);
+                    self.tick()?;
+                }
+                message = self.messages.recv() => self.take(message.unwrap_or(Message::Stop))?,
+                () = std::future::ready(()), if has_work => {}
+            }
+            while let Ok(message) = self.messages.try_recv() {
+                self.take(message)?;
+            }
+            has_work = self.turn(&start_job)?;
+            self.turns.end_one();
+            let is_removed = self.cluster.as_ref().is_some_and(Cluster::is_removed);
+            if (self.is_stopping || is_removed) && self.shut_down() {
+                return Ok(if is_removed { Ending::Removed } else { Ending::Asked });
+            }
+        }
+    }
+
+    /// Returns whether the node is closed.
+    fn shut_down(&mut self) -> bool {
+        self.node.shut_down().unwrap_or_else(|error| {
+            tracing::warn!(%error, "the store was not closed, so it takes longer to open it again");
+            true
+        })
+    }
+
+    fn tick(&mut self) -> Result<(), Error> {
+        self.tell_time();
+        self.node.limit_data(self.settings.get().max_data_size.map(|bytes| bytes as u64));
+        self.node.step(Input::Tick)?;
+        if let Some(cluster) = &mut self.cluster {
+            cluster.tick(&mut self.node)?;
+            let limit = if self.is_alone() { gateway_options().max_commit_bytes } else { MAX_COMMIT_BYTES_WITH_PEERS };
+            self.node.limit_commits(limit);
+        }
+        self.orders.tick(&mut self.node, self.cluster.as_mut())
+    }
+
+    fn take(&mut self, message: Message) -> Result<(), Error> {
+        match message {
+            Message::Request { call, reply } => {
+                match reply {
+                    Some(reply) => self.waiting.insert(call.request.client, reply),
+                    // The client has left, perhaps without waiting for its last reply.
+                    None => self.waiting.remove(&call.request.client),
+                };
+                match &mut self.cluster {
+                    Some(cluster) if cluster.handover.holds_back(&call) => cluster.handover.hold(call),
+                    _ => self.submit(call)?,
+                }
+            }
+            Message::Done(done) => self.node.step(Input::Done(done))?,
+            Message::Cancel(client) => self.node.cancel(client),
+            Message::Peer(event) => {
+                let cluster = self.cluster.as_mut().expect("only a node with a cluster has peers");
+                cluster.take(event, &mut self.node)?;
+            }
+            Message::Order(order, reply) => self.orders.take(order, reply, &mut self.node, self.cluster.as_mut())?,
+            // Nobody may be waiting any more.
+            Message::Figures(reply) => drop(reply.send(Figures::of(&self.node, self.status(), &self.turns))),
+            Message::Backup(request) => request.answer(&mut self.node),
+            Message::Stop => self.is_stopping = true,
         }
         Ok(())
     }
 
-    /// Takes a request. Its reply comes from a later turn.
-    pub fn step(&mut self, call: Call) -> Result<(), Error> {
-        self.time = self.time.max(now());
-        self.node.tell_time(self.time);
+    /// Gives the node a request. Its reply comes from a later turn.
+    fn submit(&mut self, call: Call) -> Result<(), Error> {
+        self.tell_time();
         Ok(call.submit(&mut self.node)?)
     }
 
-    /// Cancels the job or the lock that a client waits for.
-    pub fn cancel(&mut self, client: ClientId) {
-        self.node.cancel(client);
+    fn tell_time(&mut self) {
+        self.time = self.time.max(self.runtime.time());
+        self.node.tell_time(self.time);
     }
 
-    /// Takes the result of a job.
-    pub fn finish(&mut self, done: Done) -> Result<(), Error> {
-        Ok(self.node.step(Input::Done(Box::new(done)))?)
-    }
-
-    /// Ends a turn: makes everything durable in one sync, and then passes the replies and the jobs on. Returns whether the
-    /// next turn has work already.
-    pub fn turn(&mut self, mut respond: impl FnMut(Response), mut start: impl FnMut(Job)) -> Result<bool, Error> {
-        let more = self.node.ready(&mut self.ready)?;
+    /// Ends a turn: makes everything durable in one sync, and then passes the messages, the replies and the jobs on. Returns
+    /// whether the next turn has work already.
+    fn turn(&mut self, start_job: impl Fn(Job<D>)) -> Result<bool, Error> {
+        let released = self.cluster.as_mut().map(|cluster| cluster.handover.release(self.node.raft()));
+        released.into_iter().flatten().try_for_each(|call| self.submit(call))?;
+        let has_work = self.node.ready(&mut self.ready)?;
+        if let Some(cluster) = &mut self.cluster {
+            cluster.send(&self.ready.messages)?;
+        }
         for reply in self.ready.replies.drain(..) {
-            respond(Response::collect(&mut self.node, reply));
-        }
-        for job in self.ready.jobs.drain(..) {
-            start(Job { statement: job, replica: self.node.replica(), files: self.files.clone() });
-        }
-        Ok(more)
-    }
-
-    /// Drops the temporary tables that the sessions of earlier processes have left. No other client may exist yet.
-    pub fn drop_orphans(&mut self, numbers: &Arc<AtomicU64>) -> Result<(), Error> {
-        let mut connection = Connection::dropping_orphans();
-        loop {
-            match connection.next_effect() {
-                Effect::Admit => {
-                    drop(connection.admit(Admission { client: 1, numbers: Arc::clone(numbers), secret: 0 }));
-                }
-                Effect::Call(call) => self.step(call)?,
-                Effect::Await => connection.receive_response(self.response()?),
-                Effect::Leave(request) => self.step(request.into())?,
-                Effect::End(None) => return Ok(()),
-                // With a full disk, for example, the node must still open.
-                Effect::End(Some(error)) => {
-                    tracing::warn!(%error, "cannot drop the temporary tables of earlier sessions");
-                }
-                other => unreachable!("{other:?} needs a client"),
+            let response = Response::collect(&mut self.node, reply);
+            if let Entry::Occupied(waiter) = self.waiting.entry(response.reply.client)
+                && waiter.get().request == response.reply.request
+            {
+                // A client that is gone needs no reply.
+                let _ = waiter.remove().reply.send(response);
             }
         }
-    }
-
-    /// Runs the node and its jobs on this thread, until it responds.
-    fn response(&mut self) -> Result<Response, Error> {
-        loop {
-            let (mut answer, mut jobs) = (None, Vec::new());
-            self.tick()?;
-            self.turn(|response| answer = Some(response), |job| jobs.push(job))?;
-            if let Some(answer) = answer {
-                return Ok(answer);
-            }
-            for job in jobs {
-                self.finish(job.run())?;
-            }
+        for statement in self.ready.jobs.drain(..) {
+            let parts = self.waiting.get_mut(&statement.client()).and_then(|waiter| waiter.parts.take());
+            let (replica, files, inbox) = (self.node.replica(), self.files.clone(), self.inbox.clone());
+            start_job(Job { statement, replica, files, parts, inbox });
         }
+        if self.node.wants_facts() {
+            self.node.tell_facts(&node_facts(self.status()))?;
+            return Ok(true);
+        }
+        Ok(has_work)
     }
 
-    fn close(&mut self) -> Result<(), Error> {
-        self.node.release_sequences()?;
-        while self.turn(|_| {}, |_| {})? {}
-        Ok(self.node.close()?)
+    fn status(&self) -> Status {
+        Status::of(&self.node, self.cluster.as_ref())
     }
 }
 
-impl Drop for Host {
-    fn drop(&mut self) {
-        if !std::thread::panicking()
-            && let Err(error) = self.close()
-        {
-            tracing::warn!(%error, "the store was not closed, so it takes longer to open it again");
-        }
-    }
+fn is_alone<D: Disk>(node: &HostNode<D>) -> bool {
+    node.raft().members().others(node.id()).next().is_none()
 }
 
-/// The log is compacted when it has twice this many bytes.
-const LOG_MARGIN: u64 = 4 << 20;
-
-/// Opens a node, and runs it until it leads and has applied its log.
-pub(crate) fn start(id: NodeId, disk: &HostDisk) -> Result<HostNode, Error> {
-    let store = |freshness| match freshness {
-        Freshness::Kept => AnyStorage::open(disk.clone(), STORE, ENGINE),
-        Freshness::Empty => AnyStorage::open_empty(disk.clone(), STORE, ENGINE),
-    };
-    let mut node = Node::open(config(id), disk.clone(), crate::random()?, store)?;
-    node.limit_log(LOG_MARGIN);
+/// Opens a node. Runs one without peers until it leads and has applied its log.
+pub(crate) fn start<D: Disk>(
+    description: &Description,
+    settings: &Settings,
+    disk: &DeferringDisk<D>,
+    seed: u64,
+) -> Result<HostNode<D>, Error> {
+    let store = |freshness| settings.open_store(disk, freshness);
+    let mut node = Node::open(config(description, settings), disk.clone(), seed, store)?;
+    settings.check_store(node.machine().store().storage())?;
+    node.limit_log(settings.raft_log_size as u64);
     // Nobody else can vote, so the node leads at once, or as soon as it has installed a snapshot that it had begun with.
-    loop {
+    while is_alone(&node) {
         while node.ready(&mut Ready::default())? {}
         if node.raft().role() == Role::Leader {
-            return Ok(node);
+            break;
         }
         node.step(Input::Tick)?;
     }
+    Ok(node)
 }
 
-/// The term of the process that has used a number for a transaction, see [`Host::first_transaction`].
-pub(crate) fn term_of(transaction: u64) -> Term {
-    transaction >> TRANSACTION_BITS
-}
-
-fn config(id: NodeId) -> Config {
+fn config(description: &Description, settings: &Settings) -> Config {
+    let id = description.id.get();
+    let voters = description.cluster.iter().flat_map(|membership| &membership.voters);
+    let mut gateway = gateway_options();
+    gateway.statements.settings.memory = settings.default_work_mem;
     Config {
         id,
-        peers: BTreeSet::new(),
-        raft: raft::Options::default(),
-        gateway: GatewayOptions { tick_ms: TICK.as_millis() as u64, ..gateway_options() },
-        flush_every: 1_000,
-        retention: Some(100_000),
+        peers: voters.copied().filter(|voter| *voter != id).collect(),
+        raft: raft::Options { election_ticks: ELECTION_TICKS, ..raft::Options::default() },
+        gateway: GatewayOptions {
+            tick_ms: TICK.as_millis() as u64,
+            resend_ticks: RESEND_TICKS,
+            commit_part_bytes: settings.commit_part_size,
+            transaction_memory: settings.transaction_memory,
+            ..gateway
+        },
+        flush_every: settings.flush_entries as u64,
+        retention: Some(settings.retention as u64),
         buggify: 0,
     }
+}
+
+fn ticks(time: Duration) -> u64 {
+    (time.as_millis() / TICK.as_millis()) as u64
+}
+
+fn retention(settings: &Settings) -> Retention {
+    let mut limits = Retention::default();
+    limits.time_ms = settings.retention_time.map(|time| time.as_millis() as u64);
+    limits.ratio = settings.retention_ratio as u64;
+    limits.bytes = settings.retention_size as u64;
+    limits.reader_ticks = ticks(settings.old_snapshot_threshold);
+    limits
 }
 
 impl From<node::Error> for Error {
     fn from(error: node::Error) -> Self {
         Self::Node(error)
     }
-}
-
-/// The time in milliseconds since 1970.
-pub fn now() -> u64 {
-    SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_millis() as u64
 }

@@ -1,29 +1,50 @@
 //! Serves a node of Orrery to PostgreSQL clients.
 //!
-//! The server moves bytes, time and requests, and has no database logic: nothing simulates what runs only here. Sessions and
-//! the protocol are in the crate `engine-postgres`.
+//! The server moves bytes, time and requests, and has no database logic. Sessions and the protocol are in the crate
+//! `engine-postgres`.
 //!
-//! - [`Server`] accepts connections. Each is a task, in which `link` joins a connection to its socket and to the node.
-//! - `hub` runs the node on a thread of its own, and `host` gives it files and time.
+//! - [`Server`] runs a `process` on a thread of its own, with tokio and the files of this machine. The simulator runs the same
+//!   process on another `runtime`.
+//! - Each connection of a client is a task, in which `link` joins it to its socket and to the `hub`, the queue of the node.
+//! - `host` runs the node, and `cluster` connects it to its peers. An [`Operator`] gives it orders.
 //! - [`directory`] has the files of a node, and [`Local`] runs statements on them without a server.
-//!
-//! There are no passwords and no encryption, so the server accepts connections from its own machine only.
+//! - `gate` sets the terms for each new client. `tls` encrypts connections, with the files of [`certificates`].
 
+pub mod certificates;
+mod cluster;
 pub mod directory;
 mod failure;
+mod gate;
 mod host;
 mod hub;
+mod job;
 mod link;
 mod local;
+mod observe;
+mod orphans;
+mod passwords;
+mod process;
+mod runtime;
 pub mod script;
 mod server;
-mod socket;
+pub mod settings;
+mod tls;
+mod unix;
+mod worker;
 
+pub use cluster::{Member, MemberState, Operator, OperatorError, Role, Status, backup_of_stopped};
 pub use failure::Error;
 pub use hub::STACK;
 pub use local::{Diagnostic, Event, Local};
 pub use server::{Options, Server};
+pub use settings::{Settings, SharedSettings};
 
-fn random() -> Result<u64, Error> {
-    getrandom::u64().map_err(Error::Random)
+/// What the simulator needs to run a server on its own tasks, network and disks. It can change in any version.
+#[doc(hidden)]
+pub mod hosting {
+    pub use crate::cluster::Remote;
+    pub use crate::host::Ending;
+    pub use crate::job::Job;
+    pub use crate::process::{Listeners, Process};
+    pub use crate::runtime::{Listener, Origin, Runtime, Socket, Task};
 }

@@ -1,19 +1,20 @@
 //! Runs a [`Connection`]: moves its bytes through a socket, and its calls through the hub.
 
 use std::convert::Infallible;
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use engine::node::protocol::{ClientId, Request};
 use engine::sql::{self, Output};
-use engine_postgres::{Canceller, Connection, Effect, Response};
-use tokio::sync::{mpsc, oneshot};
+use engine_postgres::{Canceller, Connection, Effect, Patience, Response};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::sync::{Notify, mpsc, oneshot};
 
+use crate::gate::Pass;
 use crate::hub::Hub;
-use crate::socket::Socket;
-
-/// A client that has not asked for a session after so long is disconnected.
-const PATIENCE: Duration = Duration::from_mins(1);
+use crate::observe;
+use crate::runtime::{Origin, Socket};
 
 /// For so long, the work of a client that has left goes on. It may have sent its last statements without waiting.
 const GRACE: Duration = Duration::from_millis(250);
@@ -21,19 +22,36 @@ const GRACE: Duration = Duration::from_millis(250);
 /// The most bytes that are read at once.
 const READ: usize = 16 << 10;
 
+/// While a link waits for the node, it reads up to so many bytes ahead, to notice that its client has left.
+const READ_AHEAD: usize = 256 << 10;
+
 /// All state is here and not in a future, so that [`Link::shut_down`] can go on where [`Link::run`] was stopped.
 pub struct Link {
     connection: Connection,
-    socket: Socket,
+    client: Client,
     hub: Hub,
-    /// The id of the session, while there is one.
-    client: Option<ClientId>,
-    input: BytesMut,
+    /// The session, while there is one.
+    session: Option<(ClientId, Canceller)>,
     /// What the client has yet to take.
     output: Bytes,
     /// The first rows of the last call's result. Dropping this ends its job.
     parts: Option<mpsc::Receiver<Output>>,
     response: Option<oneshot::Receiver<Response>>,
+    /// Is notified when another session ends this one.
+    termination: Arc<Notify>,
+    /// `None` for a client in this process.
+    pass: Option<Pass>,
+    opened_at: Duration,
+}
+
+/// The other end of a link.
+struct Client {
+    socket: Socket,
+    origin: Origin,
+    /// What the connection has yet to get.
+    input: BytesMut,
+    /// When the end of the input was read.
+    left_at: Option<Duration>,
 }
 
 /// The effects that change how a link waits.
@@ -44,23 +62,63 @@ enum Milestone {
 }
 
 impl Link {
-    pub fn new(connection: Connection, socket: Socket, hub: Hub) -> Self {
-        let (input, output) = (BytesMut::with_capacity(READ), Bytes::new());
-        Self { connection, socket, hub, client: None, input, output, parts: None, response: None }
+    pub fn new(connection: Connection, socket: Socket, origin: Origin, hub: Hub) -> Self {
+        let (connection, termination) = observe::monitored(connection, origin, &hub);
+        let client = Client { socket, origin, input: BytesMut::new(), left_at: None };
+        let (output, opened_at) = (Bytes::new(), hub.runtime.now());
+        Self {
+            connection,
+            client,
+            hub,
+            session: None,
+            output,
+            parts: None,
+            response: None,
+            termination,
+            pass: None,
+            opened_at,
+        }
+    }
+
+    /// For a connection that has come through the gate.
+    pub fn with_pass(mut self, pass: Pass) -> Self {
+        self.pass = Some(pass);
+        self
     }
 
     /// Serves the client until the connection ends. Returns the error that has ended it, if one has.
     pub async fn run(&mut self) -> Option<sql::Error> {
-        let mut milestone = tokio::time::timeout(PATIENCE, self.advance()).await.ok()?;
         loop {
-            milestone = match milestone {
-                Milestone::Admit => self.serve_session().await,
-                Milestone::Left(request) => {
-                    self.leave(Some(request));
-                    self.advance().await
-                }
-                Milestone::End(error) => return error,
+            let termination = Arc::clone(&self.termination);
+            let milestone = tokio::select! {
+                biased;
+                () = termination.notified() => self.wind_up().await,
+                milestone = self.advance() => milestone,
             };
+            match milestone {
+                Milestone::Admit => self.admit(),
+                Milestone::Left(request) => self.leave(Some(request)),
+                Milestone::End(error) => {
+                    self.hang_up().await;
+                    return error;
+                }
+            }
+        }
+    }
+
+    /// Advances a session that has been terminated. Neither its statement nor its client can hold that up for long.
+    async fn wind_up(&mut self) -> Milestone {
+        loop {
+            if let Some(milestone) = Arc::clone(&self.hub.runtime).timeout(GRACE, self.advance()).await {
+                return milestone;
+            }
+            if !std::mem::take(&mut self.output).is_empty() {
+                self.connection.close();
+            }
+            // Again, because the statement may only have been about to wait.
+            if let Some((client, _)) = self.session {
+                self.hub.cancel(client);
+            }
         }
     }
 
@@ -70,41 +128,31 @@ impl Link {
         self.run().await;
     }
 
-    async fn serve_session(&mut self) -> Milestone {
-        let secret = match crate::random() {
-            Ok(secret) => secret as i32,
-            Err(error) => {
-                self.connection.shut_down(&error.to_string());
-                return self.advance().await;
-            }
-        };
-        let (client, canceller) = self.hub.admit(&mut self.connection, secret);
-        self.client = Some(client);
-        let watch = cancel_when(self.socket.closed(), self.hub.clone(), client, canceller);
-        tokio::select! {
-            biased;
-            milestone = self.advance() => milestone,
-            never = watch => match never {},
+    fn admit(&mut self) {
+        match self.hub.runtime.random() {
+            Ok(secret) => self.session = Some(self.hub.admit(&mut self.connection, secret as i32)),
+            Err(error) => self.connection.shut_down(&error.to_string()),
         }
     }
 
     /// Does what the connection asks for, up to the next milestone.
     async fn advance(&mut self) -> Milestone {
         loop {
-            if !self.output.is_empty() && self.socket.write(&mut self.output).await.is_err() {
+            if !self.output.is_empty() && self.write().await.is_err() {
                 self.output.clear();
                 self.connection.close();
             }
             match self.connection.next_effect() {
-                Effect::Read => self.read().await,
+                Effect::Read => self.read_in_time().await,
                 Effect::Write(bytes) => self.output = bytes,
                 Effect::Call(call) => {
                     let (parts, response) = self.hub.call(call);
                     (self.parts, self.response) = (parts, Some(response));
                 }
                 Effect::Await => self.await_node().await,
+                Effect::Encrypt => self.encrypt().await,
                 Effect::RefuseParts => self.parts = None,
-                Effect::Cancel => self.hub.cancel(self.client.expect("only a session cancels")),
+                Effect::Cancel => self.hub.cancel(self.session.as_ref().expect("only a session cancels").0),
                 Effect::CancelOther(key) => self.hub.cancel_by_key(key),
                 Effect::Admit => return Milestone::Admit,
                 Effect::Leave(request) => return Milestone::Left(request),
@@ -113,29 +161,99 @@ impl Link {
         }
     }
 
-    async fn read(&mut self) {
-        self.input.clear();
-        match self.socket.read(&mut self.input).await {
-            Ok(1..) => self.connection.receive(&self.input),
-            Ok(0) | Err(_) => self.connection.close(),
+    async fn write(&mut self) -> std::io::Result<()> {
+        let limit = self.time_to_log_in();
+        let write = async {
+            self.client.socket.write_all_buf(&mut self.output).await?;
+            self.client.socket.flush().await
+        };
+        let Some(limit) = limit else { return write.await };
+        self.hub.runtime.timeout(limit, write).await.unwrap_or_else(|| Err(std::io::ErrorKind::TimedOut.into()))
+    }
+
+    /// The time that is left, while the client has not logged in.
+    fn time_to_log_in(&self) -> Option<Duration> {
+        let pass = self.pass.as_ref().filter(|_| self.connection.patience() == Patience::Login)?;
+        Some((self.opened_at + pass.login_time).saturating_sub(self.hub.runtime.now()))
+    }
+
+    async fn read_in_time(&mut self) {
+        let limit = match self.connection.patience() {
+            Patience::Unlimited => None,
+            Patience::Login => self.time_to_log_in(),
+            Patience::InTransaction(limit) => Some(limit),
+        };
+        let Some(limit) = limit else { return self.read().await };
+        // Without the first test, a client that always has more to say would never run out of time.
+        if limit.is_zero() || Arc::clone(&self.hub.runtime).timeout(limit, self.read()).await.is_none() {
+            self.connection.time_out();
         }
+    }
+
+    async fn encrypt(&mut self) {
+        let tls =
+            self.pass.as_ref().and_then(|pass| pass.tls.as_ref()).expect("only a gate with certificates offers TLS");
+        let limit = self.time_to_log_in().expect("TLS comes before the login");
+        let plain = std::mem::replace(&mut self.client.socket, Box::new(tokio::io::empty()));
+        let accepted = self.hub.runtime.timeout(limit, tls.accept_client(plain)).await;
+        match accepted.unwrap_or_else(|| Err(std::io::ErrorKind::TimedOut.into())) {
+            Ok(stream) => {
+                self.client.socket = Box::new(stream);
+                self.connection.encrypted(tls.certificate_hash());
+            }
+            Err(error) => {
+                tracing::info!(origin = ?self.client.origin, %error, "the TLS handshake of a client has failed");
+                self.connection.close();
+            }
+        }
+    }
+
+    /// TLS has a last message, without which some clients report an error.
+    async fn hang_up(&mut self) {
+        if self.pass.as_ref().is_some_and(|pass| pass.tls.is_some()) {
+            // The client may be gone.
+            self.hub.runtime.timeout(GRACE, self.client.socket.shutdown()).await;
+        }
+    }
+
+    async fn read(&mut self) {
+        if self.client.input.is_empty() {
+            tokio::select! {
+                biased;
+                () = self.client.read(&self.hub) => {}
+                () = self.connection.notified() => return,
+            }
+        }
+        if self.client.input.is_empty() {
+            return self.connection.close();
+        }
+        self.connection.receive(&self.client.input);
+        self.client.input.clear();
     }
 
     async fn await_node(&mut self) {
-        if let Some(parts) = &mut self.parts
-            && let Some(part) = parts.recv().await
-        {
-            return self.connection.receive_part(part);
+        let Self { connection, client, hub, session, parts, response, .. } = self;
+        let answer = async {
+            if let Some(parts) = parts
+                && let Some(part) = parts.recv().await
+            {
+                return connection.receive_part(part);
+            }
+            match response.as_mut().expect("a call is under way").await {
+                Ok(response) => connection.receive_response(response),
+                Err(_) => connection.shut_down("the node has stopped"),
+            }
+            *response = None;
+        };
+        tokio::select! {
+            biased;
+            () = answer => {}
+            never = client.cancel_when_gone(hub, session.as_ref().expect("only a session calls")) => match never {},
         }
-        match self.response.as_mut().expect("a call is under way").await {
-            Ok(response) => self.connection.receive_response(response),
-            Err(_) => self.connection.shut_down("the node has stopped"),
-        }
-        self.response = None;
     }
 
     fn leave(&mut self, last: Option<Request>) {
-        if let Some(client) = self.client.take() {
+        if let Some((client, _)) = self.session.take() {
             self.hub.leave(client, last);
         }
     }
@@ -149,13 +267,35 @@ impl Drop for Link {
     }
 }
 
-/// Cancels the work of a session once `closed` is done, so that a client that has left keeps no locks.
-async fn cancel_when(closed: impl Future<Output = ()>, hub: Hub, client: ClientId, canceller: Canceller) -> Infallible {
-    closed.await;
-    // Again and again, because the statement may only be about to wait.
-    loop {
-        tokio::time::sleep(GRACE).await;
+impl Client {
+    /// Appends the next bytes to the input, unless the client has left.
+    async fn read(&mut self, hub: &Hub) {
+        self.input.reserve(READ);
+        if self.left_at.is_none() && !matches!(self.socket.read_buf(&mut self.input).await, Ok(1..)) {
+            self.left_at = Some(hub.runtime.now());
+        }
+    }
+
+    /// Cancels the work of a session once its client has left, so that it keeps no locks.
+    async fn cancel_when_gone(&mut self, hub: &Hub, (id, canceller): &(ClientId, Canceller)) -> Infallible {
+        let left_at = loop {
+            match self.left_at {
+                // A client in this process waits for the end of its session.
+                _ if self.origin == Origin::Process => std::future::pending().await,
+                Some(left_at) => break left_at,
+                None if self.input.len() >= READ_AHEAD => std::future::pending().await,
+                None => self.read(hub).await,
+            }
+        };
+        if let Some(rest) = (left_at + GRACE).checked_sub(hub.runtime.now()) {
+            hub.runtime.sleep(rest).await;
+            hub.cancel(*id);
+        }
         canceller.abandon();
-        hub.cancel(client);
+        // Again and again, because the statement may only be about to wait.
+        loop {
+            hub.runtime.sleep(GRACE).await;
+            hub.cancel(*id);
+        }
     }
 }

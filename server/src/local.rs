@@ -17,9 +17,10 @@ use tokio::task::JoinHandle;
 
 use crate::directory::{self, Content};
 use crate::failure::Error;
-use crate::hub::{Hub, STACK, Stopped};
 use crate::link::Link;
-use crate::socket::Socket;
+use crate::orphans;
+use crate::runtime::Origin;
+use crate::worker::{self, Stopped};
 
 /// The most bytes that are under way in each direction.
 const BUFFER: usize = 64 << 10;
@@ -53,6 +54,32 @@ pub enum Event {
     Data(Bytes),
 }
 
+impl Event {
+    /// What a message of a server means for an answer, if anything.
+    #[doc(hidden)]
+    pub fn of(message: Backend) -> Result<Option<Self>, Error> {
+        Ok(Some(match message {
+            Backend::RowDescription(columns) => Self::Columns(columns.into_iter().map(column).collect()),
+            Backend::DataRow(row) => Self::Row(values(row)?),
+            Backend::CommandComplete(tag) => Self::Complete(tag),
+            Backend::Notice(fields) => Self::Notice(diagnostic(&fields)),
+            Backend::Notification { process, channel, payload } => Self::Notice(Diagnostic {
+                severity: "NOTIFICATION".into(),
+                message: format!("{payload:?} on the channel {channel:?}, from process {process}"),
+                hint: None,
+                detail: None,
+                context: None,
+                character: None,
+            }),
+            Backend::Error(fields) => Self::Error(diagnostic(&fields)),
+            Backend::CopyIn { is_binary, .. } => Self::CopyIn { is_binary },
+            Backend::CopyOut { .. } => Self::CopyOut,
+            Backend::CopyData(data) => Self::Data(data),
+            _ => return Ok(None),
+        }))
+    }
+}
+
 #[derive(Debug)]
 pub struct Diagnostic {
     /// Such as ERROR or NOTICE.
@@ -70,14 +97,17 @@ impl Local {
     /// Opens the directory of a node, or of a database that a program embeds. Creates that of a node if there is nothing
     /// yet, since a server can use it later.
     pub fn open(path: &Path) -> Result<Self, Error> {
-        let runtime = Builder::new_current_thread().enable_time().thread_stack_size(STACK).build();
-        let runtime = runtime.map_err(Error::Thread)?;
+        let runtime = Builder::new_current_thread().enable_time().build().map_err(Error::Thread)?;
         let (hub, stopped) = match directory::content(path)? {
-            Content::Embedded => Hub::embed(path.into())?,
-            Content::Nothing | Content::Node => Hub::start(path.into(), runtime.handle().clone())?,
+            Content::Embedded => worker::start_embedded(path.into())?,
+            Content::Nothing | Content::Node => {
+                let (hub, stopped) = worker::start_node(path.into())?;
+                runtime.block_on(orphans::drop_all(&hub));
+                (hub, stopped)
+            }
         };
         let (near, far) = tokio::io::duplex(BUFFER);
-        let mut link = Link::new(Connection::local(), Socket::Memory(far), hub);
+        let mut link = Link::new(Connection::local(), Box::new(far), Origin::Process, hub);
         let task = runtime.spawn(async move { link.run().await });
         let mut local =
             Self { runtime, link: Some((near, task)), stopped, input: BytesMut::new(), in_transaction: false };
@@ -108,23 +138,18 @@ impl Local {
     /// The next part of the answer; `None` at its end.
     pub fn event(&mut self) -> Result<Option<Event>, Error> {
         loop {
-            return Ok(Some(match self.receive()? {
-                Backend::RowDescription(columns) => Event::Columns(columns.into_iter().map(column).collect()),
-                Backend::DataRow(row) => Event::Row(values(row)?),
-                Backend::CommandComplete(tag) => Event::Complete(tag),
-                Backend::Notice(fields) => Event::Notice(diagnostic(&fields)),
+            let event = match self.receive()? {
                 // The connection ends, and says why.
                 Backend::Error(fields) if fields.get(b'S') == Some("FATAL") => return Err(self.lost()),
-                Backend::Error(fields) => Event::Error(diagnostic(&fields)),
-                Backend::CopyIn { is_binary, .. } => Event::CopyIn { is_binary },
-                Backend::CopyOut { .. } => Event::CopyOut,
-                Backend::CopyData(data) => Event::Data(data),
                 Backend::ReadyForQuery(status) => {
                     self.in_transaction = status != Status::Idle;
                     return Ok(None);
                 }
-                _ => continue,
-            }));
+                message => Event::of(message)?,
+            };
+            if event.is_some() {
+                return Ok(event);
+            }
         }
     }
 

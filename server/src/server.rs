@@ -1,28 +1,27 @@
-//! Listens for connections, and ends them when the server ends.
+//! A real server: runs a [`Process`] on a thread of its own, with the files and the ports of this machine.
 
 use std::future::Future;
-use std::net::{SocketAddr, TcpListener};
+use std::net::SocketAddr;
 use std::path::PathBuf;
-use std::time::Duration;
+use std::sync::mpsc;
+use std::thread::{self, JoinHandle};
 
-use engine_postgres::Connection;
-use tokio::net::TcpStream;
-use tokio::runtime::Runtime;
+use engine::raft::NodeId;
+use tokio::net::TcpListener;
 use tokio::signal::unix::{SignalKind, signal};
-use tokio::sync::watch;
-use tokio::task::JoinSet;
+use tokio::sync::oneshot;
 
+use crate::cluster::ControlSocket;
+use crate::directory::{self, Content};
 use crate::failure::Error;
-use crate::hub::{Hub, STACK, Stopped};
-use crate::link::Link;
-use crate::socket::Socket;
-
-/// How long the server waits for its clients to take their last message.
-const FAREWELL: Duration = Duration::from_secs(2);
-
-/// A connection has one job at most, which keeps its thread while its client does not fetch. So there must be a thread for
-/// each connection, or idle cursors would hold up other jobs.
-const JOBS: usize = 1 << 20;
+use crate::gate::is_public;
+use crate::host::Ending;
+use crate::hub::STACK;
+use crate::observe::Endpoint;
+use crate::process::{Listeners, Process};
+use crate::runtime::real;
+use crate::settings::{Settings, SharedSettings};
+use crate::unix;
 
 #[derive(Clone, Debug)]
 pub struct Options {
@@ -31,44 +30,77 @@ pub struct Options {
     pub listen: SocketAddr,
 }
 
-/// A node that is open, and a port that clients can connect to.
+/// A node that serves clients. Dropping it stops the node.
 pub struct Server {
-    runtime: Runtime,
-    listener: TcpListener,
+    /// For the caller's thread, which waits for signals.
+    executor: tokio::runtime::Runtime,
+    started: Started,
+    /// Dropping the sender ends the thread. `None` once it has ended.
+    thread: Option<(oneshot::Sender<()>, NodeThread)>,
+    /// Fails when the thread ends.
+    running: oneshot::Receiver<()>,
+}
+
+type NodeThread = JoinHandle<Result<Ending, Error>>;
+
+/// What is known once a node takes clients.
+#[derive(Clone, Copy)]
+struct Started {
+    id: NodeId,
     address: SocketAddr,
-    hub: Hub,
-    stopped: Stopped,
+    peer_address: Option<SocketAddr>,
+    metrics_address: Option<SocketAddr>,
 }
 
 impl Server {
+    /// Starts a single node with the default settings.
     pub fn open(options: Options) -> Result<Self, Error> {
         let Options { data, listen } = options;
-        if !listen.ip().is_loopback() {
-            return Err(Error::Public(listen));
+        Self::start(SharedSettings::new(Settings { data, listen, ..Settings::default() }))
+    }
+
+    /// Starts a node. One that joins a cluster returns when it has its data and its vote.
+    pub fn start(settings: SharedSettings) -> Result<Self, Error> {
+        let executor = real::executor()?;
+        let (end, ended) = oneshot::channel();
+        let (is_running, running) = oneshot::channel();
+        let (has_started, start) = mpsc::channel();
+        // The node cannot move to another thread, so this one opens it.
+        let serve = move || {
+            let _is_running = is_running;
+            serve(&settings, has_started, ended)
+        };
+        let thread =
+            thread::Builder::new().name("node".into()).stack_size(STACK).spawn(serve).map_err(Error::Thread)?;
+        match start.recv() {
+            Ok(started) => Ok(Self { executor, started, thread: Some((end, thread)), running }),
+            Err(mpsc::RecvError) => Err(join(thread).err().unwrap_or(Error::Removed)),
         }
-        let failed = |reason| Error::Listen { address: listen, reason };
-        // The port first: opening a large database takes a while.
-        let listener = TcpListener::bind(listen).map_err(failed)?;
-        let address = listener.local_addr().map_err(failed)?;
-        listener.set_nonblocking(true).map_err(failed)?;
-        let runtime = tokio::runtime::Builder::new_multi_thread()
-            .enable_all()
-            .thread_stack_size(STACK)
-            .max_blocking_threads(JOBS)
-            .build();
-        let runtime = runtime.map_err(Error::Thread)?;
-        let (hub, stopped) = Hub::start(data, runtime.handle().clone())?;
-        Ok(Self { runtime, listener, address, hub, stopped })
     }
 
     /// Where the server listens. The system has chosen the port if 0 was asked for.
     pub fn address(&self) -> SocketAddr {
-        self.address
+        self.started.address
+    }
+
+    /// Where the server listens for other nodes.
+    pub fn peer_address(&self) -> Option<SocketAddr> {
+        self.started.peer_address
+    }
+
+    /// Where the server answers requests for its metrics.
+    pub fn metrics_address(&self) -> Option<SocketAddr> {
+        self.started.metrics_address
+    }
+
+    /// The id of the node in its cluster.
+    pub fn id(&self) -> NodeId {
+        self.started.id
     }
 
     /// Is done when the process is asked to end, by SIGINT or SIGTERM. From this call on, neither ends it at once.
     pub fn asked_to_end(&self) -> impl Future<Output = ()> + use<> {
-        let _context = self.runtime.enter();
+        let _context = self.executor.enter();
         let signals = (signal(SignalKind::interrupt()), signal(SignalKind::terminate()));
         async {
             let (Ok(mut interrupt), Ok(mut terminate)) = signals else {
@@ -83,53 +115,100 @@ impl Server {
         }
     }
 
-    /// Serves clients until `end` is done, or until the node has stopped because of an error.
-    pub fn run(self, end: impl Future<Output = ()>) -> Result<(), Error> {
-        let Self { runtime, listener, address, hub, mut stopped } = self;
-        let ended = runtime.block_on(async {
-            let listener = tokio::net::TcpListener::from_std(listener);
-            let listener = listener.map_err(|reason| Error::Listen { address, reason })?;
-            let (ending, ended) = watch::channel(());
-            let mut connections = JoinSet::new();
-            let mut end = std::pin::pin!(end);
-            let result = loop {
-                tokio::select! {
-                    () = &mut end => break None,
-                    result = &mut stopped => break Some(result),
-                    // A task that is done needs no more room.
-                    Some(_) = connections.join_next() => {}
-                    accepted = listener.accept() => match accepted {
-                        Ok((stream, _)) => {
-                            connections.spawn(serve(stream, hub.clone(), ended.clone()));
-                        }
-                        Err(error) => {
-                            // Too many files are open, for example. Others may be closed soon.
-                            tracing::warn!(%error, "cannot accept a connection");
-                            tokio::time::sleep(Duration::from_millis(100)).await;
-                        }
-                    },
-                }
-            };
-            drop(ending);
-            let farewell = async { while connections.join_next().await.is_some() {} };
-            // The tasks that remain end with the runtime.
-            let _ = tokio::time::timeout(FAREWELL, farewell).await;
-            Ok::<_, Error>(result)
+    /// Serves clients until `end` is done, until the node is removed from its cluster, or until it has stopped because of an
+    /// error.
+    pub fn run(mut self, end: impl Future<Output = ()>) -> Result<(), Error> {
+        self.executor.block_on(async {
+            tokio::select! {
+                () = end => {}
+                _ = &mut self.running => {}
+            }
         });
-        drop(runtime);
-        // The node stops when nobody can reach it any more.
-        drop(hub);
-        ended?.unwrap_or_else(|| stopped.blocking_recv()).unwrap_or(Err(Error::Panicked))
+        self.stop()
+    }
+
+    fn stop(&mut self) -> Result<(), Error> {
+        let Some((end, thread)) = self.thread.take() else { return Ok(()) };
+        drop(end);
+        if join(thread)? == Ending::Removed {
+            tracing::warn!("{}", Error::Removed);
+        }
+        Ok(())
     }
 }
 
-/// Serves one connection, until the client leaves or the server ends.
-async fn serve(stream: TcpStream, hub: Hub, mut ended: watch::Receiver<()>) {
-    let mut link = Link::new(Connection::remote(), Socket::tcp(stream), hub);
-    tokio::select! {
-        // The client was told of the error.
-        _ = link.run() => {}
-        // An error says that the sender is gone.
-        Err(_) = ended.changed() => link.shut_down().await,
+impl Drop for Server {
+    fn drop(&mut self) {
+        if let Err(error) = self.stop() {
+            tracing::warn!(%error, "the server has not ended cleanly");
+        }
     }
+}
+
+fn join(thread: NodeThread) -> Result<Ending, Error> {
+    thread.join().unwrap_or(Err(Error::Panicked))
+}
+
+fn serve(
+    settings: &SharedSettings,
+    has_started: mpsc::Sender<Started>,
+    ended: oneshot::Receiver<()>,
+) -> Result<Ending, Error> {
+    let fixed = settings.get();
+    check_exposure(&fixed)?;
+    // Before the executor, so that the directory stays locked until the last job has ended.
+    let mut lock = None;
+    let executor = real::executor()?;
+    executor.block_on(async {
+        // The ports first: opening a large database takes a while.
+        let mut listeners = Listeners::default();
+        let (listener, address) = bind(fixed.listen).await?;
+        listeners.clients.push(Box::new(listener));
+        let directory = fixed.unix_socket_directory.as_deref();
+        let (listener, _file) = directory.map(|directory| unix::listen(directory, address.port())).transpose()?.unzip();
+        listeners.clients.extend(listener.map(|listener| Box::new(listener) as _));
+        let mut peer_address = None;
+        if let Some(address) = fixed.peer_listen {
+            let (listener, address) = bind(address).await?;
+            listeners.peers.push(Box::new(listener));
+            peer_address = Some(address);
+        }
+        let mut endpoint = fixed.metrics_listen.map(Endpoint::bind).transpose()?;
+        let metrics_address = endpoint.as_ref().map(Endpoint::address);
+        let (disk, _) = lock.insert(directory::acquire(&fixed.data)?);
+        let disk = disk.clone().with_sync(fixed.sync);
+        let process = Process::open(real::runtime(), disk, settings.clone(), address, peer_address).await?;
+        if let Some(endpoint) = &mut endpoint {
+            endpoint.serve(process.hub())?;
+        }
+        let _control = ControlSocket::bind(&fixed.data, &mut listeners);
+        let (ready, id) = oneshot::channel();
+        tokio::spawn(async move {
+            // The caller waits for this, or for the end of the thread.
+            id.await.map(|id| has_started.send(Started { id, address, peer_address, metrics_address }))
+        });
+        // As a task: each time that another task wakes the future of `block_on`, tokio first polls all sockets.
+        let running = tokio::spawn(process.run(listeners, real::start_job, ready, async { drop(ended.await) }));
+        running.await.unwrap_or(Err(Error::Panicked))
+    })
+}
+
+/// Refuses to listen beyond loopback without a protection, as far as that is clear before the database is open.
+fn check_exposure(settings: &Settings) -> Result<(), Error> {
+    if settings.peer_listen.is_some_and(is_public) && settings.certificates.is_none() {
+        return Err(Error::NeedsCertificates("--peer-listen beyond loopback"));
+    }
+    let gets_passwords = settings.initial_password_file.is_some() || !settings.join.is_empty();
+    if is_public(settings.listen) && !gets_passwords && directory::content(&settings.data)? == Content::Nothing {
+        return Err(Error::Public(settings.listen));
+    }
+    Ok(())
+}
+
+/// Returns the listener with its address, in which the system has chosen the port if 0 was asked for.
+async fn bind(address: SocketAddr) -> Result<(TcpListener, SocketAddr), Error> {
+    let failed = |reason| Error::Listen { address, reason };
+    let listener = TcpListener::bind(address).await.map_err(failed)?;
+    let bound = listener.local_addr().map_err(failed)?;
+    Ok((listener, bound))
 }

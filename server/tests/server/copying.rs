@@ -164,6 +164,16 @@ fn an_error_names_its_line() {
 }
 
 #[test]
+fn a_copy_into_a_table_with_policies_is_refused() {
+    with_client(async |client, _| {
+        let secure = "CREATE ROLE amy; GRANT ALL ON t TO amy; ALTER TABLE t ENABLE ROW LEVEL SECURITY; SET ROLE amy";
+        client.batch_execute(secure).await.unwrap();
+        let error = copy_in(&client, "COPY t (i) FROM STDIN", numbers()).await.unwrap_err();
+        assert_eq!(error.code(), Some(&SqlState::FEATURE_NOT_SUPPORTED));
+    });
+}
+
+#[test]
 fn a_copy_is_one_statement_for_triggers_and_foreign_keys() {
     with_client(async |client, _| {
         let create = "CREATE TABLE loads (n int);

@@ -483,7 +483,7 @@ impl Raw {
 fn a_connection_gains_nothing_when_its_role_is_renamed_or_dropped() {
     let server = Running::start();
     let (mut owner, _) = Raw::session(&server);
-    owner.value("CREATE TABLE t (a int); CREATE USER guest; CREATE ROLE staff; GRANT staff TO guest");
+    owner.value("CREATE TABLE t (a int); CREATE USER guest; CREATE USER staff; GRANT staff TO guest");
     let mut guest = Raw::with(&server, &[("user", "guest")]);
     assert_eq!(guest.value("SET SESSION AUTHORIZATION staff"), "42501");
     for change in ["ALTER ROLE guest RENAME TO visitor", "DROP ROLE visitor", "CREATE USER guest SUPERUSER"] {

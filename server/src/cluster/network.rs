@@ -1,0 +1,181 @@
+//! Opens connections between nodes, and those of operators, up to the end of their greetings.
+
+use std::io;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use engine::disk::Disk;
+use tokio::sync::Semaphore;
+
+use super::frame::{self, Greeting, Hello};
+use super::membership::Enrolment;
+use super::orders::{Answer, Order};
+use super::{Cluster, Event};
+use crate::failure::Error;
+use crate::hub::{Hub, Message};
+use crate::runtime::{self, Listener, Origin, Runtime, Socket};
+use crate::settings::Settings;
+use crate::tls::Tls;
+
+/// The time for a connection and its greetings.
+const HANDSHAKE: Duration = Duration::from_secs(2);
+
+/// The most connections whose greeting has not come yet. Further ones are closed at once.
+const MAX_HANDSHAKES: usize = 256;
+
+/// The time that an operator waits for an answer. A node gives up earlier.
+const ANSWER: Duration = Duration::from_secs(40);
+
+/// For so long a new node tries to get an id, and it waits so long between two rounds.
+const JOIN: Duration = Duration::from_secs(30);
+const JOIN_PAUSE: Duration = Duration::from_millis(500);
+
+/// The addresses that a node announces.
+pub struct Addresses {
+    pub peer: String,
+    pub sql: String,
+}
+
+impl Addresses {
+    /// `sql` and `peer` are those that the node has bound. `None` if it does not listen for peers.
+    pub fn of(settings: &Settings, sql: SocketAddr, peer: Option<SocketAddr>) -> Result<Option<Self>, Error> {
+        let peer = match (peer, &settings.peer_advertise) {
+            (None, Some(_)) => return Err(Error::NeedsPeerListen("--peer-advertise")),
+            (None, None) if !settings.join.is_empty() => return Err(Error::NeedsPeerListen("--join")),
+            (None, None) => return Ok(None),
+            (Some(_), Some(advertised)) => advertised.clone(),
+            (Some(bound), None) if bound.ip().is_unspecified() => return Err(Error::NeedsPeerAdvertise(bound)),
+            (Some(bound), None) => bound.to_string(),
+        };
+        let sql = match peer.rsplit_once(':') {
+            Some((host, _)) if sql.ip().is_unspecified() => format!("{host}:{}", sql.port()),
+            _ => sql.to_string(),
+        };
+        Ok(Some(Self { peer, sql }))
+    }
+}
+
+#[derive(Clone)]
+pub struct Network {
+    pub runtime: Arc<dyn Runtime>,
+    /// With this, both ends of each TCP connection must have a certificate.
+    tls: Option<Tls>,
+}
+
+impl Network {
+    pub fn new(runtime: Arc<dyn Runtime>, tls: Option<Tls>) -> Self {
+        Self { runtime, tls }
+    }
+
+    /// Every connection to a peer port begins here.
+    pub async fn dial(&self, address: &str) -> io::Result<Socket> {
+        let socket = self.in_time(HANDSHAKE, self.runtime.connect(address)).await?;
+        let Some(tls) = &self.tls else { return Ok(socket) };
+        Ok(Box::new(self.in_time(HANDSHAKE, tls.dial_peer(socket)).await?))
+    }
+
+    /// Connects to a node, as the node `own`.
+    pub async fn meet(&self, address: &str, own: Hello) -> io::Result<(Hello, Socket)> {
+        let mut socket = self.dial(address).await?;
+        let greet = async {
+            frame::greet(&mut socket, &Greeting::Node(own)).await?;
+            frame::read(&mut socket).await
+        };
+        Ok((self.in_time(HANDSHAKE, greet).await?, socket))
+    }
+
+    /// Gives an order on a new connection.
+    pub async fn order(&self, socket: &mut Socket, order: Order) -> io::Result<Answer> {
+        let ask = async {
+            frame::greet(socket, &Greeting::Operator(order)).await?;
+            frame::read(socket).await
+        };
+        self.in_time(ANSWER, ask).await
+    }
+
+    /// Asks the nodes at these addresses for an id, until one of them gives it.
+    pub async fn enroll(&self, addresses: &[String]) -> Result<Enrolment, Error> {
+        let order = Order::Enroll { token: self.runtime.random()? };
+        let deadline = self.runtime.now() + JOIN;
+        let mut reasons = Vec::new();
+        loop {
+            let earlier = std::mem::take(&mut reasons);
+            for address in addresses {
+                let ask = async { self.order(&mut self.dial(address).await?, order).await };
+                // A node that is stuck must not use up the time of the others.
+                match self.in_time(JOIN / 4, ask).await {
+                    Ok(Answer::Enrolled(enrolment)) => return Ok(enrolment),
+                    Ok(other) => reasons.push(format!("{address}: {}", other.into_reason())),
+                    Err(error) => reasons.push(format!("{address}: {error}")),
+                }
+            }
+            if self.runtime.now() >= deadline {
+                return Err(Error::Join(reasons.join("; ")));
+            }
+            if reasons != earlier {
+                tracing::warn!("cannot join the cluster yet: {}", reasons.join("; "));
+            }
+            self.runtime.sleep(JOIN_PAUSE).await;
+        }
+    }
+
+    async fn in_time<T>(&self, limit: Duration, work: impl Future<Output = io::Result<T>>) -> io::Result<T> {
+        self.runtime.timeout(limit, work).await.unwrap_or_else(|| Err(io::ErrorKind::TimedOut.into()))
+    }
+}
+
+/// Takes the connections of other nodes and of operators.
+#[derive(Clone)]
+pub struct Reception {
+    network: Network,
+    /// `None` if the node takes only operators.
+    hello: Option<Hello>,
+    hub: Hub,
+    handshakes: Arc<Semaphore>,
+}
+
+impl Reception {
+    pub fn new<D: Disk>(network: Network, cluster: Option<&Cluster<D>>, hub: Hub) -> Self {
+        Self { network, hello: cluster.map(Cluster::hello), hub, handshakes: Arc::new(Semaphore::new(MAX_HANDSHAKES)) }
+    }
+
+    pub async fn listen(self, mut listener: Box<dyn Listener>) {
+        loop {
+            let (socket, origin) = runtime::accept(&mut *listener, &*self.network.runtime).await;
+            let reception = self.clone();
+            self.network.runtime.spawn(Box::pin(async move {
+                match reception.receive(socket, origin).await {
+                    Err(error) if error.kind() == io::ErrorKind::InvalidData => {
+                        tracing::warn!(?origin, %error, "refused a connection to the peer port");
+                    }
+                    Err(error) => tracing::debug!(?origin, %error, "lost a connection to the peer port"),
+                    Ok(()) => {}
+                }
+            }));
+        }
+    }
+
+    /// Every connection that a peer port or the control socket has accepted begins here.
+    async fn receive(&self, mut socket: Socket, origin: Origin) -> io::Result<()> {
+        let permit = self.handshakes.try_acquire().map_err(|_| io::Error::other("too many connections are new"))?;
+        if let Some(tls) = self.network.tls.as_ref().filter(|_| origin != Origin::Unix) {
+            socket = Box::new(self.network.in_time(HANDSHAKE, tls.accept_peer(socket)).await?);
+        }
+        let greeting = self.network.in_time(HANDSHAKE, frame::read_greeting(&mut socket)).await?;
+        drop(permit);
+        match (greeting, &self.hello) {
+            (Greeting::Operator(order), _) => {
+                let answer = self.hub.order(order).await;
+                self.network.in_time(HANDSHAKE, frame::write(&mut socket, &answer)).await
+            }
+            (Greeting::Backup { allows_stale }, _) => super::backup::send(&mut socket, &self.hub, allows_stale).await,
+            (Greeting::Node(hello), Some(own)) if origin != Origin::Unix => {
+                self.network.in_time(HANDSHAKE, frame::write(&mut socket, own)).await?;
+                self.hub.send(Message::Peer(Event::Accepted { hello, socket }));
+                Ok(())
+            }
+            (Greeting::Node(_), _) => Err(io::Error::new(io::ErrorKind::InvalidData, "this socket is for operators")),
+        }
+    }
+}

@@ -1,0 +1,130 @@
+//! What a node knows of itself and of its cluster.
+
+use engine::disk::Disk;
+use engine::raft::{self, Index, NodeId, Term};
+use serde::{Deserialize, Serialize};
+
+use super::Cluster;
+use crate::host::HostNode;
+
+/// The view of one node. It needs no quorum, and so can be out of date.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Status {
+    /// The id of the cluster; `None` if the node does not listen for peers.
+    pub cluster: Option<String>,
+    pub id: NodeId,
+    pub role: Role,
+    pub leader: Option<NodeId>,
+    pub term: Term,
+    /// The last entry of the node's log.
+    pub last_index: Index,
+    pub commit_index: Index,
+    /// The last entry that the node's store has, which is its newest version.
+    pub applied_index: Index,
+    /// The oldest version that can still be read.
+    pub watermark: Index,
+    pub sessions: usize,
+    /// Whether the node has a vote and its data, and knows a leader.
+    pub is_ready: bool,
+    pub members: Vec<Member>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum Role {
+    Leader,
+    Follower,
+    Candidate,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Member {
+    pub id: NodeId,
+    pub state: MemberState,
+    pub peer_address: Option<String>,
+    pub sql_address: Option<String>,
+    /// Whether the node that was asked has a connection to this one, or is this one.
+    pub is_connected: bool,
+    /// Up to which entry the member has the log. Only a leader knows that.
+    pub matched_index: Option<Index>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum MemberState {
+    Voter,
+    /// It catches up, and gets its vote then.
+    Learner,
+    /// It was removed, and votes until the others can do without it.
+    Leaving,
+}
+
+impl Role {
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Leader => "leader",
+            Self::Follower => "follower",
+            Self::Candidate => "candidate",
+        }
+    }
+}
+
+impl MemberState {
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Voter => "voter",
+            Self::Learner => "learner",
+            Self::Leaving => "leaving",
+        }
+    }
+}
+
+impl Status {
+    pub(crate) fn of<D: Disk>(node: &HostNode<D>, cluster: Option<&Cluster<D>>) -> Self {
+        let (raft, id) = (node.raft(), node.id());
+        let members = raft.members();
+        let member = |other: NodeId| {
+            let contact = cluster.and_then(|cluster| cluster.membership.contacts.get(&other));
+            Member {
+                id: other,
+                state: match (members.has_voter(other), members.plan.voters.contains(&other)) {
+                    (true, true) => MemberState::Voter,
+                    (true, false) => MemberState::Leaving,
+                    (false, _) => MemberState::Learner,
+                },
+                peer_address: contact.map(|contact| contact.peer.clone()),
+                sql_address: contact.map(|contact| contact.sql.clone()),
+                is_connected: cluster.is_none_or(|cluster| cluster.reaches(other)),
+                matched_index: raft.replicated_on(other),
+            }
+        };
+        Self {
+            cluster: cluster.map(|cluster| cluster.membership.id.to_string()),
+            id,
+            role: match raft.role() {
+                raft::Role::Leader => Role::Leader,
+                raft::Role::Follower { .. } => Role::Follower,
+                raft::Role::PreCandidate | raft::Role::Candidate => Role::Candidate,
+            },
+            leader: raft.leader(),
+            term: raft.term(),
+            last_index: raft.last_index(),
+            commit_index: raft.commit_index(),
+            applied_index: node.machine().applied(),
+            watermark: node.machine().store().watermark(),
+            sessions: node.connections(),
+            is_ready: has_vote(node) && raft.leader().is_some(),
+            // No node has the id 0.
+            members: members.others(0).map(member).collect(),
+        }
+    }
+}
+
+/// Whether the node has its data, and its vote counts.
+pub(super) fn has_vote<D: Disk>(node: &HostNode<D>) -> bool {
+    node.serves_clients() && !node.is_recovering() && node.raft().members().has_voter(node.id())
+}

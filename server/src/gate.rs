@@ -1,0 +1,147 @@
+//! Sets the terms for each new client, and counts the connections.
+//!
+//! A connection counts from the moment that it is accepted, so clients that never log in cannot use up the server. One beyond
+//! `max_connections` may still say what it wants: a request to cancel must get through, and some drivers show an error only
+//! after their handshake. Such connections have a limit too, beyond which a client is refused at once.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use engine_postgres::{Connection, Encryption, Guard, Locality};
+
+use crate::failure::Error;
+use crate::runtime::Origin;
+use crate::settings::SharedSettings;
+use crate::tls::Tls;
+
+/// The most connections beyond `max_connections` that may say what they want.
+const MAX_SURPLUS: usize = 64;
+
+pub struct Gate {
+    settings: SharedSettings,
+    tls: Option<Tls>,
+    regular: Seats,
+    surplus: Seats,
+}
+
+/// What the link of a connection needs from the gate. The connection counts as long as this exists.
+pub struct Pass {
+    pub tls: Option<Tls>,
+    /// The time for the handshake and the login.
+    pub login_time: Duration,
+    _seat: Option<Arc<()>>,
+}
+
+/// Counts the clones of a token. All listeners run on one thread, so none takes a seat between the two steps of another.
+#[derive(Default)]
+struct Seats(Arc<()>);
+
+impl Seats {
+    fn take(&self, limit: usize) -> Option<Arc<()>> {
+        (Arc::strong_count(&self.0) <= limit).then(|| Arc::clone(&self.0))
+    }
+}
+
+impl Gate {
+    pub fn new(settings: SharedSettings) -> Result<Self, Error> {
+        let now = settings.get();
+        let load = if now.peer_listen.is_some() { Tls::load_for_peer } else { Tls::load };
+        let tls = now.certificates.as_deref().map(load).transpose()?;
+        if now.require_tls && tls.is_none() {
+            return Err(Error::NeedsCertificates("--require-tls"));
+        }
+        Ok(Self { settings, tls, regular: Seats::default(), surplus: Seats::default() })
+    }
+
+    pub fn tls(&self) -> Option<Tls> {
+        self.tls.clone()
+    }
+
+    /// The connection for a new client. `nonce` must be random.
+    pub fn enter(&self, origin: Origin, nonce: [u8; 18]) -> (Connection, Pass) {
+        let settings = self.settings.get();
+        let is_remote = matches!(origin, Origin::Tcp(address) if is_public(address));
+        let mut guard = Guard::new(if is_remote { Locality::Network } else { Locality::ThisMachine }, nonce);
+        let tls = self.tls().filter(|_| matches!(origin, Origin::Tcp(_)));
+        guard.encryption = match tls {
+            None => Encryption::Refused,
+            Some(_) if settings.require_tls => Encryption::Required,
+            Some(_) => Encryption::Offered,
+        };
+        guard.max_message_size = settings.max_message_size;
+        guard.idle_in_transaction_timeout = settings.idle_in_transaction_session_timeout;
+        let limit = settings.max_connections;
+        let mut seat = self.regular.take(limit);
+        if seat.is_none() {
+            guard.reached_limit = Some(limit);
+            seat = self.surplus.take(MAX_SURPLUS);
+        }
+        let connection = if seat.is_some() { Connection::guarded(guard) } else { Connection::refusing(limit) };
+        (connection, Pass { tls, login_time: settings.authentication_timeout, _seat: seat })
+    }
+}
+
+/// Whether an address is beyond loopback.
+pub fn is_public(address: SocketAddr) -> bool {
+    !address.ip().to_canonical().is_loopback()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    use bytes::BytesMut;
+    use engine::sql::SqlState;
+    use engine_postgres::message::Greeting;
+    use engine_postgres::{Admission, Effect, Embedded};
+
+    use super::*;
+    use crate::settings::Settings;
+
+    /// The error with which a database without passwords refuses a client.
+    fn refusal(mut connection: Connection) -> Option<SqlState> {
+        let mut database = Embedded::new(engine::Database::in_memory().session()).unwrap();
+        let mut startup = BytesMut::new();
+        let settings = BTreeMap::from([("user".into(), "orrery".into())]);
+        Greeting::Startup { minor: 0, settings }.encode(&mut startup);
+        connection.receive(&startup);
+        loop {
+            match connection.next_effect() {
+                Effect::Admit => drop(connection.admit(Admission { client: 1, numbers: Arc::default(), secret: 0 })),
+                Effect::Call(call) => connection.receive_response(database.answer(call).unwrap()),
+                Effect::Read => return None,
+                Effect::End(error) => return Some(error.unwrap().state),
+                _ => {}
+            }
+        }
+    }
+
+    #[test]
+    fn only_clients_of_this_machine_are_trusted() {
+        let gate = Gate::new(SharedSettings::new(Settings::default())).unwrap();
+        // The addresses are only values here: no socket is opened.
+        let refusal = |address: Option<&str>| {
+            let origin = address.map_or(Origin::Unix, |ip| Origin::Tcp(SocketAddr::new(ip.parse().unwrap(), 1)));
+            refusal(gate.enter(origin, [0; 18]).0)
+        };
+        for address in [None, Some("127.0.0.1"), Some("::1"), Some("::ffff:127.0.0.1")] {
+            assert_eq!(refusal(address), None, "{address:?}");
+        }
+        for address in ["192.0.2.1", "2001:db8::1", "::ffff:192.0.2.1"] {
+            assert_eq!(refusal(Some(address)), Some(SqlState::INVALID_AUTHORIZATION_SPECIFICATION), "{address}");
+        }
+    }
+
+    #[test]
+    fn connections_beyond_the_surplus_are_refused_unread() {
+        let gate = Gate::new(SharedSettings::new(Settings { max_connections: 1, ..Settings::default() })).unwrap();
+        let mut open: Vec<_> = (0..MAX_SURPLUS + 2).map(|_| gate.enter(Origin::Unix, [0; 18])).collect();
+        assert!(matches!(open.pop().unwrap().0.next_effect(), Effect::Write(_)));
+        let (mut last, _pass) = open.pop().unwrap();
+        assert!(matches!(last.next_effect(), Effect::Read));
+        assert_eq!(refusal(last), Some(SqlState::TOO_MANY_CONNECTIONS));
+        drop(open.remove(0));
+        assert_eq!(refusal(gate.enter(Origin::Unix, [0; 18]).0), None);
+    }
+}

@@ -1,0 +1,212 @@
+//! The life of a server's process, on any [`Runtime`] and any disk.
+//!
+//! 1. [`Process::open`] reads the directory. If that is empty, it creates a node, or asks a cluster for an id.
+//! 2. [`Process::run`] serves clients, peers and operators.
+//! 3. When it is told to end, a leader hands over. Then the clients are told, and the node closes its store.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use engine::disk::Disk;
+use engine::raft::NodeId;
+use tokio::sync::mpsc::{self, UnboundedReceiver};
+use tokio::sync::{Semaphore, oneshot};
+
+use crate::cluster::{Addresses, Cluster, Network, Order, Reception};
+use crate::directory::Place;
+use crate::failure::Error;
+use crate::gate::Gate;
+use crate::host::{Ending, Host, TICK};
+use crate::hub::{Hub, Message};
+use crate::job::Job;
+use crate::link::Link;
+use crate::orphans;
+use crate::passwords::FirstPassword;
+use crate::runtime::{self, Listener, Origin, Runtime, Socket};
+use crate::settings::SharedSettings;
+
+/// How long the server waits for its clients to take their last message.
+const FAREWELL: Duration = Duration::from_secs(2);
+
+/// A node that is open, and does not run yet.
+pub struct Process<D: Disk> {
+    host: Box<Host<D>>,
+    hub: Hub,
+    reception: Reception,
+    gate: Gate,
+    password: FirstPassword,
+    /// The nodes that have left the cluster.
+    departures: UnboundedReceiver<NodeId>,
+}
+
+/// Where a process takes connections.
+#[derive(Default)]
+#[non_exhaustive]
+pub struct Listeners {
+    pub clients: Vec<Box<dyn Listener>>,
+    /// For other nodes, and for operators.
+    pub peers: Vec<Box<dyn Listener>>,
+}
+
+impl<D: Disk> Process<D> {
+    /// Opens the node on a disk. `sql` and `peer` are the addresses that its listeners are bound to.
+    pub async fn open(
+        runtime: Arc<dyn Runtime>,
+        disk: D,
+        settings: SharedSettings,
+        sql: SocketAddr,
+        peer: Option<SocketAddr>,
+    ) -> Result<Self, Error> {
+        let fixed = settings.get();
+        let addresses = Addresses::of(&fixed, sql, peer)?;
+        let (gate, password) = (Gate::new(settings.clone())?, FirstPassword::read(&fixed)?);
+        let network = Network::new(Arc::clone(&runtime), gate.tls());
+        let place = Place { disk: disk.clone(), path: fixed.data.clone() };
+        let description = match (place.is_in_use()?, &fixed.join[..]) {
+            (false, []) => place.create()?,
+            (false, join) => {
+                place.require_no_log()?;
+                place.enroll(network.enroll(join).await?)?
+            }
+            (true, _) => place.raise_format()?,
+        };
+        place.begin_joining(&description, runtime.random()?)?;
+        let (hub, messages) = Hub::new(description.id.get(), runtime, settings)?;
+        let (departed, departures) = mpsc::unbounded_channel();
+        let start = |addresses| Cluster::start(place, description.clone(), addresses, &network, &hub, departed);
+        let cluster = addresses.map(start).transpose()?;
+        let reception = Reception::new(network, cluster.as_ref(), hub.clone());
+        let mut host = Host::open(&disk, &description, cluster, &hub, messages)?;
+        host.offer_settings(&hub.settings);
+        Ok(Self { host: Box::new(host), hub, reception, gate, password, departures })
+    }
+
+    pub(crate) fn hub(&self) -> Hub {
+        self.hub.clone()
+    }
+
+    /// Serves until `end` is done, or until the node has stopped. `start_job` must run a job without holding up the tasks for
+    /// long. `ready` gets the node's id when it takes clients, and has a vote in its cluster.
+    pub async fn run(
+        self,
+        listeners: Listeners,
+        start_job: impl Fn(Job<D>),
+        ready: oneshot::Sender<NodeId>,
+        end: impl Future<Output = ()> + Send + 'static,
+    ) -> Result<Ending, Error> {
+        let Self { host, hub, reception, gate, password, departures } = self;
+        let (runtime, clients) = (Arc::clone(&hub.runtime), Clients::new(hub.clone(), gate));
+        let doors = open_doors(host.is_alone(), listeners, clients.clone(), reception, ready);
+        let mut refusal = password.settle_before(doors, host.is_alone(), &hub);
+        runtime.spawn(Box::pin(orphans::drop_after_departures(hub.clone(), departures)));
+        runtime.spawn(Box::pin(stop_after(end, clients.clone())));
+        let ending = Box::pin(host.run(start_job)).await;
+        clients.dismiss().await;
+        if hub.settings.get().peer_listen.is_some() {
+            // The last messages for peers and operators are still to be written.
+            runtime.sleep(TICK).await;
+        }
+        refusal.try_recv().map_or(ending, Err)
+    }
+}
+
+async fn open_doors(
+    is_alone: bool,
+    listeners: Listeners,
+    clients: Clients,
+    reception: Reception,
+    ready: oneshot::Sender<NodeId>,
+) {
+    let hub = &clients.hub;
+    if is_alone {
+        orphans::drop_all(hub).await;
+    } else {
+        // That needs a quorum, which may need this node.
+        hub.runtime.spawn(Box::pin(orphans::drop_of_node(hub.clone(), hub.node())));
+    }
+    for listener in listeners.peers {
+        hub.runtime.spawn(Box::pin(reception.clone().listen(listener)));
+    }
+    for listener in listeners.clients {
+        hub.runtime.spawn(Box::pin(clients.clone().listen(listener)));
+    }
+    if hub.order(Order::AwaitVote).await.is_done() {
+        // Nobody may be waiting any more.
+        let _ = ready.send(hub.node());
+    }
+}
+
+async fn stop_after(end: impl Future<Output = ()>, clients: Clients) {
+    end.await;
+    if !clients.hub.order(Order::Resign).await.is_done() {
+        tracing::warn!("no other node has taken over the lead");
+    }
+    clients.dismiss().await;
+    clients.hub.send(Message::Stop);
+}
+
+fn nonce(runtime: &dyn Runtime) -> Result<[u8; 18], Error> {
+    let words = [runtime.random()?, runtime.random()?, runtime.random()?].map(u64::to_le_bytes);
+    Ok(*words.as_flattened().first_chunk().expect("three words have 24 bytes"))
+}
+
+/// The connections of clients.
+#[derive(Clone)]
+struct Clients {
+    hub: Hub,
+    gate: Arc<Gate>,
+    /// Has no permits, and is closed when the server ends.
+    ending: Arc<Semaphore>,
+    /// Each connection has one of its permits.
+    open: Arc<Semaphore>,
+}
+
+impl Clients {
+    const PERMITS: u32 = 1 << 24;
+
+    fn new(hub: Hub, gate: Gate) -> Self {
+        Self {
+            hub,
+            gate: Arc::new(gate),
+            ending: Arc::new(Semaphore::new(0)),
+            open: Arc::new(Semaphore::new(Self::PERMITS as usize)),
+        }
+    }
+
+    async fn listen(self, mut listener: Box<dyn Listener>) {
+        loop {
+            let (socket, origin) = tokio::select! {
+                biased;
+                _ = self.ending.acquire() => return,
+                accepted = runtime::accept(&mut *listener, &*self.hub.runtime) => accepted,
+            };
+            self.hub.runtime.spawn(Box::pin(self.clone().serve(socket, origin)));
+        }
+    }
+
+    /// Serves one connection, until the client leaves or the server ends.
+    async fn serve(self, socket: Socket, origin: Origin) {
+        // There are none left only while the server ends.
+        let Ok(_open) = self.open.try_acquire() else { return };
+        let (connection, pass) = match nonce(&*self.hub.runtime) {
+            Ok(nonce) => self.gate.enter(origin, nonce),
+            Err(error) => return tracing::warn!(%error, "cannot serve a client"),
+        };
+        let mut link = Link::new(connection, socket, origin, self.hub.clone()).with_pass(pass);
+        tokio::select! {
+            biased;
+            _ = self.ending.acquire() => link.shut_down().await,
+            // The client was told of the error.
+            _ = link.run() => {}
+        }
+    }
+
+    /// Tells all clients that the server ends, and waits until they have taken that.
+    async fn dismiss(&self) {
+        if !self.ending.is_closed() {
+            self.ending.close();
+            self.hub.runtime.timeout(FAREWELL, self.open.acquire_many(Self::PERMITS)).await;
+        }
+    }
+}

@@ -1,0 +1,110 @@
+//! Files of settings in TOML: the operator's own, and the one in which ALTER SYSTEM keeps its values.
+
+use std::fmt::Write as _;
+use std::io::{self, Read as _};
+use std::path::Path;
+
+use engine::disk::{Disk as _, File as _, OsDisk};
+use toml::de::{DeTable, DeValue};
+
+use super::error::Error;
+use super::sources::{Assignment, Origin};
+use super::{Change, Definition, Settings};
+
+/// The file of ALTER SYSTEM, in the directory of the node.
+pub(super) const ALTERED: &str = "altered.toml";
+
+/// A longer file is a mistake, such as a dump in the place of the settings.
+const MAX_BYTES: u64 = 1 << 20;
+
+pub(super) fn read(path: &Path) -> Result<Vec<Assignment>, Error> {
+    let mut bytes = Vec::new();
+    let read = std::fs::File::open(path).and_then(|file| file.take(MAX_BYTES + 1).read_to_end(&mut bytes));
+    match read {
+        Ok(length) if length as u64 <= MAX_BYTES => parse(path, &bytes),
+        Ok(_) => Err(Error::Unreadable { path: path.into(), reason: io::ErrorKind::FileTooLarge.into() }),
+        Err(reason) => Err(Error::Unreadable { path: path.into(), reason }),
+    }
+}
+
+fn parse(path: &Path, bytes: &[u8]) -> Result<Vec<Assignment>, Error> {
+    let bytes = bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(bytes);
+    let at = |offset: usize| Origin::File {
+        path: path.into(),
+        line: bytes[..offset.min(bytes.len())].split(|byte| *byte == b'\n').count(),
+    };
+    let text = str::from_utf8(bytes)
+        .map_err(|error| Error::wrong(&at(error.valid_up_to()), "the text is not UTF-8", "save the file as UTF-8"))?;
+    let table = DeTable::parse(text).map_err(|error| {
+        let hint = r#"give each setting once, as in pool_size = "64MB", with all but numbers in quotes"#;
+        Error::wrong(&at(error.span().map_or(0, |span| span.start)), error.message().trim_end(), hint)
+    })?;
+    let mut entries: Vec<_> = table.get_ref().iter().collect();
+    // The first mistake in the file is the one to report.
+    entries.sort_by_key(|(key, _)| key.span().start);
+    let mut assignments = Vec::new();
+    for (key, value) in entries {
+        let (origin, name): (_, &str) = (at(key.span().start), key.get_ref());
+        let value = match value.get_ref() {
+            DeValue::Table(_) => {
+                return Err(Error::wrong(
+                    &origin,
+                    format!("{name:?} is a table"),
+                    "write all settings at the top level",
+                ));
+            }
+            other => as_text(other).unwrap_or_else(|| text[value.span()].into()),
+        };
+        assignments.push(Assignment::new(Definition::find(name, &origin)?, value.as_ref(), origin)?);
+    }
+    Ok(assignments)
+}
+
+/// A value as a flag would give it. `None` if that is how it is written.
+fn as_text(value: &DeValue<'_>) -> Option<String> {
+    match value {
+        DeValue::String(text) => Some(text.to_string()),
+        DeValue::Integer(number) => Some(i64::from_str_radix(number.as_str(), number.radix()).ok()?.to_string()),
+        DeValue::Array(items) => {
+            let texts: Option<Vec<&str>> = items.iter().map(|item| item.get_ref().as_str()).collect();
+            Some(texts?.join(","))
+        }
+        _ => None,
+    }
+}
+
+/// What ALTER SYSTEM has set in the directory `data`, which need not exist.
+pub(super) fn read_altered(data: &Path) -> Result<Vec<Assignment>, Error> {
+    let path = data.join(ALTERED);
+    let altered = if path.exists() { read(&path)? } else { Vec::new() };
+    match altered.iter().find(|assignment| assignment.definition.change == Change::Fixed) {
+        Some(Assignment { definition, origin, .. }) => Err(Error::wrong(
+            origin,
+            format!("{} cannot be set in this file", definition.name),
+            "use a flag, a variable or the file of --config",
+        )),
+        None => Ok(altered),
+    }
+}
+
+/// Replaces the file durably. A crash leaves the old one or the new one.
+pub(super) fn write_altered(data: &Path, altered: &[Assignment]) -> Result<(), Error> {
+    let mut text = String::from("# ALTER SYSTEM writes this file. Change it only while no server runs.\n");
+    let mut settings = Settings::default();
+    for assignment in altered {
+        assignment.apply(&mut settings);
+        let Definition { name, show, .. } = assignment.definition;
+        // A string of JSON is also one of TOML.
+        writeln!(text, "{name} = {}", serde_json::Value::from(show(&settings))).expect("the text grows");
+    }
+    let (disk, unfinished) = (OsDisk::new(data.into()), format!("{ALTERED}.new"));
+    let write = || {
+        let file = disk.open(&unfinished)?;
+        file.set_len(0)?;
+        file.write_at(text.as_bytes(), 0)?;
+        file.sync()?;
+        disk.rename(&unfinished, ALTERED)?;
+        disk.sync_dir("")
+    };
+    write().map_err(|reason| Error::Unwritable { path: data.join(ALTERED), reason })
+}

@@ -1,0 +1,205 @@
+//! The settings of a server that runs, and how they change: by a reload, or by ALTER SYSTEM.
+//!
+//! A change is whole or nothing. It computes all values that a restart would have, and checks them. Then the settings that can
+//! change take theirs, and the others are reported as waiting for a restart.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
+
+use engine::sql::{self, ServerSetting, ServerSettings, SqlState};
+use engine::storage::Engine;
+
+use super::error::Error;
+use super::sources::{Assignment, Layers, Origin, Sources};
+use super::{Change, DEFINITIONS, Definition, Settings, file};
+
+/// The settings of a server that runs. Clones share them.
+#[derive(Clone, Debug)]
+pub struct SharedSettings {
+    current: Arc<RwLock<Arc<Settings>>>,
+    /// Locked during a change. `None` if a program has given the values.
+    loaded: Option<Arc<Mutex<Loaded>>>,
+}
+
+/// Takes the values after each change.
+struct Follower(Box<dyn Fn(&Settings) + Send>);
+
+impl fmt::Debug for Follower {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Follower")
+    }
+}
+
+#[derive(Debug)]
+struct Loaded {
+    file: Option<PathBuf>,
+    layers: Layers,
+    /// The source of each value that is in effect.
+    sources: BTreeMap<&'static str, &'static str>,
+    followers: Vec<Follower>,
+    /// That of the store, once it is open.
+    engine: Option<Engine>,
+}
+
+impl SharedSettings {
+    /// Settings that never change.
+    pub fn new(settings: Settings) -> Self {
+        Self { current: Arc::new(RwLock::new(Arc::new(settings))), loaded: None }
+    }
+
+    /// Reads the sources, and what ALTER SYSTEM has left in the directory that they name.
+    pub fn load(sources: &Sources) -> Result<Self, Error> {
+        let file = sources.file.as_deref().map(file::read).transpose()?.unwrap_or_default();
+        let mut layers = Layers { file, altered: Vec::new(), given: sources.given()? };
+        let data = layers.resolve().data;
+        if !data.as_os_str().is_empty() {
+            layers.altered = file::read_altered(&data)?;
+        }
+        let settings = layers.resolve();
+        settings.check()?;
+        let of_values = DEFINITIONS.iter().map(|definition| (definition.name, layers.source(definition.name)));
+        let loaded = Loaded {
+            file: sources.file.clone(),
+            sources: of_values.collect(),
+            layers,
+            followers: Vec::new(),
+            engine: None,
+        };
+        Ok(Self { loaded: Some(Arc::new(Mutex::new(loaded))), ..Self::new(settings) })
+    }
+
+    /// The values of this moment.
+    pub fn get(&self) -> Arc<Settings> {
+        Arc::clone(&self.current.read().unwrap_or_else(PoisonError::into_inner))
+    }
+
+    /// Calls `follow` after each change, for a setting whose user cannot ask each time. It must not change settings.
+    pub fn on_change(&self, follow: impl Fn(&Settings) + Send + 'static) {
+        if let Some(mut loaded) = self.loaded() {
+            loaded.followers.push(Follower(Box::new(follow)));
+        }
+    }
+
+    /// Reads the files again. Returns a sentence for each setting that needs a restart, and logs it too. After an error,
+    /// nothing has changed.
+    pub fn reload(&self) -> Result<Vec<String>, Error> {
+        let Some(mut loaded) = self.loaded() else { return Ok(Vec::new()) };
+        let layers = Layers {
+            file: loaded.file.as_deref().map(file::read).transpose()?.unwrap_or_default(),
+            altered: file::read_altered(&self.get().data)?,
+            given: loaded.layers.given.clone(),
+        };
+        let next = self.next(&layers, loaded.engine)?;
+        Ok(self.adopt(&mut loaded, layers, next))
+    }
+
+    /// Tells which engine the store has, so that no change is accepted with which it would not open again.
+    pub(crate) fn note_engine(&self, engine: Engine) {
+        if let Some(mut loaded) = self.loaded() {
+            loaded.engine = Some(engine);
+        }
+    }
+
+    fn loaded(&self) -> Option<MutexGuard<'_, Loaded>> {
+        self.loaded.as_ref().map(|loaded| loaded.lock().unwrap_or_else(PoisonError::into_inner))
+    }
+
+    /// The values that would be in effect with these layers. Fails also if the server could not start with them.
+    fn next(&self, layers: &Layers, engine: Option<Engine>) -> Result<Settings, Error> {
+        let (wanted, mut next) = (layers.resolve(), Settings::clone(&self.get()));
+        for definition in DEFINITIONS.iter().filter(|definition| definition.change == Change::Reload) {
+            (definition.copy)(&mut next, &wanted);
+        }
+        Settings { engine: wanted.engine.or(engine), ..wanted }.check().and(next.check()).map(|()| next)
+    }
+
+    fn adopt(&self, loaded: &mut Loaded, layers: Layers, next: Settings) -> Vec<String> {
+        let (before, wanted, mut waiting) = (self.get(), layers.resolve(), Vec::new());
+        for &Definition { name, show, .. } in DEFINITIONS {
+            let (value, wanted) = (show(&next), show(&wanted));
+            if value != show(&before) {
+                tracing::info!(setting = name, value, "a setting has changed");
+            }
+            if value == wanted {
+                loaded.sources.insert(name, layers.source(name));
+            } else {
+                tracing::warn!(setting = name, value, wanted, "a setting needs a restart");
+                waiting.push(format!("{name} stays {value} until a restart makes it {wanted}"));
+            }
+        }
+        loaded.layers = layers;
+        for Follower(follow) in &loaded.followers {
+            follow(&next);
+        }
+        *self.current.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(next);
+        waiting
+    }
+}
+
+impl ServerSettings for SharedSettings {
+    fn list(&self) -> Vec<ServerSetting> {
+        let (loaded, current, default) = (self.loaded(), self.get(), Settings::default());
+        let wanted = loaded.as_ref().map(|loaded| loaded.layers.resolve());
+        let listed = |definition: &Definition| {
+            let (value, default) = ((definition.show)(&current), (definition.show)(&default));
+            let of_program = if value == default { "default" } else { "override" };
+            ServerSetting {
+                name: definition.name,
+                about: definition.about(),
+                source: loaded.as_ref().map_or(of_program, |loaded| loaded.sources[definition.name]),
+                is_reloadable: definition.change == Change::Reload,
+                awaits_restart: wanted.as_ref().is_some_and(|wanted| (definition.show)(wanted) != value),
+                value,
+                default,
+            }
+        };
+        DEFINITIONS.iter().map(listed).collect()
+    }
+
+    fn alter(&self, name: Option<&str>, value: Option<&str>) -> Result<Vec<String>, sql::Error> {
+        let Some(mut loaded) = self.loaded() else {
+            return Err(sql::Error::unsupported("ALTER SYSTEM on a server whose program gives its settings"));
+        };
+        let mut layers = loaded.layers.clone();
+        layers.altered.retain(|assignment| name.is_some_and(|name| name != assignment.definition.name));
+        if let Some(name) = name {
+            let definition = Definition::find(name, &Origin::Statement).map_err(as_sql(SqlState::UNDEFINED_OBJECT))?;
+            if let Some(value) = value {
+                check_alterable(definition, &layers)?;
+                let assignment = Assignment::new(definition, value.as_ref(), Origin::Statement);
+                layers.altered.push(assignment.map_err(as_sql(SqlState::INVALID_PARAMETER_VALUE))?);
+            }
+        }
+        let next = self.next(&layers, loaded.engine).map_err(as_sql(SqlState::INVALID_PARAMETER_VALUE))?;
+        file::write_altered(&next.data, &layers.altered).map_err(as_sql(SqlState::IO_ERROR))?;
+        Ok(self.adopt(&mut loaded, layers, next))
+    }
+
+    fn reload(&self) -> Result<Vec<String>, sql::Error> {
+        Self::reload(self).map_err(as_sql(SqlState::CONFIG_FILE_ERROR))
+    }
+}
+
+fn check_alterable(definition: &Definition, layers: &Layers) -> Result<(), sql::Error> {
+    let name = definition.name;
+    let (problem, hint) = match layers.given_origin(name) {
+        _ if definition.change == Change::Fixed => {
+            (format!("ALTER SYSTEM cannot set {name}"), "start the server with a flag, a variable or a file")
+        }
+        Some(origin) => (
+            format!("{name} is set by {origin}, which overrides ALTER SYSTEM"),
+            "move it to the file of --config, and restart",
+        ),
+        None => return Ok(()),
+    };
+    Err(sql::Error::new(SqlState::CANT_CHANGE_RUNTIME_PARAM, problem).with_hint(hint))
+}
+
+fn as_sql(state: SqlState) -> impl Fn(Error) -> sql::Error {
+    move |error| match error {
+        Error::Wrong { origin: Origin::Statement, problem, hint } => sql::Error::new(state, problem).with_hint(hint),
+        error => sql::Error::new(state, error.to_string()),
+    }
+}

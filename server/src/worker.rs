@@ -1,0 +1,71 @@
+//! Runs a database on a thread of its own, for a client in this process.
+
+use std::path::PathBuf;
+use std::sync::mpsc;
+use std::thread;
+
+use engine::database::DatabaseOptions;
+use engine::storage::Engine;
+use engine_postgres::Embedded;
+use tokio::sync::oneshot;
+
+use crate::directory::{self, Place};
+use crate::failure::Error;
+use crate::host::Host;
+use crate::hub::{Hub, Message, STACK};
+use crate::runtime::real;
+use crate::settings::{Settings, SharedSettings};
+
+/// Tells when and why a database has stopped. It stops when its last hub is gone.
+pub type Stopped = oneshot::Receiver<Result<(), Error>>;
+
+/// Opens the node in a directory, and creates one if the directory is missing or empty.
+pub fn start_node(path: PathBuf) -> Result<(Hub, Stopped), Error> {
+    spawn(move |opened| {
+        let (disk, _lock) = directory::acquire(&path)?;
+        let place = Place { disk, path };
+        let description = if place.is_in_use()? { place.raise_format()? } else { place.create()? };
+        let (hub, messages) = Hub::new(description.id.get(), real::runtime(), settings(&place.path))?;
+        let host = Host::open(&place.disk, &description, None, &hub, messages)?;
+        opened(hub);
+        real::executor()?.block_on(host.run(real::start_job)).map(drop)
+    })
+}
+
+/// Opens a database that a program embeds in place of a node. It serves one client.
+pub fn start_embedded(path: PathBuf) -> Result<(Hub, Stopped), Error> {
+    spawn(move |opened| {
+        let options = DatabaseOptions { time: Some(real::time), clock: Some(real::now), ..DatabaseOptions::default() };
+        let database = engine::Database::open_any(&path, Engine::BitCask, options);
+        let mut database = database.and_then(|database| Embedded::new(database.session())).map_err(Error::Embedded)?;
+        let (hub, mut messages) = Hub::new(1, real::runtime(), settings(&path))?;
+        opened(hub);
+        while let Some(message) = messages.blocking_recv() {
+            if let Message::Request { call, reply: Some(waiter) } = message {
+                // A client that is gone needs no reply.
+                let _ = waiter.reply.send(database.answer(call).map_err(Error::Embedded)?);
+            }
+        }
+        Ok(())
+    })
+}
+
+fn settings(data: &std::path::Path) -> SharedSettings {
+    SharedSettings::new(Settings { data: data.into(), ..Settings::default() })
+}
+
+/// Returns when `serve` has passed its hub on, or has failed.
+fn spawn(serve: impl FnOnce(&dyn Fn(Hub)) -> Result<(), Error> + Send + 'static) -> Result<(Hub, Stopped), Error> {
+    let (opened, opening) = mpsc::channel();
+    let (stopped, stopping) = oneshot::channel();
+    // If a receiver is gone, then so is the client.
+    let run = move || drop(stopped.send(serve(&|hub| drop(opened.send(hub)))));
+    thread::Builder::new().name("node".into()).stack_size(STACK).spawn(run).map_err(Error::Thread)?;
+    match opening.recv() {
+        Ok(hub) => Ok((hub, stopping)),
+        Err(mpsc::RecvError) => match stopping.blocking_recv() {
+            Ok(Err(error)) => Err(error),
+            Ok(Ok(())) | Err(_) => Err(Error::Panicked),
+        },
+    }
+}
