@@ -21,24 +21,35 @@ pub struct Arguments {
     /// The storage engine of the copy
     #[arg(long, value_enum)]
     engine: Choice,
+    /// The size of the pages of a B+ tree, such as 16kB [default: that of the original, or 4kB]
+    #[arg(long, value_name = "SIZE", value_parser = server::settings::parse_page_size)]
+    page_size: Option<usize>,
 }
 
 #[derive(Clone, Copy, ValueEnum)]
-enum Choice {
+pub enum Choice {
     /// All keys are in memory. Writes are fast
     Bitcask,
     /// Data can be larger than memory
     Btree,
 }
 
-pub fn run(Arguments { from, to, engine }: &Arguments) -> anyhow::Result<ExitCode> {
+impl From<Choice> for Engine {
+    fn from(choice: Choice) -> Self {
+        match choice {
+            Choice::Bitcask => Self::BitCask,
+            Choice::Btree => Self::BTree,
+        }
+    }
+}
+
+pub fn run(Arguments { from, to, engine, page_size }: &Arguments) -> anyhow::Result<ExitCode> {
+    if let (Choice::Bitcask, Some(_)) = (engine, page_size) {
+        bail!("--page-size is for the engine btree: bitcask has no pages");
+    }
     let content = directory::content(from)?;
     let Some(store) = content.store() else { bail!("{} has no database", from.display()) };
-    let engine = match engine {
-        Choice::Bitcask => Engine::BitCask,
-        Choice::Btree => Engine::BTree,
-    };
-    let copied = copy::store(from, to, store, Some(engine))?;
+    let copied = copy::store(from, to, store, Some((*engine).into()), *page_size)?;
     for name in content.others() {
         copy::files(from, to, name)?;
     }

@@ -8,7 +8,7 @@ use std::path::Path;
 use anyhow::{Context, bail};
 use commands::Progress;
 use engine::disk::{DeferringDisk, Disk, OsDisk};
-use engine::storage::{AnyStorage, Batch, Engine, Storage};
+use engine::storage::{AnyStorage, BTree, BTreeOptions, Batch, Engine, Storage};
 
 /// The data is copied in batches of about this size.
 const BATCH_BYTES: usize = 1 << 20;
@@ -20,29 +20,55 @@ pub struct Copied {
     _old: AnyStorage<DeferringDisk<OsDisk>>,
 }
 
-/// Creates the directory `to`, and copies the store in the subdirectory `store` of `from` to it, durably. Without an engine,
-/// the copy has that of the original.
-pub fn store(from: &Path, to: &Path, store: &str, engine: Option<Engine>) -> anyhow::Result<Copied> {
-    if to.exists() && fs::read_dir(to).with_context(|| format!("cannot use {}", to.display()))?.next().is_some() {
-        bail!("{} is not empty", to.display());
-    }
+/// Creates the directory `to`, and copies the store in the subdirectory `store` of `from` to it, durably. Without an engine
+/// or a size of pages, the copy has that of the original.
+pub fn store(
+    from: &Path,
+    to: &Path,
+    store: &str,
+    engine: Option<Engine>,
+    page_size: Option<usize>,
+) -> anyhow::Result<Copied> {
+    require_empty(to)?;
     let source = DeferringDisk::dry_run(OsDisk::new(from.into()));
     let Some(old_engine) = Engine::of(&source, store)? else { bail!("{} has no data yet", from.display()) };
     let engine = engine.unwrap_or(old_engine);
     let old = AnyStorage::open(source, store, old_engine)?;
+    let old_page_size = if let AnyStorage::BTree(tree) = &old { Some(tree.page_size()) } else { None };
+    Ok(Copied { new: create(to, store, engine, page_size.or(old_page_size), |new| pairs(&old, new))?, _old: old })
+}
+
+pub fn require_empty(to: &Path) -> anyhow::Result<()> {
+    if to.exists() && fs::read_dir(to).with_context(|| format!("cannot use {}", to.display()))?.next().is_some() {
+        bail!("{} is not empty", to.display());
+    }
+    Ok(())
+}
+
+/// Creates the directory `to` with a store in its subdirectory `store`. `fill` makes the content durable, and closes it.
+pub fn create(
+    to: &Path,
+    store: &str,
+    engine: Engine,
+    page_size: Option<usize>,
+    fill: impl FnOnce(AnyStorage<OsDisk>) -> anyhow::Result<()>,
+) -> anyhow::Result<AnyStorage<OsDisk>> {
     let target = OsDisk::create(to)?;
     // Until it is complete, the copy has another name. So nobody takes a part of it for the whole.
     let unfinished = format!("{store}.new");
-    let mut new = AnyStorage::open(target.clone(), &unfinished, engine)?;
-    pairs(&old, &mut new)?;
-    new.close()?;
-    drop(new);
+    fill(match (engine, page_size) {
+        (Engine::BTree, Some(page_size)) => {
+            let options = BTreeOptions { page_size, ..BTreeOptions::default() };
+            AnyStorage::BTree(BTree::open(target.clone(), &unfinished, options)?)
+        }
+        _ => AnyStorage::open(target.clone(), &unfinished, engine)?,
+    })?;
     fs::rename(to.join(&unfinished), to.join(store)).with_context(|| format!("cannot use {}", to.display()))?;
     target.sync_dir("")?;
-    Ok(Copied { new: AnyStorage::open(target, store, engine)?, _old: old })
+    Ok(AnyStorage::open(target, store, engine)?)
 }
 
-fn pairs(old: &impl Storage, new: &mut impl Storage) -> anyhow::Result<()> {
+fn pairs(old: &impl Storage, mut new: impl Storage) -> anyhow::Result<()> {
     let progress = Progress::new(old.status().keys, "keys", None);
     let (mut batch, mut size) = (Batch::default(), 0);
     for pair in old.scan((Bound::Unbounded, Bound::Unbounded)) {
@@ -56,7 +82,8 @@ fn pairs(old: &impl Storage, new: &mut impl Storage) -> anyhow::Result<()> {
         }
     }
     new.apply(batch)?;
-    Ok(new.flush()?)
+    new.flush()?;
+    Ok(new.close()?)
 }
 
 /// Copies the file or directory `name` from one database to the other, durably. The copies get the permissions of new files.

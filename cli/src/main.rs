@@ -1,10 +1,15 @@
 //! The command line of the database Orrery.
 
+mod backup;
+mod certs;
 mod convert;
 mod copy;
+mod demo;
 mod inspect;
 mod logging;
+mod operate;
 mod rescue;
+mod restore;
 mod serve;
 mod sql;
 
@@ -31,14 +36,31 @@ struct Cli {
     /// Log what happens to standard error; repeat it for more detail. `RUST_LOG` overrides it
     #[arg(short, long, global = true, action = clap::ArgAction::Count)]
     verbose: u8,
+    /// For the nodes of `orrery demo`
+    #[arg(long, global = true, hide = true)]
+    end_with_stdin: bool,
 }
 
 #[derive(Subcommand)]
 enum Command {
     /// Serve a database to PostgreSQL clients, until Ctrl-C
     Serve(serve::Arguments),
-    /// Run SQL on the files of a database, without a server
+    /// Run a cluster of three nodes on this machine, until Ctrl-C
+    Demo(demo::Arguments),
+    /// Run SQL on the files of a database, or on a server
     Sql(sql::Arguments),
+    /// Show the state of a running node, and the members of its cluster
+    Status(operate::StatusArguments),
+    /// Remove a node from its cluster, for good
+    Remove(operate::RemoveArguments),
+    /// Move the lead of a cluster to another node
+    Transfer(operate::TransferArguments),
+    /// Write a consistent copy of a database to a file, also while it runs
+    Backup(backup::Arguments),
+    /// Verify a backup, and make a new node of it
+    Restore(restore::Arguments),
+    /// Make a certificate authority, and a certificate for TLS between clients and nodes
+    Certs(certs::Arguments),
     /// Show what the files of a database consist of, and check them
     Inspect(inspect::Arguments),
     /// Copy a database to another storage engine
@@ -48,12 +70,25 @@ enum Command {
 }
 
 fn main() -> ExitCode {
-    let Cli { command, verbose } = Cli::parse();
+    let Cli { command, verbose, end_with_stdin } = Cli::parse();
     let run = move || {
-        logging::init(verbose)?;
+        // The settings of a server say how it logs.
+        if !matches!(command, Command::Serve(_)) {
+            logging::init(verbose)?;
+        }
+        if end_with_stdin {
+            demo::end_with_stdin()?;
+        }
         match command {
-            Command::Serve(arguments) => serve::run(arguments),
+            Command::Serve(arguments) => serve::run(&arguments, verbose),
+            Command::Demo(arguments) => demo::run(&arguments),
             Command::Sql(arguments) => sql::run(&arguments),
+            Command::Status(arguments) => operate::status(&arguments),
+            Command::Remove(arguments) => operate::remove(&arguments),
+            Command::Transfer(arguments) => operate::transfer(&arguments),
+            Command::Backup(arguments) => backup::run(&arguments),
+            Command::Restore(arguments) => restore::run(&arguments),
+            Command::Certs(arguments) => certs::run(&arguments),
             Command::Inspect(arguments) => inspect::run(&arguments),
             Command::Convert(arguments) => convert::run(&arguments),
             Command::Rescue(arguments) => rescue::run(&arguments),

@@ -24,7 +24,7 @@ pub fn run(Arguments { from, to }: &Arguments) -> anyhow::Result<ExitCode> {
     if !from.join(STORE).is_dir() {
         bail!("{} has no store of a node", from.display());
     }
-    let copied = copy::store(from, to, STORE, None)?;
+    let copied = copy::store(from, to, STORE, None, None)?;
     let Rescued { stored, applied, logged, time, .. } = directory::rescue(from, to, copied.new)?;
     let out = &mut io::stdout();
     writeln!(

@@ -1,27 +1,33 @@
 //! `orrery sql`
 
+mod describe;
 mod input;
+mod remote;
 mod shell;
 mod table;
 
 use std::fs::File;
 use std::io::{self, BufReader, IsTerminal, Write};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-use anyhow::Context;
+use anyhow::{Context, bail};
 use clap::Args;
-use server::Local;
+use server::{Event, Local};
 
 use input::Input;
+use remote::Remote;
+use remote::url::{self, Url};
 use shell::Shell;
 use table::Style;
 
 #[derive(Args)]
 #[command(after_help = "Exit codes: 0 success, 1 a command has failed, 2 usage, 3 a statement of a script has failed.")]
 pub struct Arguments {
-    /// The directory of a database: of a node, or of a program that embeds one. It is created if it is missing
-    directory: PathBuf,
+    /// The directory of a database: of a node, or of a program that embeds one. It is created if it is missing.
+    /// Or the URL of a server, such as `postgres://ann@127.0.0.1:5433`
+    #[arg(value_name = "DIRECTORY|URL")]
+    target: PathBuf,
     /// Run the statements of a file
     #[arg(short, long, value_name = "FILE", conflicts_with = "command")]
     file: Option<PathBuf>,
@@ -61,23 +67,28 @@ const COMMAND_FAILED: u8 = 1;
 const SCRIPT_FAILED: u8 = 3;
 
 pub fn run(arguments: &Arguments) -> anyhow::Result<ExitCode> {
+    // Not locked, because the prompt for a password reads it too.
+    let stdin = || BufReader::new(io::stdin());
     let mut input = match &arguments.file {
         Some(path) if path.as_os_str() != "-" => {
             let file = File::open(path).with_context(|| format!("cannot read {}", path.display()))?;
             Input::new(BufReader::new(file), Some(path.display().to_string()))
         }
-        _ if arguments.command.is_some() => Input::new(io::stdin().lock(), None),
+        _ if arguments.command.is_some() => Input::new(stdin(), None),
         None if io::stdin().is_terminal() => Input::terminal()?,
-        _ => Input::new(io::stdin().lock(), Some("<stdin>".into())),
+        _ => Input::new(stdin(), Some("<stdin>".into())),
     };
-    let database = Local::open(&arguments.directory)?;
+    let database = open(&arguments.target)?;
     let output = io::BufWriter::new(io::stdout().lock());
-    let mut shell =
-        Shell { database, style: arguments.layout.style(), stops_on_error: arguments.stop_on_error, output };
+    let mut shell = Shell {
+        database,
+        style: arguments.layout.style(),
+        stops_on_error: arguments.stop_on_error,
+        shows_time: false,
+        output,
+    };
     let result = match &arguments.command {
-        Some(command) => {
-            shell.query(command.as_bytes(), &mut input).map(|succeeded| if succeeded { 0 } else { COMMAND_FAILED })
-        }
+        Some(command) => shell.command(command, &mut input).map(|succeeded| if succeeded { 0 } else { COMMAND_FAILED }),
         None => shell.script(&mut input).map(|succeeded| if succeeded { 0 } else { SCRIPT_FAILED }),
     };
     let result = result.and_then(|code| Ok(shell.output.flush().map(|()| code)?));
@@ -85,6 +96,50 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<ExitCode> {
         // The reader has closed the pipe, as `head` does. That is no error.
         Err(error) if is_broken_pipe(&error) => Ok(ExitCode::SUCCESS),
         result => result.map(ExitCode::from),
+    }
+}
+
+fn open(target: &Path) -> anyhow::Result<Box<dyn Database>> {
+    let text = target.to_string_lossy();
+    if let Some(rest) = url::after_scheme(&text) {
+        let url = Url::parse(rest, |name| std::env::var(name).ok()).context("cannot use the URL")?;
+        return Ok(Box::new(Remote::connect(url)?));
+    }
+    // A mistyped URL must not become a new directory, with the password in its name.
+    if let Some((scheme, _)) = text.split_once("://").filter(|_| !target.exists()) {
+        bail!("a URL begins with postgres:// or postgresql://, and not with {scheme}://");
+    }
+    Ok(Box::new(Local::open(target)?))
+}
+
+/// A session on the files of a database, or on a server. [`Local`] explains the methods.
+trait Database {
+    fn in_transaction(&self) -> bool;
+    fn query(&mut self, sql: &[u8]) -> anyhow::Result<()>;
+    fn copy(&mut self, data: &[u8]) -> anyhow::Result<()>;
+    fn end_copy(&mut self) -> anyhow::Result<()>;
+    fn event(&mut self) -> anyhow::Result<Option<Event>>;
+}
+
+impl Database for Local {
+    fn in_transaction(&self) -> bool {
+        self.in_transaction()
+    }
+
+    fn query(&mut self, sql: &[u8]) -> anyhow::Result<()> {
+        Ok(self.query(sql)?)
+    }
+
+    fn copy(&mut self, data: &[u8]) -> anyhow::Result<()> {
+        Ok(self.copy(data)?)
+    }
+
+    fn end_copy(&mut self) -> anyhow::Result<()> {
+        Ok(self.end_copy()?)
+    }
+
+    fn event(&mut self) -> anyhow::Result<Option<Event>> {
+        Ok(self.event()?)
     }
 }
 

@@ -1,17 +1,29 @@
 //! Runs the statements of commands, scripts and people, and prints what comes of them.
 
 use std::io::{self, Write};
+use std::time::Instant;
 
-use server::{Diagnostic, Event, Local, script};
+use server::{Diagnostic, Event, script};
 
+use super::Database;
+use super::describe::{self, Description};
 use super::input::{Input, Item};
 use super::table::Style;
 use crate::complain;
 
+const HELP: &str = r"\d                  list the tables, views and sequences
+\d NAME             describe a table, view, sequence or index
+\dt                 list the tables
+\timing [on|off]    show how long each statement takes
+\set ON_ERROR_STOP  end a script at its first error
+\?                  show this help
+\q                  leave";
+
 pub struct Shell<W: Write> {
-    pub database: Local,
+    pub database: Box<dyn Database>,
     pub style: Style,
     pub stops_on_error: bool,
+    pub shows_time: bool,
     pub output: W,
 }
 
@@ -20,7 +32,10 @@ impl<W: Write> Shell<W> {
     pub fn script(&mut self, input: &mut Input) -> anyhow::Result<bool> {
         if input.is_terminal() {
             let version = env!("CARGO_PKG_VERSION");
-            writeln!(self.output, "Orrery {version}: end each statement with a semicolon, and leave with \\q")?;
+            writeln!(
+                self.output,
+                "Orrery {version}: end each statement with a semicolon; \\? shows help, and \\q leaves"
+            )?;
         }
         let mut has_failed = false;
         loop {
@@ -39,9 +54,26 @@ impl<W: Write> Shell<W> {
         }
     }
 
-    /// Runs a command of psql. Returns whether it is known.
-    fn backslash(&mut self, line: &str, input: &Input) -> io::Result<bool> {
+    /// Runs statements, or one command of psql. Returns whether it has succeeded.
+    pub fn command(&mut self, text: &str, input: &mut Input) -> anyhow::Result<bool> {
+        match text.trim() {
+            line if line.starts_with('\\') => self.backslash(line, input),
+            _ => self.query(text.as_bytes(), input),
+        }
+    }
+
+    /// Runs a command of psql. Returns whether it has succeeded.
+    fn backslash(&mut self, line: &str, input: &Input) -> anyhow::Result<bool> {
+        // People end these as they end statements.
+        let line = line.trim_end_matches(';');
         match line.to_ascii_lowercase().split_whitespace().collect::<Vec<_>>()[..] {
+            ["\\?"] => writeln!(self.output, "{HELP}")?,
+            ["\\d"] => return self.describe(|database| describe::list(database, describe::RELATIONS), input),
+            // To psql, \dT is another command.
+            _ if line == "\\dt" => return self.describe(|database| describe::list(database, describe::TABLES), input),
+            ["\\d", ..] => return self.describe(|database| describe::relation(database, line[2..].trim()), input),
+            ["\\timing"] => self.show_time(!self.shows_time)?,
+            ["\\timing", value @ ("on" | "off")] => self.show_time(value == "on")?,
             // Dumps use them to forbid commands that this shell does not have.
             ["\\restrict" | "\\unrestrict", _] => {}
             ["\\set", "on_error_stop"] | ["\\set", "on_error_stop", "on" | "true" | "yes" | "1"] => {
@@ -51,7 +83,7 @@ impl<W: Write> Shell<W> {
                 self.stops_on_error = false;
             }
             _ => {
-                let hint = "HINT:  use psql with `orrery serve`";
+                let hint = "HINT:  \\? lists the commands; psql has more";
                 self.complain(input, &format!("ERROR:  the command {line} is not supported\n{hint}"))?;
                 return Ok(false);
             }
@@ -59,9 +91,27 @@ impl<W: Write> Shell<W> {
         Ok(true)
     }
 
+    fn show_time(&mut self, shows_time: bool) -> io::Result<()> {
+        self.shows_time = shows_time;
+        writeln!(self.output, "Timing is {}.", if shows_time { "on" } else { "off" })
+    }
+
+    fn describe(
+        &mut self,
+        read: impl FnOnce(&mut dyn Database) -> Result<Description, describe::Error>,
+        input: &Input,
+    ) -> anyhow::Result<bool> {
+        match read(&mut *self.database) {
+            Ok(description) => Ok(self.style.describe(&description, &mut self.output).map(|()| true)?),
+            Err(describe::Error::Lost(error)) => Err(error),
+            Err(error) => Ok(self.complain(input, &format!("ERROR:  {error}")).map(|()| false)?),
+        }
+    }
+
     /// Runs the statements of one text, up to the first one that fails. They are one transaction, unless they begin or
     /// end one themselves. Returns whether all have succeeded.
-    pub fn query(&mut self, sql: &[u8], input: &mut Input) -> anyhow::Result<bool> {
+    fn query(&mut self, sql: &[u8], input: &mut Input) -> anyhow::Result<bool> {
+        let start = Instant::now();
         self.database.query(sql)?;
         let sql = String::from_utf8_lossy(sql);
         let (mut columns, mut rows) = (None, Vec::new());
@@ -93,6 +143,9 @@ impl<W: Write> Shell<W> {
                 Event::CopyOut => copies_out = true,
                 Event::Data(data) => self.output.write_all(&data)?,
             }
+        }
+        if self.shows_time {
+            writeln!(self.output, "Time: {:.3} ms", start.elapsed().as_secs_f64() * 1e3)?;
         }
         // The data of a COPY that was refused must not run as statements.
         if !has_read && input.is_script() && script::takes_data(&sql) {

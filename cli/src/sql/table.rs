@@ -5,6 +5,8 @@ use std::io::{self, Write};
 use engine::sql::types::{Column, DataType};
 use unicode_width::UnicodeWidthStr;
 
+use super::describe::Description;
+
 #[derive(Clone, Copy)]
 pub struct Style {
     pub aligned: bool,
@@ -14,23 +16,47 @@ pub struct Style {
 
 impl Style {
     pub fn print(self, columns: &[Column], rows: &[Vec<String>], output: &mut impl Write) -> io::Result<()> {
+        self.print_between(None, columns, rows, None, output)
+    }
+
+    pub fn describe(self, description: &Description, output: &mut impl Write) -> io::Result<()> {
+        let Description { title, columns, rows, footer } = description;
+        let columns: Vec<_> = columns.iter().map(|&name| Column { name: name.into(), datatype: None }).collect();
+        self.print_between(Some(title), &columns, rows, footer.as_deref(), output)
+    }
+
+    fn print_between(
+        self,
+        title: Option<&str>,
+        columns: &[Column],
+        rows: &[Vec<String>],
+        footer: Option<&[String]>,
+        output: &mut impl Write,
+    ) -> io::Result<()> {
         let names: Vec<String> = columns.iter().map(|column| column.name.clone()).collect();
+        let title = title.filter(|_| !self.rows_only);
         if self.aligned {
-            self.print_aligned(&names, columns, rows, output)?;
+            self.print_aligned(title, &names, columns, rows, output)?;
         } else {
+            if let Some(title) = title {
+                writeln!(output, "{title}")?;
+            }
             let names = (!self.rows_only).then_some(&names);
             for row in names.into_iter().chain(rows) {
                 writeln!(output, "{}", row.join("|"))?;
             }
         }
-        if !self.rows_only {
-            writeln!(output, "({} row{})", rows.len(), if rows.len() == 1 { "" } else { "s" })?;
+        match footer {
+            _ if self.rows_only => {}
+            Some(lines) => lines.iter().try_for_each(|line| writeln!(output, "{line}"))?,
+            None => writeln!(output, "({} row{})", rows.len(), if rows.len() == 1 { "" } else { "s" })?,
         }
         if self.aligned { writeln!(output) } else { Ok(()) }
     }
 
     fn print_aligned(
         self,
+        title: Option<&str>,
         names: &[String],
         columns: &[Column],
         rows: &[Vec<String>],
@@ -42,6 +68,10 @@ impl Style {
             for (width, value) in widths.iter_mut().zip(row) {
                 *width = value.split('\n').map(self::width).fold(*width, usize::max);
             }
+        }
+        if let Some(title) = title {
+            let all = widths.iter().map(|width| width + 3).sum::<usize>();
+            writeln!(output, "{}{title}", " ".repeat(all.saturating_sub(1 + width(title)) / 2))?;
         }
         if !self.rows_only {
             let centered = names.iter().zip(&widths).map(|(name, all)| {

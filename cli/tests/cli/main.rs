@@ -1,7 +1,15 @@
 //! Tests of the program `orrery`, which they run as a process.
 
+mod backups;
+mod cluster;
+mod demo;
+mod deploying;
 mod files;
+mod monitoring;
+mod nodes;
 mod outdated;
+mod remote;
 mod serving;
+mod settings;
 mod sql;
 mod support;

@@ -67,11 +67,7 @@ fn what_keeps_a_server_from_starting_is_said() {
         (at("data"), "127.0.0.1:0", "is in use by another process"),
         (at("embedded"), "127.0.0.1:0", "holds a database that a program embeds"),
         (at("new"), &taken, "Address already in use"),
-        (
-            at("new"),
-            "0.0.0.0:0",
-            "without passwords and encryption, the server accepts connections from this machine only",
-        ),
+        (at("new"), "0.0.0.0:0", "without passwords, the server accepts connections from this machine only"),
     ] {
         let output = run(orrery().args(["serve", "--data", &data, "--listen", listen]), "");
         let errors = String::from_utf8(output.stderr).unwrap();
@@ -102,7 +98,17 @@ fn results_look_like_those_of_psql() {
         COPY t TO STDOUT;
         PREPARE p (int) AS SELECT i FROM t WHERE i = $1; EXECUTE p (7);
         DECLARE c CURSOR WITH HOLD FOR SELECT i FROM t; MOVE c; FETCH 2 c;
-        DROP TABLE t;
+        CREATE TABLE u (id SERIAL PRIMARY KEY, i INT NOT NULL REFERENCES t CHECK (i > 0), s VARCHAR(9) UNIQUE DEFAULT 'x');
+        CREATE INDEX lowered ON u (lower(s)) WHERE i > 1;
+        CREATE VIEW v AS SELECT i FROM t;
+        CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NEW; END';
+        CREATE TRIGGER g BEFORE INSERT ON u FOR EACH ROW EXECUTE FUNCTION f();
+        \\d
+        \\dt
+        \\d t
+        \\d public.U
+        \\d v
+        DROP VIEW v; DROP TABLE u, t; DROP FUNCTION f;
     ";
     let file = place.path().join("script.sql");
     fs::write(&file, script).unwrap();
@@ -137,6 +143,8 @@ fn stored_directories_open() {
         ("node-2", "bitcask"),
         ("node-3", "bitcask"),
         ("node-3-btree", "btree"),
+        // The second node of a cluster, after the removal of the first.
+        ("node-4", "bitcask"),
     ];
     for (name, engine) in samples {
         let place = tempfile::tempdir().unwrap();

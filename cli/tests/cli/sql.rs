@@ -1,12 +1,13 @@
 //! `orrery sql`: its results, errors and exit codes.
 
+use std::ffi::OsStr;
 use std::fs;
 
 use crate::support::{orrery, run, text};
 
 /// Runs `orrery sql DIR`, and returns its output, its errors and its exit code.
-fn sql(directory: &std::path::Path, arguments: &[&str], input: &str) -> (String, String, i32) {
-    let output = run(orrery().arg("sql").arg(directory).args(arguments), input);
+pub fn sql(target: impl AsRef<OsStr>, arguments: &[&str], input: &str) -> (String, String, i32) {
+    let output = run(orrery().arg("sql").arg(target).args(arguments), input);
     let read = |bytes| String::from_utf8(bytes).unwrap();
     (read(output.stdout), read(output.stderr), output.status.code().unwrap())
 }
@@ -60,13 +61,45 @@ fn a_dump_goes_on_after_errors_until_it_says_otherwise() {
     let script = b"-- a dump\n\\restrict key\nSET client_encoding = 'LATIN1'; CREATE TABLE t (s TEXT);
         COPY missing FROM stdin;\nDROP TABLE t;\n\\.
         COPY t FROM stdin;\nit's \xe4;\n\\.
-        \\dt
+        \\connect other
         SELECT s, '\xf6' FROM t;
         \\set ON_ERROR_STOP on
         SELECT 1 / 0; SELECT 2;";
     let file = place.path().join("dump.sql");
     fs::write(&file, script).unwrap();
-    let (output, errors, code) = sql(&place.path().join("data"), &["-f", file.to_str().unwrap()], "");
+    let (output, errors, code) = sql(place.path().join("data"), &["-f", file.to_str().unwrap()], "");
     assert_eq!((&output[..], code), ("SET\nCREATE TABLE\nCOPY 1\nit's ä;|ö\n", 3), "{errors}");
     assert_eq!(errors.matches("ERROR").count(), 3, "{errors}");
+}
+
+#[test]
+fn commands_describe_tables_and_show_times() {
+    let place = tempfile::tempdir().unwrap();
+    let create = r#"CREATE TABLE "it's" (id SERIAL PRIMARY KEY, up INT REFERENCES "it's" CHECK (up > 0))"#;
+    assert_eq!(sql(place.path(), &["-c", create], "").2, 0);
+    let command = |line| sql(place.path(), &["-A", "-c", line], "");
+    assert_eq!(command("\\dt").0, "List of relations\nSchema|Name|Type|Owner\npublic|it's|table|orrery\n(1 row)\n");
+    assert!(command("\\d").0.ends_with("public|it's_id_seq|sequence|orrery\n(2 rows)\n"));
+    let wanted = r#"Table "public.it's"
+Column|Type|Collation|Nullable|Default
+id|integer||not null|nextval('"it''s_id_seq"'::regclass)
+up|integer|||
+Indexes:
+    "it's_pkey" PRIMARY KEY, btree (id)
+Check constraints:
+    "it's_up_check" CHECK (up > 0)
+Foreign-key constraints:
+    "it's_up_fkey" FOREIGN KEY (up) REFERENCES "it's"(id)
+Referenced by:
+    TABLE ""it's"" CONSTRAINT "it's_up_fkey" FOREIGN KEY (up) REFERENCES "it's"(id)
+"#;
+    assert_eq!(command(r#"\d "it's";"#), (wanted.into(), String::new(), 0));
+    assert!(command(r#"\d "it's_id_seq""#).0.ends_with("integer|1|1|2147483647|1|no|1\n"));
+    assert!(command(r#"\d "it's_pkey""#).0.contains("id|integer\nCREATE UNIQUE INDEX"));
+    assert_eq!(command("\\d other"), (String::new(), "ERROR:  there is no relation other\n".into(), 1));
+    assert!(command("\\?").0.contains("\\timing"));
+
+    let (output, ..) = sql(place.path(), &[], "\\timing\nSELECT 1;\n\\timing off\nSELECT 2;");
+    let shape = output.replace(|c: char| c.is_ascii_digit(), "");
+    assert_eq!(shape, "Timing is on.\n\nTime: . ms\nTiming is off.\n\n");
 }

@@ -40,6 +40,10 @@ impl Served {
         Self { process, port: port.unwrap_or_else(|| panic!("the server is not ready: {ready:?}")) }
     }
 
+    pub fn url(&self) -> String {
+        format!("postgres://orrery@127.0.0.1:{}", self.port)
+    }
+
     /// Ends the process at once, as `kill -9` does.
     pub fn kill(&mut self) {
         self.process.kill().unwrap();

@@ -1,0 +1,108 @@
+//! `orrery backup`
+
+use std::fs::File;
+use std::io::{self, BufReader, BufWriter, Read, Write};
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+
+use anyhow::{Context, bail, ensure};
+use clap::Args;
+use commands::Progress;
+use engine::node::{BackupHeader, BackupReader, RestoreError};
+use server::directory::{self, Content};
+
+use crate::complain;
+use crate::operate::Target;
+
+#[derive(Args)]
+#[command(after_help = "The node may be running or stopped. `orrery restore` makes a new node of the file.")]
+pub struct Arguments {
+    #[command(flatten)]
+    target: Target,
+    /// The file to write. An older backup there is replaced once the new one is complete
+    file: PathBuf,
+    /// If the node reaches no quorum, take what it has, although acknowledged commits may be missing
+    #[arg(long)]
+    allow_stale: bool,
+}
+
+pub fn run(Arguments { target, file, allow_stale }: &Arguments) -> anyhow::Result<ExitCode> {
+    let unwritable = || format!("cannot write {}", file.display());
+    let place = place(file).with_context(unwritable)?;
+    let folder = place.parent().context("it is no file").with_context(unwritable)?;
+    // Only its owner can read this file. It is removed unless it gets its name.
+    let new = tempfile::Builder::new().prefix(".orrery-backup-").tempfile_in(folder).with_context(unwritable)?;
+    let mut output = BufWriter::new(new.as_file());
+    let header = copy(source(target, *allow_stale)?, &mut output)?;
+    output.into_inner().map_err(io::IntoInnerError::into_error).and_then(File::sync_all).with_context(unwritable)?;
+    new.persist(&place).with_context(unwritable)?;
+    File::open(folder).and_then(|folder| folder.sync_all()).with_context(unwritable)?;
+    report(file, header)
+}
+
+/// The path of the file after all symbolic links. A file that is there already must be a backup.
+fn place(file: &Path) -> anyhow::Result<PathBuf> {
+    if !file.exists() {
+        return Ok(std::path::absolute(file)?);
+    }
+    let metadata = file.metadata()?;
+    ensure!(metadata.is_file(), "it is no regular file");
+    if metadata.len() > 0 && matches!(BackupReader::new(File::open(file)?), Err(RestoreError::Foreign)) {
+        bail!("it exists, and is no backup: remove it, or choose another name");
+    }
+    Ok(file.canonicalize()?)
+}
+
+fn source(target: &Target, allows_stale: bool) -> anyhow::Result<Box<dyn Read>> {
+    if let Some(path) = target.directory() {
+        match directory::content(path)? {
+            Content::Node => {}
+            Content::Nothing => bail!("{} has no database", path.display()),
+            Content::Embedded => {
+                bail!("{} holds a database that a program embeds: stop that, and copy it", path.display())
+            }
+        }
+        match server::backup_of_stopped(path, allows_stale) {
+            Err(server::Error::Directory(directory::Error::InUse(_))) => {}
+            stopped => return Ok(Box::new(stopped?)),
+        }
+    }
+    Ok(Box::new(target.connect()?.backup(allows_stale)?))
+}
+
+/// Copies a backup, and verifies it on the way.
+fn copy(input: impl Read, output: impl Write) -> anyhow::Result<BackupHeader> {
+    let copy = || {
+        let reader = BackupReader::new(Tee { input: BufReader::new(input), output })?;
+        let header = reader.header();
+        let progress = Progress::new(header.keys, "keys", None);
+        reader.verify(|keys| progress.advance(keys)).map(|()| header)
+    };
+    copy().context("the backup has failed")
+}
+
+/// Says what the backup in a file or directory has.
+pub fn report(path: &Path, header: BackupHeader) -> anyhow::Result<ExitCode> {
+    let time = i64::try_from(header.time).ok().filter(|&time| time > 0);
+    let time = time.and_then(|time| jiff::Timestamp::from_millisecond(time).ok());
+    let last = time.map(|time| format!("; its last commit is of {time}")).unwrap_or_default();
+    writeln!(io::stdout(), "{} has the database at position {}{last}", path.display(), header.position)?;
+    if !header.is_current {
+        complain("warning: no quorum has confirmed this backup, so commits from before it may be missing");
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+/// Writes all that is read from it.
+struct Tee<R, W> {
+    input: R,
+    output: W,
+}
+
+impl<R: Read, W: Write> Read for Tee<R, W> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let length = self.input.read(buffer)?;
+        let written = self.output.write_all(&buffer[..length]);
+        written.map(|()| length).map_err(|error| io::Error::other(format!("cannot write the file: {error}")))
+    }
+}

@@ -1,0 +1,74 @@
+//! `orrery restore`
+
+use std::fs::{self, File};
+use std::io::{BufReader, Read};
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+
+use anyhow::Context;
+use clap::Args;
+use commands::Progress;
+use engine::node::BackupReader;
+use engine::storage::Engine;
+use server::directory::{self, STORE};
+
+use crate::convert::Choice;
+use crate::{backup, complain, copy};
+
+#[derive(Args)]
+#[command(after_help = "The new node is the only member of a new cluster. Other nodes can join it.")]
+pub struct Arguments {
+    /// A file that `orrery backup` has written
+    file: PathBuf,
+    /// The directory of the new node. It must be empty or missing
+    #[arg(value_name = "NEW-DIRECTORY", required_unless_present = "check")]
+    to: Option<PathBuf>,
+    /// Only verify the file
+    #[arg(long, conflicts_with_all = ["to", "engine"])]
+    check: bool,
+    /// The storage engine of the new node
+    #[arg(long, value_enum, default_value = "btree")]
+    engine: Choice,
+}
+
+pub fn run(Arguments { file, to, engine, .. }: &Arguments) -> anyhow::Result<ExitCode> {
+    let unusable = || format!("cannot restore {}", file.display());
+    let reader = BackupReader::new(BufReader::new(File::open(file).with_context(unusable)?)).with_context(unusable)?;
+    let header = reader.header();
+    let progress = Progress::new(header.keys, "keys", None);
+    match to {
+        None => reader.verify(|keys| progress.advance(keys)).with_context(unusable)?,
+        Some(to) => {
+            copy::require_empty(to)?;
+            let existed = to.exists();
+            let restored = restore(reader, to, (*engine).into(), &progress);
+            if restored.is_err()
+                && let Err(error) = clear(to, existed)
+            {
+                complain(&format!("warning: cannot remove what is in {}: {error}", to.display()));
+            }
+            restored.with_context(unusable)?;
+        }
+    }
+    drop(progress);
+    backup::report(to.as_ref().unwrap_or(file), header)
+}
+
+fn restore(reader: BackupReader<impl Read>, to: &Path, engine: Engine, progress: &Progress) -> anyhow::Result<()> {
+    let store = copy::create(to, STORE, engine, None, |store| Ok(reader.load(store, |keys| progress.advance(keys))?))?;
+    // There is no log, so the node has just what its store has.
+    directory::rescue(to, to, store)?;
+    Ok(())
+}
+
+/// Leaves the directory as it was: empty, or missing.
+fn clear(directory: &Path, existed: bool) -> std::io::Result<()> {
+    if !existed {
+        return if directory.exists() { fs::remove_dir_all(directory) } else { Ok(()) };
+    }
+    for entry in fs::read_dir(directory)? {
+        let path = entry?.path();
+        if path.is_dir() { fs::remove_dir_all(path) } else { fs::remove_file(path) }?;
+    }
+    Ok(())
+}

@@ -1,0 +1,159 @@
+//! The settings of `orrery serve`: that they reach the server, and how they change while it runs.
+
+use std::fs;
+use std::io::{BufRead, BufReader};
+use std::path::Path;
+use std::process::{Child, Command, Stdio};
+
+use tokio_postgres::error::SqlState;
+use tokio_postgres::{Client, NoTls};
+
+use crate::support::{orrery, run, text};
+
+struct Server {
+    process: Child,
+    client: Client,
+}
+
+/// It runs in `place`, with the directory `d`.
+fn serve(place: &Path, flags: &str) -> Command {
+    let mut command = orrery();
+    command.current_dir(place).args(["serve", "--listen", "127.0.0.1:0"]).args(flags.split_whitespace());
+    command.env("ORRERY_DATA", "d");
+    command
+}
+
+fn refusal(place: &Path, flags: &str) -> String {
+    let output = run(&mut serve(place, flags), "");
+    assert!(!output.status.success());
+    String::from_utf8(output.stderr).unwrap()
+}
+
+impl Server {
+    async fn start(place: &Path, flags: &str) -> Self {
+        let mut process = serve(place, flags).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+        let ready = BufReader::new(process.stdout.take().unwrap()).lines().next().expect("it starts").unwrap();
+        let settings = format!("host=127.0.0.1 port={} user=orrery", ready.rsplit(' ').next().unwrap());
+        let (client, connection) = tokio_postgres::connect(&settings, NoTls).await.unwrap();
+        tokio::spawn(connection);
+        Self { process, client }
+    }
+
+    async fn run(&self, sql: &str) -> Result<(), SqlState> {
+        self.client.batch_execute(sql).await.map_err(|error| error.code().unwrap().clone())
+    }
+
+    async fn value(&self, sql: &str) -> String {
+        self.client.query_one(sql, &[]).await.unwrap().get(0)
+    }
+
+    /// Sends SIGHUP, and waits until the log has these words.
+    fn hang_up(&mut self, words: &str) {
+        assert!(Command::new("kill").args(["-HUP", &self.process.id().to_string()]).status().unwrap().success());
+        let mut log = BufReader::new(self.process.stderr.as_mut().unwrap()).lines();
+        assert!(log.any(|line| line.unwrap().contains(words)), "{words}");
+    }
+}
+
+impl Drop for Server {
+    fn drop(&mut self) {
+        let _ = self.process.kill();
+        let _ = self.process.wait();
+    }
+}
+
+#[tokio::test]
+async fn alter_system_outlives_a_kill() {
+    let place = tempfile::tempdir().unwrap();
+    let server = Server::start(place.path(), "--flush-entries 7").await;
+    server.client.execute("ALTER SYSTEM SET max_connections = 50", &[]).await.unwrap();
+    server.run("ALTER SYSTEM SET pool_size TO '8MB'").await.unwrap();
+    assert_eq!(server.value("SHOW max_connections").await, "50");
+    assert_eq!(
+        server.value("SELECT name || ' ' || setting FROM pg_settings WHERE pending_restart").await,
+        "pool_size 64MB"
+    );
+    for (sql, state) in [
+        ("ALTER SYSTEM SET pool_sise = 1", SqlState::UNDEFINED_OBJECT),
+        ("ALTER SYSTEM SET pool_size = 'much'", SqlState::INVALID_PARAMETER_VALUE),
+        ("ALTER SYSTEM SET require_tls = on", SqlState::INVALID_PARAMETER_VALUE),
+        ("ALTER SYSTEM SET sync = off", SqlState::CANT_CHANGE_RUNTIME_PARAM),
+        ("ALTER SYSTEM SET flush_entries = 8", SqlState::CANT_CHANGE_RUNTIME_PARAM),
+        ("SET max_connections = 8", SqlState::CANT_CHANGE_RUNTIME_PARAM),
+        ("ALTER SYSTEM SET work_mem = '1MB'", SqlState::FEATURE_NOT_SUPPORTED),
+        ("SELECT 1; ALTER SYSTEM RESET ALL", SqlState::ACTIVE_SQL_TRANSACTION),
+        ("DO 'BEGIN EXECUTE ''ALTER SYSTEM RESET ALL''; END'", SqlState::ACTIVE_SQL_TRANSACTION),
+    ] {
+        assert_eq!(server.run(sql).await, Err(state), "{sql}");
+    }
+    server.run("BEGIN").await.unwrap();
+    assert_eq!(server.run("ALTER SYSTEM RESET ALL").await, Err(SqlState::ACTIVE_SQL_TRANSACTION));
+    server.run("ROLLBACK; CREATE ROLE ann; SET ROLE ann").await.unwrap();
+    for sql in ["ALTER SYSTEM RESET ALL", "SELECT pg_reload_conf()"] {
+        assert_eq!(server.run(sql).await, Err(SqlState::INSUFFICIENT_PRIVILEGE), "{sql}");
+    }
+    drop(server);
+
+    let server = Server::start(place.path(), "").await;
+    let both = "SELECT current_setting('pool_size') || ' ' || current_setting('max_connections')";
+    assert_eq!(server.value(both).await, "8MB 50");
+    server.run("ALTER SYSTEM RESET ALL").await.unwrap();
+    assert_eq!(server.value("SHOW max_connections").await, "1000");
+}
+
+#[tokio::test]
+async fn a_hangup_reads_the_file_again() {
+    let place = tempfile::tempdir().unwrap();
+    let write = |text: &str| fs::write(place.path().join("o.toml"), text).unwrap();
+    write("max_connections = 10");
+    let mut server = Server::start(place.path(), "--config o.toml").await;
+    write("max_connections = 20\nretention = 500");
+    server.hang_up("needs a restart");
+    // It waits for the reload that has written to the log.
+    assert_eq!(server.value("SELECT setting FROM pg_settings WHERE name = 'max_connections'").await, "20");
+    write("max_connections = 30\nretension = 500");
+    server.hang_up("o.toml:2: there is no setting");
+    assert_eq!(server.run("SELECT pg_reload_conf()").await, Err(SqlState::CONFIG_FILE_ERROR));
+    assert_eq!(server.value("SHOW max_connections").await, "20");
+    write("max_connections = 40");
+    server.run("SELECT pg_reload_conf()").await.unwrap();
+    assert_eq!(server.value("SHOW max_connections").await, "40");
+}
+
+#[tokio::test]
+async fn a_directory_keeps_its_engine_and_pages_until_it_is_converted() {
+    let place = tempfile::tempdir().unwrap();
+    let place = place.path();
+    Server::start(place, "--engine bitcask --sync off").await.run("CREATE TABLE t AS SELECT 'kept'").await.unwrap();
+    assert!(refusal(place, "--engine btree").contains("`orrery convert DIRECTORY NEW-DIRECTORY --engine btree`"));
+    assert!(refusal(place, "--pool-size 1GB").contains("pool_size is for the engine btree"));
+    text(&run(orrery().current_dir(place).args("convert d e --engine btree --page-size 16kB".split(' ')), ""));
+    assert!(refusal(place, "--data e --page-size 8kB").contains("the directory has pages of 16kB"));
+    for flags in ["--data e --page-size 16kB --sync data", "--data e"] {
+        assert_eq!(Server::start(place, flags).await.value("TABLE t").await, "kept");
+    }
+}
+
+#[tokio::test]
+async fn the_retention_bounds_the_past() {
+    let place = tempfile::tempdir().unwrap();
+    let server = Server::start(place.path(), "--retention 10 --sync off").await;
+    server.run("CREATE TABLE t (n int)").await.unwrap();
+    // The default would need 200,000 commits.
+    for _ in 0..5_000 {
+        server.run("INSERT INTO t VALUES (1)").await.unwrap();
+        if server.run("SELECT * FROM pg_database AS OF SYSTEM TIME 2").await == Err(SqlState::SNAPSHOT_TOO_OLD) {
+            return;
+        }
+    }
+    panic!("the past is still there");
+}
+
+#[test]
+fn the_shell_shows_notifications_and_has_no_settings_of_a_server() {
+    let place = tempfile::tempdir().unwrap();
+    let script = "LISTEN c; NOTIFY c, 'hi';\nALTER SYSTEM RESET ALL;";
+    let said = String::from_utf8(run(orrery().arg("sql").arg(place.path()), script).stderr).unwrap();
+    assert!(said.contains(r#"NOTIFICATION:  "hi" on the channel "c""#), "{said}");
+    assert!(said.contains("ALTER SYSTEM without a server is not supported"), "{said}");
+}
