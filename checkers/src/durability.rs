@@ -4,6 +4,8 @@
 //! [`versions`](crate::versions) checker. Each row must hold the value of its newest acknowledged writer, or of a
 //! writer of unknown outcome that may be newer. Each list must hold every acknowledged append once and in order, and
 //! otherwise only appends of unknown outcome. This checker ignores what transactions read before the end.
+//!
+//! Without commit positions, [`check_by_time`] orders the writes by the clock of the clients.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -78,6 +80,68 @@ pub fn check(
     }
 }
 
+/// Like [`check`], for a database that reports no positions. A write is then known to be older than another one only if it
+/// was acknowledged before the other one was invoked. Values need not be unique.
+pub fn check_by_time(
+    transactions: &[Transaction],
+    final_values: &BTreeMap<u64, i64>,
+    final_lists: &BTreeMap<u64, Vec<i64>>,
+) -> Verdict {
+    let fail = |anomaly: &str, message, named: &[&Transaction]| {
+        Verdict::Fail(Violation {
+            checker: "durability",
+            anomaly: anomaly.to_owned(),
+            message,
+            evidence: named.iter().map(|transaction| transaction.headline()).collect(),
+            at: None,
+            operations: named.iter().map(|transaction| transaction.reference()).collect(),
+        })
+    };
+    let elements: BTreeSet<(u64, i64)> =
+        final_lists.iter().flat_map(|(&key, list)| list.iter().map(move |&element| (key, element))).collect();
+    let mut writers: BTreeMap<u64, Vec<(&Transaction, Option<i64>)>> =
+        final_values.keys().map(|&key| (key, Vec::new())).collect();
+    let mut comparisons = 0;
+    for transaction in transactions.iter().filter(|transaction| transaction.outcome != Outcome::Failed) {
+        let mut last_writes = BTreeMap::new();
+        for micro in &transaction.operations {
+            match *micro {
+                Micro::Write { key, value } => _ = last_writes.insert(key, value),
+                Micro::Append { key, element } if transaction.outcome == Outcome::Ok => {
+                    comparisons += 1;
+                    if !elements.contains(&(key, element)) {
+                        let id = transaction.id;
+                        let message = format!("list {key} lacks {element} in the end, though T{id} was acknowledged");
+                        return fail("lost-append", message, &[transaction]);
+                    }
+                }
+                _ => {}
+            }
+        }
+        for (key, value) in last_writes {
+            writers.entry(key).or_default().push((transaction, value));
+        }
+    }
+    for (key, writers) in &writers {
+        comparisons += 1;
+        let found = final_values.get(key).copied();
+        let shown = found.map_or("absent".to_owned(), |value| value.to_string());
+        let authors: Vec<&Transaction> = writers.iter().filter(|it| it.1 == found).map(|it| it.0).collect();
+        if found.is_some() && authors.is_empty() {
+            let message = format!("row {key} is {shown} in the end, which no transaction can have committed");
+            return fail("garbage-read", message, &[]);
+        }
+        let acknowledged = writers.iter().map(|it| it.0).filter(|writer| writer.acknowledged().is_some());
+        let Some(newest) = acknowledged.max_by_key(|writer| writer.invoke) else { continue };
+        if authors.iter().all(|author| author.acknowledged().is_some_and(|at| at < newest.invoke)) {
+            let message = format!("row {key} is {shown} in the end, though T{} changed it later", newest.id);
+            let named: Vec<&Transaction> = authors.last().copied().into_iter().chain([newest]).collect();
+            return fail("lost-write", message, &named);
+        }
+    }
+    Verdict::Pass { comparisons }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -139,6 +203,23 @@ mod tests {
         illegal(&judge(&history, Some(3), &[1], None), "lost-append");
         let verdict = judge(&history, Some(3), &[3], None);
         assert!(verdict.violation().unwrap().message.starts_with("the final state read"), "{verdict:?}");
+    }
+
+    #[test]
+    fn without_positions_the_clock_shows_what_is_lost() {
+        let judge = |history: &[Transaction], value: Option<i64>, list: &[i64]| {
+            check_by_time(history, &value.map(|value| (1, value)).into_iter().collect(), &[(1, list.to_vec())].into())
+        };
+        let mut history =
+            [write(1, Outcome::Unknown), write(2, Outcome::Ok), write(3, Outcome::Failed), write(4, Outcome::Ok)];
+        assert!(judge(&history, Some(4), &[2, 4]).is_pass());
+        assert!(judge(&history, Some(1), &[2, 4, 1]).is_pass(), "an unknown write can take effect late");
+        illegal(&judge(&history, Some(2), &[2, 4]), "lost-write");
+        illegal(&judge(&history, None, &[2, 4]), "lost-write");
+        illegal(&judge(&history, Some(3), &[2, 4]), "garbage-read");
+        illegal(&judge(&history, Some(4), &[4]), "lost-append");
+        history[1].complete = Some(history[3].invoke);
+        assert!(judge(&history, Some(2), &[4, 2]).is_pass(), "concurrent writes have any order");
     }
 
     #[test]

@@ -119,11 +119,13 @@ pub enum MessageKind {
     HandOver,
     /// A node tells the leader that it supports a later version.
     Version,
+    /// A gateway tells the leader its oldest snapshot.
+    Readers,
 }
 
 impl MessageKind {
     /// In the order of declaration, so a kind's number is its index here.
-    pub const ALL: [Self; 20] = [
+    pub const ALL: [Self; 21] = [
         Self::PreVote,
         Self::PreVoteGranted,
         Self::Vote,
@@ -144,6 +146,7 @@ impl MessageKind {
         Self::Snapshot,
         Self::HandOver,
         Self::Version,
+        Self::Readers,
     ];
 
     /// The name in texts for people. JSON has underscores instead of hyphens.
@@ -169,6 +172,7 @@ impl MessageKind {
             Self::Snapshot => "snapshot",
             Self::HandOver => "hand-over",
             Self::Version => "version",
+            Self::Readers => "readers",
         }
     }
 }

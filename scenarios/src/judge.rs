@@ -70,12 +70,14 @@ pub(crate) struct Run<'a> {
     /// Whether the nodes knew the time.
     pub(crate) has_clocks: bool,
     history: History,
+    /// The level that a real database is held to. It reports no positions.
+    promised: Option<Level>,
 }
 
 /// Judges a run by the [merged](Recorder::merge) records of all clients and by the final content of the tables.
 pub fn judge(scenario: &Scenario, recorder: &Recorder, final_read: Option<&FinalRead>) -> Vec<CheckResult> {
     let history = History { transactions: recorder.history(), timed: true, ..History::default() };
-    let run = Run { recorder, final_read, has_clocks: scenario.needs_time(), history };
+    let run = Run { recorder, final_read, has_clocks: scenario.needs_time(), history, promised: None };
     let workload = scenario.workload.definition();
     let mut results = vec![answers(recorder)];
     results.extend(workload.judge(&run));
@@ -90,6 +92,25 @@ pub fn judge(scenario: &Scenario, recorder: &Recorder, final_read: Option<&Final
             results.push(CheckResult::new("aborted-reads", checkers::Verdict::Fail(violation)));
         }
     }
+    results
+}
+
+/// Like [`judge`], for a database that reports no positions, and promises an isolation level. The workload's checker of
+/// isolation, if it has one, demands that level.
+pub fn judge_without_positions(
+    scenario: &Scenario,
+    recorder: &Recorder,
+    final_read: Option<&FinalRead>,
+    promised: Level,
+) -> Vec<CheckResult> {
+    let history = History { transactions: recorder.history(), timed: true, ..History::default() };
+    let run = Run { recorder, final_read, has_clocks: true, history, promised: Some(promised) };
+    let mut results = vec![answers(recorder)];
+    if let Some(FinalRead { values, lists, .. }) = final_read {
+        let verdict = durability::check_by_time(&run.history.transactions, values, lists);
+        results.push(CheckResult::new("durability", verdict));
+    }
+    results.extend(scenario.workload.definition().judge(&run));
     results
 }
 
@@ -145,6 +166,7 @@ impl Run<'_> {
     /// Checks that the transactions have an isolation level. With `positions`, the checker trusts the commit positions
     /// that the database reports.
     pub(crate) fn isolation(&self, checker: &'static str, level: Level, positions: bool) -> CheckResult {
+        let (level, positions) = self.promised.map_or((level, positions), |promised| (promised, false));
         let options = Options { levels: vec![level], positions, ..Options::default() };
         let verdict = transactions::judge(&self.history, &options).verdict(checker, &self.history, level);
         CheckResult::new(checker, verdict)

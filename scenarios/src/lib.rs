@@ -40,12 +40,12 @@ pub use judge::{CheckResult, Verdict, judge};
 pub use protocol::{Protocol, ProtocolKind, Style};
 pub use recorder::{FailedStatement, Recorder, Stats, Told};
 pub use scenario::{
-    ClientProgram, Clock, DiskOptions, EngineOptions, FaultsMode, Latency, Mode, NetworkOptions, Scenario, Step,
+    ClientProgram, Clock, DiskOptions, EngineOptions, FaultsMode, Latency, Mode, NetworkOptions, Scenario, Step, Upkeep,
 };
 pub use sim_hardware::streams;
 pub use storage::{Replacement, StorageOptions};
 pub use validate::{Error, MAX_CLIENTS, MAX_NODES, MAX_STATEMENTS, MAX_STEPS};
 pub use workloads::{
     FinalRead, Guard, Isolation, MicroOperation, Number, OnDelete, Operation, RowOperation, SchemaChange, Setup,
-    SetupError, Start, Way, Workload, WorkloadKind, run_client, run_final, run_oldest, run_setup, run_write,
+    SetupError, Start, Way, Workload, WorkloadKind, real, run_client, run_final, run_oldest, run_setup, run_write,
 };

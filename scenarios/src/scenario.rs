@@ -142,6 +142,24 @@ pub struct EngineOptions {
     /// Whether the nodes start with files that an earlier revision of the engine has written.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub earlier_files: bool,
+    /// Without a value, the watermark follows only `retention`, and VACUUM does nothing.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub upkeep: Option<Upkeep>,
+}
+
+/// How nodes that follow their readers look after their store, as those of a server do.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct Upkeep {
+    /// For how many milliseconds the past stays readable.
+    pub history_ms: Option<u64>,
+    /// The past is given up when it takes more than so many bytes, and more than twice those of the live data.
+    pub history_bytes: Option<u64>,
+    /// For how many ticks a reader holds the watermark.
+    pub reader_ticks: u64,
+    /// The pause between two rounds of new statistics, in ticks. Without a value, only ANALYZE collects any.
+    pub analyze_ticks: Option<u64>,
 }
 
 /// A distribution of latencies: a minimum plus an exponentially distributed part.

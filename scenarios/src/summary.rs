@@ -75,7 +75,17 @@ impl Scenario {
         let dialect = if self.has_postgres_dialect() { "; PostgreSQL's dialect" } else { "" };
         let retention = match self.engine.retention {
             None => "all versions kept".to_owned(),
-            Some(positions) => format!("versions kept for {positions} positions"),
+            Some(positions) => match self.engine.upkeep {
+                None => format!("versions kept for {positions} positions"),
+                Some(upkeep) => {
+                    let time = upkeep.history_ms.map_or(String::new(), |ms| format!(" or {ms} ms"));
+                    let size = upkeep.history_bytes.map_or(String::new(), |bytes| format!(" or {bytes} bytes"));
+                    let ticks = upkeep.reader_ticks;
+                    let statistics = if upkeep.analyze_ticks.is_some() { "; statistics renew themselves" } else { "" };
+                    let readers = format!("and for readers up to {ticks} ticks");
+                    format!("versions kept for {positions} positions{time}{size}, {readers}{statistics}")
+                }
+            },
         };
         format!(
             "{}; flushed every {}; {retention}{log}{outcomes}{files}; {} parsed statements kept{}{dialect}",

@@ -198,6 +198,12 @@ impl EngineOptions {
         if let Some(retention) = self.retention {
             within("engine.retention", retention, 1..=u64::MAX / 2)?;
         }
+        if self.upkeep.is_some() && self.retention.is_none() {
+            return Err(error(
+                "engine.upkeep",
+                "the clients expect that all versions are kept: set `engine.retention`",
+            ));
+        }
         if let Some(retention) = self.outcome_retention {
             within("engine.outcome_retention", retention, 16..=1 << 40)?;
         }

@@ -157,6 +157,7 @@ pub(super) fn engine(
         log_margin: None,
         outcome_retention: None,
         earlier_files: false,
+        upkeep: None,
     }
 }
 

@@ -13,6 +13,7 @@ mod growth;
 mod overlap;
 mod region;
 mod spill;
+mod upkeep;
 
 use crate::faults::{self, FaultClass};
 use crate::file::{IsolationLevel, ScenarioFile};
@@ -217,9 +218,17 @@ impl Scenario {
         overlap::add(&mut scenario, &size);
         growth::add(&mut scenario, &size);
         spill::add(&mut scenario);
-        match file {
-            Some(file) => file.complete(&mut scenario, overrides, size.horizon_us),
-            None => scenario.draw_protocol(overrides.protocol),
+        // A commit in small parts writes several times as often. If many writes lose power, few commits get through in the usual
+        // time, and the run would test nothing.
+        let has_small_parts = scenario.knobs.get("node.commit_part").is_some_and(|bytes| *bytes < 1_024);
+        if has_small_parts && scenario.disk.crash_in_flight_ppm > 2_000 {
+            scenario.safety_us *= 4;
+        }
+        if let Some(file) = file {
+            file.complete(&mut scenario, overrides, size.horizon_us);
+        } else {
+            upkeep::add(&mut scenario, &size);
+            scenario.draw_protocol(overrides.protocol);
         }
         if let Some(classes) = &overrides.fault_classes {
             scenario.choose_faults(classes, &size);

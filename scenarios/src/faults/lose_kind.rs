@@ -25,7 +25,8 @@ pub(super) static CLASS: Class = Class {
     weight: 1,
     heavy: false,
     draw: |draft| {
-        let kind = draft.record.choose(&MessageKind::ALL);
+        // With later kinds, each seed would choose another one than it did.
+        let kind = draft.record.choose(&MessageKind::ALL[..=MessageKind::Version as usize]);
         let all = draft.record.percent(40);
         let ppm = if all { 1_000_000 } else { draft.record.range(100_000, 900_000) as u32 };
         draft.push(FaultKind::LoseKind { kind, ppm, for_us: draft.for_us.min(LONGEST_US) });

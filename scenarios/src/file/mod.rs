@@ -12,6 +12,7 @@
 //! | `draw` | draws the values and the pauses of the clients |
 //! | `run`, `transcript` | run a script as a client, and keep what the client saw |
 //! | `replica`, `rules`, `anomaly` | evaluate the invariants on the committed log, and explain a broken one |
+//! | [`real`] | runs the setup and the invariants on a real database |
 //!
 //! The rules are judged after the run, and after the engine's own checkers. So they change no run, and a bug of the engine is
 //! not taken for a mistake of the user.
@@ -21,6 +22,7 @@ mod application;
 pub(crate) mod draw;
 mod faults;
 mod read;
+pub mod real;
 mod replica;
 mod rules;
 pub(crate) mod run;

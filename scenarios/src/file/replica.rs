@@ -31,23 +31,57 @@ pub struct Logged {
     pub at_ns: u64,
     /// How many events had happened by then.
     pub event: u64,
+    /// The keys of the parts before it, if it is the commit of a stage.
+    staged: Vec<Vec<u8>>,
 }
 
 impl Logged {
     pub fn new(entry: Entry, at_ns: u64, event: u64) -> Self {
-        Self { entry, at_ns, event }
+        Self { entry, at_ns, event, staged: Vec::new() }
+    }
+
+    /// Lets the commit of a stage find its writes in the log before it.
+    #[must_use]
+    pub fn after(mut self, log: &[Self]) -> Self {
+        if let Some(
+            Command::CommitExtended { stage: Some(stage), commit, .. }
+            | Command::CommitStep { stage: Some(stage), commit, .. },
+        ) = self.command()
+        {
+            for earlier in log.iter().rev().take_while(|earlier| earlier.entry.index > commit.snapshot) {
+                if let Some(Command::Stage(part)) = earlier.command()
+                    && part.stage == stage
+                {
+                    self.staged.extend(part.writes.into_iter().map(|(key, _)| key));
+                }
+            }
+        }
+        self
+    }
+
+    fn command(&self) -> Option<Command> {
+        self.entry.payload.command().map(|bytes| Command::decode(bytes).expect(SOUND))
     }
 
     /// The keys of the rows that the entry asks to write.
     pub(super) fn rows(&self) -> Vec<Vec<u8>> {
-        let command = self.entry.payload.command().map(|bytes| Command::decode(bytes).expect(SOUND));
         let Some(
-            Command::Commit { commit, .. } | Command::CommitAt { commit, .. } | Command::CommitLocked { commit, .. },
-        ) = command
+            Command::Commit { commit, .. }
+            | Command::CommitAt { commit, .. }
+            | Command::CommitLocked { commit, .. }
+            | Command::CommitExtended { commit, .. }
+            | Command::CommitStep { commit, .. },
+        ) = self.command()
         else {
             return Vec::new();
         };
-        commit.writes.into_iter().map(|(key, _)| key).filter(|key| engine::mvcc::space::is_row(key)).collect()
+        commit
+            .writes
+            .into_iter()
+            .map(|(key, _)| key)
+            .chain(self.staged.clone())
+            .filter(|key| engine::mvcc::space::is_row(key))
+            .collect()
     }
 }
 

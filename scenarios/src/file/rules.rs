@@ -18,9 +18,9 @@ use crate::client::Rows;
 use crate::recorder::Recorder;
 use crate::scenario::Scenario;
 
-const CREATE_TOLD: &str = "CREATE TABLE sim.told (serial bigint PRIMARY KEY, client integer, name text, variables jsonb, \
+pub(super) const CREATE_TOLD: &str = "CREATE TABLE sim.told (serial bigint PRIMARY KEY, client integer, name text, variables jsonb, \
                            outcome text, sqlstate text, attempts integer)";
-const FILL_TOLD: &str = "INSERT INTO sim.told SELECT (r->>0)::bigint, (r->>1)::integer, r->>2, r->3, r->>4, r->>5, (r->>6)::integer \
+pub(super) const FILL_TOLD: &str = "INSERT INTO sim.told SELECT (r->>0)::bigint, (r->>1)::integer, r->>2, r->3, r->>4, r->>5, (r->>6)::integer \
                          FROM jsonb_array_elements($1::jsonb) AS rows (r)";
 
 /// A script that aborts less often may only have had bad luck with its data.
@@ -78,19 +78,7 @@ pub(super) fn check(application: &Application, image: &Image) -> Result<(), Mist
 /// cluster has recovered in the end. Returns how often a rule was checked, which is 0 for any other scenario.
 pub fn judge(scenario: &Scenario, recorder: &Recorder, log: &[Logged], is_at_rest: bool) -> Result<u64, Objection> {
     let Some(application) = scenario.application() else { return Ok(0) };
-    let attempts = recorder.by_name().filter_map(|(id, attempt)| {
-        let (checkers::history::Transaction { client, invoke, complete, .. }, name) =
-            (&attempt.transaction, attempt.name);
-        Some(Attempt {
-            id,
-            client: *client,
-            name,
-            invoke: *invoke,
-            complete: *complete,
-            transcript: attempt.transcript.as_ref()?,
-        })
-    });
-    let attempts: Vec<Attempt<'_>> = attempts.collect();
+    let attempts = attempts(recorder);
     let is_refuted = |attempt: &&Attempt<'_>| matches!(attempt.transcript.ending, Some(Ending::Assertion { .. }));
     let refuted = attempts.iter().filter(is_refuted).min_by_key(|attempt| attempt.complete);
     let mut comparisons = recorder.compared;
@@ -126,6 +114,22 @@ pub fn judge(scenario: &Scenario, recorder: &Recorder, log: &[Logged], is_at_res
     vacuity.map(|()| comparisons)
 }
 
+pub(super) fn attempts(recorder: &Recorder) -> Vec<Attempt<'_>> {
+    let attempts = recorder.by_name().filter_map(|(id, attempt)| {
+        let (checkers::history::Transaction { client, invoke, complete, .. }, name) =
+            (&attempt.transaction, attempt.name);
+        Some(Attempt {
+            id,
+            client: *client,
+            name,
+            invoke: *invoke,
+            complete: *complete,
+            transcript: attempt.transcript.as_ref()?,
+        })
+    });
+    attempts.collect()
+}
+
 /// Runs the query of an invariant on the present state, with what the clients were told before a time.
 fn evaluate(
     replica: &Replica,
@@ -142,7 +146,7 @@ fn evaluate(
 }
 
 /// The rows of `sim.told` as a JSON array. A transaction that still runs has an unknown outcome.
-fn told(attempts: &[Attempt<'_>], at_ns: u64) -> String {
+pub(super) fn told(attempts: &[Attempt<'_>], at_ns: u64) -> String {
     let begun = attempts.iter().filter(|attempt| attempt.invoke < at_ns);
     let is_lost = |it: &&Attempt<'_>| it.transcript.ending == Some(Ending::Unknown);
     let lost: BTreeSet<u64> = begun.clone().filter(is_lost).map(|attempt| attempt.transcript.serial).collect();
@@ -170,42 +174,42 @@ fn broken(
     result: Result<Rows, sql::Error>,
     at_ns: Option<u64>,
 ) -> Objection {
-    let rule = format!("the invariant {:?}", invariant.name);
-    let objection = |message, evidence, operations| Objection {
-        kind: ObjectionKind::Invariant,
-        name: slug(&invariant.name),
-        message,
-        evidence,
-        at_ns,
-        operations,
-    };
-    let rows = match result {
-        Ok(rows) => rows,
-        Err(error) => {
-            let evidence = vec![format!("{}: {error}", invariant.query.name_line(0))];
-            // With a name of its own, shrinking cannot take it for a broken rule.
-            let objection = objection(format!("{rule} cannot be evaluated"), evidence, Vec::new());
-            return Objection { name: format!("error-in-{}", objection.name), ..objection };
-        }
-    };
-    let mut evidence = vec![format!("its query ({}) returns:", invariant.query.name_line(0))];
-    evidence.extend(rows.lines().take(SHOWN_ROWS).map(|line| format!("  {line}")));
-    evidence
-        .extend((rows.rows.len() > SHOWN_ROWS).then(|| format!("  and {} more rows", rows.rows.len() - SHOWN_ROWS)));
+    let plain = objection_to(invariant, &result, at_ns);
+    let Ok(rows) = result else { return plain };
+    let because = |cause: &str| Objection { message: format!("{}{cause}", plain.message), ..plain.clone() };
     if at_ns == Some(0) {
-        return objection(format!("{rule} is broken by the setup, before any transaction"), evidence, Vec::new());
+        return because(" by the setup, before any transaction");
     }
     let suspect = match (at_ns, history.commits.last()) {
         (Some(_), Some((_, Some(attempt)))) => Suspect::Attempt(attempt),
-        (Some(_), _) => {
-            return objection(format!("{rule} is broken by a statement of a visitor"), evidence, Vec::new());
-        }
+        (Some(_), _) => return because(" by a statement of a visitor"),
         (None, _) => Suspect::Rows(&rows),
     };
     let explanation = anomaly::explain(history, suspect);
-    evidence.extend(explanation.lines);
     let when = if at_ns.is_some() { "" } else { " in the end" };
-    objection(format!("{rule} is broken{when}{}", explanation.cause), evidence, explanation.operations)
+    let mut objection = because(&format!("{when}{}", explanation.cause));
+    objection.evidence.extend(explanation.lines);
+    Objection { operations: explanation.operations, ..objection }
+}
+
+/// Says what the query of an invariant has returned, but not why.
+pub(super) fn objection_to(invariant: &Invariant, result: &Result<Rows, sql::Error>, at_ns: Option<u64>) -> Objection {
+    let (rule, place) = (format!("the invariant {:?}", invariant.name), invariant.query.name_line(0));
+    let name = slug(&invariant.name);
+    let (name, message, evidence) = match result {
+        // With a name of its own, shrinking cannot take it for a broken rule.
+        Err(error) => {
+            (format!("error-in-{name}"), format!("{rule} cannot be evaluated"), vec![format!("{place}: {error}")])
+        }
+        Ok(rows) => {
+            let mut evidence = vec![format!("its query ({place}) returns:")];
+            evidence.extend(rows.lines().take(SHOWN_ROWS).map(|line| format!("  {line}")));
+            let hidden = rows.rows.len().saturating_sub(SHOWN_ROWS);
+            evidence.extend((hidden > 0).then(|| format!("  and {hidden} more rows")));
+            (name, format!("{rule} is broken"), evidence)
+        }
+    };
+    Objection { kind: ObjectionKind::Invariant, name, message, evidence, at_ns, operations: Vec::new() }
 }
 
 fn refutation(history: &History<'_>, attempt: &Attempt<'_>) -> Objection {
@@ -225,9 +229,9 @@ fn refutation(history: &History<'_>, attempt: &Attempt<'_>) -> Objection {
 }
 
 /// The name of the objection to a run without a success.
-const NOTHING_DONE: &str = "no-transaction-succeeded";
+pub(super) const NOTHING_DONE: &str = "no-transaction-succeeded";
 
-fn check_vacuity(attempts: &[Attempt<'_>]) -> Result<(), Objection> {
+pub(super) fn check_vacuity(attempts: &[Attempt<'_>]) -> Result<(), Objection> {
     let endings = |name: Option<&str>| -> Vec<&Ending> {
         let last = attempts.iter().filter(|it| !it.transcript.is_retried && name.is_none_or(|name| it.name == name));
         last.filter_map(|attempt| attempt.transcript.ending.as_ref()).collect()
@@ -285,7 +289,7 @@ fn check_vacuity(attempts: &[Attempt<'_>]) -> Result<(), Objection> {
 }
 
 /// A name as a part of a signature, like `no-seat-is-sold-twice`.
-fn slug(name: &str) -> String {
+pub(super) fn slug(name: &str) -> String {
     let words: Vec<&str> = name.split(|c: char| !c.is_alphanumeric()).filter(|word| !word.is_empty()).collect();
     if words.is_empty() { "unnamed".to_owned() } else { words.join("-").to_lowercase() }
 }

@@ -81,6 +81,7 @@ impl Host {
         let settings = Settings { steps: MAX_STEPS, memory: of_server.most.memory, ..of_server.statements.settings };
         let gateway = GatewayOptions {
             steps_at_once: u64::MAX,
+            commit_part_bytes: usize::MAX,
             statements: Options { settings, ..of_server.statements },
             most: Settings { steps: MAX_STEPS, ..of_server.most },
             ..of_server
@@ -102,34 +103,16 @@ impl Host {
     }
 
     fn run_script(&mut self, text: &str) -> Result<(), Flaw> {
-        let mut at = 0;
-        loop {
-            at += first_word(&text[at..]);
-            let rest = &text[at..];
-            if rest.starts_with('\\') {
-                let line = rest.lines().next().unwrap_or(rest);
-                check_command(line, at)?;
-                at += line.len();
-                continue;
-            }
-            let sql = &rest[..statement_length(rest)];
-            if sql.is_empty() {
-                break;
-            }
-            let after = at + sql.len();
-            let (data, length) = if takes_data(sql) { copy_data(&text[after..], after)? } else { ("", 0) };
-            // The text is decoded already.
-            if !is_empty(sql) && !begins_with(sql, "SET client_encoding") {
-                self.execute(sql, data).map_err(|(error, within)| match within {
-                    Some(within) => Flaw { at: at + within, ..Flaw::of_sql(at, sql, &error) },
-                    None => Flaw::of_sql(at, sql, &error),
-                })?;
-            }
+        let mut rest = 0;
+        while let Some(Statement { at, sql, data }) = next_statement(text, &mut rest)? {
+            self.execute(sql, data).map_err(|(error, within)| match within {
+                Some(within) => Flaw { at: at + within, ..Flaw::of_sql(at, sql, &error) },
+                None => Flaw::of_sql(at, sql, &error),
+            })?;
             if self.node.machine().store().storage().status().size >> 20 >= MAX_MIB {
                 let message = format!("with this statement, the setup has more than {MAX_MIB} MiB of data");
                 return Err(Flaw::new(at, message, "load fewer rows: transactions meet more often on small tables"));
             }
-            at += sql.len() + length;
         }
         match self.status {
             // A dump changes the search path, which must not hold for the next file.
@@ -205,6 +188,7 @@ impl Host {
                 }
                 Effect::Leave(request) => self.node.step(Input::Client(request)).expect(SOUND),
                 // No statement runs apart from this node, so there is nothing to stop.
+                Effect::Encrypt => unreachable!("no guard offers encryption"),
                 Effect::RefuseParts | Effect::Cancel | Effect::CancelOther(_) => {}
             }
         }
@@ -265,6 +249,40 @@ fn read_files(disk: &MemDisk) -> Vec<(String, Vec<u8>)> {
         }
     }
     files
+}
+
+/// A statement of a setup.
+pub(super) struct Statement<'a> {
+    /// Its first byte in the script.
+    pub at: usize,
+    pub sql: &'a str,
+    /// The rows of a COPY.
+    pub data: &'a str,
+}
+
+/// Finds the first statement from the byte `rest` on, and moves `rest` behind it.
+pub(super) fn next_statement<'a>(text: &'a str, rest: &mut usize) -> Result<Option<Statement<'a>>, Flaw> {
+    loop {
+        let at = *rest + first_word(&text[*rest..]);
+        let tail = &text[at..];
+        if tail.starts_with('\\') {
+            let line = tail.lines().next().unwrap_or(tail);
+            check_command(line, at)?;
+            *rest = at + line.len();
+            continue;
+        }
+        let sql = &tail[..statement_length(tail)];
+        if sql.is_empty() {
+            return Ok(None);
+        }
+        let after = at + sql.len();
+        let (data, length) = if takes_data(sql) { copy_data(&text[after..], after)? } else { ("", 0) };
+        *rest = after + length;
+        // The text is decoded already.
+        if !is_empty(sql) && !begins_with(sql, "SET client_encoding") {
+            return Ok(Some(Statement { at, sql, data }));
+        }
+    }
 }
 
 /// The length of the first statement. The scanner gets whole lines, and only as many as it needs.

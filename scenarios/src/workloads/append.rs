@@ -3,6 +3,8 @@
 //! A list shows the order of all its writes. So a checker can rebuild the order of transactions without trusting the
 //! positions that the database reports (Kingsbury and Alvaro, *Elle*, 2020). A statement that takes effect twice is
 //! visible too, because it leaves its element twice.
+//!
+//! A list with a higher number than those of the setup has no row until its first append. Only [real](super::real) runs use such lists.
 
 use checkers::transactions::Level;
 use engine::sql::Output;
@@ -53,6 +55,8 @@ pub enum MicroOperation {
 
 const SELECT: &str = "SELECT items FROM lists WHERE k = $1";
 const UPDATE: &str = "UPDATE lists SET items = items || $1 WHERE k = $2";
+const UPSERT: &str = "INSERT INTO lists (items, k) VALUES ($1, $2) \
+                      ON CONFLICT (k) DO UPDATE SET items = lists.items || excluded.items";
 
 impl Definition for Append {
     fn weight() -> u64 {
@@ -159,16 +163,15 @@ impl Definition for Append {
         session.invoke(operation.name());
         let result = match operation {
             Operation::Append { list } => {
-                let params = element(session, *list);
-                match session.execute_alone(UPDATE, &params).await {
+                let (sql, params) = (self.append_to(*list), element(session, *list));
+                match session.execute_alone(sql, &params).await {
                     Ok(Output::Update { count: 1 }) => Ok(()),
-                    Ok(other) => {
-                        Err(session.surprise(UPDATE, format!("a change of one row returned {}", other.shown())))
-                    }
+                    Ok(Output::Insert { count: 1 }) if sql == UPSERT => Ok(()),
+                    Ok(other) => Err(session.surprise(sql, format!("a change of one row returned {}", other.shown()))),
                     Err(stop) => Err(stop),
                 }
             }
-            Operation::ReadList { list } => read(session, *list).await,
+            Operation::ReadList { list } => read(session, *list, self.lists).await,
             Operation::Transaction { operations } => {
                 let read_only = operations.iter().all(|micro| matches!(micro, MicroOperation::Read { .. }));
                 let body = async |session: &mut Session<'_, C>| {
@@ -176,9 +179,9 @@ impl Definition for Append {
                         match *micro {
                             MicroOperation::Append { list } => {
                                 let params = element(session, list);
-                                session.change_one(UPDATE, &params).await?;
+                                session.change_one(self.append_to(list), &params).await?;
                             }
-                            MicroOperation::Read { list } => read(session, list).await?,
+                            MicroOperation::Read { list } => read(session, list, self.lists).await?,
                         }
                     }
                     Ok(Finish::Commit)
@@ -196,6 +199,12 @@ impl Definition for Append {
     }
 }
 
+impl Append {
+    fn append_to(&self, list: u32) -> &'static str {
+        if list < self.lists { UPDATE } else { UPSERT }
+    }
+}
+
 /// Records the append of a new element, and returns the parameters of the statement.
 fn element<C: Client>(session: &mut Session<'_, C>, list: u32) -> [Value; 2] {
     let element = session.fresh_value();
@@ -203,9 +212,11 @@ fn element<C: Client>(session: &mut Session<'_, C>, list: u32) -> [Value; 2] {
     [Value::from(format!("{element},")), Value::Integer(i64::from(list))]
 }
 
-async fn read<C: Client>(session: &mut Session<'_, C>, list: u32) -> Result<(), Stop> {
+/// The setup has made the first `lists` lists.
+async fn read<C: Client>(session: &mut Session<'_, C>, list: u32, lists: u32) -> Result<(), Stop> {
     let rows = session.query(SELECT, &[Value::Integer(i64::from(list))]).await?;
     let elements = match rows.as_slice() {
+        [] if list >= lists => Some(Vec::new()),
         [row] => match row.as_slice() {
             [Value::Text(items)] => parse(items),
             _ => None,

@@ -1,7 +1,8 @@
-//! `ddl`: the table `registers` gets and loses an index, a column and a view while transactions read and write its
-//! rows.
+//! `ddl`: the table `registers` gets and loses an index, a column and a view, and is truncated and filled again, while
+//! transactions read and write its rows.
 //!
-//! No row may be lost. An index must find every row, even if the index is new. A new column must hold its default.
+//! No row may be lost. An index must find every row and no other, even if it was built beside the writers. A new column must hold
+//! its default.
 
 use checkers::transactions::Level;
 use engine::sql::types::Value;
@@ -53,6 +54,15 @@ pub enum SchemaChange {
     DropColumn,
     CreateView,
     DropView,
+    /// Copies the rows to a new table, truncates their own, copies them back, and drops the new table.
+    Reload,
+    /// Creates the index on the values in steps.
+    CreateIndexConcurrently,
+    /// The same with UNIQUE.
+    CreateUniqueIndexConcurrently,
+    /// Creates an index on an expression over the even values. It has the name of the one on the values.
+    CreatePartialIndex,
+    CreatePartialIndexConcurrently,
 }
 
 /// A way to read a row.
@@ -65,12 +75,20 @@ pub enum Way {
     Column,
     /// Through the view that may exist.
     View,
+    /// With all other rows, by ranges that the indexes cover.
+    Ranges,
 }
 
 /// The default of the new column.
 const DEFAULT: i64 = 7;
 
 const BY_VALUE: &str = "SELECT k FROM registers WHERE v = $1";
+const ALL: &str = "SELECT k, v FROM registers";
+/// Queries for the values that are multiples of a number.
+const RANGES: [(&str, i64); 2] = [
+    ("SELECT k, v FROM registers WHERE v BETWEEN 0 AND 4000000000000000000", 1),
+    ("SELECT k, v FROM registers WHERE v / 2 BETWEEN 0 AND 2000000000000000000 AND v % 2 = 0", 2),
+];
 const COLUMN: &str = "SELECT extra FROM registers WHERE k = $1";
 const VIEW: &str = "SELECT v FROM seen WHERE k = $1";
 
@@ -108,12 +126,20 @@ impl Definition for Ddl {
                     SchemaChange::DropColumn,
                     SchemaChange::CreateView,
                     SchemaChange::DropView,
+                    SchemaChange::Reload,
+                    SchemaChange::CreateIndexConcurrently,
+                    SchemaChange::CreateUniqueIndexConcurrently,
+                    SchemaChange::CreatePartialIndex,
+                    SchemaChange::CreatePartialIndexConcurrently,
+                    // Five changes create the index, and each of them needs it gone.
+                    SchemaChange::DropIndex,
+                    SchemaChange::DropIndex,
                 ]);
                 let key = choices.row(self.keys);
                 Operation::Alter { change, with: choices.percent(40).then_some(key), undo: choices.percent(10) }
             }
             _ => {
-                let way = choices.choose(&[Way::Value, Way::Value, Way::Column, Way::View]);
+                let way = choices.choose(&[Way::Value, Way::Value, Way::Column, Way::View, Way::Ranges]);
                 Operation::ReadThrough { key: choices.row(self.keys), way }
             }
         }
@@ -141,6 +167,11 @@ impl Definition for Ddl {
                     SchemaChange::DropColumn => "drop the column",
                     SchemaChange::CreateView => "create the view",
                     SchemaChange::DropView => "drop the view",
+                    SchemaChange::Reload => "truncate and refill the table",
+                    SchemaChange::CreateIndexConcurrently => "create the index concurrently",
+                    SchemaChange::CreateUniqueIndexConcurrently => "create the unique index concurrently",
+                    SchemaChange::CreatePartialIndex => "create the partial index",
+                    SchemaChange::CreatePartialIndexConcurrently => "create the partial index concurrently",
                 };
                 let write = with.map_or(String::new(), |key| format!(" and write row {key}"));
                 let undo = if *undo { ", and undo it" } else { "" };
@@ -151,6 +182,7 @@ impl Definition for Ddl {
                     Way::Value => "find it by its value",
                     Way::Column => "read its new column",
                     Way::View => "read it through the view",
+                    Way::Ranges => "find all rows by ranges of values",
                 };
                 format!("read row {key} and {way}")
             }
@@ -172,7 +204,7 @@ impl Definition for Ddl {
         }
         session.invoke(operation.name());
         let result = match *operation {
-            Operation::Alter { change, with: None, undo: false } => {
+            Operation::Alter { change, with: None, undo: false } if change != SchemaChange::Reload => {
                 let (sql, accepted) = statement(change);
                 match session.attempt_alone(sql, &[], accepted).await {
                     Ok(done) => changed(session, sql, done),
@@ -185,7 +217,11 @@ impl Definition for Ddl {
                     if let Some(key) = with {
                         rows::put(session, key).await?;
                     }
-                    let done = session.attempt_to(sql, &[], accepted).await?;
+                    let done = if change == SchemaChange::Reload {
+                        Ok(reload(session, sql).await?)
+                    } else {
+                        session.attempt_to(sql, &[], accepted).await?
+                    };
                     // After a refused change, the transaction can only be rolled back.
                     if undo || done.is_err() {
                         session.forget_writes();
@@ -198,7 +234,9 @@ impl Definition for Ddl {
                     }
                     Ok(Finish::Commit)
                 };
-                session.transaction("BEGIN", body).await
+                // A copy of the rows is only complete if no write commits between its snapshot and its commit.
+                let begin = if change == SchemaChange::Reload { "BEGIN ISOLATION LEVEL SERIALIZABLE" } else { "BEGIN" };
+                session.transaction(begin, body).await
             }
             Operation::ReadThrough { key, way } => {
                 let body = async |session: &mut Session<'_, C>| {
@@ -226,6 +264,18 @@ impl Definition for Ddl {
 fn statement(change: SchemaChange) -> (&'static str, &'static [SqlState]) {
     match change {
         SchemaChange::CreateIndex => ("CREATE INDEX by_value ON registers (v)", &[SqlState::DUPLICATE_TABLE]),
+        SchemaChange::CreateIndexConcurrently => {
+            ("CREATE INDEX CONCURRENTLY by_value ON registers (v)", &[SqlState::DUPLICATE_TABLE])
+        }
+        SchemaChange::CreateUniqueIndexConcurrently => {
+            ("CREATE UNIQUE INDEX CONCURRENTLY by_value ON registers (v)", &[SqlState::DUPLICATE_TABLE])
+        }
+        SchemaChange::CreatePartialIndex => {
+            ("CREATE INDEX by_value ON registers ((v / 2)) WHERE v % 2 = 0", &[SqlState::DUPLICATE_TABLE])
+        }
+        SchemaChange::CreatePartialIndexConcurrently => {
+            ("CREATE INDEX CONCURRENTLY by_value ON registers ((v / 2)) WHERE v % 2 = 0", &[SqlState::DUPLICATE_TABLE])
+        }
         SchemaChange::DropIndex => ("DROP INDEX by_value", &[SqlState::UNDEFINED_OBJECT]),
         SchemaChange::AddColumn => {
             ("ALTER TABLE registers ADD COLUMN extra INTEGER NOT NULL DEFAULT 7", &[SqlState::DUPLICATE_COLUMN])
@@ -233,12 +283,29 @@ fn statement(change: SchemaChange) -> (&'static str, &'static [SqlState]) {
         SchemaChange::DropColumn => ("ALTER TABLE registers DROP COLUMN extra", &[SqlState::UNDEFINED_COLUMN]),
         SchemaChange::CreateView => ("CREATE VIEW seen AS SELECT k, v FROM registers", &[SqlState::DUPLICATE_TABLE]),
         SchemaChange::DropView => ("DROP VIEW seen", &[SqlState::UNDEFINED_TABLE]),
+        SchemaChange::Reload => ("TRUNCATE registers", &[]),
     }
+}
+
+/// Keeps the rows in another table while `truncate` runs, and returns its output.
+async fn reload<C: Client>(session: &mut Session<'_, C>, truncate: &str) -> Result<Output, Stop> {
+    session.execute("CREATE TABLE spare AS SELECT k, v FROM registers", &[]).await?;
+    let output = session.execute(truncate, &[]).await?;
+    session.execute("INSERT INTO registers (k, v) TABLE spare", &[]).await?;
+    session.execute("DROP TABLE spare", &[]).await?;
+    Ok(output)
 }
 
 fn changed<C: Client>(session: &mut Session<'_, C>, sql: &str, done: Result<Output, SqlState>) -> Result<(), Stop> {
     match done {
-        Ok(Output::CreateIndex | Output::DropIndex | Output::AlterTable | Output::CreateView | Output::DropView)
+        Ok(
+            Output::CreateIndex
+            | Output::DropIndex
+            | Output::AlterTable
+            | Output::CreateView
+            | Output::DropView
+            | Output::Truncate,
+        )
         | Err(_) => Ok(()),
         Ok(other) => Err(session.surprise(sql, format!("a change of the schema returned {}", other.shown()))),
     }
@@ -247,13 +314,14 @@ fn changed<C: Client>(session: &mut Session<'_, C>, sql: &str, done: Result<Outp
 /// Reads a row in a second way, and compares the result with its value.
 async fn through<C: Client>(session: &mut Session<'_, C>, k: u32, value: Option<i64>, way: Way) -> Result<(), Stop> {
     let (sql, param, expected) = match (way, value) {
+        (Way::Ranges, _) => return compare_ranges(session).await,
         (Way::Value, Some(value)) => (BY_VALUE, Value::Integer(value), Some(i64::from(k))),
         (Way::Value, None) => return Ok(()),
         (Way::Column, _) => (COLUMN, key(k), value.map(|_| DEFAULT)),
         (Way::View, _) => (VIEW, key(k), value),
     };
     let accepted = match way {
-        Way::Value => &[][..],
+        Way::Value | Way::Ranges => &[][..],
         Way::Column => &[SqlState::UNDEFINED_COLUMN],
         Way::View => &[SqlState::UNDEFINED_TABLE],
     };
@@ -267,5 +335,19 @@ async fn through<C: Client>(session: &mut Session<'_, C>, k: u32, value: Option<
     session.compare(rows == expected, "schema-disagrees", || {
         format!("row {k} holds {}; {sql:?} gave {}, not {}", value.shown(), rows.shown(), expected.shown())
     });
+    Ok(())
+}
+
+/// Compares ranges of values with all rows. An index that has missed a write lacks a row, or has one twice.
+async fn compare_ranges<C: Client>(session: &mut Session<'_, C>) -> Result<(), Stop> {
+    let all = session.query(ALL, &[]).await?;
+    for (sql, factor) in RANGES {
+        let is_meant = |row: &&Vec<Value>| matches!(row[..], [_, Value::Integer(v)] if v >= 0 && v % factor == 0);
+        let expected: Vec<Vec<Value>> = all.iter().filter(is_meant).cloned().collect();
+        let rows = session.query(sql, &[]).await?;
+        let agrees = rows.len() == expected.len() && expected.iter().all(|row| rows.contains(row));
+        session
+            .compare(agrees, "schema-disagrees", || format!("{sql:?} gave {}, not {}", rows.shown(), expected.shown()));
+    }
     Ok(())
 }

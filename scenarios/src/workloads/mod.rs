@@ -21,6 +21,7 @@ mod job_queue;
 mod locks;
 mod long_fork;
 mod objects;
+pub mod real;
 mod register;
 mod rows;
 mod run;

@@ -72,6 +72,19 @@ pub async fn run_setup<C: Client>(
     client: &mut C,
     recorder: &mut Recorder,
 ) -> Result<Setup, SetupError> {
+    let read = fill_tables(workload, client).await?;
+    // If an answer was lost, the log index of an insertion is unknown. But nobody else writes yet, so the history can
+    // say that all rows were written at the index of this read.
+    let position = read.snapshot.ok_or_else(|| SetupError::Answer {
+        sql: workload.definition().tables().select_all,
+        reason: "the answer does not say at which position it was read".to_owned(),
+    })?;
+    note_setup(&read, client, recorder);
+    Ok(Setup { position })
+}
+
+/// Creates and fills the tables, and reads them back.
+pub(super) async fn fill_tables<C: Client>(workload: &Workload, client: &mut C) -> Result<FinalRead, SetupError> {
     let Tables { create, insert, rows, select_all } = workload.definition().tables();
     for create in &create {
         let is_type = create.starts_with("CREATE TYPE") || create.starts_with("CREATE DOMAIN");
@@ -85,13 +98,7 @@ pub async fn run_setup<C: Client>(
         let sql = format!("{insert} {}", places.join(", "));
         persist(client, &sql, rows.as_flattened(), SqlState::UNIQUE_VIOLATION).await?;
     }
-    // If an answer was lost, the log index of an insertion is unknown. But nobody else writes yet, so the history can
-    // say that all rows were written at the index of this read.
     let read = read_everything(&select_all, client).await?;
-    let position = read.snapshot.ok_or_else(|| SetupError::Answer {
-        sql: select_all.clone(),
-        reason: "the answer does not say at which position it was read".to_owned(),
-    })?;
     let rows = rows.into_iter().map(Vec::from).collect();
     let written = everything(insert, read.snapshot, Output::Select { columns: Vec::new(), rows })?;
     // Nothing may be missing or doubled because of the retries.
@@ -99,16 +106,19 @@ pub async fn run_setup<C: Client>(
         let reason = format!("{} was read after {} was written", read.text(), written.text());
         return Err(SetupError::Answer { sql: select_all, reason });
     }
-    let mut session = Session::new(client, recorder, position);
-    // In the history, one transaction has written all first rows.
+    Ok(read)
+}
+
+/// In the history, one transaction has written all first rows.
+pub(super) fn note_setup<C: Client>(read: &FinalRead, client: &mut C, recorder: &mut Recorder) {
+    let mut session = Session::new(client, recorder, 0);
     session.invoke("setup");
     for (&key, &value) in &read.values {
         session.note_write(key, Some(value));
     }
     let record = session.record();
-    record.commit = record.writes().then_some(position);
+    record.commit = read.snapshot.filter(|_| record.writes());
     session.complete(Ok(()));
-    Ok(Setup { position })
 }
 
 /// Runs a client's program. The caller may drop the future at any time, and the record is still right.
@@ -207,7 +217,8 @@ pub async fn run_oldest<C: Client>(workload: &Workload, setup: Setup, client: &m
 
 fn note_everything<C: Client>(session: &mut Session<'_, C>, definition: &dyn Definition, read: &FinalRead) {
     if definition.has_lists() {
-        for list in 0..u64::from(definition.rows()) {
+        let created = read.lists.range(u64::from(definition.rows())..).map(|(&list, _)| list);
+        for list in (0..u64::from(definition.rows())).chain(created) {
             session.note_list(list, read.lists.get(&list).cloned().unwrap_or_default());
         }
     } else {

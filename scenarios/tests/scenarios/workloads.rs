@@ -116,7 +116,7 @@ fn search<B: Backend + 'static>(
     let mut found: Vec<String> = Vec::new();
     for seed in 0..seeds {
         let has_all = wanted.iter().all(|wanted| found.iter().any(|failure| failure == wanted));
-        if has_all && seed >= effort::scaled(seeds) {
+        if has_all && seed >= effort::scaled(seeds.min(40)) {
             break;
         }
         let scenario = scenario(seed, kind);
@@ -200,7 +200,9 @@ fn bugs_below_the_sql_are_found() {
         (WorkloadKind::SharedTables, SqlBug::LostCommit, &["tables: missing-row", "tables: wrong-row"]),
         (WorkloadKind::SharedTables, SqlBug::TornCommit, &["tables: missing-row"]),
     ] {
-        let found = search(kind, 40, checkers, || SqlDatabase::new(Some(bug)));
+        // A reload of the table repairs an index that lacks a row, so that bug shows in fewer runs.
+        let seeds = if kind == WorkloadKind::Ddl { 300 } else { 40 };
+        let found = search(kind, seeds, checkers, || SqlDatabase::new(Some(bug)));
         for checker in checkers {
             assert!(found.iter().any(|failure| failure == checker), "{kind}: {bug:?} shows as {found:?}");
         }

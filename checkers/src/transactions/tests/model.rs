@@ -178,8 +178,10 @@ fn a_correct_database_passes_whatever_clients_miss() {
         validate(&history).unwrap();
         match check(&history) {
             Verdict::Pass { comparisons } => {
-                let known = history.iter().filter(|transaction| transaction.outcome == Outcome::Ok).count();
-                assert!(comparisons >= known as u64);
+                let committed = history.iter().filter(|transaction| transaction.outcome == Outcome::Ok);
+                let operations = committed.flat_map(|transaction| &transaction.operations);
+                let reads = operations.filter(|micro| matches!(micro, Micro::ReadList { .. })).count();
+                assert!(comparisons >= reads as u64, "{comparisons} comparisons for {reads} reads");
             }
             verdict => panic!("{verdict:#?}\n{history:#?}"),
         }

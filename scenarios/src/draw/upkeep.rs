@@ -1,0 +1,32 @@
+//! Lets the nodes of some seeds follow their readers, as those of a server do, and lets visitors send VACUUM.
+
+use super::Size;
+use super::region::{Record, Region};
+use crate::faults::{Fault, FaultKind, When};
+use crate::scenario::{FaultsMode, Scenario, Upkeep};
+
+/// The share of the seeds that collect garbage, from [`FIRST_SEED`] on. The manual quotes the earlier ones.
+const PERCENT: u64 = 40;
+const FIRST_SEED: u64 = 30;
+
+pub(super) fn add(scenario: &mut Scenario, size: &Size) {
+    let mut record: Record<96> = Region::of_seed(scenario.seed, "upkeep", 0).record();
+    if !record.percent(PERCENT) || scenario.engine.retention.is_none() || scenario.seed < FIRST_SEED {
+        return;
+    }
+    scenario.engine.upkeep = Some(Upkeep {
+        history_ms: record.percent(30).then(|| record.scale(20, 5_000)),
+        history_bytes: record.percent(40).then(|| record.scale(16, 4_000)),
+        reader_ticks: record.scale(2, 2_000),
+        analyze_ticks: record.percent(60).then(|| record.scale(1, 200)),
+    });
+    if scenario.faults_mode != FaultsMode::Full {
+        return;
+    }
+    for _ in 0..record.below(5) {
+        let (node, sql) = (record.range(1, size.nodes.into()) as u8, record.choose(&["VACUUM", "VACUUM FULL"]));
+        let when = When::Time { us: record.range(0, size.horizon_us) };
+        scenario.faults.push(Fault { when, kind: FaultKind::Statement { node, sql: sql.into() } });
+    }
+    scenario.faults.sort_by_key(|fault| fault.when);
+}

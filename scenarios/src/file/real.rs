@@ -1,0 +1,192 @@
+//! A scenario file on a real database, whose log nobody can read.
+//!
+//! The invariants are queries of a client here, so they see only some of the states that the database has had.
+
+use engine::sql::types::Value;
+
+use super::ScenarioFile;
+use super::application::{Application, Invariant, IsolationLevel};
+use super::rules::{self, CREATE_TOLD, FILL_TOLD, NOTHING_DONE, Objection, ObjectionKind};
+use super::setup::next_statement;
+use super::source::{Flaw, Mistake, Source};
+use super::transcript::Ending;
+use crate::client::{Client, Failure, Rows};
+use crate::recorder::Recorder;
+use crate::workloads::{backoff_us, real::is_transient};
+
+/// SQL with these words reaches beyond the schema of the run.
+const FOREIGN: [&str; 9] = [
+    "public.",
+    "\"public\".",
+    "search_path",
+    "create schema",
+    "drop schema",
+    "create role",
+    "create user",
+    "alter role",
+    "alter user",
+];
+
+/// The name of `sim.told` in the schema of the run.
+const TOLD: &str = "sim_told";
+
+/// A statement of the setup.
+#[non_exhaustive]
+pub struct SetupStatement<'a> {
+    /// Like `shop.toml:12`.
+    pub place: String,
+    pub sql: &'a str,
+    /// The rows of a COPY.
+    pub data: &'a str,
+}
+
+impl ScenarioFile {
+    pub fn isolation(&self) -> Option<IsolationLevel> {
+        self.isolation
+    }
+
+    pub fn clients(&self) -> Option<u32> {
+        self.clients
+    }
+
+    pub fn ops(&self) -> Option<usize> {
+        self.ops
+    }
+
+    pub fn timeout_ms(&self) -> Option<u32> {
+        self.timeout_ms
+    }
+
+    /// The keys of the file that describe the simulated cluster.
+    pub fn simulated_keys(&self) -> Vec<&'static str> {
+        let keys = [
+            ("nodes", self.nodes.is_some()),
+            ("duration", self.duration_us.is_some()),
+            ("faults", self.random_faults.is_some()),
+            ("[[fault]]", !self.faults.is_empty()),
+        ];
+        keys.into_iter().filter_map(|(key, is_given)| is_given.then_some(key)).collect()
+    }
+
+    /// Refuses SQL that plainly works outside of the current schema. It guards against mistakes, such as an unedited dump.
+    pub fn check_stays_in_schema(&self) -> Result<(), Mistake> {
+        let check = |source: &Source, at: usize, sql: &str| {
+            let sql = sql.to_ascii_lowercase();
+            let Some((within, word)) = FOREIGN.iter().find_map(|word| Some((sql.find(word)?, word))) else {
+                return Ok(());
+            };
+            let message = format!("a real run works in a schema of its own, and `{word}` reaches beyond it");
+            Err(source.mistake(Flaw::new(at + within, message, "remove it, and write names without a schema")))
+        };
+        let Application { setup, transactions, invariants, .. } = &*self.application;
+        for source in setup {
+            statements(source).try_for_each(|statement| check(source, statement.at, statement.sql))?;
+        }
+        let mut others = transactions.iter().map(|it| &it.script).chain(invariants.iter().map(|it| &it.query));
+        others.try_for_each(|source| check(source, 0, &source.text))
+    }
+}
+
+fn statements(source: &Source) -> impl Iterator<Item = super::setup::Statement<'_>> {
+    let mut rest = 0;
+    std::iter::from_fn(move || next_statement(&source.text, &mut rest).expect("the setup has run before"))
+}
+
+/// The statements of the setup, in their order.
+pub fn setup(application: &Application) -> impl Iterator<Item = SetupStatement<'_>> {
+    application.setup.iter().flat_map(|source| {
+        statements(source).map(|it| SetupStatement { place: source.name_line(it.at), sql: it.sql, data: it.data })
+    })
+}
+
+/// Evaluates the invariants that must hold at any moment, except those that ask what clients were told. Returns how many have
+/// answered.
+pub async fn watch<C: Client>(application: &Application, client: &mut C) -> Result<u64, Objection> {
+    let mut answered = 0;
+    for invariant in application.invariants.iter().filter(|it| !it.is_final && !asks_told(it)) {
+        answered += u64::from(evaluate(invariant, client).await?);
+    }
+    Ok(answered)
+}
+
+/// Judges the scripts and their assertions, and evaluates all invariants once the clients have stopped. Retries until the database
+/// answers, so the caller must limit the time. Returns how often a rule was checked.
+pub async fn judge<C: Client>(
+    application: &Application,
+    client: &mut C,
+    recorder: &Recorder,
+) -> Result<u64, Objection> {
+    let attempts = rules::attempts(recorder);
+    for attempt in &attempts {
+        let Some(Ending::Assertion { place, condition, values }) = &attempt.transcript.ending else { continue };
+        let with = if values.is_empty() { String::new() } else { format!(", with {values}") };
+        let statements = attempt.transcript.statements.iter().map(|sent| format!("  {sent}"));
+        return Err(Objection {
+            kind: ObjectionKind::Assertion,
+            name: rules::slug(attempt.name),
+            message: format!("an assertion of {:?} fails in T{}", attempt.name, attempt.id),
+            evidence: [format!("{place}: {condition}{with}")].into_iter().chain(statements).collect(),
+            at_ns: attempt.complete,
+            operations: vec![attempt.id],
+        });
+    }
+    match rules::check_vacuity(&attempts) {
+        // Faults can take a whole round. The caller counts the commits of all rounds.
+        Err(objection) if objection.name != NOTHING_DONE => return Err(objection),
+        _ => {}
+    }
+    if let Some(asker) = application.invariants.iter().find(|it| asks_told(it)) {
+        let told = Value::from(rules::told(&attempts, u64::MAX).as_str());
+        let mut tries = 0;
+        while let Err(failure) = fill_told(client, &told).await {
+            if let Failure::Failed(error) = &failure
+                && !is_transient(&failure)
+            {
+                return Err(rules::objection_to(asker, &Err(error.clone()), None));
+            }
+            client.sleep(backoff_us(tries)).await;
+            tries += 1;
+        }
+    }
+    for invariant in &application.invariants {
+        let mut tries = 0;
+        while !evaluate(invariant, client).await? {
+            client.sleep(backoff_us(tries)).await;
+            tries += 1;
+        }
+    }
+    Ok(recorder.compared + application.invariants.len() as u64)
+}
+
+fn asks_told(invariant: &Invariant) -> bool {
+    invariant.query.text.to_ascii_lowercase().contains("sim.told")
+}
+
+fn with_own_told(sql: &str) -> String {
+    let mut own = sql.to_owned();
+    // Both names have the same length, so the places stay right.
+    for (at, name) in sql.to_ascii_lowercase().match_indices("sim.told") {
+        own.replace_range(at..at + name.len(), TOLD);
+    }
+    own
+}
+
+async fn fill_told<C: Client>(client: &mut C, told: &Value) -> Result<(), Failure> {
+    client.execute(&format!("DROP TABLE IF EXISTS {TOLD}"), &[]).await?;
+    client.execute(&with_own_told(CREATE_TOLD), &[]).await?;
+    client.execute(&with_own_told(FILL_TOLD), std::slice::from_ref(told)).await.map(drop)
+}
+
+/// Returns whether the database has answered.
+async fn evaluate<C: Client>(invariant: &Invariant, client: &mut C) -> Result<bool, Objection> {
+    client.open_session().await;
+    let result = match client.send(&with_own_told(&invariant.query.text)).await.result {
+        Ok(mut results) => Ok(results.pop().unwrap_or_default()),
+        Err(Failure::Failed(error)) if !crate::workloads::is_expected(&error) => Err(error),
+        Err(_) => return Ok(false),
+    };
+    match &result {
+        Ok(Rows { rows, .. }) if rows.is_empty() => Ok(true),
+        _ => Err(rules::objection_to(invariant, &result, Some(client.now()))),
+    }
+}
