@@ -17,6 +17,7 @@ use crate::explain::inspect::cli::Inspect;
 use crate::logging;
 use crate::model;
 use crate::own::{self, Own};
+use crate::real;
 use crate::search::sweep::cli::{MergeArguments, SweepArguments, run_merge, run_sweep};
 use crate::systems::{Kind, Offered, with_system};
 use crate::travel::Travel;
@@ -63,6 +64,8 @@ enum Command {
     Merge(MergeArguments),
     /// Check all schedules of small Raft clusters
     Model(model::Arguments),
+    /// Run the workloads against real servers: a local cluster of Orrery under faults, or any PostgreSQL URL
+    Real(real::Arguments),
 }
 
 #[derive(Args)]
@@ -125,12 +128,12 @@ pub(crate) struct Fixed {
 }
 
 #[derive(Clone)]
-enum Chosen {
+pub(crate) enum Chosen {
     Workload(WorkloadKind),
     File(PathBuf),
 }
 
-fn chosen(text: &str) -> Result<Chosen, String> {
+pub(crate) fn chosen(text: &str) -> Result<Chosen, String> {
     let is_path = text.contains(['.', '/']) || Path::new(text).is_file();
     text.parse().map(Chosen::Workload).or_else(|why| if is_path { Ok(Chosen::File(text.into())) } else { Err(why) })
 }
@@ -194,6 +197,7 @@ pub fn main() -> ExitCode {
         Some(Command::Sweep(arguments)) => run_sweep(arguments),
         Some(Command::Merge(arguments)) => run_merge(arguments),
         Some(Command::Model(arguments)) => model::run(&arguments),
+        Some(Command::Real(arguments)) => real::run(&arguments),
         None => run(&cli.run),
     };
     match result {

@@ -8,6 +8,7 @@
 //! - `model` explores all schedules of small Raft clusters.
 //! - [`explain`] tells people what happened in a run, and `travel` lets them move through it.
 //! - `own` has the commands around scenario files.
+//! - `real` runs the workloads against real servers, in real time.
 
 pub mod cli;
 pub mod explain;
@@ -17,6 +18,7 @@ mod model;
 pub mod orrery;
 mod own;
 mod play;
+mod real;
 pub mod run;
 pub mod search;
 pub mod systems;

@@ -11,9 +11,11 @@ use scenarios::Scenario;
 use serde::{Deserialize, Serialize};
 use sim::guided::{self, corpus};
 use sim::shrink::{self, shrink};
+use sim::systems::Servers;
 use sim::trace::Trace;
 use sim::verdict::Verdict;
 use sim::{inspect, systems};
+use sim_core::{System as _, Universe};
 
 use crate::Arguments;
 
@@ -131,6 +133,10 @@ impl Hunt<'_> {
             let input = search.next_input();
             let played = search.play(input);
             (played.report.without_remarks(), Some(played.scenario))
+        } else if self.arguments.servers {
+            let mut overrides = systems::Overrides::default();
+            overrides.ops = self.arguments.ops;
+            (Universe::of::<Servers>(Servers::draw(seed, &overrides)).play(), None)
         } else {
             (systems::draw(seed, &overrides).play(), None)
         };

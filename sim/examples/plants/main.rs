@@ -58,6 +58,9 @@ struct Arguments {
     /// Play universes of this many operations only.
     #[arg(long)]
     ops: Option<usize>,
+    /// Play universes of the system `servers` only. The bugs in plants/server need that.
+    #[arg(long, conflicts_with_all = ["corpus", "nodes"])]
+    servers: bool,
     /// Compare with the results in this file, and write the new ones there.
     #[arg(long)]
     results: Option<PathBuf>,
@@ -82,6 +85,7 @@ impl Arguments {
         ];
         let conditions = [
             self.corpus.as_ref().map(|_| "guided by a corpus".to_string()),
+            self.servers.then(|| "the system `servers`".to_string()),
             self.nodes.map(|nodes| format!("{nodes} nodes")),
             self.ops.map(|ops| format!("{ops} operations")),
         ];

@@ -1,7 +1,6 @@
 //! What a node of the engine holds that must shrink again when the node has nothing to do.
 //!
-//! Each bound follows from how the engine works. There is none for readers that hold back garbage collection, because
-//! none do: a snapshot that is too old fails.
+//! Each bound follows from how the engine works.
 
 use engine::mvcc;
 use engine::node::protocol::next_transaction;
@@ -36,6 +35,9 @@ pub fn read(
         gauge("queued-commands", backlog.queued as u64, 0),
         // A session that is idle with locks ends soon, and so does the link of a gateway that is gone.
         gauge("locks", node.locks().len() as u64, 0),
+        // The leader abandons a stage without a gateway, and spilled writes end with their transaction.
+        gauge("open-stages", store.open_stages().count() as u64, 0),
+        gauge("ended-spills", u64::from(store.has_leftovers()), 0),
         gauge("files", disk.files().len() as u64, FILES),
     ];
     if *checks_all_data {
@@ -51,7 +53,9 @@ pub fn read(
         let bytes = raft.persisted_entries().iter().map(|entry| entry.size() as u64).sum();
         gauges.push(gauge("log-bytes", bytes, margin.saturating_add(64).saturating_mul(2)));
     }
-    if let Some((retention, records)) = options.outcome_retention.zip(records) {
+    // A client that is still connected may have a transaction open, which holds the watermark and the horizon.
+    let may_be_held = clients > 0 && options.upkeep.is_some();
+    if let Some((retention, records)) = options.outcome_retention.zip(records).filter(|_| !may_be_held) {
         // The removal itself takes positions, and so do the garbage collections meanwhile.
         let oldest = next_transaction(0, store.applied().saturating_sub(4 * retention));
         gauges.push(gauge("expired-records", records.iter().filter(|(_, number)| *number < oldest).count() as u64, 0));
@@ -64,7 +68,7 @@ pub fn read(
             .count();
         gauges.push(gauge("changed-earlier-rows", found.abs_diff(rows) as u64, 0));
     }
-    if let Some(retention) = options.retention {
+    if let Some(retention) = options.retention.filter(|_| !may_be_held) {
         // The leader moves the watermark once twice the retention has accumulated.
         let kept = store.applied() - store.watermark();
         gauges.push(gauge("uncollected-positions", kept, 2 * retention));

@@ -11,6 +11,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
+use engine::mvcc::Part;
 use engine::node::Command;
 use engine::node::protocol::{Body, Reply, ReplyBody, Request};
 use engine::raft::{Entry, Index, Payload, Term};
@@ -158,14 +159,22 @@ fn transaction(command: &[u8]) -> Option<Transaction> {
             Command::Commit { client, transaction, .. }
             | Command::CommitAt { client, transaction, .. }
             | Command::CommitLocked { client, transaction, .. }
+            | Command::CommitExtended { client, transaction, .. }
             | Command::Resolve { client, transaction },
         ) => Some((client, transaction)),
         Ok(
             Command::Collect { .. }
+            // The steps of a statement share its number, but are no copies of each other.
+            | Command::CommitStep { .. }
+            | Command::Vacuum { .. }
+            | Command::Estimate { .. }
             | Command::Advance { .. }
             | Command::Sequence(_)
             | Command::Upgrade { .. }
-            | Command::Expire { .. },
+            | Command::Expire { .. }
+            | Command::Roster { .. }
+            | Command::Stage(_)
+            | Command::Abandon { .. },
         )
         | Err(_) => None,
     }
@@ -184,13 +193,24 @@ pub fn label(entry: &Entry) -> String {
 
 fn words(command: &[u8]) -> String {
     match Command::decode(command) {
+        Ok(Command::Stage(Part { stage, number, writes, .. })) => {
+            format!("part {number} of stage {:x} ({})", stage.0, counted(writes.len(), "write"))
+        }
+        Ok(Command::Abandon { stage }) => format!("end of stage {:x}, which gets no more parts", stage.0),
+        Ok(Command::CommitExtended { client, transaction, commit, stage: Some(stage), .. }) => {
+            format!("commit of c{client}.{transaction} (stage {:x}, read at {})", stage.0, commit.snapshot)
+        }
         Ok(
             Command::Commit { client, transaction, commit, .. }
             | Command::CommitAt { client, transaction, commit, .. }
-            | Command::CommitLocked { client, transaction, commit, .. },
+            | Command::CommitLocked { client, transaction, commit, .. }
+            | Command::CommitExtended { client, transaction, commit, .. },
         ) => {
             let writes = counted(commit.writes.len(), "write");
             format!("commit of c{client}.{transaction} ({writes}, read at {})", commit.snapshot)
+        }
+        Ok(Command::CommitStep { client, transaction, commit, .. }) => {
+            format!("step of c{client}.{transaction} (read at {})", commit.snapshot)
         }
         Ok(Command::Resolve { client, transaction }) => {
             format!("check whether c{client}.{transaction} has committed, which aborts it if not")
@@ -198,7 +218,12 @@ fn words(command: &[u8]) -> String {
         Ok(Command::Sequence(_)) => "reservation of values of a sequence".to_string(),
         Ok(Command::Upgrade { version }) => format!("upgrade to version {version}"),
         Ok(Command::Expire { horizon, .. }) => format!("expiry of the transactions below number {horizon}"),
+        Ok(Command::Roster { .. }) => "a change of the roster".to_string(),
         Ok(Command::Advance { time }) => format!("the time {time}"),
+        Ok(Command::Estimate { .. }) => "new statistics of a table".to_string(),
+        Ok(Command::Vacuum { watermark, vacuum }) => {
+            format!("VACUUM{} of versions older than {watermark}", if vacuum.is_full { " FULL" } else { "" })
+        }
         Ok(Command::Collect { watermark }) => format!("removal of versions older than {watermark}"),
         Err(_) => format!("a command of {} bytes that does not decode", command.len()),
     }

@@ -104,6 +104,15 @@ impl OrreryNode {
         if let Some(positions) = scenario.engine.outcome_retention {
             node.expire_outcomes(positions);
         }
+        if let Some(upkeep) = scenario.engine.upkeep {
+            let mut limits = node::Retention::default();
+            (limits.time_ms, limits.reader_ticks) = (upkeep.history_ms, upkeep.reader_ticks);
+            limits.bytes = upkeep.history_bytes.unwrap_or(u64::MAX);
+            node.follow_readers(limits);
+            if let Some(ticks) = upkeep.analyze_ticks {
+                node.renew_statistics(ticks);
+            }
+        }
         Ok(Self {
             bases: [node.raft().base_index(); 2],
             has_new_store: has_new_store.get(),

@@ -33,6 +33,7 @@ impl Packet {
             Self::Peer(Message::Propose { .. }) => MessageKind::Propose,
             Self::Peer(Message::Locks(_)) => MessageKind::Locks,
             Self::Peer(Message::Version { .. }) => MessageKind::Version,
+            Self::Peer(Message::Readers { .. }) => MessageKind::Readers,
             Self::Peer(Message::Snapshot(_)) => MessageKind::Snapshot,
             Self::Request(_) => MessageKind::Request,
             Self::Segment(segment) if segment.is_from_client() => MessageKind::Request,
@@ -70,6 +71,7 @@ impl Packet {
             Self::Peer(Message::Propose { command, .. }) => xxhash_rust::xxh3::xxh3_64(command),
             Self::Peer(Message::Locks(message)) => message.fingerprint(),
             Self::Peer(Message::Version { version, .. }) => u64::from(*version),
+            Self::Peer(Message::Readers { report, .. }) => report.applied << 32 ^ report.oldest,
             Self::Peer(Message::Snapshot(message)) => message.transfer ^ message.number,
             Self::Request(request) => digest::fingerprint(request),
             Self::Reply(reply) => digest::fingerprint(&**reply),
@@ -111,6 +113,10 @@ impl Packet {
             Self::Peer(Message::Propose { command, .. }) => ledger.proposal(command),
             Self::Peer(Message::Locks(message)) => message.to_string(),
             Self::Peer(Message::Version { version, .. }) => format!("supports version {version}"),
+            Self::Peer(Message::Readers { report, .. }) => {
+                let vacuum = if report.vacuum.is_some() { ", and a client waits for VACUUM" } else { "" };
+                format!("my readers need position {}{vacuum}", report.oldest)
+            }
             Self::Peer(Message::Snapshot(message)) => message.to_string(),
             Self::Request(request) => ledger.request(request),
             Self::Reply(reply) => ledger.reply(reply),

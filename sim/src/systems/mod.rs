@@ -6,6 +6,7 @@
 mod alone;
 mod cluster;
 pub mod embedded;
+pub mod servers;
 pub mod sessions;
 pub mod store;
 
@@ -24,6 +25,7 @@ use crate::run::verdict::Verdict;
 pub use alone::{Engine, Overrides};
 pub use cluster::Cluster;
 pub use embedded::Embedded;
+pub use servers::Servers;
 pub use sessions::Sessions;
 pub use store::Store;
 
@@ -38,6 +40,8 @@ pub(crate) enum Kind {
     Embedded,
     /// Dialogues in PostgreSQL's protocol with the embedded database
     Sessions,
+    /// The processes of a real cluster, on simulated TCP
+    Servers,
 }
 
 /// Evaluates an expression in which a name stands for the type of a system: `with_system!(kind, S => S::NAME)`.
@@ -60,13 +64,18 @@ macro_rules! with_system {
                 type $S = $crate::systems::Sessions;
                 $body
             }
+            $crate::systems::Kind::Servers => {
+                type $S = $crate::systems::Servers;
+                $body
+            }
         }
     };
 }
 pub(crate) use with_system;
 
 impl Kind {
-    /// The system of a seed: of ten seeds, seven draw the cluster, and one each of the others. The first 30 seeds draw the
+    /// The system of a seed: of ten seeds, seven draw the cluster, and one each a store, the embedded database and sessions.
+    /// Servers must be asked for by name. The first 30 seeds draw the
     /// cluster, so that the first runs of a user show one. So do all seeds if an override means something only to the cluster.
     pub(crate) fn drawn(seed: u64, overrides: &scenarios::Overrides) -> Self {
         if seed < 30 || !Overrides::has_all(overrides) {

@@ -48,7 +48,8 @@ impl<S: System> Universe<S> {
             while base + (log.len() as u64) < commit
                 && let Some(entry) = node.entry(base + log.len() as u64 + 1)
             {
-                log.push(Logged::new(entry, tasks::now_ns(), self.digest.borrow().events()));
+                let logged = Logged::new(entry, tasks::now_ns(), self.digest.borrow().events()).after(&log);
+                log.push(logged);
             }
         }
         let Some((mut last, mut commits)) = of_clients.get() else { return };

@@ -14,6 +14,7 @@ mod manual;
 mod plants;
 mod program;
 mod protocol;
+mod real;
 mod reports;
 mod scenario_files;
 mod shrinking;

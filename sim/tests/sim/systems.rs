@@ -8,7 +8,7 @@ use std::process::Command;
 
 use engine::storage::{Batch, Error, KeyRange, Memory, Pair, Status, Storage};
 use serde_json::{Value, json};
-use sim::systems::{Cluster, Embedded, Sessions, Store};
+use sim::systems::{Cluster, Embedded, Servers, Sessions, Store};
 use sim_core::machine::Class;
 use sim_core::report::Counts;
 use sim_core::sweep::{Options, Results, Shard, sweep, sweep_of};
@@ -77,6 +77,11 @@ fn sessions_pass() {
     assert!(passes_twice::<Sessions>(effort::scaled(30).max(4)).faults.contains_key("split message"));
 }
 
+#[test]
+fn servers_pass() {
+    assert!(passes_twice::<Servers>(effort::scaled(20).max(4)).committed > 0);
+}
+
 fn keeps_the_rules<S: System>() {
     let scenario = S::draw(3, &S::Overrides::default());
     S::validate(&scenario).unwrap();
@@ -92,6 +97,7 @@ fn each_system_keeps_the_rules_of_the_trait() {
     keeps_the_rules::<Store>();
     keeps_the_rules::<Embedded>();
     keeps_the_rules::<Sessions>();
+    keeps_the_rules::<Servers>();
 }
 
 fn kept_traces_pass<S: System>() {
@@ -114,6 +120,7 @@ fn kept_traces_of_format_4_pass() {
     kept_traces_pass::<Store>();
     kept_traces_pass::<Embedded>();
     kept_traces_pass::<Sessions>();
+    kept_traces_pass::<Servers>();
 }
 
 /// A store that promises durability, and keeps everything in memory.

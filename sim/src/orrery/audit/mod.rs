@@ -131,7 +131,7 @@ pub mod places {
     /// A reader fails as soon as its snapshot is below the watermark.
     pub const LOOK: Place = Place { file: "engine/mvcc/src/reader.rs", function: "look" };
     /// Garbage collection removes only versions that no snapshot sees.
-    pub const IS_GARBAGE: Place = Place { file: "engine/mvcc/src/garbage.rs", function: "is_garbage" };
+    pub const IS_GARBAGE: Place = Place { file: "engine/mvcc/src/garbage.rs", function: "has" };
     /// Garbage collection goes up to the watermark, and not up to its own position.
     pub const MOVE_WATERMARK: Place = Place { file: "engine/mvcc/src/store.rs", function: "move_watermark" };
     /// A commit lists the keys that its transaction has read for a constraint.

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::ops::{Bound, RangeBounds as _};
 
-use engine::mvcc::{Commit, Store};
+use engine::mvcc::{Commit, Store, space};
 use engine::node::{Abort, Command, Decided};
 use engine::raft::{Entry, Index, Payload, Term};
 use engine::storage::{KeyRange, Memory, Storage};
@@ -13,6 +13,7 @@ use super::collection::is_collected_at;
 use super::tables::Tables;
 use super::unlisted::explain;
 use super::{Mistake, Place, places};
+use crate::orrery::stages::Stages;
 
 /// The index at which a transaction committed, or why it was aborted.
 pub type Fate = Result<Index, Abort>;
@@ -36,6 +37,8 @@ struct Outcome {
     decided: Option<Decided>,
     /// The earlier entry that decided about the same transaction. Then this entry must not change anything.
     settled: Option<Index>,
+    /// A staged commit can find another one of its conflicts first.
+    is_staged: bool,
     /// Whether applying the entry removes old versions.
     collects: bool,
     /// The first problem in the tables since this entry. It is taken out when it is reported.
@@ -54,6 +57,7 @@ pub struct Replica {
     clients: BTreeMap<u64, (u64, Fate, Index)>,
     /// By key: its versions in ascending order.
     versions: BTreeMap<Vec<u8>, Vec<Version>>,
+    stages: Stages,
     tables: Tables,
     /// By commit: the keys that it wrote.
     written: BTreeMap<Index, Vec<Vec<u8>>>,
@@ -73,28 +77,45 @@ impl Replica {
         let index = entry.index;
         assert_eq!(index, self.outcomes.len() as Index + 1, "entries are applied in order");
         let (mut decided, mut settled, mut collects, mut broken) = (None, None, false, None);
+        let mut stage = None;
         if let Payload::Command(command) = &entry.payload {
             let command = Command::decode(command);
+            if let Ok(Command::CommitExtended { stage: staged, .. } | Command::CommitStep { stage: staged, .. }) =
+                &command
+            {
+                stage = *staged;
+            }
+            let is_step = matches!(command, Ok(Command::CommitStep { .. }));
             let (existing, is_attempt) = match &command {
-                Ok(Command::CommitLocked { existing, is_attempt, .. }) => (existing.clone(), *is_attempt),
+                Ok(
+                    Command::CommitLocked { existing, is_attempt, .. }
+                    | Command::CommitExtended { existing, is_attempt, .. },
+                ) => (existing.clone(), *is_attempt),
+                Ok(Command::CommitStep { existing, .. }) => (existing.clone(), true),
                 _ => (Vec::new(), false),
             };
             match command {
                 Ok(
                     Command::Commit { client, transaction, commit, .. }
                     | Command::CommitAt { client, transaction, commit, .. }
-                    | Command::CommitLocked { client, transaction, commit, .. },
+                    | Command::CommitLocked { client, transaction, commit, .. }
+                    | Command::CommitExtended { client, transaction, commit, .. }
+                    | Command::CommitStep { client, transaction, commit, .. },
                 ) => {
                     let known = self.known(client, transaction);
                     // A client sends its transaction again if an answer is lost. So several entries can be about the
                     // same one, and only the first one counts.
                     settled = known.as_ref().map(|(_, by)| *by);
+                    let mut commit = commit;
                     let fate = match known {
                         Some((fate, _)) => fate,
+                        None if !self.stages.complete(stage, &mut commit) => {
+                            self.decide(index, &commit, &existing).and(Err(Abort::Resolved))
+                        }
                         None => self.commit(index, commit, &existing, &mut broken),
                     };
-                    // After a conflict, the gateway makes another attempt under the same number.
-                    if settled.is_none() && (fate.is_ok() || !is_attempt) {
+                    // After a conflict, the gateway makes another attempt under the same number. So it does after a step.
+                    if settled.is_none() && !is_step && (fate.is_ok() || !is_attempt) {
                         self.clients.insert(client, (transaction, fate.clone(), index));
                     }
                     decided = Some(Decided { client, transaction, fate });
@@ -109,15 +130,32 @@ impl Replica {
                     }
                     decided = Some(Decided { client, transaction, fate });
                 }
-                Ok(Command::Collect { watermark }) => {
+                Ok(Command::Stage(part)) => self.stages.add(part),
+                Ok(Command::Abandon { stage }) => {
+                    if self.stages.commit(stage).is_some_and(|commit| self.validate(commit).is_ok()) {
+                        self.stages.abandon(stage);
+                    }
+                }
+                Ok(Command::Collect { watermark } | Command::Vacuum { watermark, .. }) => {
                     collects = watermark > self.watermark && watermark < index;
                     self.watermark = if collects { watermark } else { self.watermark };
                 }
+                Ok(Command::Estimate { key, value }) => self.versions.entry(key).or_default().push((index, value)),
                 Ok(Command::Expire { horizon, .. }) => self.horizon = self.horizon.max((horizon, index)),
-                Ok(Command::Advance { .. } | Command::Sequence(_) | Command::Upgrade { .. }) | Err(_) => {}
+                Ok(
+                    Command::Advance { .. } | Command::Sequence(_) | Command::Upgrade { .. } | Command::Roster { .. },
+                )
+                | Err(_) => {}
             }
         }
-        self.outcomes.push(Outcome { term: entry.term, decided, settled, collects, broken });
+        self.outcomes.push(Outcome {
+            term: entry.term,
+            decided,
+            settled,
+            is_staged: stage.is_some(),
+            collects,
+            broken,
+        });
     }
 
     /// The fate of a transaction. `None` if no entry has decided it.
@@ -139,11 +177,15 @@ impl Replica {
         }
     }
 
-    fn commit(&mut self, index: Index, commit: Commit, existing: &[Vec<u8>], broken: &mut Option<Mistake>) -> Fate {
+    fn decide(&self, index: Index, commit: &Commit, existing: &[Vec<u8>]) -> Fate {
         let removed =
             existing.iter().find_map(|key| self.versions.get(key)?.last().filter(|(_, value)| value.is_none()));
         let removed = removed.map(|&(version, _)| Abort::Conflict { version, written: false });
-        let fate = self.validate(&commit).and(removed.map_or(Ok(index), Err));
+        self.validate(commit).and(removed.map_or(Ok(index), Err))
+    }
+
+    fn commit(&mut self, index: Index, commit: Commit, existing: &[Vec<u8>], broken: &mut Option<Mistake>) -> Fate {
+        let fate = self.decide(index, &commit, existing);
         if fate.is_ok() {
             let problem = self.tables.commit(&commit.writes);
             *broken = problem.map(|problem| explain(problem, &self.versions, &commit, index));
@@ -200,7 +242,9 @@ impl Replica {
         };
         let name = format!("c{client}.{transaction}");
         let expected = outcome.decided.as_ref().filter(|_| self.has_followed(log));
-        let wrong = expected.filter(|expected| Some(*expected) != decided);
+        let is_conflict = |fate: &Fate| outcome.is_staged && matches!(fate, Err(Abort::Conflict { .. }));
+        let wrong = expected
+            .filter(|expected| Some(*expected) != decided && !(is_conflict(fate) && is_conflict(&expected.fate)));
         if let Some(Decided { fate: right, .. }) = wrong {
             let (text, place) = correct(&name, entry, outcome.settled, fate, right);
             return Ruling { text, wrong: Some(place) };
@@ -294,6 +338,14 @@ impl Replica {
         Some(Mistake::new(place, format!("{text}. The watermark is {watermark}, and the collection has {how}")))
     }
 
+    /// Whether a commit up to a position has retired a prefix of the key, after the key's last write.
+    fn is_retired(&self, key: &[u8], at: Index) -> bool {
+        let written = self.versions[key].last().map_or(0, |(version, _)| *version);
+        let retirements = (2..key.len()).filter(|_| space::is_data(key)).map(|length| space::retired(&key[..length]));
+        let mut versions = retirements.filter_map(|retirement| self.versions.get(&retirement)).flatten();
+        versions.any(|(version, _)| (written..=at).contains(version))
+    }
+
     fn check<'a, S: Storage>(
         &self,
         store: &Store<S>,
@@ -310,6 +362,8 @@ impl Replica {
             let (index, value) = last.map_or((0, None), |(index, value)| (*index, value.as_ref()));
             let found = match store.snapshot_get(key, at) {
                 Ok(found) if found.as_ref() == value => return None,
+                // The collection removes the versions of a key one by one, so any of them may be left.
+                Ok(_) if self.is_retired(key, store.watermark()) => return None,
                 Ok(None) => "nothing is there".to_string(),
                 Ok(Some(_)) if value.is_none() => "there is a value".to_string(),
                 Ok(Some(_)) => "another value is there".to_string(),

@@ -1,6 +1,9 @@
 //! Checks the tables after each commit: every row must have an entry in every index, every index entry must have a row,
 //! and every foreign key must refer to an existing row. The engine checks the constraints of a commit before anybody
 //! can read what it wrote, so no commit may break this.
+//!
+//! An unfinished index may lack entries, and a partial one must lack those of other rows. If a row is older than the expression of
+//! an index, it does not have the value. It may then have any one entry.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeBounds as _;
@@ -48,8 +51,11 @@ impl Tables {
                 None => drop(self.described.remove(key)),
             }
         }
-        // Only tables that the commit has changed can have new problems.
-        let touched = |table: &Table| writes.iter().any(|(key, _)| table.whole_range().contains(key));
+        // Only tables that the commit has changed can have new problems. A new definition alone can replace all rows.
+        let touched = |table: &Table| {
+            let is_defined_by = |key| self.described.get(key).is_some_and(|described| described.id == table.id);
+            writes.iter().any(|(key, _)| table.whole_range().contains(key) || is_defined_by(key))
+        };
         let problems = self.described.values().flat_map(|table| {
             let here = touched(table);
             let indexes = here.then(|| self.check_indexes(table)).into_iter().flatten();
@@ -90,12 +96,27 @@ impl Tables {
     }
 
     fn check_indexes(&self, table: &Table) -> Option<Mistake> {
-        let rows: Vec<(RowKey, Row)> = self.rows(table).collect();
+        // No expression of a workload has this result.
+        let (mut marked, unknown) = (table.clone(), Value::from("\u{1}unknown"));
+        for &column in table.extras.generated.keys().filter(|&&column| table.columns[column].dropped) {
+            marked.columns[column].missing = unknown.clone();
+        }
+        let rows: Vec<(RowKey, Row)> = self.rows(&marked).collect();
         table.indexes.iter().find_map(|index| {
             let mut entries: Pairs =
                 self.pairs.range(table.range(Some(index))).map(|(key, value)| (key.clone(), value.clone())).collect();
             for (key, row) in &rows {
+                if index.columns.iter().any(|by| row[by.column] == unknown) {
+                    let is_own = |entry: &Vec<u8>, value: &mut Vec<u8>| {
+                        table.index_row_key(index, entry, value).is_ok_and(|owner| owner == *key)
+                    };
+                    entries.extract_if(.., is_own).next();
+                    continue;
+                }
                 let (entry, value) = table.index_entry(index, row, key);
+                if !table.belongs_into(index, row) || !table.is_finished(index) && entries.get(&entry) != Some(&value) {
+                    continue;
+                }
                 // Only entries without a row remain in the end.
                 if entries.remove(&entry) != Some(value) {
                     let equal = |(other, values): &&(RowKey, Row)| {

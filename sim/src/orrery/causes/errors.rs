@@ -4,7 +4,7 @@
 //! | --- | --- |
 //! | 40001 | a conflict in the log; a change after the snapshot to what the transaction has written, read or locked; lost locks |
 //! | 40P01 | a deadlock that the lock table has found for this statement |
-//! | 40000 | an entry that has aborted the transaction, because its outcome was in doubt |
+//! | 40000 | an entry that has aborted the transaction, because its outcome was in doubt or its parts have stopped |
 //! | 40003 | the expiry of the transaction's number, or a later transaction of its client |
 //! | 55P03 | a holder of a lock that the statement wanted at once; a wait as long as `lock_timeout` |
 //! | 57014 | a cancellation of this statement; as much time as `statement_timeout`; the session's limit of steps |
@@ -148,8 +148,10 @@ impl Case<'_> {
         let (Some(txn), Cluster { history, locks, .. }) = (self.open(), self.cluster) else { return false };
         // The error has released the locks, and the transaction has forgotten the reads that they stood for.
         let is_locked = |key| locks.asked_since(self.transaction.lock_steps, self.client).any(|lock| lock.covers(key));
+        // Only the store knows the keys that have spilled.
+        let may_be_used = |key| !space::is_data(key) || is_locked(key) || txn.spill_id().is_some();
         history.conflicts(&txn.clone().into_commit(), &txn.existing())
-            || history.changed_since(txn.snapshot()).any(|key| !space::is_data(key) || is_locked(key))
+            || history.changed_since(txn.snapshot()).any(may_be_used)
     }
 
     fn has_waited_long_enough(&self) -> bool {

@@ -7,12 +7,14 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use engine::disk::Disk as _;
+use engine::mvcc::Txn;
 use engine::mvcc::space::ADVISORY;
 use engine::node::journal::GatewayEvent;
 use engine::node::protocol::{Body, ClientId, Reply, ReplyBody, Request};
 use engine::node::{GatewayOptions, Wait};
-use engine::raft::{Index, Term};
-use engine::sql::{Kind, Limits, Output};
+use engine::raft::{Index, Role, Term};
+use engine::sql::{Kind, Limits, Output, SessionState};
+use scenarios::FaultsMode;
 
 use super::errors::Case;
 use super::table::Step;
@@ -30,6 +32,8 @@ pub struct Gateway {
     limited_at: u64,
     /// The last step at which the locks of all sessions were lost.
     lost_locks_at: u64,
+    /// The last entry with a new watermark that was compared with the readers.
+    collected_at: Index,
     pub sessions: BTreeMap<ClientId, Session>,
 }
 
@@ -56,6 +60,8 @@ pub struct Transaction {
     pub number: u64,
     /// The applied index at its first request. Only a snapshot of the past is older.
     pub first_index: Index,
+    /// The tick of that request.
+    since: u64,
     /// The length of the record of locks at its first request.
     pub lock_steps: usize,
     /// Whether BEGIN has succeeded, and nothing has ended it since.
@@ -102,7 +108,16 @@ impl DiskErrors {
 
 impl Gateway {
     pub fn new(options: GatewayOptions, disk: SimDisk) -> Self {
-        Self { options, disk, ticks: 0, steps: 0, limited_at: 0, lost_locks_at: 0, sessions: BTreeMap::new() }
+        Self {
+            options,
+            disk,
+            ticks: 0,
+            steps: 0,
+            limited_at: 0,
+            lost_locks_at: 0,
+            collected_at: 0,
+            sessions: BTreeMap::new(),
+        }
     }
 
     pub fn begin_step(&mut self, ticks: u64) {
@@ -124,6 +139,31 @@ impl Gateway {
 
     pub fn had_disk_error(&self, statement: &Statement) -> bool {
         DiskErrors::of(&self.disk).others > statement.disk_errors.others
+    }
+
+    /// A new watermark must not pass a transaction that is within its time. The leader knows those of its own gateway. It knows
+    /// all others too, unless reports can get lost.
+    pub fn check_readers(&mut self, node: &Node, Cluster { scenario, history, .. }: &Cluster) -> Result<(), Breach> {
+        let (index, raft) = (history.collected_at, node.raft());
+        let Some(upkeep) = scenario.engine.upkeep.filter(|_| index <= node.machine().applied()) else { return Ok(()) };
+        let has_decided = raft.role() == Role::Leader && raft.term_at(index) == Some(raft.term());
+        let is_heard = has_decided || scenario.faults_mode == FaultsMode::None && scenario.faults.is_empty();
+        if std::mem::replace(&mut self.collected_at, index) == index || !is_heard {
+            return Ok(());
+        }
+        for (&client, session) in &self.sessions {
+            let is_young =
+                session.transaction.is_some_and(|it| it.is_open && self.ticks - it.since < upkeep.reader_ticks);
+            // An earlier leader may have passed one that began before this reign.
+            let is_new = session.transaction.is_some_and(|it| raft.term_at(it.first_index) == Some(raft.term()));
+            let txn = node.session_state(client).and_then(SessionState::txn).filter(|txn| !txn.is_in_the_past());
+            if let Some(snapshot) = txn.map(Txn::snapshot).filter(|&at| is_young && is_new && at < history.watermark())
+            {
+                let message = format!("entry {index} moves the watermark past {snapshot}, where client {client} reads");
+                return Err(Breach::new("passed-reader", client, message));
+            }
+        }
+        Ok(())
     }
 
     pub fn take(&mut self, event: GatewayEvent, node: &Node, cluster: &mut Cluster) -> Result<(), Breach> {
@@ -175,7 +215,8 @@ impl Gateway {
         let lock_steps = cluster.locks.steps.len();
         session.transaction.take_if(|transaction| transaction.number != number);
         let first_index = node.machine().applied();
-        let new = Transaction { number, first_index, lock_steps, is_open: false, has_lost_locks: false };
+        let new =
+            Transaction { number, first_index, since: self.ticks, lock_steps, is_open: false, has_lost_locks: false };
         let transaction = session.transaction.get_or_insert(new);
         let is_commit = || cluster.parsed.parse(&sql, Limits::default()).is_ok_and(|it| it.kind() == Kind::Commit);
         if retry || begun && !transaction.is_open && is_commit() {

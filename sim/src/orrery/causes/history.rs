@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Bound, RangeBounds as _};
 
-use engine::mvcc::{Commit, Version};
+use engine::mvcc::{Commit, StageId, Version};
 use engine::node::protocol::{ClientId, next_transaction};
 use engine::node::{Abort, Command, Decided};
 use engine::raft::{Index, NodeId, Payload, Raft};
@@ -14,6 +14,7 @@ use engine::storage::KeyRange;
 
 use super::Breach;
 use super::table::LockRecord;
+use crate::orrery::stages::Stages;
 
 /// A client, and its number of a transaction.
 pub type Transaction = (ClientId, u64);
@@ -67,12 +68,17 @@ pub struct History {
     /// The last entry that was decided.
     applied: Index,
     watermark: Version,
+    /// The entry that has moved the watermark last.
+    pub collected_at: Index,
+    /// Whether time or bytes can end the history before `retention` does.
+    pub has_other_limits: bool,
     horizon: u64,
     /// The members after the last entry.
     members: BTreeSet<NodeId>,
     /// The nodes that have ever run the next version.
     pub upgraded: BTreeSet<NodeId>,
     changes: BTreeMap<Vec<u8>, Change>,
+    stages: Stages,
     /// The last finished transaction of each client.
     records: BTreeMap<ClientId, (u64, Fate)>,
     /// The aborts that a client may be told of.
@@ -185,16 +191,41 @@ impl History {
         let fate = match command {
             Command::Commit { client, transaction, commit, .. }
             | Command::CommitAt { client, transaction, commit, .. } => {
-                self.commit(index, (client, transaction), commit, &[], false)
+                self.commit(index, (client, transaction), commit, &[], false, None)
             }
             Command::CommitLocked { client, transaction, commit, existing, is_attempt, .. } => {
-                self.commit(index, (client, transaction), commit, &existing, is_attempt)
+                self.commit(index, (client, transaction), commit, &existing, is_attempt, None)
+            }
+            Command::CommitStep { client, transaction, commit, existing, stage, .. } => {
+                self.step(index, (client, transaction), commit, &existing, stage)
+            }
+            Command::CommitExtended { client, transaction, commit, existing, is_attempt, stage, .. } => {
+                self.commit(index, (client, transaction), commit, &existing, is_attempt, stage)
+            }
+            Command::Stage(part) => {
+                self.stages.add(part);
+                return Ok(());
+            }
+            Command::Abandon { stage } => {
+                if self.stages.commit(stage).is_some_and(|commit| !self.conflicts(commit, &[])) {
+                    self.stages.abandon(stage);
+                }
+                return Ok(());
             }
             Command::Resolve { client, transaction } => self.resolve(index, (client, transaction))?,
-            Command::Collect { watermark } => return self.collect(index, watermark),
+            Command::Vacuum { watermark, vacuum } if vacuum.is_full && watermark <= vacuum.position => {
+                self.move_watermark(index, watermark);
+                return Ok(());
+            }
+            Command::Collect { watermark } | Command::Vacuum { watermark, .. } => {
+                return self.collect(index, watermark);
+            }
             Command::Expire { horizon, .. } => return self.expire(index, horizon),
             Command::Upgrade { .. } => return self.upgrade(index),
-            Command::Advance { .. } | Command::Sequence(_) => return Ok(()),
+            // An estimate is no change, so a conflict with one has no cause.
+            Command::Estimate { .. } | Command::Advance { .. } | Command::Sequence(_) | Command::Roster { .. } => {
+                return Ok(());
+            }
         };
         self.uncompared.insert(index, fate);
         Ok(())
@@ -225,17 +256,21 @@ impl History {
         &mut self,
         index: Index,
         transaction: Transaction,
-        commit: Commit,
+        mut commit: Commit,
         existing: &[Vec<u8>],
         is_attempt: bool,
+        stage: Option<StageId>,
     ) -> Fate {
         if let Some(fate) = self.outcome(transaction) {
             return fate;
         }
+        let is_whole = self.stages.complete(stage, &mut commit);
         let abort = if commit.snapshot < self.watermark {
             Fate::TooOld
         } else if self.conflicts(&commit, existing) {
             Fate::Conflict
+        } else if !is_whole {
+            Fate::Resolved
         } else {
             for (key, value) in commit.writes {
                 self.changes.insert(key, Change { version: index, is_removal: value.is_none() });
@@ -251,6 +286,25 @@ impl History {
         }
         self.doubt(transaction);
         abort
+    }
+
+    /// A step is an attempt that decides nothing even if it commits. If a later one fails, its gateway asks for the outcome.
+    fn step(
+        &mut self,
+        index: Index,
+        transaction @ (client, _): Transaction,
+        commit: Commit,
+        existing: &[Vec<u8>],
+        stage: Option<StageId>,
+    ) -> Fate {
+        let record = self.records.get(&client).copied();
+        let fate = self.commit(index, transaction, commit, existing, true, stage);
+        match record {
+            Some(record) => self.records.insert(client, record),
+            None => self.records.remove(&client),
+        };
+        self.doubt(transaction);
+        fate
     }
 
     fn resolve(&mut self, index: Index, transaction @ (client, number): Transaction) -> Result<Fate, Breach> {
@@ -273,12 +327,18 @@ impl History {
 
     fn collect(&mut self, index: Index, watermark: Version) -> Result<(), Breach> {
         let is_due = self.retention.is_some_and(|retention| watermark.saturating_add(retention) < index);
-        if !is_due && !self.is_inherited(index) {
+        if !is_due && watermark > self.watermark && !self.has_other_limits && !self.is_inherited(index) {
             let message = format!("entry {index} moves the watermark to {watermark}, which the retention still covers");
             return Err(Breach { anomaly: "early-collection", client: None, message });
         }
-        self.watermark = self.watermark.max(watermark);
+        self.move_watermark(index, watermark);
         Ok(())
+    }
+
+    fn move_watermark(&mut self, index: Index, watermark: Version) {
+        if watermark > self.watermark {
+            (self.watermark, self.collected_at) = (watermark, index);
+        }
     }
 
     fn expire(&mut self, index: Index, horizon: u64) -> Result<(), Breach> {

@@ -86,8 +86,10 @@ impl Breach {
 
 impl Causes {
     pub fn new(scenario: Rc<Scenario>, parsed: Arc<ParsedStatements>) -> Self {
-        let history = History::new(scenario.nodes, scenario.engine.retention, scenario.engine.outcome_retention)
+        let mut history = History::new(scenario.nodes, scenario.engine.retention, scenario.engine.outcome_retention)
             .without(&scenario.joiners());
+        history.has_other_limits =
+            scenario.engine.upkeep.is_some_and(|it| it.history_ms.or(it.history_bytes).is_some());
         Self {
             cluster: Cluster { scenario, parsed, history, locks: LockRecord::default() },
             processes: BTreeMap::new(),
@@ -176,6 +178,7 @@ impl Watch {
             }
         }
         cluster.history.follow(node.raft(), node.machine().applied(), &cluster.locks)?;
+        gateway.check_readers(node, cluster)?;
         new_replies.iter().try_for_each(|reply| gateway.judge(reply, node, cluster))
     }
 

@@ -273,6 +273,7 @@ impl Host {
                 probe!("a session took rows while their job ran");
                 link.connection.receive_part(part);
             }
+            Effect::Encrypt => unreachable!("no guard offers encryption"),
             Effect::RefuseParts => link.part = None,
             Effect::Cancel => self.orders.push(Order::Cancel(client)),
             Effect::CancelOther(key) => {

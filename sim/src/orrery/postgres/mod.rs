@@ -17,6 +17,7 @@ mod host;
 mod socket;
 mod tcp;
 
+pub(crate) use answer::Answer;
 pub use client::PostgresClient;
 pub use driver::Driver;
 pub(super) use host::{Host, Order, Parts, client_of};

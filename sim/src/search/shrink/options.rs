@@ -22,7 +22,7 @@ pub(super) const RATES: [fn(&mut Scenario) -> &mut u32; 11] = [
 ];
 
 /// Each of these makes one option plain.
-const PLAIN: [fn(&mut Scenario); 21] = [
+const PLAIN: [fn(&mut Scenario); 22] = [
     |s| s.engine.locks = s.workload.locks().unwrap_or(false),
     |s| s.buggify = 0,
     |s| s.knobs.clear(),
@@ -35,7 +35,8 @@ const PLAIN: [fn(&mut Scenario); 21] = [
     |s| s.disk.lose_unsynced_ppm = 0,
     |s| (s.disk.tear_ppm, s.disk.lose_dir_ppm) = (0, 0),
     |s| s.engine.storage = StorageOptions::Memory,
-    |s| s.engine.retention = None,
+    |s| s.engine.upkeep = None,
+    |s| (s.engine.retention, s.engine.upkeep) = (None, None),
     |s| {
         let engine = &mut s.engine;
         (engine.max_entries_per_append, engine.max_bytes_per_append, engine.max_inflight) = (128, 1 << 20, 64);

@@ -36,6 +36,8 @@ pub enum Action {
     Audit,
     /// Takes the next value of a sequence, and asks for the last one that was reserved.
     Number,
+    /// VACUUM FULL, beside the transactions of the other threads.
+    Vacuum,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -148,7 +150,8 @@ pub(super) fn draw(random: &mut impl Draw, count: usize, threads: u64, accounts:
             4..11 => change(Change::Transfer { from, to, amount }),
             11..14 => change(Change::Raise { first: from.min(to), amount }),
             14..16 => change(Change::Load { rows }),
-            16..20 => Action::Audit,
+            16..19 => Action::Audit,
+            19 => Action::Vacuum,
             _ => Action::Number,
         };
         Operation { thread: 1 + below(random, threads) as u8, action }
@@ -161,6 +164,7 @@ impl fmt::Display for Action {
         let (change, serializable, rolls_back, locks) = match *self {
             Self::Mark => return f.write_str("mark"),
             Self::Number => return f.write_str("take a number"),
+            Self::Vacuum => return f.write_str("vacuum"),
             Self::Audit => return f.write_str("audit"),
             Self::Change { change, serializable, rolls_back, locks } => (change, serializable, rolls_back, locks),
         };

@@ -177,6 +177,10 @@ impl Run {
                     Ok(number) => (Ending::Answered, format!("gets {number}")),
                     Err(failure) => (self.explain(&failure, false), format!("fails: {failure}")),
                 },
+                Action::Vacuum => match session.execute("VACUUM FULL") {
+                    Ok(_) => (Ending::Answered, "is done".to_owned()),
+                    Err(failure) => (self.explain(&failure, false), format!("fails: {failure}")),
+                },
                 Action::Mark => self.write(&mut session, id, None, &operation::journal(id), false),
                 Action::Change { change, serializable, rolls_back, locks } => {
                     let weaker = if locks { "READ COMMITTED" } else { "REPEATABLE READ" };

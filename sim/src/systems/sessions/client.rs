@@ -2,20 +2,26 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;
+use std::pin::pin;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
+use std::task::{Context, Waker};
 
 use bytes::{Buf as _, Bytes, BytesMut};
 use engine::database::Session;
-use engine_postgres::message::{Backend, Bind, ColumnDescription, Fields, Frontend, Greeting, Status};
-use engine_postgres::{Admission, Connection, Effect, Embedded};
+use engine_postgres::message::{Backend, Bind, ColumnDescription, Fields, Frontend, Greeting, Sasl, Status};
+use engine_postgres::monitor::Monitor;
+use engine_postgres::{Admission, Connection, Effect, Embedded, Guard, Patience};
 use sim_core::machine::Machine;
 
 use super::said::{Said, Wrong, shown};
 use super::scene::Store;
 use super::{CHECKER, SPLIT};
 use crate::hardware::draw::{Dice, below, chance};
+
+/// What a login is bound to. The bytes of a simulated connection are not really encrypted.
+pub const CERTIFICATE_HASH: &[u8] = b"the certificate";
 
 /// How statements without parameters are sent.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -64,6 +70,44 @@ impl Client {
         }
     }
 
+    /// The same client on a new connection, on which it must log in.
+    pub fn guarded(self, guard: Guard) -> Self {
+        Self { connection: Connection::guarded(guard), ..self }
+    }
+
+    /// Asks for TLS, which the server must grant.
+    pub fn encrypt(&mut self) -> Result<(), Wrong> {
+        let mut bytes = BytesMut::new();
+        Greeting::Tls.encode(&mut bytes);
+        self.send(&bytes);
+        let letter = self.received.split();
+        self.check(letter[..] == *b"S", || "the letter S".into())
+    }
+
+    pub fn sasl(&mut self, message: &Sasl) -> Vec<Said> {
+        let mut bytes = BytesMut::new();
+        message.encode(&mut bytes);
+        self.send(&bytes);
+        self.answer(message)
+    }
+
+    pub fn patience(&self) -> Patience {
+        self.connection.patience()
+    }
+
+    /// Says nothing until the server's patience, which must be `expected`, is over.
+    pub fn time_out(&mut self, expected: Patience) -> Result<Vec<Said>, Wrong> {
+        self.check(self.patience() == expected, || format!("the patience {expected:?}"))?;
+        self.connection.time_out();
+        self.serve();
+        Ok(self.answer(&"nothing for too long"))
+    }
+
+    /// Shows the connection to a monitor. It notices a signal when its client next says something.
+    pub fn monitored(self, monitor: &Monitor) -> Self {
+        Self { connection: self.connection.monitored(monitor.clone(), None, |_, _| {}), ..self }
+    }
+
     /// Runs statements that must succeed.
     pub fn set_up(&mut self, sql: &str) -> Result<(), Wrong> {
         let answer = self.ask(&[query(sql)]);
@@ -102,6 +146,14 @@ impl Client {
     pub fn babble(&mut self, bytes: &[u8]) -> Vec<Said> {
         self.send(bytes);
         self.answer(&Bytes::copy_from_slice(bytes))
+    }
+
+    /// What the server says unasked. As in a server, the connection goes on only if it wants to be woken.
+    pub fn listen(&mut self) -> Vec<Said> {
+        if pin!(self.connection.notified()).poll(&mut Context::from_waker(Waker::noop())).is_ready() {
+            self.serve();
+        }
+        self.answer(&"nothing")
     }
 
     /// Closes the connection without a word.
@@ -171,6 +223,7 @@ impl Client {
                     self.connection.receive_response(response);
                     has_called = true;
                 }
+                Effect::Encrypt => self.connection.encrypted(Some(CERTIFICATE_HASH.into())),
                 // Each call is answered at once, so nothing runs that could be cancelled.
                 Effect::Cancel | Effect::CancelOther(_) | Effect::RefuseParts | Effect::Leave(_) => {}
                 Effect::Await => {

@@ -7,6 +7,10 @@ use engine_postgres::message::{Backend, Fields, Status};
 pub enum Said {
     /// The server offers version 3.0, without these extensions.
     Negotiates(Vec<String>),
+    /// The three messages of SCRAM.
+    Mechanisms(Vec<String>),
+    Challenge(Bytes),
+    Signature(Bytes),
     /// The types of the parameters.
     Parameters(Vec<u32>),
     Row(Vec<Option<Bytes>>),
@@ -21,6 +25,8 @@ pub enum Said {
     Warning(String),
     /// An error that ends the connection.
     Fatal(String),
+    /// The channel and the payload of a notification.
+    Notified(String, String),
     CopyIn,
     CopyOut,
     /// All data of a COPY TO.
@@ -49,6 +55,9 @@ impl Said {
         let state = |fields: &Fields| fields.get(b'C').unwrap_or_default().to_owned();
         Some(match message {
             Backend::NegotiateVersion(extensions) => Self::Negotiates(extensions),
+            Backend::AuthenticationSasl(mechanisms) => Self::Mechanisms(mechanisms),
+            Backend::AuthenticationContinue(data) => Self::Challenge(data),
+            Backend::AuthenticationFinal(data) => Self::Signature(data),
             Backend::ParameterDescription(oids) => Self::Parameters(oids),
             Backend::DataRow(row) => Self::Row(row.into_values().expect("a row has as many values as it says")),
             Backend::CommandComplete(tag) => Self::Tag(tag),
@@ -57,6 +66,7 @@ impl Said {
             Backend::Error(fields) if fields.get(b'S') == Some("FATAL") => Self::Fatal(state(&fields)),
             Backend::Error(fields) => Self::Error(state(&fields)),
             Backend::Notice(fields) if fields.get(b'S') == Some("WARNING") => Self::Warning(state(&fields)),
+            Backend::Notification { channel, payload, .. } => Self::Notified(channel, payload),
             Backend::CopyIn { .. } => Self::CopyIn,
             Backend::CopyOut { .. } => Self::CopyOut,
             Backend::CopyData(data) => Self::Data(data.into()),

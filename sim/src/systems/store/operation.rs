@@ -23,6 +23,10 @@ pub enum Operation {
     ApplyDuringFlush(Vec<Write>),
     /// One step of a compaction that is under way.
     Compact,
+    /// So many steps that give space back to the disk.
+    Shrink {
+        steps: u8,
+    },
     Get {
         key: u16,
     },
@@ -70,7 +74,12 @@ impl Operation {
     pub(super) fn writes(&self) -> &[Write] {
         match self {
             Self::Apply(writes) | Self::ApplyDuringFlush(writes) => writes,
-            Self::Flush | Self::Compact | Self::Get { .. } | Self::Find { .. } | Self::Scan { .. } => &[],
+            Self::Flush
+            | Self::Compact
+            | Self::Shrink { .. }
+            | Self::Get { .. }
+            | Self::Find { .. }
+            | Self::Scan { .. } => &[],
         }
     }
 }
@@ -84,7 +93,8 @@ pub(super) fn draw(random: &mut impl Draw, count: usize, keys: u64) -> Vec<Opera
         match if index == 0 { 0 } else { below(random, 20) } {
             0..10 => Operation::Apply(batch(random, keys, deletions_ppm)),
             10 => Operation::ApplyDuringFlush(batch(random, keys, deletions_ppm)),
-            11..15 => Operation::Flush,
+            11..14 => Operation::Flush,
+            14 => Operation::Shrink { steps: 1 + (other % 24) as u8 },
             15 => Operation::Compact,
             16 => Operation::Get { key },
             17 => Operation::Find { key, reverse },
@@ -118,6 +128,7 @@ impl fmt::Display for Operation {
             Self::ApplyDuringFlush(_) => f.write_str("during a flush, apply"),
             Self::Flush => f.write_str("flush"),
             Self::Compact => f.write_str("compact"),
+            Self::Shrink { steps } => write!(f, "shrink by {steps} steps"),
             Self::Get { key } => write!(f, "get {key}"),
             Self::Find { key, reverse } => write!(f, "find from {key}{}", backwards(reverse)),
             Self::Scan { from, to, reverse } => write!(f, "scan {from}..{to}{}", backwards(reverse)),

@@ -165,6 +165,12 @@ impl Run<'_> {
                 return Ok(Ending::Answered);
             }
             Operation::Compact => return Ok(store.compact_step().map(|_| Ending::Answered)?),
+            Operation::Shrink { steps } => {
+                return match (0..steps).try_for_each(|_| store.shrink_step().map(drop)) {
+                    Err(error) if !error.is_full() => Err(error.into()),
+                    _ => Ok(Ending::Answered),
+                };
+            }
             Operation::Get { key } => {
                 let found = store.get(&model.key(key))?.map(|value| (model.key(key), value));
                 (Vec::from_iter(found), Vec::from_iter(state.get_key_value(&key)))

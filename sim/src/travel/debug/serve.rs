@@ -60,6 +60,7 @@ fn talk(mut stream: TcpStream, store: Memory) -> anyhow::Result<()> {
             Effect::Call(call) => connection.receive_response(database.answer(call)?),
             Effect::End(_) => return Ok(()),
             // Each call has its answer at once, so there is nothing to wait for or to cancel.
+            Effect::Encrypt => unreachable!("no guard offers encryption"),
             Effect::Await | Effect::RefuseParts | Effect::Cancel | Effect::CancelOther(_) | Effect::Leave(_) => {}
         }
     }

@@ -198,15 +198,15 @@ fn the_readme_s_simulator_prints_what_is_quoted() {
 }
 
 #[test]
-#[ignore = "needs psql and the port 5433; .ci/run runs it"]
+#[ignore = "needs psql and the ports that the README names; .ci/run runs it"]
 fn the_readme_s_server_answers_psql() {
     let directory = tempfile::tempdir().unwrap();
-    let (mut server, mut compared) = (None, 0);
+    let (mut servers, mut compared) = (Vec::new(), 0);
     for step in Step::all_of_page("README.md") {
         if let Step::Serve(call) = step {
-            server = Some(Server::start(&call, directory.path()));
+            servers.push(Server::start(&call, directory.path()));
         } else if let Step::Psql(call) = step {
-            assert!(server.is_some(), "the README uses psql before it starts a server");
+            assert!(!servers.is_empty(), "the README uses psql before it starts a server");
             call.run(Command::new("psql").arg("--no-psqlrc"));
             compared += 1;
         }

@@ -4,6 +4,10 @@
 mod copy;
 mod cursors;
 mod locks;
+mod logins;
+mod monitoring;
+mod notifications;
+mod policies;
 mod prepared;
 mod privileges;
 mod queries;
@@ -24,6 +28,10 @@ pub enum Topic {
     Copy,
     Cursors,
     Locks,
+    Logins,
+    Monitoring,
+    Notifications,
+    Policies,
     Prepared,
     Privileges,
     Queries,
@@ -34,10 +42,14 @@ pub enum Topic {
 }
 
 impl Topic {
-    pub(super) const ALL: [Self; 10] = [
+    pub(super) const ALL: [Self; 14] = [
         Self::Copy,
         Self::Cursors,
         Self::Locks,
+        Self::Logins,
+        Self::Monitoring,
+        Self::Notifications,
+        Self::Policies,
         Self::Prepared,
         Self::Privileges,
         Self::Queries,
@@ -53,6 +65,10 @@ impl Topic {
             Self::Copy => "copy",
             Self::Cursors => "cursors",
             Self::Locks => "locks",
+            Self::Logins => "logins",
+            Self::Monitoring => "monitoring",
+            Self::Notifications => "notifications",
+            Self::Policies => "policies",
             Self::Prepared => "prepared",
             Self::Privileges => "privileges",
             Self::Queries => "queries",
@@ -69,6 +85,10 @@ impl Topic {
             Self::Copy => copy::hold,
             Self::Cursors => cursors::hold,
             Self::Locks => locks::hold,
+            Self::Logins => logins::hold,
+            Self::Monitoring => monitoring::hold,
+            Self::Notifications => notifications::hold,
+            Self::Policies => policies::hold,
             Self::Prepared => prepared::hold,
             Self::Privileges => privileges::hold,
             Self::Queries => queries::hold,

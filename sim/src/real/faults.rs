@@ -1,0 +1,216 @@
+//! The faults of a local cluster.
+//!
+//! They are dealt from a deck that the seed shuffles, so even a short run has each kind. An *episode* is one fault, or two that
+//! overlap, and then the healing of both.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use clap::ValueEnum;
+use sim_hardware::draw::{Dice, below};
+
+use super::Halt;
+use super::cluster::{Cluster, Cut};
+use super::counter::Counter;
+use super::pace::Pace;
+use super::report::Report;
+
+/// Tells the dice of this module from others of the same seed.
+const DICE: u64 = u64::from_be_bytes(*b"realness");
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(super) enum Class {
+    None,
+    Full,
+    Kill,
+    Terminate,
+    Pause,
+    Partition,
+    Transfer,
+    Members,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Fault {
+    /// The time until the next commit is measured.
+    KillLeader,
+    Kill,
+    Terminate,
+    Pause,
+    BlackHole,
+    Reset,
+    Transfer,
+    Add,
+    Remove,
+}
+
+/// Each with its class, its name, and the size of the smallest cluster that can have it.
+const FAULTS: [(Fault, Class, &str, usize); 9] = [
+    (Fault::KillLeader, Class::Kill, "kill-leader", 3),
+    (Fault::Kill, Class::Kill, "kill", 1),
+    (Fault::Terminate, Class::Terminate, "terminate", 1),
+    (Fault::Pause, Class::Pause, "pause", 1),
+    (Fault::BlackHole, Class::Partition, "black-hole", 2),
+    (Fault::Reset, Class::Partition, "reset", 2),
+    (Fault::Transfer, Class::Transfer, "transfer", 2),
+    (Fault::Add, Class::Members, "add-member", 2),
+    (Fault::Remove, Class::Members, "remove-member", 2),
+];
+
+/// The kinds of faults that a run can have.
+pub(super) struct Deck(Vec<Fault>);
+
+impl Deck {
+    /// An error says why the classes do not fit.
+    pub fn new(classes: &[Class], nodes: usize) -> Result<Self, String> {
+        if classes.len() > 1 && classes.contains(&Class::None) {
+            return Err("--faults none cannot be in a list".to_owned());
+        }
+        let possible = || FAULTS.iter().filter(|(.., least)| nodes >= *least);
+        for class in classes.iter().filter(|class| !matches!(class, Class::None | Class::Full)) {
+            if !possible().any(|(_, of, ..)| of == class) {
+                return Err(format!("--faults {} needs two nodes: raise --nodes", format!("{class:?}").to_lowercase()));
+            }
+        }
+        let chosen = possible().filter(|(_, class, ..)| classes.contains(class) || classes.contains(&Class::Full));
+        Ok(Self(chosen.map(|(fault, ..)| *fault).collect()))
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+}
+
+pub(super) struct Faults<'a> {
+    pub cluster: &'a mut Cluster,
+    deck: Deck,
+    /// What is left of the shuffled deck. The last one comes first.
+    hand: Vec<Fault>,
+    dealt: usize,
+    dice: Dice,
+}
+
+pub(super) fn shuffle<T>(items: &mut [T], dice: &mut Dice) {
+    for last in 1..items.len() {
+        items.swap(last, below(dice, last as u64 + 1) as usize);
+    }
+}
+
+impl<'a> Faults<'a> {
+    pub fn new(cluster: &'a mut Cluster, deck: Deck, seed: u64) -> Self {
+        assert!(!deck.is_empty());
+        Self { cluster, deck, hand: Vec::new(), dealt: 0, dice: Dice::of([seed, DICE, 0, 0]) }
+    }
+
+    pub fn has_dealt_all(&self) -> bool {
+        self.dealt >= self.deck.0.len()
+    }
+
+    pub fn episode(&mut self, pace: &Pace, counter: &mut Counter<'_>, report: &mut Report) -> Result<(), Halt> {
+        self.sleep_ms(300, 1_000);
+        if self.hand.is_empty() {
+            self.hand.clone_from(&self.deck.0);
+            shuffle(&mut self.hand, &mut self.dice);
+        }
+        self.deal(pace, counter, report)?;
+        // The others need a quorum, and nodes that run.
+        let may_overlap =
+            matches!(self.hand.last(), Some(Fault::Kill | Fault::Pause | Fault::BlackHole | Fault::Reset));
+        if may_overlap && self.percent(60) && !self.cluster.running().is_empty() {
+            self.sleep_ms(0, 700);
+            self.deal(pace, counter, report)?;
+        }
+        // The long ones outlast the time that a statement waits for a quorum. A short run has none.
+        if self.percent(10) && self.dealt > self.deck.0.len() {
+            self.sleep_ms(6_000, 8_000);
+        } else {
+            self.sleep_ms(100, 2_500);
+        }
+        self.cluster.heal()
+    }
+
+    fn deal(&mut self, pace: &Pace, counter: &mut Counter<'_>, report: &mut Report) -> Result<(), Halt> {
+        let fault = self.hand.pop().expect("the hand has a fault");
+        self.dealt += 1;
+        if self.inject(fault, pace, counter, report)? {
+            let (.., name, _) = FAULTS.iter().find(|(it, ..)| *it == fault).expect("each fault is listed");
+            *report.faults.entry(name).or_default() += 1;
+        }
+        Ok(())
+    }
+
+    /// Returns whether the fault has happened.
+    fn inject(
+        &mut self,
+        fault: Fault,
+        pace: &Pace,
+        counter: &mut Counter<'_>,
+        report: &mut Report,
+    ) -> Result<bool, Halt> {
+        if matches!(fault, Fault::KillLeader | Fault::Transfer | Fault::Add | Fault::Remove) {
+            self.cluster.settle()?;
+        }
+        let aims_at_leader = fault == Fault::KillLeader || fault != Fault::Transfer && self.percent(60);
+        let leader = self.cluster.leader()?;
+        let mut nodes = self.cluster.running();
+        shuffle(&mut nodes, &mut self.dice);
+        // The sort is stable, so only the leader moves.
+        nodes.sort_by_key(|&node| (Some(node) == leader) != aims_at_leader);
+        let (victim, minority) = (nodes[0], ((nodes.len() - 1) / 2).max(1));
+        let most = if fault == Fault::Kill && self.percent(40) { nodes.len() } else { minority };
+        let (victims, others) = nodes.split_at(1 + below(&mut self.dice, most as u64) as usize);
+        pace.await_burst();
+        // How long a burst takes depends on the machine, so the delays have several scales.
+        let most_ms = 4 << below(&mut self.dice, 6);
+        self.sleep_ms(0, most_ms);
+        match fault {
+            Fault::KillLeader => {
+                let killed = self.cluster.kill(&[victim])?;
+                // After a removal, the rest may be no quorum.
+                if leader == Some(victim) && nodes.len() >= 3 {
+                    counter.increment(0)?;
+                    report.failovers_ms.push(killed.elapsed().as_millis() as u64);
+                }
+            }
+            Fault::Kill => _ = self.cluster.kill(victims)?,
+            Fault::Terminate => self.cluster.terminate(victim)?,
+            Fault::Pause => self.cluster.pause(victims)?,
+            Fault::BlackHole | Fault::Reset if !others.is_empty() => {
+                let links = self.draw_links(victims, others);
+                self.cluster.partition(if fault == Fault::Reset { Cut::Reset } else { Cut::BlackHole }, &links)?;
+            }
+            Fault::Transfer if nodes.len() > 1 => self.cluster.transfer(victim)?,
+            Fault::BlackHole | Fault::Reset | Fault::Transfer => return Ok(false),
+            Fault::Add => self.cluster.add()?,
+            Fault::Remove => {
+                // The removal needs a quorum of the old members.
+                if nodes.len() >= 3 && self.percent(30) {
+                    self.cluster.kill(&[victim])?;
+                }
+                self.cluster.remove(victim)?;
+            }
+        }
+        Ok(true)
+    }
+
+    /// The links that a partition cuts, each from one node to another.
+    fn draw_links(&mut self, side: &[usize], others: &[usize]) -> BTreeSet<(usize, usize)> {
+        // In a partial partition, some nodes still reach both sides.
+        let reached = if self.percent(25) { below(&mut self.dice, others.len() as u64) as usize } else { 0 };
+        let outward = side.iter().flat_map(|&from| others[reached..].iter().map(move |&to| (from, to)));
+        let inward = outward.clone().map(|(from, to)| (to, from));
+        match below(&mut self.dice, 6) {
+            0 => outward.collect(),
+            1 => inward.collect(),
+            _ => outward.chain(inward).collect(),
+        }
+    }
+
+    fn percent(&mut self, percent: u64) -> bool {
+        below(&mut self.dice, 100) < percent
+    }
+
+    fn sleep_ms(&mut self, least: u64, most: u64) {
+        std::thread::sleep(Duration::from_micros(least * 1_000 + below(&mut self.dice, (most - least) * 1_000)));
+    }
+}

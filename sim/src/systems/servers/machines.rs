@@ -1,0 +1,345 @@
+//! The machines of a run, and the server processes that start and end on them.
+
+use std::cell::{Cell, RefCell};
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use std::pin::Pin;
+use std::rc::Rc;
+use std::sync::Arc;
+use std::time::Duration;
+
+use madsim::runtime::{Handle, NodeHandle};
+use madsim::time::sleep;
+use scenarios::streams::stream;
+use server::hosting::{Ending, Job, Listeners, Process, Remote, Runtime};
+use server::{Settings, SharedSettings, Status};
+use tokio::sync::oneshot;
+
+use super::Scenario;
+use super::network::{Network, elapsed, ip_of};
+use super::record::Record;
+use crate::hardware::disk::{DiskOptions, SimDisk};
+use crate::hardware::draw::{Dice, below};
+use crate::run::verdict::{Finding, Verdict};
+
+/// The number of the machine of the clients and of the operator. No fault hits it.
+pub const OUTSIDE: u8 = 250;
+
+/// All that the tasks of a run share.
+pub struct World {
+    pub scenario: Scenario,
+    pub record: Rc<Record>,
+    pub network: Network,
+    /// That of the machine [`OUTSIDE`].
+    pub runtime: Arc<dyn Runtime>,
+    /// How many faults have begun and not ended.
+    pub active_faults: Cell<u32>,
+    dice: RefCell<Dice>,
+    machines: RefCell<Vec<Rc<Machine>>>,
+}
+
+pub struct Machine {
+    /// From 1. It is not the id of its node.
+    pub number: u8,
+    pub disk: SimDisk,
+    node: NodeHandle,
+    /// The peer port. The next port is that for clients.
+    port: Cell<u16>,
+    state: RefCell<State>,
+    /// The id that its server has had when it was last ready.
+    pub id: Cell<Option<u8>>,
+    /// Set for a machine that is not meant to be in the cluster. A trial looks how its process ends.
+    pub is_guest: bool,
+}
+
+enum State {
+    /// Dropping the sender asks the process to end.
+    Running {
+        end: Option<oneshot::Sender<()>>,
+        is_ready: bool,
+    },
+    Down,
+    Removed,
+    /// A guest's process has ended with this error.
+    Refused(server::Error),
+}
+
+impl Machine {
+    pub fn peer_address(&self) -> SocketAddr {
+        (ip_of(self.number), self.port.get()).into()
+    }
+
+    pub fn sql_address(&self) -> SocketAddr {
+        (ip_of(self.number), self.port.get() + 1).into()
+    }
+
+    /// Its next process listens on other ports.
+    pub fn move_ports(&self) {
+        self.port.set(self.port.get() + 2);
+    }
+
+    pub fn is_running(&self) -> bool {
+        matches!(*self.state.borrow(), State::Running { .. })
+    }
+
+    pub fn is_ready(&self) -> bool {
+        matches!(*self.state.borrow(), State::Running { is_ready: true, .. })
+    }
+
+    /// Whether its process has ended with an error that `is_meant` accepts.
+    pub fn was_refused(&self, is_meant: impl Fn(&server::Error) -> bool) -> bool {
+        matches!(&*self.state.borrow(), State::Refused(error) if is_meant(error))
+    }
+
+    /// As SIGTERM does.
+    pub fn ask_to_end(&self) {
+        if let State::Running { end, .. } = &mut *self.state.borrow_mut() {
+            *end = None;
+        }
+    }
+
+    /// As SIGKILL does.
+    pub fn kill(&self) {
+        if self.is_running() {
+            self.end(State::Down);
+        }
+    }
+
+    fn end(&self, state: State) {
+        self.state.replace(state);
+        self.disk.process_crash();
+        Handle::current().kill(self.node.id());
+    }
+
+    pub fn pause(&self) {
+        Handle::current().pause(self.node.id());
+    }
+
+    pub fn resume(&self) {
+        Handle::current().resume(self.node.id());
+    }
+}
+
+impl World {
+    pub fn new(scenario: Scenario, record: Rc<Record>) -> Self {
+        let network = Network::new(scenario.seed, scenario.window, scenario.split_ppm);
+        Self {
+            dice: RefCell::new(Dice::of([scenario.seed, 2, 0, 0])),
+            runtime: network.runtime(ip_of(OUTSIDE), 100),
+            active_faults: Cell::new(0),
+            machines: RefCell::default(),
+            scenario,
+            record,
+            network,
+        }
+    }
+
+    pub fn below(&self, bound: usize) -> usize {
+        below(&mut *self.dice.borrow_mut(), bound as u64) as usize
+    }
+
+    /// A violation that is found now.
+    pub fn violation(&self, kind: fn(Finding) -> Verdict, checker: &str, anomaly: &str, message: String) -> Verdict {
+        self.record.note(format!("found: {message}"));
+        kind(self.record.finding(checker, anomaly, message))
+    }
+
+    pub fn machine_count(&self) -> usize {
+        self.machines.borrow().len()
+    }
+
+    /// The machines whose nodes are in the cluster, or about to join it.
+    pub fn members(&self) -> Vec<Rc<Machine>> {
+        let is_member =
+            |machine: &&Rc<Machine>| !machine.is_guest && !matches!(*machine.state.borrow(), State::Removed);
+        self.machines.borrow().iter().filter(is_member).cloned().collect()
+    }
+
+    /// Kills all servers, and counts what their hardware has done.
+    pub fn end(&self) {
+        let machines = self.machines.borrow();
+        machines.iter().for_each(|machine| machine.kill());
+        let counts = &mut *self.record.counts.borrow_mut();
+        counts.syncs = machines.iter().map(|machine| machine.disk.counters().syncs).sum();
+        counts.messages = self.network.reads();
+    }
+
+    pub fn any_member(&self) -> Rc<Machine> {
+        let members = self.members();
+        Rc::clone(&members[self.below(members.len())])
+    }
+
+    /// A new machine with an empty disk.
+    pub fn add_machine(&self, is_guest: bool) -> Rc<Machine> {
+        let number = self.machine_count() as u8 + 1;
+        let machine = Rc::new(Machine {
+            number,
+            disk: SimDisk::new(DiskOptions::default(), stream(self.scenario.seed, "disk", number.into())),
+            node: Handle::current().create_node().ip(ip_of(number)).build(),
+            port: Cell::new(7_000),
+            state: RefCell::new(State::Down),
+            id: Cell::new(None),
+            is_guest,
+        });
+        self.machines.borrow_mut().push(Rc::clone(&machine));
+        machine
+    }
+
+    /// Starts a server, if the machine is down. It is given the present addresses of the other members to join.
+    pub fn start(self: &Rc<Self>, machine: &Rc<Machine>) {
+        let others = self.members().into_iter().filter(|other| other.number != machine.number);
+        self.start_joining(machine, others.map(|other| other.peer_address().to_string()).collect());
+    }
+
+    pub fn start_joining(self: &Rc<Self>, machine: &Rc<Machine>, join: Vec<String>) {
+        if !matches!(*machine.state.borrow(), State::Down) {
+            return;
+        }
+        self.record.note(format!("m{} starts at {}", machine.number, machine.peer_address()));
+        let (end, ended) = oneshot::channel();
+        machine.state.replace(State::Running { end: Some(end), is_ready: false });
+        machine.disk.restart();
+        self.network.power_on(ip_of(machine.number));
+        Handle::current().restart(machine.node.id());
+        let node = Handle::current().get_node(machine.node.id()).expect("nodes of madsim stay");
+        let (world, machine) = (Rc::clone(self), Rc::clone(machine));
+        spawn_on(&node, async move {
+            let result = world.serve(&machine, join, ended).await;
+            world.note_end(&machine, result);
+        });
+    }
+
+    async fn serve(
+        self: &Rc<Self>,
+        machine: &Rc<Machine>,
+        join: Vec<String>,
+        ended: oneshot::Receiver<()>,
+    ) -> Result<Ending, server::Error> {
+        let (sql, peer) = (machine.sql_address(), machine.peer_address());
+        let mut listeners = Listeners::default();
+        listeners.clients.push(self.network.listen(sql).await);
+        listeners.peers.push(self.network.listen(peer).await);
+        let runtime = self.network.runtime(ip_of(machine.number), 90 + self.below(21) as u32);
+        let process =
+            Process::open(runtime, machine.disk.clone(), self.settings(machine, join), sql, Some(peer)).await?;
+        let (ready, id) = oneshot::channel();
+        let (world, announced) = (Rc::clone(self), Rc::clone(machine));
+        madsim::task::spawn_local(async move { id.await.map(|id| world.note_ready(&announced, id)) });
+        let start_job = |job: Job<SimDisk>| {
+            let duration = Duration::from_millis(self.below(50) as u64);
+            madsim::task::spawn_local(async move {
+                sleep(duration).await;
+                job.run();
+            });
+        };
+        process.run(listeners, start_job, ready, async { drop(ended.await) }).await
+    }
+
+    fn settings(&self, machine: &Machine, join: Vec<String>) -> SharedSettings {
+        let mut settings = Settings::default();
+        settings.data = format!("m{}", machine.number).into();
+        // The guards against open ports read these two, and the listeners stand for ports that are safe.
+        settings.peer_listen = Some(settings.listen);
+        settings.join = join;
+        settings.pool_size = 1 << 20;
+        settings.flush_entries = 1 + self.below(100);
+        settings.raft_log_size = self.scenario.raft_log_size as usize;
+        settings.peer_queue_size = self.scenario.peer_queue_size as usize;
+        // What a link carries in 100 ms, as the manual advises.
+        let carried = u64::from(self.scenario.window) * 100_000 / (u64::from(self.scenario.latency_us) + 4_000);
+        settings.commit_part_size = settings.commit_part_size.min(carried.max(1) as usize);
+        settings.retention = self.scenario.retention as usize;
+        SharedSettings::new(settings)
+    }
+
+    fn note_ready(&self, machine: &Machine, id: u8) {
+        self.record.note(format!("m{} is ready as node {id}", machine.number));
+        if let State::Running { is_ready, .. } = &mut *machine.state.borrow_mut() {
+            *is_ready = true;
+        }
+        machine.id.set(Some(id));
+        let machines = self.machines.borrow();
+        let mut holders = machines.iter().filter(|other| !other.is_guest && other.id.get() == Some(id));
+        self.record.compared("members", 1);
+        if let (Some(first), Some(second)) = (holders.next(), holders.next()) {
+            let message = format!("m{} and m{} are both node {id}", first.number, second.number);
+            self.record.fail(self.violation(Verdict::Safety, "members", "shared-id", message));
+        }
+    }
+
+    fn note_end(&self, machine: &Machine, result: Result<Ending, server::Error>) {
+        let number = machine.number;
+        let state = match result {
+            Ok(Ending::Removed) => {
+                self.record.note(format!("m{number} ends, because it was removed"));
+                State::Removed
+            }
+            Ok(_) => {
+                self.record.note(format!("m{number} has ended"));
+                State::Down
+            }
+            Err(error) => {
+                self.record.note(format!("m{number} fails: {error}"));
+                if machine.is_guest {
+                    return machine.end(State::Refused(error));
+                }
+                // A new node gives up if its cluster has no quorum for long.
+                if machine.disk.is_running() && !matches!(error, server::Error::Join(_)) {
+                    let message = format!("the server on m{number} has ended without a reason: {error}");
+                    self.record.fail(self.violation(Verdict::Safety, "members", "ended", message));
+                }
+                State::Down
+            }
+        };
+        if !machine.disk.is_running() {
+            self.network.power_off(ip_of(number));
+        }
+        machine.end(state);
+    }
+
+    /// The operator's client for a machine.
+    pub fn remote(&self, machine: &Machine) -> Remote {
+        Remote::at(&machine.peer_address().to_string(), Arc::clone(&self.runtime))
+    }
+
+    /// `None` if the machine does not answer soon.
+    pub async fn status(&self, machine: &Machine) -> Option<Status> {
+        self.runtime.timeout(Duration::from_millis(200), self.remote(machine).status()).await?.ok()
+    }
+
+    /// The machine that some member takes for the leader.
+    pub async fn leader(&self) -> Option<Rc<Machine>> {
+        let leader = self.status(&self.any_member()).await?.leader?;
+        self.members().into_iter().find(|machine| machine.id.get() == Some(leader))
+    }
+
+    /// Returns whether something comes true within so many seconds.
+    pub async fn within(&self, seconds: u64, mut is_true: impl AsyncFnMut() -> bool) -> bool {
+        let deadline = elapsed() + Duration::from_secs(seconds);
+        while !is_true().await {
+            if elapsed() >= deadline {
+                return false;
+            }
+            sleep(Duration::from_millis(100)).await;
+        }
+        true
+    }
+}
+
+/// Runs a task that is not `Send` on a node of madsim, which takes only tasks that are. So it waits in this thread until one of
+/// those fetches it.
+pub fn spawn_on(node: &NodeHandle, task: impl Future<Output = ()> + 'static) {
+    type Waiting = BTreeMap<u64, Pin<Box<dyn Future<Output = ()>>>>;
+    thread_local! {
+        static WAITING: RefCell<Waiting> = RefCell::default();
+    }
+    let key = WAITING.with_borrow_mut(|waiting| {
+        let key = waiting.keys().next_back().map_or(0, |last| last + 1);
+        waiting.insert(key, Box::pin(task));
+        key
+    });
+    node.spawn(async move {
+        let task = WAITING.with_borrow_mut(|waiting| waiting.remove(&key));
+        madsim::task::spawn_local(task.expect("each task is fetched once"));
+    });
+}

@@ -1,0 +1,121 @@
+//! Servers: the processes of a real cluster, with their listeners, framing, reconnects and timeouts, on madsim.
+//!
+//! The system `cluster` hosts the engine by itself, and so never runs the crate `server`. Here that crate is the subject. It gets
+//! madsim's tasks, timers and TCP as its [runtime](server::hosting::Runtime), and simulated disks. The nodes found and join their
+//! cluster as real ones do. A run has three phases:
+//!
+//! 1. Clients append to lists over PostgreSQL's protocol (`clients`), while the faults of the scenario happen (`faults`).
+//! 2. The faults end. The cluster must settle, and the history must be strictly serializable.
+//! 3. Each *trial* puts one promise to the test on the healthy cluster (`trials`).
+
+mod clients;
+mod faults;
+mod machines;
+mod network;
+mod record;
+mod run;
+mod scenario;
+mod sql;
+mod trials;
+
+use engine::probe::Probe;
+use scenarios::FaultsMode;
+use sim_core::machine::Invalid;
+use sim_core::report::Report;
+use sim_core::shrink::{Dimension, Shrinker, Size};
+use sim_core::{Description, Played, Purpose, System};
+
+use super::Offered;
+use super::alone::Overrides;
+
+pub use faults::{Fault, Step};
+pub use scenario::Scenario;
+pub use trials::Trial;
+
+/// How many other seeds shrinking tries, once a scenario is small.
+const OTHER_SEEDS: usize = 8;
+
+/// A cluster of servers over TCP.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Servers;
+
+impl System for Servers {
+    const NAME: &'static str = "servers";
+
+    type Scenario = Scenario;
+    type Overrides = Overrides;
+    type Invalid = Invalid;
+    type Remarks = ();
+
+    fn draw(seed: u64, overrides: &Overrides) -> Scenario {
+        Scenario::draw(seed, overrides)
+    }
+
+    fn validate(scenario: &Scenario) -> Result<(), Invalid> {
+        scenario.validate()
+    }
+
+    fn seed(scenario: &Scenario) -> u64 {
+        scenario.seed
+    }
+
+    fn with_seed(scenario: Scenario, seed: u64) -> Scenario {
+        Scenario { seed, ..scenario }
+    }
+
+    fn describe(scenario: &Scenario) -> Description {
+        Description { name: Self::NAME, rows: scenario.rows() }
+    }
+
+    fn play(scenario: &Scenario, purpose: Purpose) -> Played<()> {
+        run::play(scenario, purpose)
+    }
+
+    fn size(scenario: &Scenario, _: &Report) -> Size {
+        let Scenario { nodes, clients, operations, steps, trials, .. } = scenario;
+        let counts = [
+            ("nodes", u64::from(*nodes)),
+            ("clients", u64::from(*clients)),
+            ("operations", u64::from(*operations)),
+            ("faults", steps.len() as u64),
+            ("trials", trials.len() as u64),
+        ];
+        Size(counts.map(|(key, count)| Dimension::new(key, count)).to_vec())
+    }
+
+    fn shrink(shrinker: &mut Shrinker<'_, Self>) {
+        for seeds in [0, OTHER_SEEDS] {
+            shrinker.try_other_seeds(seeds);
+            shrinker.repeat(&[remove_parts, lower_counts]);
+        }
+    }
+
+    fn expected_faults(overrides: &Overrides) -> Vec<&'static str> {
+        Fault::examples(overrides.faults.unwrap_or(FaultsMode::Full)).into_iter().map(Fault::name).collect()
+    }
+
+    /// The probes are in the engine, whose corners the other systems reach.
+    fn has_probe(_: &Probe) -> bool {
+        false
+    }
+}
+
+impl Offered for Servers {
+    fn overrides(options: scenarios::Overrides) -> anyhow::Result<Overrides> {
+        Overrides::of(&options, Self::NAME)
+    }
+}
+
+fn remove_parts(shrinker: &mut Shrinker<'_, Servers>) {
+    shrinker.reduce(|scenario| scenario.trials.clone(), |scenario, trials| Scenario { trials, ..scenario.clone() });
+    shrinker.reduce(|scenario| scenario.steps.clone(), |scenario, steps| Scenario { steps, ..scenario.clone() });
+}
+
+fn lower_counts(shrinker: &mut Shrinker<'_, Servers>) {
+    let best = shrinker.best().clone();
+    shrinker.adopt(vec![
+        Scenario { operations: best.operations.div_ceil(2), ..best.clone() },
+        Scenario { clients: (best.clients - 1).max(1), ..best.clone() },
+        Scenario { nodes: (best.nodes - 1).max(1), ..best.clone() },
+    ]);
+}

@@ -1,0 +1,362 @@
+//! Trials: each puts one promise of the server to the test, on a cluster that is healthy when it begins.
+//!
+//! Under random faults, nearly any error has an excuse. Here the outcome is certain.
+
+use std::cell::Cell;
+use std::rc::Rc;
+use std::time::Duration;
+
+use engine::disk::{Disk, File};
+use engine::mvcc::Store;
+use engine::node::BackupReader;
+use engine::node::protocol::next_transaction;
+use engine::storage::{AnyStorage, Engine};
+use futures_util::future::join;
+use madsim::time::sleep;
+use serde::{Deserialize, Serialize};
+use server::directory::STORE;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+
+use super::faults::cut;
+use super::machines::{Machine, World};
+use super::run::settle;
+use super::sql::{Connection, Failure};
+use crate::hardware::disk::SimDisk;
+use crate::hardware::draw::{Draw, chance};
+use crate::run::verdict::Verdict;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum Trial {
+    /// A transaction with locks survives a planned change of the leader.
+    Handover,
+    /// A node that is cut off answers with an error.
+    NoQuorum,
+    /// A second process on a copy of a directory ends, and the original goes on.
+    Copy,
+    /// A node of another cluster cannot join.
+    Stranger,
+    /// Random bytes on either port end their connection.
+    Garbage,
+    /// A restart drops the temporary tables of the node's old sessions, and no others.
+    Orphans,
+    /// A notification reaches a client that waits on another node.
+    Notification,
+    /// A row that would block the nodes for long is refused.
+    Oversized,
+    /// The records of clients that have left are removed.
+    Expiry,
+    /// A backup beside a writer restores to a node that has whole transactions, and all those from before.
+    Backup,
+    /// An operator finds the session that holds a lock, and ends it.
+    Blocker,
+    /// VACUUM FULL spares a reader on another node, and frees the disk when that has ended.
+    Vacuum,
+    /// A table that was loaded gets statistics, and a transaction that has planned without them commits.
+    Statistics,
+}
+
+/// Each trial with its name, and its chance in parts per million. Those that take long are rare.
+const TRIALS: [(Trial, &str, u32); 13] = [
+    (Trial::Handover, "handover", 300_000),
+    (Trial::NoQuorum, "no-quorum", 150_000),
+    (Trial::Copy, "copy", 150_000),
+    (Trial::Stranger, "stranger", 150_000),
+    (Trial::Garbage, "garbage", 150_000),
+    (Trial::Orphans, "orphans", 300_000),
+    (Trial::Notification, "notification", 300_000),
+    (Trial::Oversized, "oversized", 30_000),
+    (Trial::Expiry, "expiry", 150_000),
+    (Trial::Backup, "backup", 100_000),
+    (Trial::Blocker, "blocker", 150_000),
+    (Trial::Vacuum, "vacuum", 200_000),
+    (Trial::Statistics, "statistics", 100_000),
+];
+
+/// What a trial has seen instead of what was promised.
+struct Broken(String);
+
+impl From<Failure> for Broken {
+    fn from(failure: Failure) -> Self {
+        Self(format!("a statement has failed without a fault: {failure}"))
+    }
+}
+
+impl From<Verdict> for Broken {
+    fn from(verdict: Verdict) -> Self {
+        Self(verdict.finding().map(|finding| finding.message.clone()).unwrap_or_default())
+    }
+}
+
+fn require(holds: bool, otherwise: impl FnOnce() -> String) -> Result<(), Broken> {
+    if holds { Ok(()) } else { Err(Broken(otherwise())) }
+}
+
+impl Trial {
+    pub(super) fn draw(random: &mut impl Draw) -> Vec<Self> {
+        TRIALS.iter().filter(|(_, _, ppm)| chance(random, *ppm)).map(|(trial, ..)| *trial).collect()
+    }
+
+    pub(super) fn name(self) -> &'static str {
+        TRIALS.iter().find(|(trial, ..)| *trial == self).expect("all trials are listed").1
+    }
+
+    pub(super) async fn hold(self, world: &Rc<World>) -> Result<(), Verdict> {
+        let needs_peers =
+            matches!(self, Self::Handover | Self::NoQuorum | Self::Copy | Self::Stranger | Self::Oversized);
+        // With the usual retention, records stay for millions of entries.
+        if needs_peers && world.members().len() < 2 || self == Self::Expiry && world.scenario.retention > 10 {
+            return Ok(());
+        }
+        world.record.note(format!("trial: {}", self.name()));
+        // Connections that a power loss has silenced would keep their sessions, and an order may still be under way.
+        world.network.reset(1_000_000);
+        sleep(Duration::from_secs(2)).await;
+        settle(world).await?;
+        let machine = world.any_member();
+        let result = match self {
+            _ if needs_peers && world.members().len() < 2 => return Ok(()),
+            Self::Handover => handover(world, &machine).await,
+            Self::NoQuorum => no_quorum(world, &machine).await,
+            Self::Copy => copy(world, &machine).await,
+            Self::Stranger => stranger(world, &machine).await,
+            Self::Garbage => garbage(world, &machine).await,
+            Self::Orphans => orphans(world, &machine).await,
+            Self::Notification => notification(world, &machine).await,
+            Self::Oversized => oversized(world, &machine).await,
+            Self::Expiry => expiry(world, &machine).await,
+            Self::Backup => backup(world, &machine).await,
+            Self::Blocker => blocker(world, &machine).await,
+            Self::Statistics => statistics(world, &machine).await,
+            Self::Vacuum => vacuum(world, &machine).await,
+        };
+        world.record.compared("trials", 1);
+        result.map_err(|Broken(message)| world.violation(Verdict::Safety, "trials", self.name(), message))
+    }
+}
+
+async fn handover(world: &World, machine: &Machine) -> Result<(), Broken> {
+    let mut connection = Connection::open(world, machine).await?;
+    connection.query("BEGIN; UPDATE trials SET v = 'handed over' WHERE k = 0").await?;
+    let commit = async {
+        sleep(Duration::from_millis(200)).await;
+        connection.query("COMMIT").await
+    };
+    let (transferred, committed) = join(world.remote(&world.any_member()).transfer(None), commit).await;
+    transferred.map_err(|error| Broken(format!("the lead has not moved: {error}")))?;
+    committed.map(drop).map_err(|failure| Broken(format!("the handover has failed an open transaction: {failure}")))
+}
+
+async fn no_quorum(world: &World, machine: &Rc<Machine>) -> Result<(), Broken> {
+    let (mut reader, mut writer) = (Connection::open(world, machine).await?, Connection::open(world, machine).await?);
+    writer.query("BEGIN; UPDATE trials SET v = 'in doubt' WHERE k = 0").await?;
+    let (inside, outside): (Vec<_>, Vec<_>) = world.members().into_iter().partition(|other| Rc::ptr_eq(other, machine));
+    cut(world, &inside, &outside, true);
+    let (read, commit) = join(reader.query("TABLE trials"), writer.query("COMMIT")).await;
+    [("a read", read, "57P03"), ("a commit", commit, "40003")].into_iter().try_for_each(|(what, answer, state)| {
+        let said = answer.map_or_else(|failure| failure.to_string(), |_| "success".into());
+        require(said.starts_with(state), || format!("without a quorum, {what} has got {said} instead of {state}"))
+    })
+}
+
+async fn copy(world: &Rc<World>, machine: &Rc<Machine>) -> Result<(), Broken> {
+    let twin = world.add_machine(true);
+    copy_files(&machine.disk, &twin.disk);
+    // If the original has started again, its peers know at once.
+    if world.below(2) == 0 {
+        machine.kill();
+        settle(world).await?;
+    }
+    world.start(&twin);
+    let has_ended = async || twin.was_refused(|error| matches!(error, server::Error::Copied { .. }));
+    require(world.within(20, has_ended).await, || format!("the copy of m{} was not refused", machine.number))
+}
+
+fn copy_files(from: &SimDisk, to: &SimDisk) {
+    let copy = |path: &str| {
+        let source = from.open(path)?;
+        let mut content = vec![0; source.len()? as usize];
+        source.read_at(&mut content, 0)?;
+        path.split_once('/').map_or(Ok(()), |(directory, _)| to.create_dir(directory))?;
+        to.open(path)?.write_at(&content, 0)
+    };
+    from.files().iter().try_for_each(|(path, _)| copy(path)).expect("the disks have no faults");
+}
+
+async fn stranger(world: &Rc<World>, machine: &Machine) -> Result<(), Broken> {
+    let stranger = world.add_machine(true);
+    world.start_joining(&stranger, Vec::new());
+    require(world.within(5, async || stranger.is_ready()).await, || "a single node does not start".into())?;
+    stranger.kill();
+    world.start_joining(&stranger, vec![machine.peer_address().to_string()]);
+    let has_ended = async || stranger.was_refused(|error| matches!(error, server::Error::OtherCluster { .. }));
+    require(world.within(5, has_ended).await, || "a node of another cluster was not refused".into())
+}
+
+async fn garbage(world: &World, machine: &Machine) -> Result<(), Broken> {
+    // After a valid beginning, the bytes are taken for a length and a message.
+    let starts: [&[u8]; 3] = [b"", b"ORRERY1\n\0", b"ORRERY1\n\0\0\0\0\x20"];
+    for address in [machine.peer_address(), machine.sql_address()] {
+        let mut bytes = starts[world.below(starts.len())].to_vec();
+        bytes.extend((0..64).map(|_| 128 + world.below(128) as u8));
+        let converse = async {
+            let mut socket = world.runtime.connect(&address.to_string()).await?;
+            socket.write_all(&bytes).await?;
+            socket.flush().await?;
+            socket.read_to_end(&mut Vec::new()).await
+        };
+        let has_ended = world.runtime.timeout(Duration::from_secs(3), converse).await.is_some();
+        require(has_ended, || format!("{address} keeps a connection that has sent {bytes:?}"))?;
+    }
+    Ok(())
+}
+
+async fn orphans(world: &Rc<World>, machine: &Machine) -> Result<(), Broken> {
+    let other = world.any_member();
+    let (mut doomed, mut living) = (Connection::open(world, machine).await?, Connection::open(world, &other).await?);
+    doomed.query("CREATE TEMP TABLE orphan (k int)").await?;
+    living.query("CREATE TEMP TABLE kept (k int)").await?;
+    machine.kill();
+    settle(world).await?;
+    let mut observer = Connection::open(world, machine).await?;
+    let find = "SELECT relname FROM pg_class WHERE relname = 'orphan'";
+    let is_gone = async || observer.query(find).await.is_ok_and(|rows| rows.is_empty());
+    require(world.within(10, is_gone).await, || "a temporary table has outlived its node's process".into())?;
+    if other.number != machine.number {
+        living.query("TABLE kept").await?;
+    }
+    Ok(())
+}
+
+async fn notification(world: &World, machine: &Machine) -> Result<(), Broken> {
+    let mut listener = Connection::open(world, machine).await?;
+    listener.query("LISTEN trials").await?;
+    let mut speaker = Connection::open(world, &world.any_member()).await?;
+    speaker.query("BEGIN; NOTIFY trials, 'never'; ROLLBACK; NOTIFY trials, 'once'").await?;
+    let listen = async { while listener.receive().await.is_ok() {} };
+    world.runtime.timeout(Duration::from_secs(1), listen).await;
+    let heard = &listener.notifications;
+    require(heard == &["once"], || format!("a listener has heard {heard:?} instead of one notification"))
+}
+
+async fn oversized(world: &World, machine: &Machine) -> Result<(), Broken> {
+    // In two values, because no function makes a text of more than 16 MiB.
+    let insert = "CREATE TABLE oversized AS SELECT repeat('x', 9 << 20) AS a, repeat('y', 8 << 20) AS b";
+    let answer = Connection::open(world, machine).await?.query(insert).await;
+    let is_refused = answer.as_ref().is_err_and(|failure| failure.state() == Some("54000"));
+    require(is_refused, || format!("a row of 17 MiB has got {answer:?} instead of 54000"))
+}
+
+async fn expiry(world: &Rc<World>, machine: &Machine) -> Result<(), Broken> {
+    let update = "UPDATE trials SET v = '' WHERE k = 0";
+    let (mut leaving, mut staying) = (Connection::open(world, machine).await?, Connection::open(world, machine).await?);
+    leaving.query(update).await?;
+    let left_at = world.status(machine).await.map_or(0, |status| status.applied_index);
+    // A record stays for at most 40 times the retention, and then until the next tick.
+    for _ in 0..45 * world.scenario.retention {
+        staying.query(update).await?;
+    }
+    sleep(Duration::from_millis(200)).await;
+    machine.ask_to_end();
+    require(world.within(10, async || !machine.is_running()).await, || "a server does not end".into())?;
+    machine.disk.restart();
+    let read = || {
+        let store = Store::new(AnyStorage::open(machine.disk.clone(), STORE, Engine::BTree)?)?;
+        engine::node::Machine::new(store, 1).records(0, usize::MAX)
+    };
+    let records = read().map_err(|error| Broken(format!("the store of a stopped server does not open: {error}")))?;
+    machine.disk.process_crash();
+    let old = records.iter().filter(|(_, transaction)| *transaction < next_transaction(0, left_at)).count();
+    require(old == 0, || format!("the store still has {old} records of clients from before entry {left_at}"))
+}
+
+async fn backup(world: &Rc<World>, machine: &Machine) -> Result<(), Broken> {
+    let mut writer = Connection::open(world, &world.any_member()).await?;
+    // Enough for several parts. The first and the last row always have the same count.
+    writer.query("CREATE TABLE wide (k int PRIMARY KEY, n int, v text)").await?;
+    writer.query("INSERT INTO wide SELECT k, 1, repeat('x', 4000) FROM generate_series(1, 80) k").await?;
+    let is_taken = Cell::new(false);
+    let write = async {
+        while !is_taken.get() {
+            writer.query("UPDATE wide SET n = n + 1 WHERE k IN (1, 80)").await?;
+            sleep(Duration::from_millis(50)).await;
+        }
+        writer.query("DROP TABLE wide").await
+    };
+    let take = async {
+        let restored = restore(world, machine).await;
+        is_taken.set(true);
+        restored
+    };
+    let (written, restored) = join(write, take).await;
+    let restored = restored.map_err(|error| Broken(format!("a backup cannot be taken and restored: {error:#}")))?;
+    written?;
+    world.start_joining(&restored, Vec::new());
+    require(world.within(5, async || restored.is_ready()).await, || "a restored node does not start".into())?;
+    let count = "SELECT count(*) || ' ' || count(DISTINCT n) FILTER (WHERE k IN (1, 80)) FROM wide";
+    let found = Connection::open(world, &restored).await?.query(count).await?;
+    restored.kill();
+    require(found == ["80 1"], || format!("a restored node has {found:?} rows and counts, instead of 80 and 1"))
+}
+
+/// Returns a new machine with a backup of this one.
+async fn restore(world: &World, machine: &Machine) -> anyhow::Result<Rc<Machine>> {
+    let remote = world.remote(machine);
+    let (mut socket, mut file) = (remote.begin_backup(false).await?, Vec::new());
+    while let Some(part) = remote.continue_backup(&mut socket).await? {
+        file.extend(part);
+    }
+    let restored = world.add_machine(true);
+    let store = || AnyStorage::open(restored.disk.clone(), STORE, Engine::BTree);
+    BackupReader::new(&file[..])?.load(store()?, |_| {})?;
+    server::directory::rescue_on(&restored.disk, restored.disk.clone(), "restored".as_ref(), store()?)?;
+    Ok(restored)
+}
+
+async fn blocker(world: &World, machine: &Machine) -> Result<(), Broken> {
+    let update = "UPDATE trials SET v = 'blocked' WHERE k = 0";
+    let (mut holder, mut operator) = (Connection::open(world, machine).await?, Connection::open(world, machine).await?);
+    holder.query(&format!("BEGIN; {update}")).await?;
+    let mut waiter = Connection::open(world, &world.any_member()).await?;
+    let end = "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE state = 'idle in transaction'";
+    let (updated, ended) = join(waiter.query(update), operator.query(end)).await;
+    let ended = ended?;
+    require(ended == ["t"], || format!("to end the one idle transaction has given {ended:?}"))?;
+    updated?;
+    let members = operator.query("SELECT id FROM orrery_members").await?;
+    require(members.len() == world.members().len(), || format!("SQL shows the members {members:?}"))?;
+    require(holder.query("COMMIT").await.is_err(), || "a session has committed after its end".into())
+}
+
+async fn vacuum(world: &World, machine: &Machine) -> Result<(), Broken> {
+    let mut operator = Connection::open(world, machine).await?;
+    let mut reader = Connection::open(world, &world.any_member()).await?;
+    let size =
+        || machine.disk.files().iter().filter(|(path, _)| path.starts_with(STORE)).map(|(_, size)| size).sum::<u64>();
+    operator.query("CREATE TABLE dead (k int, v text)").await?;
+    for _ in 0..16 {
+        operator.query("INSERT INTO dead VALUES (1, repeat('x', 4000))").await?;
+    }
+    reader.query("BEGIN ISOLATION LEVEL REPEATABLE READ; TABLE trials").await?;
+    operator.query("DELETE FROM dead").await?;
+    operator.query("VACUUM FULL").await?;
+    let (found, before) = (reader.query("SELECT count(*) FROM dead").await?, size());
+    require(found == ["16"], || format!("after VACUUM FULL, an open transaction counts {found:?} rows instead of 16"))?;
+    reader.query("COMMIT").await?;
+    operator.query("DROP TABLE dead").await?;
+    operator.query("VACUUM FULL").await?;
+    let after = size();
+    require(after + 48_000 < before, || format!("without 64 kB of rows, the store has {after} bytes; it had {before}"))
+}
+
+async fn statistics(world: &Rc<World>, machine: &Machine) -> Result<(), Broken> {
+    let (mut writer, mut observer) = (Connection::open(world, machine).await?, Connection::open(world, machine).await?);
+    writer.query("CREATE TABLE loaded AS SELECT generate_series(1, 70) AS k").await?;
+    writer.query("BEGIN ISOLATION LEVEL SERIALIZABLE; DELETE FROM loaded WHERE k = 1").await?;
+    let count = "SELECT reltuples::int::text FROM pg_class WHERE relname = 'loaded'";
+    let is_known = async || observer.query(count).await.is_ok_and(|rows| rows == ["70"]);
+    require(world.within(25, is_known).await, || "a table of 70 new rows gets no statistics".into())?;
+    writer.query("COMMIT").await?;
+    Ok(writer.query("DROP TABLE loaded").await.map(drop)?)
+}
