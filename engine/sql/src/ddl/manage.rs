@@ -92,7 +92,12 @@ impl Change<'_> {
             Managed::Vacuum { tables, is_full, analyzes, is_in_routine } => {
                 self.vacuum(tables, *is_full, *analyzes, *is_in_routine)?;
             }
-            Managed::Maintain { objects, analyzes } => self.maintain(objects, *analyzes)?,
+            Managed::Maintain { objects, analyzes } => {
+                if tag == "REINDEX" {
+                    objects.iter().try_for_each(|name| self.must_be_valid(name))?;
+                }
+                self.maintain(objects, *analyzes)?;
+            }
         }
         Ok(if tag == "ALTER TABLE" { Output::AlterTable } else { Output::Define { tag: tag.clone() } })
     }
@@ -314,6 +319,20 @@ impl Change<'_> {
             let number = name.schema.strip_prefix(TEMPORARY).and_then(|rest| rest.strip_prefix('_')?.parse().ok());
             number.zip(inputs).is_some_and(|(number, inputs)| inputs.is_orphan_of(node, number))
         })
+    }
+
+    /// PostgreSQL's REINDEX finishes an invalid index. Orrery's does nothing, and must not seem to have done that.
+    fn must_be_valid(&self, name: &Name) -> Result<()> {
+        let found = self.must_subject(&Subject { kind: ObjectKind::Table, name: name.clone(), arguments: None })?;
+        let (table, only) = match found.object {
+            Object::Index(table) => (self.table_named(&table)?, Some(&name.name)),
+            Object::Table(table) => (table, None),
+            _ => return Ok(()),
+        };
+        let mut named = table.indexes.iter().filter(|index| only.is_none_or(|only| *only == index.name));
+        let Some(invalid) = named.find(|index| !table.is_finished(index)) else { return Ok(()) };
+        let error = Error::unsupported(format!("REINDEX of the invalid index {:?}", invalid.name));
+        Err(error.with_hint("drop the index, and create it again").into())
     }
 
     /// The full names of the tables.

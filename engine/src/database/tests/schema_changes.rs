@@ -301,6 +301,9 @@ fn a_build_that_fails_leaves_an_invalid_index_and_rows_that_can_be_repaired() {
         assert_eq!(value(&mut session, &build), Err(state));
         let is_valid = "SELECT indisvalid FROM pg_index WHERE indexrelid = 'u'::regclass";
         assert_eq!(value(&mut session, is_valid).unwrap(), "f");
+        for sql in ["REINDEX INDEX u", "REINDEX TABLE t"] {
+            assert_eq!(value(&mut session, sql), Err(SqlState::FEATURE_NOT_SUPPORTED), "{sql}");
+        }
         for sql in [
             "INSERT INTO t VALUES (0, 0) ON CONFLICT (n) DO NOTHING",
             "ALTER TABLE other ADD FOREIGN KEY (n) REFERENCES t (n)",
