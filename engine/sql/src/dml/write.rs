@@ -138,9 +138,10 @@ pub(super) fn fit_length(value: &mut Value, column: &Column) -> Result<()> {
 /// Checks the length of a value in a key.
 pub(super) fn check_key(table: &Table, column: usize, row: &Row) -> Result<()> {
     if row[column].heap_size() > MAX_KEY {
-        let (name, length) = (&table.columns[column].name, row[column].heap_size());
-        let message =
-            format!("the value of column {name:?} has {length} bytes, but key columns allow at most {MAX_KEY}");
+        let (of, length) = (&table.columns[column], row[column].heap_size());
+        let expression = table.extras.generated.get(&column).filter(|_| of.dropped).cloned();
+        let what = expression.unwrap_or_else(|| format!("column {:?}", of.name));
+        let message = format!("the value of {what} has {length} bytes, but key columns allow at most {MAX_KEY}");
         return Err(Error::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message).into());
     }
     Ok(())
