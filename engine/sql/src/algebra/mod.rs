@@ -8,6 +8,7 @@
 //! be cached and executed again with other parameters.
 
 mod expression;
+mod indexed;
 mod node;
 mod walk;
 

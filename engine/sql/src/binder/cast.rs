@@ -104,6 +104,7 @@ impl Binder<'_> {
     fn cast(&self, written: &ast::Expr, typed: Typed, to: &TypeName) -> Result<Typed> {
         let to = self.column_of(to)?;
         let modifiers = Modifiers::of_column(&to);
+        self.casts_to_domain.update(|before| before || to.details.domain.is_some());
         // A value of the domain is not checked again. It may be the NULL of an outer join.
         if to.details.domain.is_some() && typed.modifiers == modifiers {
             return Ok(typed);

@@ -4,12 +4,11 @@ use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
-use super::volatility::volatility;
+use super::volatility::{depends_on_style, volatility};
 use super::{Binder, Context, Result, Scope, Typed, typed};
 use crate::algebra::{Binary, Expr, Is, JoinKind, Node};
 use crate::catalog::Caller;
 use crate::error::{Error, SqlState};
-use crate::functions::Function;
 use crate::schema::{Index, Table};
 use crate::syntax::{ast, parse_expression};
 use crate::types::{DataType, Value, Volatility};
@@ -59,7 +58,24 @@ impl Binder<'_> {
         text.map_or(Ok(Expr::Column(column)), |text| Ok(self.over_row(table, text)?.expr))
     }
 
+    /// Whether an immutable expression will give the same result after any change of the catalog or a setting. A routine can get
+    /// another body, a domain another constraint, and the text of a BYTEA depends on `bytea_output`.
+    pub(crate) fn is_repeatable(&self, table: &Table, text: &str) -> Result<bool> {
+        self.casts_to_domain.set(false);
+        let expr = self.over_row(table, text)?.expr;
+        Ok(!expr.calls_routine() && !self.casts_to_domain.get() && !depends_on_style(&expr, table))
+    }
+
     pub fn generated(&self, table: &Table) -> Result<Vec<(usize, Expr)>> {
+        self.generated_among(table, |_| true)
+    }
+
+    /// Those of [`Binder::generated`] that older rows can lack.
+    pub(crate) fn computed(&self, table: &Table) -> Result<Vec<(usize, Expr)>> {
+        self.generated_among(table, |column| table.is_computed(column))
+    }
+
+    fn generated_among(&self, table: &Table, is_wanted: impl Fn(usize) -> bool) -> Result<Vec<(usize, Expr)>> {
         let when = |condition, then| Expr::Case { operand: None, branches: vec![(condition, then)], otherwise: None };
         let bind = |(&column, text): (&usize, &String)| {
             let value = typed::assign(self.over_row(table, text)?, table, column)?;
@@ -72,7 +88,7 @@ impl Binder<'_> {
                 },
             ))
         };
-        table.extras.generated.iter().map(bind).collect()
+        table.extras.generated.iter().filter(|(column, _)| is_wanted(**column)).map(bind).collect()
     }
 
     /// Lets a condition read hidden columns in place of their expressions, and tells the scans which partial indexes have all their
@@ -104,9 +120,10 @@ impl Binder<'_> {
         for index in table.indexes.iter().filter(|index| table.extras.indexing.sparse.contains(&index.id)) {
             // A routine can have got another body since it has chosen the rows.
             let Some(guard) = index.columns.last().filter(|by| table.is_computed(by.column)) else { continue };
-            let mut needed = with_values(self.meaning(table, guard.column)?);
+            let mut needed = with_values(self.meaning(table, guard.column)?, Caller::ANYBODY);
             needed.map_columns(&mut |column| offset + column);
-            if implies(&with_values(condition.clone()), &needed) {
+            // The plan serves sessions in all time zones.
+            if implies(&with_values(condition.clone(), Caller::PLANNER), &needed) {
                 implied.insert(index.id);
             }
         }
@@ -116,7 +133,6 @@ impl Binder<'_> {
     fn substitute_keys(&self, table: &Table, offset: usize, condition: &mut Expr) -> Result<()> {
         let readable = table.indexes.iter().filter(|index| table.can_read(index));
         for column in readable.flat_map(|index| table.hidden_columns(index)) {
-            let stored = Expr::Column(offset + column);
             let mut meaning = self.meaning(table, column)?;
             if matches!(meaning, Expr::Constant(_) | Expr::Column(_)) || !Self::is_immutable_over(table, &meaning) {
                 continue;
@@ -124,11 +140,11 @@ impl Binder<'_> {
             meaning.map_columns(&mut |column| offset + column);
             match guard(table, column) {
                 Some(guard) if guard == column => {}
-                _ if table.is_computed(column) => {
-                    substitute(condition, &meaning, &Expr::Call(Function::Coalesce, vec![stored, meaning.clone()]));
+                guard if table.is_computed(column) => {
+                    substitute(condition, &meaning, &meaning.clone().in_index(offset + column, guard.is_none()));
                 }
                 Some(_) => {}
-                None => substitute(condition, &meaning, &stored),
+                None => substitute(condition, &meaning, &Expr::Column(offset + column)),
             }
         }
         Ok(())
@@ -143,7 +159,8 @@ impl Binder<'_> {
         condition: Option<&ast::Expr>,
     ) -> Result<Vec<Option<usize>>> {
         let scope = Scope::of_table(table, alias);
-        let bind = |expr| Ok(with_values(self.scoped(&scope, Context::default(), "ON CONFLICT").bind(expr)?.expr));
+        let in_utc = |expr| with_values(expr, Caller::ANYBODY);
+        let bind = |expr| Ok(in_utc(self.scoped(&scope, Context::default(), "ON CONFLICT").bind(expr)?.expr));
         let (keys, condition) = (keys.iter().map(bind).collect::<Result<Vec<_>>>()?, condition.map(bind).transpose()?);
         let fits = |own: &[Expr]| {
             !own.is_empty() && own.iter().all(|key| keys.contains(key)) && keys.iter().all(|key| own.contains(key))
@@ -152,7 +169,7 @@ impl Binder<'_> {
             fits(&table.primary_key.iter().copied().map(Expr::Column).collect::<Vec<_>>()).then_some(None),
         );
         for (position, index) in table.indexes.iter().enumerate().filter(|(_, index)| table.is_key(index)) {
-            let own = index.columns.iter().map(|by| self.meaning(table, by.column).map(with_values));
+            let own = index.columns.iter().map(|by| self.meaning(table, by.column).map(in_utc));
             let mut own = own.collect::<Result<Vec<_>>>()?;
             let needed = own.pop_if(|_| table.options(&index.name).is_partial);
             if fits(&own) && needed.is_none_or(|needed| condition.as_ref().is_some_and(|given| implies(given, &needed)))
@@ -189,19 +206,19 @@ fn substitute(expr: &mut Expr, meaning: &Expr, new: &Expr) {
     }
 }
 
-/// Replaces the literals that mean the same in every session by their values, so that two spellings compare as equal. An
+/// Replaces the literals that a caller can read by their values, so that two spellings compare as equal. An
 /// index stores `'2024-05-06 23:00+09'` as `'2024-05-06 14:00:00+00'`.
-fn with_values(mut expr: Expr) -> Expr {
-    fn replace(expr: &mut Expr) {
+fn with_values(mut expr: Expr, caller: Caller<'_>) -> Expr {
+    fn replace(expr: &mut Expr, caller: Caller<'_>) {
         if let Expr::Cast(inner, to) = expr
             && let Expr::Constant(literal) = &**inner
-            && let Ok(value) = literal.clone().cast_for(*to, Caller::ANYBODY)
+            && let Ok(value) = literal.clone().cast_for(*to, caller)
         {
             *expr = Expr::Constant(value);
         }
-        expr.for_each_operand_mut(&mut replace);
+        expr.for_each_operand_mut(&mut |operand| replace(operand, caller));
     }
-    replace(&mut expr);
+    replace(&mut expr, caller);
     expr
 }
 

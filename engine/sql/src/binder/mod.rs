@@ -103,6 +103,8 @@ pub(crate) struct Binder<'a> {
     is_internal: Cell<bool>,
     /// Whether the write that is being bound reads a column of its table.
     reads_target: Cell<bool>,
+    /// Whether a cast to a domain has been bound. It leaves no trace in an expression while the domain has no constraint.
+    casts_to_domain: Cell<bool>,
     /// The conditions of policies that are being bound, each with the numbers of its table and its user.
     open_policies: RefCell<Vec<(u32, u32, String)>>,
     pub uses: routine::Uses,
@@ -205,6 +207,7 @@ impl<'a> Binder<'a> {
             is_in_stored: Cell::default(),
             is_internal: Cell::default(),
             reads_target: Cell::default(),
+            casts_to_domain: Cell::default(),
             open_policies: RefCell::default(),
             uses: routine::Uses::default(),
         }

@@ -21,6 +21,15 @@ pub(super) fn volatility(expr: &Expr, table: &Table) -> Volatility {
     least
 }
 
+/// Whether an expression casts a value whose text depends on a setting. PostgreSQL calls that immutable for BYTEA.
+pub(super) fn depends_on_style(expr: &Expr, table: &Table) -> bool {
+    let mut depends = false;
+    expr.walk(0, &mut |_, expr| {
+        depends |= matches!(expr, Expr::Cast(operand, _) if datatype(operand, table).is_some_and(DataType::has_style));
+    });
+    depends
+}
+
 /// Whether it is a text literal that always gives the same value of a type. A stored text has the offsets of its times written
 /// out, and follows a renamed label. Only words such as `now` remain, which a caller without a clock cannot read.
 fn is_fixed_literal(expr: &Expr, to: DataType) -> bool {

@@ -70,22 +70,28 @@ impl Statistics {
         Ok(())
     }
 
-    /// Scans a table and stores its new statistics.
+    /// Scans a table and stores its new statistics. Unlike ANALYZE, it does not compute the values of expression indexes that
+    /// older rows lack.
     pub fn collect(txn: &mut dyn Transaction, table: &Table) -> Result<(), Failure> {
-        Self::of(txn, table, |_| Ok(()))?.put(txn, table.id)
+        Self::of(txn, table, |_| Ok(()), |_| Ok(()))?.put(txn, table.id)
     }
 
     pub(crate) fn put(&self, txn: &mut dyn Transaction, table: u32) -> Result<(), Failure> {
         Ok(txn.set(key(table), value::serialize(self)?)?)
     }
 
-    /// Scans a table. `count` learns of each piece of work, with its bytes, and can end the scan.
+    /// Scans a table. `count` learns of each piece of work, with its bytes, and can end the scan. `complete` gives a
+    /// row of the sample the values that it lacks.
     pub(crate) fn of(
         txn: &dyn Transaction,
         table: &Table,
         count: impl Fn(usize) -> Result<(), Failure>,
+        complete: impl Fn(&mut Row) -> Result<(), Failure>,
     ) -> Result<Self, Failure> {
-        let sampled = |bytes: &[u8]| table.decode_row(bytes).map(|row| row.into_iter().map(abridged).collect());
+        let sampled = |bytes: &[u8]| {
+            let mut row = table.decode_row(bytes)?;
+            complete(&mut row).map(|()| row.into_iter().map(abridged).collect())
+        };
         let mut sample: Vec<Row> = Vec::new();
         let mut rows = 0u64;
         let mut cursor = txn.cursor(table.range(None), false, Read::Data)?;

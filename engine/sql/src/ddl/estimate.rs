@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::{Change, Result};
-use crate::catalog::{Object, Statistics, estimates};
+use crate::catalog::{Object, estimates};
 use crate::executor::output::Output;
 use crate::names::TEMPORARY;
 use crate::syntax::ast::{Managed, Management, Node, Statement};
@@ -38,9 +38,7 @@ impl Change<'_> {
             ids.insert(table.id);
             let start = table.prefix(None);
             if prefixes.iter().any(|prefix| start.starts_with(prefix)) && !name.schema.starts_with(TEMPORARY) {
-                let context = self.context();
-                let statistics = Statistics::of(&*self.txn, &table, |length| context.count_row(length))?;
-                rows.push(estimates::storing(&*self.txn, &table, statistics)?);
+                rows.push(estimates::storing(&*self.txn, &table, self.statistics(&table)?)?);
             }
         }
         rows.extend(estimates::removing(&*self.txn, |id| ids.contains(&id))?);

@@ -181,9 +181,12 @@ impl Change<'_> {
         if !hidden.is_empty() && table.options(name).is_partial {
             table.extras.indexing.sparse.insert(index.id);
         }
-        // A routine can get another body, which would not find the entries of the present one. So its results are stored.
-        let generated = self.expressions_for(table, &index)?;
-        if !generated.iter().any(|(column, expr)| hidden.contains(column) && expr.calls_routine()) {
+        // The entries of a row are found by its values. So those are stored that a later statement might compute differently.
+        let mut is_repeatable = true;
+        for text in hidden.iter().filter_map(|column| table.extras.generated.get(column)) {
+            is_repeatable &= self.bind(|binder| binder.is_repeatable(table, text))?;
+        }
+        if is_repeatable {
             table.extras.indexing.computed.extend(hidden);
         }
         Ok(index)

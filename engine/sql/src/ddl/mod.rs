@@ -35,6 +35,7 @@ mod views;
 use crate::binder::{Binder, Target};
 use crate::catalog::{Catalog, Object, Properties, Statistics, next_table, remove};
 use crate::dml::deferred::{self, Note};
+use crate::dml::hidden;
 use crate::error::panics::catch_panic;
 use crate::error::{Error, Failure, SqlState};
 use crate::executor::Context;
@@ -270,11 +271,14 @@ impl Change<'_> {
             names.iter().map(|name| self.table(name)).collect::<Result<_>>()?
         };
         for table in &tables {
-            let context = self.context();
-            let statistics = Statistics::of(&*self.txn, table, |length| context.count_row(length))?;
-            drop(context);
-            statistics.put(self.txn, table.id)?;
+            self.statistics(table)?.put(self.txn, table.id)?;
         }
         Ok(())
+    }
+
+    fn statistics(&self, table: &Table) -> Result<Statistics> {
+        let (computed, context) = (self.bind(|binder| binder.computed(table))?, self.context());
+        let complete = |row: &mut _| hidden::complete(table, &computed, row, &context);
+        Statistics::of(&*self.txn, table, |length| context.count_row(length), complete)
     }
 }

@@ -32,6 +32,9 @@ pub(super) static FUNCTIONS: &[Scalar] = &[
     .total(),
 ];
 
+/// Returns its argument. SQL cannot call it: see [`Expr::in_index`](crate::algebra::Expr::in_index).
+pub(crate) static INDEXED: Scalar = Scalar::general("indexed", &[COMMON], None, Output::Common, first_known).total();
+
 fn first_known(args: &[&Value]) -> Result<Value, crate::error::Error> {
     super::Function::Coalesce.call(args)
 }

@@ -55,6 +55,7 @@ use engine_mvcc::Claims;
 pub use aggregate::{AggregateFunction, AggregateResolved, aggregate, is_aggregate};
 pub(crate) use aggregate::{OF_PAIRS, is_any_aggregate};
 use effects::{Effect, Totality};
+pub(crate) use general::INDEXED;
 pub use registry::{Registry, scalar};
 use table::functions;
 pub use text::MAX_TEXT;

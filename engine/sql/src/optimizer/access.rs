@@ -132,8 +132,9 @@ fn ways(scan: &Scan, conditions: &[Expr]) -> Vec<Way> {
     if conditions.is_empty() {
         return ways;
     }
-    let conditions = &*as_comparisons(scan, conditions);
+    let conditions = as_comparisons(scan, conditions);
     for (index, columns, unique) in keys(&scan.table) {
+        let conditions = &*for_key(scan, &columns, &conditions);
         let mut prefixes: Vec<Vec<Expr>> = vec![Vec::new()];
         let mut implied = Vec::new();
         let mut ranges: Option<Vec<Branch>> = None;
@@ -189,31 +190,45 @@ fn key_range(prefix: &[Expr], branch: &Branch) -> KeyRange {
 }
 
 /// The conditions as plain comparisons of columns, to derive ranges from. `x IS NAN` is `x = 'NaN'`. A REAL column loses
-/// its cast to FLOAT, because keys convert a FLOAT to REAL without rounding errors. A computed column loses the expression for
-/// the rows that lack it, because its index has all values.
+/// its cast to FLOAT, because keys convert a FLOAT to REAL without rounding errors.
 fn as_comparisons<'c>(scan: &Scan, conditions: &'c [Expr]) -> Cow<'c, [Expr]> {
     let has_nan = |datatype| matches!(datatype, DataType::Real | DataType::Float | DataType::Numeric);
-    if scan.table.extras.indexing.computed.is_empty()
-        && !scan.table.columns.iter().any(|column| has_nan(column.datatype))
-    {
+    if !scan.table.columns.iter().any(|column| has_nan(column.datatype)) {
         return conditions.into();
     }
     let mut conditions = conditions.to_vec();
     for condition in &mut conditions {
-        as_stored(scan, condition);
         to_comparison(scan, condition);
     }
     conditions.into()
 }
 
-fn as_stored(scan: &Scan, expr: &mut Expr) {
-    if let Expr::Call(Function::Coalesce, args) = expr
-        && let [Expr::Column(position), _] = args[..]
+/// The conditions with the computed columns of a key in place of their expressions, because its index has all their values.
+fn for_key<'c>(scan: &Scan, key: &[usize], conditions: &'c [Expr]) -> Cow<'c, [Expr]> {
+    if !key.iter().any(|&column| scan.table.is_computed(column)) {
+        return conditions.into();
+    }
+    let mut conditions = conditions.to_vec();
+    for condition in &mut conditions {
+        as_stored(scan, key, condition);
+        to_comparison(scan, condition);
+    }
+    conditions.into()
+}
+
+/// Several indexes can have the same expression. Each of them has then wrapped it once.
+fn as_stored(scan: &Scan, key: &[usize], expr: &mut Expr) {
+    while let Expr::Call(Function::Coalesce, args) = expr
+        && let &[Expr::Column(position), ref computed] = &args[..]
         && scan.table.is_computed(scan.columns[position])
     {
-        *expr = Expr::Column(position);
+        *expr = if key.contains(&scan.columns[position]) {
+            Expr::Column(position)
+        } else {
+            computed.as_computed().unwrap_or(computed).clone()
+        };
     }
-    expr.for_each_operand_mut(&mut |operand| as_stored(scan, operand));
+    expr.for_each_operand_mut(&mut |operand| as_stored(scan, key, operand));
 }
 
 fn to_comparison(scan: &Scan, condition: &mut Expr) {

@@ -3,6 +3,7 @@
 //! Assumes that conditions are independent, and that the values on one side of a join all occur on the other. The unit
 //! of cost is roughly the time to read one row in a scan.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::ops::Bound;
 
@@ -66,6 +67,23 @@ pub(super) fn has_key<'e>(scan: &Scan, base: usize, mut exprs: impl Iterator<Ite
 /// The statistics of a column by its position; `None` if it does not come from a table.
 type Origins<'o> = &'o dyn Fn(usize) -> Option<ColumnFacts>;
 
+/// A condition with hidden columns, which have statistics, in place of the expressions that indexes have.
+fn over_hidden_columns(condition: &Expr) -> Cow<'_, Expr> {
+    fn replace(expr: &mut Expr) {
+        match expr.as_indexed() {
+            Some((position, _)) => *expr = Expr::Column(position),
+            None => expr.for_each_operand_mut(&mut replace),
+        }
+    }
+    let mut is_indexed = false;
+    condition.walk(0, &mut |_, expr| is_indexed |= expr.as_indexed().is_some());
+    let mut condition = Cow::Borrowed(condition);
+    if is_indexed {
+        replace(condition.to_mut());
+    }
+    condition
+}
+
 impl Facts<'_> {
     /// The statistics of a plan's column, if it comes from a table.
     fn column_of(&self, node: &Node, column: usize) -> Option<ColumnFacts> {
@@ -95,6 +113,7 @@ impl Facts<'_> {
         // Bounds on the same column are not independent: `a > 1 AND a < 5` is one range. Collect them per column.
         let mut ranges: BTreeMap<usize, (ColumnFacts, Option<f64>, Option<f64>)> = BTreeMap::new();
         for condition in conditions {
+            let condition = &*over_hidden_columns(condition);
             let ends = match condition {
                 Expr::Between { expr, low, high, negated: false } => match &**expr {
                     Expr::Column(column) => Some((*column, Some(&**low), Some(&**high))),

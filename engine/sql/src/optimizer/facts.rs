@@ -62,8 +62,6 @@ impl<'a> Facts<'a> {
     pub(super) fn column(&self, table: &Table, column: usize) -> ColumnFacts {
         let statistics = self.statistics(table);
         let rows = self.rows(table);
-        // ANALYZE takes the values that a computed column lacks for NULLs.
-        let statistics = statistics.filter(|_| !table.is_computed(column));
         // A column that was added since ANALYZE has no statistics.
         let analyzed = statistics.as_ref().and_then(|statistics| statistics.columns.get(column));
         let distinct = match analyzed {

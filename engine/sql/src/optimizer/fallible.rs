@@ -11,6 +11,9 @@ use crate::types::{DataType, Value};
 /// Whether evaluating the expression can fail. The binder has checked the types, so comparisons cannot.
 pub(super) fn can_fail(expr: &Expr) -> bool {
     use Binary::{Add, Concat, Divide, Multiply, Power, Remainder, Subtract};
+    if expr.as_computed().is_some() {
+        return false;
+    }
     let here = match expr {
         Expr::Constant(_)
         | Expr::Parameter(_)

@@ -359,6 +359,7 @@ fn show(expr: &Expr, names: &[String]) -> String {
             text + " END"
         }
         Expr::Cast(expr, to) => format!("CAST({} AS {to})", show(expr)),
+        Expr::Call(..) if let Some((_, original)) = expr.as_indexed() => show(original),
         Expr::Call(function, args)
             if let [a, b] = &args[..]
                 && !function.name().starts_with(char::is_alphabetic) =>
