@@ -219,9 +219,10 @@ impl Scenario {
         growth::add(&mut scenario, &size);
         spill::add(&mut scenario);
         // A commit in small parts writes several times as often. If many writes lose power, few commits get through in the usual
-        // time, and the run would test nothing.
-        let has_small_parts = scenario.knobs.get("node.commit_part").is_some_and(|bytes| *bytes < 1_024);
-        if has_small_parts && scenario.disk.crash_in_flight_ppm > 2_000 {
+        // time, and the run would test nothing. With a part for each key, hardly any gets through at all.
+        let small_parts = scenario.knobs.get_mut("node.commit_part").filter(|bytes| **bytes < 1_024);
+        if let Some(bytes) = small_parts.filter(|_| scenario.disk.crash_in_flight_ppm > 2_000) {
+            *bytes = (*bytes).max(64);
             scenario.safety_us *= 4;
         }
         if let Some(file) = file {
