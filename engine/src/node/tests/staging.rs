@@ -106,7 +106,7 @@ fn a_large_statement_keeps_to_the_memory_of_a_transaction() {
     let mut cluster = Cluster::new(1);
     let (steps_at_once, commit_part_bytes, transaction_memory, locking) = (10, 1_000, 30_000, Locking::On);
     cluster.gateway =
-        GatewayOptions { steps_at_once, commit_part_bytes, transaction_memory, locking, ..cluster.gateway };
+        GatewayOptions { locking, commit_part_bytes, transaction_memory, steps_at_once, ..cluster.gateway };
     let mut clients = Clients::of(cluster);
     clients.execute(0, "CREATE TABLE t (id INTEGER PRIMARY KEY, v INTEGER)", 1, false).unwrap();
     clients.execute(0, "BEGIN", 2, true).unwrap();
