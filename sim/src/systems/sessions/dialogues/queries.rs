@@ -18,6 +18,9 @@ const QUERIES_PER_STEP: usize = 8;
 /// The most tables of one query. The time of the model grows with the product of their sizes.
 const MAX_TABLES: usize = 5;
 
+/// The most parentheses around any part of a query. The parser refuses a statement from about 30 nested queries on.
+const MAX_NESTING: i32 = 24;
+
 /// `None` is NULL. A truth value is 0 or 1.
 type Value = Option<i64>;
 type Row = Vec<Value>;
@@ -55,6 +58,9 @@ pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
         (draw.tables_left, draw.aliases) = (MAX_TABLES, 0);
         let width = 1 + draw.scene.below(3);
         let query = draw.query(&[], width);
+        if nesting(&query.sql) > MAX_NESTING {
+            continue;
+        }
         let row = |row: &Row| Said::Row(row.iter().map(|value| value.map(|n| n.to_string().into())).collect());
         let mut expected: Vec<Said> = (query.compute)(&[]).iter().map(row).collect();
         expected.extend([Said::tag(format!("SELECT {}", expected.len())), Said::Ready(Status::Idle)]);
@@ -66,6 +72,14 @@ pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
         client.compare(&answer, &expected)?;
     }
     client.hang_up()
+}
+
+fn nesting(sql: &str) -> i32 {
+    let depths = sql.chars().scan(0, |depth, character| {
+        *depth += i32::from(character == '(') - i32::from(character == ')');
+        Some(*depth)
+    });
+    depths.max().unwrap_or(0)
 }
 
 fn not(value: Value) -> Value {
