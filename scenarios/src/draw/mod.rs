@@ -225,6 +225,12 @@ impl Scenario {
             *bytes = (*bytes).max(64);
             scenario.safety_us *= 4;
         }
+        // With a write buffer this small, a statement that is a job stages each of its rows in a round of Raft of its own. A
+        // client with the usual timeout would give up every INSERT of many rows, and never fill its tables.
+        let is_below = |knob: &str, limit| scenario.knobs.get(knob).is_some_and(|value| *value < limit);
+        if is_below("mvcc.write_buffer", 256) && is_below("node.steps_at_once", 256) {
+            scenario.client_timeout_ms *= 4;
+        }
         if let Some(file) = file {
             file.complete(&mut scenario, overrides, size.horizon_us);
         } else {
