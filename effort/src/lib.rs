@@ -1,12 +1,13 @@
 //! Scales the seeds and iterations of all tests with one variable, `TEST_EFFORT`.
 //!
-//! A test names the count that CI runs, as in `for seed in 0..effort::scaled(300)`. `TEST_EFFORT` is a percentage of
+//! A test names its full count, as in `for seed in 0..effort::scaled(300)`. `TEST_EFFORT` is a percentage of
 //! that count:
 //!
 //! | `TEST_EFFORT` | seeds | for |
 //! |---|---|---|
 //! | not set, or 5 | 15 | a quick answer after an edit |
-//! | 100 | 300 | CI |
+//! | 25 | 75 | `.ci/run` |
+//! | 100 | 300 | `.ci/long` |
 //! | 1000 | 3,000 | a long search |
 //!
 //! A test that counts what it has seen scales the least count too, as in `assert!(crashes >= effort::scaled(60))`. If a
