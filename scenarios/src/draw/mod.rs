@@ -230,6 +230,8 @@ impl Scenario {
         let is_below = |knob: &str, limit| scenario.knobs.get(knob).is_some_and(|value| *value < limit);
         if is_below("mvcc.write_buffer", 256) && is_below("node.steps_at_once", 256) {
             scenario.client_timeout_ms *= 4;
+            // A node takes the locks of an idle session away after two such timeouts, and others wait for that.
+            scenario.liveness_us *= 4;
         }
         if let Some(file) = file {
             file.complete(&mut scenario, overrides, size.horizon_us);
