@@ -17,6 +17,7 @@ mod btree;
 mod compression;
 mod cost;
 pub mod encoding;
+mod lsm;
 mod memory;
 mod packed;
 mod report;
@@ -32,6 +33,7 @@ pub use block::Block;
 pub use btree::{BTree, BTreeOptions, Level, PoolUse, Replacement, Survey};
 pub use compression::Compression;
 pub use cost::Cost;
+pub use lsm::{Compaction, Lsm, LsmLevel, LsmOptions};
 pub use memory::Memory;
 pub use packed::Packed;
 pub use report::Report;
@@ -89,6 +91,11 @@ pub trait Storage {
     /// Finds the last pair up to `key`, like [`Storage::find`], for a caller that needs no neighbours.
     fn find_last(&self, key: &[u8]) -> Result<Option<(Block, usize)>, Error> {
         self.find(key, true)
+    }
+    /// Like [`Storage::find_last`], for a caller that only wants a pair whose key equals `key` but for its last 8 bytes. If
+    /// there is none, the result is `None` or another pair.
+    fn find_version(&self, key: &[u8]) -> Result<Option<(Block, usize)>, Error> {
+        self.find_last(key)
     }
     /// Applies a batch atomically. Of several operations on a key, the last one counts. Durable after
     /// [`Storage::flush`]. If the disk [is full](Error::is_full), nothing changes, and the store stays usable.

@@ -49,6 +49,16 @@ impl Memory {
         Some((&self.leaves[self.leaves.next(place)?], 0))
     }
 
+    pub(super) fn last_leaf(&self) -> Option<&Arc<Leaf>> {
+        Some(&self.leaves[self.leaves.last()?])
+    }
+
+    /// The leaf after one of this store's leaves, or with `reverse` the one before.
+    pub(super) fn leaf_beside(&self, leaf: &Leaf, reverse: bool) -> Option<&Arc<Leaf>> {
+        let place = self.leaves.find(leaf.pair(0).0)?;
+        Some(&self.leaves[if reverse { self.leaves.previous(place) } else { self.leaves.next(place) }?])
+    }
+
     /// The last pair up to `key`, given the leaf that can hold the key.
     #[inline]
     fn last_in(&self, place: Place, key: &[u8]) -> Option<(&Arc<Leaf>, usize)> {

@@ -1,0 +1,94 @@
+//! The block cache: decoded blocks, up to a number of bytes, replaced by the second-chance algorithm (CLOCK).
+//!
+//! ```text
+//! new --> [ d | c* | b | a* ] --> evicted, or queued again if it was used (*)
+//! ```
+//!
+//! To make room here, `a` loses its mark and is queued again, and `b` is evicted. A hit only sets the mark, so readers
+//! share the latch. Nobody holds it while the disk reads. Blocks of removed tables are not used again, and so drop out.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
+
+use rustc_hash::FxBuildHasher;
+
+use super::table::Table;
+use crate::Error;
+use crate::memory::Leaf;
+use engine_base::disk::File;
+use engine_base::latch::Latch;
+
+/// The numbers of a table, and of a block in it.
+type Key = (u64, usize);
+
+#[derive(Default)]
+struct Blocks {
+    /// Each with its mark. Never iterated.
+    leaves: hashbrown::HashMap<Key, (Arc<Leaf>, AtomicBool), FxBuildHasher>,
+    queue: VecDeque<Key>,
+    bytes: usize,
+}
+
+pub(super) struct Cache {
+    blocks: Latch<Blocks>,
+    capacity: usize,
+    /// How many calls of [`Cache::unnoticed`] are under way.
+    frozen: AtomicUsize,
+}
+
+/// About the memory of a leaf, with its slots and its place in the cache.
+fn weight(leaf: &Leaf) -> usize {
+    leaf.live() + 22 * leaf.len() + 200
+}
+
+impl Cache {
+    pub fn new(capacity: usize) -> Self {
+        Self { blocks: Latch::default(), capacity, frozen: AtomicUsize::new(0) }
+    }
+
+    /// Leaves the cache as it is while `read` runs.
+    pub fn unnoticed<T>(&self, read: impl FnOnce() -> T) -> T {
+        self.frozen.fetch_add(1, Relaxed);
+        let result = read();
+        self.frozen.fetch_sub(1, Relaxed);
+        result
+    }
+
+    /// A block, from the cache or else from the disk.
+    pub fn block<F: File>(&self, table: &Table<F>, block: usize) -> Result<Arc<Leaf>, Error> {
+        let (key, notices) = ((table.number(), block), self.frozen.load(Relaxed) == 0);
+        if let Some((leaf, used)) = self.blocks.read().leaves.get(&key) {
+            if notices {
+                used.store(true, Relaxed);
+            }
+            return Ok(Arc::clone(leaf));
+        }
+        let leaf = Arc::new(table.read(block)?);
+        if notices && weight(&leaf) <= self.capacity {
+            self.insert(key, &leaf);
+        }
+        Ok(leaf)
+    }
+
+    fn insert(&self, key: Key, leaf: &Arc<Leaf>) {
+        let blocks = &mut *self.blocks.write();
+        // Another reader may have read the block at the same time.
+        if blocks.leaves.contains_key(&key) {
+            return;
+        }
+        blocks.bytes += weight(leaf);
+        while blocks.bytes > self.capacity {
+            let oldest = blocks.queue.pop_front().expect("the new block alone fits");
+            let (old, used) = &blocks.leaves[&oldest];
+            if used.swap(false, Relaxed) {
+                blocks.queue.push_back(oldest);
+            } else {
+                blocks.bytes -= weight(old);
+                blocks.leaves.remove(&oldest);
+            }
+        }
+        blocks.leaves.insert(key, (Arc::clone(leaf), AtomicBool::new(false)));
+        blocks.queue.push_back(key);
+    }
+}
