@@ -150,9 +150,8 @@ impl<F: File> Table<F> {
             let starts = if block == 0 { first == self.first() } else { first > index.last_key(block - 1) };
             let ends = leaf.pair(leaf.len() - 1).0 == index.last_key(block);
             let passes = |Hashes { stem, whole }| filter.may_have(stem) && filter.may_have(whole);
-            if !(starts && ends && pairs().is_sorted_by(|a, b| a.0 < b.0))
-                || !pairs().all(|(key, _)| passes(Hashes::of(key)))
-            {
+            let ascends = pairs().is_sorted_by(|a, b| a.0 < b.0);
+            if !(starts && ends && ascends && pairs().all(|(key, _)| passes(Hashes::of(key)))) {
                 let reason = "the keys of a block are out of order, or not those of the index and the filter";
                 return Err(corrupt(&self.path, index.place(block).start, reason));
             }
