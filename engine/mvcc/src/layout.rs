@@ -60,7 +60,7 @@ const TOMBSTONE: u8 = 0;
 const VALUE: u8 = 1;
 
 /// The length of what follows the user's key: the position and the kind.
-const SUFFIX: usize = 9;
+const SUFFIX: usize = storage::VERSION_BYTES;
 
 /// The storage key of a version, owned.
 #[derive(Clone, Debug)]

@@ -98,7 +98,7 @@ impl<'a, S: Storage> Reader<'a, S> {
     pub fn visible(self, key: &VersionKey) -> Result<Option<(Block, usize)>, Error> {
         let found = self.look(|store| {
             let below = store.below_hidden(key, self.at)?;
-            Ok(store.storage().find_last(below.as_ref().unwrap_or(key).as_bytes())?)
+            Ok(store.storage().find_version(below.as_ref().unwrap_or(key).as_bytes())?)
         });
         let Some((block, position)) = found? else { return Ok(None) };
         let found = block.key(position);

@@ -161,7 +161,7 @@ impl<S: Storage> Store<S> {
         // has one.
         let last = VersionKey::new(key, at, false);
         let last = self.below_hidden(&last, at)?.unwrap_or(last);
-        let Some(Entry { key, value }) = self.storage.last_up_to(last.as_bytes())? else { return Ok(None) };
+        let Some(Entry { key, value }) = self.storage.last_version(last.as_bytes())? else { return Ok(None) };
         if !last.is_of_same_key(&key) || VersionRef::parse(&key)?.is_tombstone() {
             return Ok(None);
         }
@@ -204,7 +204,7 @@ impl<S: Storage> Store<S> {
     pub fn latest_version(&self, key: &[u8]) -> Result<Option<Version>, Error> {
         let last = VersionKey::new(key, self.last_committed(), false);
         let last = self.below_hidden(&last, self.applied)?.unwrap_or(last);
-        let newest = self.storage.last_up_to(last.as_bytes())?.filter(|entry| last.is_of_same_key(&entry.key));
+        let newest = self.storage.last_version(last.as_bytes())?.filter(|entry| last.is_of_same_key(&entry.key));
         let Some(Entry { key, .. }) = newest else { return Ok(None) };
         Ok(self.stages.parts.committed_at(VersionRef::parse(&key)?.version()))
     }

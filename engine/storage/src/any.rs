@@ -1,8 +1,8 @@
 //! A store whose engine is chosen when it is opened.
 
 use super::{
-    BTree, BTreeOptions, Batch, BitCask, BitCaskOptions, Block, Cost, Entry, Error, Flushing, KeyRange, Lent, Memory,
-    Packed, Pair, Progress, Status, Storage, Survey,
+    BTree, BTreeOptions, Batch, BitCask, BitCaskOptions, Block, Cost, Entry, Error, Flushing, KeyRange, Lent, Lsm,
+    LsmLevel, LsmOptions, Memory, Packed, Pair, Progress, Status, Storage, Survey,
 };
 use engine_base::disk::Disk;
 
@@ -86,6 +86,18 @@ macro_rules! any_storage {
                 }
             }
 
+            fn find_version(&self, key: &[u8]) -> Result<Option<(Block, usize)>, Error> {
+                match self {
+                    $(Self::$Engine(store) => store.find_version(key),)*
+                }
+            }
+
+            fn last_version(&self, key: &[u8]) -> Result<Option<Entry<'_>>, Error> {
+                match self {
+                    $(Self::$Engine(store) => store.last_version(key),)*
+                }
+            }
+
             fn apply(&mut self, batch: Batch) -> Result<(), Error> {
                 match self {
                     $(Self::$Engine(store) => store.apply(batch),)*
@@ -146,6 +158,12 @@ macro_rules! any_storage {
                 }
             }
 
+            fn lsm_levels(&self) -> Vec<LsmLevel> {
+                match self {
+                    $(Self::$Engine(store) => store.lsm_levels(),)*
+                }
+            }
+
             fn room_to_spill(&self) -> Result<Option<u64>, Error> {
                 match self {
                     $(Self::$Engine(store) => store.room_to_spill(),)*
@@ -167,7 +185,7 @@ macro_rules! any_storage {
     };
 }
 
-any_storage! { Memory: Memory, BitCask: BitCask<D>, BTree: BTree<D> }
+any_storage! { Memory: Memory, BitCask: BitCask<D>, BTree: BTree<D>, Lsm: Lsm<D> }
 
 /// The engines that keep their data in files.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -176,6 +194,8 @@ pub enum Engine {
     BitCask,
     /// [`BTree`]
     BTree,
+    /// [`Lsm`]
+    Lsm,
 }
 
 impl Engine {
@@ -184,9 +204,12 @@ impl Engine {
         if !disk.exists(dir)? {
             return Ok(None);
         }
-        // Only a B+ tree has logs beside its data.
         let names = disk.list(dir)?;
         let has = |start: &str| names.iter().any(|name| name.starts_with(start));
+        if ["manifest", "table.", "wal."].into_iter().any(has) {
+            return Ok(Some(Self::Lsm));
+        }
+        // Only a B+ tree has logs beside its data.
         Ok(if has("log.") { Some(Self::BTree) } else { has("data").then_some(Self::BitCask) })
     }
 }
@@ -197,6 +220,7 @@ impl<D: Disk> AnyStorage<D> {
         Ok(match Engine::of(&disk, dir)?.unwrap_or(new) {
             Engine::BitCask => Self::BitCask(BitCask::open(disk, dir, BitCaskOptions::default())?),
             Engine::BTree => Self::BTree(BTree::open(disk, dir, BTreeOptions::default())?),
+            Engine::Lsm => Self::Lsm(Lsm::open(disk, dir, LsmOptions::default())?),
         })
     }
 
@@ -205,7 +229,18 @@ impl<D: Disk> AnyStorage<D> {
         Ok(match Engine::of(&disk, dir)?.unwrap_or(new) {
             Engine::BitCask => Self::BitCask(BitCask::open_empty(disk, dir, BitCaskOptions::default())?),
             Engine::BTree => Self::BTree(BTree::open_empty(disk, dir, BTreeOptions::default())?),
+            Engine::Lsm => Self::Lsm(Lsm::open_empty(disk, dir, LsmOptions::default())?),
         })
+    }
+
+    /// The engine of the store; `None` if it is in memory.
+    pub fn engine(&self) -> Option<Engine> {
+        match self {
+            Self::Memory(_) => None,
+            Self::BitCask(_) => Some(Engine::BitCask),
+            Self::BTree(_) => Some(Engine::BTree),
+            Self::Lsm(_) => Some(Engine::Lsm),
+        }
     }
 
     /// Runs reads that have no effect on later operations, see [`BTree::unnoticed`].
@@ -213,6 +248,7 @@ impl<D: Disk> AnyStorage<D> {
         match self {
             Self::Memory(_) | Self::BitCask(_) => read(),
             Self::BTree(store) => store.unnoticed(read),
+            Self::Lsm(store) => store.unnoticed(read),
         }
     }
 
@@ -223,6 +259,7 @@ impl<D: Disk> AnyStorage<D> {
             Self::Memory(_) => None,
             Self::BitCask(store) => Some(store.disk()),
             Self::BTree(store) => Some(store.disk()),
+            Self::Lsm(store) => Some(store.disk()),
         }
     }
 }

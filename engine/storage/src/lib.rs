@@ -43,6 +43,9 @@ use engine_base::disk;
 /// A range of keys. Each end can be included, excluded or unbounded.
 pub type KeyRange = (Bound<Vec<u8>>, Bound<Vec<u8>>);
 
+/// The bytes at the end of a key that tell its versions apart, for [`Storage::find_version`]. Stored filters depend on it.
+pub const VERSION_BYTES: usize = 9;
+
 pub type Pair = (Vec<u8>, Vec<u8>);
 
 /// A key and its value, borrowed.
@@ -92,10 +95,14 @@ pub trait Storage {
     fn find_last(&self, key: &[u8]) -> Result<Option<(Block, usize)>, Error> {
         self.find(key, true)
     }
-    /// Like [`Storage::find_last`], for a caller that only wants a pair whose key equals `key` but for its last 8 bytes. If
-    /// there is none, the result is `None` or another pair.
+    /// Like [`Storage::find_last`], for a caller that only wants a pair whose key equals `key` but for its last
+    /// [`VERSION_BYTES`]. If there is none, the result is `None` or another pair.
     fn find_version(&self, key: &[u8]) -> Result<Option<(Block, usize)>, Error> {
         self.find_last(key)
+    }
+    /// Like [`Storage::last_up_to`], for a caller that wants as little as one of [`Storage::find_version`].
+    fn last_version(&self, key: &[u8]) -> Result<Option<Entry<'_>>, Error> {
+        self.last_up_to(key)
     }
     /// Applies a batch atomically. Of several operations on a key, the last one counts. Durable after
     /// [`Storage::flush`]. If the disk [is full](Error::is_full), nothing changes, and the store stays usable.
@@ -137,6 +144,10 @@ pub trait Storage {
     /// What the pages are used for, from a sample of bounded size. `None` if the store has no pages.
     fn sample(&self) -> Result<Option<Survey>, Error> {
         Ok(None)
+    }
+    /// The levels of sorted tables, the newest first. Empty unless the store is an LSM tree.
+    fn lsm_levels(&self) -> Vec<LsmLevel> {
+        Vec::new()
     }
     /// The free bytes of the disk, if a large transaction saves memory by spilling its writes into this store. `None` if the
     /// store keeps its keys in memory.

@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 
-use super::{Error, Level, Status, Storage, Survey};
+use super::{Error, Level, LsmLevel, Status, Storage, Survey};
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Report {
@@ -16,12 +16,16 @@ pub struct Report {
     /// What the pages of a B+ tree are used for.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub pages: Option<Survey>,
+    /// The levels of an LSM tree, the newest first.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub lsm_levels: Vec<LsmLevel>,
 }
 
 impl Report {
     pub fn of(store: &impl Storage) -> Result<Self, Error> {
         let status @ Status { name: engine, keys, size, disk_size, .. } = store.status();
-        Ok(Self { engine, keys, size, disk_size, free_disk_size: status.garbage_disk_size(), pages: store.sample()? })
+        let (pages, lsm_levels) = (store.sample()?, store.lsm_levels());
+        Ok(Self { engine, keys, size, disk_size, free_disk_size: status.garbage_disk_size(), pages, lsm_levels })
     }
 
     /// Each figure with its name.
@@ -34,6 +38,13 @@ impl Report {
         row("data_bytes", &self.size);
         row("disk_bytes", &self.disk_size);
         row("free_disk_bytes", &self.free_disk_size);
+        for (number, LsmLevel { runs, tables, entries, tombstones, bytes }) in self.lsm_levels.iter().enumerate() {
+            row(&format!("level_{number}_runs"), runs);
+            row(&format!("level_{number}_tables"), tables);
+            row(&format!("level_{number}_entries"), entries);
+            row(&format!("level_{number}_tombstones"), tombstones);
+            row(&format!("level_{number}_bytes"), bytes);
+        }
         let Some(Survey { page_size, pages, free, long, levels, log, pool, estimated, .. }) = &self.pages else {
             return rows;
         };

@@ -47,7 +47,7 @@ fn opening_a_locked_directory_removes_nothing() {
 
 #[test]
 fn a_database_keeps_its_engine() {
-    for engine in [Engine::BitCask, Engine::BTree] {
+    for engine in [Engine::BitCask, Engine::BTree, Engine::Lsm] {
         let scratch = tempfile::tempdir().unwrap();
         for (round, new) in [engine, Engine::BitCask, Engine::BTree].into_iter().enumerate() {
             let database = Database::open_any(scratch.path(), new, DatabaseOptions::default()).unwrap();

@@ -27,7 +27,7 @@ fn size_of_files(disk: &impl Disk) -> u64 {
 
 #[test]
 fn vacuum_full_shrinks_the_files_once_nobody_reads_the_past() {
-    for engine in [Engine::BTree, Engine::BitCask] {
+    for engine in [Engine::BTree, Engine::BitCask, Engine::Lsm] {
         let disk = MemDisk::new();
         let database = open(&disk, engine, 100);
         let (mut session, mut reader) = (database.session(), database.session());

@@ -6,7 +6,7 @@
 //! MVCC looks for the newest version of a key, whose number it does not know. So each key is added twice:
 //!
 //! ```text
-//! user's key | version (8 bytes)
+//! user's key | version (9 bytes)
 //! '--stem--'                         for `find_version`
 //! '---------whole--------------'     for `get`, and for counting the keys that a batch adds
 //! ```
@@ -14,10 +14,9 @@
 //! For example, a table with `a|3` and `a|5` adds three hashes. A search for the last version up to `a|9` passes the
 //! filter, and a `get` of `a|9` does not. The hash function is part of the format.
 
+use crate::VERSION_BYTES;
 use engine_base::mix::splitmix64;
 
-/// The bytes at the end of a key that are not part of its stem.
-const SUFFIX: usize = 8;
 const LINE: usize = 64;
 const BITS_PER_HASH: usize = 10;
 /// Each takes nine bits of a 64-bit number.
@@ -25,7 +24,7 @@ const PROBES: u32 = 7;
 
 /// A key without its version.
 pub(super) fn stem(key: &[u8]) -> &[u8] {
-    &key[..key.len().saturating_sub(SUFFIX)]
+    &key[..key.len().saturating_sub(VERSION_BYTES)]
 }
 
 #[derive(Clone, Copy)]

@@ -43,7 +43,7 @@ use std::sync::Arc;
 use serde::Serialize;
 
 use super::bitcask::check_size;
-use super::{Batch, Block, Compression, Error, Flushing, KeyRange, Pair, Progress, Status, Storage};
+use super::{Batch, Block, Compression, Entry, Error, Flushing, KeyRange, Pair, Progress, Status, Storage};
 use compaction::{Job, fits};
 use directory::{DAMAGE, Directory};
 use engine_base::disk::Disk;
@@ -165,11 +165,6 @@ impl<D: Disk> Lsm<D> {
         self.tree.cache.unnoticed(read)
     }
 
-    /// The levels, from level 0 to the last that has a table.
-    pub fn levels(&self) -> Vec<LsmLevel> {
-        self.tree.levels.0.iter().map(levels::measure).collect()
-    }
-
     /// Reads every block of every table from the disk, and checks its checksum and the order of its keys.
     pub fn check(&self) -> Result<(), Error> {
         self.read(|| self.tree.levels.tables().try_for_each(|table| table.check()))
@@ -253,6 +248,11 @@ impl<D: Disk> Storage for Lsm<D> {
         Ok(self.read(|| self.tree.find_version(key))?.map(|block| (block, 0)))
     }
 
+    fn last_version(&self, key: &[u8]) -> Result<Option<Entry<'_>>, Error> {
+        let found = self.find_version(key)?;
+        Ok(found.map(|(block, position)| Entry { key: block.key(position).to_vec().into(), value: None }))
+    }
+
     fn apply(&mut self, mut batch: Batch) -> Result<(), Error> {
         self.apply_lent(&mut batch)
     }
@@ -302,6 +302,10 @@ impl<D: Disk> Storage for Lsm<D> {
             disk_size: self.wal.end + levels::measure(self.tree.levels.runs()).bytes,
             live_disk_size: self.wal.end + plan::live_bytes(&self.tree.levels, self.in_tables.keys),
         }
+    }
+
+    fn lsm_levels(&self) -> Vec<LsmLevel> {
+        self.tree.levels.0.iter().map(levels::measure).collect()
     }
 
     fn room_to_spill(&self) -> Result<Option<u64>, Error> {

@@ -16,7 +16,7 @@ fn a_store_of_format_1_opens() {
     let store = open(&disk, LEVELED).unwrap();
     // This also proves that the filters were made with the same hash function.
     store.check().unwrap();
-    assert_eq!(store.levels().iter().map(|level| level.tombstones).collect::<Vec<_>>(), [1, 0]);
+    assert_eq!(store.lsm_levels().iter().map(|level| level.tombstones).collect::<Vec<_>>(), [1, 0]);
     let expected = [(0, vec![0; 100]), (2, b"new".to_vec()), (40, vec![7; 5_000])];
     assert_eq!(contents(&store).unwrap(), expected.into_iter().map(|(number, value)| (key(number), value)).collect());
     assert_eq!(store.status().keys, 3);

@@ -60,7 +60,7 @@ fn update(map: &mut Map, batch: &Batch) {
 
 /// One of four versions of a key, as MVCC has them. Some stems are prefixes of others.
 fn key(number: u64) -> Vec<u8> {
-    [(number / 4).to_string().as_bytes(), &(number % 4).to_be_bytes()].concat()
+    [(number / 4).to_string().as_bytes(), &(number % 4).to_be_bytes(), &[1]].concat()
 }
 
 /// Sets and removes some of the first `keys` keys. A few values take several sectors.
@@ -83,7 +83,7 @@ fn shrink<D: Disk>(store: &mut Lsm<D>) -> Result<(), Error> {
 fn filled(options: LsmOptions) -> (Lsm<FaultyDisk>, Map) {
     let (mut store, mut map) = (open(&FaultyDisk::default(), options).expect("opens"), Map::new());
     let mut random = Random(1);
-    while map.len() < 30 || store.levels().len() < 2 || store.logged == 0 || store.job.is_some() {
+    while map.len() < 30 || store.lsm_levels().len() < 2 || store.logged == 0 || store.job.is_some() {
         let batch = any_batch(&mut random, 60);
         update(&mut map, &batch);
         store.apply(batch).expect("applies");

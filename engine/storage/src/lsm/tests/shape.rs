@@ -16,7 +16,7 @@ fn loaded(options: LsmOptions, numbers: impl Iterator<Item = u64>) -> Lsm<Faulty
 }
 
 fn version(number: u64, version: u64) -> Vec<u8> {
-    [number.to_be_bytes(), version.to_be_bytes()].concat()
+    [&number.to_be_bytes()[..], &version.to_be_bytes(), &[1]].concat()
 }
 
 fn scattered(count: u64) -> impl Iterator<Item = u64> {
@@ -28,14 +28,14 @@ fn tiered_compaction_writes_less_and_leveled_leaves_one_run_in_a_level() {
     let leveled = loaded(SMALL, scattered(2_000));
     let tiered = loaded(LsmOptions { compaction: Compaction::Tiered, ..SMALL }, scattered(2_000));
     assert!(tiered.written() < leveled.written(), "{} and {}", tiered.written(), leveled.written());
-    assert!(leveled.levels()[1..].iter().all(|level| level.runs <= 1));
-    assert!(tiered.levels()[1..].iter().any(|level| level.runs > 1));
+    assert!(leveled.lsm_levels()[1..].iter().all(|level| level.runs <= 1));
+    assert!(tiered.lsm_levels()[1..].iter().any(|level| level.runs > 1));
 }
 
 #[test]
 fn a_load_in_the_order_of_the_keys_is_not_merged() {
     let store = loaded(SMALL, 0..1_000);
-    assert!(store.levels().len() > 2);
+    assert!(store.lsm_levels().len() > 2);
     let tables = store.tree.levels.tables().count() as u64;
     // Each flush takes a number for its table, and one for the next log.
     assert_eq!(store.directory.next_number, 2 + 2 * tables);
@@ -76,6 +76,6 @@ fn shrinking_leaves_one_run_without_garbage() {
         assert_eq!(store.status().garbage_disk_size(), 0);
         store.apply(Batch { operations: map.into_keys().map(|key| (key, None)).collect() }).unwrap();
         shrink(&mut store).unwrap();
-        assert_eq!((store.levels(), store.status().disk_size), (vec![], 0));
+        assert_eq!((store.lsm_levels(), store.status().disk_size), (vec![], 0));
     }
 }
