@@ -32,6 +32,8 @@ pub enum Choice {
     Bitcask,
     /// Data can be larger than memory
     Btree,
+    /// Data can be larger than memory, and is compressed. Random writes are fast
+    Lsm,
 }
 
 impl From<Choice> for Engine {
@@ -39,13 +41,14 @@ impl From<Choice> for Engine {
         match choice {
             Choice::Bitcask => Self::BitCask,
             Choice::Btree => Self::BTree,
+            Choice::Lsm => Self::Lsm,
         }
     }
 }
 
 pub fn run(Arguments { from, to, engine, page_size }: &Arguments) -> anyhow::Result<ExitCode> {
-    if let (Choice::Bitcask, Some(_)) = (engine, page_size) {
-        bail!("--page-size is for the engine btree: bitcask has no pages");
+    if let (Choice::Bitcask | Choice::Lsm, Some(_)) = (engine, page_size) {
+        bail!("--page-size is for the engine btree: bitcask and lsm have no pages");
     }
     let content = directory::content(from)?;
     let Some(store) = content.store() else { bail!("{} has no database", from.display()) };

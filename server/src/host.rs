@@ -12,7 +12,7 @@ use engine::disk::{DeferringDisk, Disk};
 use engine::node::protocol::ClientId;
 use engine::node::{self, Config, GatewayOptions, Input, Node, Ready, Retention, TemporaryFiles};
 use engine::raft::{self, Role};
-use engine::storage::{AnyStorage, Engine};
+use engine::storage::AnyStorage;
 use engine_postgres::{Call, Response, gateway_options};
 use tokio::sync::mpsc::{UnboundedReceiver, WeakUnboundedSender};
 
@@ -118,8 +118,7 @@ impl<D: Disk> Host<D> {
 
     /// Lets SQL show and change the settings.
     pub fn offer_settings(&mut self, settings: &SharedSettings) {
-        let is_btree = matches!(self.node.machine().store().storage(), AnyStorage::BTree(_));
-        settings.note_engine(if is_btree { Engine::BTree } else { Engine::BitCask });
+        settings.note_engine(self.node.machine().store().storage().engine().expect("the store of a server has files"));
         self.node.offer_settings(Arc::new(settings.clone()));
     }
 

@@ -9,6 +9,7 @@ use std::path::Path;
 use bytes::{Bytes, BytesMut};
 use engine::sql;
 use engine::sql::types::{Column, DataType};
+use engine::storage::Engine;
 use engine_postgres::Connection;
 use engine_postgres::message::{Backend, ColumnDescription, Fields, Frontend, Malformed, Row, Status};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream};
@@ -97,11 +98,17 @@ impl Local {
     /// Opens the directory of a node, or of a database that a program embeds. Creates that of a node if there is nothing
     /// yet, since a server can use it later.
     pub fn open(path: &Path) -> Result<Self, Error> {
+        Self::open_with(path, None)
+    }
+
+    /// Like [`Local::open`]. A new node gets this storage engine, and an existing node must have it.
+    #[doc(hidden)]
+    pub fn open_with(path: &Path, engine: Option<Engine>) -> Result<Self, Error> {
         let runtime = Builder::new_current_thread().enable_time().build().map_err(Error::Thread)?;
         let (hub, stopped) = match directory::content(path)? {
             Content::Embedded => worker::start_embedded(path.into())?,
             Content::Nothing | Content::Node => {
-                let (hub, stopped) = worker::start_node(path.into())?;
+                let (hub, stopped) = worker::start_node(path.into(), engine)?;
                 runtime.block_on(orphans::drop_all(&hub));
                 (hub, stopped)
             }

@@ -1,5 +1,6 @@
 //! `orrery inspect`
 
+mod lsm_picture;
 mod picture;
 
 use std::fmt::Write as _;
@@ -15,7 +16,8 @@ use engine::mvcc::{Isolation, Store, Txn, View};
 use engine::sql::functions::Registry;
 use engine::sql::{Inconsistency, Outdated, inconsistencies, outdated_objects};
 use engine::storage::{
-    BTree, BTreeOptions, BitCask, BitCaskOptions, Engine, KeyRange, Level, PoolUse, Report, Storage, Survey,
+    BTree, BTreeOptions, BitCask, BitCaskOptions, Engine, KeyRange, Level, Lsm, LsmLevel, LsmOptions, PoolUse, Report,
+    Storage, Survey,
 };
 use serde::Serialize;
 use server::directory::{self, Content};
@@ -88,10 +90,21 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<ExitCode> {
             let report = if checks { Report { pages: Some(store.survey()?), ..report } } else { report };
             (report, if *check { examine(store)? } else { Findings::default() })
         }
+        Some(Engine::Lsm) => {
+            let store = Lsm::open(disk, dir, LsmOptions::default())?;
+            if checks {
+                store.check()?;
+            }
+            (Report::of(&store)?, if *check { examine(store)? } else { Findings::default() })
+        }
     };
     if let Some(file) = svg {
-        let survey = report.pages.as_ref().with_context(|| format!("{} has no tree to draw", directory.display()))?;
-        commands::files::write(file, picture::draw(survey).as_bytes())?;
+        let picture = match &report.pages {
+            Some(survey) => picture::draw(survey),
+            None if !report.lsm_levels.is_empty() => lsm_picture::draw(&report.lsm_levels),
+            None => bail!("{} has no tree to draw", directory.display()),
+        };
+        commands::files::write(file, picture.as_bytes())?;
     }
     let is_consistent = findings.inconsistent.is_empty();
     let inspection = Inspection { report, checked: checks && is_consistent, findings };
@@ -119,7 +132,8 @@ const ALL: KeyRange = (Bound::Unbounded, Bound::Unbounded);
 
 impl Inspection {
     fn text(&self) -> String {
-        let Self { report: Report { engine, keys, size, disk_size, free_disk_size, pages }, checked, findings } = self;
+        let Self { report, checked, findings } = self;
+        let Report { engine, keys, size, disk_size, free_disk_size, pages, lsm_levels } = report;
         let mut text = String::new();
         let mut line = |label: &str, value: String| writeln!(text, "{label:<8} {value}").expect("a string takes it");
         line("engine", (*engine).to_owned());
@@ -140,6 +154,9 @@ impl Inspection {
                 line("", "The levels are estimated from a sample. --check counts them.".to_owned());
             }
         }
+        for (number, level) in lsm_levels.iter().enumerate() {
+            line(&format!("level {number}"), describe(level));
+        }
         for Inconsistency { kind, name, table, reason, .. } in &findings.inconsistent {
             line("broken", format!("{kind} {name:?} of table {table:?}: {reason}"));
         }
@@ -152,6 +169,11 @@ impl Inspection {
         }
         text
     }
+}
+
+fn describe(level: &LsmLevel) -> String {
+    let LsmLevel { runs, tables, entries, tombstones, bytes: size, .. } = level;
+    format!("runs: {runs}, tables: {tables}, {}, {entries} entries, {tombstones} of them tombstones", bytes(*size))
 }
 
 /// A size for people.

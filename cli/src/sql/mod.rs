@@ -11,15 +11,19 @@ use std::io::{self, BufReader, IsTerminal, Write};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-use anyhow::{Context, bail};
+use anyhow::{Context, bail, ensure};
 use clap::Args;
-use server::{Event, Local};
+use engine::disk::OsDisk;
+use engine::storage::Engine;
+use server::{Event, Local, directory};
 
 use input::Input;
 use remote::Remote;
 use remote::url::{self, Url};
 use shell::Shell;
 use table::Style;
+
+use crate::convert::Choice;
 
 #[derive(Args)]
 #[command(after_help = "Exit codes: 0 success, 1 a command has failed, 2 usage, 3 a statement of a script has failed.")]
@@ -37,6 +41,9 @@ pub struct Arguments {
     /// End a script at the first statement that fails
     #[arg(long)]
     stop_on_error: bool,
+    /// The storage engine of a new directory [default: btree]. An existing one must have it
+    #[arg(long, value_enum)]
+    engine: Option<Choice>,
     #[command(flatten)]
     layout: Layout,
 }
@@ -78,7 +85,7 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<ExitCode> {
         None if io::stdin().is_terminal() => Input::terminal()?,
         _ => Input::new(stdin(), Some("<stdin>".into())),
     };
-    let database = open(&arguments.target)?;
+    let database = open(&arguments.target, arguments.engine.map(Engine::from))?;
     let output = io::BufWriter::new(io::stdout().lock());
     let mut shell = Shell {
         database,
@@ -99,9 +106,10 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<ExitCode> {
     }
 }
 
-fn open(target: &Path) -> anyhow::Result<Box<dyn Database>> {
+fn open(target: &Path, engine: Option<Engine>) -> anyhow::Result<Box<dyn Database>> {
     let text = target.to_string_lossy();
     if let Some(rest) = url::after_scheme(&text) {
+        ensure!(engine.is_none(), "--engine is for a directory: a server has chosen its engine already");
         let url = Url::parse(rest, |name| std::env::var(name).ok()).context("cannot use the URL")?;
         return Ok(Box::new(Remote::connect(url)?));
     }
@@ -109,7 +117,14 @@ fn open(target: &Path) -> anyhow::Result<Box<dyn Database>> {
     if let Some((scheme, _)) = text.split_once("://").filter(|_| !target.exists()) {
         bail!("a URL begins with postgres:// or postgresql://, and not with {scheme}://");
     }
-    Ok(Box::new(Local::open(target)?))
+    if let (Some(wanted), Some(store)) = (engine, directory::content(target)?.store()) {
+        ensure!(
+            Engine::of(&OsDisk::new(target.into()), store)?.is_none_or(|found| found == wanted),
+            "{} has another engine: leave --engine out, or copy the database with `orrery convert`",
+            target.display()
+        );
+    }
+    Ok(Box::new(Local::open_with(target, engine)?))
 }
 
 /// A session on the files of a database, or on a server. [`Local`] explains the methods.

@@ -29,10 +29,10 @@ fn refused(arguments: &[&str]) -> String {
 fn a_database_moves_to_another_engine_and_back() {
     let place = tempfile::tempdir().unwrap();
     let path = |name: &str| place.path().join(name).to_str().unwrap().to_owned();
-    let [first, cask, tree, picture] = ["first", "cask", "tree", "tree.svg"].map(path);
+    let [first, cask, lsm, tree, picture] = ["first", "cask", "lsm", "tree", "tree.svg"].map(path);
     sql(first.as_ref(), "CREATE TABLE t (id INTEGER PRIMARY KEY, name TEXT); CREATE INDEX n ON t (name)");
     sql(first.as_ref(), "INSERT INTO t SELECT i, 'name ' || i % 100 FROM generate_series(1, 5000) AS g(i)");
-    for (from, to, engine) in [(&first, &cask, "bitcask"), (&cask, &tree, "btree")] {
+    for (from, to, engine) in [(&first, &cask, "bitcask"), (&cask, &lsm, "lsm"), (&lsm, &tree, "btree")] {
         text(&run(orrery().args(["convert", from, to, "--engine", engine]), ""));
         assert_eq!(sql(to.as_ref(), "SELECT count(*), min(id) FROM t WHERE name = 'name 7'"), "50|7\n");
         let found = text(&run(orrery().args(["inspect", to, "--check"]), ""));
@@ -43,11 +43,25 @@ fn a_database_moves_to_another_engine_and_back() {
     assert_eq!(sql(first.as_ref(), "SELECT count(*) FROM t"), "5000\n", "the original stays as it was");
     text(&run(orrery().args(["inspect", &tree, "--svg", &picture]), ""));
     assert!(fs::read_to_string(&picture).unwrap().contains("level 0, leaves: "));
+    sql(lsm.as_ref(), "VACUUM FULL");
+    text(&run(orrery().args(["inspect", &lsm, "--svg", &picture]), ""));
+    assert!(fs::read_to_string(&picture).unwrap().contains("runs: 1, tables: 1, "));
 
     let error = refused(&["convert", &first, &tree, "--engine", "btree"]);
     assert!(error.ends_with("tree is not empty\n"), "{error}");
     assert!(refused(&["inspect", &path("nothing")]).ends_with("nothing has no database\n"));
     assert!(refused(&["inspect", &cask, "--svg", &picture]).ends_with("cask has no tree to draw\n"));
+}
+
+#[test]
+fn the_shell_creates_a_directory_with_the_engine_that_is_asked_for() {
+    let place = tempfile::tempdir().unwrap();
+    let directory = place.path().to_str().unwrap();
+    text(&run(orrery().args(["sql", directory, "--engine", "lsm", "-c", "CREATE TABLE t AS SELECT 7"]), ""));
+    assert!(sql(place.path(), "SHOW STORAGE").starts_with("engine|lsm\n"));
+    assert!(refused(&["sql", directory, "--engine", "btree", "-c", "TABLE t"]).contains("has another engine"));
+    assert!(refused(&["sql", "postgres://127.0.0.1:1", "--engine", "lsm"]).contains("--engine is for a directory"));
+    assert_eq!(sql(place.path(), "TABLE t"), "7\n");
 }
 
 #[test]

@@ -129,7 +129,11 @@ async fn a_directory_keeps_its_engine_and_pages_until_it_is_converted() {
     assert!(refusal(place, "--pool-size 1GB").contains("pool_size is for the engine btree"));
     text(&run(orrery().current_dir(place).args("convert d e --engine btree --page-size 16kB".split(' ')), ""));
     assert!(refusal(place, "--data e --page-size 8kB").contains("the directory has pages of 16kB"));
-    for flags in ["--data e --page-size 16kB --sync data", "--data e"] {
+    assert!(refusal(place, "--data e --compaction tiered").contains("compaction is for the engine lsm"));
+    text(&run(orrery().current_dir(place).args("convert d f --engine lsm".split(' ')), ""));
+    assert!(refusal(place, "--data f --checkpoint-size 1MB").contains("but the directory has lsm"));
+    let lsm = "--data f --engine lsm --pool-size 1MB --memtable-size 64kB --compaction tiered --compression none";
+    for flags in ["--data e --page-size 16kB --sync data", "--data e", lsm, "--data f"] {
         assert_eq!(Server::start(place, flags).await.value("TABLE t").await, "kept");
     }
 }

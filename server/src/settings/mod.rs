@@ -20,7 +20,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use engine::disk::SyncMode;
-use engine::storage::{Engine, Replacement};
+use engine::storage::{Compaction, Compression, Engine, Replacement};
 
 pub use self::error::Error;
 pub use self::form::Shape;
@@ -153,12 +153,18 @@ settings! {
     engine: Option<Engine> = None, Optional(ENGINES), Fixed;
     /// The size of the pages of a B+ tree. Without it, a new directory gets 4kB, and an existing one keeps its own.
     page_size: Option<usize> = None, Optional(PageSize), Fixed;
-    /// The memory for the pages of a B+ tree.
+    /// The memory for the pages of a B+ tree, or the blocks of an LSM tree.
     pool_size: usize = 64 << 20, Size(128 << 10, 1 << 40), Restart;
     /// Which page leaves a full pool.
     pool_replacement: Replacement = Replacement::Clock, REPLACEMENTS, Restart;
     /// A B+ tree begins a checkpoint when its log has this size.
     checkpoint_size: usize = 256 << 20, Size(64 << 10, 1 << 40), Restart;
+    /// An LSM tree writes its newest changes as a table when they have this size.
+    memtable_size: usize = 16 << 20, Size(64 << 10, 1 << 30), Restart;
+    /// How an LSM tree merges its tables. With tiered, writes cost less, and reads and space cost more.
+    compaction: Compaction = Compaction::Leveled, COMPACTIONS, Restart;
+    /// How an LSM tree compresses new blocks and log records.
+    compression: Compression = Compression::Lz4, COMPRESSIONS, Restart;
     /// The store is made durable after this many entries of the Raft log. A restart applies at most so many again.
     flush_entries: usize = 1_000, Count(1, 1_000_000), Restart;
     /// How much of the Raft log stays for nodes that lag. The log is compacted at twice this size.
@@ -184,6 +190,7 @@ settings! {
 impl Settings {
     /// Fails if the values do not fit together.
     fn check(&self) -> Result<(), Error> {
+        let ignores = |engine| self.engine == Some(engine) && self.first_ignored_by(engine).is_some();
         let rules = [
             (self.data.as_os_str().is_empty(), "no directory is given: use --data, ORRERY_DATA, or data in the file"),
             (self.require_tls && self.certificates.is_none(), "require_tls needs the setting certificates"),
@@ -192,9 +199,12 @@ impl Settings {
                 "sync cannot be off with peer_listen: a node that forgets its promises can damage its whole cluster",
             ),
             (
-                self.engine == Some(Engine::BitCask) && self.first_of_btree().is_some(),
-                "page_size, pool_size, pool_replacement and checkpoint_size are not for the engine bitcask",
+                ignores(Engine::BitCask),
+                "the settings of pages, the pool, checkpoints, the memtable, compaction and compression are not for the \
+                 engine bitcask",
             ),
+            (ignores(Engine::BTree), "memtable_size, compaction and compression are not for the engine btree"),
+            (ignores(Engine::Lsm), "page_size, pool_replacement and checkpoint_size are not for the engine lsm"),
         ];
         rules.into_iter().find(|(is_broken, _)| *is_broken).map_or(Ok(()), |(_, rule)| Err(Error::Contradiction(rule)))
     }
@@ -245,7 +255,9 @@ const AUDIT_STATEMENTS: Choice<AuditStatements> = Choice(&[
     ("mod", AuditStatements::Mod),
     ("all", AuditStatements::All),
 ]);
-const ENGINES: Choice<Engine> = Choice(&[("btree", Engine::BTree), ("bitcask", Engine::BitCask)]);
+const ENGINES: Choice<Engine> = Choice(&[("btree", Engine::BTree), ("bitcask", Engine::BitCask), ("lsm", Engine::Lsm)]);
+const COMPACTIONS: Choice<Compaction> = Choice(&[("leveled", Compaction::Leveled), ("tiered", Compaction::Tiered)]);
+const COMPRESSIONS: Choice<Compression> = Choice(&[("lz4", Compression::Lz4), ("none", Compression::None)]);
 const REPLACEMENTS: Choice<Replacement> = Choice(&[
     ("clock", Replacement::Clock),
     ("lru", Replacement::Lru),

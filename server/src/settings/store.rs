@@ -2,7 +2,7 @@
 
 use engine::disk::Disk;
 use engine::node::Freshness;
-use engine::storage::{self, AnyStorage, BTree, BTreeOptions, Engine};
+use engine::storage::{self, AnyStorage, BTree, BTreeOptions, Engine, Lsm, LsmOptions};
 
 use super::form::{Form as _, PageSize};
 use super::{ENGINES, Settings};
@@ -22,8 +22,8 @@ pub enum Mismatch {
          database with `orrery convert DIRECTORY NEW-DIRECTORY --engine btree --page-size {wanted}`"
     )]
     PageSize { wanted: String, found: String },
-    #[error("the setting {0} is for the engine btree, but the directory has bitcask: leave the setting out")]
-    OfBTree(&'static str),
+    #[error("the setting {setting} is for the engine {engines}, but the directory has {found}: leave the setting out")]
+    OfAnotherEngine { setting: &'static str, engines: String, found: String },
 }
 
 /// Reads a size of pages as the setting does. The error says what is allowed.
@@ -41,7 +41,12 @@ impl Settings {
             replacement: self.pool_replacement,
             log_bytes: self.checkpoint_size as u64,
         };
+        let mut lsm = LsmOptions::default();
+        (lsm.memtable_bytes, lsm.cache_bytes) = (self.memtable_size, self.pool_size);
+        (lsm.compaction, lsm.compression) = (self.compaction, self.compression);
         match (engine, freshness) {
+            (Engine::Lsm, Freshness::Kept) => Lsm::open(disk.clone(), STORE, lsm).map(AnyStorage::Lsm),
+            (Engine::Lsm, Freshness::Empty) => Lsm::open_empty(disk.clone(), STORE, lsm).map(AnyStorage::Lsm),
             (Engine::BTree, Freshness::Kept) => BTree::open(disk.clone(), STORE, options).map(AnyStorage::BTree),
             (Engine::BTree, Freshness::Empty) => BTree::open_empty(disk.clone(), STORE, options).map(AnyStorage::BTree),
             (Engine::BitCask, Freshness::Kept) => AnyStorage::open(disk.clone(), STORE, engine),
@@ -51,29 +56,33 @@ impl Settings {
 
     /// Fails if a store that [`Settings::open_store`] has opened ignores a setting.
     pub(crate) fn check_store<D: Disk>(&self, store: &AnyStorage<D>) -> Result<(), Mismatch> {
-        let page_size = if let AnyStorage::BTree(tree) = store { Some(tree.page_size()) } else { None };
-        let found = if page_size.is_some() { Engine::BTree } else { Engine::BitCask };
+        let found = store.engine().expect("the store of a server has files");
         if let Some(wanted) = self.engine.filter(|wanted| *wanted != found) {
             return Err(Mismatch::Engine { wanted: ENGINES.show(&wanted), found: ENGINES.show(&found) });
         }
-        match (self.page_size, page_size) {
-            (Some(wanted), Some(found)) if wanted != found => {
-                Err(Mismatch::PageSize { wanted: PageSize.show(&wanted), found: PageSize.show(&found) })
-            }
-            (_, Some(_)) => Ok(()),
-            (_, None) => self.first_of_btree().map_or(Ok(()), |name| Err(Mismatch::OfBTree(name))),
+        if let (Some(wanted), AnyStorage::BTree(tree)) = (self.page_size, store)
+            && wanted != tree.page_size()
+        {
+            return Err(Mismatch::PageSize { wanted: PageSize.show(&wanted), found: PageSize.show(&tree.page_size()) });
         }
+        let Some((setting, engines)) = self.first_ignored_by(found) else { return Ok(()) };
+        let engines = engines.iter().map(|engine| ENGINES.show(engine)).collect::<Vec<_>>().join(" or ");
+        Err(Mismatch::OfAnotherEngine { setting, engines, found: ENGINES.show(&found) })
     }
 
-    /// A setting that only a B+ tree has, and that differs from its default.
-    pub(super) fn first_of_btree(&self) -> Option<&'static str> {
+    /// A setting that differs from its default, and that an engine does not have. Also returns the engines that have it.
+    pub(super) fn first_ignored_by(&self, engine: Engine) -> Option<(&'static str, &'static [Engine])> {
         let default = Self::default();
-        let differences = [
-            ("page_size", self.page_size != default.page_size),
-            ("pool_size", self.pool_size != default.pool_size),
-            ("pool_replacement", self.pool_replacement != default.pool_replacement),
-            ("checkpoint_size", self.checkpoint_size != default.checkpoint_size),
+        let settings: [(_, _, &[Engine]); 7] = [
+            ("page_size", self.page_size != default.page_size, &[Engine::BTree]),
+            ("pool_size", self.pool_size != default.pool_size, &[Engine::BTree, Engine::Lsm]),
+            ("pool_replacement", self.pool_replacement != default.pool_replacement, &[Engine::BTree]),
+            ("checkpoint_size", self.checkpoint_size != default.checkpoint_size, &[Engine::BTree]),
+            ("memtable_size", self.memtable_size != default.memtable_size, &[Engine::Lsm]),
+            ("compaction", self.compaction != default.compaction, &[Engine::Lsm]),
+            ("compression", self.compression != default.compression, &[Engine::Lsm]),
         ];
-        differences.into_iter().find(|(_, differs)| *differs).map(|(name, _)| name)
+        let ignored = settings.into_iter().find(|(_, differs, engines)| *differs && !engines.contains(&engine));
+        ignored.map(|(name, _, engines)| (name, engines))
     }
 }
