@@ -145,6 +145,16 @@ pub struct EngineOptions {
     /// Without a value, the watermark follows only `retention`, and VACUUM does nothing.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub upkeep: Option<Upkeep>,
+    /// The nodes that have another store than `storage`, by their ids.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub node_storage: BTreeMap<u8, StorageOptions>,
+}
+
+impl EngineOptions {
+    /// The store of a node.
+    pub fn storage_of(&self, node: u8) -> &StorageOptions {
+        self.node_storage.get(&node).unwrap_or(&self.storage)
+    }
 }
 
 /// How nodes that follow their readers look after their store, as those of a server do.

@@ -4,7 +4,9 @@
 
 use engine::disk::Disk;
 use engine::node::Freshness;
-use engine::storage::{self, AnyStorage, BTree, BTreeOptions, BitCask, BitCaskOptions, Memory};
+use engine::storage::{
+    self, AnyStorage, BTree, BTreeOptions, BitCask, BitCaskOptions, Compaction, Compression, Lsm, LsmOptions, Memory,
+};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -34,6 +36,21 @@ pub enum StorageOptions {
         replacement: Replacement,
         /// A checkpoint begins when the log has this many bytes.
         log_bytes: u64,
+    },
+    /// In a log-structured merge tree of sorted tables, with a log of its own.
+    Lsm {
+        /// The memtable is written as a table when it has this many bytes.
+        memtable_bytes: u32,
+        /// The bytes of a block of a table.
+        block_bytes: u32,
+        /// A compaction begins a new table after this many bytes.
+        table_bytes: u32,
+        /// The memory for blocks.
+        cache_bytes: u32,
+        /// Whether compaction is tiered, and not leveled.
+        tiered: bool,
+        /// Whether blocks and log records are compressed.
+        compressed: bool,
     },
 }
 
@@ -79,6 +96,18 @@ impl StorageOptions {
         if in_pages { Self::BTree { page_size, pages, replacement, log_bytes } } else { self }
     }
 
+    /// Draws an LSM tree that is so small that the data of a run fill several levels.
+    pub(crate) fn draw_lsm<const N: usize>(record: &mut Record<N>, least_memtable: u64) -> Self {
+        Self::Lsm {
+            memtable_bytes: record.scale(least_memtable, 16 * least_memtable) as u32,
+            block_bytes: record.scale(64, 4 << 10) as u32,
+            table_bytes: record.scale(least_memtable, 16 * least_memtable) as u32,
+            cache_bytes: if record.percent(15) { 0 } else { record.scale(1 << 10, 256 << 10) as u32 },
+            tiered: record.percent(40),
+            compressed: record.percent(50),
+        }
+    }
+
     /// Checks that the store can be opened with these options.
     pub fn validate(&self) -> Result<(), Error> {
         match self {
@@ -89,6 +118,11 @@ impl StorageOptions {
                 }
                 within("engine.storage.b_tree.page_size", *page_size, 512..=32_768)?;
                 within("engine.storage.b_tree.pages", *pages, 1..=1 << 20)
+            }
+            Self::Lsm { memtable_bytes, block_bytes, table_bytes, .. } => {
+                within("engine.storage.lsm.memtable_bytes", *memtable_bytes, 256..=1 << 30)?;
+                within("engine.storage.lsm.block_bytes", *block_bytes, 64..=1 << 20)?;
+                within("engine.storage.lsm.table_bytes", *table_bytes, 256..=1 << 30)
             }
             Self::Memory => Ok(()),
             Self::BitCask { compact_garbage_percent, .. } => {
@@ -124,6 +158,17 @@ impl StorageOptions {
                     Freshness::Empty => BTree::open_empty(disk, dir, options)?,
                 }))
             }
+            Self::Lsm { memtable_bytes, block_bytes, table_bytes, cache_bytes, tiered, compressed } => {
+                let mut options = LsmOptions::default();
+                (options.memtable_bytes, options.block_bytes) = (memtable_bytes as usize, block_bytes as usize);
+                (options.table_bytes, options.cache_bytes) = (table_bytes.into(), cache_bytes as usize);
+                options.compaction = if tiered { Compaction::Tiered } else { Compaction::Leveled };
+                options.compression = if compressed { Compression::Lz4 } else { Compression::None };
+                Ok(AnyStorage::Lsm(match freshness {
+                    Freshness::Kept => Lsm::open(disk, dir, options)?,
+                    Freshness::Empty => Lsm::open_empty(disk, dir, options)?,
+                }))
+            }
         }
     }
 }
@@ -137,6 +182,11 @@ impl std::fmt::Display for StorageOptions {
             }
             Self::BTree { page_size, pages, replacement, .. } => {
                 write!(f, "a B+ tree, {pages} pages of {page_size} bytes in memory, {replacement:?}")
+            }
+            Self::Lsm { memtable_bytes, tiered, compressed, .. } => {
+                let compaction = if *tiered { "tiered" } else { "leveled" };
+                let compression = if *compressed { ", compressed" } else { "" };
+                write!(f, "an LSM tree, {compaction}, with a memtable of {memtable_bytes} bytes{compression}")
             }
         }
     }

@@ -87,8 +87,10 @@ impl Scenario {
                 }
             },
         };
+        let others = self.engine.node_storage.iter().map(|(node, store)| format!("; on n{node} {store}"));
+        let others = others.collect::<Vec<_>>().concat();
         format!(
-            "{}; flushed every {}; {retention}{log}{outcomes}{files}; {} parsed statements kept{}{dialect}",
+            "{}{others}; flushed every {}; {retention}{log}{outcomes}{files}; {} parsed statements kept{}{dialect}",
             self.engine.storage,
             entries(self.engine.flush_every),
             self.engine.cached_statements,

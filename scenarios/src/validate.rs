@@ -124,6 +124,9 @@ impl Scenario {
     }
 
     fn validate_large_setup(&self) -> Result<(), Error> {
+        if self.application().is_some() && !self.engine.node_storage.is_empty() {
+            return Err(error("engine.node_storage", "the nodes of a scenario file start with the same store"));
+        }
         let has_store = matches!(self.engine.storage, StorageOptions::BTree { page_size: Application::PAGE_SIZE, .. });
         if self.application().is_some_and(Application::is_large) && !(has_store && self.engine.log_margin.is_some()) {
             let reason =
@@ -208,6 +211,17 @@ impl EngineOptions {
             within("engine.outcome_retention", retention, 16..=1 << 40)?;
         }
         self.storage.validate()?;
+        self.node_storage.values().try_for_each(StorageOptions::validate)?;
+        let is_mixed = !self.node_storage.is_empty();
+        if is_mixed && self.node_storage.values().chain([&self.storage]).any(|store| *store == StorageOptions::Memory) {
+            return Err(error("engine.node_storage", "stores can differ only if all of them have files"));
+        }
+        if self.earlier_files && (is_mixed || matches!(self.storage, StorageOptions::Lsm { .. })) {
+            return Err(error(
+                "engine.earlier_files",
+                "earlier revisions have no LSM tree, and one store for all nodes",
+            ));
+        }
         within("engine.flush_every", self.flush_every, 1..=1_000_000)?;
         within("engine.cached_statements", self.cached_statements, 1..=1_000_000)
     }

@@ -158,6 +158,7 @@ pub(super) fn engine(
         outcome_retention: None,
         earlier_files: false,
         upkeep: None,
+        node_storage: std::collections::BTreeMap::new(),
     }
 }
 

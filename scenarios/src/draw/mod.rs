@@ -8,6 +8,7 @@
 //! faults off. So some runs meet many faults of a few kinds, instead of every run meeting a few of each kind.
 
 mod clients;
+mod engines;
 mod environment;
 mod growth;
 mod overlap;
@@ -237,6 +238,7 @@ impl Scenario {
             file.complete(&mut scenario, overrides, size.horizon_us);
         } else {
             upkeep::add(&mut scenario, &size);
+            engines::add(&mut scenario);
             scenario.draw_protocol(overrides.protocol);
         }
         if let Some(classes) = &overrides.fault_classes {

@@ -258,6 +258,8 @@ fn everything_is_drawn_in_a_few_hundred_seeds() {
             ("storage in memory", |s| s.engine.storage == StorageOptions::Memory),
             ("storage in pages", |s| matches!(s.engine.storage, StorageOptions::BTree { .. })),
             ("outcomes that expire", |s| s.engine.outcome_retention.is_some()),
+            ("storage in sorted tables", |s| matches!(s.engine.storage, StorageOptions::Lsm { .. })),
+            ("nodes with different stores", |s| !s.engine.node_storage.is_empty()),
             ("nodes that follow their readers", |s| s.engine.upkeep.is_some()),
             ("earlier files", |s| s.engine.earlier_files),
             ("ballast", |s| s.ballast().is_some()),

@@ -21,7 +21,7 @@ macro_rules! files {
 
 pub fn copy(storage: &StorageOptions, disk: &SimDisk) -> Result<(), Error> {
     let files: &[(&str, &[u8])] = match storage {
-        StorageOptions::Memory => files!("node-1": "raft/log"),
+        StorageOptions::Memory | StorageOptions::Lsm { .. } => files!("node-1": "raft/log"),
         StorageOptions::BitCask { .. } => files!("node-1": "raft/log", "store/data"),
         StorageOptions::BTree { .. } => files!("node-1-btree": "raft/log", "store/data", "store/log.1"),
     };

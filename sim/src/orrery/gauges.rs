@@ -28,6 +28,11 @@ pub fn read(
     let records = options.outcome_retention.map(|_| node.machine().records(0, usize::MAX)).transpose()?;
     let (raft, store, backlog) = (node.raft(), node.machine().store(), node.backlog());
     let gauge = |name, value, bound| Gauge { name, value, bound };
+    // An LSM tree has as many tables as its manifest names, and it sets all of its files aside.
+    let tables: u64 = store.storage().lsm_levels().iter().map(|level| level.tables).sum();
+    let is_lsm = matches!(store.storage(), AnyStorage::Lsm(_));
+    let is_aside = |path: &str| is_lsm && path.starts_with("store/") && path.ends_with(".damaged");
+    let files = disk.files().iter().filter(|(path, _)| !is_aside(path)).count() as u64;
     let mut gauges = vec![
         gauge("sessions", node.connections() as u64, clients),
         // The gateway sends a lost proposal or read again until the log or the leader has answered it.
@@ -38,7 +43,7 @@ pub fn read(
         // The leader abandons a stage without a gateway, and spilled writes end with their transaction.
         gauge("open-stages", store.open_stages().count() as u64, 0),
         gauge("ended-spills", u64::from(store.has_leftovers()), 0),
-        gauge("files", disk.files().len() as u64, FILES),
+        gauge("files", files, FILES + tables),
     ];
     if *checks_all_data {
         gauges.push(gauge("uncollected-versions", store.uncollected()? as u64, 0));
@@ -85,6 +90,9 @@ pub fn read(
         let Survey { log, pool, .. } = tree.survey()?;
         gauges.push(gauge("pool-pages", pool.pages as u64, pool.capacity as u64));
         gauges.push(gauge("page-log-bytes", log, 2 * log_bytes + LAST_BATCHES));
+    }
+    if let (AnyStorage::Lsm(tree), true) = (store.storage(), *checks_all_data) {
+        tree.check()?;
     }
     Ok(gauges)
 }

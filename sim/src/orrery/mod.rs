@@ -123,15 +123,19 @@ impl System for Orrery {
     }
 
     fn belongs_to(target: Target, path: &str) -> bool {
-        // A B+ tree has logs of its own.
-        path == Self::path(target) || target == Target::Store && (path.starts_with("store/log.") || path == SNAPSHOT)
+        // A B+ tree has logs of its own. An LSM tree has logs, tables and a manifest.
+        let is_of_store = ["store/log.", "store/wal.", "store/table.", "store/manifest"]
+            .iter()
+            .any(|start| path.starts_with(start) && !path.ends_with(".damaged"));
+        path == Self::path(target) || target == Target::Store && (is_of_store || path == SNAPSHOT)
     }
 
-    fn beginning_of(&self, activity: Activity) -> Option<(Kind, &'static str)> {
-        match (activity, &self.scenario.engine.storage) {
+    fn beginning_of(&self, node: u8, activity: Activity) -> Option<(Kind, &'static str)> {
+        match (activity, self.scenario.engine.storage_of(node)) {
             (Activity::Recovery, _) => Some((Kind::Name, LOG)),
             (Activity::Checkpoint, StorageOptions::BTree { .. }) => Some((Kind::Write, Self::path(Target::Store))),
             (Activity::Checkpoint, StorageOptions::BitCask { .. }) => Some((Kind::Write, "store/data.next")),
+            (Activity::Checkpoint, StorageOptions::Lsm { .. }) => Some((Kind::Write, "store/manifest.new")),
             (Activity::Compaction, _) => Some((Kind::Write, "raft/log.next")),
             (Activity::Download, _) => Some((Kind::Write, SNAPSHOT)),
             (Activity::Installation, _) => Some((Kind::Read, SNAPSHOT)),

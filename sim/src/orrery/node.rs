@@ -79,7 +79,7 @@ impl OrreryNode {
         disk: &SimDisk,
         causes: &Rc<RefCell<Causes>>,
     ) -> Result<Self, Death> {
-        let storage = &scenario.engine.storage;
+        let storage = scenario.engine.storage_of(id);
         let waits_for_space = scenario.faults.iter().any(|fault| matches!(fault.kind, FaultKind::WaitForSpace { .. }));
         let seen = if waits_for_space {
             NodeDisk::Deferring(DeferringDisk::new(disk.clone()))
@@ -119,7 +119,7 @@ impl OrreryNode {
             watch: Watch::new(causes, &mut node, &config(scenario, id), seed, disk),
             node,
             disk: disk.clone(),
-            options: scenario.engine.clone(),
+            options: EngineOptions { storage: storage.clone(), ..scenario.engine.clone() },
             has_joiners: !scenario.joiners().is_empty(),
             checks_all_data: scenario.checks_all_data(),
             end_of_large_setup: scenario.application().filter(|it| it.is_large()).map(|it| it.end_of_setup().0),

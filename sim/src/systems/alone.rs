@@ -99,7 +99,9 @@ impl Engine {
     /// Draws a store, and those knobs whose names `has_knob` accepts.
     pub(super) fn draw(seed: u64, drive: &Drive, has_knob: impl Fn(&str) -> bool) -> Self {
         let random = &mut stream(seed, "storage", 0);
-        let storage = if chance(random, 300_000) {
+        let storage = if let Some(lsm) = draw_lsm(seed) {
+            lsm
+        } else if chance(random, 300_000) {
             let compact_garbage_percent = 10 + below(random, 50) as u8;
             StorageOptions::BitCask { compact_garbage_percent, compact_min_bytes: 64 + scaled(random, 64 << 10) }
         } else {
@@ -140,6 +142,19 @@ impl Engine {
     pub(super) fn dimension(&self) -> Dimension {
         Dimension::new("knobs", self.knobs.len() as u64).shown_as("knobs", " changed")
     }
+}
+
+/// A third of the seeds have an LSM tree, which is so small that a few batches fill a level.
+fn draw_lsm(seed: u64) -> Option<StorageOptions> {
+    let random = &mut stream(seed, "lsm", 0);
+    chance(random, 333_333).then(|| StorageOptions::Lsm {
+        memtable_bytes: 256 + scaled(random, 16 << 10) as u32,
+        block_bytes: 64 + scaled(random, 4 << 10) as u32,
+        table_bytes: 256 + scaled(random, 16 << 10) as u32,
+        cache_bytes: scaled(random, 256 << 10) as u32,
+        tiered: chance(random, 400_000),
+        compressed: chance(random, 500_000),
+    })
 }
 
 /// Shrinks the lives, the operations and the knobs of a plan, beside the pass of its system.

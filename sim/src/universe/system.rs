@@ -46,7 +46,7 @@ pub trait System: Sized + 'static {
     }
 
     /// The disk operation with which a node begins an activity, as its kind and its path. `None` if it never does that.
-    fn beginning_of(&self, _activity: Activity) -> Option<(Kind, &'static str)> {
+    fn beginning_of(&self, _node: u8, _activity: Activity) -> Option<(Kind, &'static str)> {
         None
     }
 

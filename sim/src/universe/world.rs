@@ -45,7 +45,7 @@ impl<S: System> World for Universe<S> {
     }
 
     fn ambush(&self, node: u8, during: Activity, disk_operations: u32) {
-        if let Some((kind, path)) = self.system.beginning_of(during) {
+        if let Some((kind, path)) = self.system.beginning_of(node, during) {
             self.node(node).disk.crash_at(kind, path, disk_operations);
         }
     }

@@ -39,6 +39,8 @@ pub(super) fn keep(scenario: &Scenario, kept: &[u8]) -> Scenario {
     smaller.nodes = kept.len() as u8;
     smaller.clocks = kept.iter().map(|&old| scenario.clocks[usize::from(old) - 1]).collect();
     smaller.core = scenario.core.iter().filter_map(|&node| new(node)).collect();
+    let stores = scenario.engine.node_storage.iter();
+    smaller.engine.node_storage = stores.filter_map(|(&node, store)| Some((new(node)?, store.clone()))).collect();
     smaller.faults = scenario.faults.iter().filter_map(|fault| fault.renumbered(&new)).collect();
     smaller.fates = scenario.fates.iter().filter_map(|fate| fate.renumbered(&new)).collect();
     smaller

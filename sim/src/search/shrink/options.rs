@@ -1,6 +1,8 @@
 //! Replaces the options of a scenario by plain ones: no random faults, exact clocks, constant latencies, the storage in
 //! memory, the defaults of the engine. The options that are left are part of the cause.
 
+use std::collections::BTreeMap;
+
 use scenarios::{Clock, EngineOptions, FaultKind, FaultsMode, Latency, Protocol, Scenario, StorageOptions};
 
 use super::Shrinker;
@@ -22,7 +24,7 @@ pub(super) const RATES: [fn(&mut Scenario) -> &mut u32; 11] = [
 ];
 
 /// Each of these makes one option plain.
-const PLAIN: [fn(&mut Scenario); 22] = [
+const PLAIN: [fn(&mut Scenario); 23] = [
     |s| s.engine.locks = s.workload.locks().unwrap_or(false),
     |s| s.buggify = 0,
     |s| s.knobs.clear(),
@@ -34,7 +36,8 @@ const PLAIN: [fn(&mut Scenario); 22] = [
     |s| s.disk.stall_ppm = 0,
     |s| s.disk.lose_unsynced_ppm = 0,
     |s| (s.disk.tear_ppm, s.disk.lose_dir_ppm) = (0, 0),
-    |s| s.engine.storage = StorageOptions::Memory,
+    |s| (s.engine.storage, s.engine.node_storage) = (StorageOptions::Memory, BTreeMap::new()),
+    |s| s.engine.node_storage.clear(),
     |s| s.engine.upkeep = None,
     |s| (s.engine.retention, s.engine.upkeep) = (None, None),
     |s| {

@@ -1,4 +1,4 @@
-//! A store alone: the B+ tree or BitCask on a simulated disk, through several lives of its process, beside a map.
+//! A store alone: one of the engines on a simulated disk, through several lives of its process, beside a map.
 //!
 //! In a cluster, a node would build a broken store again from its peers, which hides how the store has failed. Here each
 //! start must find all flushed batches, and of the others a prefix.
@@ -120,7 +120,7 @@ impl System for Store {
     }
 
     fn has_probe(probe: &Probe) -> bool {
-        ["src/btree/", "src/bitcask/"].iter().any(|folder| probe.file.contains(folder))
+        ["src/btree/", "src/bitcask/", "src/lsm/"].iter().any(|folder| probe.file.contains(folder))
     }
 }
 
