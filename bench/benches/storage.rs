@@ -1,7 +1,8 @@
-//! Compares the B+ tree with other embedded stores: `cargo bench -p bench --bench storage`.
+//! Compares the B+ tree and the LSM tree with other embedded stores: `cargo bench -p bench --bench storage`.
 //!
 //! Each line shows one task at one size: the CPU time of the process for one key, kernel and background threads included, and
-//! the bytes that were written for it. The ratio is that of the B+ tree's time to the better one of redb and SQLite. All
+//! the bytes that were written for it. One ratio is that of the B+ tree's time to the better one of redb and SQLite, and the
+//! other that of the LSM tree's time to fjall's. The last line has the bytes on disk for each key in the end. All
 //! stores have the same memory for pages, and files in the same directory. They take ten turns with each task, in changing
 //! order, so that a change in the speed of the machine meets all of them.
 //!
@@ -16,7 +17,7 @@ use std::path::{Path, PathBuf};
 
 use bench::Numbers;
 use engine::disk::OsDisk;
-use engine::storage::{BTree, BTreeOptions, Batch, BitCask, BitCaskOptions, Storage};
+use engine::storage::{BTree, BTreeOptions, Batch, BitCask, BitCaskOptions, Lsm, LsmOptions, Storage};
 use mimalloc::MiMalloc;
 use redb::{Durability, ReadableDatabase, ReadableTable, TableDefinition};
 use rustix::time::{ClockId, clock_gettime};
@@ -175,6 +176,11 @@ fn open(name: &str, path: &Path) -> Result<Box<dyn Peer>> {
             let options = BTreeOptions { memory: MEMORY, ..BTreeOptions::default() };
             Box::new(Own(BTree::open(OsDisk::create(path)?, "data", options)?))
         }
+        "LSM" => {
+            let mut options = LsmOptions::default();
+            options.cache_bytes = MEMORY;
+            Box::new(Own(Lsm::open(OsDisk::create(path)?, "data", options)?))
+        }
         "BitCask" => Box::new(Own(BitCask::open(OsDisk::create(path)?, "data", BitCaskOptions::default())?)),
         "redb" => Box::new(redb::Database::builder().set_cache_size(MEMORY).create(path.join("data"))?),
         "SQLite" => {
@@ -195,8 +201,7 @@ fn open(name: &str, path: &Path) -> Result<Box<dyn Peer>> {
     })
 }
 
-/// The order matters: the ratio compares the first one with the second and the third.
-const PEERS: [&str; 5] = ["B+ tree", "redb", "SQLite", "fjall", "BitCask"];
+const PEERS: [&str; 6] = ["B+ tree", "redb", "SQLite", "LSM", "fjall", "BitCask"];
 
 #[derive(Clone, Copy)]
 enum Task {
@@ -321,6 +326,17 @@ fn written() -> u64 {
     line.and_then(|count| count.parse().ok()).unwrap_or_default()
 }
 
+/// More keys than any store has. SQLite takes the number as signed.
+const EVERY_KEY: usize = i64::MAX as usize;
+
+/// The bytes that the files below a path take on the disk.
+fn size_of_files(path: &Path) -> Result<u64> {
+    if !path.is_dir() {
+        return Ok(std::os::unix::fs::MetadataExt::blocks(&path.metadata()?) * 512);
+    }
+    std::fs::read_dir(path)?.map(|entry| size_of_files(&entry?.path())).sum()
+}
+
 fn main() -> Result<()> {
     let (mut keys, mut directory, mut words) = (1_000_000, std::env::temp_dir(), Vec::new());
     for argument in std::env::args().skip(1).filter(|argument| argument != "--bench") {
@@ -340,7 +356,7 @@ fn main() -> Result<()> {
     for name in &names {
         print!(" {name:>16}");
     }
-    println!("  ratio");
+    println!("  ratios");
     let mut peers = Vec::new();
     for (place, name) in names.iter().enumerate() {
         peers.push(open(name, &directory.path().join(place.to_string()))?);
@@ -359,10 +375,19 @@ fn main() -> Result<()> {
         for ((time, bytes), count) in times.iter().zip(bytes).zip(counts) {
             print!(" {:>9.2} {:>6}", time * 1e6 / count as f64, bytes / count);
         }
-        match times[..] {
-            [own, redb, sqlite, ..] if names.starts_with(&PEERS[..3]) => println!("  {:.2}", own / redb.min(sqlite)),
-            _ => println!(),
+        let time = |name: &str| names.iter().position(|known| *known == name).map(|place| times[place]);
+        if let (Some(own), Some(redb), Some(sqlite)) = (time("B+ tree"), time("redb"), time("SQLite")) {
+            print!("  {:.2}", own / redb.min(sqlite));
         }
+        if let (Some(own), Some(fjall)) = (time("LSM"), time("fjall")) {
+            print!("  {:.2}", own / fjall);
+        }
+        println!();
     }
+    print!("{:<34}", "bytes on disk for each key");
+    for (place, peer) in peers.iter().enumerate() {
+        print!(" {:>16}", size_of_files(&directory.path().join(place.to_string()))? / peer.scan(0, EVERY_KEY)? as u64);
+    }
+    println!();
     Ok(())
 }

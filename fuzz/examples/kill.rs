@@ -1,4 +1,4 @@
-//! Kills a process that writes to a B+ tree on real files, again and again: `cargo run --release -p fuzz --example kill`.
+//! Kills a process that writes to a store on real files, again and again: `cargo run --release -p fuzz --example kill`.
 //!
 //! The child commits numbered transactions, and prints each number after its commit. Some transactions spill. The parent
 //! sends SIGKILL at a random moment, which can be during recovery. It then checks the structure of the tree, and that the
@@ -17,7 +17,7 @@ use clap::Parser;
 use commands::Progress;
 use engine::database::{Database, DatabaseOptions};
 use engine::disk::OsDisk;
-use engine::storage::{BTree, BTreeOptions};
+use engine::storage::{AnyStorage, BTree, BTreeOptions, Lsm, LsmOptions};
 use rand_core::Rng as _;
 use scenarios::streams::stream;
 
@@ -26,6 +26,9 @@ use scenarios::streams::stream;
 struct Arguments {
     #[arg(long, default_value_t = 1_000)]
     kills: u64,
+    /// Write to an LSM tree, and not to a B+ tree
+    #[arg(long)]
+    lsm: bool,
     /// Where the files go [default: the directory for temporary files]
     #[arg(long)]
     dir: Option<PathBuf>,
@@ -37,13 +40,18 @@ struct Arguments {
 /// The key with the number of the last transaction.
 const LAST: &str = "last";
 
-fn store(dir: &Path) -> Result<BTree<OsDisk>> {
+fn store(dir: &Path, lsm: bool) -> Result<AnyStorage<OsDisk>> {
+    if lsm {
+        let mut options = LsmOptions::default();
+        (options.memtable_bytes, options.table_bytes, options.cache_bytes) = (32 << 10, 32 << 10, 64 << 10);
+        return Ok(AnyStorage::Lsm(Lsm::open(OsDisk::create(dir)?, "data", options)?));
+    }
     let options = BTreeOptions { memory: 256 << 10, log_bytes: 1 << 20, ..BTreeOptions::default() };
-    Ok(BTree::open(OsDisk::create(dir)?, "data", options)?)
+    Ok(AnyStorage::BTree(BTree::open(OsDisk::create(dir)?, "data", options)?))
 }
 
 /// Opens the database. Also returns the number of its last transaction.
-fn open(store: BTree<OsDisk>) -> Result<(Database<BTree<OsDisk>>, u64)> {
+fn open(store: AnyStorage<OsDisk>) -> Result<(Database<AnyStorage<OsDisk>>, u64)> {
     let database = Database::on(store, DatabaseOptions { history: 3, ..DatabaseOptions::default() })?;
     let last = database.view(|keys| keys.get(LAST))?.unwrap_or(b"0".to_vec());
     Ok((database, String::from_utf8(last)?.parse()?))
@@ -60,10 +68,10 @@ fn writes(number: u64) -> impl Iterator<Item = (Vec<u8>, Option<Vec<u8>>)> {
     writes.chain([(LAST.into(), Some(number.to_string().into()))])
 }
 
-fn write(dir: &Path) -> Result<()> {
+fn write(dir: &Path, lsm: bool) -> Result<()> {
     let knobs = [("mvcc.write_buffer", 20_000), ("mvcc.spill_chunk", 5_000), ("database.collect_after", 100)];
     scenarios::knobs::apply(&knobs.map(|(name, value)| (name.to_owned(), value)).into());
-    let (database, mut number) = open(store(dir)?)?;
+    let (database, mut number) = open(store(dir, lsm)?)?;
     loop {
         number += 1;
         database.update(|keys| {
@@ -77,8 +85,9 @@ fn write(dir: &Path) -> Result<()> {
 }
 
 /// Runs a child for a while. Returns the last number that it has printed.
-fn kill_after(time: Duration, dir: &Path) -> Result<Option<u64>> {
-    let mut child = Command::new(std::env::current_exe()?).arg("--child").arg(dir).stdout(Stdio::piped()).spawn()?;
+fn kill_after(time: Duration, dir: &Path, lsm: bool) -> Result<Option<u64>> {
+    let mut command = Command::new(std::env::current_exe()?);
+    let mut child = command.arg("--child").arg(dir).args(lsm.then_some("--lsm")).stdout(Stdio::piped()).spawn()?;
     std::thread::sleep(time);
     child.kill()?;
     let output = child.wait_with_output()?;
@@ -87,15 +96,15 @@ fn kill_after(time: Duration, dir: &Path) -> Result<Option<u64>> {
 }
 
 fn main() -> Result<()> {
-    let Arguments { kills, dir, child } = Arguments::parse();
+    let Arguments { kills, lsm, dir, child } = Arguments::parse();
     if let Some(dir) = child {
-        return write(&dir);
+        return write(&dir, lsm);
     }
     let dir = tempfile::tempdir_in(dir.unwrap_or_else(std::env::temp_dir))?;
     let (mut random, progress) = (stream(0, "kills", 0), Progress::new(kills, "kills", None));
     let (mut model, mut checked, mut possible) = (BTreeMap::new(), 0, 0..=0);
     for kill in 1..=kills {
-        possible = match kill_after(Duration::from_micros(random.next_u64() % 100_000), dir.path())? {
+        possible = match kill_after(Duration::from_micros(random.next_u64() % 100_000), dir.path(), lsm)? {
             Some(printed) => printed..=printed + 1,
             None => *possible.start()..=possible.end() + 1,
         };
@@ -104,8 +113,12 @@ fn main() -> Result<()> {
         if kill < kills && random.next_u32().is_multiple_of(2) {
             continue;
         }
-        let store = store(dir.path())?;
-        store.survey()?;
+        let store = store(dir.path(), lsm)?;
+        match &store {
+            AnyStorage::BTree(tree) => drop(tree.survey()?),
+            AnyStorage::Lsm(tree) => tree.check()?,
+            AnyStorage::Memory(_) | AnyStorage::BitCask(_) => unreachable!("`store` opens a tree"),
+        }
         let (database, last) = open(store)?;
         ensure!(possible.contains(&last), "after kill {kill}, the last transaction is {last}, and not in {possible:?}");
         model.extend((checked + 1..=last).flat_map(writes));
