@@ -259,7 +259,6 @@ fn everything_is_drawn_in_a_few_hundred_seeds() {
             ("storage in pages", |s| matches!(s.engine.storage, StorageOptions::BTree { .. })),
             ("outcomes that expire", |s| s.engine.outcome_retention.is_some()),
             ("storage in sorted tables", |s| matches!(s.engine.storage, StorageOptions::Lsm { .. })),
-            ("nodes with different stores", |s| !s.engine.node_storage.is_empty()),
             ("nodes that follow their readers", |s| s.engine.upkeep.is_some()),
             ("earlier files", |s| s.engine.earlier_files),
             ("ballast", |s| s.ballast().is_some()),
@@ -358,4 +357,11 @@ fn a_drawn_scenario_survives_json() {
 #[test]
 fn clients_wait_longer_for_statements_that_stage_each_row() {
     assert_eq!([4_200_163, 4_204_169, 4_204_860].map(|seed| draw(seed).client_timeout_ms), [1_344, 800, 5_120]);
+}
+
+#[test]
+fn some_clusters_have_different_stores() {
+    let is_mixed = |scenario: &Scenario| (1..usize::from(scenario.nodes)).contains(&scenario.engine.node_storage.len());
+    let mixed = (0..300).map(draw).filter(is_mixed).count();
+    assert!(mixed >= 5, "only {mixed} of 300 seeds");
 }
