@@ -4,6 +4,7 @@ use super::{
     BTree, BTreeOptions, Batch, BitCask, BitCaskOptions, Block, Cost, Entry, Error, Flushing, KeyRange, Lent, Lsm,
     LsmLevel, LsmOptions, Memory, Packed, Pair, Progress, Status, Storage, Survey,
 };
+use crate::lsm::is_file_of_lsm;
 use engine_base::disk::Disk;
 
 /// Defines an enum of storage engines that is one itself, with iterators that are enums too, so that no call allocates.
@@ -206,7 +207,8 @@ impl Engine {
         }
         let names = disk.list(dir)?;
         let has = |start: &str| names.iter().any(|name| name.starts_with(start));
-        if ["manifest", "table.", "wal."].into_iter().any(has) {
+        // Both other engines have the file `data`, which no stray file beside it may hide.
+        if !names.iter().any(|name| name == "data") && names.iter().any(|name| is_file_of_lsm(name)) {
             return Ok(Some(Self::Lsm));
         }
         // Only a B+ tree has logs beside its data.

@@ -57,6 +57,12 @@ pub(super) fn is_numbered(name: &str) -> bool {
     number_in(name, WAL).or(number_in(name, TABLE)).is_some()
 }
 
+/// Whether only an LSM tree has a file of this name, in use or set aside.
+pub(crate) fn is_file_of_lsm(name: &str) -> bool {
+    let name = name.strip_suffix(SET_ASIDE).unwrap_or(name);
+    is_numbered(name) || [MANIFEST, NEW_MANIFEST].contains(&name)
+}
+
 pub(super) struct Directory<D> {
     pub disk: D,
     path: String,

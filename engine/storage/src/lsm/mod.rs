@@ -45,6 +45,7 @@ use serde::Serialize;
 use super::bitcask::check_size;
 use super::{Batch, Block, Compression, Entry, Error, Flushing, KeyRange, Pair, Progress, Status, Storage};
 use compaction::{Job, fits};
+pub(super) use directory::is_file_of_lsm;
 use directory::{DAMAGE, Directory};
 use engine_base::disk::Disk;
 use health::Health;
@@ -201,6 +202,18 @@ impl<D: Disk> Lsm<D> {
         self.wal.append(&mut self.directory, &self.entries, self.options.compression, &mut self.record)
     }
 
+    /// Appends an empty record which says that all others are durable. Without it, damage to the last flush would look like a
+    /// torn tail. That flush can be the whole database, if it was just copied.
+    fn vouch_for_log(&mut self) -> Result<(), Error> {
+        if self.wal.is_vouched_for {
+            return Ok(());
+        }
+        self.flush()?;
+        self.entries.clear();
+        self.append()?;
+        self.flush()
+    }
+
     fn write(&mut self, batch: &Batch) -> Result<(), Error> {
         self.entries.clear();
         for (key, value) in &batch.operations {
@@ -289,7 +302,7 @@ impl<D: Disk> Storage for Lsm<D> {
             if store.logged > store.options.memtable_bytes / 4 {
                 fits(store.flush_memtable())?;
             }
-            Ok(())
+            fits(store.vouch_for_log()).map(drop)
         })
     }
 

@@ -8,7 +8,8 @@
 //! `synced` is the length of the log that was durable when the record was written. It tells a torn tail from damage. For
 //! example, let the record at byte 700 be bad. If a later record says that 900 bytes were durable, the disk has lost
 //! flushed data, and the store does not open. If none says more than 700, a crash has interrupted the write, and the log is
-//! cut there. So damage to the last flush looks like a torn tail if nothing was written after it.
+//! cut there. So damage to the last flush looks like a torn tail if nothing was written after it. A store that is closed
+//! therefore ends its log with an empty record.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -61,11 +62,13 @@ pub(super) struct Wal<F> {
     shared: Arc<Shared<F>>,
     /// The length of the file, where the next record goes.
     pub end: u64,
+    /// Whether the log is empty, or ends with the empty record of a store that was closed.
+    pub is_vouched_for: bool,
 }
 
 impl<F: File> Wal<F> {
     fn new(id: FileId, file: F, end: u64) -> Self {
-        Self { id, shared: Arc::new(Shared { file, synced: AtomicU64::new(end) }), end }
+        Self { id, shared: Arc::new(Shared { file, synced: AtomicU64::new(end) }), end, is_vouched_for: true }
     }
 
     /// An empty log. The caller must sync the directory.
@@ -86,7 +89,7 @@ impl<F: File> Wal<F> {
         // A log is about as large as the memtable, so it fits in memory.
         let mut log = vec![0; file.len()? as usize];
         disk::read_steadily(&file, &mut log, 0).map_err(Error::from_read)?;
-        let (mut end, mut synced) = (0, 0);
+        let (mut end, mut synced, mut is_vouched_for) = (0, 0, true);
         while let Some(header) = Header::decode(id, &log, end)
             && let Some(content) = log[end + HEADER..].get(..header.length as usize)
             && crc32fast::hash(content) == header.content_crc
@@ -96,6 +99,7 @@ impl<F: File> Wal<F> {
             if header.synced > end as u64 || !replay(&entries)? {
                 return Err(invalid());
             }
+            is_vouched_for = entries.is_empty();
             (end, synced) = (end + HEADER + content.len(), synced.max(header.synced as usize));
         }
         // A bad record does not tell where the next one starts, so try each byte.
@@ -113,7 +117,7 @@ impl<F: File> Wal<F> {
             file.set_len(end as u64)?;
         }
         file.sync()?;
-        Ok(Self::new(id, file, end as u64))
+        Ok(Self { is_vouched_for, ..Self::new(id, file, end as u64) })
     }
 
     /// Writes a record, which it builds in `record`. If the disk is full, the log stays as it was.
@@ -135,7 +139,7 @@ impl<F: File> Wal<F> {
         Header { length, synced, content_crc: crc32fast::hash(content) }.encode(self.id, self.end, header);
         let result = directory.write(file, record, self.end);
         match &result {
-            Ok(()) => self.end += record.len() as u64,
+            Ok(()) => (self.end, self.is_vouched_for) = (self.end + record.len() as u64, entries.is_empty()),
             // The part that was written must go for good. If the missing bytes are zeros, a crash could complete it.
             Err(error) if error.is_full() => file.set_len(self.end).and_then(|()| file.sync()).map_err(fatal)?,
             Err(_) => {}

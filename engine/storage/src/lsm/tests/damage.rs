@@ -3,6 +3,7 @@
 use std::cell::Cell;
 
 use super::*;
+use crate::{AnyStorage, Engine};
 use engine_base::disk::{self, File, READ_TRIES};
 
 /// A closed store. The last record of its log changes nothing, and vouches for the others.
@@ -11,7 +12,6 @@ fn stored() -> (FaultyDisk, Map, usize) {
     let (disk, vouched) = (store.disk().clone(), store.wal.end as usize);
     drop(store);
     let mut store = open(&disk, LsmOptions::default()).unwrap();
-    store.apply(Batch { operations: vec![(b"absent".to_vec(), None)] }).unwrap();
     store.close().unwrap();
     drop(store);
     (disk, map, vouched)
@@ -116,4 +116,32 @@ fn a_wrong_read_is_repeated() {
     let read = |wrong| directory::read_checked(&Flaky(Cell::new(wrong)), "table.1", (0, 6), |_| 0);
     assert_eq!(read(READ_TRIES - 1), Ok(vec![0, 0]));
     assert!(read(READ_TRIES).unwrap_err().is_loss());
+}
+
+#[test]
+fn damage_to_the_only_flush_of_a_closed_store_is_reported() {
+    let disk = FaultyDisk::default();
+    let mut store = open(&disk, LsmOptions::default()).unwrap();
+    store.apply(Batch { operations: vec![(key(1), Some(vec![1; 50]))] }).unwrap();
+    store.close().unwrap();
+    drop(store);
+    let path = format!("{DIR}/wal.1");
+    let mut bytes = disk.bytes(&path).unwrap();
+    open(&disk, LsmOptions::default()).unwrap().close().unwrap();
+    assert_eq!(disk.bytes(&path).unwrap(), bytes, "one empty record is enough");
+    bytes[40] ^= 1;
+    disk.put(&path, &bytes);
+    assert!(matches!(open(&disk, LsmOptions::default()), Err(Error::Corrupt { .. })));
+}
+
+#[test]
+fn a_stray_file_does_not_change_the_engine_of_a_directory() {
+    for engine in [Engine::BitCask, Engine::BTree, Engine::Lsm] {
+        let disk = FaultyDisk::default();
+        drop(AnyStorage::open(disk.clone(), DIR, engine).unwrap());
+        for stray in ["manifest.txt", "table.csv", "table.7"] {
+            disk.put(&format!("{DIR}/{stray}"), b"notes");
+            assert_eq!(Engine::of(&disk, DIR), Ok(Some(engine)), "{stray}");
+        }
+    }
 }
