@@ -5,8 +5,7 @@
 //!
 //! | `TEST_EFFORT` | seeds | for |
 //! |---|---|---|
-//! | not set, or 5 | 15 | a quick answer after an edit |
-//! | 25 | 75 | `.ci/run` |
+//! | not set, or 5 | 15 | a quick answer after an edit, and `.ci/run` |
 //! | 100 | 300 | `.ci/long` |
 //! | 1000 | 3,000 | a long search |
 //!
