@@ -64,7 +64,7 @@ use visitors::Visitors;
 
 pub(crate) use direction::Direction;
 pub use lives::{Death, Slot};
-pub(crate) use phases::run_directed;
+pub(crate) use phases::{FINAL_CLIENT, run_directed};
 pub use phases::{Played, run_on, wreck_of};
 pub use sim_core::tasks::here;
 pub use system::System;

@@ -31,7 +31,7 @@ use crate::run::verdict::{Finding, Verdict};
 /// The client that fills the tables. The clients of the scenario count from 1.
 const SETUP_CLIENT: u32 = 0;
 /// The client that reads the tables at the end.
-const FINAL_CLIENT: u32 = 9_999;
+pub(crate) const FINAL_CLIENT: u32 = 9_999;
 
 /// How many rows are shown of each of two replicas that differ.
 const SHOWN: usize = 5;

@@ -87,7 +87,12 @@ impl Drop for PostgresClient {
 
 impl PostgresClient {
     /// Clients begin with different gateways, depending on their ids.
-    pub fn new(universe: Rc<Universe<Orrery>>, id: u32, habits: Protocol) -> Self {
+    pub fn new(universe: Rc<Universe<Orrery>>, id: u32, mut habits: Protocol) -> Self {
+        // The faults are over by then. And the final read is one transaction with a statement for each table, which would
+        // hardly ever reach its end.
+        if id == crate::universe::FINAL_CLIENT {
+            (habits.cancel_ppm, habits.disconnect_ppm) = (0, 0);
+        }
         Self {
             id,
             habits,
