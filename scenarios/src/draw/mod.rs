@@ -234,6 +234,11 @@ impl Scenario {
             // A node takes the locks of an idle session away after two such timeouts, and others wait for that.
             scenario.liveness_us *= 4;
         }
+        // An engine that acts up ends a session in one request of 64. With a request for each row, the final read of all
+        // generated tables, which is one transaction, would hardly ever reach its end.
+        if scenario.buggify != 0 && scenario.workload.kind() == WorkloadKind::Generated {
+            scenario.knobs.retain(|name, bytes| name != "node.result_part" || *bytes >= 256);
+        }
         if let Some(file) = file {
             file.complete(&mut scenario, overrides, size.horizon_us);
         } else {
