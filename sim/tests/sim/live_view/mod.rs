@@ -145,8 +145,8 @@ fn a_visitor_breaks_a_node_types_sql_and_rewinds_in_a_browser() {
 #[ignore = "needs Chromium"]
 fn a_report_shows_the_statements_and_the_odds_in_a_browser() {
     let folder = Folder::new();
-    folder.sim(&format!("sweep --scenario '{}' --seeds 0..1 --shrink", example("double-booking")), 1);
-    let mut tab = Tab::open(&folder.path("profile"), &format!("file://{}", folder.path("failures/0.html").display()));
+    folder.sim(&format!("sweep --scenario '{}' --seeds 1..2 --shrink", example("double-booking")), 1);
+    let mut tab = Tab::open(&folder.path("profile"), &format!("file://{}", folder.path("failures/1.html").display()));
     assert_has(&tab.wait("#evidence", |evidence| !evidence.is_empty()), &["count = 2", "→ taken = 0"]);
     let found = seconds(&tab.wait("#clock", |clock| seconds(clock) > 0.0));
     tab.click("#tabs button:nth-child(2)");
