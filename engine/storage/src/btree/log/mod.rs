@@ -6,6 +6,7 @@
 //! A failed write for lack of space leaves nothing behind. While a transaction is open whose pages may be in the data file
 //! already, the log keeps enough space to undo it. Otherwise a full disk could leave half a transaction.
 
+mod format;
 mod record;
 mod segment;
 
@@ -18,6 +19,7 @@ use super::page::Lsn;
 use crate::Error;
 use engine_base::disk::{Disk, ErrorKind};
 
+pub(super) use self::format::Format;
 pub(super) use self::record::{Builder, Change, Kind, Record};
 pub(super) use self::segment::Analysis;
 
@@ -53,7 +55,7 @@ impl<D: Disk> Log<D> {
     /// Creates the first log of a store. Its LSNs begin at a random place: otherwise old blocks of a removed store, which can
     /// appear in the log after a power loss, would have valid records.
     pub fn create(directory: &Directory<D>, number: u64) -> Result<(), Error> {
-        Segment::create(directory, number, FIRST + u64::from(directory.disk().salt()))?;
+        Segment::create(directory, number, FIRST + u64::from(directory.disk().salt()), Format::Plain)?;
         Ok(())
     }
 
@@ -90,6 +92,11 @@ impl<D: Disk> Log<D> {
     /// Everything before this LSN is in the data file, or will be when the checkpoint is complete.
     pub fn start(&self) -> Lsn {
         self.current.start
+    }
+
+    /// The format of the store.
+    pub fn format(&self) -> Format {
+        self.current.format
     }
 
     /// The LSN of the next record.
@@ -214,9 +221,13 @@ impl<D: Disk> Log<D> {
 
     /// Begins a new log. The old one stays until [`Log::finish`].
     pub fn begin(&mut self) -> Result<(), Error> {
+        self.begin_in(self.format())
+    }
+
+    fn begin_in(&mut self, format: Format) -> Result<(), Error> {
         assert!(self.old.is_none() && self.debt == 0, "a checkpoint begins between transactions");
         self.sync()?;
-        let next = Segment::create(&self.directory, self.current.number + 1, self.end)?;
+        let next = Segment::create(&self.directory, self.current.number + 1, self.end, format)?;
         self.old = Some(std::mem::replace(&mut self.current, Arc::new(next)));
         self.reserved = self.end;
         Ok(())

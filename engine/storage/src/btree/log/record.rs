@@ -1,7 +1,7 @@
 //! The format of the log. Integers are big-endian.
 //!
 //! ```text
-//! file       magic "OPL1" | number u64 | start lsn u64 | crc u32 |  records ...
+//! file       magic "OPL" | format, a digit | number u64 | start lsn u64 | crc u32 |  records ...
 //! record     magic "OPR1" | length u32 | synced u64 | content crc u32 | header crc u32 |  content (length bytes)
 //! content    kind u8 | previous lsn u64 |  changes: page u32 | whole u8 | redo length u32 | undo length u32 | redo | undo
 //! ```
@@ -10,10 +10,11 @@
 //! covers the number of its log and its LSN, which are not stored. So a record that was written elsewhere does not pass
 //! for one here.
 
+use super::format::Format;
 use crate::btree::page::{Lsn, Page, PageNo, put, u32_at, u64_at, zeros};
 use crate::btree::patch;
 
-const FILE_MAGIC: [u8; 4] = *b"OPL1";
+const FILE_MAGIC: [u8; 3] = *b"OPL";
 pub(super) const RECORD_MAGIC: [u8; 4] = *b"OPR1";
 
 /// The length of a log's header in bytes.
@@ -46,9 +47,10 @@ impl Kind {
 }
 
 /// The header of a log with this number, whose first record will have this LSN.
-pub(super) fn file_header(number: u64, start: Lsn) -> [u8; FILE_HEADER] {
+pub(super) fn file_header(number: u64, start: Lsn, format: Format) -> [u8; FILE_HEADER] {
     let mut bytes = [0; FILE_HEADER];
     put(&mut bytes, 0, FILE_MAGIC);
+    bytes[3] = format.digit();
     put(&mut bytes, 4, number.to_be_bytes());
     put(&mut bytes, 12, start.to_be_bytes());
     let crc = crc32fast::hash(&bytes[..20]);
@@ -56,10 +58,10 @@ pub(super) fn file_header(number: u64, start: Lsn) -> [u8; FILE_HEADER] {
     bytes
 }
 
-/// The start of a log with this number. `None` if the bytes are not its header.
-pub(super) fn start(bytes: &[u8], number: u64) -> Option<Lsn> {
-    let valid = bytes[..4] == FILE_MAGIC && u32_at(bytes, 20) == crc32fast::hash(&bytes[..20]);
-    (valid && u64_at(bytes, 4) == number).then(|| u64_at(bytes, 12))
+/// The start of a log with this number, and the digit of its format. `None` if the bytes are not its header.
+pub(super) fn start(bytes: &[u8], number: u64) -> Option<(Lsn, u8)> {
+    let valid = bytes[..3] == FILE_MAGIC && u32_at(bytes, 20) == crc32fast::hash(&bytes[..20]);
+    (valid && u64_at(bytes, 4) == number).then(|| (u64_at(bytes, 12), bytes[3]))
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -7,6 +7,7 @@
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use super::format::Format;
 use super::record::{
     Builder, FILE_HEADER, Header, Kind, RECORD_HEADER, RECORD_MAGIC, Record, file_header, start as decode_start,
 };
@@ -29,6 +30,7 @@ pub(super) struct Segment<F> {
     pub number: u64,
     /// The LSN of the first record.
     pub start: Lsn,
+    pub format: Format,
     /// All records before this LSN are known to be durable.
     synced: AtomicU64,
     /// The error of the first sync that has failed.
@@ -48,14 +50,20 @@ pub(in crate::btree) struct Analysis {
 }
 
 impl<F: File> Segment<F> {
-    pub fn create<D: Disk<File = F>>(directory: &Directory<D>, number: u64, start: Lsn) -> Result<Self, Error> {
+    pub fn create<D: Disk<File = F>>(
+        directory: &Directory<D>,
+        number: u64,
+        start: Lsn,
+        format: Format,
+    ) -> Result<Self, Error> {
         let name = Directory::<D>::log(number);
-        let file = directory.create(&name, &file_header(number, start))?;
+        let file = directory.create(&name, &file_header(number, start, format))?;
         Ok(Self {
             file,
             path: directory.file(&name),
             number,
             start,
+            format,
             synced: AtomicU64::new(start),
             failure: OnceLock::new(),
         })
@@ -71,11 +79,12 @@ impl<F: File> Segment<F> {
             disk::read_steadily(&file, &mut header, 0).map_err(Error::from_read)?;
             decode_start(&header, number)
         };
-        let Some(start) = start else {
+        let Some((start, digit)) = start else {
             let reason = "this is not a log of pages, or one of another version".to_owned();
             return Err(Error::Corrupt { path, offset: 0, reason });
         };
-        Ok(Self { file, path, number, start, synced: AtomicU64::new(start), failure: OnceLock::new() })
+        let format = Format::of_digit(digit)?;
+        Ok(Self { file, path, number, start, format, synced: AtomicU64::new(start), failure: OnceLock::new() })
     }
 
     fn offset(&self, lsn: Lsn) -> u64 {

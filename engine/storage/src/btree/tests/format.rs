@@ -1,0 +1,50 @@
+//! The number of the format, and stored samples.
+
+use super::*;
+use crate::encoding;
+
+/// The magic of the last log, which is what a program checks first.
+fn magic(disk: &MemDisk) -> [u8; 4] {
+    let mut magic = [0; 4];
+    last_log(disk).read_at(&mut magic, 0).unwrap();
+    magic
+}
+
+fn last_log(disk: &MemDisk) -> <MemDisk as Disk>::File {
+    let numbers = disk.list(DIR).unwrap().into_iter().filter_map(|name| name.strip_prefix("log.")?.parse::<u64>().ok());
+    disk.open(&format!("{DIR}/log.{}", numbers.max().unwrap())).unwrap()
+}
+
+fn set(store: &mut BTree<MemDisk>, key: u8, value: Vec<u8>) {
+    store.apply(Batch { operations: vec![(vec![key], Some(value))] }).unwrap();
+}
+
+#[test]
+fn a_raised_format_outlasts_checkpoints_and_starts() {
+    let disk = MemDisk::new();
+    let mut store = open(&disk, TINY).unwrap();
+    set(&mut store, 0, vec![0; 300]);
+    assert_eq!(&magic(&disk), b"OPL1");
+    store.commit(Pages::raise_format).unwrap();
+    for key in 1..20 {
+        assert_eq!(&magic(&disk), b"OPL2");
+        drop(store);
+        store = open(&disk, TINY).unwrap();
+        set(&mut store, key, vec![key; 300]);
+    }
+    assert_eq!(contents(&store).unwrap().len(), 20);
+}
+
+#[test]
+fn a_later_format_is_refused_and_is_no_damage() {
+    let disk = MemDisk::new();
+    drop(open(&disk, TINY).unwrap());
+    let (log, mut header) = (last_log(&disk), [0; 20]);
+    log.read_at(&mut header, 0).unwrap();
+    header[3] = b'3';
+    log.write_at(&header, 0).unwrap();
+    assert!(open(&disk, TINY).err().expect("the checksum is wrong").is_loss());
+    log.write_at(&crc32fast::hash(&header).to_be_bytes(), 20).unwrap();
+    let later = encoding::Error::Format { what: "the store of pages", found: 3, known: 2 };
+    assert_eq!(open(&disk, TINY).err(), Some(later.into()));
+}
