@@ -152,6 +152,7 @@ impl StorageOptions {
                     memory: page_size as usize * pages as usize,
                     replacement: replacement.policy(),
                     log_bytes,
+                    ..BTreeOptions::default()
                 };
                 Ok(AnyStorage::BTree(match freshness {
                     Freshness::Kept => BTree::open(disk, dir, options)?,

@@ -142,8 +142,9 @@ impl Inspection {
         if let Some(Survey { page_size, pages, free, long, levels, log, pool, estimated, .. }) = pages {
             line("log", format!("{} since the last checkpoint", bytes(*log)));
             line("pages", format!("{pages} of {page_size} bytes, {free} free, {long} for long values"));
-            let PoolUse { capacity, pages, dirty, hits, misses } = pool;
+            let PoolUse { capacity, pages, dirty, hits, misses, reads, writes, .. } = pool;
             line("pool", format!("{pages} of {capacity} pages in use, {dirty} dirty, {hits} hits, {misses} misses"));
+            line("traffic", format!("{reads} pages read, {writes} written"));
             for (level, all @ Level { nodes, cells, .. }) in levels.iter().enumerate().rev() {
                 let (what, of) = if level == 0 { ("leaves", "pairs") } else { ("branches", "children") };
                 let filled = all.fill_percent(*page_size);

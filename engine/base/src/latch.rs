@@ -11,11 +11,11 @@
 pub mod schedule;
 
 use std::ops::{Deref, DerefMut};
-use std::sync::RwLock;
 use std::sync::TryLockError::WouldBlock;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{RwLock, RwLockWriteGuard};
 
-use self::schedule::Turns;
+use self::schedule::{Guard, Turns};
 
 /// Data that many threads can read at the same time, or one can change.
 #[derive(Debug, Default)]
@@ -87,8 +87,26 @@ impl<T> Latch<T> {
 
     /// # Panics
     /// As [`Latch::read`].
-    pub fn write(&self) -> impl DerefMut<Target = T> {
+    pub fn write(&self) -> Exclusive<'_, T> {
         let turn = self.turns.take(|| matches!(self.content.try_write(), Err(WouldBlock)));
-        turn.guard(self.content.try_write().or_else(|_| self.wait(|| self.content.write())).expect(IN_DOUBT))
+        Exclusive(turn.guard(self.content.try_write().or_else(|_| self.wait(|| self.content.write())).expect(IN_DOUBT)))
+    }
+}
+
+/// The content of a latch, which no other thread can use until this is dropped.
+#[must_use = "the latch is released at once"]
+pub struct Exclusive<'a, T>(Guard<RwLockWriteGuard<'a, T>>);
+
+impl<T> Deref for Exclusive<'_, T> {
+    type Target = T;
+
+    fn deref(&self) -> &T {
+        &self.0
+    }
+}
+
+impl<T> DerefMut for Exclusive<'_, T> {
+    fn deref_mut(&mut self) -> &mut T {
+        &mut self.0
     }
 }

@@ -58,6 +58,9 @@ impl Report {
         row("pool_dirty_pages", &pool.dirty);
         row("pool_hits", &pool.hits);
         row("pool_misses", &pool.misses);
+        row("page_reads", &pool.reads);
+        row("page_writes", &pool.writes);
+        row("page_eviction_writes", &pool.eviction_writes);
         for (number, level @ Level { nodes, cells, .. }) in levels.iter().enumerate().rev() {
             row(&format!("level_{number}_nodes"), nodes);
             row(&format!("level_{number}_cells"), cells);

@@ -168,6 +168,10 @@ fn register_store(registry: &mut Registry, Figures { store, pool, .. }: &Figures
     gauge(registry, "pool_dirty_pages", "Those of them that have yet to be written", pool.dirty as u64);
     registry.register("pool_hits", "Requests for a page that was in the pool", ConstCounter::new(pool.hits));
     registry.register("pool_misses", "Requests for a page that had to be read", ConstCounter::new(pool.misses));
+    registry.register("page_reads", "Pages read from the data file", ConstCounter::new(pool.reads));
+    registry.register("page_writes", "Pages written to the data file", ConstCounter::new(pool.writes));
+    let help = "Page writes that a reader or a commit has waited for, because it needed the memory";
+    registry.register("page_eviction_writes", help, ConstCounter::new(pool.eviction_writes));
 }
 
 /// With the names that Prometheus's own clients use. Only Linux tells more than the CPU time.

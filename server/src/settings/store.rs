@@ -40,6 +40,7 @@ impl Settings {
             memory: self.pool_size,
             replacement: self.pool_replacement,
             log_bytes: self.checkpoint_size as u64,
+            ..BTreeOptions::default()
         };
         let mut lsm = LsmOptions::default();
         (lsm.memtable_bytes, lsm.cache_bytes) = (self.memtable_size, self.pool_size);

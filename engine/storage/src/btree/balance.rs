@@ -7,6 +7,7 @@ use super::meta::ROOT;
 use super::node::{Cell, Spill, packed, stored};
 use super::page::{HEADER, Kind, Page, PageNo};
 use super::pages::Pages;
+use super::search::Search as _;
 use super::tree::Path;
 use crate::Error;
 use engine_base::disk::Disk;

@@ -7,11 +7,35 @@
 use super::node::Spill;
 use super::page::{FIELDS, Kind, PageNo, put, u32_at};
 use super::pages::Pages;
+use super::search::Search;
 use crate::Error;
 use engine_base::disk::Disk;
 
 const NEXT: usize = FIELDS;
 const BYTES: usize = FIELDS + 4;
+
+/// Appends bytes of a chain to `out`, without the first `skip`.
+pub(super) fn unspill(
+    pages: &mut impl Search,
+    first: PageNo,
+    skip: usize,
+    len: usize,
+    out: &mut Vec<u8>,
+) -> Result<(), Error> {
+    let (mut number, mut skip, end) = (first, skip, out.len() + len);
+    while out.len() < end {
+        let page = pages.read(number)?;
+        if !page.is(Kind::Chain) {
+            return Err(pages.corrupt(number, "a page of another kind is in a chain"));
+        }
+        let bytes = &page.bytes()[BYTES..];
+        let start = skip.min(bytes.len());
+        skip -= start;
+        out.extend_from_slice(&bytes[start..bytes.len().min(start + end - out.len())]);
+        number = u32_at(page.bytes(), NEXT);
+    }
+    Ok(())
+}
 
 impl<D: Disk> Pages<D> {
     /// Stores the rest of a key and a value.
@@ -34,23 +58,6 @@ impl<D: Disk> Pages<D> {
             next = number;
         }
         Ok(Spill { page: next, key: key.len() as u32, value: value.len() as u32 })
-    }
-
-    /// Appends bytes of a chain to `out`, without the first `skip`.
-    pub fn unspill(&mut self, first: PageNo, skip: usize, len: usize, out: &mut Vec<u8>) -> Result<(), Error> {
-        let (mut number, mut skip, end) = (first, skip, out.len() + len);
-        while out.len() < end {
-            let page = self.read(number)?;
-            if !page.is(Kind::Chain) {
-                return Err(self.file.corrupt(number, "a page of another kind is in a chain"));
-            }
-            let bytes = &page.bytes()[BYTES..];
-            let start = skip.min(bytes.len());
-            skip -= start;
-            out.extend_from_slice(&bytes[start..bytes.len().min(start + end - out.len())]);
-            number = u32_at(page.bytes(), NEXT);
-        }
-        Ok(())
     }
 
     /// The number of pages of a spill.

@@ -9,9 +9,9 @@
 //!
 //! The file grows before a new page is used. So all pages in use can be written, even if the disk is full.
 
-use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering::Relaxed};
 
-use super::page::{Kind, Page, PageNo, put, u32_at, u64_at, zeros};
+use super::page::{Kind, Lsn, Page, PageNo, put, u32_at, u64_at, zeros};
 use crate::Error;
 use engine_base::disk::{self, File};
 
@@ -28,15 +28,16 @@ knob! {
     LARGE = "btree.large_file", 4096, at least 0
 }
 
+/// Readers use the file without the latch of the store. Only the writer changes its length, while there is no reader.
 pub(super) struct DataFile<F> {
     file: F,
-    path: Arc<str>,
+    path: String,
     page_size: usize,
     generation: u64,
     /// The number of pages that the file has space for.
-    len: PageNo,
+    len: AtomicU32,
     /// Whether a page was written after the last sync.
-    has_unsynced_pages: bool,
+    has_unsynced_pages: AtomicBool,
 }
 
 /// The header of a new file. It is as long as a page.
@@ -67,8 +68,8 @@ impl<F: File> DataFile<F> {
         if u32_at(&bytes, 16) != crc32fast::hash(&bytes[..16]) || !is_page_size(page_size) {
             return Err(corrupt("the checksum of the file's header does not match"));
         }
-        let len = (len / page_size as u64) as PageNo;
-        Ok(Self { file, path: path.into(), page_size, generation: u64_at(&bytes, 8), len, has_unsynced_pages: false })
+        let (len, has_unsynced_pages) = (AtomicU32::new((len / page_size as u64) as PageNo), AtomicBool::new(false));
+        Ok(Self { file, path: path.into(), page_size, generation: u64_at(&bytes, 8), len, has_unsynced_pages })
     }
 
     pub fn page_size(&self) -> usize {
@@ -84,30 +85,31 @@ impl<F: File> DataFile<F> {
     }
 
     /// Makes room for a page in use. Fails without consequences if the disk is full.
-    pub fn reserve(&mut self, number: PageNo) -> Result<(), Error> {
-        while self.len <= number {
-            let pages = if self.len as usize >= LARGE.get() { MAX_PAGE / self.page_size } else { 1 };
-            self.file.write_at(zeros(pages * self.page_size), self.offset(self.len))?;
-            self.len = self.len.saturating_add(pages as PageNo);
+    pub fn reserve(&self, number: PageNo) -> Result<(), Error> {
+        while self.len() <= number {
+            let pages = if self.len() as usize >= LARGE.get() { MAX_PAGE / self.page_size } else { 1 };
+            self.file.write_at(zeros(pages * self.page_size), self.offset(self.len()))?;
+            self.len.store(self.len().saturating_add(pages as PageNo), Relaxed);
         }
         Ok(())
     }
 
     /// The number of pages that the file has space for.
     pub fn len(&self) -> PageNo {
-        self.len
+        self.len.load(Relaxed)
     }
 
     /// Drops the pages from `end` on, durably.
-    pub fn cut(&mut self, end: PageNo) -> Result<(), Error> {
+    pub fn cut(&self, end: PageNo) -> Result<(), Error> {
         self.file.set_len(self.offset(end))?;
-        self.len = end;
+        self.len.store(end, Relaxed);
         self.sync()
     }
 
-    pub fn read(&self, number: PageNo) -> Result<Page, Error> {
+    /// Reads a page, which must have this version if that is known, and no change from the end of the log on.
+    pub fn read(&self, number: PageNo, version: Option<u32>, log_end: Lsn) -> Result<Page, Error> {
         let mut page = Page::new(self.page_size);
-        if number >= self.len {
+        if number >= self.len() {
             return Err(self.corrupt(number, "the file ends before this page"));
         }
         let read = self.file.read_at(page.bytes_mut(), self.offset(number));
@@ -121,14 +123,20 @@ impl<F: File> DataFile<F> {
         if page.is(Kind::Node) && !page.is_sound_node() {
             return Err(self.corrupt(number, "a cell goes past the end of its page"));
         }
+        if version.is_some_and(|version| version != page.version()) {
+            return Err(self.corrupt(number, "the file has another version of this page than was written"));
+        }
+        if page.lsn() >= log_end {
+            return Err(self.corrupt(number, "the page has a change that the log has lost"));
+        }
         Ok(page)
     }
 
-    pub fn write(&mut self, number: PageNo, page: &mut Page) -> Result<(), Error> {
+    pub fn write(&self, number: PageNo, page: &mut Page) -> Result<(), Error> {
         page.seal(self.generation, number);
         self.file.write_at(page.bytes(), self.offset(number))?;
-        self.len = self.len.max(number + 1);
-        self.has_unsynced_pages = true;
+        self.len.fetch_max(number + 1, Relaxed);
+        self.has_unsynced_pages.store(true, Relaxed);
         Ok(())
     }
 
@@ -144,18 +152,18 @@ impl<F: File> DataFile<F> {
         self.file.is_writing_back()
     }
 
-    pub fn sync(&mut self) -> Result<(), Error> {
+    pub fn sync(&self) -> Result<(), Error> {
         self.file.sync()?;
-        self.has_unsynced_pages = false;
+        self.has_unsynced_pages.store(false, Relaxed);
         Ok(())
     }
 
     pub fn has_unsynced_pages(&self) -> bool {
-        self.has_unsynced_pages
+        self.has_unsynced_pages.load(Relaxed)
     }
 
     pub fn corrupt(&self, number: PageNo, reason: &str) -> Error {
-        Error::Corrupt { path: self.path.to_string(), offset: self.offset(number), reason: reason.to_owned() }
+        Error::Corrupt { path: self.path.clone(), offset: self.offset(number), reason: reason.to_owned() }
     }
 }
 

@@ -2,12 +2,14 @@
 //!
 //! ```text
 //! BTree    batches, lookups, scans
+//!   search, reader                  how keys are found, by several threads at once
 //!   tree, balance, chain, meta      what the pages mean: nodes, long pairs, free pages
 //!     bulk                          how large batches load and free whole leaves
 //!     shrink                        how free pages go back to the disk
 //!     versions                      which version of each page the data file must have
 //!     pages                         transactions: commit, undo, redo
 //!       pool, replacement           the pages in memory
+//!         probation                 how scans leave the others there
 //!       file, read_ahead            the pages on disk
 //!       log, checkpoint             what happened to pages since a checkpoint
 //! ```
@@ -17,7 +19,7 @@
 //! and undoes the last batch if that was not complete.
 //!
 //! The store keeps to its limit of memory, apart from the pages that an operation works on, and the record of a batch.
-//! Reads and writes take turns.
+//! A batch has the store for itself. Readers share it, and wait for the disk side by side, see [`reader`].
 //!
 //! When the disk is full, a batch that needs space fails without consequences, and reads continue. After any other error the
 //! store has to be opened again, see [`health`]. A damaged page is found when it is read. The store then notes the damage in
@@ -37,10 +39,13 @@ mod page;
 mod pages;
 mod patch;
 mod pool;
+mod probation;
 mod read_ahead;
+mod reader;
 mod replacement;
 mod sample;
 mod scan;
+mod search;
 mod shrink;
 mod survey;
 #[cfg(test)]
@@ -62,11 +67,12 @@ use self::meta::Totals;
 use self::node::Cell;
 use self::page::Page;
 use self::pages::{MIN_POOL, Pages, SPACE_PER_BYTE};
-use self::pool::Pool;
+use self::pool::{Access, Pool};
+use self::reader::Reader;
 use self::scan::Scan;
-use self::tree::Cut;
+use self::search::{Cut, Search as _};
 use super::bitcask::check_size;
-use super::{Batch, Block, Cost, Entry, Error, Flushing, KeyRange, Pair, Progress, Status, Storage};
+use super::{Batch, Block, Compression, Cost, Entry, Error, Flushing, KeyRange, Pair, Progress, Status, Storage};
 use engine_base::disk::{self, Disk, ErrorKind, File as _};
 use engine_base::latch::Latch;
 
@@ -92,17 +98,30 @@ pub struct BTreeOptions {
     /// A checkpoint begins when the log has this many bytes. The first change of a page after it logs the whole page. So a
     /// longer log costs fewer writes, and more time to open the store after a crash.
     pub log_bytes: u64,
+    /// How new records of the log are packed. It can change at any start.
+    pub compression: Compression,
+    /// Whether wide values go into a table heap instead of the leaves.
+    pub heap: bool,
 }
 
 impl Default for BTreeOptions {
     fn default() -> Self {
-        Self { page_size: 4 << 10, memory: 64 << 20, replacement: Replacement::Clock, log_bytes: 256 << 20 }
+        Self {
+            page_size: 4 << 10,
+            memory: 64 << 20,
+            replacement: Replacement::Clock,
+            log_bytes: 256 << 20,
+            compression: Compression::None,
+            heap: false,
+        }
     }
 }
 
 /// A store for data that is larger than memory: a B+ tree of pages, with a log.
 pub struct BTree<D: Disk> {
     pages: Latch<Pages<D>>,
+    /// The file of `pages`, for readers that do not hold the latch.
+    file: Arc<DataFile<D::File>>,
     health: Arc<Health>,
     directory: Directory<D>,
     options: BTreeOptions,
@@ -151,15 +170,15 @@ impl<D: Disk> BTree<D> {
         if !directory.has(DATA)? {
             create(&directory, options.page_size)?;
         }
-        let file = DataFile::open(directory.open(DATA)?, &directory.file(DATA))?;
+        let file = Arc::new(DataFile::open(directory.open(DATA)?, &directory.file(DATA))?);
         let health = Arc::new(Health::new(directory.file(DATA)));
         let (log, analysis) = Log::open(directory.clone(), file.generation(), Arc::clone(&health))?;
         let capacity = (options.memory / file.page_size()).max(MIN_POOL);
-        let mut pages = Pages::new(file, log, Pool::new(options.replacement, capacity), capacity);
+        let mut pages = Pages::new(Arc::clone(&file), log, Pool::new(options.replacement, capacity), capacity);
         pages.recover(analysis.open)?;
         let status = status(&mut pages)?;
         let page_size = pages.page_size() as u64;
-        Ok(Self { pages: Latch::new(pages), health, directory, options, status, page_size, _lock: lock })
+        Ok(Self { pages: Latch::new(pages), file, health, directory, options, status, page_size, _lock: lock })
     }
 
     /// The size of a page in bytes.
@@ -169,7 +188,7 @@ impl<D: Disk> BTree<D> {
 
     /// Reads the whole store, checks it, and tells what its pages are used for.
     pub fn survey(&self) -> Result<Survey, Error> {
-        self.read(survey::survey)
+        self.latched(survey::survey)
     }
 
     /// How the buffer pool is used. It reads nothing.
@@ -191,32 +210,39 @@ impl<D: Disk> BTree<D> {
         self.directory.disk()
     }
 
-    fn read<T>(&self, read: impl FnOnce(&mut Pages<D>) -> Result<T, Error>) -> Result<T, Error> {
+    /// Runs a read beside those of other threads.
+    fn read<T>(&self, access: Access, read: impl FnOnce(&mut Reader<'_, D>) -> Result<T, Error>) -> Result<T, Error> {
         self.health.check()?;
-        let pages = &mut *self.pages.write();
-        let result = read(pages);
-        if pages.is_watched { result } else { self.note(pages, result) }
+        let mut reader = Reader::new(&self.pages, &self.file, access);
+        let result = read(&mut reader);
+        if result.is_ok() || reader.pages().is_watched { result } else { self.note(reader.pages(), result) }
     }
 
-    /// The pair of a cell. Only a long one needs other pages, and so the lock.
-    fn pair(&self, cell: &Cell<'_>) -> Result<Pair, Error> {
+    /// Runs what needs all of [`Pages`]. Other threads wait until it is done.
+    fn latched<T>(&self, run: impl FnOnce(&mut Pages<D>) -> Result<T, Error>) -> Result<T, Error> {
+        self.read(Access::Lookup, |reader| run(reader.pages()))
+    }
+
+    /// The pair of a cell. Only a long one needs other pages, and so the latch.
+    fn pair(&self, cell: &Cell<'_>, access: Access) -> Result<Pair, Error> {
         if cell.spill.is_none() {
             return Ok((cell.key(), cell.value.to_vec()));
         }
-        self.read(|pages| Ok((pages.key(cell)?, pages.value(cell)?)))
+        self.read(access, |pages| Ok((pages.key(cell)?, pages.value(cell)?)))
     }
 
-    fn key(&self, cell: &Cell<'_>) -> Result<Vec<u8>, Error> {
-        if cell.spill.is_none() { Ok(cell.key()) } else { self.read(|pages| pages.key(cell)) }
+    fn key(&self, cell: &Cell<'_>, access: Access) -> Result<Vec<u8>, Error> {
+        if cell.spill.is_none() { Ok(cell.key()) } else { self.read(access, |pages| pages.key(cell)) }
     }
 
-    /// Copies a pair and some neighbours on each side, up to the next long pair. Other readers need not wait for the copy.
-    fn block(&self, leaf: &Page, position: usize, neighbours: usize) -> Result<(Block, usize), Error> {
+    /// Copies a pair, and for a scan its neighbours up to the next long pair. Other readers need not wait for the copy.
+    fn block(&self, leaf: &Page, position: usize, access: Access) -> Result<(Block, usize), Error> {
         let cell = leaf.cell(position);
         if cell.spill.is_some() {
-            let (key, value) = self.pair(&cell)?;
+            let (key, value) = self.pair(&cell, access)?;
             return Ok((Block::of(&key, &value), 0));
         }
+        let neighbours = if access == Access::Scan { usize::MAX } else { 0 };
         let is_short = |&position: &usize| !leaf.has_spill(position);
         let before = (0..position).rev().take(neighbours).take_while(is_short).count();
         let end = position + 1 + (position + 1..leaf.count()).take(neighbours).take_while(is_short).count();
@@ -331,7 +357,7 @@ fn status<D: Disk>(pages: &mut Pages<D>) -> Result<Status, Error> {
 
 impl<D: Disk> Storage for BTree<D> {
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, Error> {
-        self.read(|pages| pages.get(key))
+        self.read(Access::Lookup, |pages| pages.get(key))
     }
 
     fn scan(&self, range: KeyRange) -> impl DoubleEndedIterator<Item = Result<Pair, Error>> + '_ {
@@ -343,7 +369,7 @@ impl<D: Disk> Storage for BTree<D> {
     }
 
     fn last_up_to(&self, key: &[u8]) -> Result<Option<Entry<'_>>, Error> {
-        self.read(|pages| {
+        self.read(Access::Lookup, |pages| {
             let Some((leaf, position)) = pages.seek(Cut::After(key), true)? else { return Ok(None) };
             Ok(Some(Entry { key: pages.key(&leaf.cell(position))?.into(), value: None }))
         })
@@ -351,13 +377,13 @@ impl<D: Disk> Storage for BTree<D> {
 
     fn find(&self, key: &[u8], reverse: bool) -> Result<Option<(Block, usize)>, Error> {
         let cut = if reverse { Cut::After(key) } else { Cut::Before(key) };
-        let found = self.read(|pages| pages.seek_to_scan(cut, reverse))?;
-        found.map(|(leaf, position)| self.block(&leaf, position, usize::MAX)).transpose()
+        let found = self.read(Access::Scan, |pages| pages.seek(cut, reverse))?;
+        found.map(|(leaf, position)| self.block(&leaf, position, Access::Scan)).transpose()
     }
 
     fn find_last(&self, key: &[u8]) -> Result<Option<(Block, usize)>, Error> {
-        let found = self.read(|pages| pages.seek(Cut::After(key), true))?;
-        found.map(|(leaf, position)| self.block(&leaf, position, 0)).transpose()
+        let found = self.read(Access::Lookup, |pages| pages.seek(Cut::After(key), true))?;
+        found.map(|(leaf, position)| self.block(&leaf, position, Access::Lookup)).transpose()
     }
 
     fn apply(&mut self, batch: Batch) -> Result<(), Error> {
@@ -400,7 +426,7 @@ impl<D: Disk> Storage for BTree<D> {
     }
 
     fn flush(&mut self) -> Result<(), Error> {
-        self.read(|pages| pages.log.sync())
+        self.latched(|pages| pages.log.sync())
     }
 
     /// Writes all pages to the data file, so that the log is short when the store is opened again.
@@ -421,7 +447,7 @@ impl<D: Disk> Storage for BTree<D> {
     }
 
     fn sample(&self) -> Result<Option<Survey>, Error> {
-        self.read(sample::sample).map(Some)
+        self.latched(sample::sample).map(Some)
     }
 
     fn room_to_spill(&self) -> Result<Option<u64>, Error> {

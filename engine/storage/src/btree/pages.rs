@@ -11,13 +11,14 @@
 //! - The first change of a page in a new log describes the whole page. So a page that a crash has torn is made again.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use super::checkpoint::Checkpoint;
 use super::file::DataFile;
 use super::log::{Builder, Change, Kind, Log, Record};
 use super::page::{HEADER, Lsn, Page, PageNo};
 use super::patch;
-use super::pool::Pool;
+use super::pool::{Access, Pool};
 use super::read_ahead::Streak;
 use super::shrink::{Shrink, Tail};
 use crate::Error;
@@ -41,7 +42,7 @@ pub(super) const MIN_POOL: usize = 4;
 pub(super) const SPACE_PER_BYTE: u64 = 12;
 
 pub(super) struct Pages<D: Disk> {
-    pub file: DataFile<D::File>,
+    pub file: Arc<DataFile<D::File>>,
     pub log: Log<D>,
     pub pool: Pool,
     /// How many pages the pool and `before` hold together.
@@ -65,7 +66,7 @@ pub(super) struct Pages<D: Disk> {
 }
 
 impl<D: Disk> Pages<D> {
-    pub fn new(file: DataFile<D::File>, log: Log<D>, pool: Pool, capacity: usize) -> Self {
+    pub fn new(file: Arc<DataFile<D::File>>, log: Log<D>, pool: Pool, capacity: usize) -> Self {
         Self {
             file,
             log,
@@ -106,8 +107,9 @@ impl<D: Disk> Pages<D> {
         self.file.page_size()
     }
 
+    /// Reads a page for whoever keeps the latch all along, as the writer does. Others have a [`super::reader::Reader`].
     pub fn read(&mut self, number: PageNo) -> Result<Page, Error> {
-        let known = if self.is_watched { self.pool.peek(number) } else { self.pool.request(number) };
+        let known = if self.is_watched { self.pool.peek(number) } else { self.pool.request(number, Access::Lookup) };
         if let Some(page) = known {
             return Ok(page.clone());
         }
@@ -115,15 +117,10 @@ impl<D: Disk> Pages<D> {
         if !self.is_watched {
             self.make_room(1)?;
         }
-        let page = self.file.read(number)?;
-        if version.is_some_and(|version| version != page.version()) {
-            return Err(self.file.corrupt(number, "the file has another version of this page than was written"));
-        }
-        if page.lsn() >= self.log.end() {
-            return Err(self.file.corrupt(number, "the page has a change that the log has lost"));
-        }
+        let page = self.file.read(number, version, self.log.end())?;
         if !self.is_watched {
-            self.pool.insert(number, page.clone());
+            self.pool.traffic.reads += 1;
+            self.pool.insert(number, page.clone(), Access::Lookup);
         }
         Ok(page)
     }
@@ -156,7 +153,7 @@ impl<D: Disk> Pages<D> {
             *old = page;
         } else {
             self.make_room(1)?;
-            self.pool.insert(number, page);
+            self.pool.insert(number, page, Access::Lookup);
         }
         Ok(self.pool.get(number).expect("just inserted"))
     }
@@ -177,6 +174,7 @@ impl<D: Disk> Pages<D> {
                 self.log_early()?;
                 continue;
             }
+            self.pool.traffic.eviction_writes += u64::from(self.pool.is_dirty(victim));
             self.write(victim)?;
             self.pool.remove(victim);
         }
@@ -186,7 +184,7 @@ impl<D: Disk> Pages<D> {
     /// Writes a page to the data file if that lacks its last change.
     pub fn write(&mut self, number: PageNo) -> Result<(), Error> {
         if self.pool.is_dirty(number) {
-            let page = self.pool.get(number).expect("a dirty page is in the pool");
+            let page = self.pool.peek_mut(number).expect("a dirty page is in the pool");
             self.log.force(page.lsn())?;
             assert!(!self.before.contains_key(&number), "page {number} is written with changes that no record has");
             assert!(self.log.is_durable(page.lsn()), "page {number} is written before the log of its last change");

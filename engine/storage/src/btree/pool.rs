@@ -6,12 +6,41 @@
 use std::collections::BTreeSet;
 
 use super::page::{Lsn, Page, PageMap, PageNo};
+use super::probation::Probation;
 use super::replacement::{Policy, Replacement};
+
+/// Why a page is needed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Access {
+    Lookup,
+    /// A scan passes the page, and may never come back.
+    Scan,
+}
+
+/// Who decides when a page leaves the pool.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Place {
+    Policy,
+    Probation,
+    /// A reader writes the page without the latch, and removes it then.
+    Leaving,
+}
 
 struct Frame {
     page: Page,
     /// The first record whose change the data file lacks.
     dirty: Option<Lsn>,
+    place: Place,
+}
+
+/// The counters of [`super::PoolUse`].
+#[derive(Clone, Copy, Default)]
+pub(super) struct Traffic {
+    pub hits: u64,
+    pub misses: u64,
+    pub reads: u64,
+    pub writes: u64,
+    pub eviction_writes: u64,
 }
 
 pub(super) struct Pool {
@@ -19,9 +48,8 @@ pub(super) struct Pool {
     /// All dirty pages, the one with the oldest change first.
     dirty: BTreeSet<(Lsn, PageNo)>,
     policy: Box<dyn Policy>,
-    /// How many requests have found their page, and how many have not.
-    pub hits: u64,
-    pub misses: u64,
+    probation: Probation,
+    pub traffic: Traffic,
 }
 
 impl Pool {
@@ -30,8 +58,8 @@ impl Pool {
             frames: PageMap::default(),
             dirty: BTreeSet::new(),
             policy: replacement.policy(capacity),
-            hits: 0,
-            misses: 0,
+            probation: Probation::new(capacity),
+            traffic: Traffic::default(),
         }
     }
 
@@ -41,18 +69,19 @@ impl Pool {
 
     pub fn get(&mut self, number: PageNo) -> Option<&mut Page> {
         let frame = self.frames.get_mut(&number)?;
-        self.policy.touch(number);
+        frame.touch(number, Access::Lookup, &mut *self.policy, &mut self.probation);
         Some(&mut frame.page)
     }
 
     /// Like [`Pool::get`], and counts a hit or a miss.
-    pub fn request(&mut self, number: PageNo) -> Option<&Page> {
-        let Some(frame) = self.frames.get(&number) else {
-            self.misses += 1;
+    #[inline]
+    pub fn request(&mut self, number: PageNo, access: Access) -> Option<&Page> {
+        let Some(frame) = self.frames.get_mut(&number) else {
+            self.traffic.misses += 1;
             return None;
         };
-        self.hits += 1;
-        self.policy.touch(number);
+        self.traffic.hits += 1;
+        frame.touch(number, access, &mut *self.policy, &mut self.probation);
         Some(&frame.page)
     }
 
@@ -65,11 +94,20 @@ impl Pool {
         self.frames.get(&number).map(|frame| &frame.page)
     }
 
+    pub fn peek_mut(&mut self, number: PageNo) -> Option<&mut Page> {
+        self.frames.get_mut(&number).map(|frame| &mut frame.page)
+    }
+
     /// Adds a page that is not in the pool.
-    pub fn insert(&mut self, number: PageNo, page: Page) {
-        let old = self.frames.insert(number, Frame { page, dirty: None });
+    pub fn insert(&mut self, number: PageNo, page: Page, access: Access) {
+        let place = if access == Access::Scan && self.probation.admit(number) {
+            Place::Probation
+        } else {
+            self.policy.admit(number);
+            Place::Policy
+        };
+        let old = self.frames.insert(number, Frame { page, dirty: None, place });
         assert!(old.is_none(), "page {number} is in the pool twice");
-        self.policy.admit(number);
     }
 
     /// Notes that a record has changed a page.
@@ -82,10 +120,11 @@ impl Pool {
         }
     }
 
-    /// Notes that the data file has a page as it is now.
+    /// Notes that a page was written to the data file.
     pub fn clean(&mut self, number: PageNo) {
         if let Some(lsn) = self.frames.get_mut(&number).and_then(|frame| frame.dirty.take()) {
             self.dirty.remove(&(lsn, number));
+            self.traffic.writes += 1;
         }
     }
 
@@ -99,15 +138,51 @@ impl Pool {
         (lsn < before).then_some(number)
     }
 
-    /// The page to replace next.
+    /// The page to replace next. `None` if all pages are leaving already.
     pub fn victim(&mut self) -> Option<PageNo> {
-        self.policy.victim()
+        let passed = self.probation.oldest();
+        if self.probation.is_full() { passed } else { self.policy.victim().or(passed) }
+    }
+
+    /// Keeps a dirty victim from being chosen again while it is written. It can still be read. Returns a clone to write.
+    pub fn begin_leaving(&mut self, number: PageNo) -> Page {
+        let frame = self.frames.get_mut(&number).expect("a victim is in the pool");
+        assert_eq!(frame.place, Place::Policy, "page {number} is dirty, so a batch has used it");
+        frame.place = Place::Leaving;
+        self.policy.remove(number);
+        frame.page.clone()
+    }
+
+    /// Takes back [`Pool::begin_leaving`].
+    pub fn stay(&mut self, number: PageNo) {
+        self.frames.get_mut(&number).expect("a leaving page is in the pool").place = Place::Policy;
+        self.policy.admit(number);
     }
 
     /// Removes a page, which must be clean.
-    pub fn remove(&mut self, number: PageNo) {
-        assert!(!self.is_dirty(number), "page {number} leaves the pool before it is written");
-        self.frames.remove(&number);
-        self.policy.remove(number);
+    pub fn remove(&mut self, number: PageNo) -> Page {
+        let Frame { page, dirty, place } = self.frames.remove(&number).expect("a page leaves the pool once");
+        assert!(dirty.is_none(), "page {number} leaves the pool before it is written");
+        match place {
+            Place::Policy => self.policy.remove(number),
+            Place::Probation => self.probation.evict(number),
+            Place::Leaving => {}
+        }
+        page
+    }
+}
+
+impl Frame {
+    #[inline]
+    fn touch(&mut self, number: PageNo, access: Access, policy: &mut dyn Policy, probation: &mut Probation) {
+        match (self.place, access) {
+            (Place::Policy, _) => policy.touch(number),
+            (Place::Probation, Access::Lookup) => {
+                probation.release(number);
+                policy.admit(number);
+                self.place = Place::Policy;
+            }
+            (Place::Probation, Access::Scan) | (Place::Leaving, _) => {}
+        }
     }
 }

@@ -29,13 +29,13 @@ pub(super) struct Streak {
 }
 
 impl<D: Disk> Pages<D> {
-    /// Notes that a scan may have come to a leaf of this branch.
-    pub fn read_ahead(&mut self, branch: &Page, position: usize, reverse: bool) {
+    /// Notes that a scan may have come to a leaf of this branch. Returns the leaves to read ahead, in the order of the file.
+    pub fn leaves_ahead(&mut self, branch: &Page, position: usize, reverse: bool) -> Vec<PageNo> {
         let count = branch.count();
         let directed = |position: usize| if reverse { count - 1 - position } else { position };
         let (passed, streak) = (directed(position), &mut self.streak);
         if self.is_watched || passed == streak.passed {
-            return;
+            return Vec::new();
         }
         *streak = match passed {
             0 => Streak { passed, length: streak.length + 1, requested: 0 },
@@ -45,16 +45,13 @@ impl<D: Disk> Pages<D> {
         // The window grows with the scan, so a short scan wastes little.
         let window = WINDOW.get().min(streak.length);
         if streak.length < AFTER.get() || streak.requested > passed + 1 + window / 2 {
-            return;
+            return Vec::new();
         }
         let next = streak.requested.max(passed + 1)..count.min(passed + 1 + window);
         streak.requested = next.end;
         let children = next.map(|passed| branch.cell(directed(passed)).child());
         let mut missing: Vec<PageNo> = children.filter(|&child| self.pool.peek(child).is_none()).collect();
         missing.sort_unstable();
-        for run in missing.chunk_by(|a, b| b - a == 1) {
-            probe!("a scan reads leaves ahead");
-            self.file.read_ahead(run[0], run.len());
-        }
+        missing
     }
 }

@@ -3,6 +3,7 @@
 //! A level with few nodes is read whole, so the figures of a small tree are exact. [`super::survey`] reads everything.
 
 use super::pages::Pages;
+use super::search::Search as _;
 use super::survey::{Level, Survey};
 use crate::Error;
 use engine_base::disk::Disk;

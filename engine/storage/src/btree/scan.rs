@@ -7,8 +7,8 @@ use std::ops::{Bound, Range};
 use super::BTree;
 use super::node::Cell;
 use super::page::Page;
-use super::pages::Pages;
-use super::tree::Cut;
+use super::pool::Access;
+use super::search::{Cut, Search};
 use crate::{Error, KeyRange, is_empty_range};
 use engine_base::disk::Disk;
 
@@ -19,7 +19,7 @@ struct Run {
 }
 
 /// Makes an item of a cell.
-pub(super) type Make<T, D> = fn(&BTree<D>, &Cell<'_>) -> Result<T, Error>;
+pub(super) type Make<T, D> = fn(&BTree<D>, &Cell<'_>, Access) -> Result<T, Error>;
 
 pub(super) struct Scan<'a, T, D: Disk> {
     store: &'a BTree<D>,
@@ -51,7 +51,7 @@ impl<'a, T, D: Disk> Scan<'a, T, D> {
                 return Ok(Some(item));
             }
             let Some(range) = self.rest.take() else { return self.take(other, reverse) };
-            self.runs[own] = self.store.read(|pages| self.run(pages, range, reverse))?;
+            self.runs[own] = self.store.read(Access::Scan, |pages| self.run(pages, range, reverse))?;
         }
     }
 
@@ -59,11 +59,11 @@ impl<'a, T, D: Disk> Scan<'a, T, D> {
     fn take(&mut self, run: usize, reverse: bool) -> Result<Option<T>, Error> {
         let Some(Run { leaf, positions }) = &mut self.runs[run] else { return Ok(None) };
         let position = if reverse { positions.next_back() } else { positions.next() };
-        position.map(|position| (self.make)(self.store, &leaf.cell(position))).transpose()
+        position.map(|position| (self.make)(self.store, &leaf.cell(position), Access::Scan)).transpose()
     }
 
     /// Reads the leaf at an end of a range, and keeps the rest of the range.
-    fn run(&mut self, pages: &mut Pages<D>, (from, to): KeyRange, reverse: bool) -> Result<Option<Run>, Error> {
+    fn run(&mut self, pages: &mut impl Search, (from, to): KeyRange, reverse: bool) -> Result<Option<Run>, Error> {
         let start = match &from {
             Bound::Included(key) => Cut::Before(key),
             Bound::Excluded(key) => Cut::After(key),
@@ -74,7 +74,7 @@ impl<'a, T, D: Disk> Scan<'a, T, D> {
             Bound::Excluded(key) => Cut::Before(key),
             Bound::Unbounded => Cut::End,
         };
-        let Some((leaf, _)) = pages.seek_to_scan(if reverse { end } else { start }, reverse)? else { return Ok(None) };
+        let Some((leaf, _)) = pages.seek(if reverse { end } else { start }, reverse)? else { return Ok(None) };
         let positions = pages.count_before(&leaf, start)?..pages.count_before(&leaf, end)?;
         let is_last = if reverse { positions.start > 0 } else { positions.end < leaf.count() };
         if !is_last {

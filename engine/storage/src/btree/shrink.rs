@@ -11,11 +11,13 @@
 //! less. Batches between the steps keep the free pages sorted. If they use up those before the end, the store tries again with a
 //! later end.
 
+use super::chain::unspill;
 use super::meta::ROOT;
 use super::node::{Cell, Spill};
 use super::page::{HEADER, Lsn, PageNo};
 use super::pages::Pages;
-use super::tree::{Cut, Path};
+use super::search::{Cut, Search as _};
+use super::tree::Path;
 use super::versions;
 use crate::{Error, Progress};
 use engine_base::disk::Disk;
@@ -219,7 +221,7 @@ impl<D: Disk> Pages<D> {
         let len = spill.key as usize + spill.value as usize;
         self.require_space(len)?;
         let mut bytes = Vec::with_capacity(len);
-        self.unspill(spill.page, 0, len, &mut bytes)?;
+        unspill(self, spill.page, 0, len, &mut bytes)?;
         self.drop_spill(Some(spill))?;
         let spill = Some(Spill { page: self.spill(&bytes, &[])?.page, ..spill });
         self.replace_cell(number, position, &Cell { spill, ..cell })

@@ -9,6 +9,8 @@ use super::meta::{ROOT, Totals};
 use super::node::Spill;
 use super::page::{FIELDS, Kind, Page, PageNo, u32_at};
 use super::pages::Pages;
+use super::pool::Traffic;
+use super::search::Search as _;
 use super::versions;
 use crate::Error;
 use engine_base::disk::Disk;
@@ -48,11 +50,18 @@ pub struct PoolUse {
     /// How often a page was in the pool, and how often it was read from the disk.
     pub hits: u64,
     pub misses: u64,
+    /// The pages that were read from the data file, and written to it.
+    pub reads: u64,
+    pub writes: u64,
+    /// The part of `writes` that a reader or a batch has waited for, because it needed the memory for another page.
+    pub eviction_writes: u64,
 }
 
 impl PoolUse {
     pub(super) fn of<D: Disk>(Pages { pool, capacity, .. }: &Pages<D>) -> Self {
-        Self { capacity: *capacity, pages: pool.len(), dirty: pool.dirty_len(), hits: pool.hits, misses: pool.misses }
+        let Traffic { hits, misses, reads, writes, eviction_writes } = pool.traffic;
+        let (pages, dirty) = (pool.len(), pool.dirty_len());
+        Self { capacity: *capacity, pages, dirty, hits, misses, reads, writes, eviction_writes }
     }
 }
 

@@ -296,7 +296,7 @@ impl Life {
     fn options(&self) -> BTreeOptions {
         let replacement = ALL[usize::from(self.memory) % ALL.len()].replacement;
         let (memory, log_bytes) = (usize::from(self.memory % 32) * 512, self.log_bytes.into());
-        BTreeOptions { page_size: 512, memory, replacement, log_bytes }
+        BTreeOptions { page_size: 512, memory, replacement, log_bytes, ..TINY }
     }
 }
 

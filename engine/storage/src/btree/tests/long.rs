@@ -23,7 +23,7 @@ fn batch(random: &mut Random, removals_of_8: u64) -> Batch {
 }
 
 fn run(replacement: Replacement) {
-    let options = BTreeOptions { page_size: 1 << 10, memory: 64 << 10, replacement, log_bytes: 1 << 20 };
+    let options = BTreeOptions { page_size: 1 << 10, memory: 64 << 10, replacement, log_bytes: 1 << 20, ..TINY };
     let (disk, mut random) = (MemDisk::new(), Random(replacement as u64));
     let (mut store, mut model) = (open(&disk, options).unwrap(), Map::new());
     let (mut done, all) = (0u64, effort::scaled(40_000u64));

@@ -23,18 +23,31 @@ use engine_testing::faulty;
 const DIR: &str = "node/store";
 
 /// Nothing is larger than it must be: most batches need more pages than fit into memory.
-const TINY: BTreeOptions = BTreeOptions { page_size: 512, memory: 0, replacement: Replacement::Lru, log_bytes: 0 };
+const TINY: BTreeOptions = BTreeOptions {
+    page_size: 512,
+    memory: 0,
+    replacement: Replacement::Lru,
+    log_bytes: 0,
+    compression: Compression::None,
+    heap: false,
+};
 
 /// A few pages, and checkpoints now and then.
 const SMALL: BTreeOptions =
-    BTreeOptions { page_size: 512, memory: 12 * 512, replacement: Replacement::Arc, log_bytes: 6_000 };
+    BTreeOptions { page_size: 512, memory: 12 * 512, replacement: Replacement::Arc, log_bytes: 6_000, ..TINY };
 
 const ALL: [BTreeOptions; 5] = [
     TINY,
     SMALL,
     BTreeOptions { replacement: Replacement::Clock, log_bytes: 2_000, ..SMALL },
     BTreeOptions { page_size: 1 << 10, replacement: Replacement::Lru2, ..TINY },
-    BTreeOptions { page_size: MAX_PAGE, memory: 16 * MAX_PAGE, replacement: Replacement::Lru2, log_bytes: 100_000 },
+    BTreeOptions {
+        page_size: MAX_PAGE,
+        memory: 16 * MAX_PAGE,
+        replacement: Replacement::Lru2,
+        log_bytes: 100_000,
+        ..TINY
+    },
 ];
 
 type Map = BTreeMap<Vec<u8>, Vec<u8>>;
