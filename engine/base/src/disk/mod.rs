@@ -7,6 +7,7 @@
 //! because it gives up what it cannot read. Paths are UTF-8, relative to the disk's root, and separated by `/`.
 
 mod deferring;
+mod encrypted;
 mod memory;
 #[cfg(unix)]
 mod os;
@@ -17,6 +18,12 @@ mod tests;
 use std::fmt;
 
 pub use deferring::{DeferringDisk, DeferringFile};
+#[doc(hidden)]
+pub use encrypted::is_file_of_keyring;
+pub use encrypted::{
+    DecryptingReader, EncryptedDisk, EncryptedFile, EncryptingWriter, EncryptionKey, Entropy, KeyError, is_encrypted,
+    is_encrypted_stream, rotate_key,
+};
 pub use memory::{MemCounters, MemDisk, MemFile, MemLock};
 #[cfg(unix)]
 pub use os::{OsDisk, OsFile, OsLock, SyncMode};
@@ -161,6 +168,15 @@ pub enum ErrorKind {
     PowerLoss,
     /// Any other error, in the words of the operating system.
     Other(String),
+    /// An [`EncryptedDisk`] refuses its key, or lacks one.
+    Key(KeyError),
+    /// A block of an encrypted file has changed since it was written.
+    Damaged {
+        /// Where the block begins in the file below the encryption.
+        offset: u64,
+    },
+    /// The device has failed [`READ_TRIES`] times to read a block of an encrypted file.
+    Unreadable,
 }
 
 impl fmt::Display for ErrorKind {
@@ -173,6 +189,9 @@ impl fmt::Display for ErrorKind {
             Self::NoSpace => f.write_str("no space left on device"),
             Self::PowerLoss => f.write_str("power lost"),
             Self::Other(message) => f.write_str(message),
+            Self::Key(error) => error.fmt(f),
+            Self::Damaged { offset } => write!(f, "the encrypted block at byte {offset} is damaged"),
+            Self::Unreadable => f.write_str("an encrypted block cannot be read"),
         }
     }
 }

@@ -1,0 +1,312 @@
+//! Reads and writes at any position of a file that consists of sealed blocks.
+//!
+//! A file has no header, because the loss of that one sector would hide all others, and a log would pass for empty. Its id
+//! is that of its first authentic block, and its last block tells its length.
+//!
+//! | A sector that is | reads as | A write to a part of it |
+//! |---|---|---|
+//! | missing, or of another file | poison | keeps poison in the other part |
+//! | damaged | [`ErrorKind::Damaged`] | fails alike, and leaves it |
+//! | unreadable | [`ErrorKind::Io`] | fails with [`ErrorKind::Unreadable`], and leaves it |
+//!
+//! Poison fails the checksums of the layers above. They know what was synced, and so tell a torn tail from a loss. A write of
+//! a whole block repairs it in each case. A sector counts as bad only after [`READ_TRIES`] reads, because sealing one wrong
+//! read would destroy the synced bytes beside a write.
+//!
+//! A cut takes two steps: it drops whole blocks, and then seals the new last one again. A crash can keep either step alone.
+//! So the bytes behind an unsynced cut may also be there in part, or be zeros.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use super::block::{BLOCK, Block, Cipher, DATA, FileId, Found, PAYLOAD};
+use crate::disk::{Error, ErrorKind, File, READ_TRIES, read_again};
+use crate::latch::Latch;
+
+/// How many blocks are read or written at once.
+pub(super) const PIECE: usize = 512;
+
+/// A file of an [`EncryptedDisk`](super::EncryptedDisk).
+pub struct EncryptedFile<F> {
+    file: F,
+    /// `None` if the disk has no key.
+    inode: Option<Arc<Inode>>,
+}
+
+/// What all handles of a file share.
+pub(super) struct Inode {
+    cipher: Arc<Cipher>,
+    /// For errors.
+    path: Latch<String>,
+    /// `None` until the first use, and after a change that has failed. Reads hold the latch too, because a write also changes
+    /// the ciphertext of the bytes beside it.
+    state: Latch<Option<State>>,
+}
+
+struct State {
+    id: FileId,
+    length: u64,
+    /// The index and payload of the block that was written last. It saves the next append a read.
+    written: Option<(u64, [u8; PAYLOAD])>,
+}
+
+impl Inode {
+    pub fn new(cipher: &Arc<Cipher>, path: &str) -> Arc<Self> {
+        Arc::new(Self { cipher: Arc::clone(cipher), path: Latch::new(path.to_owned()), state: Latch::default() })
+    }
+
+    pub fn rename(&self, path: &str) {
+        path.clone_into(&mut self.path.write());
+    }
+}
+
+/// The indexes of the blocks that hold these bytes.
+fn blocks_of(bytes: &Range<u64>) -> Range<u64> {
+    bytes.start / PAYLOAD as u64..bytes.end.div_ceil(PAYLOAD as u64)
+}
+
+/// Cuts a range of indexes into pieces that fit in memory.
+fn pieces(indexes: Range<u64>) -> impl Iterator<Item = Range<u64>> {
+    let end = indexes.end;
+    indexes.step_by(PIECE).map(move |first| first..end.min(first + PIECE as u64))
+}
+
+/// What a block has of these bytes: its place in the payload, and its place among the bytes.
+fn overlap(index: u64, bytes: &Range<u64>) -> (Range<usize>, Range<usize>) {
+    let base = index * PAYLOAD as u64;
+    let (start, end) = (bytes.start.max(base), bytes.end.min(base + PAYLOAD as u64));
+    if start >= end {
+        return (0..0, 0..0);
+    }
+    ((start - base) as usize..(end - base) as usize, (start - bytes.start) as usize..(end - bytes.start) as usize)
+}
+
+/// A handle of a file on a disk with a key.
+struct Handle<'a, F> {
+    file: &'a F,
+    inode: &'a Inode,
+}
+
+impl<F: File> Handle<'_, F> {
+    fn error(&self, operation: &'static str, kind: ErrorKind) -> Error {
+        Error::new(operation, self.inode.path.read().as_str(), kind)
+    }
+
+    /// Reads and opens one block, until it is authentic or the tries are used up.
+    fn read_steadily(&self, block: &mut Block, index: u64) -> Result<Found, Error> {
+        let (mut recent, mut verdict) = (None, Found::Missing);
+        for _ in 0..READ_TRIES {
+            read_again(self.file, block, index * BLOCK as u64).map_err(|error| match error.kind {
+                ErrorKind::Io => Error { kind: ErrorKind::Unreadable, ..error },
+                _ => error,
+            })?;
+            match self.inode.cipher.open(block, index, &mut recent) {
+                found @ Found::Authentic { .. } => return Ok(found),
+                Found::Damaged => verdict = Found::Damaged,
+                Found::Missing => {}
+            }
+        }
+        Ok(verdict)
+    }
+
+    /// Puts the payload of a block in place, or poison. Returns how much of it is used.
+    fn fetch(&self, block: &mut Block, index: u64, file: FileId) -> Result<usize, Error> {
+        match self.read_steadily(block, index)? {
+            Found::Authentic { id, used } if id == file => Ok(used),
+            Found::Authentic { .. } | Found::Missing => {
+                block[DATA].copy_from_slice(&self.inode.cipher.poison);
+                Ok(PAYLOAD)
+            }
+            Found::Damaged => Err(self.error("read", ErrorKind::Damaged { offset: index * BLOCK as u64 })),
+        }
+    }
+
+    fn empty(&self) -> State {
+        State { id: self.inode.cipher.new_id(), length: 0, written: None }
+    }
+
+    fn load(&self) -> Result<State, Error> {
+        // A full disk can leave a part of a sector at the end.
+        let count = self.file.len()? / BLOCK as u64;
+        let Some(last) = count.checked_sub(1) else { return Ok(self.empty()) };
+        let id = self.find_id(count)?;
+        let used = self.fetch(&mut [0; BLOCK], last, id)?;
+        Ok(State { id, length: last * PAYLOAD as u64 + used as u64, written: None })
+    }
+
+    fn find_id(&self, count: u64) -> Result<FileId, Error> {
+        for index in 0..count {
+            match self.read_steadily(&mut [0; BLOCK], index) {
+                Ok(Found::Authentic { id, .. }) => return Ok(id),
+                // A read of this block will report it.
+                Ok(Found::Missing | Found::Damaged) | Err(Error { kind: ErrorKind::Unreadable, .. }) => {}
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(self.inode.cipher.new_id())
+    }
+
+    fn look<T>(&self, look: impl FnOnce(&State) -> Result<T, Error>) -> Result<T, Error> {
+        if let Some(state) = &*self.inode.state.read() {
+            return look(state);
+        }
+        let mut slot = self.inode.state.write();
+        let state = slot.take().map_or_else(|| self.load(), Ok)?;
+        look(slot.insert(state))
+    }
+
+    /// After a failure, only the file itself can tell what has happened to it.
+    fn change(&self, change: impl FnOnce(&mut State) -> Result<(), Error>) -> Result<(), Error> {
+        let slot = &mut *self.inode.state.write();
+        let state = match slot {
+            Some(state) => state,
+            None => slot.insert(self.load()?),
+        };
+        change(state).inspect_err(|_| *slot = None)
+    }
+
+    fn read(&self, state: &State, buf: &mut [u8], offset: u64) -> Result<(), Error> {
+        if buf.is_empty() {
+            return Ok(());
+        }
+        let end = offset.checked_add(buf.len() as u64).filter(|&end| end <= state.length);
+        let bytes = offset..end.ok_or_else(|| self.error("read", ErrorKind::UnexpectedEof))?;
+        let mut recent = None;
+        for piece in pieces(blocks_of(&bytes)) {
+            let mut sectors = vec![0; (piece.end - piece.start) as usize * BLOCK];
+            self.file.read_at(&mut sectors, piece.start * BLOCK as u64)?;
+            for (block, index) in sectors.as_chunks_mut().0.iter_mut().zip(piece) {
+                let found = self.inode.cipher.open(block, index, &mut recent);
+                if !matches!(found, Found::Authentic { id, .. } if id == state.id) {
+                    self.fetch(block, index, state.id)?;
+                }
+                let (inside, outside) = overlap(index, &bytes);
+                buf[outside].copy_from_slice(&block[DATA][inside]);
+            }
+        }
+        Ok(())
+    }
+
+    /// The present payload of a block that is to change in part.
+    fn recall(&self, state: &State, block: &mut Block, index: u64) -> Result<(), Error> {
+        match &state.written {
+            Some((written, payload)) if *written == index => block[DATA].copy_from_slice(payload),
+            _ => _ = self.fetch(block, index, state.id)?,
+        }
+        Ok(())
+    }
+
+    /// Writes `data`, and zeros between the end of the file and `offset`.
+    fn write(&self, state: &mut State, data: &[u8], offset: u64) -> Result<(), Error> {
+        let end = offset.checked_add(data.len() as u64).filter(|&end| end < 1 << 62);
+        let bytes = offset..end.ok_or_else(|| self.error("write", ErrorKind::NoSpace))?;
+        let (old, length) = (0..state.length, state.length.max(bytes.end));
+        for piece in pieces(blocks_of(&(offset.min(old.end)..bytes.end))) {
+            let mut sectors = vec![0; (piece.end - piece.start) as usize * BLOCK];
+            let blocks = sectors.as_chunks_mut().0;
+            for (block, index) in blocks.iter_mut().zip(piece.clone()) {
+                let ((inside, outside), (kept, _)) = (overlap(index, &bytes), overlap(index, &old));
+                let is_replaced = inside.start == 0 && inside.end >= kept.end;
+                if !kept.is_empty() && !is_replaced {
+                    self.recall(state, block, index)?;
+                }
+                block[DATA][inside].copy_from_slice(&data[outside]);
+            }
+            self.put(state, blocks, piece.start, length)?;
+        }
+        state.length = length;
+        Ok(())
+    }
+
+    fn put(&self, state: &mut State, blocks: &mut [Block], first: u64, length: u64) -> Result<(), Error> {
+        let last = blocks.len() - 1;
+        state.written = Some((first + last as u64, blocks[last][DATA].try_into().expect("it is a payload")));
+        self.inode.cipher.seal(blocks, first, state.id, length);
+        self.file.write_at(blocks.as_flattened(), first * BLOCK as u64)
+    }
+
+    fn cut(&self, state: &mut State, length: u64) -> Result<(), Error> {
+        let (index, used) = (length / PAYLOAD as u64, (length % PAYLOAD as u64) as usize);
+        let mut block = [0; BLOCK];
+        if used > 0 {
+            self.recall(state, &mut block, index)?;
+        }
+        self.file.set_len(length.div_ceil(PAYLOAD as u64) * BLOCK as u64)?;
+        (state.length, state.written) = (length, None);
+        if used > 0 {
+            // If the file grows again, these bytes must not come back.
+            block[DATA][used..].fill(0);
+            self.put(state, &mut [block], index, length)?;
+        }
+        Ok(())
+    }
+
+    fn set_len(&self, length: u64) -> Result<(), Error> {
+        if length == 0 {
+            // This reads nothing, so that a damaged file can be emptied.
+            let mut state = self.inode.state.write();
+            *state = None;
+            return self.file.set_len(0);
+        }
+        self.change(|state| match length.cmp(&state.length) {
+            std::cmp::Ordering::Less => self.cut(state, length),
+            std::cmp::Ordering::Equal => Ok(()),
+            std::cmp::Ordering::Greater => self.write(state, &[], length),
+        })
+    }
+}
+
+impl<F> EncryptedFile<F> {
+    pub(super) fn new(file: F, inode: Option<Arc<Inode>>) -> Self {
+        Self { file, inode }
+    }
+
+    fn sealed(&self) -> Option<Handle<'_, F>> {
+        self.inode.as_deref().map(|inode| Handle { file: &self.file, inode })
+    }
+}
+
+impl<F: File> File for EncryptedFile<F> {
+    fn read_at(&self, buf: &mut [u8], offset: u64) -> Result<(), Error> {
+        let Some(sealed) = self.sealed() else { return self.file.read_at(buf, offset) };
+        sealed.look(|state| sealed.read(state, buf, offset))
+    }
+
+    fn write_at(&self, data: &[u8], offset: u64) -> Result<(), Error> {
+        let Some(sealed) = self.sealed() else { return self.file.write_at(data, offset) };
+        if data.is_empty() { Ok(()) } else { sealed.change(|state| sealed.write(state, data, offset)) }
+    }
+
+    fn len(&self) -> Result<u64, Error> {
+        self.sealed().map_or_else(|| self.file.len(), |sealed| sealed.look(|state| Ok(state.length)))
+    }
+
+    fn is_empty(&self) -> Result<bool, Error> {
+        if self.inode.is_some() { Ok(self.file.len()? < BLOCK as u64) } else { self.file.is_empty() }
+    }
+
+    fn set_len(&self, len: u64) -> Result<(), Error> {
+        self.sealed().map_or_else(|| self.file.set_len(len), |sealed| sealed.set_len(len))
+    }
+
+    fn sync(&self) -> Result<(), Error> {
+        self.file.sync()
+    }
+
+    fn read_ahead(&self, offset: u64, len: u64) {
+        if self.inode.is_none() {
+            return self.file.read_ahead(offset, len);
+        }
+        let blocks = blocks_of(&(offset..offset.saturating_add(len)));
+        let position = |index: u64| index.saturating_mul(BLOCK as u64);
+        self.file.read_ahead(position(blocks.start), position(blocks.end - blocks.start));
+    }
+
+    fn write_back(&self) {
+        self.file.write_back();
+    }
+
+    fn is_writing_back(&self) -> bool {
+        self.file.is_writing_back()
+    }
+}
