@@ -15,6 +15,8 @@
 //! 2018).
 //!
 //! [`Log::rewrite`] compacts the log. It replaces the file by a new one, whose first record has the base.
+//!
+//! [`Log::compress`] lets the log compress its records of entries. One file can have records of both forms.
 
 use super::config::Members;
 use super::core::Raft;
@@ -23,7 +25,7 @@ use super::record::{self, Salt};
 use super::recovery::{self, Recovery};
 use super::salvage::{self, Salvaged};
 use engine_base::disk::{self, Disk, ErrorKind, File};
-use engine_storage::Error;
+use engine_storage::{Compression, Error};
 
 const FILE: &str = "log";
 /// A new log, until it is durable and renamed.
@@ -106,6 +108,9 @@ pub struct Log<D: Disk> {
     salt: Salt,
     /// The length of the file, where the next record goes.
     end: u64,
+    compression: Compression,
+    /// The length that the file would have if no record were compressed.
+    plain_size: u64,
     /// The length that is known to be durable. Each record stores it, so that recovery can tell a torn tail from
     /// damage.
     synced: u64,
@@ -214,10 +219,10 @@ impl<D: Disk> Log<D> {
         }
         let file = place.disk.open(&path)?;
         match recovery::recover(&file, &path) {
-            Ok(Recovery { recovered, end, salt }) => {
+            Ok(Recovery { recovered, end, plain_size, salt }) => {
                 // An earlier process may have ended before it synced the names.
                 place.sync()?;
-                Ok(Opened::Whole(Self::new(place, file, end, salt, &recovered), recovered))
+                Ok(Opened::Whole(Self { plain_size, ..Self::new(place, file, end, salt, &recovered) }, recovered))
             }
             Err(error) if error.is_loss() => Ok(Opened::Lost(Lost { place }, error)),
             Err(error) => Err(error),
@@ -229,6 +234,8 @@ impl<D: Disk> Log<D> {
             file,
             salt,
             end,
+            compression: Compression::None,
+            plain_size: end,
             synced: end,
             hard_state: recovered.hard_state,
             base_index: recovered.base_index(),
@@ -237,6 +244,14 @@ impl<D: Disk> Log<D> {
             failed: None,
             place,
         }
+    }
+
+    /// Sets how entries are stored from now on. Each log reads both forms.
+    ///
+    /// A program from before compression takes a compressed record for damage. The host must keep such a program away, as
+    /// the server does with the format of its directory.
+    pub fn compress(&mut self, compression: Compression) {
+        self.compression = compression;
     }
 
     /// Gives up a log that turned out to lack entries.
@@ -262,6 +277,7 @@ impl<D: Disk> Log<D> {
             assert!(hard_state.term >= self.hard_state.term, "the durable term never decreases");
             record::encode_hard_state(&mut self.buffer, self.salt, self.end, self.synced, hard_state)?;
         }
+        let mut saved = 0;
         if let Some(first) = entries.first() {
             assert!(
                 first.index > self.base_index && first.index <= self.last_index + 1,
@@ -269,7 +285,8 @@ impl<D: Disk> Log<D> {
                 first.index
             );
             assert!(entries.is_sorted_by(|a, b| a.index + 1 == b.index), "entries are contiguous");
-            record::encode_entries(&mut self.buffer, self.salt, self.end, self.synced, entries)?;
+            saved =
+                record::encode_entries(&mut self.buffer, self.salt, self.end, self.synced, entries, self.compression)?;
         }
         if self.buffer.is_empty() {
             return Ok(());
@@ -279,6 +296,7 @@ impl<D: Disk> Log<D> {
         self.end += self.buffer.len() as u64;
         self.hard_state = hard_state.unwrap_or(self.hard_state);
         self.last_index = entries.last().map_or(self.last_index, |entry| entry.index);
+        self.plain_size += self.buffer.len() as u64 + saved;
         Ok(())
     }
 
@@ -298,8 +316,9 @@ impl<D: Disk> Log<D> {
         assert!(entries.first().is_none_or(|first| first.index == base.index + 1), "the entries follow the base");
         let (mut records, salt) = (Vec::new(), self.place.disk.salt());
         record::encode_compacted(&mut records, salt, hard_state, base)?;
+        let mut saved = 0;
         if !entries.is_empty() {
-            record::encode_entries(&mut records, salt, 0, 0, entries)?;
+            saved = record::encode_entries(&mut records, salt, 0, 0, entries, self.compression)?;
             // All of the file is durable before it gets its name. This record says so: damage is then no torn tail.
             let synced = records.len() as u64;
             record::encode_hard_state(&mut records, salt, 0, synced, hard_state)?;
@@ -310,6 +329,7 @@ impl<D: Disk> Log<D> {
         (self.failed, self.synced, self.hard_state) = (None, self.end, hard_state);
         (self.base_index, self.last_index) = (base.index, base.index + entries.len() as u64);
         self.salt = salt;
+        self.plain_size = self.end + saved;
         // One large commit must not keep its memory for ever.
         self.buffer = Vec::new();
         Ok(())
@@ -331,6 +351,12 @@ impl<D: Disk> Log<D> {
     /// The length of the file in bytes.
     pub fn size(&self) -> u64 {
         self.end
+    }
+
+    /// The length that the file would have without compression. The memory for the entries and the time to apply them
+    /// grow with this length, so it decides when to compact.
+    pub fn plain_size(&self) -> u64 {
+        self.plain_size
     }
 
     fn check(&self) -> Result<(), Error> {

@@ -18,15 +18,18 @@
 //! - entries: each has an index, a term, and a kind of its own: empty; a command, as its length and bytes; a
 //!   reinstatement, as node (one byte) and nonce; or a configuration or a base, as a length and a [`FORMAT`];
 //! - the start of a compacted log: a hard state, and then an entry that is a base. One record has both, because a log that
-//!   has lost only its base would pass for an empty one.
+//!   has lost only its base would pass for an empty one;
+//! - a compressed [frame](Compression) with a content of entries, if that makes the record shorter. The length and the
+//!   checksum in the header are those of the stored bytes, so recovery finds torn and damaged records without the codec.
 //!
 //! Numbers in the content have 8 bytes, lengths 4. The first record of every log has a hard state.
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use super::message::{Entry, HardState, Nonce, Payload};
-use engine_storage::Error;
 use engine_storage::encoding::value::Format;
+use engine_storage::{Compression, Error};
 
 const MAGIC: u32 = 0x4f52_4c32;
 /// What recovery searches for to find the start of a header.
@@ -36,6 +39,9 @@ pub(super) const HEADER: usize = 24;
 const KIND_HARD_STATE: u8 = 1;
 const KIND_ENTRIES: u8 = 2;
 const KIND_COMPACTED: u8 = 3;
+const KIND_COMPRESSED: u8 = 4;
+/// The most bytes that a compressed content stands for. A longer content is stored as it is.
+pub(super) const MAX_UNPACKED: usize = 64 << 20;
 const PAYLOAD_EMPTY: u8 = 0;
 const PAYLOAD_COMMAND: u8 = 1;
 const PAYLOAD_REINSTATE: u8 = 2;
@@ -108,8 +114,18 @@ pub(super) enum Content {
 }
 
 impl Content {
-    /// Decodes a record's content, or says what is wrong with it.
-    pub fn decode(bytes: &[u8]) -> Result<Self, &'static str> {
+    /// Decodes a record's content, or says what is wrong with it. Also returns its length without compression.
+    pub fn decode(stored: &[u8]) -> Result<(Self, usize), String> {
+        let plain = match stored {
+            [KIND_COMPRESSED, frame @ ..] => {
+                Compression::unpack(frame, MAX_UNPACKED).map_err(|error| error.to_string())?
+            }
+            _ => Cow::Borrowed(stored),
+        };
+        Ok((Self::decode_plain(&plain)?, plain.len()))
+    }
+
+    fn decode_plain(bytes: &[u8]) -> Result<Self, &'static str> {
         let mut rest = bytes;
         let kind = rest.split_off_first().ok_or("the record has no kind")?;
         match *kind {
@@ -183,20 +199,39 @@ pub(super) fn encode_hard_state(
 }
 
 /// Appends a record to `buffer`, whose first byte goes to `position` of the file. Fails if the entries do not fit into
-/// one record.
+/// one record. Returns how many bytes the compression has saved.
 pub(super) fn encode_entries(
     buffer: &mut Vec<u8>,
     salt: Salt,
     position: u64,
     synced: u64,
     entries: &[Entry],
-) -> Result<(), Error> {
+    compression: Compression,
+) -> Result<u64, Error> {
+    let mut saved = 0;
     encode(buffer, salt, position, synced, |buffer| {
+        let start = buffer.len();
         buffer.push(KIND_ENTRIES);
         for entry in entries {
             put_entry(buffer, entry);
         }
-    })
+        if let Some(packed) = compress(&buffer[start..], compression) {
+            saved = buffer.len() - start - packed.len();
+            buffer.truncate(start);
+            buffer.extend_from_slice(&packed);
+        }
+    })?;
+    Ok(saved as u64)
+}
+
+/// The compressed form of a content, if it is shorter. So space that suffices without compression suffices with it.
+fn compress(plain: &[u8], compression: Compression) -> Option<Vec<u8>> {
+    if compression == Compression::None || plain.len() > MAX_UNPACKED {
+        return None;
+    }
+    let mut packed = vec![KIND_COMPRESSED];
+    compression.pack(plain, &mut packed);
+    (packed.len() < plain.len()).then_some(packed)
 }
 
 /// Begins `buffer` with the first record of a compacted log.

@@ -32,6 +32,8 @@ pub(super) struct Recovery {
     pub recovered: Recovered,
     /// The length of the file without its torn tail.
     pub end: u64,
+    /// That length if no record were compressed.
+    pub plain_size: u64,
     pub salt: Salt,
 }
 
@@ -41,12 +43,13 @@ pub(super) fn recover<F: File>(file: &F, path: &str) -> Result<Recovery, Error> 
     let corrupt = |offset, reason| Error::Corrupt { path: path.to_owned(), offset, reason };
     let mut reader = Reader::new(file)?;
     let mut recovered = Recovered::default();
-    let (mut end, mut synced) = (0, 0);
+    let (mut end, mut synced, mut plain_size) = (0, 0, 0);
     if reader.length == 0 {
         return Err(Error::NotFormatted { path: path.to_owned() });
     }
     while let Some((header, content)) = reader.record(end)? {
-        let content = Content::decode(content).map_err(|reason| corrupt(end, reason.to_owned()))?;
+        let (content, plain_length) = Content::decode(content).map_err(|reason| corrupt(end, reason))?;
+        plain_size += (HEADER + plain_length) as u64;
         if end == 0 && matches!(content, Content::Entries(_)) {
             return Err(corrupt(end, "the first record is not a hard state".to_owned()));
         }
@@ -83,7 +86,7 @@ pub(super) fn recover<F: File>(file: &F, path: &str) -> Result<Recovery, Error> 
         file.set_len(end)?;
     }
     file.sync()?;
-    Ok(Recovery { recovered, end, salt })
+    Ok(Recovery { recovered, end, plain_size, salt })
 }
 
 /// Applies a record to the contents so far. Fails if it cannot follow them.

@@ -45,7 +45,7 @@ pub(super) fn salvage<F: File>(file: &F) -> Result<Salvaged, Error> {
             position += 1;
             continue;
         };
-        match Content::decode(content) {
+        match Content::decode(content).map(|(content, _)| content) {
             Ok(Content::HardState(hard_state)) => salvaged.term = salvaged.term.max(hard_state.term),
             Ok(Content::Compacted(_, base)) => salvaged.add(base),
             Ok(Content::Entries(entries)) => entries.into_iter().for_each(|entry| salvaged.add(entry)),

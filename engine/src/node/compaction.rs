@@ -5,7 +5,7 @@ use super::snapshot::{self, Download, Install, SnapshotMessage, Uploads};
 use super::{Error, Node, Repair};
 use crate::disk::Disk;
 use crate::raft::{Entry, Index};
-use crate::storage::{self, Storage};
+use crate::storage::{self, Compression, Storage};
 
 /// A leader keeps up to this many margins of entries for a follower that it hears, or as much as its store has. Beyond that,
 /// a snapshot is cheaper.
@@ -21,9 +21,11 @@ pub(super) struct Compaction<D: Disk> {
     /// What was committed and applied when the last turn ended. Observers may still ask for later entries.
     reported: Index,
     is_due: bool,
-    /// The size of the log after the last attempt. A host without ticks gets the next one by growth.
+    /// The plain size of the log after the last attempt. A host without ticks gets the next one by growth.
     checked: u64,
     seed: u64,
+    /// How the node wants the chunks that it downloads.
+    compression: Compression,
     uploads: Uploads,
     download: Option<Download<D>>,
     install: Option<Install<D>>,
@@ -37,6 +39,7 @@ impl<D: Disk> Compaction<D> {
             is_due: false,
             checked: 0,
             seed,
+            compression: Compression::None,
             uploads: Uploads::default(),
             download: None,
             install: None,
@@ -53,6 +56,16 @@ impl<D: Disk, S: Storage> Node<D, S> {
     /// many again. A damaged store can then be repaired only from a peer. With a store in memory, this has no effect.
     pub fn limit_log(&mut self, margin: u64) {
         self.compaction.margin = (!self.machine.store().storage().is_volatile()).then_some(margin);
+    }
+
+    /// Sets how the node stores its log and the snapshots that it downloads, from now on. The default is no compression.
+    ///
+    /// Each node reads both forms, so this can differ between nodes and between starts. The margin of [`Node::limit_log`] counts
+    /// bytes without compression. A program from before compression would take the log for damaged, so the host must keep
+    /// such a program away from the disk.
+    pub fn compress(&mut self, compression: Compression) {
+        self.log.compress(compression);
+        self.compaction.compression = compression;
     }
 
     /// Continues with the snapshot of an earlier process, or removes it.
@@ -118,14 +131,14 @@ impl<D: Disk, S: Storage> Node<D, S> {
             self.log.rewrite(self.raft.hard_state(), &self.raft.base_at(base), self.raft.persisted_entries())?;
         }
         if is_due {
-            self.compaction.checked = self.log.size();
+            self.compaction.checked = self.log.plain_size();
         }
         Ok(())
     }
 
     /// The index up to which the log should be dropped now.
     fn next_base(&self) -> Option<Index> {
-        let margin = self.compaction.margin.filter(|margin| self.log.size() / 2 > *margin)?;
+        let margin = self.compaction.margin.filter(|margin| self.log.plain_size() / 2 > *margin)?;
         let applied = self.raft.entries(self.raft.base_index() + 1, self.compaction.reported);
         let most = margin.saturating_mul(MARGINS_FOR_FOLLOWERS).max(self.machine.store().storage().status().size);
         // Without peers, nobody needs the margin.
@@ -146,7 +159,8 @@ impl<D: Disk, S: Storage> Node<D, S> {
     /// Sends the chunks of snapshots, asks for the next one, or installs the next part. To be called when the log is durable.
     pub(super) fn continue_snapshot(&mut self) -> Result<(), Error> {
         let state = &mut self.compaction;
-        state.is_due |= state.margin.is_some_and(|margin| self.log.size().saturating_sub(state.checked) / 2 > margin);
+        state.is_due |=
+            state.margin.is_some_and(|margin| self.log.plain_size().saturating_sub(state.checked) / 2 > margin);
         state.reported = self.machine.applied().min(self.raft.commit_index());
         while let Some(request) = state.uploads.next_request() {
             let answer = state.uploads.answer(&request, &self.raft, &self.machine)?;
@@ -154,9 +168,10 @@ impl<D: Disk, S: Storage> Node<D, S> {
         }
         if let Some(download) = &mut state.download
             && let Some(least) = self.raft.wanted_snapshot().filter(|_| self.gateway.has_space(0))
+            && let Some(request) = download.request(self.config.id, least)
         {
-            let request = download.request(self.config.id, least);
-            self.out.messages.extend(request.map(|request| Message::Snapshot(Box::new(request))));
+            let requests = request.wish_for(state.compression).into_iter().chain([request]);
+            self.out.messages.extend(requests.map(|request| Message::Snapshot(Box::new(request))));
         }
         if let Some(install) = &mut state.install
             && !self.disk.is_behind()

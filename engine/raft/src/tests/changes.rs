@@ -3,11 +3,13 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use super::durable_log::COMPRESSIONS;
 use crate::{
     Append, Base, Entry, Envelope, HardState, Index, Log, Members, Message, Opened, Options, Payload, Plan, Raft,
     Recovered, Refused, Term, Timer,
 };
 use engine_base::disk::{Disk, File, MemDisk};
+use engine_storage::Compression;
 
 const STATE: HardState = HardState { term: 2, vote: None, recovering: None };
 
@@ -76,24 +78,28 @@ fn a_change_waits_for_a_commit_of_the_term_and_for_the_last_change() {
 
 #[test]
 fn damage_to_a_compacted_log_is_noticed_or_harmless() {
-    let disk = MemDisk::new();
-    Log::format(disk.clone(), "").unwrap();
-    let Opened::Whole(mut log, _) = Log::open(disk.clone(), "").unwrap() else { panic!("the log is new") };
-    log.rewrite(STATE, &base(5, 1), &entries(6, 7)).unwrap();
-    let (file, mut bytes) = (disk.open("log").unwrap(), vec![0; log.size() as usize]);
-    drop(log);
-    file.read_at(&mut bytes, 0).unwrap();
-    let expected = Recovered { hard_state: STATE, entries: [vec![base(5, 1)], entries(6, 7)].concat() };
-    let mut whole = 0;
-    for (position, byte) in bytes.iter().enumerate() {
-        file.write_at(&bytes, 0).unwrap();
-        file.write_at(&[!byte], position as u64).unwrap();
-        if let Opened::Whole(_, recovered) = Log::open(disk.clone(), "").unwrap() {
-            assert_eq!(recovered, expected, "byte {position}");
-            whole += 1;
+    for compression in COMPRESSIONS {
+        let disk = MemDisk::new();
+        Log::format(disk.clone(), "").unwrap();
+        let Opened::Whole(mut log, _) = Log::open(disk.clone(), "").unwrap() else { panic!("the log is new") };
+        log.compress(compression);
+        log.rewrite(STATE, &base(5, 1), &entries(6, 7)).unwrap();
+        assert_eq!(log.size() < log.plain_size(), compression == Compression::Lz4);
+        let (file, mut bytes) = (disk.open("log").unwrap(), vec![0; log.size() as usize]);
+        drop(log);
+        file.read_at(&mut bytes, 0).unwrap();
+        let expected = Recovered { hard_state: STATE, entries: [vec![base(5, 1)], entries(6, 7)].concat() };
+        let mut whole = 0;
+        for (position, byte) in bytes.iter().enumerate() {
+            file.write_at(&bytes, 0).unwrap();
+            file.write_at(&[!byte], position as u64).unwrap();
+            if let Opened::Whole(_, recovered) = Log::open(disk.clone(), "").unwrap() {
+                assert_eq!(recovered, expected, "byte {position}");
+                whole += 1;
+            }
         }
+        assert!(whole > 0, "the last record only repeats the first");
     }
-    assert!(whole > 0, "the last record only repeats the first");
 }
 
 #[test]

@@ -9,7 +9,7 @@ use crate::record::{self, HEADER};
 use crate::recovery::CHUNK;
 use crate::{Entry, HardState, Index, Log, Nonce, Opened, Payload, Recovered, Term};
 use engine_base::disk::{self, ErrorKind};
-use engine_storage::Error;
+use engine_storage::{Compression, Error};
 use engine_testing::faulty::{Counts, Fault, FaultyDisk};
 
 pub const DIR: &str = "node/raft";
@@ -17,11 +17,19 @@ pub const PATH: &str = "node/raft/log";
 /// The length of a log's first record.
 const BEGIN: usize = HEADER + 18;
 
+pub const COMPRESSIONS: [Compression; 2] = [Compression::None, Compression::Lz4];
+
 pub fn open(disk: &FaultyDisk) -> (Log<FaultyDisk>, Recovered) {
     match Log::open(disk.clone(), DIR).unwrap() {
         Opened::Whole(log, recovered) => (log, recovered),
         Opened::Lost(_, error) => panic!("{error}"),
     }
+}
+
+pub fn open_with(disk: &FaultyDisk, compression: Compression) -> (Log<FaultyDisk>, Recovered) {
+    let (mut log, recovered) = open(disk);
+    log.compress(compression);
+    (log, recovered)
 }
 
 /// A disk with the new log of a voter.
@@ -37,7 +45,7 @@ pub fn with_bytes(bytes: &[u8]) -> FaultyDisk {
     disk
 }
 
-fn recover(bytes: &[u8]) -> Result<Recovered, Error> {
+pub fn recover(bytes: &[u8]) -> Result<Recovered, Error> {
     let disk = with_bytes(bytes);
     match Log::open(disk.clone(), DIR)? {
         Opened::Whole(_, recovered) => Ok(recovered),
@@ -82,8 +90,12 @@ fn appends() -> Vec<Append> {
 /// A log with all appends, each of them synced. Also returns the length and the contents of the file after each one,
 /// beginning with the empty log.
 pub fn synced() -> (FaultyDisk, Vec<(usize, Recovered)>) {
+    synced_with(Compression::None)
+}
+
+pub fn synced_with(compression: Compression) -> (FaultyDisk, Vec<(usize, Recovered)>) {
     let disk = formatted();
-    let (mut log, mut state) = open(&disk);
+    let (mut log, mut state) = open_with(&disk, compression);
     let mut states = vec![(BEGIN, state.clone())];
     for (hard_state, entries) in appends() {
         log.append(hard_state, &entries).unwrap();
@@ -96,69 +108,75 @@ pub fn synced() -> (FaultyDisk, Vec<(usize, Recovered)>) {
 
 #[test]
 fn a_log_returns_what_was_appended() {
-    let (disk, states) = synced();
-    for (length, state) in states {
-        assert_eq!(recover(&disk.bytes(PATH).unwrap()[..length]).unwrap(), state);
+    for compression in COMPRESSIONS {
+        let (disk, states) = synced_with(compression);
+        for (length, state) in states {
+            assert_eq!(recover(&disk.bytes(PATH).unwrap()[..length]).unwrap(), state);
+        }
     }
 }
 
 #[test]
 fn a_crash_at_any_byte_of_the_tail_leaves_whole_records() {
-    let appends = appends();
-    let disk = formatted();
-    let (mut log, mut state) = open(&disk);
-    log.append(appends[0].0, &appends[0].1).unwrap();
-    log.sync().unwrap();
-    apply(&mut state, appends[0].0, &appends[0].1);
-    let mut states = vec![(log.size() as usize, state.clone())];
-    for (hard_state, entries) in &appends[1..] {
-        // The hard state and the entries are two records of one write, so a crash can separate them.
-        for (hard_state, entries) in [(*hard_state, &[][..]), (None, entries)] {
-            log.append(hard_state, entries).unwrap();
-            apply(&mut state, hard_state, entries);
-            states.push((log.size() as usize, state.clone()));
+    for compression in COMPRESSIONS {
+        let appends = appends();
+        let disk = formatted();
+        let (mut log, mut state) = open_with(&disk, compression);
+        log.append(appends[0].0, &appends[0].1).unwrap();
+        log.sync().unwrap();
+        apply(&mut state, appends[0].0, &appends[0].1);
+        let mut states = vec![(log.size() as usize, state.clone())];
+        for (hard_state, entries) in &appends[1..] {
+            // The hard state and the entries are two records of one write, so a crash can separate them.
+            for (hard_state, entries) in [(*hard_state, &[][..]), (None, entries)] {
+                log.append(hard_state, entries).unwrap();
+                apply(&mut state, hard_state, entries);
+                states.push((log.size() as usize, state.clone()));
+            }
         }
-    }
-    let bytes = disk.bytes(PATH).unwrap();
-    for cut in states[0].0..=bytes.len() {
-        let whole = states.iter().rposition(|(length, _)| *length <= cut).unwrap();
-        let expected = &states[whole].1;
-        // After a crash the file may end at the cut, or continue with sectors that were allocated and never written.
-        let torn = with_bytes(&bytes[..cut]);
-        assert_eq!(open(&torn).1, *expected, "cut at {cut}");
-        let seen = torn.bytes(PATH).unwrap();
-        torn.crash(|| false);
-        assert!(seen.len() <= cut && torn.bytes(PATH).unwrap() == seen, "the tail is cut durably");
-        let mut zeros = bytes.clone();
-        zeros[cut..].fill(0);
-        // The record may itself end in zeros. Then it is complete.
-        let next = states.iter().find(|(length, _)| *length > cut);
-        let (_, expected) = next.filter(|(end, _)| zeros[..*end] == bytes[..*end]).unwrap_or(&states[whole]);
-        assert!(recover(&zeros).unwrap() == *expected, "zeros from {cut}");
+        let bytes = disk.bytes(PATH).unwrap();
+        for cut in states[0].0..=bytes.len() {
+            let whole = states.iter().rposition(|(length, _)| *length <= cut).unwrap();
+            let expected = &states[whole].1;
+            // After a crash the file may end at the cut, or continue with sectors that were allocated and never written.
+            let torn = with_bytes(&bytes[..cut]);
+            assert_eq!(open(&torn).1, *expected, "cut at {cut}");
+            let seen = torn.bytes(PATH).unwrap();
+            torn.crash(|| false);
+            assert!(seen.len() <= cut && torn.bytes(PATH).unwrap() == seen, "the tail is cut durably");
+            let mut zeros = bytes.clone();
+            zeros[cut..].fill(0);
+            // The record may itself end in zeros. Then it is complete.
+            let next = states.iter().find(|(length, _)| *length > cut);
+            let (_, expected) = next.filter(|(end, _)| zeros[..*end] == bytes[..*end]).unwrap_or(&states[whole]);
+            assert!(recover(&zeros).unwrap() == *expected, "zeros from {cut}");
+        }
     }
 }
 
 #[test]
 fn a_flipped_bit_in_synced_records_is_corruption() {
-    let (disk, states) = synced();
-    let bytes = disk.bytes(PATH).unwrap();
-    // No later record says that the last append was synced, so damage to it looks like a torn tail.
-    let (covered, before_last) = &states[states.len() - 2];
-    let all = &states[states.len() - 1].1;
-    for bit in 0..bytes.len() * 8 {
-        let mut damaged = bytes.clone();
-        damaged[bit / 8] ^= 1 << (bit % 8);
-        match recover(&damaged) {
-            Err(Error::Corrupt { path, offset, .. }) => {
-                assert_eq!(path, PATH);
-                assert!(offset <= bit as u64 / 8 && bit / 8 < *covered, "bit {bit} is said to be at {offset}");
-            }
-            Err(error) => panic!("{error}"),
-            Ok(recovered) => {
-                assert!(bit / 8 >= *covered, "a flip of bit {bit} goes unnoticed");
-                let mut between = before_last.clone();
-                between.hard_state = all.hard_state;
-                assert!(recovered == *before_last || recovered == between, "bit {bit}");
+    for compression in COMPRESSIONS {
+        let (disk, states) = synced_with(compression);
+        let bytes = disk.bytes(PATH).unwrap();
+        // No later record says that the last append was synced, so damage to it looks like a torn tail.
+        let (covered, before_last) = &states[states.len() - 2];
+        let all = &states[states.len() - 1].1;
+        for bit in 0..bytes.len() * 8 {
+            let mut damaged = bytes.clone();
+            damaged[bit / 8] ^= 1 << (bit % 8);
+            match recover(&damaged) {
+                Err(Error::Corrupt { path, offset, .. }) => {
+                    assert_eq!(path, PATH);
+                    assert!(offset <= bit as u64 / 8 && bit / 8 < *covered, "bit {bit} is said to be at {offset}");
+                }
+                Err(error) => panic!("{error}"),
+                Ok(recovered) => {
+                    assert!(bit / 8 >= *covered, "a flip of bit {bit} goes unnoticed");
+                    let mut between = before_last.clone();
+                    between.hard_state = all.hard_state;
+                    assert!(recovered == *before_last || recovered == between, "bit {bit}");
+                }
             }
         }
     }
@@ -166,13 +184,15 @@ fn a_flipped_bit_in_synced_records_is_corruption() {
 
 #[test]
 fn a_lost_sector_of_synced_records_is_corruption() {
-    let (disk, states) = synced();
-    let bytes = disk.bytes(PATH).unwrap();
-    let covered = states[states.len() - 2].0;
-    for start in (0..covered).step_by(512) {
-        let mut damaged = bytes.clone();
-        damaged[start..(start + 512).min(covered)].fill(0);
-        assert!(matches!(recover(&damaged), Err(Error::Corrupt { .. })), "sector at {start}");
+    for compression in COMPRESSIONS {
+        let (disk, states) = synced_with(compression);
+        let bytes = disk.bytes(PATH).unwrap();
+        let covered = states[states.len() - 2].0;
+        for start in (0..covered).step_by(512) {
+            let mut damaged = bytes.clone();
+            damaged[start..(start + 512).min(covered)].fill(0);
+            assert!(matches!(recover(&damaged), Err(Error::Corrupt { .. })), "sector at {start}");
+        }
     }
 }
 
@@ -197,27 +217,32 @@ fn damage_is_found_across_chunks() {
 
 #[test]
 fn unsynced_records_after_a_hole_are_no_proof_of_damage() {
-    let disk = formatted();
-    let (mut log, _) = open(&disk);
-    log.append(Some(voted(1)), &[entry(1, 1, 600)]).unwrap();
-    log.sync().unwrap();
-    log.append(None, &[entry(2, 1, 2_000)]).unwrap();
-    log.append(None, &[entry(3, 1, 2_000)]).unwrap();
-    // Lose the first write, and keep the second one.
-    let mut sector = 0;
-    drop(log);
-    disk.crash(|| {
-        sector += 1;
-        sector > 5
-    });
-    let (mut log, recovered) = open(&disk);
-    assert_eq!(recovered.entries, [entry(1, 1, 600)]);
-    // The remains were cut, so new records cannot run into them.
-    log.append(None, &[entry(2, 1, 10)]).unwrap();
-    log.sync().unwrap();
-    drop(log);
-    disk.crash(|| false);
-    assert_eq!(open(&disk).1.entries, [entry(1, 1, 600), entry(2, 1, 10)]);
+    for compression in COMPRESSIONS {
+        let disk = formatted();
+        let (mut log, _) = open_with(&disk, compression);
+        log.append(Some(voted(1)), &[entry(1, 1, 600)]).unwrap();
+        log.sync().unwrap();
+        let first_start = log.size() as usize;
+        log.append(None, &[entry(2, 1, 2_000)]).unwrap();
+        let first_end = log.size() as usize;
+        log.append(None, &[entry(3, 1, 2_000)]).unwrap();
+        // Lose the first write, and keep the second one.
+        let sectors = first_end.div_ceil(512) - first_start / 512;
+        let mut sector = 0;
+        drop(log);
+        disk.crash(|| {
+            sector += 1;
+            sector > sectors
+        });
+        let (mut log, recovered) = open(&disk);
+        assert_eq!(recovered.entries, [entry(1, 1, 600)]);
+        // The remains were cut, so new records cannot run into them.
+        log.append(None, &[entry(2, 1, 10)]).unwrap();
+        log.sync().unwrap();
+        drop(log);
+        disk.crash(|| false);
+        assert_eq!(open(&disk).1.entries, [entry(1, 1, 600), entry(2, 1, 10)]);
+    }
 }
 
 #[test]
@@ -243,13 +268,13 @@ fn records_that_contradict_each_other_are_corruption() {
     let one = |hard_state: Option<HardState>, entries: &[Entry]| {
         let mut bytes = Vec::new();
         record::encode_hard_state(&mut bytes, 0, 0, 0, voted(2)).unwrap();
-        record::encode_entries(&mut bytes, 0, 0, 0, &[entry(1, 2, 5)]).unwrap();
+        record::encode_entries(&mut bytes, 0, 0, 0, &[entry(1, 2, 5)], Compression::None).unwrap();
         let position = bytes.len() as u64;
         if let Some(hard_state) = hard_state {
             record::encode_hard_state(&mut bytes, 0, 0, 0, hard_state).unwrap();
         }
         if !entries.is_empty() {
-            record::encode_entries(&mut bytes, 0, 0, 0, entries).unwrap();
+            record::encode_entries(&mut bytes, 0, 0, 0, entries, Compression::Lz4).unwrap();
         }
         match recover(&bytes) {
             Err(Error::Corrupt { offset, reason, .. }) => {
@@ -278,15 +303,17 @@ fn records_that_contradict_each_other_are_corruption() {
 
 #[test]
 fn an_append_is_one_write_and_nothing_else_syncs() {
-    let disk = formatted();
-    let (mut log, _) = open(&disk);
-    let Counts { writes, syncs } = disk.counts();
-    log.append(Some(voted(1)), &[entry(1, 1, 1), entry(2, 1, 1)]).unwrap();
-    assert_eq!(disk.counts(), Counts { writes: writes + 1, syncs });
-    log.sync().unwrap();
-    assert_eq!(disk.counts(), Counts { writes: writes + 1, syncs: syncs + 1 });
-    log.append(None, &[]).unwrap();
-    assert_eq!(disk.counts(), Counts { writes: writes + 1, syncs: syncs + 1 });
+    for compression in COMPRESSIONS {
+        let disk = formatted();
+        let (mut log, _) = open_with(&disk, compression);
+        let Counts { writes, syncs } = disk.counts();
+        log.append(Some(voted(1)), &[entry(1, 1, 1), entry(2, 1, 1)]).unwrap();
+        assert_eq!(disk.counts(), Counts { writes: writes + 1, syncs });
+        log.sync().unwrap();
+        assert_eq!(disk.counts(), Counts { writes: writes + 1, syncs: syncs + 1 });
+        log.append(None, &[]).unwrap();
+        assert_eq!(disk.counts(), Counts { writes: writes + 1, syncs: syncs + 1 });
+    }
 }
 
 #[test]
@@ -319,20 +346,22 @@ fn one_failed_sync_ends_the_log() {
 /// promise on it that a power failure would break.
 #[test]
 fn what_a_failed_sync_left_in_the_cache_is_made_durable_when_read() {
-    let disk = formatted();
-    let (mut log, _) = open(&disk);
-    log.append(Some(voted(1)), &[entry(1, 1, 300)]).unwrap();
-    log.sync().unwrap();
-    log.append(Some(voted(2)), &[entry(2, 2, 3_000)]).unwrap();
-    disk.fail(Some(("sync", ErrorKind::Io)));
-    log.sync().unwrap_err();
-    disk.fail(None);
-    drop(log);
-    let (log, seen) = open(&disk);
-    assert_eq!(seen.entries.len(), 2);
-    drop(log);
-    disk.crash(|| false);
-    assert_eq!(open(&disk).1, seen);
+    for compression in COMPRESSIONS {
+        let disk = formatted();
+        let (mut log, _) = open_with(&disk, compression);
+        log.append(Some(voted(1)), &[entry(1, 1, 300)]).unwrap();
+        log.sync().unwrap();
+        log.append(Some(voted(2)), &[entry(2, 2, 3_000)]).unwrap();
+        disk.fail(Some(("sync", ErrorKind::Io)));
+        log.sync().unwrap_err();
+        disk.fail(None);
+        drop(log);
+        let (log, seen) = open(&disk);
+        assert_eq!(seen.entries.len(), 2);
+        drop(log);
+        disk.crash(|| false);
+        assert_eq!(open(&disk).1, seen);
+    }
 }
 
 #[test]
@@ -365,6 +394,8 @@ enum Step {
     /// Crashes, and keeps the changes that the pattern's bits select.
     Crash(u64),
     Reopen,
+    /// Turns compression on or off, also for the later starts.
+    Compress(bool),
 }
 
 #[test]
@@ -374,8 +405,11 @@ fn crashes_lose_only_what_was_not_synced() {
         let (mut log, mut state) = open(&disk);
         // The contents that a crash may leave: those at the last sync, or after any record since then.
         let mut possible = vec![state.clone()];
+        let mut compression = Compression::None;
         for step in steps {
+            log.compress(compression);
             match *step {
+                Step::Compress(is_on) => compression = COMPRESSIONS[usize::from(is_on)],
                 Step::Append { back, count, size, new_term } => {
                     let seen = state.hard_state.term;
                     let hard_state =
@@ -410,10 +444,11 @@ fn crashes_lose_only_what_was_not_synced() {
                     possible = vec![state.clone()];
                 }
                 Step::Reopen => {
+                    let plain_size = log.plain_size();
                     drop(log);
                     let recovered;
                     (log, recovered) = open(&disk);
-                    assert_eq!(recovered, state);
+                    assert_eq!((&recovered, log.plain_size()), (&state, plain_size));
                     possible = vec![state.clone()];
                 }
             }
@@ -424,22 +459,24 @@ fn crashes_lose_only_what_was_not_synced() {
 /// Opening any file gives its contents or an error.
 #[test]
 fn arbitrary_files_do_not_panic() {
-    let (disk, _) = synced();
-    let bytes = disk.bytes(PATH).unwrap();
-    bolero::check!().with_type::<(Vec<u8>, u16, bool)>().with_iterations(effort::scaled(2_000)).for_each(
-        |(noise, at, valid)| {
-            if *valid {
-                // Arbitrary contents with valid checksums.
-                let mut file = Vec::new();
-                record::encode(&mut file, 0, 0, 0, |content| content.extend_from_slice(noise)).unwrap();
-                drop(recover(&file));
-            } else {
-                let mut file = bytes.clone();
-                let at = usize::from(*at) % file.len();
-                let end = (at + noise.len()).min(file.len());
-                file[at..end].copy_from_slice(&noise[..end - at]);
-                drop(recover(&file));
-            }
-        },
-    );
+    for compression in COMPRESSIONS {
+        let (disk, _) = synced_with(compression);
+        let bytes = disk.bytes(PATH).unwrap();
+        bolero::check!().with_type::<(Vec<u8>, u16, bool)>().with_iterations(effort::scaled(2_000)).for_each(
+            |(noise, at, valid)| {
+                if *valid {
+                    // Arbitrary contents with valid checksums.
+                    let mut file = Vec::new();
+                    record::encode(&mut file, 0, 0, 0, |content| content.extend_from_slice(noise)).unwrap();
+                    drop(recover(&file));
+                } else {
+                    let mut file = bytes.clone();
+                    let at = usize::from(*at) % file.len();
+                    let end = (at + noise.len()).min(file.len());
+                    file[at..end].copy_from_slice(&noise[..end - at]);
+                    drop(recover(&file));
+                }
+            },
+        );
+    }
 }

@@ -1,16 +1,16 @@
 //! Lost logs: however the log was lost, the node does not become a voter, and a crash at any moment does not change
 //! that.
 
-use super::durable_log::{DIR, PATH, entry, formatted, open, synced, voted, with_bytes};
+use super::durable_log::{DIR, PATH, entry, formatted, open, synced, synced_with, voted, with_bytes};
 use crate::{HardState, Log, Nonce, Opened, Recovered};
 use engine_base::disk::{Disk, ErrorKind, File, READ_TRIES};
-use engine_storage::Error;
+use engine_storage::{Compression, Error};
 use engine_testing::faulty::{Fault, FaultyDisk, Random};
 
 const DAMAGED: &str = "node/raft/log.damaged";
 
 /// Disks whose log is lost.
-const LOSSES: [fn() -> FaultyDisk; 4] = [FaultyDisk::default, wiped, empty, damaged];
+const LOSSES: [fn() -> FaultyDisk; 5] = [FaultyDisk::default, wiped, empty, damaged, || damaged_with(Compression::Lz4)];
 
 /// The directory is there, but empty.
 fn wiped() -> FaultyDisk {
@@ -25,7 +25,11 @@ fn empty() -> FaultyDisk {
 }
 
 fn damaged() -> FaultyDisk {
-    let (disk, states) = synced();
+    damaged_with(Compression::None)
+}
+
+fn damaged_with(compression: Compression) -> FaultyDisk {
+    let (disk, states) = synced_with(compression);
     let mut bytes = disk.bytes(PATH).unwrap();
     bytes[states[1].0 + 3] ^= 4;
     with_bytes(&bytes)

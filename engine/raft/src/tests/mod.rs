@@ -4,6 +4,7 @@
 mod changes;
 mod cluster;
 mod codec;
+mod compressed_log;
 mod durable_log;
 mod lost_log;
 

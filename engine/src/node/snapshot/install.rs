@@ -1,10 +1,13 @@
 //! Replaces the content of a store by a downloaded snapshot, in steps of bounded size.
 
 use super::super::{Error, Machine};
-use super::{FILE, FORMAT, RATE, digest};
+use super::{FILE, FORMAT, RATE, digest, packing};
 use crate::disk::{self, Disk, File as _};
 use crate::raft::Index;
 use crate::storage::{self, Storage};
+
+/// The length and the digest before each chunk.
+const HEADER: u32 = 8;
 
 pub(in crate::node) struct Install<D: Disk> {
     file: D::File,
@@ -27,10 +30,13 @@ impl<D: Disk> Install<D> {
             self.is_cleared = machine.replace(|store| store.clear_part(RATE.get() / 64))?;
             return Ok(true);
         }
-        let end = self.offset + RATE.get() as u64;
-        while self.offset < end {
+        // The work of a turn grows with the bytes that the store gets, however few the file has.
+        let mut installed = 0;
+        while installed < RATE.get() {
             let Some(bytes) = self.next_chunk()? else { return Ok(false) };
-            let part = FORMAT.deserialize(&bytes).map_err(storage::Error::from)?;
+            let plain = packing::unpack(&bytes).map_err(storage::Error::from)?;
+            installed += HEADER as usize + plain.len();
+            let part = FORMAT.deserialize(&plain).map_err(storage::Error::from)?;
             machine.replace(|store| store.import_part(part))?;
             if machine.applied() > 0 {
                 return Ok(false);
@@ -40,7 +46,7 @@ impl<D: Disk> Install<D> {
     }
 
     fn next_chunk(&mut self) -> Result<Option<Vec<u8>>, disk::Error> {
-        let Some(header) = self.read(8)? else { return Ok(None) };
+        let Some(header) = self.read(HEADER)? else { return Ok(None) };
         let [length, expected] = [0, 1].map(|field| u32::from_be_bytes(header.as_chunks().0[field]));
         let Some(bytes) = self.read(length)? else { return Ok(None) };
         self.digest = digest(self.digest, self.index, &bytes);

@@ -9,9 +9,14 @@
 //! restart of either node.
 //!
 //! The file has the chunks in order, each as `length u32 | digest u32 | bytes`, big-endian.
+//!
+//! The receiver decides whether chunks are compressed (`packing`), because it stores them. It says so in a message of its own,
+//! before its first request. An older sender drops that message, and an older receiver never sends it. Both cases give plain
+//! chunks, so compression needs no cluster version.
 
 mod download;
 mod install;
+mod packing;
 mod upload;
 
 use std::fmt;
@@ -24,6 +29,7 @@ pub(super) use upload::Uploads;
 
 use crate::encoding::value::Format;
 use crate::raft::{Entry, Index, NodeId, Term};
+use crate::storage::Compression;
 
 pub(super) const FILE: &str = "raft/snapshot";
 const FORMAT: Format = Format { what: "a chunk of a snapshot", number: 1 };
@@ -51,6 +57,8 @@ enum Content {
     Chunk(Chunk),
     /// The sender is behind, or has given up the transfer.
     Refused,
+    /// Asks to compress the chunks of this transfer. It gets no answer. If it is lost, they come as they are.
+    WantsLz4,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -58,13 +66,13 @@ struct Chunk {
     base: Entry,
     /// The sender's term when it took the snapshot.
     term: Term,
-    /// Pairs of the store, in [`FORMAT`].
+    /// Pairs of the store, in [`FORMAT`], and perhaps [compressed](packing).
     bytes: Vec<u8>,
     digest: u32,
     is_last: bool,
 }
 
-/// Covers all chunks so far, and the index of their snapshot. It is 0 before the first chunk.
+/// Covers the stored bytes of all chunks so far, and the index of their snapshot. It is 0 before the first chunk.
 fn digest(before: u32, index: Index, bytes: &[u8]) -> u32 {
     let mut hasher = crc32fast::Hasher::new_with_initial(before);
     hasher.update(&index.to_be_bytes());
@@ -76,13 +84,18 @@ impl Chunk {
     /// Whether the chunk continues this digest, and can be installed.
     fn follows(&self, before: u32) -> bool {
         self.digest == digest(before, self.base.index, &self.bytes)
-            && FORMAT.deserialize::<Vec<(&[u8], &[u8])>>(&self.bytes).is_ok()
+            && packing::unpack(&self.bytes).is_ok_and(|plain| FORMAT.deserialize::<Vec<(&[u8], &[u8])>>(&plain).is_ok())
     }
 }
 
 impl SnapshotMessage {
     pub(super) fn is_request(&self) -> bool {
-        matches!(self.content, Content::Fetch(_))
+        matches!(self.content, Content::Fetch(_) | Content::WantsLz4)
+    }
+
+    /// The message that goes before this request, if it is the first of a transfer that should be compressed.
+    pub(super) fn wish_for(&self, compression: Compression) -> Option<Self> {
+        (self.number == 0 && compression == Compression::Lz4).then_some(Self { content: Content::WantsLz4, ..*self })
     }
 }
 
@@ -96,6 +109,7 @@ impl fmt::Display for SnapshotMessage {
                 write!(f, "chunk {number} of the snapshot at {}, {} bytes{last}", base.index, bytes.len())
             }
             Content::Refused => write!(f, "has no chunk {number}"),
+            Content::WantsLz4 => write!(f, "asks for compressed chunks"),
         }
     }
 }

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use super::super::{Error, Machine};
-use super::{Chunk, Content, FORMAT, SnapshotMessage, digest};
+use super::{Chunk, Content, FORMAT, SnapshotMessage, digest, packing};
 use crate::mvcc::Export;
 use crate::raft::{NodeId, Raft, Role};
-use crate::storage::{self, Storage};
+use crate::storage::{self, Compression, Storage};
 
 knob! {
     /// How many bytes of the store are read for a chunk.
@@ -16,6 +16,9 @@ knob! {
 #[derive(Default)]
 pub(in crate::node) struct Uploads {
     by_receiver: BTreeMap<NodeId, Upload>,
+    /// The latest transfer that each receiver wants compressed. The wish ends with the transfer, because the receiver's next
+    /// process may be an older program.
+    compressed: BTreeMap<NodeId, u64>,
     /// The latest request of each receiver in this turn. On a slow disk, answers to all requests would make each turn longer
     /// than the one before.
     requests: BTreeMap<NodeId, SnapshotMessage>,
@@ -45,6 +48,10 @@ impl Uploads {
     }
 
     pub fn note(&mut self, request: SnapshotMessage) {
+        if request.content == Content::WantsLz4 {
+            self.compressed.insert(request.from, request.transfer);
+            return;
+        }
         let is_later = |other: &SnapshotMessage| other.transfer == request.transfer && other.number > request.number;
         if !self.requests.get(&request.from).is_some_and(is_later) {
             self.requests.insert(request.from, request);
@@ -82,20 +89,21 @@ impl Uploads {
         let upload = self.by_receiver.get_mut(&from).expect("just found or inserted");
         upload.silent_ticks = 0;
         if number == upload.count {
-            upload.read_next(machine)?;
+            let is_compressed = self.compressed.get(&from) == Some(&transfer);
+            upload.read_next(machine, if is_compressed { Compression::Lz4 } else { Compression::None })?;
         }
         Ok(if number == upload.count - 1 { answer(Content::Chunk(upload.chunk.clone())) } else { None })
     }
 }
 
 impl Upload {
-    fn read_next<S: Storage>(&mut self, machine: &Machine<S>) -> Result<(), Error> {
+    fn read_next<S: Storage>(&mut self, machine: &Machine<S>, compression: Compression) -> Result<(), Error> {
         let Self { export: Some(export), chunk, .. } = self else { return Ok(()) };
         if machine.applied() > chunk.base.index {
             probe!("a store took commits while it sent a snapshot");
         }
         let (pairs, is_last) = machine.store().export_part(export, CHUNK.get())?;
-        chunk.bytes = FORMAT.serialize(&pairs).map_err(storage::Error::from)?;
+        chunk.bytes = packing::pack(FORMAT.serialize(&pairs).map_err(storage::Error::from)?, compression);
         (chunk.digest, chunk.is_last) = (digest(chunk.digest, chunk.base.index, &chunk.bytes), is_last);
         self.export.take_if(|_| is_last);
         self.count += 1;
