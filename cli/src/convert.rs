@@ -10,6 +10,7 @@ use engine::storage::{Engine, Storage};
 use server::directory;
 
 use crate::copy;
+use crate::store::StoreFlags;
 
 #[derive(Args)]
 #[command(after_help = "No server may use the database meanwhile. It stays as it was.")]
@@ -24,6 +25,8 @@ pub struct Arguments {
     /// The size of the pages of a B+ tree, such as 16kB [default: that of the original, or 4kB]
     #[arg(long, value_name = "SIZE", value_parser = server::settings::parse_page_size)]
     page_size: Option<usize>,
+    #[command(flatten)]
+    flags: StoreFlags,
 }
 
 #[derive(Clone, Copy, ValueEnum)]
@@ -46,13 +49,15 @@ impl From<Choice> for Engine {
     }
 }
 
-pub fn run(Arguments { from, to, engine, page_size }: &Arguments) -> anyhow::Result<ExitCode> {
+pub fn run(Arguments { from, to, engine, page_size, flags }: &Arguments) -> anyhow::Result<ExitCode> {
     if let (Choice::Bitcask | Choice::Lsm, Some(_)) = (engine, page_size) {
         bail!("--page-size is for the engine btree: bitcask and lsm have no pages");
     }
+    let mut settings = flags.settings_of_copy((*engine).into())?;
+    settings.page_size = *page_size;
     let content = directory::content(from)?;
     let Some(store) = content.store() else { bail!("{} has no database", from.display()) };
-    let copied = copy::store(from, to, store, Some((*engine).into()), *page_size)?;
+    let copied = copy::store(from, to, store, settings)?;
     for name in content.others() {
         copy::files(from, to, name)?;
     }

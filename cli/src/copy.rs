@@ -8,7 +8,9 @@ use std::path::Path;
 use anyhow::{Context, bail};
 use commands::Progress;
 use engine::disk::{DeferringDisk, Disk, OsDisk};
-use engine::storage::{AnyStorage, BTree, BTreeOptions, Batch, Engine, Storage};
+use engine::node::Freshness;
+use engine::storage::{AnyStorage, Batch, Engine, Storage};
+use server::Settings;
 
 /// The data is copied in batches of about this size.
 const BATCH_BYTES: usize = 1 << 20;
@@ -21,21 +23,16 @@ pub struct Copied {
 }
 
 /// Creates the directory `to`, and copies the store in the subdirectory `store` of `from` to it, durably. Without an engine
-/// or a size of pages, the copy has that of the original.
-pub fn store(
-    from: &Path,
-    to: &Path,
-    store: &str,
-    engine: Option<Engine>,
-    page_size: Option<usize>,
-) -> anyhow::Result<Copied> {
+/// or a size of pages in the settings, the copy has that of the original.
+pub fn store(from: &Path, to: &Path, store: &str, mut settings: Settings) -> anyhow::Result<Copied> {
     require_empty(to)?;
     let source = DeferringDisk::dry_run(OsDisk::new(from.into()));
     let Some(old_engine) = Engine::of(&source, store)? else { bail!("{} has no data yet", from.display()) };
-    let engine = engine.unwrap_or(old_engine);
+    settings.engine.get_or_insert(old_engine);
     let old = AnyStorage::open(source, store, old_engine)?;
     let old_page_size = if let AnyStorage::BTree(tree) = &old { Some(tree.page_size()) } else { None };
-    Ok(Copied { new: create(to, store, engine, page_size.or(old_page_size), |new| pairs(&old, new))?, _old: old })
+    settings.page_size = settings.page_size.or(old_page_size);
+    Ok(Copied { new: create(to, store, &settings, |new| pairs(&old, new))?, _old: old })
 }
 
 pub fn require_empty(to: &Path) -> anyhow::Result<()> {
@@ -49,23 +46,16 @@ pub fn require_empty(to: &Path) -> anyhow::Result<()> {
 pub fn create(
     to: &Path,
     store: &str,
-    engine: Engine,
-    page_size: Option<usize>,
+    settings: &Settings,
     fill: impl FnOnce(AnyStorage<OsDisk>) -> anyhow::Result<()>,
 ) -> anyhow::Result<AnyStorage<OsDisk>> {
     let target = OsDisk::create(to)?;
     // Until it is complete, the copy has another name. So nobody takes a part of it for the whole.
     let unfinished = format!("{store}.new");
-    fill(match (engine, page_size) {
-        (Engine::BTree, Some(page_size)) => {
-            let options = BTreeOptions { page_size, ..BTreeOptions::default() };
-            AnyStorage::BTree(BTree::open(target.clone(), &unfinished, options)?)
-        }
-        _ => AnyStorage::open(target.clone(), &unfinished, engine)?,
-    })?;
+    fill(settings.open_store_in(&target, &unfinished, Freshness::Kept)?)?;
     fs::rename(to.join(&unfinished), to.join(store)).with_context(|| format!("cannot use {}", to.display()))?;
     target.sync_dir("")?;
-    Ok(AnyStorage::open(target, store, engine)?)
+    Ok(settings.open_store_in(&target, store, Freshness::Kept)?)
 }
 
 fn pairs(old: &impl Storage, mut new: impl Storage) -> anyhow::Result<()> {

@@ -12,6 +12,7 @@ mod rescue;
 mod restore;
 mod serve;
 mod sql;
+mod store;
 
 use std::io::{self, Write};
 use std::process::ExitCode;

@@ -7,6 +7,7 @@ use std::process::ExitCode;
 use anyhow::bail;
 use clap::Args;
 use engine::node::Rescued;
+use server::Settings;
 use server::directory::{self, STORE};
 
 use crate::copy;
@@ -24,7 +25,7 @@ pub fn run(Arguments { from, to }: &Arguments) -> anyhow::Result<ExitCode> {
     if !from.join(STORE).is_dir() {
         bail!("{} has no store of a node", from.display());
     }
-    let copied = copy::store(from, to, STORE, None, None)?;
+    let copied = copy::store(from, to, STORE, Settings::default())?;
     let Rescued { stored, applied, logged, time, .. } = directory::rescue(from, to, copied.new)?;
     let out = &mut io::stdout();
     writeln!(

@@ -9,10 +9,11 @@ use anyhow::Context;
 use clap::Args;
 use commands::Progress;
 use engine::node::BackupReader;
-use engine::storage::Engine;
+use server::Settings;
 use server::directory::{self, STORE};
 
 use crate::convert::Choice;
+use crate::store::StoreFlags;
 use crate::{backup, complain, copy};
 
 #[derive(Args)]
@@ -24,14 +25,17 @@ pub struct Arguments {
     #[arg(value_name = "NEW-DIRECTORY", required_unless_present = "check")]
     to: Option<PathBuf>,
     /// Only verify the file
-    #[arg(long, conflicts_with_all = ["to", "engine"])]
+    #[arg(long, conflicts_with_all = ["to", "engine", "compression", "heap"])]
     check: bool,
     /// The storage engine of the new node
     #[arg(long, value_enum, default_value = "btree")]
     engine: Choice,
+    #[command(flatten)]
+    flags: StoreFlags,
 }
 
-pub fn run(Arguments { file, to, engine, .. }: &Arguments) -> anyhow::Result<ExitCode> {
+pub fn run(Arguments { file, to, engine, flags, .. }: &Arguments) -> anyhow::Result<ExitCode> {
+    let settings = flags.settings_of_copy((*engine).into())?;
     let unusable = || format!("cannot restore {}", file.display());
     let reader = BackupReader::new(BufReader::new(File::open(file).with_context(unusable)?)).with_context(unusable)?;
     let header = reader.header();
@@ -41,7 +45,7 @@ pub fn run(Arguments { file, to, engine, .. }: &Arguments) -> anyhow::Result<Exi
         Some(to) => {
             copy::require_empty(to)?;
             let existed = to.exists();
-            let restored = restore(reader, to, (*engine).into(), &progress);
+            let restored = restore(reader, to, &settings, &progress);
             if restored.is_err()
                 && let Err(error) = clear(to, existed)
             {
@@ -54,8 +58,8 @@ pub fn run(Arguments { file, to, engine, .. }: &Arguments) -> anyhow::Result<Exi
     backup::report(to.as_ref().unwrap_or(file), header)
 }
 
-fn restore(reader: BackupReader<impl Read>, to: &Path, engine: Engine, progress: &Progress) -> anyhow::Result<()> {
-    let store = copy::create(to, STORE, engine, None, |store| Ok(reader.load(store, |keys| progress.advance(keys))?))?;
+fn restore(reader: BackupReader<impl Read>, to: &Path, settings: &Settings, progress: &Progress) -> anyhow::Result<()> {
+    let store = copy::create(to, STORE, settings, |store| Ok(reader.load(store, |keys| progress.advance(keys))?))?;
     // There is no log, so the node has just what its store has.
     directory::rescue(to, to, store)?;
     Ok(())

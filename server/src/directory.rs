@@ -18,7 +18,7 @@ use std::path::{Path, PathBuf};
 use engine::disk::{self, DeferringDisk, Disk, ErrorKind, File, OsDisk};
 use engine::node::{self, Rescued};
 use engine::raft::NodeId;
-use engine::storage::{self, Storage};
+use engine::storage::{self, Compression, Storage};
 use serde::{Deserialize, Serialize};
 
 use crate::cluster::{Enrolment, Membership};
@@ -27,6 +27,9 @@ use crate::runtime::real;
 /// The version of the directory's format. In format 1, the log was never compacted. Up to format 2, it had no salt. Up to
 /// format 3, a node was in no cluster.
 const FORMAT: u64 = 4;
+/// The format from the first start with compression on: the log and a downloaded snapshot can be compressed. Other directories
+/// keep [`FORMAT`], so that they can still go back to an older program.
+const COMPRESSED_FORMAT: u64 = 5;
 const DESCRIPTION: &str = "node.json";
 const LOCK: &str = "lock";
 const LOG: &str = "raft";
@@ -49,7 +52,7 @@ pub enum Error {
     #[error("{} is a file, not a directory", .0.display())]
     NotADirectory(PathBuf),
     #[error(
-        "{} has format {found}, but this version of Orrery reads formats 1 to {FORMAT}: use the version that wrote it",
+        "{} has format {found}, but this version of Orrery reads formats 1 to {COMPRESSED_FORMAT}: use the version that wrote it",
         path.display()
     )]
     Format { path: PathBuf, found: u64 },
@@ -100,6 +103,11 @@ pub(crate) struct Description {
 impl Description {
     fn new(id: NonZero<NodeId>, cluster: Option<Membership>) -> Self {
         Self { format: FORMAT, id, created_by: env!("CARGO_PKG_VERSION").into(), cluster }
+    }
+
+    /// Whether the format keeps away the programs that would take a compressed log for a damaged one.
+    pub fn allows_compression(&self) -> bool {
+        self.format >= COMPRESSED_FORMAT
     }
 
     /// The same with what the node now knows of its cluster.
@@ -219,13 +227,28 @@ impl<D: Disk> Place<D> {
     /// Reads the description. Raises an older format, so that an older program does not take a newer log for a damaged one.
     pub fn raise_format(&self) -> Result<Description, Error> {
         let old = self.read()?;
-        if old.format == FORMAT {
+        if old.format >= FORMAT {
             return Ok(old);
         }
         let description = Description { format: FORMAT, ..old };
         match self.write(&description) {
             // The node must start on a full disk. The next start tries again.
             Err(Error::Disk { reason, .. }) if reason.kind == ErrorKind::NoSpace => Ok(description),
+            written => written.map(|()| description),
+        }
+    }
+
+    /// Raises the format if the node is to compress its log. On a full disk the format stays, and the node must not compress.
+    pub fn allow(&self, compression: Compression, old: Description) -> Result<Description, Error> {
+        if compression == Compression::None || old.allows_compression() {
+            return Ok(old);
+        }
+        let description = Description { format: COMPRESSED_FORMAT, ..old.clone() };
+        match self.write(&description) {
+            Err(Error::Disk { reason, .. }) if reason.kind == ErrorKind::NoSpace => {
+                tracing::warn!(%reason, "the log and snapshots stay without compression until the next start");
+                Ok(old)
+            }
             written => written.map(|()| description),
         }
     }
@@ -240,7 +263,7 @@ impl<D: Disk> Place<D> {
         let content = read().map_err(failed(&self.path))?;
         let damaged = |reason| Error::Damaged { path: self.path.clone(), reason };
         let Format { format } = serde_json::from_slice(&content).map_err(damaged)?;
-        if !(1..=FORMAT).contains(&format) {
+        if !(1..=COMPRESSED_FORMAT).contains(&format) {
             return Err(Error::Format { path: self.path.clone(), found: format });
         }
         serde_json::from_slice(&content).map_err(damaged)
@@ -327,8 +350,8 @@ mod tests {
     #[test]
     fn what_is_not_a_node_is_refused() {
         assert_eq!(
-            refused(&[("node.json", r#"{"format": 5, "id": "one"}"#)]),
-            "DIR has format 5, but this version of Orrery reads formats 1 to 4: use the version that wrote it"
+            refused(&[("node.json", r#"{"format": 6, "id": "one"}"#)]),
+            "DIR has format 6, but this version of Orrery reads formats 1 to 5: use the version that wrote it"
         );
         assert!(refused(&[("node.json", "")]).starts_with("DIR/node.json is damaged: "));
         assert_eq!(

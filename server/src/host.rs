@@ -264,6 +264,9 @@ pub(crate) fn start<D: Disk>(
     let mut node = Node::open(config(description, settings), disk.clone(), seed, store)?;
     settings.check_store(node.machine().store().storage())?;
     node.limit_log(settings.raft_log_size as u64);
+    if description.allows_compression() {
+        node.compress(settings.compression.unwrap_or_default());
+    }
     // Nobody else can vote, so the node leads at once, or as soon as it has installed a snapshot that it had begun with.
     while is_alone(&node) {
         while node.ready(&mut Ready::default())? {}

@@ -9,7 +9,6 @@ use std::path::Path;
 use bytes::{Bytes, BytesMut};
 use engine::sql;
 use engine::sql::types::{Column, DataType};
-use engine::storage::Engine;
 use engine_postgres::Connection;
 use engine_postgres::message::{Backend, ColumnDescription, Fields, Frontend, Malformed, Row, Status};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream};
@@ -21,6 +20,7 @@ use crate::failure::Error;
 use crate::link::Link;
 use crate::orphans;
 use crate::runtime::Origin;
+use crate::settings::Settings;
 use crate::worker::{self, Stopped};
 
 /// The most bytes that are under way in each direction.
@@ -98,17 +98,18 @@ impl Local {
     /// Opens the directory of a node, or of a database that a program embeds. Creates that of a node if there is nothing
     /// yet, since a server can use it later.
     pub fn open(path: &Path) -> Result<Self, Error> {
-        Self::open_with(path, None)
+        Self::open_with(path, Settings::default())
     }
 
-    /// Like [`Local::open`]. A new node gets this storage engine, and an existing node must have it.
+    /// Like [`Local::open`]. A node runs with these settings, but for their directory. They do not apply to an embedded
+    /// database.
     #[doc(hidden)]
-    pub fn open_with(path: &Path, engine: Option<Engine>) -> Result<Self, Error> {
+    pub fn open_with(path: &Path, settings: Settings) -> Result<Self, Error> {
         let runtime = Builder::new_current_thread().enable_time().build().map_err(Error::Thread)?;
         let (hub, stopped) = match directory::content(path)? {
             Content::Embedded => worker::start_embedded(path.into())?,
             Content::Nothing | Content::Node => {
-                let (hub, stopped) = worker::start_node(path.into(), engine)?;
+                let (hub, stopped) = worker::start_node(Settings { data: path.into(), ..settings })?;
                 runtime.block_on(orphans::drop_all(&hub));
                 (hub, stopped)
             }

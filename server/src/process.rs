@@ -71,6 +71,7 @@ impl<D: Disk> Process<D> {
             }
             (true, _) => place.raise_format()?,
         };
+        let description = place.allow(fixed.compression.unwrap_or_default(), description)?;
         place.begin_joining(&description, runtime.random()?)?;
         let (hub, messages) = Hub::new(description.id.get(), runtime, settings)?;
         let (departed, departures) = mpsc::unbounded_channel();

@@ -19,14 +19,14 @@ use crate::settings::{Settings, SharedSettings};
 /// Tells when and why a database has stopped. It stops when its last hub is gone.
 pub type Stopped = oneshot::Receiver<Result<(), Error>>;
 
-/// Opens the node in a directory, and creates one if the directory is missing or empty. With an `engine`, its store
-/// must have that one.
-pub fn start_node(path: PathBuf, engine: Option<Engine>) -> Result<(Hub, Stopped), Error> {
+/// Opens the node in the directory of the settings, and creates one if the directory is missing or empty.
+pub fn start_node(settings: Settings) -> Result<(Hub, Stopped), Error> {
     spawn(move |opened| {
-        let (disk, _lock) = directory::acquire(&path)?;
-        let place = Place { disk, path };
+        let (disk, _lock) = directory::acquire(&settings.data)?;
+        let place = Place { disk, path: settings.data.clone() };
         let description = if place.is_in_use()? { place.raise_format()? } else { place.create()? };
-        let (hub, messages) = Hub::new(description.id.get(), real::runtime(), settings(&place.path, engine))?;
+        let description = place.allow(settings.compression.unwrap_or_default(), description)?;
+        let (hub, messages) = Hub::new(description.id.get(), real::runtime(), SharedSettings::new(settings))?;
         let host = Host::open(&place.disk, &description, None, &hub, messages)?;
         opened(hub);
         real::executor()?.block_on(host.run(real::start_job)).map(drop)
@@ -39,7 +39,8 @@ pub fn start_embedded(path: PathBuf) -> Result<(Hub, Stopped), Error> {
         let options = DatabaseOptions { time: Some(real::time), clock: Some(real::now), ..DatabaseOptions::default() };
         let database = engine::Database::open_any(&path, Engine::BitCask, options);
         let mut database = database.and_then(|database| Embedded::new(database.session())).map_err(Error::Embedded)?;
-        let (hub, mut messages) = Hub::new(1, real::runtime(), settings(&path, None))?;
+        let settings = SharedSettings::new(Settings { data: path, ..Settings::default() });
+        let (hub, mut messages) = Hub::new(1, real::runtime(), settings)?;
         opened(hub);
         while let Some(message) = messages.blocking_recv() {
             if let Message::Request { call, reply: Some(waiter) } = message {
@@ -49,10 +50,6 @@ pub fn start_embedded(path: PathBuf) -> Result<(Hub, Stopped), Error> {
         }
         Ok(())
     })
-}
-
-fn settings(data: &std::path::Path, engine: Option<Engine>) -> SharedSettings {
-    SharedSettings::new(Settings { data: data.into(), engine, ..Settings::default() })
 }
 
 /// Returns when `serve` has passed its hub on, or has failed.

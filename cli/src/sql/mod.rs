@@ -15,7 +15,8 @@ use anyhow::{Context, bail, ensure};
 use clap::Args;
 use engine::disk::OsDisk;
 use engine::storage::Engine;
-use server::{Event, Local, directory};
+use server::directory::{self, Content};
+use server::{Event, Local};
 
 use input::Input;
 use remote::Remote;
@@ -24,6 +25,7 @@ use shell::Shell;
 use table::Style;
 
 use crate::convert::Choice;
+use crate::store::StoreFlags;
 
 #[derive(Args)]
 #[command(after_help = "Exit codes: 0 success, 1 a command has failed, 2 usage, 3 a statement of a script has failed.")]
@@ -44,6 +46,8 @@ pub struct Arguments {
     /// The storage engine of a new directory [default: btree]. An existing one must have it
     #[arg(long, value_enum)]
     engine: Option<Choice>,
+    #[command(flatten)]
+    flags: StoreFlags,
     #[command(flatten)]
     layout: Layout,
 }
@@ -85,7 +89,7 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<ExitCode> {
         None if io::stdin().is_terminal() => Input::terminal()?,
         _ => Input::new(stdin(), Some("<stdin>".into())),
     };
-    let database = open(&arguments.target, arguments.engine.map(Engine::from))?;
+    let database = open(&arguments.target, arguments.engine.map(Engine::from), &arguments.flags)?;
     let output = io::BufWriter::new(io::stdout().lock());
     let mut shell = Shell {
         database,
@@ -106,10 +110,11 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<ExitCode> {
     }
 }
 
-fn open(target: &Path, engine: Option<Engine>) -> anyhow::Result<Box<dyn Database>> {
+fn open(target: &Path, engine: Option<Engine>, flags: &StoreFlags) -> anyhow::Result<Box<dyn Database>> {
     let text = target.to_string_lossy();
     if let Some(rest) = url::after_scheme(&text) {
         ensure!(engine.is_none(), "--engine is for a directory: a server has chosen its engine already");
+        ensure!(!flags.are_given(), "--compression and --heap are for a directory: a server has its own settings");
         let url = Url::parse(rest, |name| std::env::var(name).ok()).context("cannot use the URL")?;
         return Ok(Box::new(Remote::connect(url)?));
     }
@@ -117,14 +122,20 @@ fn open(target: &Path, engine: Option<Engine>) -> anyhow::Result<Box<dyn Databas
     if let Some((scheme, _)) = text.split_once("://").filter(|_| !target.exists()) {
         bail!("a URL begins with postgres:// or postgresql://, and not with {scheme}://");
     }
-    if let (Some(wanted), Some(store)) = (engine, directory::content(target)?.store()) {
+    let content = directory::content(target)?;
+    ensure!(
+        content != Content::Embedded || !flags.are_given(),
+        "{} holds a database that a program embeds: give --compression and --heap to `orrery convert` instead",
+        target.display()
+    );
+    if let (Some(wanted), Some(store)) = (engine, content.store()) {
         ensure!(
             Engine::of(&OsDisk::new(target.into()), store)?.is_none_or(|found| found == wanted),
             "{} has another engine: leave --engine out, or copy the database with `orrery convert`",
             target.display()
         );
     }
-    Ok(Box::new(Local::open_with(target, engine)?))
+    Ok(Box::new(Local::open_with(target, flags.settings(engine)?)?))
 }
 
 /// A session on the files of a database, or on a server. [`Local`] explains the methods.

@@ -163,8 +163,10 @@ settings! {
     memtable_size: usize = 16 << 20, Size(64 << 10, 1 << 30), Restart;
     /// How an LSM tree merges its tables. With tiered, writes cost less, and reads and space cost more.
     compaction: Compaction = Compaction::Leveled, COMPACTIONS, Restart;
-    /// How an LSM tree compresses new blocks and log records.
-    compression: Compression = Compression::Lz4, COMPRESSIONS, Restart;
+    /// How new data is compressed, in a tree, the Raft log and snapshots. With auto, only an LSM tree compresses.
+    compression: Option<Compression> = None, COMPRESSIONS, Restart;
+    /// Whether a B+ tree keeps new wide rows in a table heap instead of its leaves.
+    heap: bool = false, Switch, Restart;
     /// The store is made durable after this many entries of the Raft log. A restart applies at most so many again.
     flush_entries: usize = 1_000, Count(1, 1_000_000), Restart;
     /// How much of the Raft log stays for nodes that lag. The log is compacted at twice this size.
@@ -200,11 +202,11 @@ impl Settings {
             ),
             (
                 ignores(Engine::BitCask),
-                "the settings of pages, the pool, checkpoints, the memtable, compaction and compression are not for the \
+                "the settings of pages, the pool, checkpoints, the heap, the memtable and compaction are not for the \
                  engine bitcask",
             ),
-            (ignores(Engine::BTree), "memtable_size, compaction and compression are not for the engine btree"),
-            (ignores(Engine::Lsm), "page_size, pool_replacement and checkpoint_size are not for the engine lsm"),
+            (ignores(Engine::BTree), "memtable_size and compaction are not for the engine btree"),
+            (ignores(Engine::Lsm), "page_size, pool_replacement, checkpoint_size and heap are not for the engine lsm"),
         ];
         rules.into_iter().find(|(is_broken, _)| *is_broken).map_or(Ok(()), |(_, rule)| Err(Error::Contradiction(rule)))
     }
@@ -257,7 +259,8 @@ const AUDIT_STATEMENTS: Choice<AuditStatements> = Choice(&[
 ]);
 const ENGINES: Choice<Engine> = Choice(&[("btree", Engine::BTree), ("bitcask", Engine::BitCask), ("lsm", Engine::Lsm)]);
 const COMPACTIONS: Choice<Compaction> = Choice(&[("leveled", Compaction::Leveled), ("tiered", Compaction::Tiered)]);
-const COMPRESSIONS: Choice<Compression> = Choice(&[("lz4", Compression::Lz4), ("none", Compression::None)]);
+const COMPRESSIONS: Choice<Option<Compression>> =
+    Choice(&[("auto", None), ("lz4", Some(Compression::Lz4)), ("none", Some(Compression::None))]);
 const REPLACEMENTS: Choice<Replacement> = Choice(&[
     ("clock", Replacement::Clock),
     ("lru", Replacement::Lru),

@@ -34,24 +34,36 @@ pub fn parse_page_size(text: &str) -> Result<usize, String> {
 impl Settings {
     /// An existing store keeps its engine and its size of pages.
     pub(crate) fn open_store<D: Disk>(&self, disk: &D, freshness: Freshness) -> Result<AnyStorage<D>, storage::Error> {
-        let engine = Engine::of(disk, STORE)?.or(self.engine).unwrap_or(Engine::BTree);
+        self.open_store_in(disk, STORE, freshness)
+    }
+
+    /// Opens a store as a node does, in any directory of the disk.
+    #[doc(hidden)]
+    pub fn open_store_in<D: Disk>(
+        &self,
+        disk: &D,
+        dir: &str,
+        freshness: Freshness,
+    ) -> Result<AnyStorage<D>, storage::Error> {
+        let engine = Engine::of(disk, dir)?.or(self.engine).unwrap_or(Engine::BTree);
         let options = BTreeOptions {
             page_size: self.page_size.unwrap_or(BTreeOptions::default().page_size),
             memory: self.pool_size,
             replacement: self.pool_replacement,
             log_bytes: self.checkpoint_size as u64,
-            ..BTreeOptions::default()
+            compression: self.compression.unwrap_or_default(),
+            heap: self.heap,
         };
         let mut lsm = LsmOptions::default();
         (lsm.memtable_bytes, lsm.cache_bytes) = (self.memtable_size, self.pool_size);
-        (lsm.compaction, lsm.compression) = (self.compaction, self.compression);
+        (lsm.compaction, lsm.compression) = (self.compaction, self.compression.unwrap_or(lsm.compression));
         match (engine, freshness) {
-            (Engine::Lsm, Freshness::Kept) => Lsm::open(disk.clone(), STORE, lsm).map(AnyStorage::Lsm),
-            (Engine::Lsm, Freshness::Empty) => Lsm::open_empty(disk.clone(), STORE, lsm).map(AnyStorage::Lsm),
-            (Engine::BTree, Freshness::Kept) => BTree::open(disk.clone(), STORE, options).map(AnyStorage::BTree),
-            (Engine::BTree, Freshness::Empty) => BTree::open_empty(disk.clone(), STORE, options).map(AnyStorage::BTree),
-            (Engine::BitCask, Freshness::Kept) => AnyStorage::open(disk.clone(), STORE, engine),
-            (Engine::BitCask, Freshness::Empty) => AnyStorage::open_empty(disk.clone(), STORE, engine),
+            (Engine::Lsm, Freshness::Kept) => Lsm::open(disk.clone(), dir, lsm).map(AnyStorage::Lsm),
+            (Engine::Lsm, Freshness::Empty) => Lsm::open_empty(disk.clone(), dir, lsm).map(AnyStorage::Lsm),
+            (Engine::BTree, Freshness::Kept) => BTree::open(disk.clone(), dir, options).map(AnyStorage::BTree),
+            (Engine::BTree, Freshness::Empty) => BTree::open_empty(disk.clone(), dir, options).map(AnyStorage::BTree),
+            (Engine::BitCask, Freshness::Kept) => AnyStorage::open(disk.clone(), dir, engine),
+            (Engine::BitCask, Freshness::Empty) => AnyStorage::open_empty(disk.clone(), dir, engine),
         }
     }
 
@@ -81,7 +93,7 @@ impl Settings {
             ("checkpoint_size", self.checkpoint_size != default.checkpoint_size, &[Engine::BTree]),
             ("memtable_size", self.memtable_size != default.memtable_size, &[Engine::Lsm]),
             ("compaction", self.compaction != default.compaction, &[Engine::Lsm]),
-            ("compression", self.compression != default.compression, &[Engine::Lsm]),
+            ("heap", self.heap != default.heap, &[Engine::BTree]),
         ];
         let ignored = settings.into_iter().find(|(_, differs, engines)| *differs && !engines.contains(&engine));
         ignored.map(|(name, _, engines)| (name, engines))

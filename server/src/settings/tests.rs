@@ -90,6 +90,7 @@ fn a_mistake_has_its_place_and_a_remedy() {
     assert!(refusal(b"\n# \xe4", &[]).starts_with("orrery.toml:2: the text is not UTF-8"));
     assert!(file("sync = 'off'\npeer_listen = '127.0.0.1:0'").starts_with("sync cannot be off with peer_listen"));
     assert!(file("engine = 'bitcask'\npool_size = '1GB'").ends_with("not for the engine bitcask"));
+    assert!(file("engine = 'lsm'\nheap = true").ends_with("and heap are not for the engine lsm"));
     assert_eq!(
         refusal("", &[("ORRERY_LISTN", "")]),
         r#"the variable ORRERY_LISTN: there is no setting "listn"; did you mean ORRERY_LISTEN?"#
