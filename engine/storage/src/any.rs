@@ -93,6 +93,12 @@ macro_rules! any_storage {
                 }
             }
 
+            fn find_equal(&self, prefix: &[u8]) -> Result<Option<Block>, Error> {
+                match self {
+                    $(Self::$Engine(store) => store.find_equal(prefix),)*
+                }
+            }
+
             fn last_version(&self, key: &[u8]) -> Result<Option<Entry<'_>>, Error> {
                 match self {
                     $(Self::$Engine(store) => store.last_version(key),)*

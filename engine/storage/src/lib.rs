@@ -17,6 +17,7 @@ mod btree;
 mod compression;
 mod cost;
 pub mod encoding;
+mod groups;
 mod lsm;
 mod memory;
 mod packed;
@@ -30,9 +31,10 @@ use std::ops::Bound;
 pub use any::{AnyStorage, Engine};
 pub use bitcask::{BitCask, BitCaskOptions};
 pub use block::Block;
-pub use btree::{BTree, BTreeOptions, Level, PoolUse, Replacement, Survey};
+pub use btree::{BTree, BTreeOptions, HashUse, Level, PoolUse, Replacement, Survey};
 pub use compression::Compression;
 pub use cost::Cost;
+pub use groups::GROUP_END;
 pub use lsm::{Compaction, Lsm, LsmLevel, LsmOptions};
 pub use memory::Memory;
 pub use packed::Packed;
@@ -103,6 +105,11 @@ pub trait Storage {
     /// Like [`Storage::last_up_to`], for a caller that wants as little as one of [`Storage::find_version`].
     fn last_version(&self, key: &[u8]) -> Result<Option<Entry<'_>>, Error> {
         self.last_up_to(key)
+    }
+    /// All pairs whose keys begin with `prefix`. `None` if they are too many for one block, so that the caller has to read their
+    /// range. A [`BTree`] looks a prefix up in its hash index if it begins with the byte 1 and ends with [`GROUP_END`].
+    fn find_equal(&self, prefix: &[u8]) -> Result<Option<Block>, Error> {
+        groups::scan_equal(self, prefix)
     }
     /// Applies a batch atomically. Of several operations on a key, the last one counts. Durable after
     /// [`Storage::flush`]. If the disk [is full](Error::is_full), nothing changes, and the store stays usable.

@@ -1,13 +1,15 @@
 //! The counters of a store, and its free pages.
 //!
 //! ```text
-//! meta    header | kind u8 | - | pages u32 | first free u32 | free pages u32 | - | keys u64 | size u64
+//! meta    header | kind u8 | - | pages u32 | first free u32 | free pages u32 | - | keys u64 | size u64 | -
+//!         | header of the hash index u32
 //! free    header | kind u8 | - | next free u32
 //! ```
 //!
 //! Both are pages like all others, so a transaction changes them or does not.
 
 use super::file::header;
+use super::log::Format;
 use super::page::{FIELDS, Kind, Page, PageNo, put, u32_at, u64_at};
 use super::pages::Pages;
 use super::versions;
@@ -26,6 +28,7 @@ const FREE: usize = FIELDS + 4;
 const FREE_PAGES: usize = FIELDS + 8;
 const KEYS: usize = FIELDS + 16;
 const SIZE: usize = FIELDS + 24;
+const HASH: usize = FIELDS + 48;
 const NEXT: usize = FIELDS;
 
 /// The number of keys, and the bytes of keys and values.
@@ -131,6 +134,19 @@ impl<D: Disk> Pages<D> {
     /// The first page of the list of free ones, or 0.
     pub fn first_free(&mut self) -> Result<PageNo, Error> {
         self.meta(FREE)
+    }
+
+    /// Reads where the hash index is, after changes were redone or undone.
+    pub fn load_hash_header(&mut self) -> Result<(), Error> {
+        if self.log.format() == Format::Extended {
+            self.hash_header = self.meta(HASH)?;
+        }
+        Ok(())
+    }
+
+    pub fn set_hash_header(&mut self, number: PageNo) -> Result<(), Error> {
+        self.hash_header = number;
+        self.set_meta(HASH, number)
     }
 
     pub fn totals(&mut self) -> Result<Totals, Error> {

@@ -5,6 +5,7 @@
 //!   search, reader                  how keys are found, by several threads at once
 //!   tree, balance, chain, meta      what the pages mean: nodes, long pairs, free pages
 //!     bulk                          how large batches load and free whole leaves
+//!     hash                          how equal values are found without the tree
 //!     shrink                        how free pages go back to the disk
 //!     versions                      which version of each page the data file must have
 //!     pages                         transactions: commit, undo, redo
@@ -31,6 +32,7 @@ mod chain;
 mod checkpoint;
 mod directory;
 mod file;
+mod hash;
 mod health;
 mod log;
 mod meta;
@@ -55,6 +57,7 @@ mod versions;
 
 use std::sync::Arc;
 
+pub use self::hash::HashUse;
 pub use self::replacement::Replacement;
 pub use self::survey::{Level, PoolUse, Survey};
 
@@ -72,7 +75,9 @@ use self::reader::Reader;
 use self::scan::Scan;
 use self::search::{Cut, Search as _};
 use super::bitcask::check_size;
-use super::{Batch, Block, Compression, Cost, Entry, Error, Flushing, KeyRange, Pair, Progress, Status, Storage};
+use super::{
+    Batch, Block, Compression, Cost, Entry, Error, Flushing, KeyRange, Pair, Progress, Status, Storage, groups,
+};
 use engine_base::disk::{self, Disk, ErrorKind, File as _};
 use engine_base::latch::Latch;
 
@@ -280,6 +285,25 @@ impl<D: Disk> BTree<D> {
         }
     }
 
+    fn has_hash(&self) -> bool {
+        self.pages.read().hash_header != 0
+    }
+
+    /// Does a step of filling the hash index, and returns whether the next one can follow. A full disk only delays it.
+    fn fill_hash(&mut self, operations: usize) -> Result<bool, Error> {
+        if !self.has_hash() || !self.latched(Pages::is_filling_hash)? {
+            return Ok(false);
+        }
+        match self.commit(|pages| pages.fill_hash(operations)) {
+            Err(error) if is_full(&error) => Ok(false),
+            result => {
+                let is_filling = result?;
+                self.status = self.latched(status)?;
+                Ok(is_filling)
+            }
+        }
+    }
+
     /// Does a step of a checkpoint. If the disk is full, the log stays as it is until there is space.
     fn checkpoint(&self, log_bytes: u64) -> Result<(), Error> {
         let result = {
@@ -311,16 +335,21 @@ fn create<D: Disk>(directory: &Directory<D>, page_size: usize) -> Result<(), Err
 
 /// Runs a batch as a transaction.
 fn run<D: Disk>(pages: &mut Pages<D>, batch: &Batch) -> Result<Status, Error> {
+    if pages.begins_hash(batch) {
+        pages.raise_format()?;
+    }
     let Totals { mut keys, mut size } = pages.totals()?;
     // In the order of the keys, an operation finds the pages of the one before in memory. Of several on a key, the last one
     // stays the last.
     let mut operations: Vec<&Operation> = batch.operations.iter().collect();
     operations.sort_by_key(|(key, _)| key);
     let is_large = operations.len() >= LARGE_BATCH.get();
-    if is_large && operations.iter().all(|(_, value)| value.is_none()) {
-        operations = pages.free_leaves(&operations, |pair| (keys, size) = (keys - 1, size - pair as u64))?;
-    }
     let (mut rest, mut finger) = (&operations[..], None);
+    let others;
+    if is_large && operations.iter().all(|(_, value)| value.is_none()) {
+        others = pages.free_leaves(&operations, |pair| (keys, size) = (keys - 1, size - pair as u64))?;
+        rest = &others;
+    }
     while let Some((key, value)) = rest.split_off_first() {
         let old = match value {
             Some(value) => pages.set(key, value, &mut finger)?,
@@ -341,6 +370,7 @@ fn run<D: Disk>(pages: &mut Pages<D>, batch: &Batch) -> Result<Status, Error> {
                 loaded.iter().map(|(key, value)| (key.len() + value.as_ref().map_or(0, Vec::len)) as u64).sum::<u64>();
         }
     }
+    pages.update_hash(&operations)?;
     pages.set_totals(Totals { keys, size })?;
     let status = status(pages)?;
     pages.commit()?;
@@ -386,6 +416,14 @@ impl<D: Disk> Storage for BTree<D> {
         found.map(|(leaf, position)| self.block(&leaf, position, Access::Lookup)).transpose()
     }
 
+    fn find_equal(&self, prefix: &[u8]) -> Result<Option<Block>, Error> {
+        let hashed = self.read(Access::Lookup, |reader| {
+            let header = reader.pages().hash_header;
+            hash::find(reader, header, prefix)
+        })?;
+        hashed.map_or_else(|| groups::scan_equal(self, prefix), |block| Ok(Some(block)))
+    }
+
     fn apply(&mut self, batch: Batch) -> Result<(), Error> {
         self.health.check()?;
         check_size(&batch)?;
@@ -394,16 +432,18 @@ impl<D: Disk> Storage for BTree<D> {
         }
         self.status = self.commit(|pages| run(pages, &batch))?;
         // If this fails, the batch is applied nevertheless; the store then has to be opened again.
+        self.fill_hash(batch.operations.len())?;
         self.checkpoint(self.options.log_bytes)
     }
 
-    /// Continues a checkpoint.
+    /// Continues a checkpoint, and the filling of a new hash index.
     fn compact_step(&mut self) -> Result<bool, Error> {
         self.health.check()?;
-        if self.pages.read().log.has_old() {
+        let is_filling = self.fill_hash(0)?;
+        if is_filling || self.pages.read().log.has_old() {
             self.checkpoint(self.options.log_bytes)?;
         }
-        Ok(self.pages.read().log.has_old())
+        Ok(is_filling || self.pages.read().log.has_old())
     }
 
     fn shrink_step(&mut self) -> Result<Progress, Error> {
@@ -457,7 +497,10 @@ impl<D: Disk> Storage for BTree<D> {
     /// The log gets a changed page twice, to redo and to undo it, and reserves twice as much again for the undo: 6 times its
     /// size. New bytes also take up to twice their size in the data file. With ample space, the log reserves nothing.
     fn cost(&self) -> Cost {
-        Cost { per_byte: 8, per_key: 6 * self.page_size, for_all_keys: (6 * self.status.disk_size).min(log::AMPLE) }
+        // A hashed key is also in a bucket.
+        let copies = 1 + u64::from(self.has_hash());
+        let for_all_keys = (6 * self.status.disk_size).min(log::AMPLE);
+        Cost { per_byte: 8 * copies, per_key: 6 * copies * self.page_size, for_all_keys }
     }
 
     fn status(&self) -> Status {

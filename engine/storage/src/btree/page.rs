@@ -45,6 +45,11 @@ pub(super) enum Kind {
     Chain = 4,
     /// The versions of other pages, see [`super::versions`].
     Versions = 5,
+    /// The parts of the hash index, see [`super::hash`].
+    HashHeader = 16,
+    HashDirectory = 17,
+    HashBucket = 18,
+    HashOverflow = 19,
 }
 
 /// A map by page. It has no order, so it serves for lookups only.

@@ -63,6 +63,8 @@ pub(super) struct Pages<D: Disk> {
     pub shrink: Option<Shrink>,
     /// `None` unless the store has chosen the end to which it shrinks.
     pub tail: Option<Tail>,
+    /// The first page of the hash index, as the counters have it. 0 if there is none.
+    pub hash_header: PageNo,
 }
 
 impl<D: Disk> Pages<D> {
@@ -82,6 +84,7 @@ impl<D: Disk> Pages<D> {
             streak: Streak::default(),
             shrink: None,
             tail: None,
+            hash_header: 0,
         }
     }
 
@@ -265,7 +268,7 @@ impl<D: Disk> Pages<D> {
         }
         self.is_undoing = false;
         self.log.settle();
-        Ok(())
+        self.load_hash_header()
     }
 
     /// Repeats the changes of a record that pages lack.

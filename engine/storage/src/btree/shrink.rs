@@ -5,6 +5,7 @@
 //! | pack | fill each leaf with pairs of the next one, which frees pages |
 //! | sort | choose the new end of the file, and put the free pages before it first in their list |
 //! | move | visit all nodes and chains in the order of their keys, and move those behind the end to free pages |
+//! | move hash | the same for the pages of the hash index, slot by slot |
 //! | checkpoint | once the pages behind the end have left the list, get them out of the log too; then cut the file |
 //!
 //! Each step is an ordinary transaction, and the progress is only in memory. So a crash leaves a valid store that has shrunk
@@ -36,6 +37,8 @@ enum Phase {
     Pack(Vec<u8>),
     Sort,
     Move(Vec<u8>),
+    /// With the slot at which it goes on.
+    MoveHash(usize),
     /// The first checkpoint writes the pages, and so changes those with their versions. The second one writes these.
     Checkpoint {
         /// The log must begin here or later.
@@ -93,9 +96,16 @@ impl<D: Disk> Pages<D> {
             Phase::Sort => Phase::Move(Vec::new()),
             Phase::Move(from) => match self.for_leaves(from, pages, Self::move_path)? {
                 Some(from) => Phase::Move(from),
-                None if self.drop_tail()? => self.await_checkpoint(false)?,
-                None => self.choose_end(&mut attempts)?,
+                None if self.hash_header != 0 => Phase::MoveHash(0),
+                None => self.end_moving(&mut attempts)?,
             },
+            Phase::MoveHash(from) => {
+                let end = self.tail().end;
+                match self.move_hash(from, end, pages)? {
+                    Some(from) => Phase::MoveHash(from),
+                    None => self.end_moving(&mut attempts)?,
+                }
+            }
             Phase::Checkpoint { from, is_second } if self.log.first() < from => {
                 progress = self.hasten_checkpoint()?;
                 Phase::Checkpoint { from, is_second }
@@ -164,6 +174,10 @@ impl<D: Disk> Pages<D> {
         *attempts += 1;
         self.tail = (end < all).then_some(Tail { end, last_before: 0, last_behind: 0, behind: 0 });
         if self.tail.is_some() { Ok(Phase::Sort) } else { self.await_checkpoint(false) }
+    }
+
+    fn end_moving(&mut self, attempts: &mut usize) -> Result<Phase, Error> {
+        if self.drop_tail()? { self.await_checkpoint(false) } else { self.choose_end(attempts) }
     }
 
     fn tail(&mut self) -> &mut Tail {

@@ -5,6 +5,7 @@
 
 use serde::Serialize;
 
+use super::hash::HashUse;
 use super::meta::{ROOT, Totals};
 use super::node::Spill;
 use super::page::{FIELDS, Kind, Page, PageNo, u32_at};
@@ -28,6 +29,9 @@ pub struct Survey {
     pub long: u32,
     /// The nodes of the tree, the leaves first.
     pub levels: Vec<Level>,
+    /// `None` if the store has no hash index.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub hash: Option<HashUse>,
     /// The number of keys.
     pub keys: u64,
     /// The bytes of all keys and values.
@@ -70,7 +74,8 @@ impl Survey {
     pub(super) fn of_counters<D: Disk>(pages: &mut Pages<D>) -> Result<Self, Error> {
         let ((all, free), Totals { keys, size }) = (pages.page_counts()?, pages.totals()?);
         let (pool, log) = (PoolUse::of(pages), pages.log.end() - pages.log.first());
-        Ok(Self { page_size: pages.page_size(), pages: all, free, keys, size, log, pool, ..Self::default() })
+        let hash = pages.hash_use()?;
+        Ok(Self { page_size: pages.page_size(), pages: all, free, hash, keys, size, log, pool, ..Self::default() })
     }
 }
 
@@ -107,6 +112,8 @@ pub(super) fn survey<D: Disk>(pages: &mut Pages<D>) -> Result<Survey, Error> {
     let survey = Survey { free: 0, keys: 0, size: 0, ..Survey::of_counters(pages)? };
     let mut walk = Walk { pages, survey, seen: vec![false; all as usize], last: None };
     walk.node(ROOT, &[], None)?;
+    let hashed = walk.pages.check_hash()?;
+    hashed.iter().try_for_each(|&number| walk.take(number))?;
     walk.free()?;
     let Walk { pages, survey, .. } = walk;
     let Survey { keys, size, long, .. } = survey;
@@ -119,7 +126,7 @@ pub(super) fn survey<D: Disk>(pages: &mut Pages<D>) -> Result<Survey, Error> {
     let with_versions = (0..all).filter(|&number| versions::place(pages.page_size(), number).0 == number).count();
     let nodes: u32 = survey.levels.iter().map(|level| level.nodes).sum();
     // The header of the file and the counters are the other two.
-    let used = nodes + long + free + with_versions as u32 + 2;
+    let used = nodes + long + hashed.len() as u32 + free + with_versions as u32 + 2;
     if used == all {
         Ok(survey)
     } else {

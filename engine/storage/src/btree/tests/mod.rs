@@ -3,6 +3,7 @@
 mod crash;
 mod damage;
 mod format;
+mod hash;
 mod long;
 mod shape;
 mod shrink;
