@@ -44,6 +44,8 @@ pub(super) struct Visible<'a, S: Storage> {
     /// The first and the last storage key of what is left of the range.
     low: Vec<u8>,
     high: Vec<u8>,
+    /// Before the first block: what all storage keys begin with, if the store may have them in a hash index.
+    equal: Option<Vec<u8>>,
     block: Option<Block>,
     /// The positions in the block that are left to read. They belong to the range.
     rest: Range<usize>,
@@ -64,7 +66,8 @@ impl<'a, S: Storage> Visible<'a, S> {
         let (low, high) = layout::ends(range);
         let (key, value) = (Vec::new(), Vec::new());
         let (block, rest, sees_all, goes_on, has_begun) = (None, 0..0, false, true, false);
-        Self { reader, parts, reverse, low, high, block, rest, sees_all, goes_on, key, value, has_begun }
+        let equal = layout::equal_prefix(range);
+        Self { reader, parts, reverse, low, high, equal, block, rest, sees_all, goes_on, key, value, has_begun }
     }
 
     /// Whether the cursor has returned a key, or one behind it.
@@ -74,6 +77,13 @@ impl<'a, S: Storage> Visible<'a, S> {
 
     /// Gets the next block with a part of the range. Returns false if there is none.
     fn load(&mut self) -> Result<bool, Error> {
+        if let Some(prefix) = self.equal.take()
+            && let Some(block) = self.reader.find_equal(&prefix)?
+        {
+            (self.rest, self.goes_on) = (0..block.len(), false);
+            self.block = Some(block);
+            return Ok(true);
+        }
         let from = if self.reverse { &self.high } else { &self.low };
         let found = if self.goes_on { self.reader.find(from, self.reverse)? } else { None };
         let Some((block, position)) = found else { return Ok(false) };

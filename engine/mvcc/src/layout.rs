@@ -228,6 +228,13 @@ pub(super) fn common_start(bytes: &[u8]) -> Vec<u8> {
     start
 }
 
+/// What all storage keys of a range begin with, if the range is that of one value in a hash index.
+#[inline]
+pub(super) fn equal_prefix(range: &KeyRange) -> Option<Vec<u8>> {
+    let Bound::Included(start) = &range.0 else { return None };
+    (start.ends_with(storage::GROUP_END) && *range == prefix_range(start)).then(|| common_start(start))
+}
+
 /// The part of a storage key before the position, which all versions of the key share.
 fn prefix(key: &[u8]) -> Vec<u8> {
     let mut bytes = Vec::new();

@@ -86,6 +86,11 @@ impl<'a, S: Storage> Reader<'a, S> {
         self.look(|store| Ok(store.storage().find(key, reverse)?))
     }
 
+    /// Finds all versions whose storage keys have a prefix, as [`Storage::find_equal`] does.
+    pub fn find_equal(self, prefix: &[u8]) -> Result<Option<Block>, Error> {
+        self.look(|store| Ok(store.storage().find_equal(prefix)?))
+    }
+
     fn look<T>(self, look: impl FnOnce(&Store<S>) -> Result<T, Error>) -> Result<T, Error> {
         self.pause();
         self.with(|store| {

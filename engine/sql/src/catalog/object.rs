@@ -1,5 +1,7 @@
 //! The objects of the catalog, and their stored forms. Each is stored in the oldest format that can hold it.
 
+use std::collections::BTreeSet;
+
 use serde::{Deserialize, Serialize};
 
 use super::{OBJECT, Result, View};
@@ -51,6 +53,8 @@ enum Stored {
     Table4(Whole, Extras, RowSecurity),
     Table5(Whole, Extras, RowSecurity, Placement),
     Table6(Whole, Extras, RowSecurity, Placement, Indexing),
+    /// With the ids of its hash indexes. An older program must not write to it, because its entries would lack their mark.
+    Table7(Whole, Extras, RowSecurity, Placement, Indexing, BTreeSet<u32>),
 }
 
 /// A table with the fields that it does not serialize itself.
@@ -112,8 +116,13 @@ impl Object {
                 let mut extras = std::mem::take(&mut table.extras);
                 let security = std::mem::take(&mut extras.security);
                 let placement = std::mem::take(&mut extras.placement);
-                let indexing = std::mem::take(&mut extras.indexing);
-                Stored::Table6(table.into(), extras, security, placement, indexing)
+                let mut indexing = std::mem::take(&mut extras.indexing);
+                let hashed = std::mem::take(&mut indexing.hashed);
+                if hashed.is_empty() {
+                    Stored::Table6(table.into(), extras, security, placement, indexing)
+                } else {
+                    Stored::Table7(table.into(), extras, security, placement, indexing, hashed)
+                }
             }
             Self::Table(mut table) if table.extras.placement != Placement::default() => {
                 let mut extras = std::mem::take(&mut table.extras);
@@ -171,6 +180,10 @@ impl Object {
                 Self::Table(Table { extras: Extras { security, placement, ..extras }, ..table.into() })
             }
             Stored::Table6(table, extras, security, placement, indexing) => {
+                Self::Table(Table { extras: Extras { security, placement, indexing, ..extras }, ..table.into() })
+            }
+            Stored::Table7(table, extras, security, placement, indexing, hashed) => {
+                let indexing = Indexing { hashed, ..indexing };
                 Self::Table(Table { extras: Extras { security, placement, indexing, ..extras }, ..table.into() })
             }
             Stored::Schema(id) => Self::Schema(id),

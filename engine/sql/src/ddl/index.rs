@@ -177,6 +177,10 @@ impl Change<'_> {
     ) -> Result<Index> {
         let index = Index { unique, constraint, ..self.new_index(table, name, columns)? };
         table.indexes.push(index.clone());
+        // An entry of a unique index is a single key, which its writers look up in the tree to find conflicts.
+        if !unique && table.options(name).method.as_deref() == Some("hash") {
+            table.extras.indexing.hashed.insert(index.id);
+        }
         let hidden = table.hidden_columns(&index);
         if !hidden.is_empty() && table.options(name).is_partial {
             table.extras.indexing.sparse.insert(index.id);
@@ -213,6 +217,7 @@ impl Change<'_> {
             }
         }
         table.extras.indexing.sparse.remove(&index.id);
+        table.extras.indexing.hashed.remove(&index.id);
         if table.extras.indexing.unfinished.remove(&index.id).is_some() {
             Progress::remove(self.txn, table, index.id)?;
         }

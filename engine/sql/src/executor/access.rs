@@ -66,7 +66,12 @@ impl<'a> Way<'a> {
                 if unique && !columns.is_empty() && equal.len() == columns.len() {
                     places.extend(keys::point(prefix, &columns, equal).map(Place::Key));
                 } else if let Some(range) = keys::bounded_with_nulls(prefix.clone(), &columns, equal, &low, &high) {
-                    places.push(Place::Range(range));
+                    places.push(Place::Range(match (self.index, &low, &high) {
+                        (Some(index), Bound::Unbounded, Bound::Unbounded) => {
+                            self.table.hashed_range(index, equal.len(), range)
+                        }
+                        _ => range,
+                    }));
                 }
             };
             if let [array @ Value::Array(_), ..] = &mut equal[..]

@@ -9,10 +9,11 @@ use super::screen::Screen;
 use super::{Context, Operator, Outer};
 use crate::algebra;
 use crate::error::{Error, Failure, SqlState};
+use crate::schema::Index;
 use crate::schema::keys::{self, RowKey};
 use crate::schema::row::Decoder;
 use crate::types::Value;
-use engine_mvcc::{Cursor, Transaction};
+use engine_mvcc::{Cursor, Lent, Transaction};
 use engine_storage::encoding;
 
 knob! {
@@ -86,8 +87,7 @@ impl<'a> Scan<'a> {
                 self.decode(stored, &value, || Ok(row_key), row, env)?
             }
             (Source::Keys { values, row: by_key }, Some(index)) => {
-                let rest = table.index_values(index, key)?;
-                self.decode_entry(values, by_key, rest, value, row)?;
+                self.decode_entry(index, values, by_key, (key, value), row)?;
                 self.passes(row, env)?
             }
             (Source::Keys { .. }, None) => unreachable!("the primary key's way reads the rows"),
@@ -140,12 +140,13 @@ impl<'a> Scan<'a> {
     /// Decodes an index entry: the indexed values in its key, and the row's key.
     fn decode_entry(
         &self,
+        index: &Index,
         values: &[(bool, Option<usize>)],
         by_key: &[Option<usize>],
-        mut rest: &[u8],
-        value: &[u8],
+        (key, value): Lent<'_>,
         row: &mut [Value],
     ) -> Result<(), Failure> {
+        let mut rest = self.way.table.index_values(index, key)?;
         for (descending, slot) in values {
             match slot {
                 Some(slot) => row[*slot] = keys::decode(&mut rest, *descending)?,
@@ -153,7 +154,7 @@ impl<'a> Scan<'a> {
             }
         }
         // An entry of a unique index has the row's key as its value, any other entry at the end of its own key.
-        let mut rest = if rest.is_empty() { value } else { rest };
+        let mut rest = self.way.table.row_key_in(index, rest, value)?;
         if let Some(slot) = self.row_key {
             row[slot] = RowKey::number(rest).to_value();
         }

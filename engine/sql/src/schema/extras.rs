@@ -55,7 +55,7 @@ pub struct Options {
     /// Whether ON DELETE and ON UPDATE are RESTRICT, which is never deferred.
     pub restricts: [bool; 2],
     pub is_partial: bool,
-    /// The method of an index, unless it is `btree`. Like the next three fields, it is only shown.
+    /// The method of an index, unless it is `btree`. The next three fields are only shown.
     pub method: Option<String>,
     /// By the position of the key.
     pub operator_classes: BTreeMap<usize, String>,

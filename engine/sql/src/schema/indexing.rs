@@ -26,6 +26,9 @@ pub struct Indexing {
     pub(crate) sparse: BTreeSet<u32>,
     /// Positions of columns.
     pub(crate) computed: BTreeSet<usize>,
+    /// The ids of the indexes whose entries a store can hash, see [`super::keys`]. The catalog stores them beside the rest.
+    #[serde(skip)]
+    pub(crate) hashed: BTreeSet<u32>,
     /// In the table of a scan, the sparse indexes whose conditions its query implies.
     #[serde(skip)]
     pub(crate) implied: BTreeSet<u32>,
@@ -37,6 +40,12 @@ impl Table {
     #[doc(hidden)]
     pub fn is_finished(&self, index: &Index) -> bool {
         !self.extras.indexing.unfinished.contains_key(&index.id)
+    }
+
+    /// An index that an earlier version has made with `USING hash` is not hashed.
+    #[inline]
+    pub(crate) fn is_hashed(&self, index: &Index) -> bool {
+        self.extras.indexing.hashed.contains(&index.id)
     }
 
     pub(crate) fn has_unfinished_index(&self) -> bool {

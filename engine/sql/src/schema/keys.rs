@@ -17,6 +17,9 @@
 //! In a descending column every byte is flipped, so NULLs come first there. No encoding is a prefix of another one,
 //! so concatenated values compare column by column. The variable length of integers is that of FoundationDB's tuple
 //! layer.
+//!
+//! In a hash index, [`GROUP_END`] stands between the indexed values and the row's key. It tells a store what to hash. The
+//! entries keep their order, so they serve ranges too.
 
 use std::cmp::Ordering;
 use std::ops::Bound;
@@ -24,8 +27,8 @@ use std::ops::Bound;
 use super::{Index, Table};
 use crate::types::{DataType, Value, ordered};
 use engine_mvcc::ROWS;
-use engine_storage::KeyRange;
 use engine_storage::encoding::Error;
+use engine_storage::{GROUP_END, KeyRange};
 
 const FALSE: u8 = 0x02;
 const TRUE: u8 = 0x03;
@@ -154,8 +157,39 @@ impl Table {
         if alone {
             return (bytes, key.0.clone());
         }
+        if self.is_hashed(index) {
+            bytes.extend_from_slice(GROUP_END);
+        }
         bytes.extend_from_slice(&key.0);
         (bytes, Vec::new())
+    }
+
+    /// The row's key in an entry, from its value and from what follows the indexed values in its key.
+    #[inline]
+    pub(crate) fn row_key_in<'a>(&self, index: &Index, rest: &'a [u8], value: &'a [u8]) -> Result<&'a [u8], Error> {
+        if self.is_hashed(index) {
+            let invalid = || Error::Key(format!("an entry of the hash index {:?} lacks its mark", index.name));
+            return rest.strip_prefix(GROUP_END).ok_or_else(invalid);
+        }
+        Ok(if rest.is_empty() { value } else { rest })
+    }
+
+    /// Narrows the range of the entries whose first `equal` columns have given values to the form that a store looks up by its
+    /// hash. It keeps its entries. Only a hash index with a value for each of its keys has such a form.
+    pub(crate) fn hashed_range(&self, index: &Index, equal: usize, range: KeyRange) -> KeyRange {
+        let is_sparse = self.extras.indexing.sparse.contains(&index.id);
+        let has_all_keys = equal + usize::from(is_sparse) == index.columns.len();
+        match range {
+            (Bound::Included(mut start), _) if self.is_hashed(index) && has_all_keys => {
+                if is_sparse {
+                    // The last column is the condition, which holds in each entry.
+                    start.push(TRUE);
+                }
+                start.extend_from_slice(GROUP_END);
+                range_of(&start)
+            }
+            range => range,
+        }
     }
 
     /// The key of the row that an index entry refers to.
@@ -164,7 +198,7 @@ impl Table {
         for column in &index.columns {
             skip(&mut rest, column.descending)?;
         }
-        Ok(RowKey::number(if rest.is_empty() { value } else { rest }))
+        self.row_key_in(index, rest, value).map(RowKey::number)
     }
 
     /// Strips the prefix from the key of an index entry. The indexed values follow, and perhaps the row's key.
