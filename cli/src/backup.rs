@@ -9,6 +9,7 @@ use anyhow::{Context, bail, ensure};
 use clap::Args;
 use commands::Progress;
 use engine::node::{BackupHeader, BackupReader, RestoreError};
+use engine::plugin::Plugins;
 use server::directory::{self, Content};
 
 use crate::complain;
@@ -26,14 +27,14 @@ pub struct Arguments {
     allow_stale: bool,
 }
 
-pub fn run(Arguments { target, file, allow_stale }: &Arguments) -> anyhow::Result<ExitCode> {
+pub fn run(Arguments { target, file, allow_stale }: &Arguments, plugins: &Plugins) -> anyhow::Result<ExitCode> {
     let unwritable = || format!("cannot write {}", file.display());
     let place = place(file).with_context(unwritable)?;
     let folder = place.parent().context("it is no file").with_context(unwritable)?;
     // Only its owner can read this file. It is removed unless it gets its name.
     let new = tempfile::Builder::new().prefix(".orrery-backup-").tempfile_in(folder).with_context(unwritable)?;
     let mut output = BufWriter::new(new.as_file());
-    let header = copy(source(target, *allow_stale)?, &mut output)?;
+    let header = copy(source(target, *allow_stale, plugins)?, &mut output)?;
     output.into_inner().map_err(io::IntoInnerError::into_error).and_then(File::sync_all).with_context(unwritable)?;
     new.persist(&place).with_context(unwritable)?;
     File::open(folder).and_then(|folder| folder.sync_all()).with_context(unwritable)?;
@@ -53,7 +54,7 @@ fn place(file: &Path) -> anyhow::Result<PathBuf> {
     Ok(file.canonicalize()?)
 }
 
-fn source(target: &Target, allows_stale: bool) -> anyhow::Result<Box<dyn Read>> {
+fn source(target: &Target, allows_stale: bool, plugins: &Plugins) -> anyhow::Result<Box<dyn Read>> {
     if let Some(path) = target.directory() {
         match directory::content(path)? {
             Content::Node => {}
@@ -62,7 +63,7 @@ fn source(target: &Target, allows_stale: bool) -> anyhow::Result<Box<dyn Read>> 
                 bail!("{} holds a database that a program embeds: stop that, and copy it", path.display())
             }
         }
-        match server::backup_of_stopped(path, allows_stale) {
+        match server::backup_of_stopped(path, allows_stale, plugins) {
             Err(server::Error::Directory(directory::Error::InUse(_))) => {}
             stopped => return Ok(Box::new(stopped?)),
         }

@@ -5,7 +5,8 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use anyhow::bail;
-use clap::{Args, ValueEnum};
+use clap::Args;
+use engine::plugin::Plugins;
 use engine::storage::{Engine, Storage};
 use server::directory;
 
@@ -19,9 +20,9 @@ pub struct Arguments {
     from: PathBuf,
     /// The directory of the copy. It must be empty or missing
     to: PathBuf,
-    /// The storage engine of the copy
-    #[arg(long, value_enum)]
-    engine: Choice,
+    /// The storage engine of the copy: btree, lsm, bitcask, or that of a plugin
+    #[arg(long, value_parser = server::settings::parse_engine)]
+    engine: Engine,
     /// The size of the pages of a B+ tree, such as 16kB [default: that of the original, or 4kB]
     #[arg(long, value_name = "SIZE", value_parser = server::settings::parse_page_size)]
     page_size: Option<usize>,
@@ -29,35 +30,18 @@ pub struct Arguments {
     flags: StoreFlags,
 }
 
-#[derive(Clone, Copy, ValueEnum)]
-pub enum Choice {
-    /// All keys are in memory. Writes are fast
-    Bitcask,
-    /// Data can be larger than memory
-    Btree,
-    /// Data can be larger than memory, and is compressed. Random writes are fast
-    Lsm,
-}
-
-impl From<Choice> for Engine {
-    fn from(choice: Choice) -> Self {
-        match choice {
-            Choice::Bitcask => Self::BitCask,
-            Choice::Btree => Self::BTree,
-            Choice::Lsm => Self::Lsm,
-        }
+pub fn run(
+    Arguments { from, to, engine, page_size, flags }: &Arguments,
+    plugins: &Plugins,
+) -> anyhow::Result<ExitCode> {
+    if *engine != Engine::BTree && page_size.is_some() {
+        bail!("--page-size is for the engine btree: {engine} has no pages");
     }
-}
-
-pub fn run(Arguments { from, to, engine, page_size, flags }: &Arguments) -> anyhow::Result<ExitCode> {
-    if let (Choice::Bitcask | Choice::Lsm, Some(_)) = (engine, page_size) {
-        bail!("--page-size is for the engine btree: bitcask and lsm have no pages");
-    }
-    let mut settings = flags.settings_of_copy((*engine).into())?;
+    let mut settings = flags.settings_of_copy(*engine, plugins)?;
     settings.page_size = *page_size;
     let content = directory::content(from)?;
     let Some(store) = content.store() else { bail!("{} has no database", from.display()) };
-    let copied = copy::store(from, to, store, settings)?;
+    let copied = copy::store(from, to, store, settings, plugins)?;
     for name in content.others() {
         copy::files(from, to, name)?;
     }

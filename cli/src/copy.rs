@@ -9,6 +9,7 @@ use anyhow::{Context, bail};
 use commands::Progress;
 use engine::disk::{DeferringDisk, Disk, OsDisk};
 use engine::node::Freshness;
+use engine::plugin::Plugins;
 use engine::storage::{AnyStorage, Batch, Engine, Storage};
 use server::Settings;
 
@@ -24,15 +25,15 @@ pub struct Copied {
 
 /// Creates the directory `to`, and copies the store in the subdirectory `store` of `from` to it, durably. Without an engine
 /// or a size of pages in the settings, the copy has that of the original.
-pub fn store(from: &Path, to: &Path, store: &str, mut settings: Settings) -> anyhow::Result<Copied> {
+pub fn store(from: &Path, to: &Path, store: &str, mut settings: Settings, plugins: &Plugins) -> anyhow::Result<Copied> {
     require_empty(to)?;
     let source = DeferringDisk::dry_run(OsDisk::new(from.into()));
     let Some(old_engine) = Engine::of(&source, store)? else { bail!("{} has no data yet", from.display()) };
     settings.engine.get_or_insert(old_engine);
-    let old = AnyStorage::open(source, store, old_engine)?;
+    let old = AnyStorage::open_with(source, store, old_engine, plugins.engines())?;
     let old_page_size = if let AnyStorage::BTree(tree) = &old { Some(tree.page_size()) } else { None };
     settings.page_size = settings.page_size.or(old_page_size);
-    Ok(Copied { new: create(to, store, &settings, |new| pairs(&old, new))?, _old: old })
+    Ok(Copied { new: create(to, store, &settings, plugins, |new| pairs(&old, new))?, _old: old })
 }
 
 pub fn require_empty(to: &Path) -> anyhow::Result<()> {
@@ -47,15 +48,16 @@ pub fn create(
     to: &Path,
     store: &str,
     settings: &Settings,
+    plugins: &Plugins,
     fill: impl FnOnce(AnyStorage<OsDisk>) -> anyhow::Result<()>,
 ) -> anyhow::Result<AnyStorage<OsDisk>> {
     let target = OsDisk::create(to)?;
     // Until it is complete, the copy has another name. So nobody takes a part of it for the whole.
     let unfinished = format!("{store}.new");
-    fill(settings.open_store_in(&target, &unfinished, Freshness::Kept)?)?;
+    fill(settings.open_store_in(&target, &unfinished, Freshness::Kept, plugins)?)?;
     fs::rename(to.join(&unfinished), to.join(store)).with_context(|| format!("cannot use {}", to.display()))?;
     target.sync_dir("")?;
-    Ok(settings.open_store_in(&target, store, Freshness::Kept)?)
+    Ok(settings.open_store_in(&target, store, Freshness::Kept, plugins)?)
 }
 
 fn pairs(old: &impl Storage, mut new: impl Storage) -> anyhow::Result<()> {

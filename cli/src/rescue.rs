@@ -7,6 +7,7 @@ use std::process::ExitCode;
 use anyhow::bail;
 use clap::Args;
 use engine::node::Rescued;
+use engine::plugin::Plugins;
 use server::Settings;
 use server::directory::{self, STORE};
 
@@ -21,11 +22,11 @@ pub struct Arguments {
     to: PathBuf,
 }
 
-pub fn run(Arguments { from, to }: &Arguments) -> anyhow::Result<ExitCode> {
+pub fn run(Arguments { from, to }: &Arguments, plugins: &Plugins) -> anyhow::Result<ExitCode> {
     if !from.join(STORE).is_dir() {
         bail!("{} has no store of a node", from.display());
     }
-    let copied = copy::store(from, to, STORE, Settings::default())?;
+    let copied = copy::store(from, to, STORE, Settings::default(), plugins)?;
     let Rescued { stored, applied, logged, time, .. } = directory::rescue(from, to, copied.new)?;
     let out = &mut io::stdout();
     writeln!(

@@ -9,10 +9,11 @@ use anyhow::Context;
 use clap::Args;
 use commands::Progress;
 use engine::node::BackupReader;
+use engine::plugin::Plugins;
+use engine::storage::Engine;
 use server::Settings;
 use server::directory::{self, STORE};
 
-use crate::convert::Choice;
 use crate::store::StoreFlags;
 use crate::{backup, complain, copy};
 
@@ -27,15 +28,15 @@ pub struct Arguments {
     /// Only verify the file
     #[arg(long, conflicts_with_all = ["to", "engine", "compression", "heap"])]
     check: bool,
-    /// The storage engine of the new node
-    #[arg(long, value_enum, default_value = "btree")]
-    engine: Choice,
+    /// The storage engine of the new node: btree, lsm, bitcask, or that of a plugin
+    #[arg(long, value_parser = server::settings::parse_engine, default_value = "btree")]
+    engine: Engine,
     #[command(flatten)]
     flags: StoreFlags,
 }
 
-pub fn run(Arguments { file, to, engine, flags, .. }: &Arguments) -> anyhow::Result<ExitCode> {
-    let settings = flags.settings_of_copy((*engine).into())?;
+pub fn run(Arguments { file, to, engine, flags, .. }: &Arguments, plugins: &Plugins) -> anyhow::Result<ExitCode> {
+    let settings = flags.settings_of_copy(*engine, plugins)?;
     let unusable = || format!("cannot restore {}", file.display());
     let reader = BackupReader::new(BufReader::new(File::open(file).with_context(unusable)?)).with_context(unusable)?;
     let header = reader.header();
@@ -45,7 +46,7 @@ pub fn run(Arguments { file, to, engine, flags, .. }: &Arguments) -> anyhow::Res
         Some(to) => {
             copy::require_empty(to)?;
             let existed = to.exists();
-            let restored = restore(reader, to, &settings, &progress);
+            let restored = restore(reader, to, &settings, plugins, &progress);
             if restored.is_err()
                 && let Err(error) = clear(to, existed)
             {
@@ -58,8 +59,15 @@ pub fn run(Arguments { file, to, engine, flags, .. }: &Arguments) -> anyhow::Res
     backup::report(to.as_ref().unwrap_or(file), header)
 }
 
-fn restore(reader: BackupReader<impl Read>, to: &Path, settings: &Settings, progress: &Progress) -> anyhow::Result<()> {
-    let store = copy::create(to, STORE, settings, |store| Ok(reader.load(store, |keys| progress.advance(keys))?))?;
+fn restore(
+    reader: BackupReader<impl Read>,
+    to: &Path,
+    settings: &Settings,
+    plugins: &Plugins,
+    progress: &Progress,
+) -> anyhow::Result<()> {
+    let store =
+        copy::create(to, STORE, settings, plugins, |store| Ok(reader.load(store, |keys| progress.advance(keys))?))?;
     // There is no log, so the node has just what its store has.
     directory::rescue(to, to, store)?;
     Ok(())

@@ -8,6 +8,7 @@ use std::process::ExitCode;
 use anyhow::Context;
 use clap::builder::{OsStringValueParser, TypedValueParser};
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches, value_parser};
+use engine::plugin::{Plugin, Plugins};
 use server::settings::{CONFIG_VARIABLE, DEFINITIONS, Definition, Shape, Sources};
 use server::{Server, Settings, SharedSettings};
 use signal_hook::consts::SIGHUP;
@@ -74,11 +75,11 @@ impl FromArgMatches for Arguments {
     }
 }
 
-pub fn run(Arguments(sources): &Arguments, verbose: u8) -> anyhow::Result<ExitCode> {
+pub fn run(Arguments(sources): &Arguments, verbose: u8, plugins: Vec<Box<dyn Plugin>>) -> anyhow::Result<ExitCode> {
     let settings = SharedSettings::load(sources)?;
     crate::logging::follow(verbose, &settings)?;
     reload_on_hangup(settings.clone()).context("cannot wait for SIGHUP")?;
-    let server = match Server::start(settings) {
+    let server = match Server::start_with_plugins(settings, Plugins::start(plugins)?) {
         // A supervisor must not start it again.
         Err(removed @ server::Error::Removed) => {
             crate::complain(&removed.to_string());

@@ -2,6 +2,7 @@
 
 use anyhow::ensure;
 use clap::{Args, ValueEnum};
+use engine::plugin::Plugins;
 use engine::storage::{Compression, Engine};
 use server::Settings;
 
@@ -42,10 +43,11 @@ impl StoreFlags {
     }
 
     /// For a command that writes a store, and no entries of a Raft log.
-    pub fn settings_of_copy(&self, engine: Engine) -> anyhow::Result<Settings> {
+    pub fn settings_of_copy(&self, engine: Engine, plugins: &Plugins) -> anyhow::Result<Settings> {
+        server::settings::require_engine(engine, plugins)?;
         ensure!(
-            engine != Engine::BitCask || self.compression != Codec::Lz4,
-            "--compression lz4 is for the engines btree and lsm: bitcask does not compress"
+            matches!(engine, Engine::BTree | Engine::Lsm) || self.compression != Codec::Lz4,
+            "--compression lz4 is for the engines btree and lsm: {engine} does not compress"
         );
         self.settings(Some(engine))
     }

@@ -14,6 +14,8 @@
 //! | `engine-mvcc` | [`mvcc`], [`locks`] | base, storage |
 //! | `engine-sql` | [`sql`] | base, storage, mvcc |
 //!
+//! A program adds functions and storage engines to either with a [`plugin`].
+//!
 //! Log events have the module's path in this crate as their target, so that `RUST_LOG=engine::storage` selects a layer.
 //!
 //! Items that are hidden from the documentation are public only because another layer needs them. They can change at any
@@ -27,6 +29,7 @@ extern crate engine_testing;
 
 pub mod database;
 pub mod node;
+pub mod plugin;
 #[cfg(test)]
 mod tests;
 

@@ -117,7 +117,9 @@ fn main() -> Result<()> {
         match &store {
             AnyStorage::BTree(tree) => drop(tree.survey()?),
             AnyStorage::Lsm(tree) => tree.check()?,
-            AnyStorage::Memory(_) | AnyStorage::BitCask(_) => unreachable!("`store` opens a tree"),
+            AnyStorage::Memory(_) | AnyStorage::BitCask(_) | AnyStorage::Plugin(_) => {
+                unreachable!("`store` opens a tree")
+            }
         }
         let (database, last) = open(store)?;
         ensure!(possible.contains(&last), "after kill {kill}, the last transaction is {last}, and not in {possible:?}");

@@ -17,8 +17,9 @@ use std::path::{Path, PathBuf};
 
 use engine::disk::{self, DeferringDisk, Disk, ErrorKind, File, OsDisk};
 use engine::node::{self, Rescued};
+use engine::plugin::Plugins;
 use engine::raft::NodeId;
-use engine::storage::{self, Compression, Storage};
+use engine::storage::{self, Compression, Engine, Storage};
 use serde::{Deserialize, Serialize};
 
 use crate::cluster::{Enrolment, Membership};
@@ -169,17 +170,39 @@ pub(crate) fn acquire(path: &Path) -> Result<(OsDisk, <OsDisk as Disk>::Lock), E
     Ok((disk, lock))
 }
 
+/// Fails if the program lacks the engine of the node in `settings.data`, or if the settings are not for that engine. Changes
+/// nothing, so it comes before a node is created or joins a cluster.
+pub(crate) fn check_engine(settings: &crate::Settings, plugins: &Plugins) -> Result<(), crate::Error> {
+    let found = match require_node(&settings.data)? {
+        Content::Node => Engine::of(&OsDisk::new(settings.data.clone()), STORE).map_err(node::Error::from)?,
+        Content::Nothing | Content::Embedded => None,
+    };
+    Ok(settings.check_engine(found, plugins)?)
+}
+
 /// Fails as a server would that starts on the directory of a node: reads `node.json` and the whole log, opens the store, and
 /// applies the entries that the store lacks, unless it needs peers for that. Changes nothing.
-pub fn check_start(path: &Path) -> Result<(), crate::Error> {
-    start_dry(path).map(drop)
+pub fn check_start(path: &Path, plugins: &Plugins) -> Result<(), crate::Error> {
+    start_dry(path, plugins).map(drop)
 }
 
 /// Starts the node of a directory, with all its changes in memory. Returns it with the lock of the directory.
-pub(crate) fn start_dry(path: &Path) -> Result<(crate::host::HostNode<OsDisk>, Option<disk::OsLock>), crate::Error> {
+pub(crate) fn start_dry(
+    path: &Path,
+    plugins: &Plugins,
+) -> Result<(crate::host::HostNode<OsDisk>, Option<disk::OsLock>), crate::Error> {
     let place = Place { disk: DeferringDisk::dry_run(OsDisk::new(path.into())), path: path.into() };
     let lock = lock(path, &place.disk)?;
-    Ok((crate::host::start(&place.read()?, &crate::Settings::default(), &place.disk, real::runtime().random()?)?, lock))
+    Ok((
+        crate::host::start(
+            &place.read()?,
+            &crate::Settings::default(),
+            plugins,
+            &place.disk,
+            real::runtime().random()?,
+        )?,
+        lock,
+    ))
 }
 
 /// Completes the new directory `to` as a node. `store` is its store, a copy of the one in `from`. It gets what is left of the

@@ -11,6 +11,7 @@ use std::time::Duration;
 use engine::disk::{DeferringDisk, Disk};
 use engine::node::protocol::ClientId;
 use engine::node::{self, Config, GatewayOptions, Input, Node, Ready, Retention, TemporaryFiles};
+use engine::plugin::Plugins;
 use engine::raft::{self, Role};
 use engine::storage::AnyStorage;
 use engine_postgres::{Call, Response, gateway_options};
@@ -84,10 +85,11 @@ impl<D: Disk> Host<D> {
         cluster: Option<Cluster<D>>,
         hub: &Hub,
         messages: UnboundedReceiver<Message>,
+        plugins: &Plugins,
     ) -> Result<Self, Error> {
         let files = TemporaryFiles::open(disk.clone()).map_err(node::Error::from)?;
         let mut node =
-            start(description, &hub.settings.get(), &DeferringDisk::new(disk.clone()), hub.runtime.random()?)?;
+            start(description, &hub.settings.get(), plugins, &DeferringDisk::new(disk.clone()), hub.runtime.random()?)?;
         if cluster.is_none() && !is_alone(&node) {
             return Err(Error::Member(description.id.get()));
         }
@@ -257,12 +259,14 @@ fn is_alone<D: Disk>(node: &HostNode<D>) -> bool {
 pub(crate) fn start<D: Disk>(
     description: &Description,
     settings: &Settings,
+    plugins: &Plugins,
     disk: &DeferringDisk<D>,
     seed: u64,
 ) -> Result<HostNode<D>, Error> {
-    let store = |freshness| settings.open_store(disk, freshness);
+    let store = |freshness| settings.open_store(disk, freshness, plugins);
     let mut node = Node::open(config(description, settings), disk.clone(), seed, store)?;
     settings.check_store(node.machine().store().storage())?;
+    node.use_plugins(plugins.clone());
     node.limit_log(settings.raft_log_size as u64);
     if description.allows_compression() {
         node.compress(settings.compression.unwrap_or_default());

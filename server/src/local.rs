@@ -7,6 +7,7 @@ use std::io;
 use std::path::Path;
 
 use bytes::{Bytes, BytesMut};
+use engine::plugin::Plugins;
 use engine::sql;
 use engine::sql::types::{Column, DataType};
 use engine_postgres::Connection;
@@ -98,18 +99,18 @@ impl Local {
     /// Opens the directory of a node, or of a database that a program embeds. Creates that of a node if there is nothing
     /// yet, since a server can use it later.
     pub fn open(path: &Path) -> Result<Self, Error> {
-        Self::open_with(path, Settings::default())
+        Self::open_with(path, Settings::default(), Plugins::default())
     }
 
-    /// Like [`Local::open`]. A node runs with these settings, but for their directory. They do not apply to an embedded
+    /// Like [`Local::open`], with plugins. A node runs with these settings, but for their directory. They do not apply to an embedded
     /// database.
     #[doc(hidden)]
-    pub fn open_with(path: &Path, settings: Settings) -> Result<Self, Error> {
+    pub fn open_with(path: &Path, settings: Settings, plugins: Plugins) -> Result<Self, Error> {
         let runtime = Builder::new_current_thread().enable_time().build().map_err(Error::Thread)?;
         let (hub, stopped) = match directory::content(path)? {
-            Content::Embedded => worker::start_embedded(path.into())?,
+            Content::Embedded => worker::start_embedded(path.into(), plugins)?,
             Content::Nothing | Content::Node => {
-                let (hub, stopped) = worker::start_node(Settings { data: path.into(), ..settings })?;
+                let (hub, stopped) = worker::start_node(Settings { data: path.into(), ..settings }, plugins)?;
                 runtime.block_on(orphans::drop_all(&hub));
                 (hub, stopped)
             }

@@ -113,7 +113,15 @@ mod tests {
         let settings = Settings { data: data.into(), listen, initial_password_file, ..Settings::default() };
         let run = async {
             let (disk, _lock) = directory::acquire(data)?;
-            let process = Process::open(real::runtime(), disk, SharedSettings::new(settings), listen, None).await?;
+            let process = Process::open(
+                real::runtime(),
+                disk,
+                SharedSettings::new(settings),
+                listen,
+                None,
+                &engine::plugin::Plugins::default(),
+            )
+            .await?;
             let (ready, is_ready) = oneshot::channel();
             let end = async { drop(is_ready.await) };
             Box::pin(process.run(Listeners::default(), real::start_job, ready, end)).await.map(drop)

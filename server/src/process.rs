@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use engine::disk::Disk;
+use engine::plugin::Plugins;
 use engine::raft::NodeId;
 use tokio::sync::mpsc::{self, UnboundedReceiver};
 use tokio::sync::{Semaphore, oneshot};
@@ -57,6 +58,7 @@ impl<D: Disk> Process<D> {
         settings: SharedSettings,
         sql: SocketAddr,
         peer: Option<SocketAddr>,
+        plugins: &Plugins,
     ) -> Result<Self, Error> {
         let fixed = settings.get();
         let addresses = Addresses::of(&fixed, sql, peer)?;
@@ -78,7 +80,7 @@ impl<D: Disk> Process<D> {
         let start = |addresses| Cluster::start(place, description.clone(), addresses, &network, &hub, departed);
         let cluster = addresses.map(start).transpose()?;
         let reception = Reception::new(network, cluster.as_ref(), hub.clone());
-        let mut host = Host::open(&disk, &description, cluster, &hub, messages)?;
+        let mut host = Host::open(&disk, &description, cluster, &hub, messages, plugins)?;
         host.offer_settings(&hub.settings);
         Ok(Self { host: Box::new(host), hub, reception, gate, password, departures })
     }

@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use std::sync::mpsc;
 use std::thread::{self, JoinHandle};
 
+use engine::plugin::Plugins;
 use engine::raft::NodeId;
 use tokio::net::TcpListener;
 use tokio::signal::unix::{SignalKind, signal};
@@ -61,6 +62,11 @@ impl Server {
 
     /// Starts a node. One that joins a cluster returns when it has its data and its vote.
     pub fn start(settings: SharedSettings) -> Result<Self, Error> {
+        Self::start_with_plugins(settings, Plugins::default())
+    }
+
+    /// Like [`Server::start`], with the functions and engines of plugins. They run until the node has closed its store.
+    pub fn start_with_plugins(settings: SharedSettings, plugins: Plugins) -> Result<Self, Error> {
         let executor = real::executor()?;
         let (end, ended) = oneshot::channel();
         let (is_running, running) = oneshot::channel();
@@ -68,7 +74,7 @@ impl Server {
         // The node cannot move to another thread, so this one opens it.
         let serve = move || {
             let _is_running = is_running;
-            serve(&settings, has_started, ended)
+            serve(&settings, &plugins, has_started, ended)
         };
         let thread =
             thread::Builder::new().name("node".into()).stack_size(STACK).spawn(serve).map_err(Error::Thread)?;
@@ -151,11 +157,13 @@ fn join(thread: NodeThread) -> Result<Ending, Error> {
 
 fn serve(
     settings: &SharedSettings,
+    plugins: &Plugins,
     has_started: mpsc::Sender<Started>,
     ended: oneshot::Receiver<()>,
 ) -> Result<Ending, Error> {
     let fixed = settings.get();
     check_exposure(&fixed)?;
+    directory::check_engine(&fixed, plugins)?;
     // Before the executor, so that the directory stays locked until the last job has ended.
     let mut lock = None;
     let executor = real::executor()?;
@@ -177,7 +185,7 @@ fn serve(
         let metrics_address = endpoint.as_ref().map(Endpoint::address);
         let (disk, _) = lock.insert(directory::acquire(&fixed.data)?);
         let disk = disk.clone().with_sync(fixed.sync);
-        let process = Process::open(real::runtime(), disk, settings.clone(), address, peer_address).await?;
+        let process = Process::open(real::runtime(), disk, settings.clone(), address, peer_address, plugins).await?;
         if let Some(endpoint) = &mut endpoint {
             endpoint.serve(process.hub())?;
         }

@@ -5,6 +5,7 @@ use std::sync::mpsc;
 use std::thread;
 
 use engine::database::DatabaseOptions;
+use engine::plugin::Plugins;
 use engine::storage::Engine;
 use engine_postgres::Embedded;
 use tokio::sync::oneshot;
@@ -20,24 +21,25 @@ use crate::settings::{Settings, SharedSettings};
 pub type Stopped = oneshot::Receiver<Result<(), Error>>;
 
 /// Opens the node in the directory of the settings, and creates one if the directory is missing or empty.
-pub fn start_node(settings: Settings) -> Result<(Hub, Stopped), Error> {
+pub fn start_node(settings: Settings, plugins: Plugins) -> Result<(Hub, Stopped), Error> {
     spawn(move |opened| {
+        directory::check_engine(&settings, &plugins)?;
         let (disk, _lock) = directory::acquire(&settings.data)?;
         let place = Place { disk, path: settings.data.clone() };
         let description = if place.is_in_use()? { place.raise_format()? } else { place.create()? };
         let description = place.allow(settings.compression.unwrap_or_default(), description)?;
         let (hub, messages) = Hub::new(description.id.get(), real::runtime(), SharedSettings::new(settings))?;
-        let host = Host::open(&place.disk, &description, None, &hub, messages)?;
+        let host = Host::open(&place.disk, &description, None, &hub, messages, &plugins)?;
         opened(hub);
         real::executor()?.block_on(host.run(real::start_job)).map(drop)
     })
 }
 
 /// Opens a database that a program embeds in place of a node. It serves one client.
-pub fn start_embedded(path: PathBuf) -> Result<(Hub, Stopped), Error> {
+pub fn start_embedded(path: PathBuf, plugins: Plugins) -> Result<(Hub, Stopped), Error> {
     spawn(move |opened| {
         let options = DatabaseOptions { time: Some(real::time), clock: Some(real::now), ..DatabaseOptions::default() };
-        let database = engine::Database::open_any(&path, Engine::BitCask, options);
+        let database = engine::Database::open_with_plugins(&path, Engine::BitCask, options, plugins);
         let mut database = database.and_then(|database| Embedded::new(database.session())).map_err(Error::Embedded)?;
         let settings = SharedSettings::new(Settings { data: path, ..Settings::default() });
         let (hub, mut messages) = Hub::new(1, real::runtime(), settings)?;

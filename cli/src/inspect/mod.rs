@@ -13,11 +13,11 @@ use anyhow::{Context, bail};
 use clap::Args;
 use engine::disk::{DeferringDisk, OsDisk};
 use engine::mvcc::{Isolation, Store, Txn, View};
-use engine::sql::functions::Registry;
+use engine::plugin::Plugins;
 use engine::sql::{Inconsistency, Outdated, inconsistencies, outdated_objects};
 use engine::storage::{
-    BTree, BTreeOptions, BitCask, BitCaskOptions, Engine, KeyRange, Level, Lsm, LsmLevel, LsmOptions, PoolUse, Report,
-    Storage, Survey,
+    AnyStorage, BTree, BTreeOptions, BitCask, BitCaskOptions, Engine, KeyRange, Level, Lsm, LsmLevel, LsmOptions,
+    PoolUse, Report, Storage, Survey,
 };
 use serde::Serialize;
 use server::directory::{self, Content};
@@ -58,7 +58,7 @@ struct Findings {
     outdated: Vec<Outdated>,
 }
 
-pub fn run(arguments: &Arguments) -> anyhow::Result<ExitCode> {
+pub fn run(arguments: &Arguments, plugins: &Plugins) -> anyhow::Result<ExitCode> {
     let Arguments { directory, check, svg, json } = arguments;
     if let Some(file) = svg {
         commands::files::check_writable(file)?;
@@ -69,7 +69,7 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<ExitCode> {
     };
     let checks = *check || svg.is_some();
     if checks && content == Content::Node {
-        directory::check_start(directory)
+        directory::check_start(directory, plugins)
             .with_context(|| format!("a server cannot start on {}", directory.display()))?;
     }
     // Opening a store recovers it, which must not change its files.
@@ -82,20 +82,27 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<ExitCode> {
                 // Each value has a checksum, which is compared when the value is read.
                 store.scan(ALL).try_for_each(|pair| pair.map(drop))?;
             }
-            (Report::of(&store)?, if *check { examine(store)? } else { Findings::default() })
+            (Report::of(&store)?, if *check { examine(store, plugins)? } else { Findings::default() })
         }
         Some(Engine::BTree) => {
             let store = BTree::open(disk, dir, BTreeOptions::default())?;
             let report = Report::of(&store)?;
             let report = if checks { Report { pages: Some(store.survey()?), ..report } } else { report };
-            (report, if *check { examine(store)? } else { Findings::default() })
+            (report, if *check { examine(store, plugins)? } else { Findings::default() })
         }
         Some(Engine::Lsm) => {
             let store = Lsm::open(disk, dir, LsmOptions::default())?;
             if checks {
                 store.check()?;
             }
-            (Report::of(&store)?, if *check { examine(store)? } else { Findings::default() })
+            (Report::of(&store)?, if *check { examine(store, plugins)? } else { Findings::default() })
+        }
+        Some(engine @ Engine::Plugin(_)) => {
+            let store = AnyStorage::open_with(disk, dir, engine, plugins.engines())?;
+            if checks {
+                store.scan(ALL).try_for_each(|pair| pair.map(drop))?;
+            }
+            (Report::of(&store)?, if *check { examine(store, plugins)? } else { Findings::default() })
         }
     };
     if let Some(file) = svg {
@@ -116,10 +123,10 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-fn examine(storage: impl Storage) -> anyhow::Result<Findings> {
+fn examine(storage: impl Storage, plugins: &Plugins) -> anyhow::Result<Findings> {
     let store = Store::new(storage)?;
     let mut txn = Txn::new(store.applied(), Isolation::default(), true);
-    let (view, functions) = (View::new(&store, &mut txn), Registry::default());
+    let (view, functions) = (View::new(&store, &mut txn), plugins.functions());
     let (outdated, mut inconsistent) = (outdated_objects(&view, &functions)?, inconsistencies(&view, &functions)?);
     // An earlier version may have stored such rows rightly, and these objects have a remedy.
     inconsistent.retain(|one| {

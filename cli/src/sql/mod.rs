@@ -14,6 +14,7 @@ use std::process::ExitCode;
 use anyhow::{Context, bail, ensure};
 use clap::Args;
 use engine::disk::OsDisk;
+use engine::plugin::Plugins;
 use engine::storage::Engine;
 use server::directory::{self, Content};
 use server::{Event, Local};
@@ -24,7 +25,6 @@ use remote::url::{self, Url};
 use shell::Shell;
 use table::Style;
 
-use crate::convert::Choice;
 use crate::store::StoreFlags;
 
 #[derive(Args)]
@@ -43,9 +43,10 @@ pub struct Arguments {
     /// End a script at the first statement that fails
     #[arg(long)]
     stop_on_error: bool,
-    /// The storage engine of a new directory [default: btree]. An existing one must have it
-    #[arg(long, value_enum)]
-    engine: Option<Choice>,
+    /// The storage engine of a new directory: btree (the default), lsm, bitcask, or that of a plugin. An existing one must
+    /// have it
+    #[arg(long, value_parser = server::settings::parse_engine)]
+    engine: Option<Engine>,
     #[command(flatten)]
     flags: StoreFlags,
     #[command(flatten)]
@@ -77,7 +78,7 @@ const COMMAND_FAILED: u8 = 1;
 /// A script has failed, as in psql.
 const SCRIPT_FAILED: u8 = 3;
 
-pub fn run(arguments: &Arguments) -> anyhow::Result<ExitCode> {
+pub fn run(arguments: &Arguments, plugins: &Plugins) -> anyhow::Result<ExitCode> {
     // Not locked, because the prompt for a password reads it too.
     let stdin = || BufReader::new(io::stdin());
     let mut input = match &arguments.file {
@@ -89,7 +90,7 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<ExitCode> {
         None if io::stdin().is_terminal() => Input::terminal()?,
         _ => Input::new(stdin(), Some("<stdin>".into())),
     };
-    let database = open(&arguments.target, arguments.engine.map(Engine::from), &arguments.flags)?;
+    let database = open(&arguments.target, arguments.engine, &arguments.flags, plugins)?;
     let output = io::BufWriter::new(io::stdout().lock());
     let mut shell = Shell {
         database,
@@ -110,7 +111,12 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<ExitCode> {
     }
 }
 
-fn open(target: &Path, engine: Option<Engine>, flags: &StoreFlags) -> anyhow::Result<Box<dyn Database>> {
+fn open(
+    target: &Path,
+    engine: Option<Engine>,
+    flags: &StoreFlags,
+    plugins: &Plugins,
+) -> anyhow::Result<Box<dyn Database>> {
     let text = target.to_string_lossy();
     if let Some(rest) = url::after_scheme(&text) {
         ensure!(engine.is_none(), "--engine is for a directory: a server has chosen its engine already");
@@ -135,7 +141,7 @@ fn open(target: &Path, engine: Option<Engine>, flags: &StoreFlags) -> anyhow::Re
             target.display()
         );
     }
-    Ok(Box::new(Local::open_with(target, flags.settings(engine)?)?))
+    Ok(Box::new(Local::open_with(target, flags.settings(engine)?, plugins.clone())?))
 }
 
 /// A session on the files of a database, or on a server. [`Local`] explains the methods.

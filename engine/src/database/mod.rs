@@ -35,6 +35,7 @@ use std::sync::atomic::Ordering;
 
 use crate::disk::{Disk, OsDisk};
 use crate::mvcc::{Store, Time, Version};
+use crate::plugin::Plugins;
 use crate::sql::executor::{Clock, DiskSpill};
 use crate::sql::functions::Scalar;
 use crate::sql::{self, Failure, Options};
@@ -98,11 +99,19 @@ const TEMPORARY: &str = "temporary";
 
 impl<D: Disk> Database<BitCask<D>> {
     pub fn on_disk(disk: D, options: DatabaseOptions) -> Result<Self, Failure> {
+        if let Some(Engine::Plugin(engine)) = Engine::of(&disk, DATA)? {
+            return Err(storage::Error::MissingEngine { path: DATA.to_owned(), engine }.into());
+        }
         // Open the store first, because it takes the lock. Without the lock, temporary files may belong to a running
         // process.
         let store = BitCask::open(disk.clone(), DATA, BitCaskOptions::default())?;
         DiskSpill::open(disk, TEMPORARY).map_err(storage::Error::from)?;
-        Self::with(store, options, Some(|store, next| DiskSpill::create_in(store.disk(), TEMPORARY, next)))
+        Self::with(
+            store,
+            options,
+            Some(|store, next| DiskSpill::create_in(store.disk(), TEMPORARY, next)),
+            Plugins::default(),
+        )
     }
 }
 
@@ -110,8 +119,18 @@ impl Database<AnyStorage<OsDisk>> {
     /// Opens the database in a directory with the storage engine that wrote it. A new database gets the engine `new`: with
     /// [`Engine::BTree`], it can be larger than memory.
     pub fn open_any(path: impl AsRef<Path>, new: Engine, options: DatabaseOptions) -> Result<Self, Failure> {
+        Self::open_with_plugins(path, new, options, Plugins::default())
+    }
+
+    /// Like [`Database::open_any`], with the functions and engines of plugins. They run until the database has closed.
+    pub fn open_with_plugins(
+        path: impl AsRef<Path>,
+        new: Engine,
+        options: DatabaseOptions,
+        plugins: Plugins,
+    ) -> Result<Self, Failure> {
         let disk = OsDisk::create(path.as_ref()).map_err(storage::Error::from)?;
-        Self::on_any(AnyStorage::open(disk, DATA, new)?, options)
+        Self::on_any_with_plugins(AnyStorage::open_with(disk, DATA, new, plugins.engines())?, options, plugins)
     }
 }
 
@@ -119,8 +138,21 @@ impl<D: Disk> Database<AnyStorage<D>> {
     /// Opens a database on one of the engine's stores. If the store has a disk, temporary files go into the directory
     /// `temporary` of that disk.
     pub fn on_any(store: AnyStorage<D>, options: DatabaseOptions) -> Result<Self, Failure> {
-        let Some(disk) = store.disk() else { return Self::on(store, options) };
-        DiskSpill::open(disk.clone(), TEMPORARY).map_err(storage::Error::from)?;
+        Self::on_any_with_plugins(store, options, Plugins::default())
+    }
+
+    /// Like [`Database::on_any`], with the functions of plugins. They run until the database has closed.
+    pub fn on_any_with_plugins(
+        store: AnyStorage<D>,
+        options: DatabaseOptions,
+        plugins: Plugins,
+    ) -> Result<Self, Failure> {
+        let Some(disk) = store.disk() else { return Self::with(store, options, None, plugins) };
+        if let Err(error) = DiskSpill::open(disk.clone(), TEMPORARY) {
+            // Before the plugins, which may shut down then.
+            drop(store);
+            return Err(storage::Error::from(error).into());
+        }
         Self::with(
             store,
             options,
@@ -128,6 +160,7 @@ impl<D: Disk> Database<AnyStorage<D>> {
                 let disk = store.disk().expect("a store keeps its disk");
                 DiskSpill::create_in(disk, TEMPORARY, next)
             }),
+            plugins,
         )
     }
 }
@@ -141,11 +174,16 @@ impl<S: Storage> Clone for Database<S> {
 impl<S: Storage> Database<S> {
     /// Opens a database on any storage. It has no temporary files, so a statement fails if it exceeds its memory limit.
     pub fn on(storage: S, options: DatabaseOptions) -> Result<Self, Failure> {
-        Self::with(storage, options, None)
+        Self::with(storage, options, None, Plugins::default())
     }
 
-    fn with(storage: S, options: DatabaseOptions, temporary: Option<CreateTemporary<S>>) -> Result<Self, Failure> {
-        Ok(Self(Arc::new(Shared::new(Store::new(storage)?, options, temporary)?)))
+    fn with(
+        storage: S,
+        options: DatabaseOptions,
+        temporary: Option<CreateTemporary<S>>,
+        plugins: Plugins,
+    ) -> Result<Self, Failure> {
+        Ok(Self(Arc::new(Shared::new(Store::new(storage)?, options, temporary, plugins)?)))
     }
 
     pub fn session(&self) -> Session<S> {

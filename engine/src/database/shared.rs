@@ -18,6 +18,7 @@ use super::snapshots::{Hold, Snapshots};
 use crate::disk;
 use crate::mvcc::{self, Head, SpillId, Store, Time, Txn, Version, View};
 use crate::node::Abort;
+use crate::plugin::Plugins;
 use crate::sql::executor::{Spill, SpillFile};
 use crate::sql::functions::{Registry, Scalar};
 use crate::sql::sequence::{Blocks, State, Wanted};
@@ -68,6 +69,8 @@ pub(super) struct Shared<S: Storage> {
     spills: bool,
     /// Whether a commit waits for a sync.
     syncs: bool,
+    /// The last field, so that the plugins shut down after the store is gone.
+    _plugins: Plugins,
 }
 
 impl<S: Storage> Drop for Shared<S> {
@@ -116,14 +119,22 @@ impl<S: Storage> Drop for SpillGuard<S> {
 }
 
 impl<S: Storage> Shared<S> {
-    pub fn new(store: Store<S>, options: DatabaseOptions, temporary: Option<CreateTemporary<S>>) -> Result<Self> {
+    pub fn new(
+        store: Store<S>,
+        options: DatabaseOptions,
+        temporary: Option<CreateTemporary<S>>,
+        plugins: Plugins,
+    ) -> Result<Self> {
+        // A local variable is dropped before the parameters, so after an error the store goes before the plugins.
+        let (store, functions) = (store, plugins.functions());
         let spills = store.storage().room_to_spill()?.is_some();
         let syncs = options.sync && !store.storage().is_volatile();
         let snapshots = Snapshots::new(store.applied(), store.watermark());
+        let has_functions = functions.plugins().next().is_some();
         Ok(Self {
             head: Head::of(&store),
             store: Box::new(Latch::new(store)),
-            has_functions: false.into(),
+            has_functions: has_functions.into(),
             snapshots,
             locks: Locks::default(),
             blocks: Arc::default(),
@@ -131,7 +142,7 @@ impl<S: Storage> Shared<S> {
             begins: AtomicU64::new(0),
             committing: Latch::default(),
             syncing: Latch::default(),
-            functions: Latch::default(),
+            functions: Latch::new(functions),
             options,
             sessions: AtomicU64::default(),
             passed: AtomicU64::default(),
@@ -139,6 +150,7 @@ impl<S: Storage> Shared<S> {
             files: AtomicU64::default(),
             spills,
             syncs,
+            _plugins: plugins,
         })
     }
 

@@ -30,8 +30,9 @@ impl Gateway {
             Ok((mut block, variables)) => {
                 session.locker.prepare(&mut block.txn, statement.statement(), variables.locking(), machine.applied());
                 let (request, place, cancelled) = (session.request, Place::Open(block), Arc::default());
+                let plugins = self.plugins.clone();
                 self.run(
-                    Job { client, request, place, statement, params, variables, cancelled, spills: false },
+                    Job { client, request, place, statement, params, variables, cancelled, spills: false, plugins },
                     machine,
                     out,
                 )

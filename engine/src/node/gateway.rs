@@ -33,6 +33,7 @@ use super::vacuum::Vacuums;
 use super::{Error, GatewayOptions, Ready};
 use crate::locks;
 use crate::mvcc::{Time, Txn, Version};
+use crate::plugin::Plugins;
 use crate::raft::{Index, NodeId, Raft};
 use crate::sql::inputs::Inputs;
 use crate::sql::types::Value;
@@ -73,6 +74,7 @@ pub(super) struct Gateway {
     pub(super) blocks_queries: bool,
     pub(super) journal: Journal,
     pub(super) server_settings: Option<Arc<dyn sql::ServerSettings>>,
+    pub(super) plugins: Plugins,
     /// Whether a job may have a deadline. If not, a tick need not look at the sessions.
     pub(super) has_timed_jobs: bool,
     /// The clients whose statements have stopped for facts about the server.
@@ -114,6 +116,7 @@ impl Gateway {
             blocks_queries: false,
             journal: Journal::default(),
             server_settings: None,
+            plugins: Plugins::default(),
             has_timed_jobs: false,
             wanting_facts: Vec::new(),
             patience: None,
@@ -510,6 +513,11 @@ impl Gateway {
             variables.locking() != Locking::Off && past.is_none() && (writes || self.blocks_queries),
         );
         let (place, cancelled) = (Place::Alone { txn, transaction, retry: writes && retry }, Arc::default());
-        self.run(Job { client, request, place, statement, params, variables, cancelled, spills: false }, machine, out)
+        let plugins = self.plugins.clone();
+        self.run(
+            Job { client, request, place, statement, params, variables, cancelled, spills: false, plugins },
+            machine,
+            out,
+        )
     }
 }

@@ -24,6 +24,7 @@ use super::GatewayOptions;
 use super::protocol::ClientId;
 use super::temporary::NoFiles;
 use crate::mvcc::{Store, Transaction, Txn, View};
+use crate::plugin::Plugins;
 use crate::sql::executor::{Rows, STEPS_PER_MILLISECOND, Spill};
 use crate::sql::functions::Registry;
 use crate::sql::locking::locks_first;
@@ -62,6 +63,7 @@ pub struct Job {
     pub(super) cancelled: Arc<Signals>,
     /// Whether many writes move to the store, because the gateway can stage their commit.
     pub(super) spills: bool,
+    pub(super) plugins: Plugins,
 }
 
 /// What a job and its node tell each other while the job runs.
@@ -200,7 +202,9 @@ impl Job {
         options.settings.timeout = u64::MAX;
         let view = if self.spills { View::spilling } else { View::shared };
         let mut view = view(&replica.0, self.place.txn()).interrupted(pause, is_cancelled);
-        let result = execute(&self.statement, &self.params, &mut view, &self.variables, options, files, take);
+        let functions = functions(&self.plugins);
+        let environment = environment(&functions, &self.variables, options, files);
+        let result = execute(&self.statement, &self.params, &mut view, environment, take);
         // Here, where the node does not wait for it.
         if let Some(mut claims) = self.place.txn().claims() {
             claims.drop_escalated();
@@ -234,7 +238,9 @@ impl Job {
         let no_files = NoFiles::default();
         let files = jobs_have_files.then_some(&no_files as &dyn Spill);
         let mut view = View::new(store, self.place.txn());
-        let result = execute(&self.statement, &self.params, &mut view, &self.variables, options, files, None);
+        let functions = functions(&self.plugins);
+        let environment = environment(&functions, &self.variables, options, files);
+        let result = execute(&self.statement, &self.params, &mut view, environment, None);
         let Err(failure) = &result else { return Some(result) };
         let is_too_long = failure.is(SqlState::QUERY_CANCELED)
             && meter.is_some_and(|meter| at_once < max_steps || meter.is_over_limit());
@@ -257,21 +263,31 @@ impl Job {
     }
 }
 
-/// Runs a statement with the built-in functions. A panic in it becomes an error for the client, and the node goes on.
+fn functions(plugins: &Plugins) -> Registry {
+    let functions = plugins.functions();
+    #[cfg(test)]
+    let functions = crate::tests::with_panics_at(functions);
+    functions
+}
+
+fn environment<'a>(
+    functions: &'a Registry,
+    variables: &'a Variables,
+    options: Options,
+    spill: Option<&'a dyn Spill>,
+) -> Environment<'a> {
+    // The only clock of a node is its ticks, which a statement cannot read.
+    Environment { functions, options, variables: Some(variables), spill, clock: None }
+}
+
+/// Runs a statement. A panic in it becomes an error for the client, and the node goes on.
 fn execute(
     statement: &Prepared,
     params: &[Value],
     txn: &mut dyn Transaction,
-    variables: &Variables,
-    options: Options,
-    spill: Option<&dyn Spill>,
+    environment: Environment<'_>,
     take: Option<TakePart<'_>>,
 ) -> Result<Output, Failure> {
-    let functions = Registry::default();
-    #[cfg(test)]
-    let functions = crate::tests::with_panics_at(functions);
-    // The only clock of a node is its ticks, which a statement cannot read.
-    let environment = Environment { functions: &functions, options, variables: Some(variables), spill, clock: None };
     catch_panic(|| {
         let plan = statement.plan(params, txn, environment)?;
         if let (Some(take), Some(columns)) = (take, plan.columns())

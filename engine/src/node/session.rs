@@ -11,6 +11,7 @@ use super::staging::Staging;
 use super::vacuum::VacuumWait;
 use crate::disk::Disk;
 use crate::mvcc::Time;
+use crate::plugin::Plugins;
 use crate::sql::locking::Locker;
 use crate::sql::{self, Description, Notice, Prepared, Reported, SessionState, SqlState, Variables, types::Value};
 use crate::storage::Storage;
@@ -158,6 +159,12 @@ impl<D: Disk, S: Storage> Node<D, S> {
     /// Lets the sessions that connect from now on show and change the settings of the host.
     pub fn offer_settings(&mut self, settings: Arc<dyn sql::ServerSettings>) {
         self.gateway.server_settings = Some(settings);
+    }
+
+    /// Lets statements call the functions of plugins. All nodes need the same ones: on another node, a statement fails if it
+    /// needs such a function, as a write to a table does whose index has one.
+    pub fn use_plugins(&mut self, plugins: Plugins) {
+        self.gateway.plugins = plugins;
     }
 
     /// Makes the next statements of a client fail, unless they have the columns that were described to it.

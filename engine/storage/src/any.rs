@@ -1,10 +1,14 @@
 //! A store whose engine is chosen when it is opened.
 
+use std::fmt;
+
 use super::{
-    BTree, BTreeOptions, Batch, BitCask, BitCaskOptions, Block, Cost, Entry, Error, Flushing, KeyRange, Lent, Lsm,
-    LsmLevel, LsmOptions, Memory, Packed, Pair, Progress, Status, Storage, Survey,
+    BTree, BTreeOptions, Batch, BitCask, BitCaskOptions, Block, Cost, EngineName, Entry, Error, Flushing, KeyRange,
+    Lent, Lsm, LsmLevel, LsmOptions, Memory, Packed, Pair, PluginEngine, PluginStorage, Progress, Status, Storage,
+    Survey,
 };
 use crate::lsm::is_file_of_lsm;
+use crate::plugin::marked_engine;
 use engine_base::disk::Disk;
 
 /// Defines an enum of storage engines that is one itself, with iterators that are enums too, so that no call allocates.
@@ -14,7 +18,7 @@ macro_rules! any_storage {
         #[allow(clippy::large_enum_variant, reason = "a database has one store, which never moves")]
         pub enum AnyStorage<D: Disk> {
             $(
-                #[doc = concat!("[`", stringify!($Engine), "`]")]
+                #[doc = concat!("A `", stringify!($type), "`.")]
                 $Engine($type),
             )*
         }
@@ -192,7 +196,7 @@ macro_rules! any_storage {
     };
 }
 
-any_storage! { Memory: Memory, BitCask: BitCask<D>, BTree: BTree<D>, Lsm: Lsm<D> }
+any_storage! { Memory: Memory, BitCask: BitCask<D>, BTree: BTree<D>, Lsm: Lsm<D>, Plugin: PluginStorage<D> }
 
 /// The engines that keep their data in files.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -203,15 +207,40 @@ pub enum Engine {
     BTree,
     /// [`Lsm`]
     Lsm,
+    /// The [`PluginEngine`] with this name, which the program need not have.
+    Plugin(EngineName),
+}
+
+impl fmt::Display for Engine {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::BitCask => "bitcask",
+            Self::BTree => "btree",
+            Self::Lsm => "lsm",
+            Self::Plugin(name) => name.as_str(),
+        })
+    }
 }
 
 impl Engine {
+    /// The engines that every program has.
+    pub const BUILT_IN: &[Self] = &[Self::BTree, Self::BitCask, Self::Lsm];
+
+    /// The engine that is shown with this name; `None` if no engine can have it.
+    pub fn named(name: &str) -> Option<Self> {
+        let built_in = Self::BUILT_IN.iter().copied().find(|engine| engine.to_string() == name);
+        built_in.or_else(|| EngineName::new(name).map(Self::Plugin))
+    }
+
     /// The engine whose files are in a directory; `None` if there is no store.
     pub fn of(disk: &impl Disk, dir: &str) -> Result<Option<Self>, Error> {
         if !disk.exists(dir)? {
             return Ok(None);
         }
         let names = disk.list(dir)?;
+        if let Some(name) = marked_engine(dir, &names)? {
+            return Ok(Some(Self::Plugin(name)));
+        }
         let has = |start: &str| names.iter().any(|name| name.starts_with(start));
         // Both other engines have the file `data`, which no stray file beside it may hide.
         if !names.iter().any(|name| name == "data") && names.iter().any(|name| is_file_of_lsm(name)) {
@@ -225,19 +254,29 @@ impl Engine {
 impl<D: Disk> AnyStorage<D> {
     /// Opens the store in a directory with the engine that wrote it. A new one gets the engine `new`.
     pub fn open(disk: D, dir: &str, new: Engine) -> Result<Self, Error> {
+        Self::open_with(disk, dir, new, &[])
+    }
+
+    /// Like [`AnyStorage::open`], in a program that also has the engines of plugins.
+    pub fn open_with(disk: D, dir: &str, new: Engine, plugins: &[PluginEngine]) -> Result<Self, Error> {
         Ok(match Engine::of(&disk, dir)?.unwrap_or(new) {
             Engine::BitCask => Self::BitCask(BitCask::open(disk, dir, BitCaskOptions::default())?),
             Engine::BTree => Self::BTree(BTree::open(disk, dir, BTreeOptions::default())?),
             Engine::Lsm => Self::Lsm(Lsm::open(disk, dir, LsmOptions::default())?),
+            Engine::Plugin(name) => {
+                Self::Plugin(PluginStorage::open(disk, dir, PluginEngine::among(plugins, name, dir)?)?)
+            }
         })
     }
 
     /// Opens an empty store in a directory, and sets the data aside that is there. The engine is that of this data, or `new`.
+    /// For the engine of a plugin, use [`PluginStorage::open_empty`].
     pub fn open_empty(disk: D, dir: &str, new: Engine) -> Result<Self, Error> {
         Ok(match Engine::of(&disk, dir)?.unwrap_or(new) {
             Engine::BitCask => Self::BitCask(BitCask::open_empty(disk, dir, BitCaskOptions::default())?),
             Engine::BTree => Self::BTree(BTree::open_empty(disk, dir, BTreeOptions::default())?),
             Engine::Lsm => Self::Lsm(Lsm::open_empty(disk, dir, LsmOptions::default())?),
+            Engine::Plugin(engine) => return Err(Error::MissingEngine { path: dir.to_owned(), engine }),
         })
     }
 
@@ -248,13 +287,14 @@ impl<D: Disk> AnyStorage<D> {
             Self::BitCask(_) => Some(Engine::BitCask),
             Self::BTree(_) => Some(Engine::BTree),
             Self::Lsm(_) => Some(Engine::Lsm),
+            Self::Plugin(store) => Some(Engine::Plugin(store.engine().name())),
         }
     }
 
     /// Runs reads that have no effect on later operations, see [`BTree::unnoticed`].
     pub fn unnoticed<T>(&self, read: impl FnOnce() -> T) -> T {
         match self {
-            Self::Memory(_) | Self::BitCask(_) => read(),
+            Self::Memory(_) | Self::BitCask(_) | Self::Plugin(_) => read(),
             Self::BTree(store) => store.unnoticed(read),
             Self::Lsm(store) => store.unnoticed(read),
         }
@@ -268,6 +308,7 @@ impl<D: Disk> AnyStorage<D> {
             Self::BitCask(store) => Some(store.disk()),
             Self::BTree(store) => Some(store.disk()),
             Self::Lsm(store) => Some(store.disk()),
+            Self::Plugin(store) => Some(store.disk()),
         }
     }
 }

@@ -21,6 +21,7 @@ mod groups;
 mod lsm;
 mod memory;
 mod packed;
+mod plugin;
 mod report;
 #[cfg(test)]
 mod tests;
@@ -38,6 +39,7 @@ pub use groups::GROUP_END;
 pub use lsm::{Compaction, Lsm, LsmLevel, LsmOptions};
 pub use memory::Memory;
 pub use packed::Packed;
+pub use plugin::{EngineName, Files, OpenStore, Pairs, PluginEngine, PluginStorage, PluginStore};
 pub use report::Report;
 
 use engine_base::disk;
@@ -249,6 +251,13 @@ pub enum Error {
         what: &'static str,
         size: usize,
         limit: usize,
+    },
+    /// The engine of a store is that of a plugin which the program lacks.
+    #[error("{path:?} needs the storage engine {engine}, which this program lacks: use a program with its plugin")]
+    MissingEngine {
+        /// The directory of the store.
+        path: String,
+        engine: EngineName,
     },
 }
 

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use engine::disk::Disk;
 use engine::node::{Backup, BackupError, BackupStep, Input, Ready};
+use engine::plugin::Plugins;
 use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::sync::oneshot;
@@ -117,8 +118,8 @@ fn reason(error: &BackupError) -> String {
 }
 
 /// The bytes of a backup of a node that does not run. Its directory does not change, and is locked until this is dropped.
-pub fn backup_of_stopped(path: &Path, allows_stale: bool) -> Result<impl Read + use<>, Error> {
-    let (mut node, lock) = directory::start_dry(path)?;
+pub fn backup_of_stopped(path: &Path, allows_stale: bool, plugins: &Plugins) -> Result<impl Read + use<>, Error> {
+    let (mut node, lock) = directory::start_dry(path, plugins)?;
     let mut backup = node.begin_backup(QUORUM_TICKS, allows_stale);
     Ok(reader(move || {
         let _held = &lock;

@@ -5,6 +5,8 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use engine::storage::Engine;
+
 /// How a flag takes its values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Shape {
@@ -303,6 +305,30 @@ impl<T: Copy + PartialEq> Form for Choice<T> {
         let words: Vec<_> = self.0.iter().map(|(word, _)| *word).collect();
         let (last, others) = words.split_last().expect("there is a choice");
         format!("{} or {last}", others.join(", "))
+    }
+
+    fn placeholder(&self) -> &'static str {
+        "WORD"
+    }
+}
+
+/// The name of a storage engine. Only the start of the server shows whether a plugin has it.
+pub(super) struct Engines;
+
+impl Form for Engines {
+    type Value = Engine;
+
+    fn parse(&self, text: &str) -> Option<Engine> {
+        Engine::named(&text.to_ascii_lowercase())
+    }
+
+    fn show(&self, engine: &Engine) -> String {
+        engine.to_string()
+    }
+
+    fn allowed(&self) -> String {
+        let names: Vec<_> = Engine::BUILT_IN.iter().map(Engine::to_string).collect();
+        format!("{} or the engine of a plugin", names.join(", "))
     }
 
     fn placeholder(&self) -> &'static str {

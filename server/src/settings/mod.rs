@@ -25,11 +25,11 @@ use engine::storage::{Compaction, Compression, Engine, Replacement};
 pub use self::error::Error;
 pub use self::form::Shape;
 use self::form::{
-    Address, Choice, Count, Form, HostAndPort, List, Optional, PageSize, Path, Size, Switch, Time, Timeout,
+    Address, Choice, Count, Engines, Form, HostAndPort, List, Optional, PageSize, Path, Size, Switch, Time, Timeout,
 };
 pub use self::shared::SharedSettings;
 pub use self::sources::{CONFIG_VARIABLE, Origin, Sources};
-pub use self::store::{Mismatch, parse_page_size};
+pub use self::store::{Mismatch, parse_engine, parse_page_size, require_engine};
 
 /// When a new value of a setting takes effect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -150,7 +150,7 @@ settings! {
     audit_statements: AuditStatements = AuditStatements::Ddl, AUDIT_STATEMENTS, Reload;
 
     /// The storage engine. Without it, a new directory gets btree, and an existing one keeps its own.
-    engine: Option<Engine> = None, Optional(ENGINES), Fixed;
+    engine: Option<Engine> = None, Optional(Engines), Fixed;
     /// The size of the pages of a B+ tree. Without it, a new directory gets 4kB, and an existing one keeps its own.
     page_size: Option<usize> = None, Optional(PageSize), Fixed;
     /// The memory for the pages of a B+ tree, or the blocks of an LSM tree.
@@ -207,6 +207,11 @@ impl Settings {
             ),
             (ignores(Engine::BTree), "memtable_size and compaction are not for the engine btree"),
             (ignores(Engine::Lsm), "page_size, pool_replacement, checkpoint_size and heap are not for the engine lsm"),
+            (
+                self.engine.is_some_and(|engine| matches!(engine, Engine::Plugin(_)) && ignores(engine)),
+                "the settings of pages, the pool, checkpoints, the heap, the memtable and compaction are not for the \
+                 engine of a plugin",
+            ),
         ];
         rules.into_iter().find(|(is_broken, _)| *is_broken).map_or(Ok(()), |(_, rule)| Err(Error::Contradiction(rule)))
     }
@@ -257,7 +262,6 @@ const AUDIT_STATEMENTS: Choice<AuditStatements> = Choice(&[
     ("mod", AuditStatements::Mod),
     ("all", AuditStatements::All),
 ]);
-const ENGINES: Choice<Engine> = Choice(&[("btree", Engine::BTree), ("bitcask", Engine::BitCask), ("lsm", Engine::Lsm)]);
 const COMPACTIONS: Choice<Compaction> = Choice(&[("leveled", Compaction::Leveled), ("tiered", Compaction::Tiered)]);
 const COMPRESSIONS: Choice<Option<Compression>> =
     Choice(&[("auto", None), ("lz4", Some(Compression::Lz4)), ("none", Some(Compression::None))]);

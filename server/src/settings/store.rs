@@ -2,10 +2,11 @@
 
 use engine::disk::Disk;
 use engine::node::Freshness;
-use engine::storage::{self, AnyStorage, BTree, BTreeOptions, Engine, Lsm, LsmOptions};
+use engine::plugin::Plugins;
+use engine::storage::{self, AnyStorage, BTree, BTreeOptions, Engine, Lsm, LsmOptions, PluginEngine, PluginStorage};
 
-use super::form::{Form as _, PageSize};
-use super::{ENGINES, Settings};
+use super::Settings;
+use super::form::{Engines, Form as _, PageSize};
 use crate::directory::STORE;
 
 /// A store that is not what the settings ask for.
@@ -24,6 +25,31 @@ pub enum Mismatch {
     PageSize { wanted: String, found: String },
     #[error("the setting {setting} is for the engine {engines}, but the directory has {found}: leave the setting out")]
     OfAnotherEngine { setting: &'static str, engines: String, found: String },
+    #[error(
+        "the setting {setting} is for the engine {engines}, but the new directory would get {new}: choose that engine \
+         with --engine, or leave the setting out"
+    )]
+    NotOfNewEngine { setting: &'static str, engines: String, new: Engine },
+    #[error("this program has no storage engine {wanted}: choose one of {known}, or use a program with its plugin")]
+    UnknownEngine { wanted: Engine, known: String },
+    #[error("the directory needs the storage engine {0}, which this program lacks: use a program with its plugin")]
+    MissingEngine(Engine),
+}
+
+/// Reads the name of an engine as the setting does. The error says what is allowed.
+pub fn parse_engine(text: &str) -> Result<Engine, String> {
+    Engines.parse(text).ok_or_else(|| format!("it must be {}", Engines.allowed()))
+}
+
+/// Fails unless an engine is built in, or that of one of the plugins.
+pub fn require_engine(wanted: Engine, plugins: &Plugins) -> Result<(), Mismatch> {
+    let added = plugins.engines().iter().map(|engine| Engine::Plugin(engine.name()));
+    let known: Vec<Engine> = Engine::BUILT_IN.iter().copied().chain(added).collect();
+    if known.contains(&wanted) { Ok(()) } else { Err(Mismatch::UnknownEngine { wanted, known: names(&known, ", ") }) }
+}
+
+fn names(engines: &[Engine], separator: &str) -> String {
+    engines.iter().map(Engine::to_string).collect::<Vec<_>>().join(separator)
 }
 
 /// Reads a size of pages as the setting does. The error says what is allowed.
@@ -33,8 +59,13 @@ pub fn parse_page_size(text: &str) -> Result<usize, String> {
 
 impl Settings {
     /// An existing store keeps its engine and its size of pages.
-    pub(crate) fn open_store<D: Disk>(&self, disk: &D, freshness: Freshness) -> Result<AnyStorage<D>, storage::Error> {
-        self.open_store_in(disk, STORE, freshness)
+    pub(crate) fn open_store<D: Disk>(
+        &self,
+        disk: &D,
+        freshness: Freshness,
+        plugins: &Plugins,
+    ) -> Result<AnyStorage<D>, storage::Error> {
+        self.open_store_in(disk, STORE, freshness, plugins)
     }
 
     /// Opens a store as a node does, in any directory of the disk.
@@ -44,8 +75,9 @@ impl Settings {
         disk: &D,
         dir: &str,
         freshness: Freshness,
+        plugins: &Plugins,
     ) -> Result<AnyStorage<D>, storage::Error> {
-        let engine = Engine::of(disk, dir)?.or(self.engine).unwrap_or(Engine::BTree);
+        let engine = Engine::of(disk, dir)?.unwrap_or(self.new_engine());
         let options = BTreeOptions {
             page_size: self.page_size.unwrap_or(BTreeOptions::default().page_size),
             memory: self.pool_size,
@@ -64,23 +96,50 @@ impl Settings {
             (Engine::BTree, Freshness::Empty) => BTree::open_empty(disk.clone(), dir, options).map(AnyStorage::BTree),
             (Engine::BitCask, Freshness::Kept) => AnyStorage::open(disk.clone(), dir, engine),
             (Engine::BitCask, Freshness::Empty) => AnyStorage::open_empty(disk.clone(), dir, engine),
+            (Engine::Plugin(name), _) => {
+                let open = if freshness == Freshness::Kept { PluginStorage::open } else { PluginStorage::open_empty };
+                open(disk.clone(), dir, PluginEngine::among(plugins.engines(), name, dir)?).map(AnyStorage::Plugin)
+            }
+        }
+    }
+
+    fn new_engine(&self) -> Engine {
+        self.engine.unwrap_or(Engine::BTree)
+    }
+
+    /// What can be checked before a store is opened or created. `found` is the engine of the directory, if it has a store.
+    pub(crate) fn check_engine(&self, found: Option<Engine>, plugins: &Plugins) -> Result<(), Mismatch> {
+        if let Some(found) = found {
+            require_engine(found, plugins).map_err(|_| Mismatch::MissingEngine(found))?;
+        }
+        let new = self.new_engine();
+        require_engine(new, plugins)?;
+        match (found, self.first_ignored_by(new)) {
+            (Some(found), _) => self.check_found(found),
+            (None, Some((setting, engines))) => {
+                Err(Mismatch::NotOfNewEngine { setting, engines: names(engines, " or "), new })
+            }
+            (None, None) => Ok(()),
         }
     }
 
     /// Fails if a store that [`Settings::open_store`] has opened ignores a setting.
     pub(crate) fn check_store<D: Disk>(&self, store: &AnyStorage<D>) -> Result<(), Mismatch> {
-        let found = store.engine().expect("the store of a server has files");
-        if let Some(wanted) = self.engine.filter(|wanted| *wanted != found) {
-            return Err(Mismatch::Engine { wanted: ENGINES.show(&wanted), found: ENGINES.show(&found) });
-        }
+        self.check_found(store.engine().expect("the store of a server has files"))?;
         if let (Some(wanted), AnyStorage::BTree(tree)) = (self.page_size, store)
             && wanted != tree.page_size()
         {
             return Err(Mismatch::PageSize { wanted: PageSize.show(&wanted), found: PageSize.show(&tree.page_size()) });
         }
+        Ok(())
+    }
+
+    fn check_found(&self, found: Engine) -> Result<(), Mismatch> {
+        if let Some(wanted) = self.engine.filter(|wanted| *wanted != found) {
+            return Err(Mismatch::Engine { wanted: wanted.to_string(), found: found.to_string() });
+        }
         let Some((setting, engines)) = self.first_ignored_by(found) else { return Ok(()) };
-        let engines = engines.iter().map(|engine| ENGINES.show(engine)).collect::<Vec<_>>().join(" or ");
-        Err(Mismatch::OfAnotherEngine { setting, engines, found: ENGINES.show(&found) })
+        Err(Mismatch::OfAnotherEngine { setting, engines: names(engines, " or "), found: found.to_string() })
     }
 
     /// A setting that differs from its default, and that an engine does not have. Also returns the engines that have it.

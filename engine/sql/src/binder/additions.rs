@@ -2,6 +2,9 @@
 //!
 //! A stored text must keep its meaning when such a column or routine appears later, so there the addition comes first. A new
 //! text is therefore stored with a [`Spelling`] that leaves no doubt: `"nan"` for `nan`, and `public.total` for `total`.
+//!
+//! The function of a plugin is stored as `pg_catalog.name`, where no routine can be. So a stored text means the same on all
+//! nodes, or fails on those that lack the plugin.
 
 use super::expression::Scoped;
 use super::routine::named;
@@ -65,6 +68,23 @@ impl Binder<'_> {
         Ok(None)
     }
 
+    /// Binds a call that fits the function of a plugin as a routine, if one fits too: a node without the plugin would call that.
+    #[inline(never)]
+    pub(super) fn routine_before_plugin(&self, call: &ast::Call, args: &[Typed]) -> Result<Option<Typed>> {
+        let routine = if call.schema.is_none() { self.user_function(call, args)? } else { None };
+        if routine.is_none() && call.position.0.is_some() && self.catalog.is_of_session() {
+            self.spell(call.position, format!("{}.{}", names::CATALOG, names::quote::name(&call.name)));
+        }
+        Ok(routine)
+    }
+
+    /// Whether a stored text calls the function of a plugin that this program does not have.
+    pub(super) fn lacks_plugin(&self, call: &ast::Call) -> bool {
+        call.schema.as_deref() == Some(names::CATALOG)
+            && !self.catalog.is_of_session()
+            && !self.functions.is_scalar(&call.name)
+    }
+
     /// The schema in which a name may mean a system table. A stored text has no search path, so it must name that schema.
     pub(super) fn system_schema<'n>(&self, name: &'n ast::Name) -> Result<Option<&'n str>> {
         let is_in_information = || system_table(Some(names::INFORMATION), &name.name).is_some();
@@ -82,6 +102,12 @@ impl Binder<'_> {
         }
         Ok(typed)
     }
+}
+
+pub(super) fn missing_plugin(call: &ast::Call) -> Error {
+    let message = format!("the schema uses the function {}, and this program lacks its plugin", call.name);
+    Error::new(SqlState::UNDEFINED_FUNCTION, message)
+        .with_hint("run a program with that plugin on every node; the table orrery_plugins shows those of this one")
 }
 
 fn is_added(function: &str) -> bool {

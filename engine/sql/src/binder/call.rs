@@ -1,5 +1,6 @@
 //! Binds calls of scalar functions.
 
+use super::additions::missing_plugin;
 use super::cast::{padded, shown};
 use super::expression::Scoped;
 use super::routine::named;
@@ -216,6 +217,12 @@ impl Binder<'_> {
         }
         let types: Vec<Option<DataType>> = args.iter().map(Typed::argument).collect();
         match self.functions.scalar(name, &types) {
+            Ok(_)
+                if self.functions.is_of_plugin(name)
+                    && let Some(typed) = self.routine_before_plugin(call, &args)? =>
+            {
+                Ok(typed)
+            }
             Ok(resolved)
                 if resolved.function.is_polymorphic()
                     && let Some(typed) = self.exact_overload(call, &args)? =>
@@ -226,6 +233,7 @@ impl Binder<'_> {
             Err(_) => match self.user_function(call, &args)? {
                 Some(typed) => Ok(typed),
                 None if records::from_json(call).is_some() => Err(records::lacks_columns(call).into()),
+                None if self.lacks_plugin(call) => Err(missing_plugin(call).into()),
                 None => self.function(name, args),
             },
         }

@@ -52,6 +52,8 @@ use crate::system::Listing;
 use crate::types::{DataType, Value, Volatility};
 use engine_mvcc::Claims;
 
+#[doc(hidden)]
+pub use crate::system::PluginFacts;
 pub use aggregate::{AggregateFunction, AggregateResolved, aggregate, is_aggregate};
 pub(crate) use aggregate::{OF_PAIRS, is_any_aggregate};
 use effects::{Effect, Totality};

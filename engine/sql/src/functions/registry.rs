@@ -9,13 +9,14 @@ use super::{
     is_aggregate, json, lookup, marks, network, numeric, pattern, regexp, search, session, system, text, time,
 };
 use crate::error::{Error, SqlState};
-use crate::system::{NativeScalar, Natives};
+use crate::system::{NativeScalar, Natives, PluginFacts};
 use crate::types::DataType;
 
 /// The built-in functions, and those that an embedding program has added.
 #[derive(Clone, Default)]
 pub struct Registry {
     added: Vec<&'static Scalar>,
+    plugins: Vec<Arc<PluginFacts>>,
     /// Plans add it to the registry of their host.
     new_interpreter: Option<NewInterpreter>,
     /// A statement that calls routines has its own copy of the registry, with their state.
@@ -86,6 +87,27 @@ impl Registry {
         Ok(())
     }
 
+    /// Notes a plugin, whose functions were added.
+    #[doc(hidden)]
+    pub fn note_plugin(&mut self, plugin: PluginFacts) {
+        self.plugins.push(Arc::new(plugin));
+    }
+
+    #[doc(hidden)]
+    pub fn plugins(&self) -> impl Iterator<Item = &PluginFacts> {
+        self.plugins.iter().map(|plugin| &**plugin)
+    }
+
+    pub(crate) fn is_of_plugin(&self, name: &str) -> bool {
+        self.plugins().any(|plugin| plugin.functions.contains(&name))
+    }
+
+    /// Whether a call with this name means something in a program that has added nothing.
+    #[doc(hidden)]
+    pub fn is_reserved(name: &str) -> bool {
+        is_built_in(name) || matches!(name, "iif" | "isnan")
+    }
+
     /// Resolves a call. The name is in lower case; a type is `None` for a NULL, or for a text literal, which fits any
     /// type.
     pub fn scalar(&self, name: &str, types: &[Option<DataType>]) -> Result<Resolved, Error> {
@@ -125,7 +147,7 @@ impl Registry {
     /// All functions, for `pg_proc`.
     pub(crate) fn natives(&self) -> Natives {
         let scalars = self.all().map(|scalar| scalar as &dyn NativeScalar).collect();
-        Natives { scalars, aggregates: aggregate::names().collect() }
+        Natives { scalars, aggregates: aggregate::names().collect(), plugins: self.plugins.clone() }
     }
 
     fn named(&self, name: &str) -> impl Iterator<Item = &'static Scalar> {

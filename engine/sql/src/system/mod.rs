@@ -48,6 +48,7 @@ use crate::error::Failure;
 use crate::types::{DataType, Value};
 pub(crate) use listing::{Item, Kind, Reader};
 pub(crate) use lookups::Lookup;
+pub use natives::PluginFacts;
 pub(crate) use natives::{NativeScalar, Natives};
 use tables::Known;
 pub(crate) use texts::{Described, Text, TextBinder};
@@ -141,6 +142,7 @@ impl SystemTable {
         let listing = reader.listing;
         Ok(match self.name {
             name if self.schema == "information_schema" => information::rows(reader, name)?,
+            "orrery_plugins" => listing.natives.plugins.iter().map(|plugin| plugin.row()).collect(),
             "pg_am" => methods::methods(),
             "pg_attrdef" => relations::defaults(listing),
             "pg_attribute" => relations::attributes(reader)?,

@@ -50,10 +50,12 @@ impl Native {
         })
     }
 
-    fn row(self) -> Known {
+    fn row(self, listing: &Listing) -> Known {
+        let is_of_plugin = listing.natives.plugins.iter().any(|plugin| plugin.functions.contains(&self.name));
+        let is_in_catalog = is_of_plugin || self.scalar.is_none_or(NativeScalar::is_built_in);
         row! {
             oid: self.oid, proname: self.name,
-            pronamespace: if self.scalar.is_none_or(NativeScalar::is_built_in) { PG_CATALOG } else { PUBLIC },
+            pronamespace: if is_in_catalog { PG_CATALOG } else { PUBLIC },
             proowner: OWNER, prolang: INTERNAL.0, procost: 1.0, prokind: self.scalar.map_or("a", |_| "f"),
             proisstrict: self.scalar.is_some_and(NativeScalar::is_strict), proparallel: "s",
             provolatile: self.scalar.map_or(Volatility::Immutable, NativeScalar::volatility).letter(),
@@ -110,7 +112,7 @@ pub(super) fn languages() -> Vec<Known> {
 
 pub(super) fn rows(listing: &Listing) -> Vec<Known> {
     let own = listing.items().filter_map(|item| Some(row(listing, item, item.routine()?)));
-    Native::all(listing).map(Native::row).chain(own).collect()
+    Native::all(listing).map(|native| native.row(listing)).chain(own).collect()
 }
 
 fn row(listing: &Listing, item: &Item, routine: &Routine) -> Known {

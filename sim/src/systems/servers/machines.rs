@@ -8,6 +8,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
+use engine::plugin::Plugins;
 use madsim::runtime::{Handle, NodeHandle};
 use madsim::time::sleep;
 use scenarios::streams::stream;
@@ -220,8 +221,15 @@ impl World {
         listeners.clients.push(self.network.listen(sql).await);
         listeners.peers.push(self.network.listen(peer).await);
         let runtime = self.network.runtime(ip_of(machine.number), 90 + self.below(21) as u32);
-        let process =
-            Process::open(runtime, machine.disk.clone(), self.settings(machine, join), sql, Some(peer)).await?;
+        let process = Process::open(
+            runtime,
+            machine.disk.clone(),
+            self.settings(machine, join),
+            sql,
+            Some(peer),
+            &Plugins::default(),
+        )
+        .await?;
         let (ready, id) = oneshot::channel();
         let (world, announced) = (Rc::clone(self), Rc::clone(machine));
         madsim::task::spawn_local(async move { id.await.map(|id| world.note_ready(&announced, id)) });
