@@ -8,7 +8,7 @@ mod operation;
 mod run;
 
 use engine::probe::Probe;
-use engine::storage::{self, Storage};
+use engine::storage::{self, PluginEngine, PluginStorage, Storage};
 use scenarios::streams::stream;
 use serde::{Deserialize, Serialize};
 use sim_core::machine::{self, Class, Drive, Invalid, Plan, Subject, scaled};
@@ -63,7 +63,14 @@ impl Store {
         open: fn(&Options, SimDisk) -> Result<S, storage::Error>,
     ) -> Played<()> {
         machine::play(SUBJECT, scenario, purpose, async move |machine, scenario| {
-            run::run(&machine, &scenario, open).await
+            run::run(&machine, &scenario, &open).await
+        })
+    }
+
+    /// Plays a scenario on the engine of a plugin, instead of the one that the scenario names.
+    pub fn play_plugin(scenario: &Scenario, purpose: Purpose, engine: PluginEngine) -> Played<()> {
+        machine::play(SUBJECT, scenario, purpose, async move |machine, scenario| {
+            run::run(&machine, &scenario, &|_, disk| PluginStorage::open(disk, "data", engine)).await
         })
     }
 }

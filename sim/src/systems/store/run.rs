@@ -44,7 +44,7 @@ impl From<Error> for Stop {
 pub(super) async fn run<S: Storage>(
     machine: &Machine,
     scenario: &Scenario,
-    open: fn(&Options, SimDisk) -> Result<S, Error>,
+    open: &dyn Fn(&Options, SimDisk) -> Result<S, Error>,
 ) -> Result<(), Verdict> {
     scenarios::knobs::apply(&scenario.options.engine.knobs);
     let model = Model::new(scenario.options.key_padding, scenario.drive.device.sector);
