@@ -14,6 +14,7 @@ mod os;
 mod tail;
 #[cfg(test)]
 mod tests;
+mod writing;
 
 use std::fmt;
 
@@ -29,6 +30,7 @@ pub use memory::{MemCounters, MemDisk, MemFile, MemLock};
 pub use os::{OsDisk, OsFile, OsLock, SyncMode};
 #[doc(hidden)]
 pub use tail::{Content, TailCheck};
+pub use writing::{Extent, Writing};
 
 /// A handle to a file system. Clones are cheap, and share the file system.
 pub trait Disk: Clone + 'static {
@@ -93,6 +95,11 @@ pub trait File {
     fn sync(&self) -> Result<(), Error>;
     /// Begins to read bytes in the background, so that [`File::read_at`] need not wait for them. A disk may ignore this.
     fn read_ahead(&self, _offset: u64, _len: u64) {}
+    /// Like [`File::write_at`] for each extent, but the disk may do it in the background. The caller must neither use these
+    /// places of the file, nor expect a sync to cover them, until [`Writing::wait`] has returned.
+    fn write_behind(&self, extents: Vec<Extent>) -> Result<Writing, Error> {
+        write_now(self, &extents)
+    }
     /// Begins to write the changes so far to the device in the background, so that the next [`File::sync`] has less to do.
     /// That sync reports an error of the write-back. A disk may ignore this.
     fn write_back(&self) {}
@@ -100,6 +107,11 @@ pub trait File {
     fn is_writing_back(&self) -> bool {
         false
     }
+}
+
+fn write_now<F: File + ?Sized>(file: &F, extents: &[Extent]) -> Result<Writing, Error> {
+    extents.iter().try_for_each(|(offset, bytes)| file.write_at(bytes, *offset))?;
+    Ok(Writing::done())
 }
 
 /// How often recovery tries to read a place that the device fails to read, before it gives the data up. With a few more

@@ -7,7 +7,8 @@
 //!
 //! A new root is private to its owner. New files and directories get no permission for others that the root lacks.
 //!
-//! The kernel reads ahead in the background when it is asked to. A write-back is a sync on a thread of its own.
+//! The kernel reads ahead in the background when it is asked to. A write-back is a sync on a thread of its own, and
+//! [`File::write_behind`] has another thread.
 
 #![expect(clippy::disallowed_types, reason = "this is the one place where the engine's disk meets real files")]
 
@@ -20,8 +21,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::{self, JoinHandle};
 
-use super::{Disk, Error, ErrorKind, File, check_path};
+use super::{Disk, Error, ErrorKind, Extent, File, Writing, check_path, write_now};
 use crate::latch::Latch;
+
+/// Fewer writes are done at once, because a thread would cost about as much time as they do.
+const WRITES_PER_THREAD: usize = 16;
 
 /// What [`File::sync`] asks of the operating system. Directories are synced in each mode.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -257,6 +261,22 @@ impl File for OsFile {
         }
     }
 
+    fn write_behind(&self, extents: Vec<Extent>) -> Result<Writing, Error> {
+        if extents.len() < WRITES_PER_THREAD {
+            return write_now(self, &extents);
+        }
+        let extents = Arc::new(extents);
+        let (file, path, shared) = (Arc::clone(&self.file), self.path.clone(), Arc::clone(&extents));
+        let write = move || {
+            let written = shared.iter().try_for_each(|(offset, bytes)| file.write_all_at(bytes, *offset));
+            written.map_err(|error| failed("write", &path, &error))
+        };
+        thread::Builder::new().name("write-behind".into()).spawn(write).map(Writing::on).or_else(|error| {
+            tracing::debug!(target: "engine::disk::os", path = self.path, %error, "cannot write in the background");
+            write_now(self, &extents)
+        })
+    }
+
     fn write_back(&self) {
         let mut write_back = self.write_back.write();
         if write_back.is_none() && self.sync != SyncMode::Off {
@@ -356,6 +376,20 @@ mod tests {
         // Another write-back must not replace the result.
         file.write_back();
         assert_eq!(file.sync().unwrap_err().kind, ErrorKind::Io);
+    }
+
+    #[test]
+    fn writes_in_the_background_arrive_or_report_their_error() {
+        let scratch = tempfile::tempdir().unwrap();
+        let file = OsDisk::new(scratch.path().to_path_buf()).open("a").unwrap();
+        let extents = |first: u64| (0..100).map(|byte| (first + u64::from(byte), Arc::from([byte]))).collect();
+        file.write_behind(extents(0)).unwrap().wait().unwrap();
+        drop(file.write_behind(extents(100)).unwrap());
+        let mut bytes = [0; 200];
+        file.read_at(&mut bytes, 0).unwrap();
+        assert_eq!(bytes, std::array::from_fn(|at| at as u8 % 100));
+        let beyond = file.write_behind(extents(u64::MAX - 100)).expect("only the thread meets the error");
+        assert_eq!(beyond.wait().unwrap_err().operation, "write");
     }
 
     struct Warnings(Arc<AtomicUsize>);

@@ -9,11 +9,12 @@
 //!
 //! The file grows before a new page is used. So all pages in use can be written, even if the disk is full.
 
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering::Relaxed};
 
 use super::page::{Kind, Lsn, Page, PageNo, put, u32_at, u64_at, zeros};
 use crate::Error;
-use engine_base::disk::{self, File};
+use engine_base::disk::{self, File, Writing};
 
 const MAGIC: [u8; 4] = *b"OPG1";
 const FILE_HEADER: usize = 20;
@@ -136,6 +137,18 @@ impl<F: File> DataFile<F> {
         page.seal(self.generation, number);
         self.file.write_at(page.bytes(), self.offset(number))?;
         self.len.fetch_max(number + 1, Relaxed);
+        self.has_unsynced_pages.store(true, Relaxed);
+        Ok(())
+    }
+
+    /// Begins to write pages that are sealed. [`DataFile::await_writes`] has to follow.
+    pub fn write_behind(&self, pages: &BTreeMap<PageNo, Page>) -> Result<Writing, Error> {
+        let extents = pages.iter().map(|(&number, page)| (self.offset(number), page.shared()));
+        Ok(self.file.write_behind(extents.collect())?)
+    }
+
+    pub fn await_writes(&self, writing: Writing) -> Result<(), Error> {
+        writing.wait()?;
         self.has_unsynced_pages.store(true, Relaxed);
         Ok(())
     }

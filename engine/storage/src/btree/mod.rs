@@ -11,6 +11,7 @@
 //!     pages                         transactions: commit, undo, redo
 //!       pool, replacement           the pages in memory
 //!         probation                 how scans leave the others there
+//!         cleaner                   how dirty pages are written before they are replaced
 //!       file, read_ahead            the pages on disk
 //!       log, checkpoint             what happened to pages since a checkpoint
 //! ```
@@ -30,6 +31,7 @@ mod balance;
 mod bulk;
 mod chain;
 mod checkpoint;
+mod cleaner;
 mod directory;
 mod file;
 mod hash;
@@ -438,7 +440,8 @@ impl<D: Disk> Storage for BTree<D> {
 
     /// Continues a checkpoint, and the filling of a new hash index.
     fn compact_step(&mut self) -> Result<bool, Error> {
-        self.health.check()?;
+        // Readers begin no round of the cleaner, because that can take a sync of the log.
+        self.latched(Pages::clean_ahead)?;
         let is_filling = self.fill_hash(0)?;
         if is_filling || self.pages.read().log.has_old() {
             self.checkpoint(self.options.log_bytes)?;

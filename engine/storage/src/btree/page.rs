@@ -69,6 +69,11 @@ impl Page {
         &self.0
     }
 
+    /// The bytes, for a disk that writes them later.
+    pub fn shared(&self) -> Arc<[u8]> {
+        Arc::clone(&self.0)
+    }
+
     /// The bytes, to change them. Copies the page first if it is shared.
     #[inline]
     pub fn bytes_mut(&mut self) -> &mut [u8] {

@@ -14,6 +14,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::checkpoint::Checkpoint;
+use super::cleaner::Cleaner;
 use super::file::DataFile;
 use super::log::{Builder, Change, Kind, Log, Record};
 use super::page::{HEADER, Lsn, Page, PageNo};
@@ -58,6 +59,7 @@ pub(super) struct Pages<D: Disk> {
     /// Whether reads leave the pool as it is.
     pub is_watched: bool,
     pub checkpoint: Checkpoint,
+    pub cleaner: Cleaner,
     pub streak: Streak,
     /// `None` unless the store shrinks.
     pub shrink: Option<Shrink>,
@@ -81,6 +83,7 @@ impl<D: Disk> Pages<D> {
             written: BTreeMap::new(),
             is_watched: false,
             checkpoint: Checkpoint::default(),
+            cleaner: Cleaner::default(),
             streak: Streak::default(),
             shrink: None,
             tail: None,
@@ -91,6 +94,16 @@ impl<D: Disk> Pages<D> {
     /// Whether pages have changed since the last commit or abort.
     pub fn is_in_transaction(&self) -> bool {
         self.open != 0 || !self.before.is_empty()
+    }
+
+    /// Whether a page has changes that no record has yet.
+    pub fn is_changing(&self, number: PageNo) -> bool {
+        self.before.contains_key(&number)
+    }
+
+    /// How many more pages fit into the memory.
+    pub fn free_frames(&self) -> usize {
+        self.capacity.saturating_sub(self.pool.len() + self.before.len())
     }
 
     /// How many pages have changed since the last step of a checkpoint, which follows each transaction.
@@ -171,12 +184,14 @@ impl<D: Disk> Pages<D> {
 
     /// Replaces pages until there is memory for some more.
     fn make_room(&mut self, pages: usize) -> Result<(), Error> {
-        while self.pool.len() + self.before.len() + pages > self.capacity {
+        self.clean_ahead()?;
+        while self.free_frames() < pages {
             let Some(victim) = self.pool.victim() else { break };
             if self.before.contains_key(&victim) {
                 self.log_early()?;
                 continue;
             }
+            self.await_cleaner(victim)?;
             self.pool.traffic.eviction_writes += u64::from(self.pool.is_dirty(victim));
             self.write(victim)?;
             self.pool.remove(victim);
@@ -186,6 +201,7 @@ impl<D: Disk> Pages<D> {
 
     /// Writes a page to the data file if that lacks its last change.
     pub fn write(&mut self, number: PageNo) -> Result<(), Error> {
+        self.await_cleaner(number)?;
         if self.pool.is_dirty(number) {
             let page = self.pool.peek_mut(number).expect("a dirty page is in the pool");
             self.log.force(page.lsn())?;

@@ -49,6 +49,8 @@ pub(super) struct Pool {
     dirty: BTreeSet<(Lsn, PageNo)>,
     policy: Box<dyn Policy>,
     probation: Probation,
+    /// How many pages have come into the pool.
+    admitted: u64,
     pub traffic: Traffic,
 }
 
@@ -59,6 +61,7 @@ impl Pool {
             dirty: BTreeSet::new(),
             policy: replacement.policy(capacity),
             probation: Probation::new(capacity),
+            admitted: 0,
             traffic: Traffic::default(),
         }
     }
@@ -108,6 +111,11 @@ impl Pool {
         };
         let old = self.frames.insert(number, Frame { page, dirty: None, place });
         assert!(old.is_none(), "page {number} is in the pool twice");
+        self.admitted += 1;
+    }
+
+    pub fn admitted(&self) -> u64 {
+        self.admitted
     }
 
     /// Notes that a record has changed a page.
@@ -142,6 +150,11 @@ impl Pool {
     pub fn victim(&mut self) -> Option<PageNo> {
         let passed = self.probation.oldest();
         if self.probation.is_full() { passed } else { self.policy.victim().or(passed) }
+    }
+
+    /// The next victims of the policy, if no page is used meanwhile. Pages on probation are clean, and are left out.
+    pub fn next_victims(&self, count: usize) -> Vec<PageNo> {
+        self.policy.next_victims(count)
     }
 
     /// Keeps a dirty victim from being chosen again while it is written. It can still be read. Returns a clone to write.

@@ -13,8 +13,8 @@
 //! it, and the second finds it in the pool. No reader waits for another one's read, and each keeps the page that it has read
 //! even if the pool drops it at once. So every reader makes progress, in the smallest pool too.
 //!
-//! If the page to replace is dirty, the reader writes it without the latch. The page stays in the pool until it is written,
-//! so nobody reads its old version from the file.
+//! If [`super::cleaner`] has not written the page to replace, the reader does so, without the latch. The page stays in the
+//! pool until it is written, so nobody reads its old version from the file.
 
 use super::file::DataFile;
 use super::page::{Kind, Page, PageNo, u32_at};
@@ -89,7 +89,15 @@ impl<'a, D: Disk> Reader<'a, D> {
             }
             // Without a victim, other readers are freeing all frames for their own pages.
             let Some(victim) = pool.victim() else { break };
-            if pool.is_dirty(victim) {
+            let pages = self.pages();
+            if pages.cleaner.has(victim) {
+                if pages.cleaner.is_busy() {
+                    // To wait would block the latch. This reader has its page, and the pool does without it.
+                    break;
+                }
+                pages.end_round()?;
+            }
+            if pages.pool.is_dirty(victim) {
                 self.write(victim)?;
             }
             replaced = Some(self.pages().pool.remove(victim));

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::shadow::Shadow;
 use super::{Change, State};
-use crate::disk::{Error, ErrorKind, File};
+use crate::disk::{Error, ErrorKind, Extent, File, Writing, write_now};
 use crate::latch::Latch;
 
 /// A file, whatever its name is. All its handles share this.
@@ -100,6 +100,15 @@ impl<F: File> File for DeferringFile<F> {
         if let Some(file) = &self.inode.read().file {
             file.read_ahead(offset, len);
         }
+    }
+
+    /// Writes that fail for lack of space are not deferred here. The caller can repeat them with [`File::write_at`].
+    fn write_behind(&self, extents: Vec<Extent>) -> Result<Writing, Error> {
+        // They must not overtake a change that waits, such as the sync of a log.
+        if self.state.read().defers() {
+            return write_now(self, &extents);
+        }
+        self.inode.read().real().write_behind(extents)
     }
 
     fn write_back(&self) {

@@ -20,7 +20,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use super::block::{BLOCK, Block, Cipher, DATA, FileId, Found, PAYLOAD};
-use crate::disk::{Error, ErrorKind, File, READ_TRIES, read_again};
+use crate::disk::{Error, ErrorKind, Extent, File, READ_TRIES, Writing, read_again, write_now};
 use crate::latch::Latch;
 
 /// How many blocks are read or written at once.
@@ -300,6 +300,11 @@ impl<F: File> File for EncryptedFile<F> {
         let blocks = blocks_of(&(offset..offset.saturating_add(len)));
         let position = |index: u64| index.saturating_mul(BLOCK as u64);
         self.file.read_ahead(position(blocks.start), position(blocks.end - blocks.start));
+    }
+
+    /// A sealed block also holds bytes beside an extent, which the caller may use meanwhile. So those writes are done at once.
+    fn write_behind(&self, extents: Vec<Extent>) -> Result<Writing, Error> {
+        if self.inode.is_some() { write_now(self, &extents) } else { self.file.write_behind(extents) }
     }
 
     fn write_back(&self) {

@@ -42,6 +42,10 @@ impl Arc {
         }
     }
 
+    fn victim_list(&self) -> usize {
+        if self.lists[ONCE].len() > self.share || self.lists[OFTEN].is_empty() { ONCE } else { OFTEN }
+    }
+
     /// How much a share grows when a page returns to it. More if few pages of this kind are remembered.
     fn step(&self, list: usize, other: usize) -> usize {
         (self.lists[other].len() / self.lists[list].len().max(1)).max(1)
@@ -74,10 +78,20 @@ impl Policy for Arc {
     }
 
     fn victim(&mut self) -> Option<PageNo> {
-        let list = if self.lists[ONCE].len() > self.share || self.lists[OFTEN].is_empty() { ONCE } else { OFTEN };
+        let list = self.victim_list();
         let other = ONCE + OFTEN - list;
         let oldest = self.lists[list].values().next().or_else(|| self.lists[other].values().next());
         oldest.copied()
+    }
+
+    /// The list that has the next victim can change at any miss, so every fourth page is from the other one.
+    fn next_victims(&self, count: usize) -> Vec<PageNo> {
+        let first = self.victim_list();
+        let (mut first, mut second) = (self.lists[first].values(), self.lists[ONCE + OFTEN - first].values());
+        let turns = (0..count).map_while(|turn| {
+            if turn % 4 == 3 { second.next().or_else(|| first.next()) } else { first.next().or_else(|| second.next()) }
+        });
+        turns.copied().collect()
     }
 
     fn remove(&mut self, page: PageNo) {

@@ -40,6 +40,10 @@ where
         self.order.first().map(|&(_, page)| page)
     }
 
+    fn next_victims(&self, count: usize) -> Vec<PageNo> {
+        self.order.iter().take(count).map(|&(_, page)| page).collect()
+    }
+
     fn remove(&mut self, page: PageNo) {
         if let Some(uses) = self.uses.remove(&page) {
             self.order.remove(&(uses, page));

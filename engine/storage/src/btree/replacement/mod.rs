@@ -30,6 +30,8 @@ pub(super) trait Policy: Send + Sync {
     fn touch(&mut self, page: PageNo);
     /// The page to replace next. `None` if there is none.
     fn victim(&mut self) -> Option<PageNo>;
+    /// The pages that are likely to be replaced next, each once. It changes nothing.
+    fn next_victims(&self, count: usize) -> Vec<PageNo>;
     /// A page leaves the pool.
     fn remove(&mut self, page: PageNo);
 }
@@ -65,7 +67,10 @@ mod tests {
                 continue;
             }
             if pool.len() == 4 {
+                let next = policy.next_victims(9);
                 let victim = policy.victim().expect("a full pool has a page");
+                assert_eq!((next[0], next.len()), (victim, 4), "{replacement:?}");
+                assert_eq!(BTreeSet::from_iter(next), pool, "{replacement:?}");
                 assert!(pool.remove(&victim), "{replacement:?} replaces {victim}, which is not there");
                 policy.remove(victim);
             }

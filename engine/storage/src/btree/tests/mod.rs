@@ -5,6 +5,9 @@ mod damage;
 mod format;
 mod hash;
 mod long;
+#[cfg(unix)]
+mod readers;
+mod scheduler;
 mod shape;
 mod shrink;
 mod space;
