@@ -182,6 +182,7 @@ impl<D: Disk> BTree<D> {
         let (log, analysis) = Log::open(directory.clone(), file.generation(), Arc::clone(&health))?;
         let capacity = (options.memory / file.page_size()).max(MIN_POOL);
         let mut pages = Pages::new(Arc::clone(&file), log, Pool::new(options.replacement, capacity), capacity);
+        pages.log.compression = options.compression;
         pages.recover(analysis.open)?;
         let status = status(&mut pages)?;
         let page_size = pages.page_size() as u64;
@@ -337,7 +338,7 @@ fn create<D: Disk>(directory: &Directory<D>, page_size: usize) -> Result<(), Err
 
 /// Runs a batch as a transaction.
 fn run<D: Disk>(pages: &mut Pages<D>, batch: &Batch) -> Result<Status, Error> {
-    if pages.begins_hash(batch) {
+    if pages.log.compression != Compression::None || pages.begins_hash(batch) {
         pages.raise_format()?;
     }
     let Totals { mut keys, mut size } = pages.totals()?;

@@ -16,7 +16,7 @@ use self::segment::Segment;
 use super::directory::Directory;
 use super::health::Health;
 use super::page::Lsn;
-use crate::Error;
+use crate::{Compression, Error};
 use engine_base::disk::{Disk, ErrorKind};
 
 pub(super) use self::format::Format;
@@ -49,6 +49,8 @@ pub(super) struct Log<D: Disk> {
     debt: u64,
     /// The free space of the disk, and the end of the log when that was checked.
     space: (Option<u64>, Lsn),
+    /// How new records are packed, once the format allows it.
+    pub compression: Compression,
 }
 
 impl<D: Disk> Log<D> {
@@ -84,8 +86,17 @@ impl<D: Disk> Log<D> {
             directory.remove(&Directory::<D>::log(number))?;
         }
         let end = analysis.end;
-        let log =
-            Self { directory, health, current: Arc::new(current), old, end, reserved: end, debt: 0, space: (None, 0) };
+        let log = Self {
+            directory,
+            health,
+            current: Arc::new(current),
+            old,
+            end,
+            reserved: end,
+            debt: 0,
+            space: (None, 0),
+            compression: Compression::None,
+        };
         Ok((log, analysis))
     }
 
@@ -142,7 +153,9 @@ impl<D: Disk> Log<D> {
     /// Reads a record, which must be there.
     pub fn read(&self, lsn: Lsn) -> Result<Record, Error> {
         let segment = self.segment(lsn);
-        segment.read(lsn)?.ok_or_else(|| segment.corrupt(lsn, "a record is damaged that the data file needs"))
+        let record =
+            segment.read(lsn)?.ok_or_else(|| segment.corrupt(lsn, "a record is damaged that the data file needs"))?;
+        record.unpack().map_err(|error| segment.corrupt(lsn, error.to_string()))
     }
 
     /// The error for a record whose checksum matches, and whose changes are invalid.
@@ -152,9 +165,13 @@ impl<D: Disk> Log<D> {
 
     /// Appends a record, and returns its LSN.
     pub fn append(&mut self, record: &mut Builder, kind: Kind) -> Result<Lsn, Error> {
+        // The patches of a compensation are those that undo, but it may take two records instead of one. They may not
+        // shrink as this record does, so they count with their full length.
+        let undo = if kind == Kind::Change { 2 * record.len() as u64 } else { 0 };
+        if self.format() == Format::Extended {
+            record.pack(self.compression);
+        }
         let len = record.len() as u64;
-        // The patches of a compensation are those that undo, but it may take two records instead of one.
-        let undo = if kind == Kind::Change { 2 * len } else { 0 };
         if self.debt + undo > 0 && kind != Kind::Compensation {
             self.reserve(self.end + len + self.debt + undo)?;
         }

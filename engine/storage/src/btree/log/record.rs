@@ -4,15 +4,19 @@
 //! file       magic "OPL" | format, a digit | number u64 | start lsn u64 | crc u32 |  records ...
 //! record     magic "OPR1" | length u32 | synced u64 | content crc u32 | header crc u32 |  content (length bytes)
 //! content    kind u8 | previous lsn u64 |  changes: page u32 | whole u8 | redo length u32 | undo length u32 | redo | undo
+//! packed     kind + 128 u8 | previous lsn u64 |  a frame of `crate::compression` with the changes
 //! ```
 //!
 //! An LSN is the position of a record in all logs of a store, one after the other. The checksum of a record's header also
 //! covers the number of its log and its LSN, which are not stored. So a record that was written elsewhere does not pass
 //! for one here.
+//!
+//! The content of a record is packed if that makes it shorter, and only in a log of format 2.
 
 use super::format::Format;
 use crate::btree::page::{Lsn, Page, PageNo, put, u32_at, u64_at, zeros};
 use crate::btree::patch;
+use crate::{Compression, encoding};
 
 const FILE_MAGIC: [u8; 3] = *b"OPL";
 pub(super) const RECORD_MAGIC: [u8; 4] = *b"OPR1";
@@ -26,6 +30,10 @@ pub(super) const RECORD_HEADER: usize = 24;
 const HEAD: usize = 9;
 /// The bytes of a change besides its patches.
 const CHANGE: usize = 13;
+/// Added to the kind of a record that is packed.
+const PACKED: u8 = 128;
+/// Longer changes are not packed. So no frame makes a reader allocate more.
+const MAX_UNPACKED: usize = 64 << 20;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
@@ -102,6 +110,8 @@ fn header_crc(bytes: &[u8], number: u64, lsn: Lsn) -> u32 {
 #[derive(Debug)]
 pub(in crate::btree) struct Builder {
     bytes: Vec<u8>,
+    /// Where the changes are packed.
+    frame: Vec<u8>,
 }
 
 impl Builder {
@@ -109,6 +119,8 @@ impl Builder {
     pub fn begin(&mut self, kind: Kind, previous: Lsn, keep: usize) {
         self.bytes.clear();
         self.bytes.shrink_to(keep);
+        self.frame.clear();
+        self.frame.shrink_to(keep);
         self.bytes.resize(RECORD_HEADER, 0);
         self.bytes.push(kind as u8);
         self.bytes.extend_from_slice(&previous.to_be_bytes());
@@ -139,6 +151,20 @@ impl Builder {
         self.bytes.len()
     }
 
+    /// Packs the changes, unless that saves nothing. No change can be added afterwards.
+    pub(super) fn pack(&mut self, compression: Compression) {
+        let changes = &self.bytes[RECORD_HEADER + HEAD..];
+        if compression == Compression::None || changes.len() > MAX_UNPACKED {
+            return;
+        }
+        compression.pack(changes, &mut self.frame);
+        if self.frame.len() < changes.len() {
+            self.bytes[RECORD_HEADER] |= PACKED;
+            self.bytes.truncate(RECORD_HEADER + HEAD);
+            self.bytes.append(&mut self.frame);
+        }
+    }
+
     /// Completes the record, which must then be written at this LSN.
     pub(super) fn seal(&mut self, number: u64, lsn: Lsn, synced: Lsn) -> &[u8] {
         let content_crc = crc32fast::hash(&self.bytes[RECORD_HEADER..]);
@@ -155,7 +181,7 @@ impl Builder {
 
 impl Default for Builder {
     fn default() -> Self {
-        let mut new = Self { bytes: Vec::new() };
+        let mut new = Self { bytes: Vec::new(), frame: Vec::new() };
         new.begin(Kind::Checkpoint, 0, 0);
         new
     }
@@ -190,9 +216,19 @@ impl Record {
         if crc32fast::hash(&content) != header.content_crc || content.len() < HEAD {
             return None;
         }
-        let (kind, previous) = (Kind::from(content[0])?, u64_at(&content, 1));
+        let (kind, previous) = (Kind::from(content[0] & !PACKED)?, u64_at(&content, 1));
         let end = lsn + (RECORD_HEADER + content.len()) as u64;
         Some(Self { lsn, end, synced: header.synced, kind, previous, content })
+    }
+
+    /// The record with its changes as they were before [`Builder::pack`].
+    pub(super) fn unpack(mut self) -> Result<Self, encoding::Error> {
+        if self.content[0] & PACKED != 0 {
+            let frame = self.content.split_off(HEAD);
+            self.content[0] &= !PACKED;
+            self.content.extend_from_slice(&Compression::unpack(&frame, MAX_UNPACKED)?);
+        }
+        Ok(self)
     }
 
     /// The changes. `None` stands for one that goes past the end of the record.

@@ -196,8 +196,23 @@ fn power_is_lost_again_during_recovery() {
 
 #[test]
 fn power_is_lost_at_every_operation_of_every_recovery() {
-    let options = BTreeOptions { log_bytes: 3_000, ..TINY };
+    crash_twice(BTreeOptions { log_bytes: 3_000, ..TINY }, 1);
+}
+
+/// At full effort, of every recovery.
+#[test]
+fn power_is_lost_at_every_operation_of_recoveries_of_a_packed_log() {
+    crash_twice(
+        BTreeOptions { log_bytes: 1_500, compression: Compression::Lz4, ..TINY },
+        100_u64.div_ceil(effort::scaled(100)),
+    );
+}
+
+fn crash_twice(options: BTreeOptions, stride: u64) {
     with_each_fault(Fault::PowerLoss, options, |crashed, possible, first| {
+        if !first.is_multiple_of(stride) {
+            return;
+        }
         crashed.lose_power(&mut Random(first));
         for second in 0.. {
             let disk = crashed.fork();
@@ -296,7 +311,8 @@ impl Life {
     fn options(&self) -> BTreeOptions {
         let replacement = ALL[usize::from(self.memory) % ALL.len()].replacement;
         let (memory, log_bytes) = (usize::from(self.memory % 32) * 512, self.log_bytes.into());
-        BTreeOptions { page_size: 512, memory, replacement, log_bytes, ..TINY }
+        let compression = if self.memory < 128 { Compression::None } else { Compression::Lz4 };
+        BTreeOptions { page_size: 512, memory, replacement, log_bytes, compression, ..TINY }
     }
 }
 

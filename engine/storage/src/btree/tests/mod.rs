@@ -5,6 +5,7 @@ mod damage;
 mod format;
 mod hash;
 mod long;
+mod packed;
 #[cfg(unix)]
 mod readers;
 mod scheduler;
