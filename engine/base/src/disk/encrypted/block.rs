@@ -1,16 +1,16 @@
 //! One sealed sector.
 //!
 //! ```text
-//! mark u32 | salt (12) | counter u32 | file id (6) | used u16 | payload (468) | tag (16)
-//!                                    |<------------- encrypted ------------->|
+//! mark u32 | salt (16) | counter u32 | file id (6) | used u16 | encrypted payload (464) | tag (16)
 //! ```
 //!
-//! The tag also covers the block's index, so a block is valid only in its own place. The id ties it to its file under any
-//! name. `used` says where a file ends in its last block.
+//! The tag also covers the id, `used` and the block's index. So a block is valid only in its own place, and the id ties it to
+//! its file under any name. `used` says where a file ends in its last block. The payload is a multiple of AES's 16 bytes,
+//! because a rest would add half to the time.
 //!
 //! **Nonces.** GCM breaks if a key meets a nonce twice. A nonce from the position or from a stored counter would repeat: pages
 //! are overwritten, and a disk can come back with an older image. So each process draws a random salt, derives a subkey from
-//! it, and counts its blocks in memory. After 2^32 blocks it draws the next salt. With 2^32 salts for one data key, the odds
+//! it, and counts its blocks in memory. After 2^32 blocks it draws the next salt. With 2^48 salts for one data key, the odds
 //! that two are equal are 2^-33.
 //!
 //! **Torn or damaged.** A power loss can leave zeros, noise or foreign blocks where a file grew, but never half a block. The
@@ -29,15 +29,14 @@ use crate::latch::Latch;
 
 pub(super) const BLOCK: usize = 512;
 /// How many bytes of a file a block holds.
-pub(super) const PAYLOAD: usize = 468;
+pub(super) const PAYLOAD: usize = 464;
 
 const MARK: Range<usize> = 0..4;
-const SALT: Range<usize> = 4..16;
-const COUNTER: Range<usize> = 16..20;
-const ID: Range<usize> = 20..26;
-const USED: Range<usize> = 26..28;
-pub(super) const DATA: Range<usize> = 28..28 + PAYLOAD;
-const SEALED: Range<usize> = ID.start..DATA.end;
+const SALT: Range<usize> = 4..20;
+const COUNTER: Range<usize> = 20..24;
+const ID: Range<usize> = 24..30;
+const USED: Range<usize> = 30..32;
+pub(super) const DATA: Range<usize> = 32..32 + PAYLOAD;
 const TAG: Range<usize> = DATA.end..BLOCK;
 
 /// How many subkeys are kept for reads. Deriving one again takes about as long as opening a few blocks.
@@ -45,7 +44,7 @@ const CACHED_SUBKEYS: usize = 1024;
 
 pub(super) type Block = [u8; BLOCK];
 pub(super) type FileId = [u8; 6];
-type Salt = [u8; 12];
+type Salt = [u8; 16];
 
 /// How many bytes of files fit into so many bytes of the disk below.
 pub(super) fn capacity(bytes: u64) -> u64 {
@@ -120,7 +119,7 @@ impl Cipher {
             block[COUNTER].copy_from_slice(&counter.to_be_bytes());
             block[ID].copy_from_slice(&id);
             block[USED].copy_from_slice(&used.to_be_bytes());
-            let tag = subkey.cipher.seal_in_place_separate_tag(nonce(block), aad(index), &mut block[SEALED]);
+            let tag = subkey.cipher.seal_in_place_separate_tag(nonce(block), aad(block, index), &mut block[DATA]);
             block[TAG].copy_from_slice(tag.expect("a block is short").as_ref());
         }
     }
@@ -134,7 +133,7 @@ impl Cipher {
             _ => recent.insert(self.subkey_for(salt, has_mark)),
         };
         let tag = Tag::from(field::<16>(block, TAG));
-        if subkey.cipher.open_in_place_separate_tag(nonce(block), aad(index), tag, &mut block[SEALED], 0..).is_ok() {
+        if subkey.cipher.open_in_place_separate_tag(nonce(block), aad(block, index), tag, &mut block[DATA], 0..).is_ok() {
             Found::Authentic { id: field(block, ID), used: u16::from_be_bytes(field(block, USED)).into() }
         } else if has_mark {
             Found::Damaged
@@ -173,6 +172,9 @@ fn nonce(block: &Block) -> Nonce {
     Nonce::assume_unique_for_key(nonce)
 }
 
-fn aad(index: u64) -> Aad<[u8; 8]> {
-    Aad::from(index.to_be_bytes())
+fn aad(block: &Block, index: u64) -> Aad<[u8; 16]> {
+    let mut covered = [0; 16];
+    covered[..8].copy_from_slice(&block[ID.start..USED.end]);
+    covered[8..].copy_from_slice(&index.to_be_bytes());
+    Aad::from(covered)
 }

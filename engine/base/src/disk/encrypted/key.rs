@@ -18,7 +18,7 @@ pub enum KeyError {
     #[error("the key is wrong: the data is encrypted with another one")]
     Wrong,
     #[error(
-        "a key was given, but the data is not encrypted, or has lost this file; `orrery convert --new-key-file` makes an \
+        "a key was given, but the data is not encrypted, or has lost its file `encryption`; `orrery convert --new-key-file` makes an \
          encrypted copy of a database"
     )]
     NotEncrypted,

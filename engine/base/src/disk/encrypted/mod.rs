@@ -1,15 +1,15 @@
 //! A disk that encrypts and authenticates all files of the disk below it.
 //!
-//! The layers above see ordinary files. Each is cut into pieces of 468 bytes, and each piece is sealed into one sector of
+//! The layers above see ordinary files. Each is cut into pieces of 464 bytes, and each piece is sealed into one sector of
 //! 512 bytes with AES-256-GCM. A device writes a sector whole or not at all. So an append can seal the last piece again,
 //! although it holds synced bytes: after a power loss, the sector is the old one or the new one, and both have them.
 //!
 //! ```text
-//! file above   | bytes 0 to 467 | bytes 468 to 935 | 936 to 999 |
+//! file above   | bytes 0 to 463 | bytes 464 to 927 | 928 to 999 |
 //! file below   | block 0        | block 1          | block 2          |      512 bytes each
 //! ```
 //!
-//! For example, a write of 100 bytes at byte 900 reads the blocks 1 and 2, changes their last 36 and first 64 bytes, seals
+//! For example, a write of 100 bytes at byte 900 reads the blocks 1 and 2, changes their last 28 and first 72 bytes, seals
 //! them with new nonces, and writes the bytes 512 to 1535 below.
 //!
 //! The user's key only seals a random data key, which is in the file `encryption`. So a rotation replaces one small file.

@@ -66,7 +66,7 @@ fn no_nonce_repeats_when_a_place_is_written_again() {
         for _ in 0..3 {
             put(&disk, "a", &text(3 * PAYLOAD));
             for block in read(&raw, "a").unwrap().chunks(BLOCK) {
-                assert!(nonces.insert(block[4..20].to_vec()));
+                assert!(nonces.insert(block[4..24].to_vec()));
                 assert!(!block.windows(6).any(|window| window == b"secret"));
             }
         }
@@ -83,7 +83,7 @@ fn a_subkey_is_replaced_before_its_counter_wraps() {
     file.write_at(&text(PAYLOAD), 0).unwrap();
     file.write_at(&text(PAYLOAD), PAYLOAD as u64).unwrap();
     let sealed = read(&raw, "a").unwrap();
-    assert_ne!(sealed[4..16], sealed[BLOCK + 4..BLOCK + 16]);
+    assert_ne!(sealed[4..20], sealed[BLOCK + 4..BLOCK + 20]);
     assert_eq!(read(&open(&raw, 1), "a").unwrap(), text(PAYLOAD).repeat(2));
 }
 
