@@ -224,7 +224,7 @@ impl Status {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
     #[error(transparent)]
-    Disk(#[from] disk::Error),
+    Disk(disk::Error),
     /// Durable data does not match its checksum, or is invalid.
     #[error("{path:?} is corrupt at byte {offset}: {reason}")]
     Corrupt {
@@ -261,6 +261,19 @@ pub enum Error {
     },
 }
 
+impl From<disk::Error> for Error {
+    /// An encrypted disk can find a loss itself, also when it reads for a write.
+    fn from(error: disk::Error) -> Self {
+        match error.kind {
+            disk::ErrorKind::Damaged { offset } => {
+                Self::Corrupt { path: error.path, offset, reason: "an encrypted block is not authentic".to_owned() }
+            }
+            disk::ErrorKind::Unreadable => Self::Unreadable(error),
+            _ => Self::Disk(error),
+        }
+    }
+}
+
 impl Error {
     /// Whether the error means that stored data is lost, and not only that a disk operation failed.
     pub fn is_loss(&self) -> bool {
@@ -275,7 +288,7 @@ impl Error {
     /// Classifies the error of a read that was repeated until it was given up.
     #[doc(hidden)]
     pub fn from_read(error: disk::Error) -> Self {
-        if error.kind == disk::ErrorKind::Io { Self::Unreadable(error) } else { Self::Disk(error) }
+        if error.kind == disk::ErrorKind::Io { Self::Unreadable(error) } else { error.into() }
     }
 }
 
