@@ -13,10 +13,10 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use clap::Parser;
+use clap::{Args, Parser};
 use commands::Progress;
 use engine::database::{Database, DatabaseOptions};
-use engine::disk::OsDisk;
+use engine::disk::{EncryptedDisk, EncryptionKey, OsDisk};
 use engine::storage::{AnyStorage, BTree, BTreeOptions, Lsm, LsmOptions};
 use rand_core::Rng as _;
 use scenarios::streams::stream;
@@ -26,9 +26,8 @@ use scenarios::streams::stream;
 struct Arguments {
     #[arg(long, default_value_t = 1_000)]
     kills: u64,
-    /// Write to an LSM tree, and not to a B+ tree
-    #[arg(long)]
-    lsm: bool,
+    #[command(flatten)]
+    kind: Kind,
     /// Where the files go [default: the directory for temporary files]
     #[arg(long)]
     dir: Option<PathBuf>,
@@ -37,21 +36,33 @@ struct Arguments {
     child: Option<PathBuf>,
 }
 
+#[derive(Args, Clone, Copy)]
+struct Kind {
+    /// Write to an LSM tree, and not to a B+ tree
+    #[arg(long)]
+    lsm: bool,
+    /// Encrypt the files
+    #[arg(long)]
+    encrypted: bool,
+}
+
 /// The key with the number of the last transaction.
 const LAST: &str = "last";
 
-fn store(dir: &Path, lsm: bool) -> Result<AnyStorage<OsDisk>> {
-    if lsm {
+fn store(dir: &Path, kind: Kind) -> Result<AnyStorage<EncryptedDisk<OsDisk>>> {
+    let key = kind.encrypted.then(|| EncryptionKey::from_bytes([1; 32]));
+    let disk = EncryptedDisk::new(OsDisk::create(dir)?, key.as_ref())?;
+    if kind.lsm {
         let mut options = LsmOptions::default();
         (options.memtable_bytes, options.table_bytes, options.cache_bytes) = (32 << 10, 32 << 10, 64 << 10);
-        return Ok(AnyStorage::Lsm(Lsm::open(OsDisk::create(dir)?, "data", options)?));
+        return Ok(AnyStorage::Lsm(Lsm::open(disk, "data", options)?));
     }
     let options = BTreeOptions { memory: 256 << 10, log_bytes: 1 << 20, ..BTreeOptions::default() };
-    Ok(AnyStorage::BTree(BTree::open(OsDisk::create(dir)?, "data", options)?))
+    Ok(AnyStorage::BTree(BTree::open(disk, "data", options)?))
 }
 
 /// Opens the database. Also returns the number of its last transaction.
-fn open(store: AnyStorage<OsDisk>) -> Result<(Database<AnyStorage<OsDisk>>, u64)> {
+fn open(store: AnyStorage<EncryptedDisk<OsDisk>>) -> Result<(Database<AnyStorage<EncryptedDisk<OsDisk>>>, u64)> {
     let database = Database::on(store, DatabaseOptions { history: 3, ..DatabaseOptions::default() })?;
     let last = database.view(|keys| keys.get(LAST))?.unwrap_or(b"0".to_vec());
     Ok((database, String::from_utf8(last)?.parse()?))
@@ -68,10 +79,10 @@ fn writes(number: u64) -> impl Iterator<Item = (Vec<u8>, Option<Vec<u8>>)> {
     writes.chain([(LAST.into(), Some(number.to_string().into()))])
 }
 
-fn write(dir: &Path, lsm: bool) -> Result<()> {
+fn write(dir: &Path, kind: Kind) -> Result<()> {
     let knobs = [("mvcc.write_buffer", 20_000), ("mvcc.spill_chunk", 5_000), ("database.collect_after", 100)];
     scenarios::knobs::apply(&knobs.map(|(name, value)| (name.to_owned(), value)).into());
-    let (database, mut number) = open(store(dir, lsm)?)?;
+    let (database, mut number) = open(store(dir, kind)?)?;
     loop {
         number += 1;
         database.update(|keys| {
@@ -85,9 +96,10 @@ fn write(dir: &Path, lsm: bool) -> Result<()> {
 }
 
 /// Runs a child for a while. Returns the last number that it has printed.
-fn kill_after(time: Duration, dir: &Path, lsm: bool) -> Result<Option<u64>> {
+fn kill_after(time: Duration, dir: &Path, kind: Kind) -> Result<Option<u64>> {
     let mut command = Command::new(std::env::current_exe()?);
-    let mut child = command.arg("--child").arg(dir).args(lsm.then_some("--lsm")).stdout(Stdio::piped()).spawn()?;
+    command.args(kind.lsm.then_some("--lsm")).args(kind.encrypted.then_some("--encrypted"));
+    let mut child = command.arg("--child").arg(dir).stdout(Stdio::piped()).spawn()?;
     std::thread::sleep(time);
     child.kill()?;
     let output = child.wait_with_output()?;
@@ -96,15 +108,15 @@ fn kill_after(time: Duration, dir: &Path, lsm: bool) -> Result<Option<u64>> {
 }
 
 fn main() -> Result<()> {
-    let Arguments { kills, lsm, dir, child } = Arguments::parse();
+    let Arguments { kills, kind, dir, child } = Arguments::parse();
     if let Some(dir) = child {
-        return write(&dir, lsm);
+        return write(&dir, kind);
     }
     let dir = tempfile::tempdir_in(dir.unwrap_or_else(std::env::temp_dir))?;
     let (mut random, progress) = (stream(0, "kills", 0), Progress::new(kills, "kills", None));
     let (mut model, mut checked, mut possible) = (BTreeMap::new(), 0, 0..=0);
     for kill in 1..=kills {
-        possible = match kill_after(Duration::from_micros(random.next_u64() % 100_000), dir.path(), lsm)? {
+        possible = match kill_after(Duration::from_micros(random.next_u64() % 100_000), dir.path(), kind)? {
             Some(printed) => printed..=printed + 1,
             None => *possible.start()..=possible.end() + 1,
         };
@@ -113,7 +125,7 @@ fn main() -> Result<()> {
         if kill < kills && random.next_u32().is_multiple_of(2) {
             continue;
         }
-        let store = store(dir.path(), lsm)?;
+        let store = store(dir.path(), kind)?;
         match &store {
             AnyStorage::BTree(tree) => drop(tree.survey()?),
             AnyStorage::Lsm(tree) => tree.check()?,
