@@ -388,6 +388,22 @@ mod tests {
     }
 
     #[test]
+    fn compression_raises_the_format_for_good_or_waits_for_space() {
+        let place = Place { disk: engine_testing::faulty::FaultyDisk::default(), path: "DIR".into() };
+        place.create().unwrap();
+        let start = |compression| {
+            let description = place.allow(compression, place.raise_format().unwrap()).unwrap();
+            (description.allows_compression(), place.read().unwrap().format)
+        };
+        assert_eq!(start(Compression::None), (false, 4));
+        place.disk.fail(Some(("write", ErrorKind::NoSpace)));
+        assert_eq!(start(Compression::Lz4), (false, 4));
+        place.disk.fail(None);
+        assert_eq!(start(Compression::Lz4), (true, 5));
+        assert_eq!(start(Compression::None), (true, 5));
+    }
+
+    #[test]
     fn one_process_uses_a_directory() {
         let place = tempfile::tempdir().unwrap();
         let path = place.path().join("a/b");

@@ -139,6 +139,43 @@ async fn a_directory_keeps_its_engine_and_pages_until_it_is_converted() {
 }
 
 #[tokio::test]
+async fn compression_shrinks_the_log_with_any_engine_and_can_change_at_each_start() {
+    for engine in ["btree", "lsm", "bitcask"] {
+        let place = tempfile::tempdir().unwrap();
+        let place = place.path();
+        let log_size = || fs::metadata(place.join("d/raft/log")).unwrap().len();
+        for (compression, is_compressed, format) in [("auto", false, 4), ("lz4", true, 5), ("none", false, 5)] {
+            let server = Server::start(place, &format!("--engine {engine} --compression {compression}")).await;
+            let before = log_size();
+            server.run(&format!("CREATE TABLE t_{compression} AS SELECT repeat('x', 100000) AS x")).await.unwrap();
+            assert_eq!(log_size() - before < 10_000, is_compressed, "{engine}, {compression}");
+            let description = fs::read_to_string(place.join("d/node.json")).unwrap();
+            assert!(description.contains(&format!("\"format\": {format}")), "{description}");
+        }
+        let lengths = "SELECT sum(length(x))::text FROM (TABLE t_auto UNION ALL TABLE t_lz4 UNION ALL TABLE t_none) t";
+        assert_eq!(Server::start(place, "").await.value(lengths).await, "300000");
+    }
+}
+
+#[test]
+fn the_other_commands_take_compression_and_the_heap_where_they_have_an_effect() {
+    let place = tempfile::tempdir().unwrap();
+    let command = |line: &str, input: &str| run(orrery().current_dir(place.path()).args(line.split(' ')), input);
+    text(&command("sql d --compression lz4 --heap", "CREATE TABLE t AS SELECT repeat('x', 100000) AS x"));
+    assert!(fs::metadata(place.path().join("d/raft/log")).unwrap().len() < 10_000);
+    text(&command("convert d e --engine btree --compression lz4 --heap", ""));
+    assert_eq!(text(&command("sql e", "SELECT length(x) FROM t")), "100000\n");
+    for (line, reason) in [
+        ("sql f --engine lsm --heap", "--heap is for the engine btree"),
+        ("convert d f --engine bitcask --compression lz4", "bitcask does not compress"),
+        ("restore backup f --engine lsm --heap", "--heap is for the engine btree"),
+    ] {
+        assert!(String::from_utf8(command(line, "").stderr).unwrap().contains(reason), "{line}");
+        assert!(!place.path().join("f").exists());
+    }
+}
+
+#[tokio::test]
 async fn the_retention_bounds_the_past() {
     let place = tempfile::tempdir().unwrap();
     let server = Server::start(place.path(), "--retention 10 --sync off").await;

@@ -115,8 +115,8 @@ fn a_crash_while_a_log_is_compressed_keeps_what_was_synced() {
         (!is_appended, !is_recovered)
     };
     for seed in 0..effort::scaled(4) as u64 {
-        let points = (0..).take_while(|&at| {
-            assert!((0..).take_while(|&again| crash_twice(seed, at, again).1).count() > 5);
+        let points = (0..100).take_while(|&at| {
+            assert!((0..100).take_while(|&again| crash_twice(seed, at, again).1).count() > 5);
             crash_twice(seed, at, 0).0
         });
         assert!(points.count() > 5);

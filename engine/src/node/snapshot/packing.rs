@@ -32,3 +32,27 @@ pub(super) fn unpack(chunk: &[u8]) -> Result<Cow<'_, [u8]>, Error> {
         _ => Ok(Cow::Borrowed(chunk)),
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::node::snapshot::FORMAT;
+
+    #[test]
+    fn the_stored_form_stays_the_same() {
+        let stored =
+            [&[2, 1, 45, 0, 0, 0, 0x7f, 1, 1, 1, b'k', 40, b'a', b'b', 2, 0, 13, 0x60][..], b"ababab"].concat();
+        let plain = FORMAT.serialize(&vec![(b"k".to_vec(), b"ab".repeat(20))]).unwrap();
+        assert_eq!(unpack(&stored).unwrap(), plain);
+        assert_eq!(pack(plain.clone(), Compression::Lz4), stored);
+        assert_eq!(pack(plain.clone(), Compression::None), plain);
+        assert_eq!(pack(vec![1, 0], Compression::Lz4), [1, 0]);
+    }
+
+    #[test]
+    fn a_chunk_over_the_limit_is_neither_compressed_nor_unpacked() {
+        assert_eq!(pack(vec![1; MAX_UNPACKED + 1], Compression::Lz4).len(), MAX_UNPACKED + 1);
+        let claim = [&[COMPRESSED, 1][..], &(MAX_UNPACKED as u32 + 1).to_le_bytes()].concat();
+        assert!(unpack(&claim).unwrap_err().to_string().contains("over the limit"));
+    }
+}

@@ -7,7 +7,7 @@ use crate::disk::{Disk, MemDisk};
 use crate::node::protocol::{Message, Reply, Request};
 use crate::node::{self, Config, Error, Freshness, GatewayOptions, Input, Job, Node, Ready, Retention};
 use crate::raft::{self, NodeId, Role};
-use crate::storage::{self, BitCask, BitCaskOptions};
+use crate::storage::{self, BitCask, BitCaskOptions, Compression};
 
 type Replica = Node<MemDisk, BitCask<MemDisk>>;
 
@@ -41,6 +41,8 @@ pub(super) struct Cluster {
     /// With these, the nodes follow their readers.
     pub limits: Option<Retention>,
     pub gateway: GatewayOptions,
+    /// For the nodes that start from now on.
+    pub compression: Compression,
     /// Nodes that have stopped with an error. If it is `None`, such an error fails the test.
     pub stopped: Option<Vec<(NodeId, Error)>>,
 }
@@ -63,6 +65,7 @@ impl Cluster {
             retention: None,
             limits: None,
             gateway: GatewayOptions::default(),
+            compression: Compression::None,
             stopped: None,
         }
     }
@@ -113,6 +116,7 @@ impl Cluster {
         host.lives += 1;
         let seed = host.lives * 100 + u64::from(id);
         let node = host.node.insert(Node::open(config, host.disk.clone(), seed, open_store(&host.disk))?);
+        node.compress(self.compression);
         if let Some(limits) = self.limits {
             node.follow_readers(limits);
         }

@@ -3,9 +3,10 @@
 use super::cluster::Cluster;
 use super::repair::{damage, execute, filled, open, used};
 use crate::disk::{Disk, File};
-use crate::node::protocol::Message;
+use crate::node::protocol::{Message, SnapshotMessage};
 use crate::node::{Input, Ready, Repair};
 use crate::raft::{self, Append, Entry, Envelope, NodeId, Payload};
+use crate::storage::Compression::{Lz4, None as Plain};
 
 pub(super) fn pass(cluster: &mut Cluster, ticks: usize) {
     for _ in 0..ticks {
@@ -29,24 +30,28 @@ pub(super) fn digest(cluster: &Cluster, id: NodeId) -> u64 {
 
 #[test]
 fn a_node_that_was_away_gets_a_snapshot_whenever_it_crashes() {
-    let mut was_installing = false;
-    for ticks in 0..12 {
-        let mut cluster = filled(3);
-        cluster.kill(3);
-        compact(&mut cluster);
-        cluster.start(3);
-        pass(&mut cluster, ticks);
-        was_installing |= cluster.node(3).unwrap().raft().lacks_state();
-        cluster.kill(3);
-        cluster.start(3);
-        for row in 0..25 {
-            execute(&mut cluster, 1, &[&format!("INSERT INTO t VALUES ({row}, 0)")]);
-            pass(&mut cluster, 1);
+    for (before, after) in [(Plain, Plain), (Lz4, Plain), (Plain, Lz4)] {
+        let mut was_installing = false;
+        for ticks in 0..12 {
+            let mut cluster = filled(3);
+            cluster.kill(3);
+            compact(&mut cluster);
+            cluster.compression = before;
+            cluster.start(3);
+            pass(&mut cluster, ticks);
+            was_installing |= cluster.node(3).unwrap().raft().lacks_state();
+            cluster.kill(3);
+            cluster.compression = after;
+            cluster.start(3);
+            for row in 0..25 {
+                execute(&mut cluster, 1, &[&format!("INSERT INTO t VALUES ({row}, 0)")]);
+                pass(&mut cluster, 1);
+            }
+            assert_eq!(digest(&cluster, 3), digest(&cluster, 1), "after {ticks} ticks");
+            assert!(!cluster.disk(3).exists("raft/snapshot").unwrap());
         }
-        assert_eq!(digest(&cluster, 3), digest(&cluster, 1), "after {ticks} ticks");
-        assert!(!cluster.disk(3).exists("raft/snapshot").unwrap());
+        assert!(was_installing);
     }
-    assert!(was_installing);
 }
 
 #[test]
@@ -131,14 +136,20 @@ fn nothing_is_lost_with_the_power() {
     }
 }
 
-#[test]
-fn only_the_latest_request_of_a_turn_gets_a_chunk() {
-    let turn = |cluster: &mut Cluster, id, inputs: Vec<Input>| {
-        let (node, mut ready) = (cluster.node_mut(id).unwrap(), Ready::default());
-        inputs.into_iter().try_for_each(|input| node.step(input)).and_then(|()| node.ready(&mut ready)).unwrap();
-        let of_snapshot = |message| if let Message::Snapshot(message) = message { Some(message) } else { None };
-        ready.messages.into_iter().filter_map(of_snapshot).collect::<Vec<_>>()
-    };
+/// One turn of a node. Returns its messages about snapshots.
+fn turn(cluster: &mut Cluster, id: NodeId, inputs: Vec<Input>) -> Vec<SnapshotMessage> {
+    let (node, mut ready) = (cluster.node_mut(id).unwrap(), Ready::default());
+    inputs.into_iter().try_for_each(|input| node.step(input)).and_then(|()| node.ready(&mut ready)).unwrap();
+    let of_snapshot = |message| if let Message::Snapshot(message) = message { Some(*message) } else { None };
+    ready.messages.into_iter().filter_map(of_snapshot).collect()
+}
+
+fn inputs(messages: impl IntoIterator<Item = SnapshotMessage>) -> Vec<Input> {
+    messages.into_iter().map(|message| Input::Peer(Message::Snapshot(Box::new(message)))).collect()
+}
+
+/// Node 3 has just learnt that it needs a snapshot.
+fn behind() -> Cluster {
     let mut cluster = filled(3);
     cluster.kill(3);
     compact(&mut cluster);
@@ -146,12 +157,82 @@ fn only_the_latest_request_of_a_turn_gets_a_chunk() {
     while cluster.node(3).unwrap().raft().wanted_snapshot().is_none() {
         cluster.tick(1);
     }
+    cluster
+}
+
+#[test]
+fn only_the_latest_request_of_a_turn_gets_a_chunk() {
+    let mut cluster = behind();
     let request = turn(&mut cluster, 3, vec![Input::Tick]).pop().unwrap();
     let attempt = |transfer| {
         let mut request = request.clone();
         request.transfer = transfer;
-        Input::Peer(Message::Snapshot(request))
+        Input::Peer(Message::Snapshot(Box::new(request)))
     };
     let answers = turn(&mut cluster, request.to, (1..=3).map(attempt).collect());
     assert_eq!(answers.iter().map(|answer| answer.transfer).collect::<Vec<_>>(), [3]);
+}
+
+#[test]
+fn chunks_are_compressed_if_the_sender_hears_the_wish_and_a_turn_installs_as_much() {
+    // Returns the size of the file, and the turns of its installation.
+    let fetch = |compression, is_sender_old: bool| {
+        let mut cluster = behind();
+        cluster.node_mut(3).unwrap().compress(compression);
+        while !cluster.node(3).unwrap().raft().lacks_state() {
+            let mut requests = turn(&mut cluster, 3, vec![Input::Tick]);
+            while let Some(source) = requests.first().map(|request| request.to) {
+                requests.retain(|request| !(is_sender_old && request.to_string().contains("compressed")));
+                let answers = turn(&mut cluster, source, inputs(requests));
+                requests = turn(&mut cluster, 3, inputs(answers));
+            }
+        }
+        let (size, mut turns) = (cluster.disk(3).open("raft/snapshot").unwrap().len().unwrap(), 0);
+        while cluster.node(3).unwrap().raft().lacks_state() {
+            turn(&mut cluster, 3, Vec::new());
+            turns += 1;
+        }
+        pass(&mut cluster, 5);
+        assert_eq!(digest(&cluster, 3), digest(&cluster, 1));
+        (size, turns)
+    };
+    let (plain, packed) = (fetch(Plain, false), fetch(Lz4, false));
+    assert!(packed.0 < plain.0 / 10 && packed.1 == plain.1 && plain.1 > 2, "{packed:?} and {plain:?}");
+    assert_eq!(fetch(Lz4, true), plain);
+}
+
+/// The receiver may have been replaced by an older program in between.
+#[test]
+fn the_wish_for_compression_ends_with_its_transfer() {
+    let mut cluster = behind();
+    cluster.node_mut(3).unwrap().compress(Lz4);
+    let requests = turn(&mut cluster, 3, vec![Input::Tick]);
+    let mut later = requests.last().unwrap().clone();
+    later.transfer += 1;
+    let source = later.to;
+    let [packed, plain] = [requests, vec![later]].map(|requests| {
+        let chunk = turn(&mut cluster, source, inputs(requests)).remove(0);
+        Message::Snapshot(Box::new(chunk)).encode().unwrap().len()
+    });
+    assert!(packed < plain / 10, "{packed} and {plain} bytes");
+}
+
+/// The entries are in memory too, where they are not compressed.
+#[test]
+fn a_compressed_log_is_compacted_as_early_as_a_plain_one() {
+    let [plain, packed] = [Plain, Lz4].map(|compression| {
+        let mut cluster = filled(1);
+        cluster.node_mut(1).unwrap().compress(compression);
+        cluster.node_mut(1).unwrap().limit_log(20_000);
+        execute(&mut cluster, 1, &["CREATE TABLE big (x text)"]);
+        let write = |_| {
+            execute(&mut cluster, 1, &["INSERT INTO big VALUES (repeat('x', 9999))"]);
+            pass(&mut cluster, 3);
+            cluster.node(1).unwrap().raft().base_index()
+        };
+        let bases: Vec<_> = (0..11).map(write).collect();
+        (bases, cluster.disk(1).open("raft/log").unwrap().len().unwrap())
+    });
+    assert_eq!(packed.0, plain.0);
+    assert!(plain.0.last() > Some(&0) && packed.1 < plain.1, "{packed:?} and {plain:?}");
 }
