@@ -45,7 +45,7 @@ impl Report {
             row(&format!("level_{number}_tombstones"), tombstones);
             row(&format!("level_{number}_bytes"), bytes);
         }
-        let Some(Survey { page_size, pages, free, long, levels, log, pool, estimated, .. }) = &self.pages else {
+        let Some(Survey { page_size, pages, free, long, heap, levels, log, pool, estimated, .. }) = &self.pages else {
             return rows;
         };
         row("log_bytes", log);
@@ -53,6 +53,10 @@ impl Report {
         row("pages", pages);
         row("free_pages", free);
         row("overflow_pages", long);
+        if !heap.is_empty() {
+            row("heap_pages", &heap.pages);
+            row("heap_fill_percent", &heap.fill_percent(*page_size));
+        }
         row("pool_capacity", &pool.capacity);
         row("pool_pages", &pool.pages);
         row("pool_dirty_pages", &pool.dirty);

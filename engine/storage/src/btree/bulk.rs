@@ -5,11 +5,12 @@
 //! Techniques", 2011). The tree need not be empty. Likewise, a leaf that loses all its pairs is freed without being joined
 //! with a neighbour.
 //!
-//! Both give up where single changes are as good: at long pairs, and between keys that stay.
+//! Both give up where single changes are as good: at pairs that may need a chain, and between keys that stay.
 
 use super::node::{Cell, Leaf, fits_cell};
 use super::pages::Pages;
 use super::tree::Path;
+use super::value::Placed;
 use crate::Error;
 use engine_base::disk::Disk;
 
@@ -25,7 +26,7 @@ impl<D: Disk> Pages<D> {
     /// Loads leaves with the first of these operations, which are in the order of their keys. Returns how many it has taken. Each
     /// of them has added a key.
     pub fn load_leaves(&mut self, operations: &[&Operation]) -> Result<usize, Error> {
-        let (page_size, mut rest) = (self.page_size(), operations);
+        let (page_size, placement, mut rest) = (self.page_size(), self.placement, operations);
         while let Some((first, Some(_))) = rest.first() {
             let (finger, _) = self.reach(first, None)?;
             let (number, position) = finger.place();
@@ -34,20 +35,44 @@ impl<D: Disk> Pages<D> {
                 break;
             }
             let ascending = rest.iter().scan(None, |last, (key, value)| {
-                let value = value.as_ref().filter(|value| fits_cell(key, value.len(), page_size))?;
+                let value = value.as_ref()?;
+                let cell = if placement.is_record(key, value.len(), page_size) {
+                    Placed::ANY_RECORD.cell(key)
+                } else {
+                    fits_cell(key, value.len(), page_size).then(|| Cell::new(key, value, None))?
+                };
                 let follows = last.replace(key) < Some(key) && finger.covers(key);
-                follows.then(|| Cell::new(key, value, None))
+                follows.then_some(cell)
             });
             let mut leaf = Leaf::of(&page);
             // Too few keys to fill the leaf are inserted one by one.
             let Some(next) = leaf.fill(ascending, self.sorted_fill()) else { break };
-            rest = &rest[leaf.cells().len() - page.count() + 1..];
-            self.change(number)?.pack(0, leaf.cells());
-            let last = leaf.cells().last().expect("only the root is empty");
+            let (mut cells, taken) = (leaf.into_cells(), rest);
+            cells.push(next);
+            rest = &rest[cells.len() - page.count()..];
+            // Only now is it known which values need their records.
+            let new = &mut cells[page.count()..];
+            let records = self.place_records(new, taken)?;
+            for (cell, record) in new.iter_mut().filter(|cell| cell.is_indirect).zip(&records) {
+                *cell = record.cell(cell.suffix);
+            }
+            let next = cells.pop().expect("it was pushed");
+            self.change(number)?.pack(0, &cells);
+            let last = cells.last().expect("only the root is empty");
             self.begin_leaf(finger.into_path(), last, &next)?;
             probe!("a B+ tree has loaded a whole leaf");
         }
         Ok(operations.len() - rest.len())
+    }
+
+    /// Stores the values of the indirect ones among these cells, which were made of these operations.
+    fn place_records<'a>(
+        &mut self,
+        cells: &[Cell<'_>],
+        operations: &[&'a Operation],
+    ) -> Result<Vec<Placed<'a>>, Error> {
+        let wide = operations.iter().zip(cells).filter(|(_, cell)| cell.is_indirect);
+        wide.map(|((key, value), _)| self.place(key, value.as_ref().expect("a removal has no cell"))).collect()
     }
 
     /// Adds a leaf with one pair, behind the leaf that a path leads to and that ends in `last`.
@@ -80,7 +105,12 @@ impl<D: Disk> Pages<D> {
                 others.extend(here);
                 continue;
             }
-            cells.zip(here).for_each(|(cell, (key, _))| removed(key.len() + cell.value.len()));
+            for (cell, (key, _)) in cells.zip(here) {
+                removed(key.len() + cell.value_len());
+                if let Some(record) = cell.record() {
+                    self.free_record(record)?;
+                }
+            }
             self.free_leaf(finger.into_path())?;
             probe!("a B+ tree has freed a whole leaf");
         }

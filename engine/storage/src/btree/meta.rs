@@ -1,7 +1,8 @@
 //! The counters of a store, and its free pages.
 //!
 //! ```text
-//! meta    header | kind u8 | - | pages u32 | first free u32 | free pages u32 | - | keys u64 | size u64 | -
+//! meta    header | kind u8 | - | pages u32 | first free u32 | free pages u32 | - | keys u64 | size u64
+//!         | root of the heap's map u32 | pages of the heap u32 | bytes of its records u64 | -
 //!         | header of the hash index u32
 //! free    header | kind u8 | - | next free u32
 //! ```

@@ -4,6 +4,7 @@
 //! BTree    batches, lookups, scans
 //!   search, reader                  how keys are found, by several threads at once
 //!   tree, balance, chain, meta      what the pages mean: nodes, long pairs, free pages
+//!     value, heap, wide             where wide values are, and how they are compressed
 //!     bulk                          how large batches load and free whole leaves
 //!     hash                          how equal values are found without the tree
 //!     shrink                        how free pages go back to the disk
@@ -36,6 +37,7 @@ mod directory;
 mod file;
 mod hash;
 mod health;
+mod heap;
 mod log;
 mod meta;
 mod node;
@@ -55,11 +57,14 @@ mod survey;
 #[cfg(test)]
 mod tests;
 mod tree;
+mod value;
 mod versions;
+mod wide;
 
 use std::sync::Arc;
 
 pub use self::hash::HashUse;
+pub use self::heap::HeapUse;
 pub use self::replacement::Replacement;
 pub use self::survey::{Level, PoolUse, Survey};
 
@@ -76,6 +81,7 @@ use self::pool::{Access, Pool};
 use self::reader::Reader;
 use self::scan::Scan;
 use self::search::{Cut, Search as _};
+use self::value::Placement;
 use super::bitcask::check_size;
 use super::{
     Batch, Block, Compression, Cost, Entry, Error, Flushing, KeyRange, Pair, Progress, Status, Storage, groups,
@@ -105,9 +111,9 @@ pub struct BTreeOptions {
     /// A checkpoint begins when the log has this many bytes. The first change of a page after it logs the whole page. So a
     /// longer log costs fewer writes, and more time to open the store after a crash.
     pub log_bytes: u64,
-    /// How new records of the log are packed. It can change at any start.
+    /// How new records of the log, and new values that leave their leaf, are packed. It can change at any start.
     pub compression: Compression,
-    /// Whether wide values go into a table heap instead of the leaves.
+    /// Whether wide values go into a table heap instead of the leaves. It can change at any start.
     pub heap: bool,
 }
 
@@ -134,6 +140,8 @@ pub struct BTree<D: Disk> {
     options: BTreeOptions,
     status: Status,
     page_size: u64,
+    /// Whether a batch can change pages of the heap.
+    has_heap: bool,
     /// The last field, so that the store stays locked until it has closed its files.
     _lock: D::Lock,
 }
@@ -184,9 +192,21 @@ impl<D: Disk> BTree<D> {
         let mut pages = Pages::new(Arc::clone(&file), log, Pool::new(options.replacement, capacity), capacity);
         pages.log.compression = options.compression;
         pages.recover(analysis.open)?;
+        pages.placement = Placement { heap: options.heap, compression: options.compression };
         let status = status(&mut pages)?;
+        let has_heap = options.heap || !pages.heap_use()?.is_empty();
         let page_size = pages.page_size() as u64;
-        Ok(Self { pages: Latch::new(pages), file, health, directory, options, status, page_size, _lock: lock })
+        Ok(Self {
+            pages: Latch::new(pages),
+            file,
+            health,
+            directory,
+            options,
+            status,
+            page_size,
+            has_heap,
+            _lock: lock,
+        })
     }
 
     /// The size of a page in bytes.
@@ -233,7 +253,7 @@ impl<D: Disk> BTree<D> {
 
     /// The pair of a cell. Only a long one needs other pages, and so the latch.
     fn pair(&self, cell: &Cell<'_>, access: Access) -> Result<Pair, Error> {
-        if cell.spill.is_none() {
+        if cell.is_whole() {
             return Ok((cell.key(), cell.value.to_vec()));
         }
         self.read(access, |pages| Ok((pages.key(cell)?, pages.value(cell)?)))
@@ -246,12 +266,12 @@ impl<D: Disk> BTree<D> {
     /// Copies a pair, and for a scan its neighbours up to the next long pair. Other readers need not wait for the copy.
     fn block(&self, leaf: &Page, position: usize, access: Access) -> Result<(Block, usize), Error> {
         let cell = leaf.cell(position);
-        if cell.spill.is_some() {
+        if !cell.is_whole() {
             let (key, value) = self.pair(&cell, access)?;
             return Ok((Block::of(&key, &value), 0));
         }
         let neighbours = if access == Access::Scan { usize::MAX } else { 0 };
-        let is_short = |&position: &usize| !leaf.has_spill(position);
+        let is_short = |&position: &usize| leaf.is_whole(position);
         let before = (0..position).rev().take(neighbours).take_while(is_short).count();
         let end = position + 1 + (position + 1..leaf.count()).take(neighbours).take_while(is_short).count();
         let cells = (position - before..end).map(|position| leaf.cell(position));
@@ -338,7 +358,7 @@ fn create<D: Disk>(directory: &Directory<D>, page_size: usize) -> Result<(), Err
 
 /// Runs a batch as a transaction.
 fn run<D: Disk>(pages: &mut Pages<D>, batch: &Batch) -> Result<Status, Error> {
-    if pages.log.compression != Compression::None || pages.begins_hash(batch) {
+    if pages.log.compression != Compression::None || pages.begins_hash(batch) || pages.begins_heap(batch) {
         pages.raise_format()?;
     }
     let Totals { mut keys, mut size } = pages.totals()?;
@@ -410,8 +430,13 @@ impl<D: Disk> Storage for BTree<D> {
 
     fn find(&self, key: &[u8], reverse: bool) -> Result<Option<(Block, usize)>, Error> {
         let cut = if reverse { Cut::After(key) } else { Cut::Before(key) };
-        let found = self.read(Access::Scan, |pages| pages.seek(cut, reverse))?;
-        found.map(|(leaf, position)| self.block(&leaf, position, Access::Scan)).transpose()
+        let Some((leaf, position)) = self.read(Access::Scan, |pages| pages.seek(cut, reverse))? else {
+            return Ok(None);
+        };
+        if wide::is_ahead(&leaf, position, reverse) {
+            return self.read(Access::Scan, |pages| wide::block(pages, &leaf, position, reverse)).map(Some);
+        }
+        self.block(&leaf, position, Access::Scan).map(Some)
     }
 
     fn find_last(&self, key: &[u8]) -> Result<Option<(Block, usize)>, Error> {
@@ -504,7 +529,9 @@ impl<D: Disk> Storage for BTree<D> {
         // A hashed key is also in a bucket.
         let copies = 1 + u64::from(self.has_hash());
         let for_all_keys = (6 * self.status.disk_size).min(log::AMPLE);
-        Cost { per_byte: 8 * copies, per_key: 6 * copies * self.page_size, for_all_keys }
+        // A record changes a page of the heap, and one of its map.
+        let pages = copies + 2 * u64::from(self.has_heap);
+        Cost { per_byte: 8 * copies, per_key: 6 * pages * self.page_size, for_all_keys }
     }
 
     fn status(&self) -> Status {

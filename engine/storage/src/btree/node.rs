@@ -4,7 +4,7 @@
 //! node    header | kind u8 | level u8 | count u16 | heap u16 | garbage u16 | prefix length u16 | last u16 | slots ...
 //!         ... free ... | cells | prefix
 //! slot    the position of a cell u16
-//! cell    key length u16 | value length u16, with the highest bit for a spill | spill | key | value
+//! cell    key length u16 | value length u16, with two flags in its highest bits | spill | key | value
 //! spill   first page u32 | rest of the key u32 | rest of the value u32
 //! ```
 //!
@@ -16,7 +16,7 @@
 //! end can shorten it, and then the node is packed again.
 //!
 //! Of a long key, a cell has only the first [`stored`] bytes, and a [`Spill`] says where the rest is. This module compares
-//! and moves what is stored; [`super::tree`] reads the rest.
+//! and moves what is stored; [`super::tree`] reads the rest. An *indirect* cell says where its value is, see [`super::value`].
 
 use std::cmp::Ordering;
 
@@ -35,6 +35,8 @@ const CELL: usize = 4;
 const SPILL: usize = 12;
 /// Marks a cell with a spill in the length of its value.
 const SPILLED: u16 = 1 << 15;
+/// Marks an indirect cell there.
+const INDIRECT: u16 = 1 << 14;
 
 /// The most bytes of a key that a page of this size stores in a cell. Four cells with such keys fit into a branch.
 #[inline]
@@ -65,12 +67,14 @@ pub(super) struct Cell<'a> {
     pub suffix: &'a [u8],
     pub value: &'a [u8],
     pub spill: Option<Spill>,
+    /// Whether `value` only describes the value.
+    pub is_indirect: bool,
 }
 
 impl<'a> Cell<'a> {
     #[inline]
     pub fn new(key: &'a [u8], value: &'a [u8], spill: Option<Spill>) -> Self {
-        Self { prefix: &[], suffix: key, value, spill }
+        Self { prefix: &[], suffix: key, value, spill, is_indirect: false }
     }
 
     /// The stored part of the key.
@@ -90,10 +94,10 @@ impl<'a> Cell<'a> {
         self.prefix.len() + self.suffix.len()
     }
 
-    /// The length of the whole value.
+    /// Whether the cell has the whole pair, as the user has it.
     #[inline]
-    pub fn value_len(&self) -> usize {
-        self.value.len() + self.spill.map_or(0, |spill| spill.value as usize)
+    pub fn is_whole(&self) -> bool {
+        self.spill.is_none() && !self.is_indirect
     }
 
     /// The same without its key.
@@ -127,8 +131,8 @@ impl<'a> Cell<'a> {
         };
         let shared = shared.min(self.key_len());
         push(&((self.key_len() - shared) as u16).to_be_bytes());
-        let flag = if self.spill.is_some() { SPILLED } else { 0 };
-        push(&(self.value.len() as u16 | flag).to_be_bytes());
+        let flags = if self.spill.is_some() { SPILLED } else { 0 } | if self.is_indirect { INDIRECT } else { 0 };
+        push(&(self.value.len() as u16 | flags).to_be_bytes());
         if let Some(Spill { page, key, value }) = self.spill {
             for number in [page, key, value] {
                 push(&number.to_be_bytes());
@@ -174,8 +178,8 @@ impl<'a> Leaf<'a> {
         Self(page.cells())
     }
 
-    pub fn cells(&self) -> &[Cell<'a>] {
-        &self.0
+    pub fn into_cells(self) -> Vec<Cell<'a>> {
+        self.0
     }
 
     /// Adds cells with ascending keys as long as a page needs at most `bytes` for all. Returns the first one that does not fit.
@@ -257,6 +261,12 @@ impl Page {
         u16_at(self.cell_bytes(position), 2) & SPILLED != 0
     }
 
+    /// Like [`Cell::is_whole`].
+    #[inline]
+    pub fn is_whole(&self, position: usize) -> bool {
+        u16_at(self.cell_bytes(position), 2) & (SPILLED | INDIRECT) == 0
+    }
+
     pub fn cells(&self) -> Vec<Cell<'_>> {
         (0..self.count()).map(|position| self.cell(position)).collect()
     }
@@ -271,7 +281,9 @@ impl Page {
             && (0..self.count()).all(|position| {
                 let bytes = self.bytes().get(self.field(SLOTS + position * SLOT)..cells);
                 let cell = bytes.and_then(|bytes| decode(&[], bytes));
-                cell.is_some_and(|cell| self.level() == 0 || cell.value.len() == size_of::<PageNo>())
+                cell.is_some_and(|cell| {
+                    cell.is_sound() && (self.level() == 0 || cell.value.len() == size_of::<PageNo>())
+                })
             })
     }
 
@@ -412,7 +424,14 @@ fn decode<'a>(prefix: &'a [u8], mut bytes: &'a [u8]) -> Option<Cell<'a>> {
         Some(Spill { page: u32_at(spill, 0), key: u32_at(spill, 4), value: u32_at(spill, 8) })
     };
     let suffix = bytes.split_off(..usize::from(key))?;
-    Some(Cell { prefix, suffix, value: bytes.split_off(..usize::from(value & !SPILLED))?, spill })
+    let is_indirect = value & INDIRECT != 0;
+    Some(Cell {
+        prefix,
+        suffix,
+        value: bytes.split_off(..usize::from(value & !(SPILLED | INDIRECT)))?,
+        spill,
+        is_indirect,
+    })
 }
 
 #[cfg(test)]

@@ -45,6 +45,10 @@ pub(super) enum Kind {
     Chain = 4,
     /// The versions of other pages, see [`super::versions`].
     Versions = 5,
+    /// Records, see [`super::heap`].
+    Heap = 6,
+    /// A part of the heap's map of free space.
+    HeapMap = 7,
     /// The parts of the hash index, see [`super::hash`].
     HashHeader = 16,
     HashDirectory = 17,

@@ -22,6 +22,7 @@ use super::patch;
 use super::pool::{Access, Pool};
 use super::read_ahead::Streak;
 use super::shrink::{Shrink, Tail};
+use super::value::Placement;
 use crate::Error;
 use engine_base::disk::{self, Disk};
 
@@ -65,6 +66,7 @@ pub(super) struct Pages<D: Disk> {
     pub shrink: Option<Shrink>,
     /// `None` unless the store has chosen the end to which it shrinks.
     pub tail: Option<Tail>,
+    pub placement: Placement,
     /// The first page of the hash index, as the counters have it. 0 if there is none.
     pub hash_header: PageNo,
 }
@@ -87,6 +89,7 @@ impl<D: Disk> Pages<D> {
             streak: Streak::default(),
             shrink: None,
             tail: None,
+            placement: Placement::default(),
             hash_header: 0,
         }
     }

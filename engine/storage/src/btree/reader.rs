@@ -44,10 +44,6 @@ impl<'a, D: Disk> Reader<'a, D> {
         self.held.get_or_insert_with(|| self.latch.write())
     }
 
-    fn release(&mut self) {
-        self.held = None;
-    }
-
     /// Reads a page that was not in the pool.
     #[inline(never)]
     fn load(&mut self, number: PageNo) -> Result<Page, Error> {
@@ -145,6 +141,10 @@ impl<D: Disk> Search for Reader<'_, D> {
 
     fn corrupt(&self, number: PageNo, reason: &str) -> Error {
         self.file.corrupt(number, reason)
+    }
+
+    fn release(&mut self) {
+        self.held = None;
     }
 
     fn approach_leaf(&mut self, branch: &Page, position: usize, reverse: bool) {

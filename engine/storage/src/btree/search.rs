@@ -5,6 +5,7 @@ use super::meta::ROOT;
 use super::node::{Cell, Spill, stored};
 use super::page::{Kind, Page, PageNo};
 use super::pages::Pages;
+use super::value::read_indirect;
 use crate::Error;
 use engine_base::disk::Disk;
 
@@ -27,6 +28,9 @@ pub(super) trait Search: Sized {
 
     /// [`Search::seek`] is about to read a child of the lowest branch.
     fn approach_leaf(&mut self, _branch: &Page, _position: usize, _reverse: bool) {}
+
+    /// Lets other readers go on while this one works on pages that it has.
+    fn release(&mut self) {}
 
     fn root(&mut self) -> Result<Page, Error> {
         let page = self.read(ROOT)?;
@@ -83,6 +87,9 @@ pub(super) trait Search: Sized {
 
     /// The whole value of a cell.
     fn value(&mut self, cell: &Cell<'_>) -> Result<Vec<u8>, Error> {
+        if cell.is_indirect {
+            return read_indirect(self, cell);
+        }
         let mut value = cell.value.to_vec();
         if let Some(Spill { page, key, value: len }) = cell.spill {
             unspill(self, page, key as usize, len as usize, &mut value)?;

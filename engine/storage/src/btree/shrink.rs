@@ -2,9 +2,9 @@
 //!
 //! | phase | what its steps do |
 //! | --- | --- |
-//! | pack | fill each leaf with pairs of the next one, which frees pages |
+//! | pack | fill each leaf with pairs of the next one, and the heap's pages with records of later ones, which frees pages |
 //! | sort | choose the new end of the file, and put the free pages before it first in their list |
-//! | move | visit all nodes and chains in the order of their keys, and move those behind the end to free pages |
+//! | move | visit all nodes, chains and records in the order of their keys, and move those behind the end to free pages |
 //! | move hash | the same for the pages of the hash index, slot by slot |
 //! | checkpoint | once the pages behind the end have left the list, get them out of the log too; then cut the file |
 //!
@@ -127,6 +127,9 @@ impl<D: Disk> Pages<D> {
     ) -> Result<Option<Vec<u8>>, Error> {
         for _ in 0..count {
             visit(self, &from)?;
+            if !self.move_records(&from, count)? {
+                break;
+            }
             let Some(next) = self.next_leaf(&from)? else { return Ok(None) };
             from = next;
             if self.changed_pages() >= count {

@@ -1,11 +1,12 @@
 //! Reads a whole store, and reports what its pages are used for.
 //!
-//! It checks what no single read does: that the keys are in order, that each page has one use, and that the counters agree
-//! with what is there.
+//! It checks what no single read does: that the keys are in order, that each page and each record has one use, and
+//! that the counters agree with what is there.
 
 use serde::Serialize;
 
 use super::hash::HashUse;
+use super::heap::{HeapUse, Owners};
 use super::meta::{ROOT, Totals};
 use super::node::Spill;
 use super::page::{FIELDS, Kind, Page, PageNo, u32_at};
@@ -27,6 +28,8 @@ pub struct Survey {
     pub free: u32,
     /// Pages with the rest of long keys and values.
     pub long: u32,
+    #[serde(skip_serializing_if = "HeapUse::is_empty")]
+    pub heap: HeapUse,
     /// The nodes of the tree, the leaves first.
     pub levels: Vec<Level>,
     /// `None` if the store has no hash index.
@@ -75,7 +78,19 @@ impl Survey {
         let ((all, free), Totals { keys, size }) = (pages.page_counts()?, pages.totals()?);
         let (pool, log) = (PoolUse::of(pages), pages.log.end() - pages.log.first());
         let hash = pages.hash_use()?;
-        Ok(Self { page_size: pages.page_size(), pages: all, free, hash, keys, size, log, pool, ..Self::default() })
+        let heap = pages.heap_use()?;
+        Ok(Self {
+            page_size: pages.page_size(),
+            pages: all,
+            free,
+            heap,
+            hash,
+            keys,
+            size,
+            log,
+            pool,
+            ..Self::default()
+        })
     }
 }
 
@@ -105,15 +120,17 @@ struct Walk<'a, D: Disk> {
     /// For each page whether the walk has come to it.
     seen: Vec<bool>,
     last: Option<Vec<u8>>,
+    owners: Owners,
 }
 
 pub(super) fn survey<D: Disk>(pages: &mut Pages<D>) -> Result<Survey, Error> {
     let (all, free) = pages.page_counts()?;
     let survey = Survey { free: 0, keys: 0, size: 0, ..Survey::of_counters(pages)? };
-    let mut walk = Walk { pages, survey, seen: vec![false; all as usize], last: None };
+    let mut walk = Walk { pages, survey, seen: vec![false; all as usize], last: None, owners: Owners::default() };
     walk.node(ROOT, &[], None)?;
     let hashed = walk.pages.check_hash()?;
     hashed.iter().try_for_each(|&number| walk.take(number))?;
+    walk.heap()?;
     walk.free()?;
     let Walk { pages, survey, .. } = walk;
     let Survey { keys, size, long, .. } = survey;
@@ -126,7 +143,7 @@ pub(super) fn survey<D: Disk>(pages: &mut Pages<D>) -> Result<Survey, Error> {
     let with_versions = (0..all).filter(|&number| versions::place(pages.page_size(), number).0 == number).count();
     let nodes: u32 = survey.levels.iter().map(|level| level.nodes).sum();
     // The header of the file and the counters are the other two.
-    let used = nodes + long + hashed.len() as u32 + free + with_versions as u32 + 2;
+    let used = nodes + long + survey.heap.pages + hashed.len() as u32 + free + with_versions as u32 + 2;
     if used == all {
         Ok(survey)
     } else {
@@ -173,6 +190,13 @@ impl<D: Disk> Walk<'_, D> {
                     return Err(self.pages.file.corrupt(number, "its keys are not in order"));
                 }
                 self.last = Some(key.clone());
+                if cell.is_indirect {
+                    // A value that cannot be unpacked is found only so.
+                    self.pages.value(&cell)?;
+                }
+                if let Some(record) = cell.record() {
+                    self.owners.add(record);
+                }
                 self.survey.keys += 1;
                 self.survey.size += (key.len() + cell.value_len()) as u64;
             } else {
@@ -189,6 +213,11 @@ impl<D: Disk> Walk<'_, D> {
     /// Visits the pages with the rest of a pair.
     fn chain(&mut self, spill: Option<Spill>) -> Result<(), Error> {
         spill.map_or(Ok(()), |spill| self.list(spill.page, self.pages.chain_len(spill), Kind::Chain))
+    }
+
+    /// Visits the heap, after all leaves.
+    fn heap(&mut self) -> Result<(), Error> {
+        std::mem::take(&mut self.owners).check(self.pages)?.into_iter().try_for_each(|number| self.take(number))
     }
 
     /// Visits the free pages.

@@ -5,7 +5,8 @@
 //! key, and so never depends on a leaf that has changed since. [`super::search`] finds keys, and [`super::balance`] splits and joins
 //! nodes.
 
-use super::node::{Cell, Spill, fits_cell, stored};
+use super::heap::RecordId;
+use super::node::{Cell, Spill, stored};
 use super::page::{Page, PageNo};
 use super::pages::Pages;
 use super::search::Search as _;
@@ -15,8 +16,13 @@ use engine_base::disk::Disk;
 /// The nodes from the root to a place in a leaf or branch, each with a position in it.
 pub(super) type Path = Vec<(PageNo, usize)>;
 
-/// What a leaf had for a key: the length of the value, and what the cell has spilled.
-pub(super) type Old = (usize, Option<Spill>);
+/// What a leaf had for a key: the length of the value, and what the cell owns.
+#[derive(Clone, Copy)]
+pub(super) struct Old {
+    len: usize,
+    spill: Option<Spill>,
+    record: Option<RecordId>,
+}
 
 /// The place of the last change. A batch changes keys in ascending order, so the next key is often in the same leaf, and
 /// needs no search from the root.
@@ -69,20 +75,24 @@ impl<D: Disk> Pages<D> {
         };
         let (position, found) = self.locate(&leaf, key)?;
         path.push((number, position));
-        let old = found.then(|| leaf.cell(position)).map(|cell| (cell.value_len(), cell.spill));
+        let old = found.then(|| leaf.cell(position)).map(|cell| Old {
+            len: cell.value_len(),
+            spill: cell.spill,
+            record: cell.record(),
+        });
         Ok((Finger { path, end }, old))
     }
 
     /// Sets the value of a key. Returns the length of the old value, if there was one.
     pub fn set(&mut self, key: &[u8], value: &[u8], last: &mut Option<Finger>) -> Result<Option<usize>, Error> {
         let (finger, old) = self.reach(key, last.take())?;
-        let (part, rest) = key.split_at(key.len().min(stored(self.page_size())));
-        let cell = if fits_cell(key, value.len(), self.page_size()) {
-            Cell::new(part, value, None)
-        } else {
-            Cell::new(part, &[], Some(self.spill(rest, value)?))
-        };
-        self.drop_spill(old.and_then(|(_, spill)| spill))?;
+        // First, so that the new record can take its space.
+        if let Some(record) = old.and_then(|old| old.record) {
+            self.free_record(record)?;
+        }
+        let placed = self.place(key, value)?;
+        let cell = placed.cell(&key[..key.len().min(stored(self.page_size()))]);
+        self.drop_spill(old.and_then(|old| old.spill))?;
         let (leaf, position) = finger.place();
         let leaf = self.change(leaf)?;
         let fits = if old.is_some() { leaf.replace(position, &cell) } else { leaf.insert(position, &cell) };
@@ -91,13 +101,16 @@ impl<D: Disk> Pages<D> {
         } else {
             self.split(finger.into_path(), &cell)?;
         }
-        Ok(old.map(|(len, _)| len))
+        Ok(old.map(|old| old.len))
     }
 
     /// Removes a key. Returns the length of its value, if there was one.
     pub fn remove(&mut self, key: &[u8], last: &mut Option<Finger>) -> Result<Option<usize>, Error> {
         let (finger, old) = self.reach(key, last.take())?;
-        let Some((len, spill)) = old else { return Ok(None) };
+        let Some(Old { len, spill, record }) = old else { return Ok(None) };
+        if let Some(record) = record {
+            self.free_record(record)?;
+        }
         self.drop_spill(spill)?;
         let (leaf, position) = finger.place();
         let leaf = self.change(leaf)?;

@@ -51,10 +51,10 @@ pub(super) enum Step {
     Flush,
 }
 
-/// A batch of keys, each with the length of its new value, or `None` to remove it. The bytes of the values are the
-/// batch's number.
+/// A batch of keys, each with the length of its new value, or `None` to remove it. The bytes of the values follow from
+/// the batch's number.
 pub(super) fn batch(number: u8, operations: impl IntoIterator<Item = (u8, Option<usize>)>) -> Batch {
-    let operation = |(key, len): (u8, Option<usize>)| (vec![b'k', key], len.map(|len| vec![number; len]));
+    let operation = |(key, len): (u8, Option<usize>)| (vec![b'k', key], len.map(|len| value(number, len)));
     Batch { operations: operations.into_iter().map(operation).collect() }
 }
 

@@ -83,6 +83,8 @@ fn a_page_in_another_place_is_noticed() {
 #[test]
 fn a_missing_file_is_noticed() {
     let (disk, states) = store(SMALL);
+    // During a checkpoint, nothing but its own name may tell of the newest log.
+    open(&disk, SMALL).unwrap().close().unwrap();
     let open_without = |missing: &str| {
         let copy = copy(&disk, |_, _| {});
         copy.remove(&format!("{DIR}/{missing}")).unwrap();

@@ -48,3 +48,43 @@ fn a_later_format_is_refused_and_is_no_damage() {
     let later = encoding::Error::Format { what: "the store of pages", found: 3, known: 2 };
     assert_eq!(open(&disk, TINY).err(), Some(later.into()));
 }
+
+#[test]
+fn the_first_record_or_compressed_value_raises_the_format() {
+    let disk = MemDisk::new();
+    let mut store = open(&disk, BTreeOptions { heap: true, ..SMALL }).unwrap();
+    set(&mut store, 0, vec![0; 100]);
+    set(&mut store, 1, vec![1; 2_000]);
+    assert_eq!(&magic(&disk), b"OPL1", "a cell and a chain are nothing new");
+    set(&mut store, 2, vec![2; 300]);
+    assert_eq!(&magic(&disk), b"OPL2");
+
+    let disk = MemDisk::new();
+    set(&mut open(&disk, BTreeOptions { compression: Compression::Lz4, ..SMALL }).unwrap(), 1, vec![1; 2_000]);
+    assert_eq!(&magic(&disk), b"OPL2");
+}
+
+/// The name of each file, and its bytes in hexadecimal. `00*9` stands for nine zeros. Never change it; add another.
+const HEAP_SAMPLE: &str = include_str!("format2-heap.txt");
+
+/// A plain cell; a compressed value in a cell and in a chain; a plain and a compressed record.
+fn heap_sample() -> [Vec<u8>; 5] {
+    [b"short".to_vec(), vec![1; 900], vec![2; 40_000], vec![3; 300], vec![4; 600]]
+}
+
+#[test]
+fn a_store_of_format_2_with_a_heap_opens() {
+    let disk = MemDisk::new();
+    disk.create_dir(DIR).unwrap();
+    for file in HEAP_SAMPLE.split("\n\n") {
+        let mut words = file.split_whitespace();
+        let file = disk.open(&format!("{DIR}/{}", words.next().unwrap())).unwrap();
+        let runs = words.map(|word| word.split_once('*').unwrap_or((word, "1")));
+        let bytes = runs.flat_map(|(byte, count)| vec![u8::from_str_radix(byte, 16).unwrap(); count.parse().unwrap()]);
+        file.write_at(&bytes.collect::<Vec<_>>(), 0).unwrap();
+    }
+    let store = open(&disk, SMALL).unwrap();
+    assert_eq!(contents(&store).unwrap().into_values().collect::<Vec<_>>(), heap_sample());
+    let survey = store.survey().unwrap();
+    assert_eq!((survey.heap.pages, survey.long), (2, 1));
+}

@@ -16,7 +16,7 @@ fn batch(random: &mut Random, removals_of_8: u64) -> Batch {
     let count = 1 << (random.next() % 7);
     let operations = (0..count).map(|at| {
         let len = random.next() % if random.next().is_multiple_of(50) { 3_000 } else { 60 };
-        let value = (random.next() % 8 >= removals_of_8).then(|| vec![random.next() as u8; len as usize]);
+        let value = (random.next() % 8 >= removals_of_8).then(|| value(random.next() as u8, len as usize));
         (key(first + at * step), value)
     });
     Batch { operations: operations.collect() }

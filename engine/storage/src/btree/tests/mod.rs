@@ -4,6 +4,7 @@ mod crash;
 mod damage;
 mod format;
 mod hash;
+mod heap;
 mod long;
 mod packed;
 #[cfg(unix)]
@@ -78,6 +79,11 @@ fn set_knobs(value: impl Fn(&Knob) -> usize) {
             knob.set(value(knob));
         }
     }
+}
+
+/// A value for the tests that [`heap`] runs again.
+fn value(byte: u8, len: usize) -> Vec<u8> {
+    vec![byte; len]
 }
 
 /// All pairs. Reads each value a second time by its key.

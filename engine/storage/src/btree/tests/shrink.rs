@@ -9,7 +9,7 @@ fn pair(number: u64) -> (Vec<u8>, Vec<u8>) {
     let hash = splitmix64(number);
     let mut key = vec![b'k'; if hash.is_multiple_of(7) { 150 } else { 1 }];
     key.extend((number as u16).to_be_bytes());
-    (key, vec![hash as u8; if hash.is_multiple_of(11) { 1_200 } else { 30 }])
+    (key, value(hash as u8, if hash.is_multiple_of(11) { 1_200 } else { 30 }))
 }
 
 fn write<D: Disk>(store: &mut BTree<D>, map: &mut Map, numbers: impl Iterator<Item = u64>, keeps: bool) {
