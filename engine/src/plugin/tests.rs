@@ -96,7 +96,7 @@ fn no_plugin_starts_if_two_have_one_name() {
 fn a_name_of_a_function_has_one_owner() {
     static RESERVED: [Scalar; 5] = [
         function("lower", &[Argument::BOOLEAN]),
-        function("soundex", &[Argument::TEXT]),
+        function("digest", &[Argument::TEXT]),
         function("sum", &[]),
         function("rank", &[]),
         function("iif", &[]),

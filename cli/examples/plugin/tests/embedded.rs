@@ -34,8 +34,10 @@ fn a_database_keeps_its_engine_and_ends_before_its_plugins() {
     assert_eq!(Vec::from_iter(shutdowns), [true]);
 
     let mut session = open(place.path(), Engine::BTree, ledger()).unwrap();
-    assert_eq!(query(&mut session, "SELECT id FROM cards WHERE luhn(number) = true"), "1");
-    assert!(query(&mut session, "EXPLAIN SELECT id FROM cards WHERE luhn(number) = true").contains("valid"));
+    let lookup = "SELECT id FROM cards WHERE number = '79927398713' AND luhn(number)";
+    assert_eq!(query(&mut session, lookup), "1");
+    let plan = session.execute(&format!("EXPLAIN {lookup}")).unwrap();
+    assert!(matches!(&plan[..], [Output::Explain { text }] if text.contains("by valid")), "{plan:?}");
     assert!(query(&mut session, "SHOW STORAGE").contains("journal"));
 }
 
@@ -55,7 +57,7 @@ fn a_program_without_the_function_writes_no_index_entry() {
     open(place.path(), Engine::BTree, ledger()).unwrap().execute(CARDS).unwrap();
 
     let mut session = open(place.path(), Engine::BTree, Plugins::default()).unwrap();
-    assert_eq!(query(&mut session, "SELECT id FROM cards WHERE number <> '' ORDER BY id"), "1 2");
+    assert_eq!(query(&mut session, "SELECT id FROM cards ORDER BY id"), "1 2");
     // A routine of the same name must not stand in for the function.
     session.execute("CREATE FUNCTION luhn(text) RETURNS boolean IMMUTABLE LANGUAGE sql AS 'SELECT false'").unwrap();
     for write in [
@@ -73,6 +75,6 @@ fn a_program_without_the_function_writes_no_index_entry() {
     // Nor the function for the routine.
     let mut session = open(place.path(), Engine::BTree, ledger()).unwrap();
     session.execute("INSERT INTO cards VALUES (3, '18'); INSERT INTO own VALUES ('18')").unwrap();
-    assert_eq!(query(&mut session, "SELECT id FROM cards WHERE pg_catalog.luhn(number) = true ORDER BY id"), "1 3");
+    assert_eq!(query(&mut session, "SELECT id FROM cards WHERE number = '18' AND pg_catalog.luhn(number)"), "3");
     assert_eq!(query(&mut session, "SELECT count(*) FROM own WHERE NOT valid"), "1");
 }

@@ -13,10 +13,10 @@ use engine::storage::Engine;
 
 use crate::{Ledger, journal};
 
-/// A table with an index that needs the function. One of its two rows is valid.
+/// A table with an index of its valid numbers. One of its two rows is valid.
 const CARDS: &str = "
     CREATE TABLE cards (id int PRIMARY KEY, number text);
-    CREATE INDEX valid ON cards (luhn(number));
+    CREATE INDEX valid ON cards (number) WHERE luhn(number);
     INSERT INTO cards VALUES (1, '79927398713'), (2, '79927398710')";
 
 const LACKS_FUNCTION: &str = "the schema uses the function luhn, and this program lacks its plugin";

@@ -89,5 +89,5 @@ fn a_node_without_the_plugin_replicates_the_index_and_refuses_to_write_it() {
     assert_eq!(query(&second, "INSERT INTO cards VALUES (3, '18')").unwrap_err(), LACKS_FUNCTION);
     query(&first, "INSERT INTO cards VALUES (4, '26')").unwrap();
     assert_eq!(query(&second, "SELECT id FROM cards ORDER BY id").unwrap(), ["1", "2", "4"]);
-    assert_eq!(query(&first, "SELECT id FROM cards WHERE luhn(number) = true ORDER BY id").unwrap(), ["1", "4"]);
+    assert_eq!(query(&first, "SELECT id FROM cards WHERE number IN ('18', '26') AND luhn(number)").unwrap(), ["4"]);
 }
