@@ -32,7 +32,7 @@ use std::ops::Bound;
 pub use any::{AnyStorage, Engine};
 pub use bitcask::{BitCask, BitCaskOptions};
 pub use block::Block;
-pub use btree::{BTree, BTreeOptions, HashUse, Level, PoolUse, Replacement, Survey};
+pub use btree::{BTree, BTreeOptions, HashUse, HeapUse, Level, PoolUse, Replacement, Survey};
 pub use compression::Compression;
 pub use cost::Cost;
 pub use groups::GROUP_END;
