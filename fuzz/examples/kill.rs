@@ -17,7 +17,7 @@ use clap::{Args, Parser};
 use commands::Progress;
 use engine::database::{Database, DatabaseOptions};
 use engine::disk::{EncryptedDisk, EncryptionKey, OsDisk};
-use engine::storage::{AnyStorage, BTree, BTreeOptions, Lsm, LsmOptions};
+use engine::storage::{AnyStorage, BTree, BTreeOptions, Compression, Lsm, LsmOptions};
 use rand_core::Rng as _;
 use scenarios::streams::stream;
 
@@ -41,6 +41,9 @@ struct Kind {
     /// Write to an LSM tree, and not to a B+ tree
     #[arg(long)]
     lsm: bool,
+    /// Give the B+ tree a heap, and compress its values and its log
+    #[arg(long, conflicts_with = "lsm")]
+    heap: bool,
     /// Encrypt the files
     #[arg(long)]
     encrypted: bool,
@@ -57,7 +60,10 @@ fn store(dir: &Path, kind: Kind) -> Result<AnyStorage<EncryptedDisk<OsDisk>>> {
         (options.memtable_bytes, options.table_bytes, options.cache_bytes) = (32 << 10, 32 << 10, 64 << 10);
         return Ok(AnyStorage::Lsm(Lsm::open(disk, "data", options)?));
     }
-    let options = BTreeOptions { memory: 256 << 10, log_bytes: 1 << 20, ..BTreeOptions::default() };
+    let mut options = BTreeOptions { memory: 256 << 10, log_bytes: 1 << 20, ..BTreeOptions::default() };
+    if kind.heap {
+        (options.heap, options.compression) = (true, Compression::Lz4);
+    }
     Ok(AnyStorage::BTree(BTree::open(disk, "data", options)?))
 }
 
@@ -73,14 +79,24 @@ fn writes(number: u64) -> impl Iterator<Item = (Vec<u8>, Option<Vec<u8>>)> {
     let mut random = stream(number, "writes", 0);
     let writes = (0..1 << (random.next_u32() % 9)).map(move |_| {
         let (key, kind) = (random.next_u32() % 2_000, random.next_u32() % 100);
-        let value = (kind < 70).then(|| number.to_be_bytes().repeat(if kind == 0 { 900 } else { kind as usize / 3 }));
+        let value = (kind < 70).then(|| match kind {
+            0 => number.to_be_bytes().repeat(900),
+            // Compression leaves enough of these for whole pages.
+            1 => (0..random.next_u32() % 600).flat_map(|_| random.next_u64().to_be_bytes().repeat(3)).collect(),
+            _ => number.to_be_bytes().repeat(kind as usize / 3),
+        });
         (key.to_be_bytes().to_vec(), value)
     });
     writes.chain([(LAST.into(), Some(number.to_string().into()))])
 }
 
 fn write(dir: &Path, kind: Kind) -> Result<()> {
-    let knobs = [("mvcc.write_buffer", 20_000), ("mvcc.spill_chunk", 5_000), ("database.collect_after", 100)];
+    let knobs = [
+        ("mvcc.write_buffer", 20_000),
+        ("mvcc.spill_chunk", 5_000),
+        ("database.collect_after", 100),
+        ("btree.wide_value", 64),
+    ];
     scenarios::knobs::apply(&knobs.map(|(name, value)| (name.to_owned(), value)).into());
     let (database, mut number) = open(store(dir, kind)?)?;
     loop {
@@ -98,7 +114,10 @@ fn write(dir: &Path, kind: Kind) -> Result<()> {
 /// Runs a child for a while. Returns the last number that it has printed.
 fn kill_after(time: Duration, dir: &Path, kind: Kind) -> Result<Option<u64>> {
     let mut command = Command::new(std::env::current_exe()?);
-    command.args(kind.lsm.then_some("--lsm")).args(kind.encrypted.then_some("--encrypted"));
+    command
+        .args(kind.lsm.then_some("--lsm"))
+        .args(kind.heap.then_some("--heap"))
+        .args(kind.encrypted.then_some("--encrypted"));
     let mut child = command.arg("--child").arg(dir).stdout(Stdio::piped()).spawn()?;
     std::thread::sleep(time);
     child.kill()?;
