@@ -3,6 +3,7 @@ use std::path::Path;
 
 use engine::disk::MemDisk;
 use engine::node::Freshness;
+use engine::plugin::Plugins;
 use engine::sql::ServerSettings;
 use engine::storage::Storage as _;
 
@@ -140,7 +141,7 @@ fn alter_system_changes_nothing_unless_it_has_written_its_file() {
 #[test]
 fn a_new_store_has_the_pages_and_the_pool_of_the_settings() {
     let settings = Settings { page_size: Some(8 << 10), pool_size: 1 << 20, ..Settings::default() };
-    let store = settings.open_store(&MemDisk::new(), Freshness::Kept).unwrap();
+    let store = settings.open_store(&MemDisk::new(), Freshness::Kept, &Plugins::default()).unwrap();
     let survey = store.sample().unwrap().unwrap();
     assert_eq!((survey.page_size, survey.pool.capacity), (8 << 10, 128));
 }
