@@ -6,6 +6,8 @@
 //!
 //! To make room here, `a` loses its mark and is queued again, and `b` is evicted. A hit only sets the mark, so readers
 //! share the latch. Nobody holds it while the disk reads. Blocks of removed tables are not used again, and so drop out.
+//!
+//! The filters and indexes of all tables stay in memory, and the blocks get what those leave.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -16,7 +18,7 @@ use rustc_hash::FxBuildHasher;
 use super::table::Table;
 use crate::Error;
 use crate::memory::Leaf;
-use engine_base::disk::File;
+use engine_base::disk::Disk;
 use engine_base::latch::Latch;
 
 /// The numbers of a table, and of a block in it.
@@ -30,8 +32,26 @@ struct Blocks {
     bytes: usize,
 }
 
+impl Blocks {
+    fn evict(&mut self, capacity: usize) {
+        while self.bytes > capacity {
+            let oldest = self.queue.pop_front().expect("a new block alone fits");
+            let (old, used) = &self.leaves[&oldest];
+            if used.swap(false, Relaxed) {
+                self.queue.push_back(oldest);
+            } else {
+                self.bytes -= weight(old);
+                self.leaves.remove(&oldest);
+            }
+        }
+    }
+}
+
 pub(super) struct Cache {
     blocks: Latch<Blocks>,
+    /// The memory for blocks, filters and indexes together.
+    memory: usize,
+    /// The part of it for blocks.
     capacity: usize,
     /// How many calls of [`Cache::unnoticed`] are under way.
     frozen: AtomicUsize,
@@ -43,8 +63,20 @@ fn weight(leaf: &Leaf) -> usize {
 }
 
 impl Cache {
-    pub fn new(capacity: usize) -> Self {
-        Self { blocks: Latch::default(), capacity, frozen: AtomicUsize::new(0) }
+    pub fn new(memory: usize) -> Self {
+        Self { blocks: Latch::default(), memory, capacity: memory, frozen: AtomicUsize::new(0) }
+    }
+
+    /// Gives this many bytes to the filters and indexes. Blocks keep an eighth of the memory in any case, because without
+    /// them each step of a scan would read the disk.
+    pub fn reserve(&mut self, bytes: usize) {
+        self.capacity = self.memory.saturating_sub(bytes).max(self.memory / 8);
+        self.blocks.write().evict(self.capacity);
+    }
+
+    #[cfg(test)]
+    pub fn bytes(&self) -> usize {
+        self.blocks.read().bytes
     }
 
     /// Leaves the cache as it is while `read` runs.
@@ -56,7 +88,7 @@ impl Cache {
     }
 
     /// A block, from the cache or else from the disk.
-    pub fn block<F: File>(&self, table: &Table<F>, block: usize) -> Result<Arc<Leaf>, Error> {
+    pub fn block<D: Disk>(&self, table: &Table<D>, block: usize) -> Result<Arc<Leaf>, Error> {
         let (key, notices) = ((table.number(), block), self.frozen.load(Relaxed) == 0);
         if let Some((leaf, used)) = self.blocks.read().leaves.get(&key) {
             if notices {
@@ -78,16 +110,7 @@ impl Cache {
             return;
         }
         blocks.bytes += weight(leaf);
-        while blocks.bytes > self.capacity {
-            let oldest = blocks.queue.pop_front().expect("the new block alone fits");
-            let (old, used) = &blocks.leaves[&oldest];
-            if used.swap(false, Relaxed) {
-                blocks.queue.push_back(oldest);
-            } else {
-                blocks.bytes -= weight(old);
-                blocks.leaves.remove(&oldest);
-            }
-        }
+        blocks.evict(self.capacity);
         blocks.leaves.insert(key, (Arc::clone(leaf), AtomicBool::new(false)));
         blocks.queue.push_back(key);
     }

@@ -9,6 +9,7 @@
 //! Each checksum in a log or table covers the file's [`FileId`] and the offset. For example, if the disk puts a block of
 //! `table.7` into `table.9`, or shows a block of a removed `table.9` there, the checksum does not match.
 
+use super::handle::Places;
 use super::health::fatal;
 use crate::Error;
 use engine_base::disk::{self, Disk, ErrorKind, File, READ_TRIES};
@@ -70,6 +71,7 @@ pub(super) struct Directory<D> {
     pub next_number: u64,
     /// The bytes written since the store was opened.
     pub written: u64,
+    pub places: Places,
 }
 
 impl<D: Disk> Directory<D> {
@@ -77,7 +79,7 @@ impl<D: Disk> Directory<D> {
     /// the manifest that it sees, so no crash may bring an older one back.
     pub fn enter(disk: D, path: &str) -> Result<(Self, D::Lock), Error> {
         disk.create_dir(path)?;
-        let directory = Self { disk, path: path.to_owned(), next_number: 1, written: 0 };
+        let directory = Self { disk, path: path.to_owned(), next_number: 1, written: 0, places: Places::default() };
         let lock = directory.disk.lock(&directory.path(LOCK))?;
         directory.sync()?;
         let mut above = path;
@@ -103,14 +105,6 @@ impl<D: Disk> Directory<D> {
     /// Opens a file, and creates it if it is missing.
     pub fn open(&self, name: &str) -> Result<D::File, Error> {
         Ok(self.disk.open(&self.path(name))?)
-    }
-
-    /// Opens a file that the manifest names.
-    pub fn open_listed(&self, name: &str) -> Result<D::File, Error> {
-        if !self.has(name)? {
-            return Err(corrupt(&self.path(name), 0, "the file is missing, but the manifest names it"));
-        }
-        self.open(name)
     }
 
     pub fn create(&mut self, kind: &str) -> Result<(FileId, D::File), Error> {
@@ -159,6 +153,14 @@ impl<D: Disk> Directory<D> {
         }
         self.sync()
     }
+}
+
+/// Opens a file that the manifest names.
+pub(super) fn open_listed<D: Disk>(disk: &D, path: &str) -> Result<D::File, Error> {
+    if !disk.exists(path).map_err(fatal)? {
+        return Err(corrupt(path, 0, "the file is missing, but the manifest names it"));
+    }
+    disk.open(path).map_err(fatal)
 }
 
 pub(super) fn corrupt(path: &str, offset: u64, reason: impl Into<String>) -> Error {

@@ -34,6 +34,7 @@ pub(super) struct Hashes {
 }
 
 impl Hashes {
+    #[inline]
     pub fn of(key: &[u8]) -> Self {
         let (stem, suffix) = key.split_at(stem(key).len());
         let stem = absorb(splitmix64(key.len() as u64), stem);
@@ -72,9 +73,11 @@ impl Filter {
         self.lines.as_flattened()
     }
 
+    #[inline]
     pub fn may_have(&self, hash: u64) -> bool {
         let line = &self.lines[self.line(hash)];
-        bits(hash).all(|(byte, mask)| line[byte] & mask != 0)
+        // Without a branch for each bit, which the processor could not predict.
+        bits(hash).fold(0, |missing, (byte, mask)| missing | mask & !line[byte]) == 0
     }
 
     fn line(&self, hash: u64) -> usize {

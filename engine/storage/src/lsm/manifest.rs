@@ -10,12 +10,12 @@
 //! replaces the manifest, and removes `table.4` and `table.5`. After a crash, the manifest names either the new table or
 //! the old ones, and recovery removes the others.
 
+use super::count::Live;
 use super::directory::{Directory, FileId, MANIFEST, NEW_MANIFEST, corrupt, read_checked};
 use super::entry::{put_number, take_number};
 use super::health::fatal;
 use super::levels::Levels;
 use super::table::Extent;
-use super::tree::Live;
 use crate::Error;
 use engine_base::disk::{Disk, ErrorKind, File};
 
@@ -29,7 +29,7 @@ pub(super) struct Manifest {
 }
 
 impl Manifest {
-    pub fn of<F>(live: Live, wal: FileId, levels: &Levels<F>) -> Self {
+    pub fn of<D: Disk>(live: Live, wal: FileId, levels: &Levels<D>) -> Self {
         let levels = levels.0.iter().map(|runs| {
             let extents = runs.iter().map(|run| run.iter().map(|table| table.extent).collect());
             extents.collect()
@@ -68,7 +68,7 @@ impl Manifest {
     fn encode(&self) -> Vec<u8> {
         let mut bytes = MAGIC.to_vec();
         let mut put = |numbers: &[u64]| numbers.iter().for_each(|number| put_number(&mut bytes, *number));
-        put(&[self.live.keys, self.live.size, self.wal.number, self.wal.salt.into(), self.levels.len() as u64]);
+        put(&[self.live.keys(), self.live.size(), self.wal.number, self.wal.salt.into(), self.levels.len() as u64]);
         for runs in &self.levels {
             put(&[runs.len() as u64]);
             for run in runs {
@@ -84,7 +84,7 @@ impl Manifest {
 
     fn decode(bytes: &[u8]) -> Option<Self> {
         let rest = &mut bytes.strip_prefix(MAGIC)?;
-        let (live, wal) = (Live { keys: take_number(rest)?, size: take_number(rest)? }, take_id(rest)?);
+        let (live, wal) = (Live::new(take_number(rest)?, take_number(rest)?)?, take_id(rest)?);
         let take_run = |rest: &mut &[u8]| take_list(rest, take_extent).filter(|run| !run.is_empty());
         let levels = take_list(rest, |rest| take_list(rest, take_run))?;
         rest.is_empty().then_some(Self { live, wal, levels })

@@ -16,9 +16,9 @@ use std::sync::Arc;
 use super::cache::Cache;
 use super::levels::Run;
 use super::table::Table;
-use crate::memory::Leaf;
+use crate::memory::{Leaf, compare};
 use crate::{Error, Lent, Memory};
-use engine_base::disk::File;
+use engine_base::disk::Disk;
 
 /// Where cursors get their leaves. A merge does not borrow this, so that a compaction can keep one between its steps.
 #[derive(Clone, Copy)]
@@ -29,26 +29,27 @@ pub(super) struct Leaves<'a> {
 }
 
 impl Leaves<'_> {
-    fn block<F: File>(self, table: &Table<F>, block: usize) -> Result<Arc<Leaf>, Error> {
+    fn block<D: Disk>(self, table: &Table<D>, block: usize) -> Result<Arc<Leaf>, Error> {
         self.cache.map_or_else(|| table.read(block).map(Arc::new), |cache| cache.block(table, block))
     }
 }
 
-enum Source<F> {
+enum Source<D: Disk> {
     Memtable,
-    Run { run: Run<F>, table: usize, block: usize },
+    Frozen(Arc<Memory>),
+    Run { run: Run<D>, table: usize, block: usize },
 }
 
 /// Points to an entry.
-struct Cursor<F> {
-    source: Source<F>,
+struct Cursor<D: Disk> {
+    source: Source<D>,
     leaf: Arc<Leaf>,
     at: usize,
     /// Of two entries for a key, the one with the lower age counts.
     age: usize,
 }
 
-impl<F: File> Cursor<F> {
+impl<D: Disk> Cursor<D> {
     #[inline]
     fn key(&self) -> &[u8] {
         self.leaf.pair(self.at).0
@@ -65,6 +66,10 @@ impl<F: File> Cursor<F> {
     fn next_leaf(&mut self, leaves: Leaves, reverse: bool) -> Result<bool, Error> {
         self.leaf = match &mut self.source {
             Source::Memtable => match leaves.memtable.leaf_beside(&self.leaf, reverse) {
+                Some(leaf) => Arc::clone(leaf),
+                None => return Ok(false),
+            },
+            Source::Frozen(memtable) => match memtable.leaf_beside(&self.leaf, reverse) {
                 Some(leaf) => Arc::clone(leaf),
                 None => return Ok(false),
             },
@@ -95,30 +100,39 @@ fn start(count: usize, reverse: bool) -> usize {
     if reverse { count - 1 } else { 0 }
 }
 
-pub(super) struct Merge<F> {
+pub(super) struct Merge<D: Disk> {
     /// By key in the direction of the merge, then by age.
-    cursors: Vec<Cursor<F>>,
+    cursors: Vec<Cursor<D>>,
     reverse: bool,
 }
 
-impl<F: File> Merge<F> {
+impl<D: Disk> Merge<D> {
     pub fn new(reverse: bool) -> Self {
         Self { cursors: Vec::with_capacity(8), reverse }
     }
 
     /// Adds the memtable, from a key on or else from its start. Sources must be added from the newest to the oldest.
     pub fn add_memtable(&mut self, memtable: &Memory, from: Option<&[u8]>) {
+        self.add_memory(memtable, Source::Memtable, from);
+    }
+
+    /// Adds a memtable that is being flushed, like [`Merge::add_memtable`].
+    pub fn add_frozen(&mut self, memtable: &Arc<Memory>, from: Option<&[u8]>) {
+        self.add_memory(memtable, Source::Frozen(Arc::clone(memtable)), from);
+    }
+
+    fn add_memory(&mut self, memtable: &Memory, source: Source<D>, from: Option<&[u8]>) {
         let found = match from {
             None if self.reverse => memtable.last_leaf().map(|leaf| (leaf, leaf.len() - 1)),
             _ => memtable.seek(from.unwrap_or_default(), self.reverse),
         };
         if let Some((leaf, at)) = found {
-            self.add(Cursor { source: Source::Memtable, leaf: Arc::clone(leaf), at, age: self.cursors.len() });
+            self.add(Cursor { source, leaf: Arc::clone(leaf), at, age: self.cursors.len() });
         }
     }
 
     /// Adds a run, like [`Merge::add_memtable`].
-    pub fn add_run(&mut self, leaves: Leaves, run: &Run<F>, from: Option<&[u8]>) -> Result<(), Error> {
+    pub fn add_run(&mut self, leaves: Leaves, run: &Run<D>, from: Option<&[u8]>) -> Result<(), Error> {
         let reverse = self.reverse;
         let key = from.unwrap_or_else(|| if reverse { run[run.len() - 1].last() } else { &[] });
         let table = if reverse {
@@ -139,14 +153,14 @@ impl<F: File> Merge<F> {
         Ok(())
     }
 
-    fn add(&mut self, cursor: Cursor<F>) {
+    fn add(&mut self, cursor: Cursor<D>) {
         let place = self.cursors.partition_point(|other| self.precedes(other, &cursor));
         self.cursors.insert(place, cursor);
     }
 
     #[inline]
-    fn precedes(&self, a: &Cursor<F>, b: &Cursor<F>) -> bool {
-        match a.key().cmp(b.key()) {
+    fn precedes(&self, a: &Cursor<D>, b: &Cursor<D>) -> bool {
+        match compare(a.key(), b.key()) {
             Ordering::Equal => a.age < b.age,
             order => order.is_gt() == self.reverse,
         }
@@ -163,7 +177,7 @@ impl<F: File> Merge<F> {
     pub fn advance(&mut self, leaves: Leaves) -> Result<usize, Error> {
         let mut passed = 0;
         while let [newest, older, ..] = &self.cursors[..]
-            && newest.key() == older.key()
+            && compare(newest.key(), older.key()).is_eq()
         {
             passed += self.step(leaves, 1)?;
         }

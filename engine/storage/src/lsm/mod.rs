@@ -4,9 +4,9 @@
 //! ```text
 //! batch --> wal.N       a record for each batch                      wal
 //!       --> memtable    the same entries, sorted                     tree
-//!              | flush, when the log is full                         compaction
-//!           level 0     [table] [table]   runs that overlap          levels, table, filter, cache
-//!              | compaction, leveled or tiered                       plan, merge, writer
+//!              | flush, when the log is full                         flush
+//!           level 0     [table] [table]   runs that overlap          levels, table, index, filter, cache
+//!              | compaction, leveled or tiered                       plan, compaction, merge, writer
 //!           level 1...  [table table table]
 //!
 //! manifest              names the log and the tables                 manifest, recovery
@@ -21,13 +21,18 @@
 
 mod cache;
 mod compaction;
+mod count;
 mod directory;
 mod entry;
 mod filter;
+mod flush;
+mod handle;
 mod health;
+mod index;
 mod levels;
 mod manifest;
 mod merge;
+mod packer;
 mod plan;
 mod recovery;
 mod scan;
@@ -44,13 +49,15 @@ use serde::Serialize;
 
 use super::bitcask::check_size;
 use super::{Batch, Block, Compression, Entry, Error, Flushing, KeyRange, Pair, Progress, Status, Storage};
-use compaction::{Job, fits};
+use compaction::{Job, Shrink, fits};
+use count::Live;
 pub(super) use directory::is_file_of_lsm;
 use directory::{DAMAGE, Directory};
 use engine_base::disk::Disk;
+use flush::Flush;
 use health::Health;
 use scan::Scan;
-use tree::{Live, Tree};
+use tree::Tree;
 use wal::Wal;
 
 /// A larger buffer shrinks to this size after its batch is applied.
@@ -77,7 +84,8 @@ pub struct LsmOptions {
     pub block_bytes: usize,
     /// A table ends after this many bytes on disk.
     pub table_bytes: u64,
-    /// The memory for decoded blocks. The filters and indexes of all tables are in memory besides.
+    /// The memory for the filters and indexes of all tables, and for decoded blocks. It is exceeded only if the filters and
+    /// indexes alone need more than seven eighths of it.
     pub cache_bytes: usize,
     pub compaction: Compaction,
     /// For new blocks, and for large records of the log.
@@ -116,7 +124,7 @@ pub struct Lsm<D: Disk> {
     directory: Directory<D>,
     options: LsmOptions,
     health: Arc<Health>,
-    tree: Tree<D::File>,
+    tree: Tree<D>,
     wal: Wal<D::File>,
     /// The live pairs of the tables alone.
     in_tables: Live,
@@ -124,11 +132,11 @@ pub struct Lsm<D: Disk> {
     logged: usize,
     /// The value of `logged` at which a flush of the memtable that found no space is tried again.
     retry_at: usize,
-    job: Option<Job<D::File>>,
+    flush: Option<Flush<D>>,
+    job: Option<Job<D>>,
     /// Whether to look for a compaction that is due.
     may_be_due: bool,
-    /// Whether the compaction has ended that [`Storage::shrink_step`] waits for.
-    has_shrunk: bool,
+    shrink: Shrink,
     /// Buffers for the entries of a batch, and for their record.
     entries: Vec<u8>,
     record: Vec<u8>,
@@ -199,7 +207,7 @@ impl<D: Disk> Lsm<D> {
     }
 
     fn append(&mut self) -> Result<(), Error> {
-        self.wal.append(&mut self.directory, &self.entries, self.options.compression, &mut self.record)
+        self.wal.append(&mut self.directory, &self.entries, &mut self.record)
     }
 
     /// Appends an empty record which says that all others are durable. Without it, damage to the last flush would look like a
@@ -219,20 +227,26 @@ impl<D: Disk> Lsm<D> {
         for (key, value) in &batch.operations {
             entry::put_operation(&mut self.entries, key, value.as_deref());
         }
+        let bytes = self.entries.len();
+        // First, so that a large batch is not copied to the next log.
+        self.pay_for_flush(bytes)?;
         match self.append() {
-            // The outputs of the compaction take space that the batch needs more.
-            Err(error) if error.is_full() && self.job.is_some() => self.give_up().and_then(|()| self.append())?,
+            // Unfinished tables take space that the batch needs more.
+            Err(error) if error.is_full() && (self.job.is_some() || self.flush.is_some()) => {
+                self.give_up().and_then(|()| self.thaw())?;
+                self.append()?;
+            }
             result => result?,
         }
         let is_valid = self.tree.apply(&self.entries)?;
         assert!(is_valid, "entries decode as they were encoded");
-        let bytes = self.entries.len();
         self.logged += bytes;
         for buffer in [&mut self.entries, &mut self.record] {
             buffer.clear();
             buffer.shrink_to(KEEP_BUFFER);
         }
-        self.keep_up(bytes)
+        self.flush_if_due(bytes)?;
+        self.pay_for_compaction(bytes)
     }
 }
 
@@ -298,22 +312,24 @@ impl<D: Disk> Storage for Lsm<D> {
             return Ok(());
         }
         self.change(|store| {
-            store.give_up()?;
+            store.give_up().and_then(|()| store.thaw())?;
             if store.logged > store.options.memtable_bytes / 4 {
-                fits(store.flush_memtable())?;
+                store.freeze();
+                fits(store.continue_flush(u64::MAX))?;
             }
             fits(store.vouch_for_log()).map(drop)
         })
     }
 
-    /// `keys` and `size` are exact. The sizes on disk are those of the log and the tables, and their live part is an estimate.
+    /// `keys` and `size` are estimates once a store of more than 100,000 entries has had many overwrites, until all its tables
+    /// are merged. The sizes on disk are those of the log and the tables, and their live part is always an estimate.
     fn status(&self) -> Status {
         Status {
             name: "lsm",
-            keys: self.tree.live.keys,
-            size: self.tree.live.size,
+            keys: self.tree.live.keys(),
+            size: self.tree.live.size(),
             disk_size: self.wal.end + levels::measure(self.tree.levels.runs()).bytes,
-            live_disk_size: self.wal.end + plan::live_bytes(&self.tree.levels, self.in_tables.keys),
+            live_disk_size: self.wal.end + plan::live_bytes(&self.tree.levels, self.in_tables.keys()),
         }
     }
 

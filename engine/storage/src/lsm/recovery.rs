@@ -5,7 +5,7 @@
 //! ```
 //!
 //! Files are removed last, so a damaged store stays as it is. For example, a crash in a flush of the memtable leaves
-//! `table.8` and an empty `wal.9`, while the manifest still names `wal.5`. Recovery replays `wal.5`, and removes the two.
+//! `table.8` and `wal.9`, while the manifest still names `wal.5`. Recovery replays `wal.5`, and removes the two.
 //!
 //! Recovery reads only the summaries of the tables. A damaged block is found later, by a read, which ends the process and
 //! leaves the file `damage`. The next start then reads all blocks, and fails if the damage is still there. Otherwise a
@@ -14,16 +14,17 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::cache::Cache;
+use super::compaction::Shrink;
+use super::count::Live;
 use super::directory::{DAMAGE, Directory, MANIFEST, NEW_MANIFEST, TABLE, WAL, corrupt, is_numbered, number_in};
 use super::health::Health;
 use super::levels::{Levels, is_run};
 use super::manifest::Manifest;
 use super::table::{Extent, Table};
-use super::tree::{Live, Tree};
+use super::tree::Tree;
 use super::wal::Wal;
 use super::{Lsm, LsmOptions};
-use crate::{Error, Memory};
+use crate::Error;
 use engine_base::disk::{Disk, File};
 
 pub(super) fn recover<D: Disk>(
@@ -32,20 +33,16 @@ pub(super) fn recover<D: Disk>(
     options: LsmOptions,
 ) -> Result<Lsm<D>, Error> {
     if !directory.has(MANIFEST)? {
-        create(&mut directory)?;
+        create(&mut directory, options)?;
     }
     let (manifest, names) = (Manifest::read(&directory)?, directory.names()?);
-    if let Some(name) = used_log(&directory, &names, manifest.wal.number)? {
-        return Err(corrupt(&directory.path(MANIFEST), 0, format!("the manifest is older than {name}")));
-    }
     let levels = open_tables(&directory, &manifest)?;
     if directory.has(DAMAGE)? {
         levels.tables().try_for_each(|table| table.check())?;
     }
-    let mut tree =
-        Tree { memtable: Memory::new(), levels, cache: Cache::new(options.cache_bytes), live: manifest.live };
+    let mut tree = Tree::new(levels, manifest.live, options.cache_bytes);
     let mut logged = 0;
-    let wal = Wal::recover(&mut directory, manifest.wal, |entries| {
+    let wal = Wal::recover(&mut directory, manifest.wal, options.compression, |entries| {
         logged += entries.len();
         tree.apply(entries)
     })?;
@@ -61,9 +58,10 @@ pub(super) fn recover<D: Disk>(
         in_tables: manifest.live,
         logged,
         retry_at: 0,
+        flush: None,
         job: None,
         may_be_due: true,
-        has_shrunk: false,
+        shrink: Shrink::Idle,
         entries: Vec::new(),
         record: Vec::new(),
         _lock: lock,
@@ -71,24 +69,21 @@ pub(super) fn recover<D: Disk>(
 }
 
 /// Creates an empty store, unless there are files that have lost their manifest.
-fn create<D: Disk>(directory: &mut Directory<D>) -> Result<(), Error> {
+fn create<D: Disk>(directory: &mut Directory<D>, options: LsmOptions) -> Result<(), Error> {
     let names = directory.names()?;
     let table = names.iter().find(|name| number_in(name, TABLE).is_some());
-    if let Some(name) = table.or(used_log(directory, &names, 0)?) {
+    if let Some(name) = table.or(used_log(directory, &names)?) {
         return Err(corrupt(&directory.path(MANIFEST), 0, format!("the file is missing, but there is {name}")));
     }
     remove_others(directory, &names, &BTreeSet::new())?;
-    let wal = Wal::create(directory)?;
-    Manifest::of(Live::default(), wal.id, &Levels::<D::File>(Vec::new())).write(directory)
+    let mut wal = Wal::create(directory, options.compression)?;
+    wal.begin_with(directory, &[])?;
+    Manifest::of(Live::default(), wal.id, &Levels::<D>(Vec::new())).write(directory)
 }
 
-/// A log with a higher number that is not empty. A log gets records only after a durable manifest has named it.
-fn used_log<'a, D: Disk>(
-    directory: &Directory<D>,
-    names: &'a [String],
-    after: u64,
-) -> Result<Option<&'a String>, Error> {
-    for name in names.iter().filter(|name| number_in(name, WAL).is_some_and(|number| number > after)) {
+/// A log that is not empty. The first log gets records only after a durable manifest has named it.
+fn used_log<'a, D: Disk>(directory: &Directory<D>, names: &'a [String]) -> Result<Option<&'a String>, Error> {
+    for name in names.iter().filter(|name| number_in(name, WAL).is_some()) {
         if !directory.open(name)?.is_empty()? {
             return Ok(Some(name));
         }
@@ -96,7 +91,7 @@ fn used_log<'a, D: Disk>(
     Ok(None)
 }
 
-fn open_tables<D: Disk>(directory: &Directory<D>, manifest: &Manifest) -> Result<Levels<D::File>, Error> {
+fn open_tables<D: Disk>(directory: &Directory<D>, manifest: &Manifest) -> Result<Levels<D>, Error> {
     let open_run = |extents: &Vec<Extent>| {
         let tables = extents.iter().map(|extent| Table::open(directory, *extent).map(Arc::new));
         let tables = tables.collect::<Result<Vec<_>, _>>()?;

@@ -20,8 +20,8 @@ pub(super) struct Scan<'a, D: Disk, T> {
     range: KeyRange,
     /// Makes an item of a key and its value.
     item: fn(&[u8], &[u8]) -> T,
-    front: Option<Merge<D::File>>,
-    back: Option<Merge<D::File>>,
+    front: Option<Merge<D>>,
+    back: Option<Merge<D>>,
     ended: bool,
 }
 

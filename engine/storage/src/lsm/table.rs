@@ -11,9 +11,11 @@
 
 use std::ops::Range;
 
-use super::directory::{Directory, FileId, TABLE, corrupt, read_checked};
+use super::directory::{Directory, FileId, TABLE, corrupt, open_listed, read_checked};
 use super::entry::{put_bytes, put_number, take_bytes, take_entry, take_number, untag};
 use super::filter::{Filter, Hashes};
+use super::handle::Handle;
+use super::index::Index;
 use crate::memory::Leaf;
 use crate::{Compression, Error};
 use engine_base::disk::{Disk, File};
@@ -26,37 +28,6 @@ pub(super) struct Extent {
     pub summary: u64,
     /// The length of the file.
     pub bytes: u64,
-}
-
-/// The last key and the end of each block.
-#[derive(Default)]
-pub(super) struct Index {
-    keys: Vec<u8>,
-    blocks: Vec<(Range<usize>, u64)>,
-}
-
-impl Index {
-    pub fn push(&mut self, last: &[u8], end: u64) {
-        self.blocks.push((self.keys.len()..self.keys.len() + last.len(), end));
-        self.keys.extend_from_slice(last);
-    }
-
-    pub fn len(&self) -> usize {
-        self.blocks.len()
-    }
-
-    /// The first block that does not end before `key`, or the number of blocks.
-    pub fn find(&self, key: &[u8]) -> usize {
-        self.blocks.partition_point(|(last, _)| self.keys[last.clone()] < *key)
-    }
-
-    fn last_key(&self, block: usize) -> &[u8] {
-        &self.keys[self.blocks[block].0.clone()]
-    }
-
-    fn place(&self, block: usize) -> Range<u64> {
-        block.checked_sub(1).map_or(0, |before| self.blocks[before].1)..self.blocks[block].1
-    }
 }
 
 pub(super) struct Summary {
@@ -91,24 +62,24 @@ impl Summary {
             end = end.checked_add(take_number(rest)?)?;
             index.push(last, end);
         }
-        (index.len() > 0 && end == offset).then_some(Self { entries, tombstones, first, filter, index })
+        (index.len() > 0 && end == offset).then(|| Self { entries, tombstones, first, filter, index: index.finish() })
     }
 }
 
-pub(super) struct Table<F> {
+pub(super) struct Table<D: Disk> {
     pub extent: Extent,
     pub summary: Summary,
-    pub file: F,
+    pub handle: Handle<D>,
     pub path: String,
 }
 
-impl<F: File> Table<F> {
-    pub fn open<D: Disk<File = F>>(directory: &Directory<D>, extent: Extent) -> Result<Self, Error> {
-        let name = extent.id.name(TABLE);
-        let (file, path) = (directory.open_listed(&name)?, directory.path(&name));
+impl<D: Disk> Table<D> {
+    pub fn open(directory: &Directory<D>, extent: Extent) -> Result<Self, Error> {
+        let path = directory.path(&extent.id.name(TABLE));
+        let file = open_listed(&directory.disk, &path)?;
         let place = extent.summary..extent.bytes;
         let summary = read(&file, &path, extent.id, place, |bytes| Summary::decode(bytes, extent.summary))?;
-        Ok(Self { extent, summary, file, path })
+        Ok(Self { extent, summary, handle: Handle::new(directory, file), path })
     }
 
     pub fn number(&self) -> u64 {
@@ -127,9 +98,19 @@ impl<F: File> Table<F> {
         self.summary.index.len()
     }
 
+    /// The bytes of memory that the table needs while the store is open.
+    pub fn memory(&self) -> usize {
+        let Summary { first, filter, index, .. } = &self.summary;
+        size_of::<Self>() + first.len() + filter.bytes().len() + index.memory()
+    }
+
+    fn decode<T>(&self, place: Range<u64>, decode: impl FnOnce(&[u8]) -> Option<T>) -> Result<T, Error> {
+        self.handle.with(&self.path, |file| read(file, &self.path, self.extent.id, place, decode))
+    }
+
     /// Reads a block. Its leaf has tagged values, and is not empty.
     pub fn read(&self, block: usize) -> Result<Leaf, Error> {
-        read(&self.file, &self.path, self.extent.id, self.summary.index.place(block), |bytes| {
+        self.decode(self.summary.index.place(block), |bytes| {
             let (mut rest, mut entries) = (bytes, Vec::with_capacity(128));
             while !rest.is_empty() {
                 let (key, tagged) = take_entry(&mut rest)?;
@@ -139,9 +120,22 @@ impl<F: File> Table<F> {
         })
     }
 
+    /// Whether a key lies between these two. Reads a block only if both are within its keys.
+    pub fn has_key_in(&self, first: &[u8], last: &[u8]) -> Result<bool, Error> {
+        if self.last() < first || last < self.first() {
+            return Ok(false);
+        }
+        let block = self.summary.index.find(first);
+        if first <= self.first() || self.summary.index.last_key(block) <= last {
+            return Ok(true);
+        }
+        let leaf = self.read(block)?;
+        Ok(leaf.before(first) < leaf.up_to(last))
+    }
+
     /// Reads the whole file, and checks that the keys ascend and that the summary is true.
     pub fn check(&self) -> Result<(), Error> {
-        let (Summary { filter, index, .. }, Extent { id, summary, bytes }) = (&self.summary, self.extent);
+        let (Summary { filter, index, .. }, Extent { summary, bytes, .. }) = (&self.summary, self.extent);
         let (mut entries, mut tombstones) = (0, 0);
         for block in 0..self.blocks() {
             let leaf = self.read(block)?;
@@ -158,7 +152,7 @@ impl<F: File> Table<F> {
             entries += leaf.len() as u64;
             tombstones += pairs().filter(|(_, tagged)| untag(tagged).is_none()).count() as u64;
         }
-        let stored = read(&self.file, &self.path, id, summary..bytes, |bytes| Summary::decode(bytes, summary))?;
+        let stored = self.decode(summary..bytes, |bytes| Summary::decode(bytes, summary))?;
         if (entries, tombstones) != (stored.entries, stored.tombstones) {
             return Err(corrupt(&self.path, summary, "the summary counts other entries than the blocks have"));
         }

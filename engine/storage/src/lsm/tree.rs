@@ -1,4 +1,4 @@
-//! The contents of a store: the memtable above the levels, and the searches through both.
+//! The contents of a store: the memtables above the levels, and the searches through both.
 //!
 //! ```text
 //! get            the first source that has the key; filters skip most runs
@@ -6,49 +6,72 @@
 //! find_version   a merge of the sources whose filters pass the key's stem
 //! ```
 //!
-//! A write looks its key up too, which keeps the number and size of the live pairs exact. For example, setting a new key
-//! only asks filters. Removing a key that no table can have needs no tombstone.
+//! A write looks its key up too, to [count](super::count) the live pairs. Removing a key that nothing older can have needs no
+//! tombstone.
 
 use std::sync::Arc;
 
 use super::cache::Cache;
-use super::entry::{take_entry, untag};
+use super::count::{ALWAYS_EXACT, Live, Sampler};
+use super::entry::{TOMBSTONE, take_entry, untag};
 use super::filter::{Hashes, stem};
-use super::levels::{Levels, Run, table_for};
+use super::levels::{Levels, Run, measure, table_for};
 use super::merge::{Leaves, Merge};
 use crate::{Block, Error, Memory};
-use engine_base::disk::File;
+use engine_base::disk::Disk;
 
 /// A block of neighbours ends after this many keys or bytes. More would slow down short scans, and fewer long ones.
 const NEIGHBOURS: usize = 64;
 const NEIGHBOUR_BYTES: usize = 8 << 10;
 
-/// The number of live pairs, and the bytes of their keys and values.
-#[derive(Clone, Copy, Default)]
-pub(super) struct Live {
-    pub keys: u64,
-    pub size: u64,
-}
-
-pub(super) struct Tree<F> {
+pub(super) struct Tree<D: Disk> {
     /// Has tagged values.
     pub memtable: Memory,
-    pub levels: Levels<F>,
+    /// The memtable before, while it is flushed.
+    pub frozen: Option<Arc<Memory>>,
+    pub levels: Levels<D>,
     pub cache: Cache,
     pub live: Live,
+    /// `None` while the tables are small.
+    sampler: Option<Sampler>,
 }
 
-impl<F: File> Tree<F> {
+impl<D: Disk> Tree<D> {
+    pub fn new(levels: Levels<D>, live: Live, cache_bytes: usize) -> Self {
+        let (memtable, cache) = (Memory::new(), Cache::new(cache_bytes));
+        let mut tree = Self { memtable, frozen: None, levels: Levels(Vec::new()), cache, live, sampler: None };
+        tree.set_levels(levels);
+        tree
+    }
+
+    pub fn set_levels(&mut self, levels: Levels<D>) {
+        self.cache.reserve(levels.tables().map(|table| table.memory()).sum());
+        let is_large = measure(levels.runs()).entries > ALWAYS_EXACT;
+        self.sampler = is_large.then(|| self.sampler.take().unwrap_or_default());
+        self.levels = levels;
+    }
+
     pub fn leaves(&self) -> Leaves<'_> {
         Leaves { memtable: &self.memtable, cache: Some(&self.cache) }
     }
 
     /// Passes the value of a key to `take`, if the key is live.
     pub fn get<T>(&self, key: &[u8], take: impl FnOnce(&[u8]) -> T) -> Result<Option<T>, Error> {
-        if let Some(tagged) = self.memtable.value(key) {
-            return Ok(untag(tagged).map(take));
+        match self.in_memory(key) {
+            Some(tagged) => Ok(untag(tagged).map(take)),
+            None => self.in_tables(key, Hashes::of(key).whole, take),
         }
-        let hash = Hashes::of(key).whole;
+    }
+
+    fn in_memory(&self, key: &[u8]) -> Option<&[u8]> {
+        self.memtable.value(key).or_else(|| self.frozen.as_ref()?.value(key))
+    }
+
+    fn passes_filter(&self, key: &[u8], hash: u64) -> bool {
+        self.levels.runs().any(|run| table_for(run, key, hash).is_some())
+    }
+
+    fn in_tables<T>(&self, key: &[u8], hash: u64, take: impl FnOnce(&[u8]) -> T) -> Result<Option<T>, Error> {
         for table in self.levels.runs().filter_map(|run| table_for(run, key, hash)) {
             let leaf = self.cache.block(table, table.summary.index.find(key))?;
             if let Some(tagged) = leaf.get(key) {
@@ -62,40 +85,56 @@ impl<F: File> Tree<F> {
     pub fn apply(&mut self, mut entries: &[u8]) -> Result<bool, Error> {
         while !entries.is_empty() {
             let Some((key, tagged)) = take_entry(&mut entries) else { return Ok(false) };
-            let old = self.get(key, <[u8]>::len)?;
-            if let Some(old) = old {
-                self.live.keys -= 1;
-                self.live.size -= (key.len() + old) as u64;
-            }
-            if let Some(value) = untag(tagged) {
-                self.live.keys += 1;
-                self.live.size += (key.len() + value.len()) as u64;
-                self.memtable.set(key, tagged);
-            } else if old.is_some() {
-                let hash = Hashes::of(key).whole;
-                if self.levels.runs().any(|run| table_for(run, key, hash).is_some()) {
-                    self.memtable.set(key, tagged);
-                } else {
-                    self.memtable.remove(key);
-                }
+            match untag(tagged) {
+                Some(value) => self.set(key, tagged, value.len())?,
+                None => self.remove(key)?,
             }
         }
         Ok(true)
     }
 
+    fn set(&mut self, key: &[u8], tagged: &[u8], length: usize) -> Result<(), Error> {
+        let (old, weight) = if let Some(old) = self.in_memory(key) {
+            (untag(old).map(<[u8]>::len), 1)
+        } else {
+            let hash = Hashes::of(key).whole;
+            let passes = self.passes_filter(key, hash);
+            let weight = self.sampler.as_mut().map_or(1, |sampler| sampler.weight(hash, passes));
+            (if passes && weight > 0 { self.in_tables(key, hash, <[u8]>::len)? } else { None }, weight)
+        };
+        self.live = self.live + (Live::of(key, Some(length)) - Live::of(key, old)).times(weight);
+        self.memtable.set(key, tagged);
+        Ok(())
+    }
+
+    fn remove(&mut self, key: &[u8]) -> Result<(), Error> {
+        let Some(old) = self.get(key, <[u8]>::len)? else { return Ok(()) };
+        self.live = self.live - Live::of(key, Some(old));
+        let is_frozen = self.frozen.as_ref().is_some_and(|frozen| frozen.value(key).is_some());
+        if is_frozen || self.passes_filter(key, Hashes::of(key).whole) {
+            self.memtable.set(key, TOMBSTONE);
+        } else {
+            self.memtable.remove(key);
+        }
+        Ok(())
+    }
+
     /// A merge of everything, from a key on or else from the start.
-    pub fn merge(&self, from: Option<&[u8]>, reverse: bool) -> Result<Merge<F>, Error> {
+    pub fn merge(&self, from: Option<&[u8]>, reverse: bool) -> Result<Merge<D>, Error> {
         self.merge_of(self.levels.runs(), from, reverse)
     }
 
     fn merge_of<'a>(
         &'a self,
-        runs: impl Iterator<Item = &'a Run<F>>,
+        runs: impl Iterator<Item = &'a Run<D>>,
         from: Option<&[u8]>,
         reverse: bool,
-    ) -> Result<Merge<F>, Error> {
+    ) -> Result<Merge<D>, Error> {
         let mut merge = Merge::new(reverse);
         merge.add_memtable(&self.memtable, from);
+        if let Some(frozen) = &self.frozen {
+            merge.add_frozen(frozen, from);
+        }
         for run in runs {
             merge.add_run(self.leaves(), run, from)?;
         }
@@ -137,7 +176,7 @@ impl<F: File> Tree<F> {
     /// The last live pair up to `key` that has its stem and its length.
     pub fn find_version(&self, key: &[u8]) -> Result<Option<Block>, Error> {
         let (stem, hash) = (stem(key), Hashes::of(key).stem);
-        let may_have = |run: &&Run<F>| {
+        let may_have = |run: &&Run<D>| {
             // The versions of a key can lie in several tables.
             let up_to = run[..run.partition_point(|table| table.first() <= key)].iter().rev().map(Arc::as_ref);
             up_to.take_while(|table| table.last() >= stem).any(|table| table.summary.filter.may_have(hash))
@@ -150,7 +189,7 @@ impl<F: File> Tree<F> {
     /// The first live pair of a merge that is `wanted`, as long as the keys have a prefix.
     fn first_live(
         &self,
-        mut merge: Merge<F>,
+        mut merge: Merge<D>,
         prefix: &[u8],
         wanted: impl Fn(&[u8]) -> bool,
     ) -> Result<Option<Block>, Error> {

@@ -14,8 +14,9 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use super::directory::{Directory, FileId, WAL, corrupt};
+use super::directory::{Directory, FileId, WAL, corrupt, open_listed};
 use super::health::{Health, fatal};
+use super::packer::Packer;
 use crate::{Compression, Error};
 use engine_base::disk::{self, Disk, File};
 
@@ -64,18 +65,33 @@ pub(super) struct Wal<F> {
     pub end: u64,
     /// Whether the log is empty, or ends with the empty record of a store that was closed.
     pub is_vouched_for: bool,
+    packer: Packer,
 }
 
 impl<F: File> Wal<F> {
-    fn new(id: FileId, file: F, end: u64) -> Self {
-        Self { id, shared: Arc::new(Shared { file, synced: AtomicU64::new(end) }), end, is_vouched_for: true }
+    fn new(id: FileId, file: F, end: u64, compression: Compression) -> Self {
+        let shared = Arc::new(Shared { file, synced: AtomicU64::new(end) });
+        Self { id, shared, end, is_vouched_for: true, packer: Packer::new(compression) }
     }
 
-    /// An empty log. The caller must sync the directory.
-    pub fn create<D: Disk<File = F>>(directory: &mut Directory<D>) -> Result<Self, Error> {
+    /// An empty log, for [`Wal::begin_with`].
+    pub fn create<D: Disk<File = F>>(directory: &mut Directory<D>, compression: Compression) -> Result<Self, Error> {
         let (id, file) = directory.create(WAL)?;
-        file.sync().map_err(fatal)?;
-        Ok(Self::new(id, file, 0))
+        Ok(Self::new(id, file, 0, compression))
+    }
+
+    /// Makes a new log durable, with these entries. The caller must sync the directory.
+    pub fn begin_with<D: Disk<File = F>>(&mut self, directory: &mut Directory<D>, entries: &[u8]) -> Result<(), Error> {
+        if !entries.is_empty() {
+            let record = &mut Vec::new();
+            self.append(directory, entries, record)?;
+            // An empty record vouches for them. That is true by the time that a manifest names this log.
+            self.shared.synced.store(self.end, Ordering::Release);
+            self.append(directory, &[], record)?;
+        }
+        self.shared.file.sync().map_err(fatal)?;
+        self.shared.synced.store(self.end, Ordering::Release);
+        Ok(())
     }
 
     /// Passes the entries of each record to `replay`, which tells whether they are valid. Cuts a torn tail, and makes the
@@ -83,9 +99,11 @@ impl<F: File> Wal<F> {
     pub fn recover<D: Disk<File = F>>(
         directory: &mut Directory<D>,
         id: FileId,
+        compression: Compression,
         mut replay: impl FnMut(&[u8]) -> Result<bool, Error>,
     ) -> Result<Self, Error> {
-        let (file, path) = (directory.open_listed(&id.name(WAL))?, directory.path(&id.name(WAL)));
+        let path = directory.path(&id.name(WAL));
+        let file = open_listed(&directory.disk, &path)?;
         // A log is about as large as the memtable, so it fits in memory.
         let mut log = vec![0; file.len()? as usize];
         disk::read_steadily(&file, &mut log, 0).map_err(Error::from_read)?;
@@ -117,7 +135,7 @@ impl<F: File> Wal<F> {
             file.set_len(end as u64)?;
         }
         file.sync()?;
-        Ok(Self { is_vouched_for, ..Self::new(id, file, end as u64) })
+        Ok(Self { is_vouched_for, ..Self::new(id, file, end as u64, compression) })
     }
 
     /// Writes a record, which it builds in `record`. If the disk is full, the log stays as it was.
@@ -125,12 +143,15 @@ impl<F: File> Wal<F> {
         &mut self,
         directory: &mut Directory<D>,
         entries: &[u8],
-        compression: Compression,
         record: &mut Vec<u8>,
     ) -> Result<(), Error> {
         record.clear();
         record.resize(HEADER, 0);
-        if entries.len() < LARGE { Compression::None } else { compression }.pack(entries, record);
+        if entries.len() < LARGE {
+            Compression::None.pack(entries, record);
+        } else {
+            self.packer.pack(entries, record);
+        }
         let (header, content) = record.split_at_mut(HEADER);
         let Shared { file, synced } = &*self.shared;
         let (length, synced) =

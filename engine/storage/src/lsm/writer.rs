@@ -15,20 +15,27 @@ use super::LsmOptions;
 use super::directory::{Directory, FileId, TABLE};
 use super::entry::{put_bytes, untag};
 use super::filter::{Filter, Hashes};
-use super::table::{Extent, Index, Summary, Table};
+use super::handle::Handle;
+use super::index::Index;
+use super::packer::Packer;
+use super::table::{Extent, Summary, Table};
 use crate::{Compression, Error};
 use engine_base::disk::{Disk, File};
 
-const CHUNK: usize = 256 << 10;
+knob! {
+    /// Blocks are written to a table once they have this many bytes together.
+    pub(super) CHUNK = "lsm.write_chunk", 256 << 10, at least 0
+}
+
 /// The device gets this much at a time in the background, so that the sync of a table has little left to do.
 const WRITE_BACK: u64 = 4 << 20;
 /// With the largest key and value, a block of this size still fits in a leaf.
 const LARGEST_BLOCK: usize = 1 << 24;
 
 /// The table that is being written.
-struct Draft<F> {
+struct Draft<D: Disk> {
     id: FileId,
-    file: F,
+    file: D::File,
     /// The length of the file, without the chunk.
     written: u64,
     entries: u64,
@@ -38,21 +45,22 @@ struct Draft<F> {
     last_stem: Option<u64>,
 }
 
-impl<F> Draft<F> {
+impl<D: Disk> Draft<D> {
     /// Appends a frame and its checksum to the chunk. Returns their end in the file.
-    fn seal(&self, bytes: &[u8], compression: Compression, chunk: &mut Vec<u8>) -> u64 {
+    fn seal(&self, bytes: &[u8], packer: &mut Packer, chunk: &mut Vec<u8>) -> u64 {
         let start = chunk.len();
-        compression.pack(bytes, chunk);
+        packer.pack(bytes, chunk);
         let crc = self.id.checksum(self.written + start as u64, &chunk[start..]);
         chunk.extend(crc.to_be_bytes());
         self.written + chunk.len() as u64
     }
 }
 
-pub(super) struct Writer<F> {
+pub(super) struct Writer<D: Disk> {
     options: LsmOptions,
-    tables: Vec<Arc<Table<F>>>,
-    draft: Option<Draft<F>>,
+    packer: Packer,
+    tables: Vec<Arc<Table<D>>>,
+    draft: Option<Draft<D>>,
     /// All files so far, complete or not.
     created: Vec<FileId>,
     block: Vec<u8>,
@@ -62,18 +70,23 @@ pub(super) struct Writer<F> {
     hashes: Vec<u64>,
 }
 
-impl<F: File> Writer<F> {
+impl<D: Disk> Writer<D> {
     pub fn new(options: LsmOptions) -> Self {
         let (tables, created, block, chunk, hashes) = Default::default();
-        Self { options, tables, draft: None, created, block, last: 0..0, chunk, hashes }
+        Self {
+            options,
+            packer: Packer::new(options.compression),
+            tables,
+            draft: None,
+            created,
+            block,
+            last: 0..0,
+            chunk,
+            hashes,
+        }
     }
 
-    pub fn add<D: Disk<File = F>>(
-        &mut self,
-        directory: &mut Directory<D>,
-        key: &[u8],
-        tagged: &[u8],
-    ) -> Result<(), Error> {
+    pub fn add(&mut self, directory: &mut Directory<D>, key: &[u8], tagged: &[u8]) -> Result<(), Error> {
         let draft = if let Some(draft) = &mut self.draft {
             draft
         } else {
@@ -96,13 +109,13 @@ impl<F: File> Writer<F> {
         if self.block.len() < self.options.block_bytes.min(LARGEST_BLOCK) {
             return Ok(());
         }
-        let end = draft.seal(&self.block, self.options.compression, &mut self.chunk);
+        let end = draft.seal(&self.block, &mut self.packer, &mut self.chunk);
         draft.index.push(&self.block[self.last.clone()], end);
         self.block.clear();
         if end >= self.options.table_bytes {
             return self.end_table(directory);
         }
-        if self.chunk.len() >= CHUNK {
+        if self.chunk.len() >= CHUNK.get() {
             directory.write(&draft.file, &self.chunk, draft.written)?;
             if end / WRITE_BACK > draft.written / WRITE_BACK {
                 draft.file.write_back();
@@ -113,37 +126,39 @@ impl<F: File> Writer<F> {
         Ok(())
     }
 
-    fn end_table<D: Disk<File = F>>(&mut self, directory: &mut Directory<D>) -> Result<(), Error> {
+    /// Lets the next entry begin a new table.
+    pub fn end_table(&mut self, directory: &mut Directory<D>) -> Result<(), Error> {
         let Some(mut draft) = self.draft.take() else { return Ok(()) };
         if !self.block.is_empty() {
-            let end = draft.seal(&self.block, self.options.compression, &mut self.chunk);
+            let end = draft.seal(&self.block, &mut self.packer, &mut self.chunk);
             draft.index.push(&self.block[self.last.clone()], end);
             self.block.clear();
         }
-        let (first, index, filter) = (take(&mut draft.first), take(&mut draft.index), Filter::of(&self.hashes));
+        let (first, index, filter) =
+            (take(&mut draft.first), take(&mut draft.index).finish(), Filter::of(&self.hashes));
         let summary = Summary { entries: draft.entries, tombstones: draft.tombstones, first, filter, index };
         summary.encode(&mut self.block);
         let start = draft.written + self.chunk.len() as u64;
         // Most of the summary is the filter, which does not shrink.
-        let bytes = draft.seal(&self.block, Compression::None, &mut self.chunk);
+        let bytes = draft.seal(&self.block, &mut Packer::new(Compression::None), &mut self.chunk);
         directory.write(&draft.file, &self.chunk, draft.written)?;
         draft.file.sync()?;
         self.block.clear();
         self.chunk.clear();
         self.hashes.clear();
         let (extent, path) = (Extent { id: draft.id, summary: start, bytes }, directory.path(&draft.id.name(TABLE)));
-        self.tables.push(Arc::new(Table { extent, summary, file: draft.file, path }));
+        self.tables.push(Arc::new(Table { extent, summary, handle: Handle::new(directory, draft.file), path }));
         Ok(())
     }
 
     /// Returns the tables. Their contents are durable, but not yet their names.
-    pub fn finish<D: Disk<File = F>>(&mut self, directory: &mut Directory<D>) -> Result<Vec<Arc<Table<F>>>, Error> {
+    pub fn finish(&mut self, directory: &mut Directory<D>) -> Result<Vec<Arc<Table<D>>>, Error> {
         self.end_table(directory)?;
         Ok(take(&mut self.tables))
     }
 
     /// Removes all files, which no manifest may name.
-    pub fn discard<D: Disk<File = F>>(self, directory: &Directory<D>) -> Result<(), Error> {
+    pub fn discard(self, directory: &Directory<D>) -> Result<(), Error> {
         self.created.iter().try_for_each(|id| directory.remove(&id.name(TABLE)))
     }
 }

@@ -373,7 +373,7 @@ fn head(bytes: &[u8]) -> u64 {
 
 /// The order of two keys. For short keys, a call of `memcmp` would take longer than the comparison.
 #[inline]
-fn compare(mut a: &[u8], mut b: &[u8]) -> Ordering {
+pub fn compare(mut a: &[u8], mut b: &[u8]) -> Ordering {
     while let (Some((x, rest_a)), Some((y, rest_b))) = (a.split_first_chunk::<8>(), b.split_first_chunk::<8>()) {
         if x != y {
             return u64::from_be_bytes(*x).cmp(&u64::from_be_bytes(*y));

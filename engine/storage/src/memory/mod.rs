@@ -17,7 +17,7 @@ use self::leaf::LEAF;
 use super::bitcask::check_size;
 use super::{Batch, Block, Entry, Error, Flushing, KeyRange, Lent, Packed, Pair, Status, Storage, is_empty_range};
 
-pub use self::leaf::Leaf;
+pub use self::leaf::{Leaf, compare};
 
 #[derive(Clone, Debug, Default)]
 pub struct Memory {

@@ -89,6 +89,36 @@ fn power_is_lost_at_every_operation() {
     }
 }
 
+/// The first batch fills the memtable, and the small ones behind it get a part of the flush each.
+#[test]
+fn power_is_lost_at_every_operation_of_a_flush_in_steps() {
+    shrink_knobs();
+    let (options, mut random) = (LsmOptions { memtable_bytes: 1_200, ..LEVELED }, Random(4));
+    let first = Batch { operations: (0..40).map(|number| (key(number), Some(vec![1; 15]))).collect() };
+    for at in 0.. {
+        let (disk, mut possible, mut steps) = (FaultyDisk::default(), vec![Map::new()], 0);
+        let mut store = open(&disk, options).unwrap();
+        disk.fault_at(disk.operations() + at, Fault::PowerLoss);
+        let small = (0..12).map(|number| Batch { operations: vec![(key(number), (number % 2 == 0).then(Vec::new))] });
+        let result = std::iter::once(first.clone()).chain(small).try_for_each(|batch| {
+            let mut map = possible.last().unwrap().clone();
+            update(&mut map, &batch);
+            possible.push(map);
+            store.apply(batch).and_then(|()| store.flush())?;
+            possible.drain(..possible.len() - 1);
+            steps += u32::from(store.flush.is_some());
+            Ok::<_, Error>(())
+        });
+        if result.is_ok() {
+            assert!(steps > 3 && store.flush.is_none() && !store.lsm_levels().is_empty(), "{steps} steps");
+            break;
+        }
+        drop(store);
+        disk.lose_power(&mut random);
+        goes_on(&disk, options, &possible, &mut random);
+    }
+}
+
 #[test]
 fn power_is_lost_again_at_every_operation_of_recovery() {
     let (mut random, stride) = (Random(7), 20_usize.div_ceil(effort::scaled(20)));
@@ -109,6 +139,7 @@ fn power_is_lost_again_at_every_operation_of_recovery() {
 
 #[test]
 fn every_failed_operation_ends_the_store() {
+    shrink_knobs();
     for seed in 0..effort::scaled(6) {
         let mut random = Random(seed);
         with_each_fault(Fault::Error, TIERED, seed, |disk, possible| {

@@ -85,6 +85,42 @@ fn a_store_opens_again_once_its_damaged_table_is_restored() {
     assert_no_leftovers(&store);
 }
 
+#[test]
+fn the_manifest_from_before_a_flush_is_reported() {
+    let (mut store, _) = filled(TIERED);
+    let (disk, path) = (store.disk().clone(), format!("{DIR}/manifest"));
+    let (old, log) = (disk.bytes(&path).unwrap(), format!("{DIR}/wal.{}", store.wal.id.number));
+    store.freeze();
+    store.continue_flush(u64::MAX).unwrap();
+    drop(store);
+    disk.crash(|| false);
+    disk.put(&path, &old);
+    assert_reported(&disk, &log);
+}
+
+#[test]
+fn damage_to_the_batches_that_a_flush_has_copied_is_reported() {
+    let (mut store, _) = filled(TIERED);
+    store.freeze();
+    store.tree.memtable.set(b"copied", entry::TOMBSTONE);
+    store.continue_flush(u64::MAX).unwrap();
+    let (disk, path) = (store.disk().clone(), format!("{DIR}/wal.{}", store.wal.id.number));
+    drop(store);
+    let mut bytes = disk.bytes(&path).unwrap();
+    bytes[27] ^= 1;
+    disk.put(&path, &bytes);
+    assert_reported(&disk, &path);
+}
+
+#[test]
+fn a_closed_table_that_goes_missing_is_reported() {
+    handle::OPEN_TABLES.set(0);
+    let (store, _) = filled(LEVELED);
+    let missing = &files(store.disk())[1];
+    store.disk().remove(missing).unwrap();
+    assert!(matches!(contents(&store), Err(Error::Corrupt { path, .. }) if path == *missing));
+}
+
 /// A file of zeros, whose first reads return ones.
 struct Flaky(Cell<u32>);
 

@@ -1,5 +1,6 @@
 //! Tests of the LSM tree, with options so small that a few keys fill several levels.
 
+mod count;
 mod crash;
 mod damage;
 mod format;
@@ -44,6 +45,12 @@ fn files(disk: &impl Disk) -> Vec<String> {
     names.iter().filter(|name| *name != "lock").map(|name| format!("{DIR}/{name}")).collect()
 }
 
+/// Lets tables take several writes, and lets most of them close their files.
+fn shrink_knobs() {
+    writer::CHUNK.set(100);
+    handle::OPEN_TABLES.set(2);
+}
+
 /// Checks that there are no other files than the manifest, the log and the tables.
 fn assert_no_leftovers<D: Disk>(store: &Lsm<D>) {
     assert_eq!(files(store.disk()).len(), 2 + store.tree.levels.tables().count(), "{:?}", files(store.disk()));
@@ -83,7 +90,12 @@ fn shrink<D: Disk>(store: &mut Lsm<D>) -> Result<(), Error> {
 fn filled(options: LsmOptions) -> (Lsm<FaultyDisk>, Map) {
     let (mut store, mut map) = (open(&FaultyDisk::default(), options).expect("opens"), Map::new());
     let mut random = Random(1);
-    while map.len() < 30 || store.lsm_levels().len() < 2 || store.logged == 0 || store.job.is_some() {
+    while map.len() < 30
+        || store.lsm_levels().len() < 2
+        || store.logged == 0
+        || store.job.is_some()
+        || store.flush.is_some()
+    {
         let batch = any_batch(&mut random, 60);
         update(&mut map, &batch);
         store.apply(batch).expect("applies");
@@ -121,6 +133,7 @@ fn long() {
 
 #[test]
 fn options_may_change_between_starts() {
+    shrink_knobs();
     let large = LsmOptions { memtable_bytes: 20_000, ..LsmOptions::default() };
     model::compare(3, &[TIERED, LEVELED, TIERED, large, LEVELED], 400, effort::scaled(60_000));
 }

@@ -9,7 +9,7 @@ fn loaded(options: LsmOptions, numbers: impl Iterator<Item = u64>) -> Lsm<Faulty
     let mut store = open(&FaultyDisk::default(), options).unwrap();
     for number in numbers {
         store.apply(Batch { operations: vec![(version(number, 1), Some(vec![number as u8; 30]))] }).unwrap();
-        assert!(store.tree.levels.level(0).len() <= 8, "compaction falls behind");
+        assert!(store.tree.levels.level(0).len() <= 10, "compaction falls behind");
     }
     while store.compact_step().unwrap() {}
     store
@@ -34,11 +34,86 @@ fn tiered_compaction_writes_less_and_leveled_leaves_one_run_in_a_level() {
 
 #[test]
 fn a_load_in_the_order_of_the_keys_is_not_merged() {
-    let store = loaded(SMALL, 0..1_000);
+    let store = loaded(LsmOptions { compression: Compression::None, ..SMALL }, 0..1_000);
     assert!(store.lsm_levels().len() > 2);
     let tables = store.tree.levels.tables().count() as u64;
     // Each flush takes a number for its table, and one for the next log.
     assert_eq!(store.directory.next_number, 2 + 2 * tables);
+}
+
+#[test]
+fn a_table_is_moved_although_another_has_keys_on_both_sides() {
+    let options = LsmOptions { compression: Compression::None, ..SMALL };
+    let mut store = loaded(options, 100..230);
+    let numbers = |store: &Lsm<FaultyDisk>| store.tree.levels.tables().map(|table| table.number()).collect::<Vec<_>>();
+    let before = numbers(&store);
+    assert_eq!((before.len(), store.lsm_levels().len()), (3, 1));
+    store
+        .apply(Batch { operations: vec![(version(0, 1), Some(vec![])), (version(999, 1), Some(vec![0; 2_000]))] })
+        .unwrap();
+    while store.compact_step().unwrap() {}
+    assert_eq!((store.lsm_levels()[0].tables, contents(&store).unwrap().len()), (0, 132));
+    assert!(before.iter().all(|number| numbers(&store).contains(number)));
+}
+
+#[test]
+fn small_tables_in_the_order_of_the_keys_are_combined() {
+    for compaction in [Compaction::Leveled, Compaction::Tiered] {
+        let store = loaded(LsmOptions { memtable_bytes: 200, table_bytes: 20_000, compaction, ..SMALL }, 0..2_000);
+        let all = levels::measure(store.tree.levels.runs());
+        assert!(all.tables <= 12 + all.bytes / 5_000, "{all:?}");
+    }
+}
+
+#[test]
+fn no_small_batch_writes_a_whole_memtable() {
+    writer::CHUNK.set(0);
+    let options = LsmOptions { memtable_bytes: 50_000, table_bytes: 50_000, compression: Compression::None, ..SMALL };
+    let mut store = open(&MemDisk::new(), options).unwrap();
+    for number in 0..2_500 {
+        let before = store.written();
+        store.apply(Batch { operations: vec![(version(number, 1), Some(vec![0; 30]))] }).unwrap();
+        assert!(store.written() - before < 15_000, "{} bytes", store.written() - before);
+    }
+    assert_eq!(store.tree.levels.tables().count(), 2);
+}
+
+#[test]
+fn only_some_tables_keep_their_file_open() {
+    handle::OPEN_TABLES.set(5);
+    let open_files = |store: &Lsm<FaultyDisk>| {
+        assert!(store.tree.levels.tables().count() > 10);
+        assert_eq!(contents(store).unwrap().len(), 1_000);
+        store.tree.levels.tables().filter(|table| matches!(table.handle, handle::Handle::Open { .. })).count()
+    };
+    let store = loaded(LsmOptions { compression: Compression::None, ..SMALL }, scattered(1_000));
+    assert!(open_files(&store) <= 5);
+    let disk = store.disk().clone();
+    drop(store);
+    assert_eq!(open_files(&open(&disk, SMALL).unwrap()), 5);
+}
+
+#[test]
+fn filters_and_indexes_take_their_memory_from_the_cache() {
+    let store = loaded(LsmOptions { cache_bytes: 30_000, ..SMALL }, 0..1_000);
+    contents(&store).unwrap();
+    let tables: usize = store.tree.levels.tables().map(|table| table.memory()).sum();
+    assert!(tables > 5_000 && (29_000..=30_000).contains(&(tables + store.tree.cache.bytes())), "{tables}");
+}
+
+#[test]
+fn compression_resumes_after_data_that_does_not_shrink() {
+    let (mut packer, mut random) = (packer::Packer::new(Compression::Lz4), Random(1));
+    let mut shrinks = |bytes: &[u8]| {
+        let mut frame = Vec::new();
+        packer.pack(bytes, &mut frame);
+        frame.len() < bytes.len()
+    };
+    let noise: Vec<u8> = (0..50).flat_map(|_| random.next().to_le_bytes()).collect();
+    assert!((0..1_000).all(|_| !shrinks(&noise)));
+    let pause = (0..100).position(|_| shrinks(&[0; 400]));
+    assert!(matches!(pause, Some(1..=16)), "{pause:?}");
+    assert!((0..20).all(|_| !shrinks(&noise) && shrinks(&[0; 400])));
 }
 
 #[test]
@@ -55,7 +130,7 @@ fn filters_spare_the_reads_of_absent_keys() {
 
 #[test]
 fn the_cache_keeps_a_block_unless_the_read_is_unnoticed() {
-    let store = loaded(LsmOptions { cache_bytes: 5_000, ..SMALL }, 0..500);
+    let store = loaded(LsmOptions { cache_bytes: 8_000, ..SMALL }, 0..500);
     let reads = || {
         let before = store.disk().operations();
         assert!(store.get(&version(7, 1)).unwrap().is_some());

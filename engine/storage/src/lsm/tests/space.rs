@@ -33,6 +33,7 @@ fn recovers_with_space(mut store: Lsm<FaultyDisk>, map: &Map, random: &mut Rando
 #[test]
 fn the_disk_runs_full_at_every_write() {
     let mut refused = 0;
+    shrink_knobs();
     for options in [LEVELED, TIERED] {
         for space in (0..3_000).step_by(3_000 / effort::scaled(500).min(3_000)) {
             let (disk, mut map, mut random) = (FaultyDisk::default(), Map::new(), Random(1));
