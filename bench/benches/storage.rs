@@ -2,7 +2,8 @@
 //!
 //! Each line shows one task at one size: the CPU time of the process for one key, kernel and background threads included, and
 //! the bytes that were written for it. One ratio is that of the B+ tree's time to the better one of redb and SQLite, and the
-//! other that of the LSM tree's time to fjall's. The last line has the bytes on disk for each key in the end. All
+//! other that of the LSM tree's time to fjall's. The last lines have the bytes on disk in the end, the write and
+//! space amplification, and the peak memory of the process, which is that of a store if only one is selected. All
 //! stores have the same memory for pages, and files in the same directory. They take ten turns with each task, in changing
 //! order, so that a change in the speed of the machine meets all of them.
 //!
@@ -254,6 +255,15 @@ fn tasks() -> Vec<(String, Task)> {
 }
 
 impl Task {
+    /// How many of the keys that it has touched it has written.
+    fn writes(self, touched: u64) -> u64 {
+        match self {
+            Self::Load | Self::Write { .. } => touched,
+            Self::Mix { .. } => touched / 2,
+            Self::Read | Self::Scan => 0,
+        }
+    }
+
     /// Runs one turn of the task, and returns how many keys it has touched. `number` decides which keys and values.
     fn run(self, number: u8, turn: u64, peer: &mut dyn Peer, loaded: u64) -> Result<u64> {
         let mut numbers = Numbers(u64::from(number) * TURNS + turn);
@@ -319,11 +329,16 @@ fn seconds_at_rest() -> f64 {
     }
 }
 
+/// A figure of the process, from a file of Linux.
+fn figure(file: &str, name: &str) -> u64 {
+    let figures = std::fs::read_to_string(file).unwrap_or_default();
+    let line = figures.lines().find_map(|line| line.strip_prefix(name));
+    line.and_then(|line| line.split_whitespace().next()?.parse().ok()).unwrap_or_default()
+}
+
 /// The bytes that the process has passed to the kernel to write.
 fn written() -> u64 {
-    let counts = std::fs::read_to_string("/proc/self/io").unwrap_or_default();
-    let line = counts.lines().find_map(|line| line.strip_prefix("wchar: "));
-    line.and_then(|count| count.parse().ok()).unwrap_or_default()
+    figure("/proc/self/io", "wchar:")
 }
 
 /// More keys than any store has. SQLite takes the number as signed.
@@ -361,6 +376,8 @@ fn main() -> Result<()> {
     for (place, name) in names.iter().enumerate() {
         peers.push(open(name, &directory.path().join(place.to_string()))?);
     }
+    // For each store, the bytes that it has written, and the pairs that it was given.
+    let mut totals = vec![(0, 0); peers.len()];
     for (number, (task, run)) in (0..).zip(tasks()) {
         print!("{task:<34}");
         let (mut times, mut bytes, mut counts) = (vec![0.0; peers.len()], vec![0; peers.len()], vec![0; peers.len()]);
@@ -371,6 +388,9 @@ fn main() -> Result<()> {
                 times[peer] += seconds_at_rest() - start;
                 bytes[peer] += written() - before;
             }
+        }
+        for ((total, bytes), count) in totals.iter_mut().zip(&bytes).zip(&counts) {
+            *total = (total.0 + bytes, total.1 + run.writes(*count));
         }
         for ((time, bytes), count) in times.iter().zip(bytes).zip(counts) {
             print!(" {:>9.2} {:>6}", time * 1e6 / count as f64, bytes / count);
@@ -384,10 +404,23 @@ fn main() -> Result<()> {
         }
         println!();
     }
-    print!("{:<34}", "bytes on disk for each key");
+    let mut on_disk = Vec::new();
     for (place, peer) in peers.iter().enumerate() {
-        print!(" {:>16}", size_of_files(&directory.path().join(place.to_string()))? / peer.scan(0, EVERY_KEY)? as u64);
+        on_disk
+            .push(size_of_files(&directory.path().join(place.to_string()))? as f64 / peer.scan(0, EVERY_KEY)? as f64);
+    }
+    let pair = (size_of::<u64>() + VALUE) as f64;
+    print_row("bytes on disk for each key", on_disk.iter().copied());
+    print_row("space amplification", on_disk.iter().map(|bytes| bytes / pair));
+    print_row("write amplification", totals.iter().map(|&(bytes, pairs)| bytes as f64 / pairs as f64 / pair));
+    println!("peak memory of the process: {} MiB", figure("/proc/self/status", "VmHWM:") >> 10);
+    Ok(())
+}
+
+fn print_row(name: &str, figures: impl Iterator<Item = f64>) {
+    print!("{name:<34}");
+    for figure in figures {
+        print!(" {figure:>16.2}");
     }
     println!();
-    Ok(())
 }
