@@ -212,6 +212,6 @@ impl<D: Disk, S: Storage> Node<D, S> {
 
 pub(crate) fn no_space() -> sql::Error {
     sql::Error::new(SqlState::DISK_FULL, "the disk is too full for VACUUM").with_hint(
-        "no data is lost; free a few megabytes, or with bitcask as much as the live data takes, and try again",
+        "no data is lost; free a few megabytes, or with bitcask or lsm as much as the live data takes, and try again",
     )
 }
