@@ -1,10 +1,9 @@
 //! Draws an LSM tree: a bar for each level, the newest on top. Its width shows the bytes of the level, and each box is a table.
 
-use std::fmt::Write as _;
-
 use engine::storage::LsmLevel;
 
-const WIDTH: f64 = 1_000.0;
+use super::picture::{WIDTH, frame};
+
 /// From the top of a level to that of the next one, the height of its boxes, and the place for its text.
 const STEP: f64 = 60.0;
 const BOX: f64 = 30.0;
@@ -13,14 +12,13 @@ const TEXT: f64 = 20.0;
 const BOXES: u64 = 200;
 
 pub(super) fn draw(levels: &[LsmLevel]) -> String {
-    let height = STEP * levels.len() as f64;
-    let largest = levels.iter().map(|level| level.bytes).max().unwrap_or(0).max(1);
-    let mut svg = String::new();
-    let mut add = |line: String| writeln!(svg, "{line}").expect("a string takes it");
-    add(format!(
-        r#"<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {WIDTH} {height}" font-family="sans-serif" font-size="13">"#
-    ));
-    add(format!(r#"<rect width="{WIDTH}" height="{height}" fill="white"/>"#));
+    frame(STEP * levels.len().max(1) as f64, |add| draw_levels(levels, add))
+}
+
+fn draw_levels(levels: &[LsmLevel], add: &mut dyn FnMut(String)) {
+    let Some(largest) = levels.iter().map(|level| level.bytes.max(1)).max() else {
+        return add(format!(r#"<text x="2" y="{TEXT}">no tables: all data is in the memtable and its log</text>"#));
+    };
     for (number, level) in levels.iter().enumerate() {
         let top = number as f64 * STEP + TEXT;
         add(format!(r#"<text x="2" y="{}">level {number}, {}</text>"#, top - 6.0, super::describe(level)));
@@ -31,6 +29,4 @@ pub(super) fn draw(levels: &[LsmLevel]) -> String {
             add(format!(r##"<rect x="{x:.1}" y="{top}" width="{inner:.1}" height="{BOX}" fill="#1f6f8b"/>"##));
         }
     }
-    svg.push_str("</svg>\n");
-    svg
 }

@@ -7,7 +7,7 @@ use std::fmt::Write as _;
 
 use engine::storage::{Level, Survey};
 
-const WIDTH: f64 = 1_000.0;
+pub(super) const WIDTH: f64 = 1_000.0;
 /// From the top of a level to that of the next one, the height of its boxes, and the place for its text.
 const STEP: f64 = 90.0;
 const BOX: f64 = 30.0;
@@ -15,14 +15,23 @@ const TEXT: f64 = 20.0;
 /// The most boxes of a level.
 const BOXES: usize = 200;
 
-pub(super) fn draw(survey: &Survey) -> String {
-    let height = STEP * survey.levels.len() as f64;
+/// A picture of this height, with the elements that `draw` adds on a white ground.
+pub(super) fn frame(height: f64, draw: impl FnOnce(&mut dyn FnMut(String))) -> String {
     let mut svg = String::new();
     let mut add = |line: String| writeln!(svg, "{line}").expect("a string takes it");
     add(format!(
         r#"<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {WIDTH} {height}" font-family="sans-serif" font-size="13">"#
     ));
     add(format!(r#"<rect width="{WIDTH}" height="{height}" fill="white"/>"#));
+    draw(&mut add);
+    svg + "</svg>\n"
+}
+
+pub(super) fn draw(survey: &Survey) -> String {
+    frame(STEP * survey.levels.len() as f64, |add| draw_levels(survey, add))
+}
+
+fn draw_levels(survey: &Survey, add: &mut dyn FnMut(String)) {
     for (row, level) in survey.levels.iter().rev().enumerate() {
         let top = row as f64 * STEP + TEXT;
         add(format!(r#"<text x="2" y="{}">{}</text>"#, top - 6.0, title(survey, level, survey.levels.len() - 1 - row)));
@@ -53,8 +62,6 @@ pub(super) fn draw(survey: &Survey) -> String {
             ));
         }
     }
-    svg.push_str("</svg>\n");
-    svg
 }
 
 fn title(survey: &Survey, level: &Level, number: usize) -> String {
