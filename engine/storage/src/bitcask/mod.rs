@@ -189,6 +189,19 @@ impl<D: Disk> BitCask<D> {
         full.map_or(Ok(()), Err)
     }
 
+    /// Makes all batches durable, and appends an empty record which says so. Without it, damage to the last flush would look
+    /// like a torn tail. That flush is the whole database if it was just copied.
+    #[doc(hidden)]
+    pub fn vouch(&mut self) -> Result<(), Error> {
+        self.flush()?;
+        let result = self.append(&Batch::default());
+        if result.as_ref().is_err_and(Error::is_full) {
+            return result;
+        }
+        self.current.data.or_fail(result)?;
+        self.flush()
+    }
+
     #[doc(hidden)]
     pub fn disk(&self) -> &D {
         &self.disk

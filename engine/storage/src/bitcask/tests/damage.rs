@@ -55,6 +55,19 @@ fn corrupt_at<T>(result: Result<T, Error>) -> u64 {
 }
 
 #[test]
+fn damage_to_an_only_flush_is_noticed_once_the_store_has_vouched_for_it() {
+    let (disk, batch) = (MemDisk::new(), batch(1, &[(1, Some(10))]));
+    let mut store = open(&disk, LAZY).unwrap();
+    store.apply(batch).unwrap();
+    store.vouch().unwrap();
+    drop(store);
+    assert_eq!(open(&disk, LAZY).unwrap().status().keys, 1);
+    let mut bytes = bytes_of(&disk);
+    bytes[FILE_HEADER + RECORD_HEADER] ^= 1;
+    assert_eq!(corrupt_at(open(&disk_with(&bytes), LAZY)), FILE_HEADER as u64);
+}
+
+#[test]
 fn every_flipped_bit_is_noticed_on_open() {
     let fixture = fixture();
     for bit in 0..fixture.bytes.len() * 8 {
