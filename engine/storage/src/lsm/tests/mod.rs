@@ -151,3 +151,24 @@ fn threads_can_share_a_store() {
         }
     });
 }
+
+#[test]
+fn reads_and_writes_see_the_frozen_memtable_also_after_its_flush_is_given_up() {
+    for is_given_up in [false, true] {
+        let (mut store, mut map) = (open(&MemDisk::new(), LsmOptions::default()).unwrap(), Map::new());
+        let first = Batch { operations: (0..200).map(|number| (key(number), Some(vec![1; 100]))).collect() };
+        let second = Batch { operations: vec![(key(1), None), (key(2), Some(vec![2])), (key(300), Some(vec![]))] };
+        update(&mut map, &first);
+        update(&mut map, &second);
+        store.apply(first).unwrap();
+        store.freeze();
+        store.apply(second).unwrap();
+        assert!(store.flush.is_some());
+        for _ in 0..2 {
+            assert_eq!((contents(&store).unwrap(), store.status().keys), (map.clone(), 200));
+            assert!((0..4).all(|number| store.get(&key(number)).unwrap().as_ref() == map.get(&key(number))));
+            if is_given_up { store.thaw() } else { store.continue_flush(u64::MAX) }.unwrap();
+        }
+        assert_no_leftovers(&store);
+    }
+}
