@@ -6,7 +6,7 @@
 //! ```
 //!
 //! One compaction runs at a time. An idle store does it in steps, and each batch pays for a part of it. With up to four runs
-//! in level 0, a batch of 1 KiB merges 1 KiB, so a burst of writes is hardly slowed. Each further run doubles that, so
+//! in level 0, a batch of 4 KiB merges 1 KiB, so a burst of writes is hardly slowed. Each further run doubles that, so
 //! compaction cannot fall behind for good.
 //!
 //! A tombstone is dropped only if no older run can have its key. Otherwise the old value would come back.
@@ -24,6 +24,8 @@ use super::writer::Writer;
 use crate::{Error, Progress};
 use engine_base::disk::Disk;
 
+/// While level 0 is not behind, a batch merges one byte for this many of its own.
+const DISCOUNT: u64 = 4;
 /// The most bytes that a step without a batch merges.
 const STEP: u64 = 1 << 20;
 
@@ -80,7 +82,7 @@ impl<D: Disk> Lsm<D> {
     pub(super) fn pay_for_compaction(&mut self, bytes: usize) -> Result<(), Error> {
         let behind = self.tree.levels.level(0).len().saturating_sub(RUNS as usize);
         let pace = 2_u64.saturating_pow(behind as u32);
-        fits(self.compact(pace.saturating_mul(bytes as u64))).map(drop)
+        fits(self.compact(pace.saturating_mul(bytes as u64).div_ceil(DISCOUNT))).map(drop)
     }
 
     /// Merges about this many bytes, if compactions are due. One that finds no space is given up.

@@ -25,10 +25,16 @@ pub(super) fn is_run<D: Disk>(tables: &[Arc<Table<D>>]) -> bool {
     tables.is_sorted_by(|a, b| a.last() < b.first())
 }
 
+/// The table of a run whose range has a key.
+#[inline]
+pub(super) fn covering<'a, D: Disk>(run: &'a Run<D>, key: &[u8]) -> Option<&'a Table<D>> {
+    let table = run.get(run.partition_point(|table| compare(table.last(), key).is_lt()))?;
+    compare(table.first(), key).is_le().then_some(table)
+}
+
 /// The table of a run that may have a key, as far as its range and its filter tell.
 pub(super) fn table_for<'a, D: Disk>(run: &'a Run<D>, key: &[u8], hash: u64) -> Option<&'a Table<D>> {
-    let table = run.get(run.partition_point(|table| compare(table.last(), key).is_lt()))?;
-    (compare(table.first(), key).is_le() && table.summary.filter.may_have(hash)).then_some(table)
+    covering(run, key).filter(|table| table.summary.filter.may_have(hash))
 }
 
 /// The places of the tables of a run that overlap the keys from `first` to `last`.

@@ -15,7 +15,7 @@ use super::cache::Cache;
 use super::count::{ALWAYS_EXACT, Live, Sampler};
 use super::entry::{TOMBSTONE, take_entry, untag};
 use super::filter::{Hashes, stem};
-use super::levels::{Levels, Run, measure, table_for};
+use super::levels::{Levels, Run, covering, measure, table_for};
 use super::merge::{Leaves, Merge};
 use crate::{Block, Error, Memory};
 use engine_base::disk::Disk;
@@ -23,6 +23,19 @@ use engine_base::disk::Disk;
 /// A block of neighbours ends after this many keys or bytes. More would slow down short scans, and fewer long ones.
 const NEIGHBOURS: usize = 64;
 const NEIGHBOUR_BYTES: usize = 8 << 10;
+
+/// This many writes ask the filters together, so that the processor waits for their cache lines at the same time.
+const GROUP: usize = 16;
+
+/// An entry of a batch.
+#[derive(Clone, Copy, Default)]
+struct Write<'a> {
+    key: &'a [u8],
+    tagged: &'a [u8],
+    hash: u64,
+    /// Whether a table may have the key.
+    passes_filter: bool,
+}
 
 pub(super) struct Tree<D: Disk> {
     /// Has tagged values.
@@ -67,10 +80,6 @@ impl<D: Disk> Tree<D> {
         self.memtable.value(key).or_else(|| self.frozen.as_ref()?.value(key))
     }
 
-    fn passes_filter(&self, key: &[u8], hash: u64) -> bool {
-        self.levels.runs().any(|run| table_for(run, key, hash).is_some())
-    }
-
     fn in_tables<T>(&self, key: &[u8], hash: u64, take: impl FnOnce(&[u8]) -> T) -> Result<Option<T>, Error> {
         for table in self.levels.runs().filter_map(|run| table_for(run, key, hash)) {
             let leaf = self.cache.block(table, table.summary.index.find(key))?;
@@ -84,34 +93,44 @@ impl<D: Disk> Tree<D> {
     /// Puts the entries of a log record into the memtable. Returns whether they are valid.
     pub fn apply(&mut self, mut entries: &[u8]) -> Result<bool, Error> {
         while !entries.is_empty() {
-            let Some((key, tagged)) = take_entry(&mut entries) else { return Ok(false) };
-            match untag(tagged) {
-                Some(value) => self.set(key, tagged, value.len())?,
-                None => self.remove(key)?,
+            let (mut group, mut count) = ([Write::default(); GROUP], 0);
+            while count < GROUP && !entries.is_empty() {
+                let Some((key, tagged)) = take_entry(&mut entries) else { return Ok(false) };
+                group[count] = Write { key, tagged, hash: Hashes::of(key).whole, passes_filter: false };
+                count += 1;
+            }
+            for run in self.levels.runs() {
+                for Write { key, hash, passes_filter, .. } in &mut group[..count] {
+                    *passes_filter |= covering(run, key).is_some_and(|table| table.summary.filter.may_have(*hash));
+                }
+            }
+            for write in &group[..count] {
+                match untag(write.tagged) {
+                    Some(value) => self.set(*write, value.len())?,
+                    None => self.remove(*write)?,
+                }
             }
         }
         Ok(true)
     }
 
-    fn set(&mut self, key: &[u8], tagged: &[u8], length: usize) -> Result<(), Error> {
+    fn set(&mut self, Write { key, tagged, hash, passes_filter }: Write, length: usize) -> Result<(), Error> {
         let (old, weight) = if let Some(old) = self.in_memory(key) {
             (untag(old).map(<[u8]>::len), 1)
         } else {
-            let hash = Hashes::of(key).whole;
-            let passes = self.passes_filter(key, hash);
-            let weight = self.sampler.as_mut().map_or(1, |sampler| sampler.weight(hash, passes));
-            (if passes && weight > 0 { self.in_tables(key, hash, <[u8]>::len)? } else { None }, weight)
+            let weight = self.sampler.as_mut().map_or(1, |sampler| sampler.weight(hash, passes_filter));
+            (if passes_filter && weight > 0 { self.in_tables(key, hash, <[u8]>::len)? } else { None }, weight)
         };
         self.live = self.live + (Live::of(key, Some(length)) - Live::of(key, old)).times(weight);
         self.memtable.set(key, tagged);
         Ok(())
     }
 
-    fn remove(&mut self, key: &[u8]) -> Result<(), Error> {
+    fn remove(&mut self, Write { key, passes_filter, .. }: Write) -> Result<(), Error> {
         let Some(old) = self.get(key, <[u8]>::len)? else { return Ok(()) };
         self.live = self.live - Live::of(key, Some(old));
         let is_frozen = self.frozen.as_ref().is_some_and(|frozen| frozen.value(key).is_some());
-        if is_frozen || self.passes_filter(key, Hashes::of(key).whole) {
+        if is_frozen || passes_filter {
             self.memtable.set(key, TOMBSTONE);
         } else {
             self.memtable.remove(key);

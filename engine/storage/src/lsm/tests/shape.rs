@@ -9,7 +9,7 @@ fn loaded(options: LsmOptions, numbers: impl Iterator<Item = u64>) -> Lsm<Faulty
     let mut store = open(&FaultyDisk::default(), options).unwrap();
     for number in numbers {
         store.apply(Batch { operations: vec![(version(number, 1), Some(vec![number as u8; 30]))] }).unwrap();
-        assert!(store.tree.levels.level(0).len() <= 10, "compaction falls behind");
+        assert!(store.tree.levels.level(0).len() <= 12, "compaction falls behind");
     }
     while store.compact_step().unwrap() {}
     store
