@@ -13,7 +13,7 @@
 //! costs some space in the hash index, and changes no answer. Stored hash indexes depend on this rule.
 
 use super::encoding::keycode::prefix_range;
-use super::{Block, Error, Pair, Storage};
+use super::{Block, Error, Storage};
 
 /// Ends the part of a key that [`Storage::find_equal`] can look up by its hash. No UTF-8 text contains it.
 pub const GROUP_END: &[u8] = b"\xf7hash\xf8";
@@ -25,6 +25,9 @@ knob! {
     /// A lookup by equality returns at most this many pairs at once. More are read like any range.
     pub(crate) MAX_EQUAL = "btree.max_equal", 256, at least 2
 }
+
+/// The most bytes of those pairs.
+const MAX_BYTES: usize = 4 << 20;
 
 /// The group of a key, if it has one.
 #[inline]
@@ -38,8 +41,14 @@ pub(crate) fn group_of(key: &[u8]) -> Option<&[u8]> {
 
 /// Answers [`Storage::find_equal`] from the ordered keys.
 pub(crate) fn scan_equal(store: &(impl Storage + ?Sized), prefix: &[u8]) -> Result<Option<Block>, Error> {
-    let pairs: Vec<Pair> = store.scan(prefix_range(prefix)).take(MAX_EQUAL.get() + 1).collect::<Result<_, _>>()?;
-    let bytes = pairs.iter().map(|(key, value)| key.len() + value.len()).sum();
-    let pieces = pairs.iter().map(|(key, value)| [&key[..], &[], &value[..]]);
-    Ok((pairs.len() <= MAX_EQUAL.get()).then(|| Block::of_sorted(pieces, bytes)))
+    let (mut pairs, mut bytes) = (Vec::new(), 0);
+    for pair in store.scan(prefix_range(prefix)) {
+        let (key, value) = pair?;
+        bytes += key.len() + value.len();
+        if pairs.len() == MAX_EQUAL.get() || bytes > MAX_BYTES {
+            return Ok(None);
+        }
+        pairs.push((key, value));
+    }
+    Ok(Some(Block::of_sorted(pairs.iter().map(|(key, value)| [&key[..], &[], &value[..]]), bytes)))
 }

@@ -45,7 +45,8 @@ impl Report {
             row(&format!("level_{number}_tombstones"), tombstones);
             row(&format!("level_{number}_bytes"), bytes);
         }
-        let Some(Survey { page_size, pages, free, long, heap, levels, log, pool, estimated, .. }) = &self.pages else {
+        let Some(Survey { page_size, pages, free, long, heap, hash, levels, log, pool, estimated, .. }) = &self.pages
+        else {
             return rows;
         };
         row("log_bytes", log);
@@ -56,6 +57,13 @@ impl Report {
         if !heap.is_empty() {
             row("heap_pages", &heap.pages);
             row("heap_fill_percent", &heap.fill_percent(*page_size));
+        }
+        if let Some(hash) = hash {
+            row("hash_depth", &hash.depth);
+            row("hash_directory_pages", &hash.directory);
+            row("hash_bucket_pages", &hash.buckets);
+            row("hash_overflow_pages", &hash.overflow);
+            row("hash_filled", &hash.filled);
         }
         row("pool_capacity", &pool.capacity);
         row("pool_pages", &pool.pages);
