@@ -17,7 +17,7 @@ use clap::{Args, Parser};
 use commands::Progress;
 use engine::database::{Database, DatabaseOptions};
 use engine::disk::{EncryptedDisk, EncryptionKey, OsDisk};
-use engine::storage::{AnyStorage, BTree, BTreeOptions, Compression, Lsm, LsmOptions};
+use engine::storage::{AnyStorage, BTree, BTreeOptions, Compression, GROUP_END, Lsm, LsmOptions};
 use rand_core::Rng as _;
 use scenarios::streams::stream;
 
@@ -44,6 +44,9 @@ struct Kind {
     /// Give the B+ tree a heap, and compress its values and its log
     #[arg(long, conflicts_with = "lsm")]
     heap: bool,
+    /// Write keys that the B+ tree puts into its hash index
+    #[arg(long, conflicts_with = "lsm")]
+    hash: bool,
     /// Encrypt the files
     #[arg(long)]
     encrypted: bool,
@@ -75,7 +78,7 @@ fn open(store: AnyStorage<EncryptedDisk<OsDisk>>) -> Result<(Database<AnyStorage
 }
 
 /// The writes of a transaction.
-fn writes(number: u64) -> impl Iterator<Item = (Vec<u8>, Option<Vec<u8>>)> {
+fn writes(number: u64, hashes: bool) -> impl Iterator<Item = (Vec<u8>, Option<Vec<u8>>)> {
     let mut random = stream(number, "writes", 0);
     let writes = (0..1 << (random.next_u32() % 9)).map(move |_| {
         let (key, kind) = (random.next_u32() % 2_000, random.next_u32() % 100);
@@ -85,7 +88,8 @@ fn writes(number: u64) -> impl Iterator<Item = (Vec<u8>, Option<Vec<u8>>)> {
             1 => (0..random.next_u32() % 600).flat_map(|_| random.next_u64().to_be_bytes().repeat(3)).collect(),
             _ => number.to_be_bytes().repeat(kind as usize / 3),
         });
-        (key.to_be_bytes().to_vec(), value)
+        let group = if hashes { [&(key / 4).to_be_bytes()[..], GROUP_END].concat() } else { Vec::new() };
+        ([&group[..], &key.to_be_bytes()].concat(), value)
     });
     writes.chain([(LAST.into(), Some(number.to_string().into()))])
 }
@@ -102,7 +106,7 @@ fn write(dir: &Path, kind: Kind) -> Result<()> {
     loop {
         number += 1;
         database.update(|keys| {
-            writes(number).try_for_each(|(key, value)| match value {
+            writes(number, kind.hash).try_for_each(|(key, value)| match value {
                 Some(value) => keys.set(key, value),
                 None => keys.remove(key),
             })
@@ -117,6 +121,7 @@ fn kill_after(time: Duration, dir: &Path, kind: Kind) -> Result<Option<u64>> {
     command
         .args(kind.lsm.then_some("--lsm"))
         .args(kind.heap.then_some("--heap"))
+        .args(kind.hash.then_some("--hash"))
         .args(kind.encrypted.then_some("--encrypted"));
     let mut child = command.arg("--child").arg(dir).stdout(Stdio::piped()).spawn()?;
     std::thread::sleep(time);
@@ -154,7 +159,7 @@ fn main() -> Result<()> {
         }
         let (database, last) = open(store)?;
         ensure!(possible.contains(&last), "after kill {kill}, the last transaction is {last}, and not in {possible:?}");
-        model.extend((checked + 1..=last).flat_map(writes));
+        model.extend((checked + 1..=last).flat_map(|number| writes(number, kind.hash)));
         let found = database.view(|keys| keys.prefix("")?.collect::<Result<Vec<_>, _>>())?;
         let expected = model.iter().filter_map(|(key, value)| Some((key.clone(), value.clone()?)));
         ensure!(expected.eq(found), "after kill {kill}, the pairs are not those of transaction {last}");

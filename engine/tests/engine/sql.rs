@@ -78,6 +78,11 @@ fn stored_with_partial_and_invalid_indexes() {
 }
 
 #[test]
+fn stored_with_a_hash_index() {
+    run_on_stored(include_bytes!("../stored/catalog-7/data"), include_str!("../stored/catalog-7.slt"));
+}
+
+#[test]
 fn stored_with_a_domain_of_format_2() {
     run_on_stored(include_bytes!("../stored/domain-2/data"), include_str!("../stored/domain-2.slt"));
 }

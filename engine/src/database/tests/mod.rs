@@ -4,6 +4,7 @@ mod as_of;
 #[cfg(unix)]
 mod files;
 mod full;
+mod hash;
 mod keys;
 mod large;
 mod locks;

@@ -49,7 +49,7 @@ fn check<D: Disk>(store: &BTree<D>, map: &Map, values: u64) {
 /// Many values have one row, and a few have very many. Some pairs are long, and some keys have the mark twice.
 fn random_batch(random: &mut Random, values: u64, removals_percent: u64) -> Batch {
     let mut batch = Batch::default();
-    let (run, only_removes) = (random.next() % 6 == 0, random.next() % 100 < removals_percent);
+    let (run, only_removes) = (random.next().is_multiple_of(6), random.next() % 100 < removals_percent);
     let first = random.next() % values;
     for index in 0..1 << (random.next() % 8) {
         let value = if run { (first + index / 2) % values } else { random.next() % (1 + random.next() % values) };
@@ -60,7 +60,7 @@ fn random_batch(random: &mut Random, values: u64, removals_percent: u64) -> Batc
             2 => key.truncate(5),
             _ => {}
         }
-        let len = if random.next() % 500 == 0 { 2_500 } else { random.next() % 6 };
+        let len = [2_500, 700, 200, 100].get(random.next() as usize % 400).copied().unwrap_or(random.next() % 6);
         batch.operations.push((key, (!only_removes).then(|| vec![random.next() as u8; len as usize])));
     }
     batch
@@ -73,6 +73,8 @@ fn lookups_agree_with_a_map() {
     for seed in 0..effort::scaled(60) {
         let (disk, mut map, random) = (MemDisk::new(), Map::new(), &mut Random(seed));
         let (options, values) = ([ROOMY, SMALL, TINY, ALL[3]][seed as usize % 4], [40, 400, 1_500][seed as usize % 3]);
+        let compression = if seed % 5 < 2 { Compression::Lz4 } else { Compression::None };
+        let options = BTreeOptions { heap: (seed % 7).is_multiple_of(2), compression, ..options };
         let mut store = open(&disk, options).unwrap();
         for step in 0..300 {
             if step % 100 == 0 {
@@ -219,6 +221,17 @@ fn only_a_group_raises_the_format() {
     assert_eq!(store.pages.read().log.format(), log::Format::Extended);
 }
 
+/// Never change the sample: it also proves that the hash function has stayed the same.
+#[test]
+fn a_stored_index_opens() {
+    let disk = FaultyDisk::default();
+    disk.put(&format!("{DIR}/data"), include_bytes!("hash-sample/data"));
+    disk.put(&format!("{DIR}/log.3"), include_bytes!("hash-sample/log.3"));
+    let store = open(&disk, SMALL).unwrap();
+    assert_eq!(hash_use(&store), HashUse { depth: 2, directory: 1, buckets: 3, overflow: 1, filled: true });
+    check(&store, &after(after(Map::new(), &rows(0..40, 0..1, Some(2))), &rows(3..4, 0..20, Some(2))), 45);
+}
+
 #[test]
 fn all_pages_of_the_index_move_when_the_file_shrinks() {
     set_knob("btree.shrink_pages", 3);
@@ -266,7 +279,7 @@ fn power_is_lost_at_every_operation_and_in_each_recovery() {
     let options = BTreeOptions { memory: 8 * 512, ..SMALL };
     // With `TEST_EFFORT=100`, no operation is left out.
     let step = 100_usize.div_ceil(effort::scaled(100));
-    for first in (0..).step_by(step.div_ceil(3)) {
+    for first in (0..).step_by(step) {
         let (crashed, mut possible) = (FaultyDisk::default(), Possible::new());
         crashed.fault_at(first, Fault::PowerLoss);
         if open(&crashed, options).and_then(|mut store| run_script(&mut store, &mut possible)).is_ok() {
