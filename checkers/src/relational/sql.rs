@@ -392,7 +392,10 @@ impl Alteration {
                 let keys = list(&index.keys, |key| key.key() + when(index.form == IndexForm::Descending, " DESC"));
                 let (unique, condition) =
                     (when(index.is_unique(), "UNIQUE "), clause(" WHERE ", index.condition.as_ref(), BARE));
-                return vec![format!("CREATE {unique}INDEX k{name} ON t{table} ({keys}){condition}")];
+                // The method changes no result. A hash index of PostgreSQL has one key, and no order.
+                let can_hash = index.form == IndexForm::Ascending && index.keys.len() == 1;
+                let method = when(can_hash && name % 2 == 1, " USING hash");
+                return vec![format!("CREATE {unique}INDEX k{name} ON t{table}{method} ({keys}){condition}")];
             }
             Self::Drop { name, is_index: true, cascade } => {
                 return vec![format!("DROP INDEX k{name}{}", cascading(cascade))];

@@ -203,16 +203,17 @@ impl Definition for Ddl {
             return rows::perform(session, operation, "BEGIN ISOLATION LEVEL SNAPSHOT", oldest).await;
         }
         session.invoke(operation.name());
+        let hashes = self.keys % 3 == 2;
         let result = match *operation {
             Operation::Alter { change, with: None, undo: false } if change != SchemaChange::Reload => {
-                let (sql, accepted) = statement(change);
+                let (sql, accepted) = statement(change, hashes);
                 match session.attempt_alone(sql, &[], accepted).await {
                     Ok(done) => changed(session, sql, done),
                     Err(stop) => Err(stop),
                 }
             }
             Operation::Alter { change, with, undo } => {
-                let (sql, accepted) = statement(change);
+                let (sql, accepted) = statement(change, hashes);
                 let body = async |session: &mut Session<'_, C>| {
                     if let Some(key) = with {
                         rows::put(session, key).await?;
@@ -260,9 +261,19 @@ impl Definition for Ddl {
     }
 }
 
-/// Returns the statement of a change, and the errors that it may return because of other changes.
-fn statement(change: SchemaChange) -> (&'static str, &'static [SqlState]) {
+/// Returns the statement of a change, and the errors that it may return because of other changes. With `hashes`, most indexes
+/// are hash indexes.
+fn statement(change: SchemaChange, hashes: bool) -> (&'static str, &'static [SqlState]) {
     match change {
+        SchemaChange::CreateIndex if hashes => {
+            ("CREATE INDEX by_value ON registers USING hash (v)", &[SqlState::DUPLICATE_TABLE])
+        }
+        SchemaChange::CreateIndexConcurrently if hashes => {
+            ("CREATE INDEX CONCURRENTLY by_value ON registers USING hash (v)", &[SqlState::DUPLICATE_TABLE])
+        }
+        SchemaChange::CreatePartialIndex if hashes => {
+            ("CREATE INDEX by_value ON registers USING hash ((v / 2)) WHERE v % 2 = 0", &[SqlState::DUPLICATE_TABLE])
+        }
         SchemaChange::CreateIndex => ("CREATE INDEX by_value ON registers (v)", &[SqlState::DUPLICATE_TABLE]),
         SchemaChange::CreateIndexConcurrently => {
             ("CREATE INDEX CONCURRENTLY by_value ON registers (v)", &[SqlState::DUPLICATE_TABLE])

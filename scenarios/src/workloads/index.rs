@@ -70,9 +70,14 @@ impl Definition for Index {
     }
 
     fn tables(&self) -> Tables {
+        let by_bucket = if self.items.is_multiple_of(2) {
+            "CREATE INDEX items_by_bucket ON items USING hash (bucket)"
+        } else {
+            "CREATE INDEX items_by_bucket ON items (bucket)"
+        };
         let create = [
             "CREATE TABLE items (id INTEGER PRIMARY KEY, bucket INTEGER NOT NULL, v INTEGER NOT NULL)",
-            "CREATE INDEX items_by_bucket ON items (bucket)",
+            by_bucket,
             "CREATE UNIQUE INDEX items_by_v ON items (v DESC)",
         ];
         Tables {

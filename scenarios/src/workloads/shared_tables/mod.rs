@@ -88,12 +88,13 @@ impl Definition for SharedTables {
 
     fn tables(&self) -> Tables {
         let mut create = vec![settle::CREATE.to_owned()];
+        let method = if self.many.is_multiple_of(2) { " USING hash" } else { "" };
         for table in 0..TABLES {
             create.push(format!(
                 "CREATE TABLE t{table} (id INTEGER PRIMARY KEY, team INTEGER DEFAULT {DEFAULT_TEAM}, \
                  code INTEGER UNIQUE, stamp INTEGER NOT NULL)"
             ));
-            create.push(format!("CREATE INDEX t{table}_by_team ON t{table} (team)"));
+            create.push(format!("CREATE INDEX t{table}_by_team ON t{table}{method} (team)"));
         }
         Tables {
             create,

@@ -7,6 +7,8 @@ mod model;
 mod operation;
 mod run;
 
+use std::num::NonZeroU16;
+
 use engine::probe::Probe;
 use engine::storage::{self, PluginEngine, PluginStorage, Storage};
 use scenarios::streams::stream;
@@ -19,7 +21,7 @@ use sim_core::{Description, Played, Purpose, System};
 use super::Offered;
 use super::alone::{Engine, Overrides, shrink_plan};
 use crate::hardware::disk::SimDisk;
-use crate::hardware::draw::below;
+use crate::hardware::draw::{below, chance};
 use crate::host::stacks;
 
 pub use operation::{Operation, Value, Write};
@@ -40,6 +42,9 @@ pub struct Options {
     pub engine: Engine,
     /// Keys are numbers of two bytes, followed by up to this many more bytes.
     pub key_padding: u16,
+    /// So many neighbouring keys begin with the same group, which a B+ tree puts into its hash index.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub group_keys: Option<NonZeroU16>,
 }
 
 /// The most that a key is padded, in bytes.
@@ -51,8 +56,10 @@ impl Store {
         let random = &mut stream(seed, "store", 0);
         let (count, keys) = (20 + below(random, 140) as usize, 8 << below(random, 9));
         let key_padding = scaled(random, 600) as u16;
+        let groups = &mut stream(seed, "groups", 0);
+        let group_keys = NonZeroU16::new(1 << below(groups, 6)).filter(|_| chance(groups, 333_333));
         let has_knob = |name: &str| name.starts_with("btree.") || name.starts_with("bitcask.");
-        let options = |drive: &Drive| Options { engine: Engine::draw(seed, drive, has_knob), key_padding };
+        let options = |drive: &Drive| Options { engine: Engine::draw(seed, drive, has_knob), key_padding, group_keys };
         Plan::draw(seed, classes, options, &operation::draw(random, operations.unwrap_or(count), keys))
     }
 
@@ -104,6 +111,7 @@ impl System for Store {
     fn describe(scenario: &Scenario) -> Description {
         let mut rows = scenario.options.engine.rows().to_vec();
         rows.push(("keys".into(), format!("of up to {} bytes", 2 + scenario.options.key_padding)));
+        rows.extend(scenario.options.group_keys.map(|keys| ("hashed".into(), format!("in groups of {keys} keys"))));
         rows.extend(scenario.rows());
         Description { name: Self::NAME, rows }
     }

@@ -1,8 +1,9 @@
 //! The model of a store: a map for the state after each batch, and which of these states is certainly durable.
 
 use std::collections::BTreeMap;
+use std::num::NonZeroU16;
 
-use engine::storage::Pair;
+use engine::storage::{GROUP_END, Pair};
 
 use super::operation::{Value, Write};
 
@@ -13,6 +14,8 @@ pub(super) type State = BTreeMap<u16, Value>;
 
 pub(super) struct Model {
     key_padding: u16,
+    /// See [`super::Options::group_keys`].
+    group_keys: Option<NonZeroU16>,
     /// The size of the disk's sectors, in bytes.
     sector: usize,
     /// The empty state, and the one after each batch that may have been applied.
@@ -46,13 +49,22 @@ pub(super) enum Recovered {
 
 impl Model {
     pub fn new(key_padding: u16, sector: u32) -> Self {
-        Self { key_padding, sector: sector as usize, versions: vec![Version::default()], flushed: 0 }
+        Self { key_padding, group_keys: None, sector: sector as usize, versions: vec![Version::default()], flushed: 0 }
+    }
+
+    pub fn with_groups(self, group_keys: Option<NonZeroU16>) -> Self {
+        Self { group_keys, ..self }
+    }
+
+    /// What a key and its neighbours begin with, if the keys ask for a hash index.
+    pub fn group(&self, key: u16) -> Option<Vec<u8>> {
+        self.group_keys.map(|keys| [&[1], &(key / keys).to_be_bytes()[..], GROUP_END].concat())
     }
 
     /// The bytes of a key. Their length varies from key to key.
     pub fn key(&self, key: u16) -> Vec<u8> {
         let padding = usize::from(key) * 7_919 % (usize::from(self.key_padding) + 1);
-        [&key.to_be_bytes()[..], &vec![b'k'; padding]].concat()
+        [&self.group(key).unwrap_or_default()[..], &key.to_be_bytes(), &vec![b'k'; padding]].concat()
     }
 
     pub fn pair(&self, (&key, value): (&u16, &Value)) -> Pair {
@@ -136,6 +148,7 @@ pub(super) fn differences(found: &[Pair], expected: &[Pair]) -> Vec<String> {
     }
     let shown = |value: Option<&[u8]>| value.map_or("nothing".into(), |value| format!("{} bytes", value.len()));
     let line = |(key, [found, expected]): (&[u8], [Option<&[u8]>; 2])| {
+        let key = key.get(3..).and_then(|rest| rest.strip_prefix(GROUP_END)).unwrap_or(key);
         let key = key.first_chunk().map_or(format!("{key:?}"), |number| u16::from_be_bytes(*number).to_string());
         format!("key {key}: the store has {}, which is not the model's {}", shown(found), shown(expected))
     };

@@ -47,7 +47,8 @@ pub(super) async fn run<S: Storage>(
     open: &dyn Fn(&Options, SimDisk) -> Result<S, Error>,
 ) -> Result<(), Verdict> {
     scenarios::knobs::apply(&scenario.options.engine.knobs);
-    let model = Model::new(scenario.options.key_padding, scenario.drive.device.sector);
+    let model =
+        Model::new(scenario.options.key_padding, scenario.drive.device.sector).with_groups(scenario.options.group_keys);
     let mut run = Run { machine, model };
     let last = Life { faults: Vec::new(), operations: Vec::new() };
     for (index, life) in scenario.lives.iter().chain([&last]).enumerate() {
@@ -113,6 +114,9 @@ impl Run<'_> {
         }
         let expected: Vec<Pair> = self.model.present().iter().map(|entry| self.model.pair(entry)).collect();
         self.compare("a scan of everything", &everything(store)?, &expected)?;
+        let mut keys: Vec<u16> = self.model.present().keys().copied().collect();
+        keys.dedup_by_key(|key| self.model.group(*key));
+        keys.into_iter().try_for_each(|key| self.look_up_group(store, key))?;
         let (counted, keys) = (store.status().keys, expected.len());
         if counted != keys as u64 {
             return Err(self.wrong(
@@ -172,6 +176,7 @@ impl Run<'_> {
                 };
             }
             Operation::Get { key } => {
+                self.look_up_group(store, key)?;
                 let found = store.get(&model.key(key))?.map(|value| (model.key(key), value));
                 (Vec::from_iter(found), Vec::from_iter(state.get_key_value(&key)))
             }
@@ -210,6 +215,18 @@ impl Run<'_> {
                 Ok(result.map(|()| Ending::Committed)?)
             }
         }
+    }
+
+    /// Compares the pairs in the group of a key, if keys have groups.
+    fn look_up_group(&self, store: &impl Storage, key: u16) -> Result<(), Stop> {
+        let Some(group) = self.model.group(key) else { return Ok(()) };
+        // A group with very many pairs is left to scans.
+        let Some(block) = store.find_equal(&group)? else { return Ok(()) };
+        let pair = |at| Ok((block.key(at).to_vec(), block.value(at)?.into_owned()));
+        let found: Vec<Pair> = (0..block.len()).map(pair).collect::<Result<_, Error>>()?;
+        let members = self.model.present().iter().filter(|(key, _)| self.model.group(**key).as_ref() == Some(&group));
+        let expected: Vec<Pair> = members.map(|entry| self.model.pair(entry)).collect();
+        self.compare(&format!("a lookup of the group of {key}"), &found, &expected)
     }
 
     fn compare(&self, read: &str, found: &[Pair], expected: &[Pair]) -> Result<(), Stop> {
