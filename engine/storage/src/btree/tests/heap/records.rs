@@ -20,7 +20,7 @@ fn write(store: &mut BTree<MemDisk>, numbers: impl Iterator<Item = u32>, len: Op
 fn the_options_can_change_at_each_start() {
     set_knobs(|knob| if knob.name == "btree.large_batch" { 8 } else { knob.default });
     let (disk, mut model, mut random) = (MemDisk::new(), Map::new(), Random(1));
-    for life in 0..effort::scaled(24_u64) {
+    for life in 0..effort::scaled(200_u64).max(24) {
         let compression = [Compression::None, Compression::Lz4][life as usize / 2 % 2];
         let mut store = open(&disk, BTreeOptions { heap: life % 2 == 1, compression, ..HEAP }).unwrap();
         for _ in 0..4 {
