@@ -18,6 +18,7 @@ mod compression;
 mod cost;
 pub mod encoding;
 mod groups;
+mod health;
 mod lsm;
 mod memory;
 mod packed;

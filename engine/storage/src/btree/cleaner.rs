@@ -22,10 +22,10 @@
 
 use std::collections::BTreeMap;
 
-use super::health::is_full;
 use super::page::{Page, PageNo};
 use super::pages::Pages;
 use crate::Error;
+use crate::health::is_full;
 use engine_base::disk::{Disk, Writing};
 
 knob! {

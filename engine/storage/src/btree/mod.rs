@@ -25,7 +25,7 @@
 //! A batch has the store for itself. Readers share it, and wait for the disk side by side, see [`reader`].
 //!
 //! When the disk is full, a batch that needs space fails without consequences, and reads continue. After any other error the
-//! store has to be opened again, see [`health`]. A damaged page is found when it is read. The store then notes the damage in
+//! store has to be opened again, see [`crate::health`]. A damaged page is found when it is read. The store then notes the damage in
 //! a file, and does not open any more.
 
 mod balance;
@@ -36,7 +36,6 @@ mod cleaner;
 mod directory;
 mod file;
 mod hash;
-mod health;
 mod heap;
 mod log;
 mod meta;
@@ -71,7 +70,6 @@ pub use self::survey::{Level, PoolUse, Survey};
 use self::bulk::{LARGE_BATCH, Operation};
 use self::directory::{DAMAGE, DAMAGED, DATA, Directory};
 use self::file::{DataFile, MAX_PAGE, MIN_PAGE, is_page_size};
-use self::health::{Health, is_full};
 use self::log::Log;
 use self::meta::Totals;
 use self::node::Cell;
@@ -86,6 +84,7 @@ use super::bitcask::check_size;
 use super::{
     Batch, Block, Compression, Cost, Entry, Error, Flushing, KeyRange, Pair, Progress, Status, Storage, groups,
 };
+use crate::health::{Health, is_full};
 use engine_base::disk::{self, Disk, ErrorKind, File as _};
 use engine_base::latch::Latch;
 

@@ -13,11 +13,11 @@
 
 use std::collections::BTreeMap;
 
-use super::health::is_full;
 use super::meta::META;
 use super::page::{FIELDS, Page, PageNo, put, u32_at};
 use super::pages::Pages;
 use crate::Error;
+use crate::health::is_full;
 use engine_base::disk::Disk;
 
 /// The first page with versions. It also has those of the pages before it.

@@ -11,9 +11,8 @@
 //! the old ones, and recovery removes the others.
 
 use super::count::Live;
-use super::directory::{Directory, FileId, MANIFEST, NEW_MANIFEST, corrupt, read_checked};
+use super::directory::{Directory, FileId, MANIFEST, NEW_MANIFEST, corrupt, fatal, read_checked};
 use super::entry::{put_number, take_number};
-use super::health::fatal;
 use super::levels::Levels;
 use super::table::Extent;
 use crate::Error;

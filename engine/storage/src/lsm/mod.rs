@@ -27,7 +27,6 @@ mod entry;
 mod filter;
 mod flush;
 mod handle;
-mod health;
 mod index;
 mod levels;
 mod manifest;
@@ -48,6 +47,7 @@ use std::sync::Arc;
 use serde::Serialize;
 
 use super::bitcask::check_size;
+use super::health::Health;
 use super::{Batch, Block, Compression, Entry, Error, Flushing, KeyRange, Pair, Progress, Status, Storage};
 use compaction::{Job, Shrink, fits};
 use count::Live;
@@ -55,7 +55,6 @@ pub(super) use directory::is_file_of_lsm;
 use directory::{DAMAGE, Directory};
 use engine_base::disk::Disk;
 use flush::Flush;
-use health::Health;
 use scan::Scan;
 use tree::Tree;
 use wal::Wal;
@@ -197,7 +196,10 @@ impl<D: Disk> Lsm<D> {
 
     #[cold]
     fn fail(&self, error: &Error) {
-        self.health.note(error);
+        // Also the sync of a new table may find the disk full, because that table is then removed.
+        if !error.is_full() {
+            self.health.end(error.clone());
+        }
         // If the mark for the next start is lost, a read will find the damage again.
         if error.is_loss()
             && let Err(error) = self.directory.open(DAMAGE).and_then(|_| self.directory.sync())

@@ -17,7 +17,6 @@ use std::sync::Arc;
 use super::compaction::Shrink;
 use super::count::Live;
 use super::directory::{DAMAGE, Directory, MANIFEST, NEW_MANIFEST, TABLE, WAL, corrupt, is_numbered, number_in};
-use super::health::Health;
 use super::levels::{Levels, is_run};
 use super::manifest::Manifest;
 use super::table::{Extent, Table};
@@ -25,6 +24,7 @@ use super::tree::Tree;
 use super::wal::Wal;
 use super::{Lsm, LsmOptions};
 use crate::Error;
+use crate::health::Health;
 use engine_base::disk::{Disk, File};
 
 pub(super) fn recover<D: Disk>(

@@ -14,9 +14,9 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use super::directory::{Directory, FileId, WAL, corrupt, open_listed};
-use super::health::{Health, fatal};
+use super::directory::{Directory, FileId, WAL, corrupt, fatal, open_listed};
 use super::packer::Packer;
+use crate::health::Health;
 use crate::{Compression, Error};
 use engine_base::disk::{self, Disk, File};
 
@@ -174,7 +174,7 @@ impl<F: File> Wal<F> {
         move || {
             health.check()?;
             if shared.synced.load(Ordering::Acquire) < end {
-                shared.file.sync().map_err(fatal).inspect_err(|error| health.note(error))?;
+                health.note(shared.file.sync().map_err(fatal))?;
                 // A sync beside this one may have failed, and dropped the pages.
                 health.check()?;
                 shared.synced.fetch_max(end, Ordering::AcqRel);

@@ -133,7 +133,8 @@ impl Cipher {
             _ => recent.insert(self.subkey_for(salt, has_mark)),
         };
         let tag = Tag::from(field::<16>(block, TAG));
-        if subkey.cipher.open_in_place_separate_tag(nonce(block), aad(block, index), tag, &mut block[DATA], 0..).is_ok() {
+        if subkey.cipher.open_in_place_separate_tag(nonce(block), aad(block, index), tag, &mut block[DATA], 0..).is_ok()
+        {
             Found::Authentic { id: field(block, ID), used: u16::from_be_bytes(field(block, USED)).into() }
         } else if has_mark {
             Found::Damaged

@@ -14,8 +14,8 @@ use std::sync::Arc;
 
 use self::segment::Segment;
 use super::directory::Directory;
-use super::health::Health;
 use super::page::Lsn;
+use crate::health::Health;
 use crate::{Compression, Error};
 use engine_base::disk::{Disk, ErrorKind};
 

@@ -8,7 +8,7 @@ use std::sync::OnceLock;
 use crate::Error;
 use engine_base::disk::{self, ErrorKind};
 
-pub(super) struct Health {
+pub(crate) struct Health {
     path: String,
     first: OnceLock<Error>,
 }
@@ -28,24 +28,18 @@ impl Health {
 
     /// Ends the use of the store if the result is an error other than a full disk.
     pub fn note<T>(&self, result: Result<T, Error>) -> Result<T, Error> {
-        if let Err(error) = &result
-            && !is_full(error)
-        {
-            tracing::warn!(target: "engine::storage::btree::health", path = self.path, %error, "the store failed");
-            self.first.get_or_init(|| error.clone());
-        }
-        result
+        result.map_err(|error| if is_full(&error) { error } else { self.end(error) })
     }
 
     /// Ends the use of the store, whatever the error is.
     pub fn end(&self, error: Error) -> Error {
-        tracing::warn!(target: "engine::storage::btree::health", path = self.path, %error, "the store failed");
+        tracing::warn!(target: "engine::storage::health", path = self.path, %error, "the store failed");
         self.first.get_or_init(|| error.clone());
         error
     }
 }
 
 /// Whether there was no space on the disk for something new. A sync that finds none has lost what was written before.
-pub(super) fn is_full(error: &Error) -> bool {
+pub(crate) fn is_full(error: &Error) -> bool {
     matches!(error, Error::Disk(disk::Error { kind: ErrorKind::NoSpace, operation, .. }) if !operation.starts_with("sync"))
 }
