@@ -152,7 +152,7 @@ fn a_reader_passes_one_that_writes_a_dirty_victim() {
 fn threads_share_the_smallest_pool() {
     for pages in [4, 16] {
         with_stores(pages, |store, _| {
-            for round in 1..=effort::scaled(2).min(200_u8) {
+            for round in (1..=effort::scaled(40_u32)).map(|round| round as u8) {
                 fill(store, 0..KEYS, round);
                 let store = &*store;
                 thread::scope(|scope| {

@@ -135,7 +135,7 @@ fn pages_change_while_a_thread_writes_them() {
     for (round, replacement) in (0..).zip(POLICIES) {
         let options = BTreeOptions { memory: 600 * 512, replacement, log_bytes: 1 << 20, ..TINY };
         let mut store = open(&disk, options).unwrap();
-        for step in 0..effort::scaled(100_u32) {
+        for step in 0..effort::scaled(1_000_u32) {
             let batch = setting((0..50).map(|_| random.next() as u32 % 6_000), round ^ step as u8);
             model = after(model, &batch);
             store.apply(batch).unwrap();
