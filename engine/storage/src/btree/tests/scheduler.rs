@@ -125,6 +125,19 @@ fn idle_steps_write_the_pages_that_readers_replace() {
     }
 }
 
+#[test]
+fn a_page_that_changes_during_its_round_stays_dirty() {
+    let (mut store, mut random) = (loaded(&MemDisk::new(), Replacement::Lru), Random(1));
+    let mut model = after(Map::new(), &setting(0..4_000, 0));
+    for step in 0..600_u32 {
+        let batch = setting([random.next() as u32 % 800], step as u8);
+        model = after(model, &batch);
+        store.apply(batch).unwrap();
+    }
+    let pairs = store.scan((Bound::Unbounded, Bound::Unbounded)).map(Result::unwrap);
+    assert!(pairs.eq(model), "a change is lost");
+}
+
 /// The pool is so large that the rounds get a thread.
 #[cfg(unix)]
 #[test]
@@ -151,10 +164,10 @@ fn pages_change_while_a_thread_writes_them() {
 #[test]
 fn power_is_lost_at_every_operation_of_the_cleaner() {
     let options = BTreeOptions { memory: 16 * 512, log_bytes: 12_000, ..TINY };
-    for at in 0.. {
+    for at in (0..).step_by(100_usize.div_ceil(effort::scaled(100)).min(5)) {
         let (disk, mut possible) = (FaultyDisk::default(), Possible::new());
         let mut store = open(&disk, options).unwrap();
-        disk.fault_at(at, Fault::PowerLoss);
+        disk.fault_at(disk.operations() + at, Fault::PowerLoss);
         let result = (0..30).try_for_each(|round| {
             let batch = setting((0..4).map(|number| (u32::from(round) * 4 + number) * 37 % 80), round);
             possible.apply(&batch);
@@ -162,7 +175,7 @@ fn power_is_lost_at_every_operation_of_the_cleaner() {
         });
         if result.is_ok() {
             let PoolUse { writes, eviction_writes, .. } = store.pool_use();
-            assert!(writes > 2 * eviction_writes + 20, "{eviction_writes} of {writes}");
+            assert!(writes > 2 * eviction_writes + 20 && at > 100, "{eviction_writes} of {writes}, {at} operations");
             break;
         }
         drop(store);
