@@ -5,7 +5,7 @@
 //!                             '-- none is ----------> opens its file for each read
 //! ```
 //!
-//! LevelDB does the same. No read changes which files are open, so readers need no latch.
+//! No read changes which files are open, so readers need no latch.
 
 use std::sync::Arc;
 
