@@ -26,7 +26,9 @@ pub enum KeyError {
     Damaged,
     #[error("the encryption has format {0}, but this version of Orrery reads format 1: use the version that wrote it")]
     Format(u8),
-    #[error("a key has 32 bytes: raw, as 64 hexadecimal digits, or in base64; `orrery key new FILE` makes one")]
+    #[error(
+        "a key has 32 bytes: raw (not text), as 64 hexadecimal digits, or in base64; `orrery key new FILE` makes one"
+    )]
     Malformed,
 }
 
@@ -44,12 +46,15 @@ impl EncryptionKey {
     }
 
     /// Takes the content of a key file: 32 bytes in hexadecimal, in base64 or raw. Text may have a byte order mark and white
-    /// space, and raw bytes may end with a line break.
+    /// space, and raw bytes may end with a line break. They must not look like text: that is a password, or half a key.
     pub fn parse(content: &[u8]) -> Result<Self, KeyError> {
         let text: Vec<u8> = without_mark(content).into_iter().filter(|byte| !byte.is_ascii_whitespace()).collect();
         let digits = text.strip_prefix(b"0x").unwrap_or(&text);
         let unpadded = text.strip_suffix(b"=").unwrap_or(&text);
         let raw = content.split_at_checked(32).filter(|(_, rest)| matches!(*rest, b"" | b"\n" | b"\r\n"));
+        // One random key in 10^13 looks like text.
+        let raw =
+            raw.filter(|(bytes, _)| !bytes.iter().all(|byte| byte.is_ascii_graphic() || byte.is_ascii_whitespace()));
         let readings = [
             hex::decode(digits).ok(),
             STANDARD_NO_PAD.decode(unpadded).ok(),

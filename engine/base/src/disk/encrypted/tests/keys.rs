@@ -80,8 +80,11 @@ fn keys_have_many_spellings() {
     for content in texts.map(String::into_bytes).into_iter().chain(raw) {
         assert_eq!(EncryptionKey::parse(&content).unwrap().to_hex(), hex);
     }
-    assert_eq!(EncryptionKey::parse(&[b'\n'; 32]).unwrap().to_hex(), "0a".repeat(32));
-    for content in ["", "a password\n", &hex[1..], &format!("{hex}00")] {
+    let ends_with_line_break = [&[0xfb; 31][..], b"\n"].concat();
+    assert_eq!(EncryptionKey::parse(&ends_with_line_break).unwrap().to_hex(), "fb".repeat(31) + "0a");
+    let (password, half) = ("a password of thirty-one bytes.\n", format!("{}\n", &hex[..32]));
+    assert_eq!(password.len(), 32);
+    for content in ["", "a password\n", password, &half, &hex[..32], &hex[1..], &format!("{hex}00")] {
         assert_eq!(EncryptionKey::parse(content.as_bytes()).unwrap_err(), KeyError::Malformed);
     }
 }
