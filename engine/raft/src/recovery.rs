@@ -153,6 +153,11 @@ impl<'a, F: File> Reader<'a, F> {
         Ok(reader)
     }
 
+    /// Reads the [remains](File::remains) of a file in its place. The caller must find the salt.
+    pub fn of_remains(file: &'a F, remains: Vec<u8>) -> Self {
+        Self { file, length: remains.len() as u64, salt: 0, start: 0, buffer: remains }
+    }
+
     /// Bytes of the file, which must lie inside of it.
     pub fn bytes(&mut self, position: u64, length: u64) -> Result<&[u8], Error> {
         let end = position + length;

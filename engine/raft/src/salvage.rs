@@ -34,7 +34,10 @@ impl Salvaged {
 }
 
 pub(super) fn salvage<F: File>(file: &F) -> Result<Salvaged, Error> {
-    let mut reader = Reader::new(file)?;
+    let mut reader = match file.remains()? {
+        Some(remains) => Reader::of_remains(file, remains),
+        None => Reader::new(file)?,
+    };
     let (mut salvaged, mut position, mut knows_salt) = (Salvaged::default(), 0, false);
     while position + HEADER as u64 <= reader.length {
         // Without the first record, the salt is the one under which the next record is whole.

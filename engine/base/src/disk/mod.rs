@@ -93,6 +93,12 @@ pub trait File {
     fn set_len(&self, len: u64) -> Result<(), Error>;
     /// Makes the contents and the length durable.
     fn sync(&self) -> Result<(), Error>;
+    /// For the examination of a damaged log: all that is left of the file, if reads can refuse or hide intact parts of it.
+    /// Noise stands for what is lost, and zeros may follow the end. Parts can be of other files, so only records whose
+    /// checksums tie them to this file count. A file that wraps another one must pass this call on.
+    fn remains(&self) -> Result<Option<Vec<u8>>, Error> {
+        Ok(None)
+    }
     /// Begins to read bytes in the background, so that [`File::read_at`] need not wait for them. A disk may ignore this.
     fn read_ahead(&self, _offset: u64, _len: u64) {}
     /// Like [`File::write_at`] for each extent, but the disk may do it in the background. The caller must neither use these

@@ -3,7 +3,7 @@
 
 use super::durable_log::{DIR, PATH, entry, formatted, open, synced, synced_with, voted, with_bytes};
 use crate::{HardState, Log, Nonce, Opened, Recovered};
-use engine_base::disk::{Disk, ErrorKind, File, READ_TRIES};
+use engine_base::disk::{Disk, EncryptedDisk, EncryptionKey, Entropy, ErrorKind, File, READ_TRIES};
 use engine_storage::{Compression, Error};
 use engine_testing::faulty::{Fault, FaultyDisk, Random};
 
@@ -269,4 +269,26 @@ fn a_full_disk_loses_no_entries() {
     disk.crash(|| false);
     assert_eq!(open(&disk).1.entries.len(), 3);
     assert!(disk.open(PATH).unwrap().len().unwrap() > 1_800);
+}
+
+#[test]
+fn a_flipped_bit_in_an_encrypted_log_costs_only_the_records_of_its_block() {
+    let raw = FaultyDisk::default();
+    let key = EncryptionKey::from_bytes([1; 32]);
+    let disk = EncryptedDisk::with_key(raw.clone(), &key, Entropy::predictable(0)).unwrap();
+    Log::format(disk.clone(), DIR).unwrap();
+    let Opened::Whole(mut log, _) = Log::open(disk.clone(), DIR).unwrap() else { panic!("a new log is whole") };
+    for index in 1..=8 {
+        log.append(Some(voted(1)), &[entry(index, 1, 500)]).unwrap();
+    }
+    drop(log);
+    let whole = raw.bytes(PATH).unwrap();
+    for at in (100..whole.len()).step_by(512) {
+        let mut bytes = whole.clone();
+        bytes[at] ^= 1;
+        raw.put(PATH, &bytes);
+        let entries = Log::salvage(&disk, DIR).unwrap().entries;
+        assert!((6..8).contains(&entries.len()), "byte {at}: {:?}", entries.keys());
+        assert!(entries.iter().all(|(&index, found)| *found == entry(index, 1, 500)));
+    }
 }

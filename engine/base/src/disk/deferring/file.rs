@@ -96,6 +96,12 @@ impl<F: File> File for DeferringFile<F> {
         self.inode.read().real().sync()
     }
 
+    fn remains(&self) -> Result<Option<Vec<u8>>, Error> {
+        let inode = self.inode.read();
+        // With changes that wait, the disk has an outdated file.
+        if inode.shadow.is_some() { Ok(None) } else { inode.real().remains() }
+    }
+
     fn read_ahead(&self, offset: u64, len: u64) {
         if let Some(file) = &self.inode.read().file {
             file.read_ahead(offset, len);

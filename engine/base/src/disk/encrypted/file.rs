@@ -187,6 +187,17 @@ impl<F: File> Handle<'_, F> {
         Ok(())
     }
 
+    /// Needs neither the id nor the length, because damage can have taken them.
+    fn remains(&self) -> Result<Vec<u8>, Error> {
+        let _no_writes = self.inode.state.read();
+        let (mut bytes, mut block) = (Vec::new(), [0; BLOCK]);
+        for index in 0..self.file.len()? / BLOCK as u64 {
+            let is_authentic = matches!(self.read_steadily(&mut block, index)?, Found::Authentic { .. });
+            bytes.extend_from_slice(if is_authentic { &block[DATA] } else { &self.inode.cipher.poison });
+        }
+        Ok(bytes)
+    }
+
     /// The present payload of a block that is to change in part.
     fn recall(&self, state: &State, block: &mut Block, index: u64) -> Result<(), Error> {
         match &state.written {
@@ -291,6 +302,10 @@ impl<F: File> File for EncryptedFile<F> {
 
     fn sync(&self) -> Result<(), Error> {
         self.file.sync()
+    }
+
+    fn remains(&self) -> Result<Option<Vec<u8>>, Error> {
+        self.sealed().map_or_else(|| self.file.remains(), |sealed| sealed.remains().map(Some))
     }
 
     fn read_ahead(&self, offset: u64, len: u64) {
