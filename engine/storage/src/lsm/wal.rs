@@ -121,8 +121,11 @@ impl<F: File> Wal<F> {
             (end, synced) = (end + HEADER + content.len(), synced.max(header.synced as usize));
         }
         // A bad record does not tell where the next one starts, so try each byte.
-        let vouches = |at: &usize| Header::decode(id, &log, *at).is_some_and(|header| header.synced > end as u64);
-        if let Some(later) = (end..log.len()).find(vouches) {
+        // An encrypted file whose first sector is another file's hides all its own records from reads.
+        let remains = if end < log.len() { file.remains()? } else { None };
+        let left = remains.as_ref().unwrap_or(&log);
+        let vouches = |at: &usize| Header::decode(id, left, *at).is_some_and(|header| header.synced > end as u64);
+        if let Some(later) = (end..left.len()).find(vouches) {
             let reason = format!("a record is bad, but the one at byte {later} says that it was durable");
             return Err(corrupt(&path, end as u64, reason));
         }

@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use engine_base::disk::{Disk, EncryptedDisk, EncryptionKey, Entropy, ErrorKind, File, KeyError, rotate_key};
+use engine_base::disk::{
+    DeferringDisk, Disk, EncryptedDisk, EncryptionKey, Entropy, ErrorKind, File, KeyError, rotate_key,
+};
 use engine_testing::faulty::{Fault, FaultyDisk, Random};
 
 use super::*;
@@ -152,6 +154,27 @@ fn a_flipped_bit_is_a_loss_that_names_its_file_or_does_no_harm() {
         }
         assert!(losses > 2, "{engine:?}");
     }
+}
+
+#[test]
+fn a_first_sector_of_another_file_does_not_empty_a_log() {
+    let (disk, random) = (FaultyDisk::default(), &mut Random(6));
+    let open = |random: &mut Random| {
+        Lsm::open(DeferringDisk::dry_run(unlock(&disk, 1, random).unwrap()), "store", LsmOptions::default())
+    };
+    let mut store = Lsm::open(unlock(&disk, 1, random).unwrap(), "store", LsmOptions::default()).unwrap();
+    for key in 0..4 {
+        let mut batch = Batch::default();
+        batch.set(vec![key], vec![key; 500]);
+        store.apply(batch).and_then(|()| store.flush()).unwrap();
+    }
+    drop(store);
+    assert_eq!(open(random).unwrap().scan((Bound::Unbounded, Bound::Unbounded)).count(), 4);
+    unlock(&disk, 1, random).unwrap().open("other").unwrap().write_at(&[1; 500], 0).unwrap();
+    let (path, mut log) = files(&disk).into_iter().find(|(path, _)| path.contains("wal")).unwrap();
+    log[..512].copy_from_slice(&disk.bytes("other").unwrap()[..512]);
+    disk.put(&path, &log);
+    assert!(matches!(open(random), Err(Error::Corrupt { path: named, offset: 0, .. }) if named == path));
 }
 
 #[test]

@@ -1,7 +1,9 @@
 //! Reads and writes at any position of a file that consists of sealed blocks.
 //!
 //! A file has no header, because the loss of that one sector would hide all others, and a log would pass for empty. Its id
-//! is that of its first authentic block, and its last block tells its length.
+//! is that of its first authentic block, and its last block tells its length. If that first block is a stray one of another
+//! file, the true blocks read as poison. They look just like old blocks in a torn tail, so only the layer above can tell: by
+//! a header that it has synced, or by its records in [`File::remains`].
 //!
 //! | A sector that is | reads as | A write to a part of it |
 //! |---|---|---|
