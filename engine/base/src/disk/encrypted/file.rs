@@ -137,15 +137,18 @@ impl<F: File> Handle<'_, F> {
     }
 
     fn find_id(&self, count: u64) -> Result<FileId, Error> {
+        let mut unreadable = None;
         for index in 0..count {
             match self.read_steadily(&mut [0; BLOCK], index) {
                 Ok(Found::Authentic { id, .. }) => return Ok(id),
                 // A read of this block will report it.
-                Ok(Found::Missing | Found::Damaged) | Err(Error { kind: ErrorKind::Unreadable, .. }) => {}
+                Ok(Found::Missing | Found::Damaged) => {}
+                Err(error) if error.kind == ErrorKind::Unreadable => unreadable = Some(error),
                 Err(error) => return Err(error),
             }
         }
-        Ok(self.inode.cipher.new_id())
+        // A later read may succeed, and under a new id its block would be poison.
+        unreadable.map_or_else(|| Ok(self.inode.cipher.new_id()), Err)
     }
 
     fn look<T>(&self, look: impl FnOnce(&State) -> Result<T, Error>) -> Result<T, Error> {
