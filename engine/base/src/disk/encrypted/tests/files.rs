@@ -1,7 +1,8 @@
+use std::cell::Cell;
 use std::collections::BTreeSet;
 
 use super::*;
-use crate::disk::OsDisk;
+use crate::disk::{MemFile, OsDisk};
 use crate::mix::splitmix64;
 
 #[test]
@@ -133,6 +134,57 @@ fn only_a_write_of_all_of_it_repairs_a_damaged_block() {
     assert_eq!(read(&raw, "a").unwrap(), before);
     file.write_at(&content[400..1000], 400).unwrap();
     assert_eq!(read(&disk, "a").unwrap(), content);
+}
+
+/// Garbles two reads in a row alike, and returns the third as it is.
+struct Garbling {
+    file: MemFile,
+    garble: fn(&mut [u8]),
+    reads: Cell<u32>,
+}
+
+impl File for Garbling {
+    fn read_at(&self, buf: &mut [u8], offset: u64) -> Result<(), Error> {
+        self.file.read_at(buf, offset)?;
+        if self.reads.replace(self.reads.get() + 1) % 3 < 2 {
+            (self.garble)(buf);
+        }
+        Ok(())
+    }
+
+    fn write_at(&self, data: &[u8], offset: u64) -> Result<(), Error> {
+        self.file.write_at(data, offset)
+    }
+
+    fn len(&self) -> Result<u64, Error> {
+        self.file.len()
+    }
+
+    fn set_len(&self, len: u64) -> Result<(), Error> {
+        self.file.set_len(len)
+    }
+
+    fn sync(&self) -> Result<(), Error> {
+        self.file.sync()
+    }
+}
+
+#[test]
+fn a_garbled_read_is_neither_returned_nor_sealed() {
+    let garbles: [fn(&mut [u8]); 2] = [|bytes| bytes.fill(0), |bytes| bytes[100] ^= 1];
+    for garble in garbles {
+        let (raw, mut content) = (MemDisk::new(), text(2000));
+        let disk = open(&raw, 0);
+        put(&disk, "a", &content);
+        let inode = Inode::new(&disk.encryption.as_ref().unwrap().cipher, "a");
+        let file = Garbling { file: raw.open("a").unwrap(), garble, reads: Cell::new(0) };
+        let file = EncryptedFile::new(file, Some(inode));
+        file.write_at(&[0; 500], 600).unwrap();
+        content[600..1100].fill(0);
+        let mut found = vec![0; file.len().unwrap() as usize];
+        file.read_at(&mut found, 0).unwrap();
+        assert_eq!((found, read(&disk, "a").unwrap()), (content.clone(), content));
+    }
 }
 
 #[test]
