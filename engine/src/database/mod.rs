@@ -19,6 +19,7 @@
 //! commit is durable when it returns, unless [`DatabaseOptions::sync`] is off. Each thread can have sessions of its own, if
 //! the storage can be shared between threads; [`Memory`] and [`BitCask`] on files can.
 
+mod encrypted;
 mod keys;
 mod locks;
 mod notify;
@@ -88,7 +89,7 @@ impl Database<BitCask<OsDisk>> {
 
     /// Like [`Database::open`], with options.
     pub fn open_with(path: impl AsRef<Path>, options: DatabaseOptions) -> Result<Self, Failure> {
-        Self::on_disk(OsDisk::create(path.as_ref()).map_err(storage::Error::from)?, options)
+        Self::on_disk(encrypted::plain_directory(path.as_ref())?, options)
     }
 }
 
@@ -129,7 +130,7 @@ impl Database<AnyStorage<OsDisk>> {
         options: DatabaseOptions,
         plugins: Plugins,
     ) -> Result<Self, Failure> {
-        let disk = OsDisk::create(path.as_ref()).map_err(storage::Error::from)?;
+        let disk = encrypted::plain_directory(path.as_ref())?;
         Self::on_any_with_plugins(AnyStorage::open_with(disk, DATA, new, plugins.engines())?, options, plugins)
     }
 }

@@ -2,7 +2,7 @@
 
 use super::super::{Error, Machine};
 use super::{FILE, FORMAT, RATE, digest, packing};
-use crate::disk::{self, Disk, File as _};
+use crate::disk::{self, Disk, ErrorKind, File as _};
 use crate::raft::Index;
 use crate::storage::{self, Storage};
 
@@ -53,17 +53,22 @@ impl<D: Disk> Install<D> {
         Ok((self.digest == expected).then_some(bytes))
     }
 
-    /// `None` if the file is too short or unreadable.
+    /// `None` if the file is too short, unreadable or damaged.
     fn read(&mut self, length: u32) -> Result<Option<Vec<u8>>, disk::Error> {
         let start = self.offset;
         self.offset += u64::from(length);
-        if self.offset > self.file.len()? {
-            return Ok(None);
-        }
-        let mut bytes = vec![0; length as usize];
-        match disk::read_steadily(&self.file, &mut bytes, start) {
-            Err(disk::Error { kind: disk::ErrorKind::Io, .. }) => Ok(None),
-            result => result.map(|()| Some(bytes)),
+        let read = || {
+            if self.offset > self.file.len()? {
+                return Ok(None);
+            }
+            let mut bytes = vec![0; length as usize];
+            disk::read_steadily(&self.file, &mut bytes, start).map(|()| Some(bytes))
+        };
+        match read() {
+            Err(disk::Error { kind: ErrorKind::Io | ErrorKind::Unreadable | ErrorKind::Damaged { .. }, .. }) => {
+                Ok(None)
+            }
+            result => result,
         }
     }
 }
