@@ -8,11 +8,13 @@ use std::process::ExitCode;
 use anyhow::{Context, bail, ensure};
 use clap::Args;
 use commands::Progress;
+use engine::disk::{EncryptingWriter, EncryptionKey, Entropy, is_encrypted_stream, is_file_of_keyring};
 use engine::node::{BackupHeader, BackupReader, RestoreError};
 use engine::plugin::Plugins;
 use server::directory::{self, Content};
 
 use crate::complain;
+use crate::key::KeyFlag;
 use crate::operate::Target;
 
 #[derive(Args)]
@@ -25,16 +27,27 @@ pub struct Arguments {
     /// If the node reaches no quorum, take what it has, although acknowledged commits may be missing
     #[arg(long)]
     allow_stale: bool,
+    #[command(flatten)]
+    key: KeyFlag,
 }
 
-pub fn run(Arguments { target, file, allow_stale }: &Arguments, plugins: &Plugins) -> anyhow::Result<ExitCode> {
+pub fn run(Arguments { target, file, allow_stale, key }: &Arguments, plugins: &Plugins) -> anyhow::Result<ExitCode> {
+    let key = key.read()?;
     let unwritable = || format!("cannot write {}", file.display());
     let place = place(file).with_context(unwritable)?;
     let folder = place.parent().context("it is no file").with_context(unwritable)?;
     // Only its owner can read this file. It is removed unless it gets its name.
     let new = tempfile::Builder::new().prefix(".orrery-backup-").tempfile_in(folder).with_context(unwritable)?;
     let mut output = BufWriter::new(new.as_file());
-    let header = copy(source(target, *allow_stale, plugins)?, &mut output)?;
+    let source = source(target, key.as_ref(), *allow_stale, plugins)?;
+    let header = if let Some(key) = &key {
+        let mut encrypted = EncryptingWriter::new(&mut output, key, &Entropy::from_os()?).with_context(unwritable)?;
+        let header = copy(source, &mut encrypted)?;
+        encrypted.finish().with_context(unwritable)?;
+        header
+    } else {
+        copy(source, &mut output)?
+    };
     output.into_inner().map_err(io::IntoInnerError::into_error).and_then(File::sync_all).with_context(unwritable)?;
     new.persist(&place).with_context(unwritable)?;
     File::open(folder).and_then(|folder| folder.sync_all()).with_context(unwritable)?;
@@ -48,13 +61,28 @@ fn place(file: &Path) -> anyhow::Result<PathBuf> {
     }
     let metadata = file.metadata()?;
     ensure!(metadata.is_file(), "it is no regular file");
-    if metadata.len() > 0 && matches!(BackupReader::new(File::open(file)?), Err(RestoreError::Foreign)) {
+    // The sealed data key of a database begins as an encrypted backup does.
+    let is_keyring = file.canonicalize()?.file_name().and_then(|name| name.to_str()).is_some_and(is_file_of_keyring);
+    let is_encrypted = !is_keyring && is_encrypted_stream(&beginning(File::open(file)?)?);
+    if metadata.len() > 0 && !is_encrypted && matches!(BackupReader::new(File::open(file)?), Err(RestoreError::Foreign))
+    {
         bail!("it exists, and is no backup: remove it, or choose another name");
     }
     Ok(file.canonicalize()?)
 }
 
-fn source(target: &Target, allows_stale: bool, plugins: &Plugins) -> anyhow::Result<Box<dyn Read>> {
+/// The first bytes of a file, which tell what it is.
+pub fn beginning(file: impl Read) -> io::Result<Vec<u8>> {
+    let mut bytes = Vec::new();
+    file.take(8).read_to_end(&mut bytes).map(|_| bytes)
+}
+
+fn source(
+    target: &Target,
+    key: Option<&EncryptionKey>,
+    allows_stale: bool,
+    plugins: &Plugins,
+) -> anyhow::Result<Box<dyn Read>> {
     if let Some(path) = target.directory() {
         match directory::content(path)? {
             Content::Node => {}
@@ -63,12 +91,17 @@ fn source(target: &Target, allows_stale: bool, plugins: &Plugins) -> anyhow::Res
                 bail!("{} holds a database that a program embeds: stop that, and copy it", path.display())
             }
         }
-        match server::backup_of_stopped(path, allows_stale, plugins) {
+        match server::backup_of_stopped(path, key, allows_stale, plugins) {
             Err(server::Error::Directory(directory::Error::InUse(_))) => {}
             stopped => return Ok(Box::new(stopped?)),
         }
     }
-    Ok(Box::new(target.connect()?.backup(allows_stale)?))
+    let operator = target.connect()?;
+    Ok(if key.is_some() {
+        Box::new(operator.backup_to_encrypt(allows_stale)?)
+    } else {
+        Box::new(operator.backup(allows_stale)?)
+    })
 }
 
 /// Copies a backup, and verifies it on the way.

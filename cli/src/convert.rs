@@ -4,13 +4,15 @@ use std::io::{self, Write};
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-use anyhow::bail;
+use anyhow::{Context, bail};
 use clap::Args;
+use engine::disk::OsDisk;
 use engine::plugin::Plugins;
 use engine::storage::{Engine, Storage};
 use server::directory;
 
 use crate::copy;
+use crate::key::CopyKeyFlags;
 use crate::store::StoreFlags;
 
 #[derive(Args)]
@@ -20,30 +22,37 @@ pub struct Arguments {
     from: PathBuf,
     /// The directory of the copy. It must be empty or missing
     to: PathBuf,
-    /// The storage engine of the copy: btree, lsm, bitcask, or that of a plugin
+    /// The storage engine of the copy: btree, lsm, bitcask, or that of a plugin [default: that of the original]
     #[arg(long, value_parser = server::settings::parse_engine)]
-    engine: Engine,
+    engine: Option<Engine>,
     /// The size of the pages of a B+ tree, such as 16kB [default: that of the original, or 4kB]
     #[arg(long, value_name = "SIZE", value_parser = server::settings::parse_page_size)]
     page_size: Option<usize>,
     #[command(flatten)]
     flags: StoreFlags,
+    #[command(flatten)]
+    keys: CopyKeyFlags,
 }
 
 pub fn run(
-    Arguments { from, to, engine, page_size, flags }: &Arguments,
+    Arguments { from, to, engine, page_size, flags, keys }: &Arguments,
     plugins: &Plugins,
 ) -> anyhow::Result<ExitCode> {
-    if *engine != Engine::BTree && page_size.is_some() {
-        bail!("--page-size is for the engine btree: {engine} has no pages");
-    }
-    let mut settings = flags.settings_of_copy(*engine, plugins)?;
-    settings.page_size = *page_size;
     let content = directory::content(from)?;
     let Some(store) = content.store() else { bail!("{} has no database", from.display()) };
-    let copied = copy::store(from, to, store, settings, plugins)?;
+    let engine = match engine {
+        Some(engine) => *engine,
+        None => Engine::of(&OsDisk::new(from.clone()), store)?
+            .with_context(|| format!("{} has no data yet", from.display()))?,
+    };
+    if engine != Engine::BTree && page_size.is_some() {
+        bail!("--page-size is for the engine btree: {engine} has no pages");
+    }
+    let mut settings = flags.settings_of_copy(engine, plugins)?;
+    settings.page_size = *page_size;
+    let copied = copy::store(from, to, store, settings, &keys.read()?, plugins)?;
     for name in content.others() {
-        copy::files(from, to, name)?;
+        copied.also(name)?;
     }
     writeln!(io::stdout(), "{} has {} keys", to.display(), copied.new.status().keys)?;
     Ok(ExitCode::SUCCESS)

@@ -1,39 +1,52 @@
 //! Copies the parts of a database to a new directory. The original stays as it was.
 
 use std::fs;
-use std::io;
 use std::ops::Bound;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
-use anyhow::{Context, bail};
+use anyhow::{Context, bail, ensure};
 use commands::Progress;
-use engine::disk::{DeferringDisk, Disk, OsDisk};
+use engine::disk::{DeferringDisk, Disk, EncryptionKey, File as _, OsDisk};
 use engine::node::Freshness;
 use engine::plugin::Plugins;
 use engine::storage::{AnyStorage, Batch, Engine, Storage};
 use server::Settings;
+use server::directory::{self, Files};
+
+use crate::key::Keys;
 
 /// The data is copied in batches of about this size.
 const BATCH_BYTES: usize = 1 << 20;
 
 /// A store and its copy, both open.
 pub struct Copied {
-    pub new: AnyStorage<OsDisk>,
+    from: PathBuf,
+    pub source: Files,
+    pub target: Files,
+    pub new: AnyStorage<Files>,
     /// Its lock keeps a server away while the other parts are read.
-    _old: AnyStorage<DeferringDisk<OsDisk>>,
+    _old: AnyStorage<DeferringDisk<Files>>,
 }
 
 /// Creates the directory `to`, and copies the store in the subdirectory `store` of `from` to it, durably. Without an engine
 /// or a size of pages in the settings, the copy has that of the original.
-pub fn store(from: &Path, to: &Path, store: &str, mut settings: Settings, plugins: &Plugins) -> anyhow::Result<Copied> {
+pub fn store(
+    from: &Path,
+    to: &Path,
+    store: &str,
+    mut settings: Settings,
+    keys: &Keys,
+    plugins: &Plugins,
+) -> anyhow::Result<Copied> {
     require_empty(to)?;
-    let source = DeferringDisk::dry_run(OsDisk::new(from.into()));
+    let source = directory::files(from, keys.old.as_ref())?;
     let Some(old_engine) = Engine::of(&source, store)? else { bail!("{} has no data yet", from.display()) };
     settings.engine.get_or_insert(old_engine);
-    let old = AnyStorage::open_with(source, store, old_engine, plugins.engines())?;
+    let old = AnyStorage::open_with(DeferringDisk::dry_run(source.clone()), store, old_engine, plugins.engines())?;
     let old_page_size = if let AnyStorage::BTree(tree) = &old { Some(tree.page_size()) } else { None };
     settings.page_size = settings.page_size.or(old_page_size);
-    Ok(Copied { new: create(to, store, &settings, plugins, |new| pairs(&old, new))?, _old: old })
+    let (target, new) = create(to, store, &settings, keys.new.as_ref(), plugins, |new| pairs(&old, new))?;
+    Ok(Copied { from: from.into(), source, target, new, _old: old })
 }
 
 pub fn require_empty(to: &Path) -> anyhow::Result<()> {
@@ -48,16 +61,18 @@ pub fn create(
     to: &Path,
     store: &str,
     settings: &Settings,
+    key: Option<&EncryptionKey>,
     plugins: &Plugins,
-    fill: impl FnOnce(AnyStorage<OsDisk>) -> anyhow::Result<()>,
-) -> anyhow::Result<AnyStorage<OsDisk>> {
-    let target = OsDisk::create(to)?;
+    fill: impl FnOnce(AnyStorage<Files>) -> anyhow::Result<()>,
+) -> anyhow::Result<(Files, AnyStorage<Files>)> {
+    let target = Files::new(OsDisk::create(to)?, key)?;
     // Until it is complete, the copy has another name. So nobody takes a part of it for the whole.
     let unfinished = format!("{store}.new");
     fill(settings.open_store_in(&target, &unfinished, Freshness::Kept, plugins)?)?;
     fs::rename(to.join(&unfinished), to.join(store)).with_context(|| format!("cannot use {}", to.display()))?;
     target.sync_dir("")?;
-    Ok(settings.open_store_in(&target, store, Freshness::Kept, plugins)?)
+    let store = settings.open_store_in(&target, store, Freshness::Kept, plugins)?;
+    Ok((target, store))
 }
 
 fn pairs(old: &impl Storage, mut new: impl Storage) -> anyhow::Result<()> {
@@ -78,22 +93,27 @@ fn pairs(old: &impl Storage, mut new: impl Storage) -> anyhow::Result<()> {
     Ok(new.close()?)
 }
 
-/// Copies the file or directory `name` from one database to the other, durably. The copies get the permissions of new files.
-pub fn files(from: &Path, to: &Path, name: &str) -> anyhow::Result<()> {
-    let (source, target) = (OsDisk::new(from.into()), OsDisk::new(to.into()));
-    if from.join(name).is_dir() {
-        target.create_dir(name)?;
-        for file in source.list(name)? {
-            files(from, to, &format!("{name}/{file}"))?;
+impl Copied {
+    /// Copies the file or directory `name` from one database to the other, durably.
+    pub fn also(&self, name: &str) -> anyhow::Result<()> {
+        let Self { source, target, .. } = self;
+        if self.from.join(name).is_dir() {
+            target.create_dir(name)?;
+            for file in source.list(name)? {
+                self.also(&format!("{name}/{file}"))?;
+            }
+        } else {
+            // Opening a missing file would create it.
+            ensure!(source.exists(name)?, "{} is missing", self.from.join(name).display());
+            let (old, new) = (source.open(name)?, target.open(name)?);
+            let length = old.len()?;
+            for offset in (0..length).step_by(BATCH_BYTES) {
+                let mut bytes = vec![0; (length - offset).min(BATCH_BYTES as u64) as usize];
+                old.read_at(&mut bytes, offset)?;
+                new.write_at(&bytes, offset)?;
+            }
+            new.sync()?;
         }
-    } else {
-        target.open(name)?;
-        let copy = || {
-            let mut file = fs::OpenOptions::new().write(true).open(to.join(name))?;
-            io::copy(&mut fs::File::open(from.join(name))?, &mut file)?;
-            file.sync_all()
-        };
-        copy().with_context(|| format!("cannot copy {} to {}", from.join(name).display(), to.display()))?;
+        Ok(target.sync_dir(name.rsplit_once('/').map_or("", |(parent, _)| parent))?)
     }
-    Ok(target.sync_dir(name.rsplit_once('/').map_or("", |(parent, _)| parent))?)
 }

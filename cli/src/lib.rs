@@ -7,6 +7,7 @@ mod convert;
 mod copy;
 mod demo;
 mod inspect;
+mod key;
 mod logging;
 mod operate;
 mod rescue;
@@ -59,9 +60,12 @@ enum Command {
     Restore(restore::Arguments),
     /// Make a certificate authority, and a certificate for TLS between clients and nodes
     Certs(certs::Arguments),
+    /// Make a key for encryption at rest, or rotate that of a database
+    #[command(subcommand)]
+    Key(key::Command),
     /// Show what the files of a database consist of, and check them
     Inspect(inspect::Arguments),
-    /// Copy a database to another storage engine
+    /// Copy a database to another storage engine, or encrypt or decrypt it
     Convert(convert::Arguments),
     /// Copy the data of a node whose Raft log or node.json is damaged to a new directory
     Rescue(rescue::Arguments),
@@ -88,6 +92,7 @@ pub fn main(plugins: Vec<Box<dyn Plugin>>) -> ExitCode {
             Command::Backup(arguments) => backup::run(&arguments, &Plugins::start(plugins)?),
             Command::Restore(arguments) => restore::run(&arguments, &Plugins::start(plugins)?),
             Command::Certs(arguments) => certs::run(&arguments),
+            Command::Key(command) => key::run(&command),
             Command::Inspect(arguments) => inspect::run(&arguments, &Plugins::start(plugins)?),
             Command::Convert(arguments) => convert::run(&arguments, &Plugins::start(plugins)?),
             Command::Rescue(arguments) => rescue::run(&arguments, &Plugins::start(plugins)?),

@@ -12,6 +12,7 @@ use server::Settings;
 use server::directory::{self, STORE};
 
 use crate::copy;
+use crate::key::CopyKeyFlags;
 
 #[derive(Args)]
 #[command(after_help = "No server may use the database meanwhile. It stays as it was.")]
@@ -20,14 +21,17 @@ pub struct Arguments {
     from: PathBuf,
     /// The directory of the new node. It must be empty or missing
     to: PathBuf,
+    #[command(flatten)]
+    keys: CopyKeyFlags,
 }
 
-pub fn run(Arguments { from, to }: &Arguments, plugins: &Plugins) -> anyhow::Result<ExitCode> {
+pub fn run(Arguments { from, to, keys }: &Arguments, plugins: &Plugins) -> anyhow::Result<ExitCode> {
     if !from.join(STORE).is_dir() {
         bail!("{} has no store of a node", from.display());
     }
-    let copied = copy::store(from, to, STORE, Settings::default(), plugins)?;
-    let Rescued { stored, applied, logged, time, .. } = directory::rescue(from, to, copied.new)?;
+    let copied = copy::store(from, to, STORE, Settings::default(), &keys.read()?, plugins)?;
+    let Rescued { stored, applied, logged, time, .. } =
+        directory::rescue_on(&copied.source, copied.target, to, copied.new)?;
     let out = &mut io::stdout();
     writeln!(
         out,

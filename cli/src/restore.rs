@@ -1,19 +1,21 @@
 //! `orrery restore`
 
 use std::fs::{self, File};
-use std::io::{BufReader, Read};
+use std::io::{BufReader, Cursor, Read};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-use anyhow::Context;
+use anyhow::{Context, bail};
 use clap::Args;
 use commands::Progress;
+use engine::disk::{DecryptingReader, EncryptionKey, is_encrypted_stream};
 use engine::node::BackupReader;
 use engine::plugin::Plugins;
 use engine::storage::Engine;
 use server::Settings;
 use server::directory::{self, STORE};
 
+use crate::key::CopyKeyFlags;
 use crate::store::StoreFlags;
 use crate::{backup, complain, copy};
 
@@ -26,19 +28,22 @@ pub struct Arguments {
     #[arg(value_name = "NEW-DIRECTORY", required_unless_present = "check")]
     to: Option<PathBuf>,
     /// Only verify the file
-    #[arg(long, conflicts_with_all = ["to", "engine", "compression", "heap"])]
+    #[arg(long, conflicts_with_all = ["to", "engine", "compression", "heap", "new_key_file", "decrypt"])]
     check: bool,
     /// The storage engine of the new node: btree, lsm, bitcask, or that of a plugin
     #[arg(long, value_parser = server::settings::parse_engine, default_value = "btree")]
     engine: Engine,
     #[command(flatten)]
     flags: StoreFlags,
+    #[command(flatten)]
+    keys: CopyKeyFlags,
 }
 
-pub fn run(Arguments { file, to, engine, flags, .. }: &Arguments, plugins: &Plugins) -> anyhow::Result<ExitCode> {
+pub fn run(Arguments { file, to, engine, flags, keys, .. }: &Arguments, plugins: &Plugins) -> anyhow::Result<ExitCode> {
     let settings = flags.settings_of_copy(*engine, plugins)?;
     let unusable = || format!("cannot restore {}", file.display());
-    let reader = BackupReader::new(BufReader::new(File::open(file).with_context(unusable)?)).with_context(unusable)?;
+    let keys = keys.read()?;
+    let reader = BackupReader::new(open(file, keys.old.as_ref()).with_context(unusable)?).with_context(unusable)?;
     let header = reader.header();
     let progress = Progress::new(header.keys, "keys", None);
     match to {
@@ -46,7 +51,7 @@ pub fn run(Arguments { file, to, engine, flags, .. }: &Arguments, plugins: &Plug
         Some(to) => {
             copy::require_empty(to)?;
             let existed = to.exists();
-            let restored = restore(reader, to, &settings, plugins, &progress);
+            let restored = restore(reader, to, &settings, keys.new.as_ref(), plugins, &progress);
             if restored.is_err()
                 && let Err(error) = clear(to, existed)
             {
@@ -59,17 +64,39 @@ pub fn run(Arguments { file, to, engine, flags, .. }: &Arguments, plugins: &Plug
     backup::report(to.as_ref().unwrap_or(file), header)
 }
 
+/// The plain bytes of a backup.
+fn open(file: &Path, key: Option<&EncryptionKey>) -> anyhow::Result<Box<dyn Read>> {
+    let mut input = BufReader::new(File::open(file)?);
+    let beginning = backup::beginning(&mut input)?;
+    let is_encrypted = is_encrypted_stream(&beginning);
+    let input = Cursor::new(beginning).chain(input);
+    Ok(match (is_encrypted, key) {
+        (true, Some(key)) => Box::new(DecryptingReader::new(input, key)?),
+        (false, None) => Box::new(input),
+        (true, None) => bail!("it is encrypted, and no key was given; use --key-file FILE"),
+        (false, Some(_)) => bail!("a key was given, but it is not encrypted; --new-key-file encrypts the new node"),
+    })
+}
+
 fn restore(
     reader: BackupReader<impl Read>,
     to: &Path,
     settings: &Settings,
+    key: Option<&EncryptionKey>,
     plugins: &Plugins,
     progress: &Progress,
 ) -> anyhow::Result<()> {
-    let store =
-        copy::create(to, STORE, settings, plugins, |store| Ok(reader.load(store, |keys| progress.advance(keys))?))?;
+    let (files, store) =
+        copy::create(
+            to,
+            STORE,
+            settings,
+            key,
+            plugins,
+            |store| Ok(reader.load(store, |keys| progress.advance(keys))?),
+        )?;
     // There is no log, so the node has just what its store has.
-    directory::rescue(to, to, store)?;
+    directory::rescue_on(&files, files.clone(), to, store)?;
     Ok(())
 }
 

@@ -2,6 +2,7 @@
 //!
 //! ```text
 //! node.json   the format of the directory, the node's id, and what it knows of its cluster
+//! encryption  the sealed data key, if all other files are encrypted
 //! lock        locked by the process that uses the directory
 //! control     a socket for operators, while a server runs
 //! raft/       the log
@@ -15,7 +16,9 @@
 use std::num::NonZero;
 use std::path::{Path, PathBuf};
 
-use engine::disk::{self, DeferringDisk, Disk, ErrorKind, File, OsDisk};
+use engine::disk::{
+    self, DeferringDisk, Disk, EncryptedDisk, EncryptionKey, Entropy, ErrorKind, File, KeyError, OsDisk,
+};
 use engine::node::{self, Rescued};
 use engine::plugin::Plugins;
 use engine::raft::NodeId;
@@ -24,6 +27,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::cluster::{Enrolment, Membership};
 use crate::runtime::real;
+use crate::{Settings, keys};
 
 /// The version of the directory's format. In format 1, the log was never compacted. Up to format 2, it had no salt. Up to
 /// format 3, a node was in no cluster.
@@ -37,7 +41,7 @@ const LOG: &str = "raft";
 /// The directory of the store of a node.
 pub const STORE: &str = "store";
 /// The directory of the data in a database that a program embeds.
-const EMBEDDED: &str = "data";
+pub(crate) const EMBEDDED: &str = "data";
 
 /// What to do if the store may be whole, but the rest of a node is not.
 pub(crate) const RESCUE: &str = "; restore a backup, or save the data with `orrery rescue DIRECTORY NEW-DIRECTORY`";
@@ -61,6 +65,30 @@ pub enum Error {
     Damaged { path: PathBuf, reason: serde_json::Error },
     #[error("cannot use {}: {reason}", path.display())]
     Disk { path: PathBuf, reason: disk::Error },
+    #[error("cannot open {}: {reason}{}", path.display(), key_hint(reason))]
+    Key { path: PathBuf, reason: KeyError },
+}
+
+fn key_hint(reason: &KeyError) -> &'static str {
+    if *reason == KeyError::Missing { "; use --key-file FILE" } else { "" }
+}
+
+/// The files of a directory, above its encryption if it has any.
+pub type Files = EncryptedDisk<OsDisk>;
+
+/// The files of an existing directory. Changes nothing, and fails unless the key is that of the directory.
+pub fn files(path: &Path, key: Option<&EncryptionKey>) -> Result<Files, Error> {
+    let disk = OsDisk::new(path.into());
+    if key.is_some() && !disk::is_encrypted(&disk).map_err(failed(path))? {
+        return Err(Error::Key { path: path.into(), reason: KeyError::NotEncrypted });
+    }
+    Files::new(disk, key).map_err(failed(path))
+}
+
+/// Replaces the key of an encrypted directory, which may be in use.
+pub fn rotate_key(path: &Path, old: &EncryptionKey, new: &EncryptionKey) -> Result<(), Error> {
+    let rotate = |entropy| disk::rotate_key(&OsDisk::new(path.into()), old, new, &entropy);
+    Entropy::from_os().and_then(rotate).map_err(failed(path))
 }
 
 /// What a directory holds.
@@ -143,7 +171,7 @@ pub fn content(path: &Path) -> Result<Content, Error> {
         return Ok(Content::Node);
     }
     let unfinished = [LOCK, LOG, &unfinished(DESCRIPTION)];
-    if names.iter().all(|name| unfinished.contains(&name.as_str())) {
+    if names.iter().all(|name| unfinished.contains(&name.as_str()) || disk::is_file_of_keyring(name)) {
         return Ok(Content::Nothing);
     }
     if names.iter().any(|name| name == EMBEDDED) { Ok(Content::Embedded) } else { Err(Error::Foreign(path.into())) }
@@ -152,27 +180,36 @@ pub fn content(path: &Path) -> Result<Content, Error> {
 impl Directory {
     /// Opens and locks the directory of a node. Creates it if there is nothing yet.
     pub fn open(path: &Path) -> Result<Self, Error> {
-        let (disk, lock) = acquire(path)?;
+        let (disk, lock) = enter(path, None, disk::SyncMode::default())?;
         let place = Place { disk, path: path.into() };
         let description = if place.is_in_use()? { place.raise_format()? } else { place.create()? };
-        Ok(Self { disk: place.disk, id: description.id.get(), _lock: lock })
+        Ok(Self { disk: place.disk.inner().clone(), id: description.id.get(), _lock: lock })
     }
 }
 
-/// Locks a directory that holds a node or nothing. Creates it if it is missing.
-pub(crate) fn acquire(path: &Path) -> Result<(OsDisk, <OsDisk as Disk>::Lock), Error> {
+/// Locks the directory of the settings, which must hold a node or nothing. Creates it if it is missing.
+pub(crate) fn acquire(settings: &Settings) -> Result<(Files, disk::OsLock), crate::Error> {
+    let key = keys::read_if_given(settings.key_file.as_deref())?;
+    Ok(enter(&settings.data, key.as_ref(), settings.sync)?)
+}
+
+fn enter(path: &Path, key: Option<&EncryptionKey>, sync: disk::SyncMode) -> Result<(Files, disk::OsLock), Error> {
     // Look before anything is created, so that a wrong path leaves no trace.
     require_node(path)?;
-    let disk = OsDisk::create(path).map_err(failed(path))?;
+    // The key comes before all else: with a wrong one, the files look damaged, and the node would set them aside.
+    let disk = OsDisk::create(path).and_then(|disk| Files::new(disk.with_sync(sync), key)).map_err(failed(path))?;
     let lock = lock(path, &disk)?;
     // Another process may have changed it until now.
     require_node(path)?;
+    if key.is_none() {
+        files(path, None)?;
+    }
     Ok((disk, lock))
 }
 
 /// Fails if the program lacks the engine of the node in `settings.data`, or if the settings are not for that engine. Changes
 /// nothing, so it comes before a node is created or joins a cluster.
-pub(crate) fn check_engine(settings: &crate::Settings, plugins: &Plugins) -> Result<(), crate::Error> {
+pub(crate) fn check_engine(settings: &Settings, plugins: &Plugins) -> Result<(), crate::Error> {
     let found = match require_node(&settings.data)? {
         Content::Node => Engine::of(&OsDisk::new(settings.data.clone()), STORE).map_err(node::Error::from)?,
         Content::Nothing | Content::Embedded => None,
@@ -182,37 +219,26 @@ pub(crate) fn check_engine(settings: &crate::Settings, plugins: &Plugins) -> Res
 
 /// Fails as a server would that starts on the directory of a node: reads `node.json` and the whole log, opens the store, and
 /// applies the entries that the store lacks, unless it needs peers for that. Changes nothing.
-pub fn check_start(path: &Path, plugins: &Plugins) -> Result<(), crate::Error> {
-    start_dry(path, plugins).map(drop)
+pub fn check_start(path: &Path, key: Option<&EncryptionKey>, plugins: &Plugins) -> Result<(), crate::Error> {
+    start_dry(path, key, plugins).map(drop)
 }
 
 /// Starts the node of a directory, with all its changes in memory. Returns it with the lock of the directory.
 pub(crate) fn start_dry(
     path: &Path,
+    key: Option<&EncryptionKey>,
     plugins: &Plugins,
-) -> Result<(crate::host::HostNode<OsDisk>, Option<disk::OsLock>), crate::Error> {
-    let place = Place { disk: DeferringDisk::dry_run(OsDisk::new(path.into())), path: path.into() };
+) -> Result<(crate::host::HostNode<Files>, Option<disk::OsLock>), crate::Error> {
+    let place = Place { disk: DeferringDisk::dry_run(files(path, key)?), path: path.into() };
     let lock = lock(path, &place.disk)?;
     Ok((
-        crate::host::start(
-            &place.read()?,
-            &crate::Settings::default(),
-            plugins,
-            &place.disk,
-            real::runtime().random()?,
-        )?,
+        crate::host::start(&place.read()?, &Settings::default(), plugins, &place.disk, real::runtime().random()?)?,
         lock,
     ))
 }
 
-/// Completes the new directory `to` as a node. `store` is its store, a copy of the one in `from`. It gets what is left of the
-/// log in `from`, which does not change.
-pub fn rescue(from: &Path, to: &Path, store: impl Storage) -> Result<Rescued, crate::Error> {
-    rescue_on(&OsDisk::new(from.into()), OsDisk::new(to.into()), to, store)
-}
-
-/// [`rescue`] on any disks. `path` names the second one in errors.
-#[doc(hidden)]
+/// Completes the new disk `to` as a node, which `path` names in errors. `store` is its store, a copy of the one on `from`. It
+/// gets what is left of the log on `from`, which does not change.
 pub fn rescue_on<D: Disk>(from: &D, to: D, path: &Path, store: impl Storage) -> Result<Rescued, crate::Error> {
     let target = Place { disk: to, path: path.into() };
     // The numbers of transactions do not depend on terms, because each start has its own ids of clients.
@@ -348,7 +374,13 @@ fn unfinished(name: &str) -> String {
 
 fn failed(path: &Path) -> impl Fn(disk::Error) -> Error {
     let path = path.to_path_buf();
-    move |reason| Error::Disk { path: path.clone(), reason }
+    move |reason| match reason.kind {
+        // The other errors are about the file that they name.
+        ErrorKind::Key(reason @ (KeyError::Missing | KeyError::Wrong | KeyError::NotEncrypted)) => {
+            Error::Key { path: path.clone(), reason }
+        }
+        _ => Error::Disk { path: path.clone(), reason },
+    }
 }
 
 #[cfg(test)]

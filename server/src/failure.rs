@@ -35,6 +35,8 @@ pub enum Error {
     Certificates(#[from] certificates::Error),
     #[error("cannot set the initial password from {}: {reason}", path.display())]
     PasswordFile { path: PathBuf, reason: String },
+    #[error("cannot read the key in {}: {reason}", path.display())]
+    KeyFile { path: PathBuf, reason: io::Error },
     #[error("cannot listen on the Unix socket {}: {reason}", path.display())]
     UnixSocket { path: PathBuf, reason: io::Error },
     #[error("the system gives no random numbers: {0}")]

@@ -18,6 +18,7 @@ mod gate;
 mod host;
 mod hub;
 mod job;
+pub mod keys;
 mod link;
 mod local;
 mod observe;

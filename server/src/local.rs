@@ -102,13 +102,13 @@ impl Local {
         Self::open_with(path, Settings::default(), Plugins::default())
     }
 
-    /// Like [`Local::open`], with plugins. A node runs with these settings, but for their directory. They do not apply to an embedded
+    /// Like [`Local::open`], with plugins. A node runs with these settings, but for their directory. Only `key_file` applies to an embedded
     /// database.
     #[doc(hidden)]
     pub fn open_with(path: &Path, settings: Settings, plugins: Plugins) -> Result<Self, Error> {
         let runtime = Builder::new_current_thread().enable_time().build().map_err(Error::Thread)?;
         let (hub, stopped) = match directory::content(path)? {
-            Content::Embedded => worker::start_embedded(path.into(), plugins)?,
+            Content::Embedded => worker::start_embedded(path.into(), settings.key_file, plugins)?,
             Content::Nothing | Content::Node => {
                 let (hub, stopped) = worker::start_node(Settings { data: path.into(), ..settings }, plugins)?;
                 runtime.block_on(orphans::drop_all(&hub));

@@ -112,7 +112,7 @@ mod tests {
         let listen = "0.0.0.0:5433".parse().unwrap();
         let settings = Settings { data: data.into(), listen, initial_password_file, ..Settings::default() };
         let run = async {
-            let (disk, _lock) = directory::acquire(data)?;
+            let (disk, _lock) = directory::acquire(&settings)?;
             let process = Process::open(
                 real::runtime(),
                 disk,

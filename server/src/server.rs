@@ -183,8 +183,7 @@ fn serve(
         }
         let mut endpoint = fixed.metrics_listen.map(Endpoint::bind).transpose()?;
         let metrics_address = endpoint.as_ref().map(Endpoint::address);
-        let (disk, _) = lock.insert(directory::acquire(&fixed.data)?);
-        let disk = disk.clone().with_sync(fixed.sync);
+        let disk = lock.insert(directory::acquire(&fixed)?).0.clone();
         let process = Process::open(real::runtime(), disk, settings.clone(), address, peer_address, plugins).await?;
         if let Some(endpoint) = &mut endpoint {
             endpoint.serve(process.hub())?;

@@ -6,7 +6,8 @@ use std::thread;
 
 use engine::database::DatabaseOptions;
 use engine::plugin::Plugins;
-use engine::storage::Engine;
+use engine::sql::Failure;
+use engine::storage::{AnyStorage, Engine};
 use engine_postgres::Embedded;
 use tokio::sync::oneshot;
 
@@ -14,6 +15,7 @@ use crate::directory::{self, Place};
 use crate::failure::Error;
 use crate::host::Host;
 use crate::hub::{Hub, Message, STACK};
+use crate::keys;
 use crate::runtime::real;
 use crate::settings::{Settings, SharedSettings};
 
@@ -24,7 +26,7 @@ pub type Stopped = oneshot::Receiver<Result<(), Error>>;
 pub fn start_node(settings: Settings, plugins: Plugins) -> Result<(Hub, Stopped), Error> {
     spawn(move |opened| {
         directory::check_engine(&settings, &plugins)?;
-        let (disk, _lock) = directory::acquire(&settings.data)?;
+        let (disk, _lock) = directory::acquire(&settings)?;
         let place = Place { disk, path: settings.data.clone() };
         let description = if place.is_in_use()? { place.raise_format()? } else { place.create()? };
         let description = place.allow(settings.compression.unwrap_or_default(), description)?;
@@ -36,10 +38,13 @@ pub fn start_node(settings: Settings, plugins: Plugins) -> Result<(Hub, Stopped)
 }
 
 /// Opens a database that a program embeds in place of a node. It serves one client.
-pub fn start_embedded(path: PathBuf, plugins: Plugins) -> Result<(Hub, Stopped), Error> {
+pub fn start_embedded(path: PathBuf, key_file: Option<PathBuf>, plugins: Plugins) -> Result<(Hub, Stopped), Error> {
     spawn(move |opened| {
         let options = DatabaseOptions { time: Some(real::time), clock: Some(real::now), ..DatabaseOptions::default() };
-        let database = engine::Database::open_with_plugins(&path, Engine::BitCask, options, plugins);
+        let disk = directory::files(&path, keys::read_if_given(key_file.as_deref())?.as_ref())?;
+        let store =
+            AnyStorage::open_with(disk, directory::EMBEDDED, Engine::BitCask, plugins.engines()).map_err(Failure::from);
+        let database = store.and_then(|store| engine::Database::on_any_with_plugins(store, options, plugins));
         let mut database = database.and_then(|database| Embedded::new(database.session())).map_err(Error::Embedded)?;
         let settings = SharedSettings::new(Settings { data: path, ..Settings::default() });
         let (hub, mut messages) = Hub::new(1, real::runtime(), settings)?;

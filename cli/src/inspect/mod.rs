@@ -11,7 +11,7 @@ use std::process::ExitCode;
 
 use anyhow::{Context, bail};
 use clap::Args;
-use engine::disk::{DeferringDisk, OsDisk};
+use engine::disk::DeferringDisk;
 use engine::mvcc::{Isolation, Store, Txn, View};
 use engine::plugin::Plugins;
 use engine::sql::{Inconsistency, Outdated, inconsistencies, outdated_objects};
@@ -21,6 +21,8 @@ use engine::storage::{
 };
 use serde::Serialize;
 use server::directory::{self, Content};
+
+use crate::key::KeyFlag;
 
 #[derive(Args)]
 #[command(after_help = "No server may use the database meanwhile. It stays as it was.")]
@@ -36,6 +38,8 @@ pub struct Arguments {
     /// Print JSON
     #[arg(long)]
     json: bool,
+    #[command(flatten)]
+    key: KeyFlag,
 }
 
 #[derive(Serialize)]
@@ -59,7 +63,7 @@ struct Findings {
 }
 
 pub fn run(arguments: &Arguments, plugins: &Plugins) -> anyhow::Result<ExitCode> {
-    let Arguments { directory, check, svg, json } = arguments;
+    let Arguments { directory, check, svg, json, key } = arguments;
     if let Some(file) = svg {
         commands::files::check_writable(file)?;
     }
@@ -67,13 +71,14 @@ pub fn run(arguments: &Arguments, plugins: &Plugins) -> anyhow::Result<ExitCode>
     let Some(dir) = content.store() else {
         bail!("{} has no database", directory.display());
     };
+    let key = key.read()?;
+    // Opening a store recovers it, which must not change its files.
+    let disk = DeferringDisk::dry_run(directory::files(directory, key.as_ref())?);
     let checks = *check || svg.is_some();
     if checks && content == Content::Node {
-        directory::check_start(directory, plugins)
+        directory::check_start(directory, key.as_ref(), plugins)
             .with_context(|| format!("a server cannot start on {}", directory.display()))?;
     }
-    // Opening a store recovers it, which must not change its files.
-    let disk = DeferringDisk::dry_run(OsDisk::new(directory.clone()));
     let (report, findings) = match Engine::of(&disk, dir)? {
         None => bail!("{} has no data yet", directory.display()),
         Some(Engine::BitCask) => {

@@ -25,6 +25,7 @@ use remote::url::{self, Url};
 use shell::Shell;
 use table::Style;
 
+use crate::key::KeyFlag;
 use crate::store::StoreFlags;
 
 #[derive(Args)]
@@ -49,6 +50,8 @@ pub struct Arguments {
     engine: Option<Engine>,
     #[command(flatten)]
     flags: StoreFlags,
+    #[command(flatten)]
+    key: KeyFlag,
     #[command(flatten)]
     layout: Layout,
 }
@@ -90,7 +93,7 @@ pub fn run(arguments: &Arguments, plugins: &Plugins) -> anyhow::Result<ExitCode>
         None if io::stdin().is_terminal() => Input::terminal()?,
         _ => Input::new(stdin(), Some("<stdin>".into())),
     };
-    let database = open(&arguments.target, arguments.engine, &arguments.flags, plugins)?;
+    let database = open(&arguments.target, arguments.engine, &arguments.flags, &arguments.key, plugins)?;
     let output = io::BufWriter::new(io::stdout().lock());
     let mut shell = Shell {
         database,
@@ -115,12 +118,14 @@ fn open(
     target: &Path,
     engine: Option<Engine>,
     flags: &StoreFlags,
+    key: &KeyFlag,
     plugins: &Plugins,
 ) -> anyhow::Result<Box<dyn Database>> {
     let text = target.to_string_lossy();
     if let Some(rest) = url::after_scheme(&text) {
         ensure!(engine.is_none(), "--engine is for a directory: a server has chosen its engine already");
         ensure!(!flags.are_given(), "--compression and --heap are for a directory: a server has its own settings");
+        ensure!(key.key_file.is_none(), "--key-file is for a directory: a server has its key already");
         let url = Url::parse(rest, |name| std::env::var(name).ok()).context("cannot use the URL")?;
         return Ok(Box::new(Remote::connect(url)?));
     }
@@ -141,7 +146,9 @@ fn open(
             target.display()
         );
     }
-    Ok(Box::new(Local::open_with(target, flags.settings(engine)?, plugins.clone())?))
+    let mut settings = flags.settings(engine)?;
+    settings.key_file.clone_from(&key.key_file);
+    Ok(Box::new(Local::open_with(target, settings, plugins.clone())?))
 }
 
 /// A session on the files of a database, or on a server. [`Local`] explains the methods.

@@ -4,6 +4,7 @@ mod backups;
 mod cluster;
 mod demo;
 mod deploying;
+mod encryption;
 mod files;
 mod monitoring;
 mod nodes;

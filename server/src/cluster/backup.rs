@@ -8,7 +8,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use engine::disk::Disk;
+use engine::disk::{Disk, EncryptionKey};
 use engine::node::{Backup, BackupError, BackupStep, Input, Ready};
 use engine::plugin::Plugins;
 use serde::{Deserialize, Serialize};
@@ -56,6 +56,15 @@ impl BackupRequest {
         // The task is gone if the server ends.
         let _ = self.reply.send((backup, step));
     }
+}
+
+/// Sends a backup to an operator who will not encrypt it, unless the node is encrypted.
+pub async fn send_if_plain(socket: &mut Socket, hub: &Hub, allows_stale: bool) -> io::Result<()> {
+    if hub.settings.get().key_file.is_none() {
+        return send(socket, hub, allows_stale).await;
+    }
+    let refusal = Piece::Failed("the node is encrypted, so its backup must be too: use --key-file FILE".into());
+    in_time(&hub.runtime, frame::write(socket, &refusal)).await
 }
 
 /// Sends a backup of the hub's node.
@@ -118,8 +127,13 @@ fn reason(error: &BackupError) -> String {
 }
 
 /// The bytes of a backup of a node that does not run. Its directory does not change, and is locked until this is dropped.
-pub fn backup_of_stopped(path: &Path, allows_stale: bool, plugins: &Plugins) -> Result<impl Read + use<>, Error> {
-    let (mut node, lock) = directory::start_dry(path, plugins)?;
+pub fn backup_of_stopped(
+    path: &Path,
+    key: Option<&EncryptionKey>,
+    allows_stale: bool,
+    plugins: &Plugins,
+) -> Result<impl Read + use<>, Error> {
+    let (mut node, lock) = directory::start_dry(path, key, plugins)?;
     let mut backup = node.begin_backup(QUORUM_TICKS, allows_stale);
     Ok(reader(move || {
         let _held = &lock;

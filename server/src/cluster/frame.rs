@@ -40,6 +40,10 @@ pub enum Greeting {
     Backup {
         allows_stale: bool,
     },
+    /// An operator who wants a backup, and will encrypt it.
+    BackupToEncrypt {
+        allows_stale: bool,
+    },
 }
 
 /// Who a node is. It stays the same while its process runs.
@@ -116,7 +120,7 @@ pub fn take_frame(input: &mut BytesMut) -> io::Result<Option<Frame>> {
 pub async fn greet(socket: &mut Socket, greeting: &Greeting) -> io::Result<()> {
     let id = match greeting {
         Greeting::Node(hello) => hello.id,
-        Greeting::Operator(_) | Greeting::Backup { .. } => 0,
+        Greeting::Operator(_) | Greeting::Backup { .. } | Greeting::BackupToEncrypt { .. } => 0,
     };
     socket.write_all(&[&PREFACE[..], &[id]].concat()).await?;
     write(socket, greeting).await

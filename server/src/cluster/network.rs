@@ -169,7 +169,12 @@ impl Reception {
                 let answer = self.hub.order(order).await;
                 self.network.in_time(HANDSHAKE, frame::write(&mut socket, &answer)).await
             }
-            (Greeting::Backup { allows_stale }, _) => super::backup::send(&mut socket, &self.hub, allows_stale).await,
+            (Greeting::Backup { allows_stale }, _) => {
+                super::backup::send_if_plain(&mut socket, &self.hub, allows_stale).await
+            }
+            (Greeting::BackupToEncrypt { allows_stale }, _) => {
+                super::backup::send(&mut socket, &self.hub, allows_stale).await
+            }
             (Greeting::Node(hello), Some(own)) if origin != Origin::Unix => {
                 self.network.in_time(HANDSHAKE, frame::write(&mut socket, own)).await?;
                 self.hub.send(Message::Peer(Event::Accepted { hello, socket }));

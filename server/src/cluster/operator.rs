@@ -74,7 +74,16 @@ impl Operator {
     /// The bytes of a backup, for a [`BackupReader`](engine::node::BackupReader). With `allows_stale`, a node without a quorum
     /// sends what it has.
     pub fn backup(self, allows_stale: bool) -> Result<impl io::Read, OperatorError> {
-        let mut socket = self.executor.block_on(self.remote.begin_backup(allows_stale))?;
+        self.read_backup(&Greeting::Backup { allows_stale })
+    }
+
+    /// As [`Operator::backup`], for a caller that encrypts the bytes before it stores them. An encrypted node answers only this.
+    pub fn backup_to_encrypt(self, allows_stale: bool) -> Result<impl io::Read, OperatorError> {
+        self.read_backup(&Greeting::BackupToEncrypt { allows_stale })
+    }
+
+    fn read_backup(self, greeting: &Greeting) -> Result<impl io::Read + use<>, OperatorError> {
+        let mut socket = self.executor.block_on(self.remote.greet(greeting))?;
         Ok(backup::reader(move || self.executor.block_on(self.remote.continue_backup(&mut socket))))
     }
 }
@@ -109,8 +118,12 @@ impl Remote {
 
     /// Returns the socket for [`Remote::continue_backup`].
     pub async fn begin_backup(&self, allows_stale: bool) -> Result<Socket, OperatorError> {
+        self.greet(&Greeting::Backup { allows_stale }).await
+    }
+
+    async fn greet(&self, greeting: &Greeting) -> Result<Socket, OperatorError> {
         let mut socket = self.open().await?;
-        frame::greet(&mut socket, &Greeting::Backup { allows_stale }).await.map_err(|reason| self.failed(reason))?;
+        frame::greet(&mut socket, greeting).await.map_err(|reason| self.failed(reason))?;
         Ok(socket)
     }
 

@@ -4,10 +4,10 @@ use std::io;
 use std::sync::{Arc, LazyLock};
 use std::time::{Duration, Instant, SystemTime};
 
-use engine::disk::OsDisk;
 use tokio::net::{TcpListener, TcpStream, UnixListener};
 
 use super::{Listener, Origin, Runtime, Socket, Task};
+use crate::directory::Files;
 use crate::failure::Error;
 use crate::hub::STACK;
 use crate::job::Job;
@@ -31,7 +31,7 @@ pub fn executor() -> Result<tokio::runtime::Runtime, Error> {
     builder.enable_all().thread_stack_size(STACK).max_blocking_threads(JOBS).build().map_err(Error::Thread)
 }
 
-pub fn start_job(job: Job<OsDisk>) {
+pub fn start_job(job: Job<Files>) {
     tokio::task::spawn_blocking(move || job.stream());
 }
 

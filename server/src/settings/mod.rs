@@ -121,6 +121,8 @@ settings! {
     certificates: Option<PathBuf> = None, Optional(Path), Fixed;
     /// A file with the password that the superuser gets at the start, unless it has one.
     initial_password_file: Option<PathBuf> = None, Optional(Path), Fixed;
+    /// A file with the key that encrypts the directory. Only a new directory can become encrypted.
+    key_file: Option<PathBuf> = None, Optional(Path), Fixed;
     /// Whether clients on TCP must use TLS.
     require_tls: bool = false, Switch, Reload;
     /// The most connections of clients that this node has at once.
