@@ -8,7 +8,7 @@
 //! order, so that a change in the speed of the machine meets all of them.
 //!
 //! `-- KEYS` sets the number of keys, and `-- DIR` where the files go. Any other word selects the stores whose names
-//! contain it.
+//! contain it. The word `encrypted` adds an encrypted twin of the B+ tree and of the LSM tree, if they are selected.
 
 #![expect(clippy::print_stdout, clippy::disallowed_methods, reason = "a report about files of the host")]
 
@@ -17,7 +17,7 @@ use std::ops::Bound;
 use std::path::{Path, PathBuf};
 
 use bench::Numbers;
-use engine::disk::OsDisk;
+use engine::disk::{EncryptedDisk, EncryptionKey, OsDisk};
 use engine::storage::{BTree, BTreeOptions, Batch, BitCask, BitCaskOptions, Lsm, LsmOptions, Storage};
 use mimalloc::MiMalloc;
 use redb::{Durability, ReadableDatabase, ReadableTable, TableDefinition};
@@ -172,17 +172,19 @@ impl Peer for rusqlite::Connection {
 
 fn open(name: &str, path: &Path) -> Result<Box<dyn Peer>> {
     std::fs::create_dir_all(path)?;
+    let key = name.ends_with("encrypted").then(|| EncryptionKey::from_bytes([1; 32]));
+    let disk = || EncryptedDisk::new(OsDisk::create(path)?, key.as_ref());
     Ok(match name {
-        "B+ tree" => {
+        "B+ tree" | "B+ encrypted" => {
             let options = BTreeOptions { memory: MEMORY, ..BTreeOptions::default() };
-            Box::new(Own(BTree::open(OsDisk::create(path)?, "data", options)?))
+            Box::new(Own(BTree::open(disk()?, "data", options)?))
         }
-        "LSM" => {
+        "LSM" | "LSM encrypted" => {
             let mut options = LsmOptions::default();
             options.cache_bytes = MEMORY;
-            Box::new(Own(Lsm::open(OsDisk::create(path)?, "data", options)?))
+            Box::new(Own(Lsm::open(disk()?, "data", options)?))
         }
-        "BitCask" => Box::new(Own(BitCask::open(OsDisk::create(path)?, "data", BitCaskOptions::default())?)),
+        "BitCask" => Box::new(Own(BitCask::open(disk()?, "data", BitCaskOptions::default())?)),
         "redb" => Box::new(redb::Database::builder().set_cache_size(MEMORY).create(path.join("data"))?),
         "SQLite" => {
             let connection = rusqlite::Connection::open(path.join("data"))?;
@@ -353,7 +355,7 @@ fn size_of_files(path: &Path) -> Result<u64> {
 }
 
 fn main() -> Result<()> {
-    let (mut keys, mut directory, mut words) = (1_000_000, std::env::temp_dir(), Vec::new());
+    let (mut keys, mut directory, mut words) = (1_000_000, std::env::temp_dir(), Vec::<String>::new());
     for argument in std::env::args().skip(1).filter(|argument| argument != "--bench") {
         match argument.parse::<u64>() {
             Ok(number) => keys = number,
@@ -362,8 +364,15 @@ fn main() -> Result<()> {
         }
     }
     let directory = tempfile::tempdir_in(directory)?;
+    let encrypts = words.iter().any(|word| word == "encrypted");
+    words.retain(|word| word != "encrypted");
     let chosen = |name: &&str| words.is_empty() || words.iter().any(|word| name.contains(word.as_str()));
-    let names: Vec<&str> = PEERS.into_iter().filter(chosen).collect();
+    let mut names: Vec<&str> = PEERS.into_iter().filter(chosen).collect();
+    for (plain, twin) in [("B+ tree", "B+ encrypted"), ("LSM", "LSM encrypted")] {
+        if encrypts && names.contains(&plain) {
+            names.push(twin);
+        }
+    }
     println!(
         "{keys} keys of 8 bytes, values of {VALUE} bytes; microseconds of CPU time and bytes written for each key"
     );
