@@ -16,8 +16,8 @@ use engine::mvcc::{Isolation, Store, Txn, View};
 use engine::plugin::Plugins;
 use engine::sql::{Inconsistency, Outdated, inconsistencies, outdated_objects};
 use engine::storage::{
-    AnyStorage, BTree, BTreeOptions, BitCask, BitCaskOptions, Engine, KeyRange, Level, Lsm, LsmLevel, LsmOptions,
-    PoolUse, Report, Storage, Survey,
+    AnyStorage, BTree, BTreeOptions, BitCask, BitCaskOptions, Engine, HashUse, KeyRange, Level, Lsm, LsmLevel,
+    LsmOptions, PoolUse, Report, Storage, Survey,
 };
 use serde::Serialize;
 use server::directory::{self, Content};
@@ -151,9 +151,15 @@ impl Inspection {
         line("engine", (*engine).to_owned());
         line("data", format!("{keys} keys, {} with their values", bytes(*size)));
         line("disk", format!("{}, of which {} are free", bytes(*disk_size), bytes(*free_disk_size)));
-        if let Some(Survey { page_size, pages, free, long, levels, log, pool, estimated, .. }) = pages {
+        if let Some(Survey { page_size, pages, free, long, levels, hash, log, pool, estimated, .. }) = pages {
             line("log", format!("{} since the last checkpoint", bytes(*log)));
             line("pages", format!("{pages} of {page_size} bytes, {free} free, {long} for long values"));
+            if let Some(HashUse { depth, directory, buckets, overflow, .. }) = hash {
+                line(
+                    "hash",
+                    format!("depth {depth}; pages: {directory} directory, {buckets} buckets, {overflow} overflow"),
+                );
+            }
             let PoolUse { capacity, pages, dirty, hits, misses, reads, writes, .. } = pool;
             line("pool", format!("{pages} of {capacity} pages in use, {dirty} dirty, {hits} hits, {misses} misses"));
             line("traffic", format!("{reads} pages read, {writes} written"));
