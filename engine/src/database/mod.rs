@@ -34,7 +34,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use crate::disk::{Disk, OsDisk};
+use crate::disk::{self, Disk, ErrorKind, OsDisk};
 use crate::mvcc::{Store, Time, Version};
 use crate::plugin::Plugins;
 use crate::sql::executor::{Clock, DiskSpill};
@@ -100,8 +100,17 @@ const TEMPORARY: &str = "temporary";
 
 impl<D: Disk> Database<BitCask<D>> {
     pub fn on_disk(disk: D, options: DatabaseOptions) -> Result<Self, Failure> {
-        if let Some(Engine::Plugin(engine)) = Engine::of(&disk, DATA)? {
-            return Err(storage::Error::MissingEngine { path: DATA.to_owned(), engine }.into());
+        match Engine::of(&disk, DATA)? {
+            Some(Engine::Plugin(engine)) => {
+                return Err(storage::Error::MissingEngine { path: DATA.to_owned(), engine }.into());
+            }
+            // A BitCask would begin beside its files, and hide them from then on.
+            Some(Engine::Lsm) => {
+                let reason = ErrorKind::Other("it has an LSM tree: open it with `Database::open_any`".to_owned());
+                return Err(storage::Error::from(disk::Error::new("open", DATA, reason)).into());
+            }
+            // A BitCask refuses the file of a B+ tree by itself.
+            None | Some(Engine::BitCask | Engine::BTree) => {}
         }
         // Open the store first, because it takes the lock. Without the lock, temporary files may belong to a running
         // process.

@@ -62,6 +62,7 @@ fn a_database_keeps_its_engine() {
                 assert_eq!(rows.len(), expected, "{query}");
             }
             drop((session, database));
+            assert_eq!(Database::open(scratch.path()).is_ok(), engine == Engine::BitCask, "{engine}");
             assert_eq!(Engine::of(&OsDisk::new(scratch.path().into()), "data").unwrap(), Some(engine));
         }
     }
