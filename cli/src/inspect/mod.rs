@@ -151,9 +151,12 @@ impl Inspection {
         line("engine", (*engine).to_owned());
         line("data", format!("{keys} keys, {} with their values", bytes(*size)));
         line("disk", format!("{}, of which {} are free", bytes(*disk_size), bytes(*free_disk_size)));
-        if let Some(Survey { page_size, pages, free, long, levels, hash, log, pool, estimated, .. }) = pages {
+        if let Some(Survey { page_size, pages, free, long, heap, levels, hash, log, pool, estimated, .. }) = pages {
             line("log", format!("{} since the last checkpoint", bytes(*log)));
             line("pages", format!("{pages} of {page_size} bytes, {free} free, {long} for long values"));
+            if !heap.is_empty() {
+                line("heap", format!("{} pages, {} % filled", heap.pages, heap.fill_percent(*page_size)));
+            }
             if let Some(HashUse { depth, directory, buckets, overflow, .. }) = hash {
                 line(
                     "hash",
