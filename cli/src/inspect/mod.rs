@@ -79,7 +79,8 @@ pub fn run(arguments: &Arguments, plugins: &Plugins) -> anyhow::Result<ExitCode>
         directory::check_start(directory, key.as_ref(), plugins)
             .with_context(|| format!("a server cannot start on {}", directory.display()))?;
     }
-    let (report, findings) = match Engine::of(&disk, dir)? {
+    let engine = Engine::of(&disk, dir)?;
+    let (report, findings) = match engine {
         None => bail!("{} has no data yet", directory.display()),
         Some(Engine::BitCask) => {
             let store = BitCask::open(disk, dir, BitCaskOptions { compact_on_open: false, ..Default::default() })?;
@@ -113,7 +114,7 @@ pub fn run(arguments: &Arguments, plugins: &Plugins) -> anyhow::Result<ExitCode>
     if let Some(file) = svg {
         let picture = match &report.pages {
             Some(survey) => picture::draw(survey),
-            None if !report.lsm_levels.is_empty() => lsm_picture::draw(&report.lsm_levels),
+            None if engine == Some(Engine::Lsm) => lsm_picture::draw(&report.lsm_levels),
             None => bail!("{} has no tree to draw", directory.display()),
         };
         commands::files::write(file, picture.as_bytes())?;
