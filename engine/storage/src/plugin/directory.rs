@@ -49,7 +49,7 @@ pub trait Files {
     fn write_at(&self, name: &str, data: &[u8], offset: u64) -> Result<(), disk::Error>;
     /// Cuts the file, or extends it with zeros. Durable after [`Files::sync`].
     fn set_len(&self, name: &str, len: u64) -> Result<(), disk::Error>;
-    /// Makes the contents and the length of a file durable.
+    /// Makes the contents and the length of a file durable. A failure may have lost writes, so it never passes for a full disk.
     fn sync(&self, name: &str) -> Result<(), disk::Error>;
     /// A random number for the checksums of a new file, see [`Disk::salt`].
     fn salt(&self) -> u32;
@@ -78,6 +78,14 @@ pub(crate) fn marked_engine(dir: &str, names: &[String]) -> Result<Option<Engine
 /// Not [`Error::Corrupt`], because a node would set such a store aside.
 fn refusal(dir: &str, reason: String) -> Error {
     disk::Error::new("open", dir, ErrorKind::Other(reason)).into()
+}
+
+/// A full disk promises that nothing has changed. A sync that finds no space has dropped what was written before.
+fn fatal(mut error: disk::Error) -> disk::Error {
+    if error.kind == ErrorKind::NoSpace {
+        error.kind = ErrorKind::Other(error.kind.to_string());
+    }
+    error
 }
 
 fn join(dir: &str, name: &str) -> String {
@@ -207,7 +215,7 @@ impl<D: Disk> Files for Directory<D> {
     }
 
     fn sync_names(&self) -> Result<(), disk::Error> {
-        self.disk.sync_dir(&self.data)
+        self.disk.sync_dir(&self.data).map_err(fatal)
     }
 
     fn len(&self, name: &str) -> Result<u64, disk::Error> {
@@ -231,7 +239,7 @@ impl<D: Disk> Files for Directory<D> {
     }
 
     fn sync(&self, name: &str) -> Result<(), disk::Error> {
-        self.file(name)?.sync()
+        self.file(name)?.sync().map_err(fatal)
     }
 
     fn salt(&self) -> u32 {

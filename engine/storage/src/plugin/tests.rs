@@ -4,6 +4,7 @@ use super::*;
 use crate::tests::{Subject, conforms};
 use crate::{AnyStorage, BitCask, BitCaskOptions, Engine};
 use engine_base::disk::{ErrorKind, MemDisk};
+use engine_testing::faulty::FaultyDisk;
 
 const DIR: &str = "a/store";
 
@@ -62,6 +63,10 @@ impl PluginStore for FilePerKey {
             }
             files.create("new")?;
             files.write_at("new", value.as_deref().unwrap_or_default(), 0)?;
+            if key == b"durable" {
+                files.sync("new")?;
+                files.sync_names()?;
+            }
             files.rename("new", &name_of(&key))?;
             if value.is_none() {
                 files.remove(&name_of(&key))?;
@@ -229,5 +234,17 @@ fn names_of_engines_fit_into_names_of_files() {
     assert!(EngineName::new(&"x".repeat(32)).is_some());
     for wrong in ["", "Log", "2log", "a.b", "a/b", "é", &"x".repeat(33)] {
         assert_eq!(EngineName::new(wrong), None, "{wrong}");
+    }
+}
+
+#[test]
+fn a_sync_without_space_ends_the_use_of_the_store() {
+    for (operation, is_harmless) in [("write", true), ("sync", false), ("sync directory", false)] {
+        let disk = FaultyDisk::default();
+        let mut store = PluginStorage::open(disk.clone(), DIR, FILES).unwrap();
+        disk.fail(Some((operation, ErrorKind::NoSpace)));
+        assert_eq!(set(&mut store, "durable").unwrap_err().is_full(), is_harmless, "{operation}");
+        disk.fail(None);
+        assert_eq!(store.flush().is_ok(), is_harmless, "{operation}");
     }
 }
