@@ -160,10 +160,13 @@ impl<D: Disk> Directory<D> {
         self.disk.sync_dir(&self.dir)
     }
 
-    /// An engine knows only the names of its files. This gives damage its whole path.
+    /// An engine knows only the names of its files. This gives damage its whole path, unless the disk has found it and
+    /// named the path already.
     pub fn locate(&self, error: Error) -> Error {
         match error {
-            Error::Corrupt { path, offset, reason } => Error::Corrupt { path: join(&self.data, &path), offset, reason },
+            Error::Corrupt { path, offset, reason } if !path.contains('/') => {
+                Error::Corrupt { path: join(&self.data, &path), offset, reason }
+            }
             error => error,
         }
     }

@@ -248,3 +248,11 @@ fn a_sync_without_space_ends_the_use_of_the_store() {
         assert_eq!(store.flush().is_ok(), is_harmless, "{operation}");
     }
 }
+
+#[test]
+fn damage_that_the_disk_finds_keeps_its_path() {
+    let directory = Directory::enter(MemDisk::new(), DIR, FILES.name()).unwrap();
+    let error =
+        Error::from(engine_base::disk::Error::new("read", "a/store/data/k61", ErrorKind::Damaged { offset: 0 }));
+    assert_eq!(directory.locate(error.clone()), error);
+}
