@@ -127,8 +127,13 @@ impl<D: Disk> Pages<D> {
     }
 
     /// Reads a page for whoever keeps the latch all along, as the writer does. Others have a [`super::reader::Reader`].
+    #[inline]
     pub fn read(&mut self, number: PageNo) -> Result<Page, Error> {
-        let known = if self.is_watched { self.pool.peek(number) } else { self.pool.request(number, Access::Lookup) };
+        self.read_for(number, Access::Lookup)
+    }
+
+    pub fn read_for(&mut self, number: PageNo, access: Access) -> Result<Page, Error> {
+        let known = if self.is_watched { self.pool.peek(number) } else { self.pool.request(number, access) };
         if let Some(page) = known {
             return Ok(page.clone());
         }
@@ -139,7 +144,7 @@ impl<D: Disk> Pages<D> {
         let page = self.file.read(number, version, self.log.end())?;
         if !self.is_watched {
             self.pool.traffic.reads += 1;
-            self.pool.insert(number, page.clone(), Access::Lookup);
+            self.pool.insert(number, page.clone(), access.to(&page));
         }
         Ok(page)
     }

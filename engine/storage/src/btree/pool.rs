@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use super::page::{Lsn, Page, PageMap, PageNo};
+use super::page::{Kind, Lsn, Page, PageMap, PageNo};
 use super::probation::Probation;
 use super::replacement::{Policy, Replacement};
 
@@ -15,6 +15,14 @@ pub(super) enum Access {
     Lookup,
     /// A scan passes the page, and may never come back.
     Scan,
+}
+
+impl Access {
+    /// How a page enters the pool. A scan comes back to branches and versions, so they count as looked up.
+    pub fn to(self, page: &Page) -> Self {
+        let is_shared = page.is(Kind::Versions) || page.is(Kind::Node) && page.level() > 0;
+        if is_shared { Self::Lookup } else { self }
+    }
 }
 
 /// Who decides when a page leaves the pool.

@@ -17,7 +17,7 @@
 //! pool until it is written, so nobody reads its old version from the file.
 
 use super::file::DataFile;
-use super::page::{Kind, Page, PageNo, u32_at};
+use super::page::{Page, PageNo, u32_at};
 use super::pages::Pages;
 use super::pool::Access;
 use super::search::Search;
@@ -69,9 +69,7 @@ impl<'a, D: Disk> Reader<'a, D> {
 
     /// Adds a page to the pool, and replaces another one if that is full.
     fn admit(&mut self, number: PageNo, page: Page) -> Result<(), Error> {
-        // A scan comes back to these.
-        let is_shared = page.is(Kind::Versions) || page.is(Kind::Node) && page.level() > 0;
-        let access = if is_shared { Access::Lookup } else { self.access };
+        let access = self.access.to(&page);
         let mut replaced = None;
         self.pages().pool.traffic.reads += 1;
         loop {

@@ -7,14 +7,33 @@
 use super::{hash_of, hashed_group};
 use crate::Error;
 use crate::btree::node::stored;
+use crate::btree::page::{Page, PageNo};
 use crate::btree::pages::Pages;
-use crate::btree::search::{Cut, Search as _};
+use crate::btree::pool::Access;
+use crate::btree::search::{Cut, Search};
 use crate::groups::GROUPS;
 use engine_base::disk::Disk;
 
 knob! {
-    /// How many leaves a step of filling reads. After a batch, it reads one more for so many operations.
+    /// How many leaves a step of filling reads. After a batch, it reads two, and one more for so many operations.
     LEAVES = "btree.hash_fill", 16, at least 1
+}
+
+/// Reads leaves as a scan does, so that they do not replace the pages in use.
+struct Scanning<'a, D: Disk>(&'a mut Pages<D>);
+
+impl<D: Disk> Search for Scanning<'_, D> {
+    fn read(&mut self, number: PageNo) -> Result<Page, Error> {
+        self.0.read_for(number, Access::Scan)
+    }
+
+    fn page_size(&self) -> usize {
+        self.0.page_size()
+    }
+
+    fn corrupt(&self, number: PageNo, reason: &str) -> Error {
+        self.0.corrupt(number, reason)
+    }
 }
 
 impl<D: Disk> Pages<D> {
@@ -27,32 +46,31 @@ impl<D: Disk> Pages<D> {
         Ok(!self.header()?.is_filled())
     }
 
-    /// Does a step after a batch with so many operations, as a transaction. Returns whether more is left.
+    /// Does a step after a batch with so many operations, or with 0 in an idle store, as a transaction.
+    /// Returns whether more is left.
     pub fn fill_hash(&mut self, operations: usize) -> Result<bool, Error> {
-        let header = self.header()?;
-        let (start, room) = (header.fill_from().max(GROUPS), stored(self.page_size()));
-        let mut leaves = LEAVES.get() + operations / LEAVES.get();
-        let mut next = Some(start.to_vec());
-        // The header has only the beginning of a key. If that stayed the same, the next step would repeat this one.
-        while let Some(from) = next.take_if(|from| leaves > 0 || from[..from.len().min(room)] == *start) {
-            leaves = leaves.saturating_sub(1);
+        let leaves = if operations == 0 { LEAVES.get() } else { 2 + operations / LEAVES.get() };
+        let mut next = Some(self.header()?.fill_from().max(GROUPS).to_vec());
+        for _ in 0..leaves {
+            let Some(from) = next.take() else { break };
             next = self.for_groups_of_leaf(&from, |pages, group| {
                 let (_, bucket) = pages.bucket_of(hash_of(group))?;
                 if bucket.record(group).is_none() { pages.copy_group(group) } else { Ok(()) }
             })?;
         }
-        self.change(self.hash_header)?.set_fill_from(next.as_ref().map(|key| &key[..key.len().min(room)]));
+        self.change(self.hash_header)?.set_fill_from(next.as_deref());
         self.commit()?;
         Ok(next.is_some())
     }
 
     /// Visits the groups of the keys from `from` to the end of their leaf. Returns where to go on, or `None` behind all groups.
+    /// That place is no longer than the stored part of a key, so it fits into the header.
     pub(super) fn for_groups_of_leaf(
         &mut self,
         from: &[u8],
         mut visit: impl FnMut(&mut Self, &[u8]) -> Result<(), Error>,
     ) -> Result<Option<Vec<u8>>, Error> {
-        let Some((leaf, first)) = self.seek(Cut::Before(from), false)? else { return Ok(None) };
+        let Some((leaf, first)) = Scanning(self).seek(Cut::Before(from), false)? else { return Ok(None) };
         let mut last = Vec::new();
         for position in first..leaf.count() {
             let key = leaf.cell(position).key();
@@ -61,8 +79,16 @@ impl<D: Disk> Pages<D> {
                 group.clone_into(&mut last);
             }
         }
-        let mut next = self.key(&leaf.cell(leaf.count() - 1))?;
-        next.push(0);
+        let mut next = leaf.cell(leaf.count() - 1).key();
+        if next.len() < stored(self.page_size()) {
+            next.push(0);
+        } else {
+            // All keys with this stored part have the same group, however many leaves they fill.
+            next.truncate(stored(self.page_size()));
+            let Some(at) = next.iter().rposition(|&byte| byte < u8::MAX) else { return Ok(None) };
+            next.truncate(at + 1);
+            next[at] += 1;
+        }
         Ok(next.starts_with(GROUPS).then_some(next))
     }
 }

@@ -193,10 +193,29 @@ fn keys_that_are_older_than_the_index_are_found() {
         drop(store);
         store = open(&disk, ROOMY).unwrap();
         steps += 1;
-        assert!(steps < 60, "filling does not get on");
+        assert!(steps < 150, "filling does not get on");
     }
     assert!(steps > 5, "only {steps} steps");
     check(&store, &map, 310);
+}
+
+#[test]
+fn a_small_batch_reads_few_leaves_to_fill_the_index() {
+    let (disk, mut old) = (MemDisk::new(), rows(1_000..2_000, 0..1, Some(9)));
+    // The first leaves have keys with the same stored part.
+    (0..250).for_each(|row| old.set([&[1, 0, 0, 0, 0][..], &[u8::MAX; 80], &[row]].concat(), Vec::new()));
+    let mut store = open(&disk, ROOMY).unwrap();
+    write_past_the_index(&mut store, &old);
+    let mut map = after(Map::new(), &old);
+    let batch = rows(3_000..3_001, 0..1, Some(0));
+    map = after(map, &batch);
+    store.apply(batch.clone()).unwrap();
+    (0..10).for_each(|_| store.apply(batch.clone()).unwrap());
+    let next = store.find_equal(&group(1_000)).unwrap();
+    assert!(next.is_some() && !hash_use(&store).filled, "ten batches pass the long keys, but not all others");
+    while store.compact_step().unwrap() {}
+    assert!(hash_use(&store).filled);
+    check(&store, &map, 3_001);
 }
 
 #[test]
