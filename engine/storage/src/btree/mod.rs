@@ -313,14 +313,21 @@ impl<D: Disk> BTree<D> {
 
     /// Does a step of filling the hash index, and returns whether the next one can follow. A full disk only delays it.
     fn fill_hash(&mut self, operations: usize) -> Result<bool, Error> {
-        if !self.has_hash() || !self.latched(Pages::is_filling_hash)? {
+        if !self.has_hash() {
             return Ok(false);
         }
-        match self.commit(|pages| pages.fill_hash(operations)) {
+        // All reads belong to the transaction: each can find the disk full when it replaces a dirty page.
+        let step = self.commit(|pages| {
+            let is_filling = pages.is_filling_hash()? && pages.fill_hash(operations)?;
+            let status = status(pages)?;
+            pages.commit()?;
+            Ok((is_filling, status))
+        });
+        match step {
             Err(error) if is_full(&error) => Ok(false),
-            result => {
-                let is_filling = result?;
-                self.status = self.latched(status)?;
+            step => {
+                let is_filling;
+                (is_filling, self.status) = step?;
                 Ok(is_filling)
             }
         }

@@ -46,7 +46,7 @@ impl<D: Disk> Pages<D> {
         Ok(!self.header()?.is_filled())
     }
 
-    /// Does a step after a batch with so many operations, or with 0 in an idle store, as a transaction.
+    /// Does a step after a batch with so many operations, or with 0 in an idle store, in the open transaction.
     /// Returns whether more is left.
     pub fn fill_hash(&mut self, operations: usize) -> Result<bool, Error> {
         let leaves = if operations == 0 { LEAVES.get() } else { 2 + operations / LEAVES.get() };
@@ -59,7 +59,6 @@ impl<D: Disk> Pages<D> {
             })?;
         }
         self.change(self.hash_header)?.set_fill_from(next.as_deref());
-        self.commit()?;
         Ok(next.is_some())
     }
 
