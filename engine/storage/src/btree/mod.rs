@@ -280,8 +280,9 @@ impl<D: Disk> BTree<D> {
 
     /// Ends the use of the store if the result is an error other than a full disk, and notes damage.
     fn note<T>(&self, pages: &mut Pages<D>, result: Result<T, Error>) -> Result<T, Error> {
-        let result =
-            result.map_err(|error| if error.is_loss() { pages.failed_write_back().unwrap_or(error) } else { error });
+        // Only one sync reports a failed write-back. Whoever got that error has ended the use of the store under this latch.
+        let mut failure = || self.health.check().err().or_else(|| pages.failed_write_back());
+        let result = result.map_err(|error| if error.is_loss() { failure().unwrap_or(error) } else { error });
         if let Err(error) = &result
             && error.is_loss()
         {

@@ -189,3 +189,15 @@ fn a_misdirected_record_does_not_pass_for_a_torn_end() {
     let error = open(&damaged, options).err().expect("refuses");
     assert!(error.to_string().contains("says that it was durable"), "{error}");
 }
+
+/// After a failed write-back, a reader that began before the failure was known can find an older page.
+#[test]
+fn a_store_that_has_failed_notes_no_damage() {
+    let store = open(&MemDisk::new(), SMALL).unwrap();
+    let result: Result<(), Error> = store.read(Access::Lookup, |_| {
+        store.health.end(disk::Error::new("sync", "store/data", ErrorKind::Io).into());
+        Err(store.file.corrupt(2, "the file has another version of this page than was written"))
+    });
+    assert!(!result.unwrap_err().is_loss());
+    assert!(!store.directory.has(DAMAGE).unwrap());
+}
