@@ -141,6 +141,8 @@ pub struct BTree<D: Disk> {
     page_size: u64,
     /// Whether a batch can change pages of the heap.
     has_heap: bool,
+    /// Whether the hash index has records. It stays when they are gone.
+    has_groups: bool,
     /// The last field, so that the store stays locked until it has closed its files.
     _lock: D::Lock,
 }
@@ -194,6 +196,7 @@ impl<D: Disk> BTree<D> {
         pages.placement = Placement { heap: options.heap, compression: options.compression };
         let status = status(&mut pages)?;
         let has_heap = options.heap || !pages.heap_use()?.is_empty();
+        let has_groups = pages.has_groups()?;
         let page_size = pages.page_size() as u64;
         Ok(Self {
             pages: Latch::new(pages),
@@ -204,6 +207,7 @@ impl<D: Disk> BTree<D> {
             status,
             page_size,
             has_heap,
+            has_groups,
             _lock: lock,
         })
     }
@@ -320,15 +324,15 @@ impl<D: Disk> BTree<D> {
         // All reads belong to the transaction: each can find the disk full when it replaces a dirty page.
         let step = self.commit(|pages| {
             let is_filling = pages.is_filling_hash()? && pages.fill_hash(operations)?;
-            let status = status(pages)?;
+            let step = (is_filling, status(pages)?, pages.has_groups()?);
             pages.commit()?;
-            Ok((is_filling, status))
+            Ok(step)
         });
         match step {
             Err(error) if is_full(&error) => Ok(false),
             step => {
                 let is_filling;
-                (is_filling, self.status) = step?;
+                (is_filling, self.status, self.has_groups) = step?;
                 Ok(is_filling)
             }
         }
@@ -534,7 +538,7 @@ impl<D: Disk> Storage for BTree<D> {
     /// size. New bytes also take up to twice their size in the data file. With ample space, the log reserves nothing.
     fn cost(&self) -> Cost {
         // A hashed key is also in a bucket.
-        let copies = 1 + u64::from(self.has_hash());
+        let copies = 1 + u64::from(self.has_groups);
         let for_all_keys = (6 * self.status.disk_size).min(log::AMPLE);
         // A record changes a page of the heap, and one of its map.
         let pages = copies + 2 * u64::from(self.has_heap);

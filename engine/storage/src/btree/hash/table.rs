@@ -16,6 +16,14 @@ impl<D: Disk> Pages<D> {
         self.bucket_at(&header, header.slot_of(hash))
     }
 
+    /// Whether there is an index with any record. Empty buckets merge, so an empty index has only one.
+    pub fn has_groups(&mut self) -> Result<bool, Error> {
+        if self.hash_header == 0 {
+            return Ok(false);
+        }
+        Ok(self.header()?.counter(Counter::Buckets) > 1 || self.bucket_of(0)?.1.record_bytes() > 0)
+    }
+
     /// Makes the record of a group agree with the tree.
     pub(super) fn copy_group(&mut self, group: &[u8]) -> Result<(), Error> {
         let (hash, entries) = (hash_of(group), self.entries_in_tree(group, MAX_EQUAL.get())?);

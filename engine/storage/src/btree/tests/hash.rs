@@ -115,6 +115,20 @@ fn the_directory_doubles_and_halves() {
 }
 
 #[test]
+fn an_empty_index_adds_no_cost() {
+    let disk = MemDisk::new();
+    let mut store = open(&disk, ROOMY).unwrap();
+    let plain = store.cost().per_byte;
+    for (values, len, copies) in [(1, Some(0), 2), (500, Some(0), 2), (500, None, 1)] {
+        store.apply(rows(0..values, 0..1, len)).unwrap();
+        assert_eq!(store.cost().per_byte, copies * plain);
+        drop(store);
+        store = open(&disk, ROOMY).unwrap();
+        assert_eq!(store.cost().per_byte, copies * plain);
+    }
+}
+
+#[test]
 fn a_lookup_reads_one_page() {
     let (disk, options) = (MemDisk::new(), BTreeOptions { memory: 200 * 512, ..ROOMY });
     let mut store = open(&disk, ROOMY).unwrap();
