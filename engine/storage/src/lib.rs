@@ -109,10 +109,10 @@ pub trait Storage {
     fn last_version(&self, key: &[u8]) -> Result<Option<Entry<'_>>, Error> {
         self.last_up_to(key)
     }
-    /// All pairs whose keys begin with `prefix`. `None` if they are too many for one block, so that the caller has to read their
-    /// range. A [`BTree`] looks a prefix up in its hash index if it begins with the byte 1 and ends with [`GROUP_END`].
-    fn find_equal(&self, prefix: &[u8]) -> Result<Option<Block>, Error> {
-        groups::scan_equal(self, prefix)
+    /// All pairs whose keys begin with `prefix`, from a hash index. `None` if no such index has them, so that the caller has to
+    /// read their range. A [`BTree`] hashes prefixes that begin with the byte 1 and end with [`GROUP_END`], if they have few pairs.
+    fn find_equal(&self, _prefix: &[u8]) -> Result<Option<Block>, Error> {
+        Ok(None)
     }
     /// Applies a batch atomically. Of several operations on a key, the last one counts. Durable after
     /// [`Storage::flush`]. If the disk [is full](Error::is_full), nothing changes, and the store stays usable.

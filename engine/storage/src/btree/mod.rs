@@ -81,9 +81,7 @@ use self::scan::Scan;
 use self::search::{Cut, Search as _};
 use self::value::Placement;
 use super::bitcask::check_size;
-use super::{
-    Batch, Block, Compression, Cost, Entry, Error, Flushing, KeyRange, Pair, Progress, Status, Storage, groups,
-};
+use super::{Batch, Block, Compression, Cost, Entry, Error, Flushing, KeyRange, Pair, Progress, Status, Storage};
 use crate::health::{Health, is_full};
 use engine_base::disk::{self, Disk, ErrorKind, File as _};
 use engine_base::latch::Latch;
@@ -456,11 +454,10 @@ impl<D: Disk> Storage for BTree<D> {
     }
 
     fn find_equal(&self, prefix: &[u8]) -> Result<Option<Block>, Error> {
-        let hashed = self.read(Access::Lookup, |reader| {
+        self.read(Access::Lookup, |reader| {
             let header = reader.pages().hash_header;
             hash::find(reader, header, prefix)
-        })?;
-        hashed.map_or_else(|| groups::scan_equal(self, prefix), |block| Ok(Some(block)))
+        })
     }
 
     fn apply(&mut self, batch: Batch) -> Result<(), Error> {

@@ -3,8 +3,8 @@
 use super::crash::Possible;
 use super::faulty::{Fault, FaultyDisk, Random};
 use super::*;
-use crate::GROUP_END;
 use crate::encoding::keycode::prefix_range;
+use crate::{GROUP_END, groups};
 
 const ROOMY: BTreeOptions = BTreeOptions { memory: 1 << 20, log_bytes: 1 << 20, ..SMALL };
 
@@ -32,18 +32,19 @@ fn hash_use<D: Disk>(store: &BTree<D>) -> HashUse {
     store.survey().expect("is in order").hash.expect("has an index")
 }
 
-fn check_prefix<D: Disk>(store: &BTree<D>, map: &Map, prefix: &[u8]) {
+/// Returns whether the index has an answer.
+fn check_prefix<D: Disk>(store: &BTree<D>, map: &Map, prefix: &[u8]) -> bool {
     let expected: Vec<_> = map.range(prefix_range(prefix)).map(|(key, value)| (&key[..], value.clone())).collect();
-    let Some(block) = store.find_equal(prefix).unwrap() else {
-        return assert!(expected.len() > groups::MAX_EQUAL.get(), "{} pairs fit into a block", expected.len());
-    };
+    let Some(block) = store.find_equal(prefix).unwrap() else { return false };
     let found: Vec<_> = (0..block.len()).map(|at| (block.key(at), block.value(at).unwrap().into_owned())).collect();
     assert_eq!(found, expected, "{prefix:02x?}");
+    true
 }
 
-fn check<D: Disk>(store: &BTree<D>, map: &Map, values: u64) {
+/// Returns for how many values the index has an answer.
+fn check<D: Disk>(store: &BTree<D>, map: &Map, values: u64) -> usize {
     store.survey().expect("is in order");
-    (0..values).for_each(|value| check_prefix(store, map, &group(value)));
+    (0..values).filter(|&value| check_prefix(store, map, &group(value))).count()
 }
 
 /// Many values have one row, and a few have very many. Some pairs are long, and some keys have the mark twice.
@@ -69,7 +70,7 @@ fn random_batch(random: &mut Random, values: u64, removals_percent: u64) -> Batc
 /// With `TEST_EFFORT=2000`, these are more than ten million operations.
 #[test]
 fn lookups_agree_with_a_map() {
-    let mut operations = 0;
+    let (mut operations, mut asked, mut answered) = (0, 0, 0);
     for seed in 0..effort::scaled(60) {
         let (disk, mut map, random) = (MemDisk::new(), Map::new(), &mut Random(seed));
         let (options, values) = ([ROOMY, SMALL, TINY, ALL[3]][seed as usize % 4], [40, 400, 1_500][seed as usize % 3]);
@@ -96,8 +97,9 @@ fn lookups_agree_with_a_map() {
                 store.shrink_step().unwrap();
             }
         }
-        check(&store, &map, values);
+        (asked, answered) = (asked + values as usize, answered + check(&store, &map, values));
     }
+    assert!(2 * answered > asked, "the index has answered only {answered} of {asked} lookups");
     assert!(operations as u64 > 8_400 * effort::scaled(60), "only {operations} operations");
 }
 
@@ -229,7 +231,7 @@ fn a_small_batch_reads_few_leaves_to_fill_the_index() {
     assert!(next.is_some() && !hash_use(&store).filled, "ten batches pass the long keys, but not all others");
     while store.compact_step().unwrap() {}
     assert!(hash_use(&store).filled);
-    check(&store, &map, 3_001);
+    assert_eq!(check(&store, &map, 3_001), (0..3_001).filter(|value| value % 97 != 96).count());
 }
 
 #[test]
