@@ -24,6 +24,7 @@ mod memory;
 mod packed;
 mod plugin;
 mod report;
+mod syncs;
 #[cfg(test)]
 mod tests;
 

@@ -14,7 +14,8 @@
 //! even if the pool drops it at once. So every reader makes progress, in the smallest pool too.
 //!
 //! If [`super::cleaner`] has not written the page to replace, the reader does so, without the latch. The page stays in the
-//! pool until it is written, so nobody reads its old version from the file.
+//! pool until it is written, so nobody reads its old version from the file. Only if two readers have to sync the log for that
+//! does one wait for the other, see [`crate::syncs`].
 
 use super::file::DataFile;
 use super::page::{Page, PageNo, u32_at};

@@ -4,7 +4,6 @@
 //! record. But if a later record says that the log was durable beyond that point, the bad record is damage. It must not
 //! pass for the end, because what was committed would vanish silently.
 
-use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use super::format::Format;
@@ -14,6 +13,7 @@ use super::record::{
 use crate::Error;
 use crate::btree::directory::Directory;
 use crate::btree::page::Lsn;
+use crate::syncs::Syncs;
 use engine_base::disk::{self, Disk, File, TailCheck};
 
 knob! {
@@ -33,8 +33,7 @@ pub(super) struct Segment<F> {
     pub format: Format,
     /// All records before this LSN are known to be durable.
     synced: AtomicU64,
-    /// The error of the first sync that has failed.
-    failure: OnceLock<disk::Error>,
+    syncs: Syncs,
 }
 
 /// What the records of the last log say.
@@ -65,7 +64,7 @@ impl<F: File> Segment<F> {
             start,
             format,
             synced: AtomicU64::new(start),
-            failure: OnceLock::new(),
+            syncs: Syncs::default(),
         })
     }
 
@@ -84,7 +83,7 @@ impl<F: File> Segment<F> {
             return Err(Error::Corrupt { path, offset: 0, reason });
         };
         let format = Format::of_digit(digit)?;
-        Ok(Self { file, path, number, start, format, synced: AtomicU64::new(start), failure: OnceLock::new() })
+        Ok(Self { file, path, number, start, format, synced: AtomicU64::new(start), syncs: Syncs::default() })
     }
 
     fn offset(&self, lsn: Lsn) -> u64 {
@@ -120,7 +119,7 @@ impl<F: File> Segment<F> {
     /// Removes everything from an LSN on, durably.
     pub fn cut(&self, end: Lsn) -> Result<(), Error> {
         self.file.set_len(self.offset(end))?;
-        self.file.sync()?;
+        self.sync_file()?;
         self.synced.fetch_max(end, Ordering::AcqRel);
         Ok(())
     }
@@ -138,16 +137,8 @@ impl<F: File> Segment<F> {
         Ok(())
     }
 
-    /// The operating system reports lost writes only once, so a sync that succeeds after a failed one promises nothing. A batch
-    /// can ask for such a sync if it has begun before the flush of another thread failed.
     fn sync_file(&self) -> Result<(), Error> {
-        if let Err(error) = self.file.sync() {
-            if Error::from(error.clone()).is_full() {
-                return Err(error.into());
-            }
-            self.failure.get_or_init(|| error);
-        }
-        self.failure.get().map_or(Ok(()), |error| Err(error.clone().into()))
+        Ok(self.syncs.run(|| self.file.sync())?)
     }
 
     /// Reads bytes until `decode` accepts them, or until two reads agree.

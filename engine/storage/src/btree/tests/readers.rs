@@ -136,6 +136,8 @@ fn a_reader_passes_one_that_waits_for_its_page() {
 fn a_reader_passes_one_that_writes_a_dirty_victim() {
     for call in [Call::Sync, Call::Write] {
         with_stores(16, |store, gate| {
+            // A reader that needs a sync of its own has to wait for the outcome of the other one.
+            store.flush().unwrap();
             fill(store, 0..1, 1);
             let other = || {
                 check(store, 1..KEYS, 0);
