@@ -17,6 +17,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use super::directory::{Directory, FileId, WAL, corrupt, fatal, open_listed};
 use super::packer::Packer;
 use crate::health::Health;
+use crate::syncs::Syncs;
 use crate::{Compression, Error};
 use engine_base::disk::{self, Disk, File};
 
@@ -56,6 +57,13 @@ struct Shared<F> {
     file: F,
     /// The length that is known to be durable.
     synced: AtomicU64,
+    syncs: Syncs,
+}
+
+impl<F: File> Shared<F> {
+    fn sync(&self) -> Result<(), Error> {
+        self.syncs.run(|| self.file.sync()).map_err(fatal)
+    }
 }
 
 pub(super) struct Wal<F> {
@@ -70,7 +78,7 @@ pub(super) struct Wal<F> {
 
 impl<F: File> Wal<F> {
     fn new(id: FileId, file: F, end: u64, compression: Compression) -> Self {
-        let shared = Arc::new(Shared { file, synced: AtomicU64::new(end) });
+        let shared = Arc::new(Shared { file, synced: AtomicU64::new(end), syncs: Syncs::default() });
         Self { id, shared, end, is_vouched_for: true, packer: Packer::new(compression) }
     }
 
@@ -89,7 +97,7 @@ impl<F: File> Wal<F> {
             self.shared.synced.store(self.end, Ordering::Release);
             self.append(directory, &[], record)?;
         }
-        self.shared.file.sync().map_err(fatal)?;
+        self.shared.sync()?;
         self.shared.synced.store(self.end, Ordering::Release);
         Ok(())
     }
@@ -156,7 +164,7 @@ impl<F: File> Wal<F> {
             self.packer.pack(entries, record);
         }
         let (header, content) = record.split_at_mut(HEADER);
-        let Shared { file, synced } = &*self.shared;
+        let Shared { file, synced, .. } = &*self.shared;
         let (length, synced) =
             (u32::try_from(content.len()).expect("a batch is limited"), synced.load(Ordering::Acquire));
         assert!(synced <= self.end, "what is not written is not durable");
@@ -165,7 +173,7 @@ impl<F: File> Wal<F> {
         match &result {
             Ok(()) => (self.end, self.is_vouched_for) = (self.end + record.len() as u64, entries.is_empty()),
             // The part that was written must go for good. If the missing bytes are zeros, a crash could complete it.
-            Err(error) if error.is_full() => file.set_len(self.end).and_then(|()| file.sync()).map_err(fatal)?,
+            Err(error) if error.is_full() => file.set_len(self.end).map_err(fatal).and_then(|()| self.shared.sync())?,
             Err(_) => {}
         }
         result
@@ -177,8 +185,8 @@ impl<F: File> Wal<F> {
         move || {
             health.check()?;
             if shared.synced.load(Ordering::Acquire) < end {
-                health.note(shared.file.sync().map_err(fatal))?;
-                // A sync beside this one may have failed, and dropped the pages.
+                health.note(shared.sync())?;
+                // The store may have failed meanwhile.
                 health.check()?;
                 shared.synced.fetch_max(end, Ordering::AcqRel);
             }
