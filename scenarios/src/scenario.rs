@@ -148,6 +148,9 @@ pub struct EngineOptions {
     /// The nodes that have another store than `storage`, by their ids.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub node_storage: BTreeMap<u8, StorageOptions>,
+    /// The nodes whose disks are encrypted. They rotate their keys at some starts.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub encrypted: BTreeSet<u8>,
 }
 
 impl EngineOptions {

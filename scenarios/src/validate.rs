@@ -120,6 +120,9 @@ impl Scenario {
         if self.application().is_some() && !self.joiners().is_empty() {
             return Err(error("faults", "the disk of a joiner is empty, but the setup fills all disks"));
         }
+        if let Some(node) = self.engine.encrypted.iter().find(|node| !(1..=self.nodes).contains(*node)) {
+            return Err(error("engine.encrypted", format!("there is no node {node}")));
+        }
         Ok(())
     }
 

@@ -159,6 +159,7 @@ pub(super) fn engine(
         earlier_files: false,
         upkeep: None,
         node_storage: std::collections::BTreeMap::new(),
+        encrypted: std::collections::BTreeSet::new(),
     }
 }
 

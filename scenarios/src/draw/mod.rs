@@ -8,6 +8,7 @@
 //! faults off. So some runs meet many faults of a few kinds, instead of every run meeting a few of each kind.
 
 mod clients;
+mod encryption;
 mod engines;
 mod environment;
 mod growth;
@@ -244,6 +245,7 @@ impl Scenario {
         } else {
             upkeep::add(&mut scenario, &size);
             engines::add(&mut scenario);
+            encryption::add(&mut scenario);
             scenario.draw_protocol(overrides.protocol);
         }
         if let Some(classes) = &overrides.fault_classes {

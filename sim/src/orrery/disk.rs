@@ -1,20 +1,21 @@
-//! The disk that a node sees: the simulated one itself, or a [`DeferringDisk`] on it, as in the server.
+//! The disk that a node sees: the simulated one with its encryption, or a [`DeferringDisk`] on that, as in the server.
 //!
 //! One type serves both, because each further type of disk would compile the node and its stores again.
 
-use engine::disk::{DeferringDisk, DeferringFile, Disk, Error, File};
+use engine::disk::{DeferringDisk, DeferringFile, Disk, EncryptedFile, Error, File};
 
-use crate::hardware::disk::{SimDisk, SimFile, SimLock};
+use super::encryption::Files;
+use crate::hardware::disk::{SimFile, SimLock};
 
 #[derive(Clone)]
 pub enum NodeDisk {
-    Direct(SimDisk),
-    Deferring(DeferringDisk<SimDisk>),
+    Direct(Files),
+    Deferring(DeferringDisk<Files>),
 }
 
 pub enum NodeFile {
-    Direct(SimFile),
-    Deferring(DeferringFile<SimFile>),
+    Direct(EncryptedFile<SimFile>),
+    Deferring(DeferringFile<EncryptedFile<SimFile>>),
 }
 
 /// Implements methods by calling those of the variant.

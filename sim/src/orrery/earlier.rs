@@ -6,7 +6,7 @@
 use engine::disk::{Disk as _, Error, File as _};
 use scenarios::StorageOptions;
 
-use crate::hardware::disk::SimDisk;
+use super::encryption::Files;
 
 /// Higher than the numbers of all transactions in the files.
 pub const LAST_TRANSACTION: u64 = 10_000_000_000_000;
@@ -19,7 +19,7 @@ macro_rules! files {
     };
 }
 
-pub fn copy(storage: &StorageOptions, disk: &SimDisk) -> Result<(), Error> {
+pub fn copy(storage: &StorageOptions, disk: &Files) -> Result<(), Error> {
     let files: &[(&str, &[u8])] = match storage {
         StorageOptions::Memory | StorageOptions::Lsm { .. } => files!("node-1": "raft/log"),
         StorageOptions::BitCask { .. } => files!("node-1": "raft/log", "store/data"),
@@ -29,7 +29,7 @@ pub fn copy(storage: &StorageOptions, disk: &SimDisk) -> Result<(), Error> {
 }
 
 /// Writes files durably, each with its path and its content.
-pub fn write<'a>(files: impl Iterator<Item = (&'a str, &'a [u8])>, disk: &SimDisk) -> Result<(), Error> {
+pub fn write<'a>(files: impl Iterator<Item = (&'a str, &'a [u8])>, disk: &Files) -> Result<(), Error> {
     for (path, bytes) in files {
         let (directory, _) = path.split_once('/').expect("each file is in a directory");
         disk.create_dir(directory)?;

@@ -2,6 +2,7 @@
 //!
 //! Each bound follows from how the engine works.
 
+use engine::disk::is_file_of_keyring;
 use engine::mvcc;
 use engine::node::protocol::next_transaction;
 use engine::raft::Role;
@@ -32,7 +33,7 @@ pub fn read(
     let tables: u64 = store.storage().lsm_levels().iter().map(|level| level.tables).sum();
     let is_lsm = matches!(store.storage(), AnyStorage::Lsm(_));
     let is_aside = |path: &str| is_lsm && path.starts_with("store/") && path.ends_with(".damaged");
-    let files = disk.files().iter().filter(|(path, _)| !is_aside(path)).count() as u64;
+    let files = disk.files().iter().filter(|(path, _)| !is_aside(path) && !is_file_of_keyring(path)).count() as u64;
     let mut gauges = vec![
         gauge("sessions", node.connections() as u64, clients),
         // The gateway sends a lost proposal or read again until the log or the leader has answered it.

@@ -8,6 +8,7 @@ mod consistency;
 mod contents;
 mod disk;
 mod earlier;
+pub(crate) mod encryption;
 mod gauges;
 mod ledger;
 mod locks;
@@ -62,6 +63,11 @@ pub struct Orrery {
 }
 
 impl Orrery {
+    fn unlock_new(&self, id: u8, disk: &SimDisk) -> encryption::Files {
+        let seed = stream(self.scenario.seed, "first key", id.into()).next_u64();
+        encryption::unlock(disk, self.scenario.engine.encrypted.contains(&id), seed).expect("a new disk takes a key")
+    }
+
     /// A shared copy of a statement's text, and the kind of the statement.
     fn intern(&self, sql: &str) -> (Arc<str>, Sort) {
         let mut statements = self.statements.borrow_mut();
@@ -97,6 +103,11 @@ impl System for Orrery {
     }
 
     fn format(&self, disk: &SimDisk) {
+        self.format_founder(1, disk);
+    }
+
+    fn format_founder(&self, id: u8, disk: &SimDisk) {
+        let disk = &self.unlock_new(id, disk);
         if let Some(application) = self.scenario.application() {
             // Any other store is filled from the log.
             let has_store =
@@ -112,7 +123,7 @@ impl System for Orrery {
 
     fn format_joining(&self, id: u8, disk: &SimDisk) {
         let seed = stream(self.scenario.seed, "joining", id.into()).next_u64();
-        engine::node::format_joining(disk, seed).expect("a new disk can be formatted");
+        engine::node::format_joining(&self.unlock_new(id, disk), seed).expect("a new disk can be formatted");
     }
 
     fn path(target: Target) -> &'static str {

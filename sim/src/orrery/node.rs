@@ -19,6 +19,7 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use super::causes::{Causes, Watch};
 use super::disk::NodeDisk;
+use super::encryption::{self, Files};
 use super::postgres::{Host, Order, client_of};
 use super::running::{self, Running};
 use super::temporary::NodeFiles;
@@ -38,6 +39,8 @@ const MOST_STEPS_AT_ONCE: u64 = 1_000_000;
 pub struct OrreryNode {
     pub node: node::Node<NodeDisk, AnyStorage<NodeDisk>>,
     pub disk: SimDisk,
+    /// The same disk, above its encryption.
+    pub files: Files,
     options: EngineOptions,
     /// Whether the cluster starts with fewer members than the universe has nodes.
     pub has_joiners: bool,
@@ -81,10 +84,12 @@ impl OrreryNode {
     ) -> Result<Self, Death> {
         let storage = scenario.engine.storage_of(id);
         let waits_for_space = scenario.faults.iter().any(|fault| matches!(fault.kind, FaultKind::WaitForSpace { .. }));
+        let files = encryption::unlock(disk, scenario.engine.encrypted.contains(&id), seed);
+        let files = files.map_err(|error| death(error.into()))?;
         let seen = if waits_for_space {
-            NodeDisk::Deferring(DeferringDisk::new(disk.clone()))
+            NodeDisk::Deferring(DeferringDisk::new(files.clone()))
         } else {
-            NodeDisk::Direct(disk.clone())
+            NodeDisk::Direct(files.clone())
         };
         let survives_full_disk = waits_for_space && scenario.nodes == 1;
         let has_new_store = Cell::new(false);
@@ -92,7 +97,7 @@ impl OrreryNode {
             has_new_store.set(freshness == node::Freshness::Empty);
             storage.open(seen.clone(), "store", freshness)
         };
-        let temporary = NodeFiles::open(scenario, seed, disk).map_err(|error| death(error.into()))?;
+        let temporary = NodeFiles::open(scenario, seed, &files).map_err(|error| death(error.into()))?;
         let mut node = node::Node::open(config(scenario, id), seen.clone(), seed, open)
             .map_err(|error| death(check_space(error, survives_full_disk)))?;
         if let Some(temporary) = &temporary {
@@ -119,6 +124,7 @@ impl OrreryNode {
             watch: Watch::new(causes, &mut node, &config(scenario, id), seed, disk),
             node,
             disk: disk.clone(),
+            files,
             options: EngineOptions { storage: storage.clone(), ..scenario.engine.clone() },
             has_joiners: !scenario.joiners().is_empty(),
             checks_all_data: scenario.checks_all_data(),

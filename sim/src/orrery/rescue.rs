@@ -11,7 +11,7 @@ use super::node::OrreryNode;
 
 /// Rescues a node whose files are whole, without changing it. If its log begins at the first entry, the rescue gets an empty
 /// store and must apply the whole log. Otherwise it gets a copy of the store.
-pub fn check(OrreryNode { node, disk, .. }: &OrreryNode) -> Option<Violation> {
+pub fn check(OrreryNode { node, disk, files, .. }: &OrreryNode) -> Option<Violation> {
     let rescue = || -> Result<Rescued, node::Error> {
         let (mut copy, mut pairs) = (Memory::new(), Batch::default());
         if node.raft().base_index() > 0 {
@@ -21,7 +21,7 @@ pub fn check(OrreryNode { node, disk, .. }: &OrreryNode) -> Option<Violation> {
             }
             copy.apply(pairs)?;
         }
-        node::rescue(disk, &MemDisk::new(), copy, |_| 0)
+        node::rescue(files, &MemDisk::new(), copy, |_| 0)
     };
     let (applied, last) = (node.machine().applied(), node.raft().last_index());
     let message = match disk.unseen(rescue) {

@@ -15,10 +15,12 @@ use sim_core::shrink::{Dimension, Shrinker};
 
 use crate::hardware::disk::SimDisk;
 use crate::hardware::draw::{below, chance};
-use crate::orrery::NodeDisk;
+use crate::orrery::{NodeDisk, encryption};
 
 /// How many other seeds shrinking tries, once a scenario is small.
 const OTHER_SEEDS: usize = 24;
+/// The manual quotes the earlier seeds.
+const FIRST_ENCRYPTED_SEED: u64 = 30;
 
 /// What the command line can fix.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -93,6 +95,9 @@ pub struct Engine {
     pub storage: StorageOptions,
     /// Sizes and thresholds that are not the defaults, by name.
     pub knobs: Knobs,
+    /// Whether the disk is encrypted. Its key is rotated at some starts.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub encrypted: bool,
 }
 
 impl Engine {
@@ -114,7 +119,8 @@ impl Engine {
         };
         let mut knobs = knobs::draw(seed);
         knobs.retain(|name, _| has_knob(name));
-        Self { storage, knobs }
+        let encrypted = seed >= FIRST_ENCRYPTED_SEED && chance(&mut stream(seed, "encrypted", 0), 250_000);
+        Self { storage, knobs, encrypted }
     }
 
     pub(super) fn validate(&self) -> Result<(), Invalid> {
@@ -130,17 +136,21 @@ impl Engine {
 
     /// Opens the store. It has the type of a node's store, because each further type would compile the stores again.
     pub(super) fn open(&self, disk: SimDisk) -> Result<AnyStorage<NodeDisk>, storage::Error> {
-        self.storage.open(NodeDisk::Direct(disk), "data", Freshness::Kept)
+        // Each life has done something with the disk, so the count differs from that at any earlier start.
+        let files = encryption::unlock(&disk, self.encrypted, disk.counters().operations)?;
+        self.storage.open(NodeDisk::Direct(files), "data", Freshness::Kept)
     }
 
     pub(super) fn rows(&self) -> [(String, String); 2] {
         let knobs: Vec<String> = self.knobs.iter().map(|(name, value)| format!("{name} {value}")).collect();
         let knobs = if knobs.is_empty() { "all as by default".into() } else { knobs.join(", ") };
-        [("storage".into(), self.storage.to_string()), ("knobs".into(), knobs)]
+        let encrypted = if self.encrypted { "; encrypted" } else { "" };
+        [("storage".into(), format!("{}{encrypted}", self.storage)), ("knobs".into(), knobs)]
     }
 
+    /// Encryption counts like a knob, so that a plan without it is smaller.
     pub(super) fn dimension(&self) -> Dimension {
-        Dimension::new("knobs", self.knobs.len() as u64).shown_as("knobs", " changed")
+        Dimension::new("knobs", self.knobs.len() as u64 + u64::from(self.encrypted)).shown_as("knobs", " changed")
     }
 }
 
@@ -174,8 +184,14 @@ where
             },
         );
     };
+    let decrypt = |shrinker: &mut Shrinker<'_, S>| {
+        let mut plain = shrinker.best().clone();
+        if std::mem::take(&mut plain.options.as_mut().encrypted) {
+            shrinker.adopt(vec![plain]);
+        }
+    };
     for seeds in [0, OTHER_SEEDS] {
         shrinker.try_other_seeds(seeds);
-        shrinker.repeat(&[Plan::shrink, reset_knobs, own]);
+        shrinker.repeat(&[Plan::shrink, reset_knobs, decrypt, own]);
     }
 }

@@ -167,7 +167,8 @@ impl<S: System> Universe<S> {
             .map(|id| {
                 let clock = scenario.clocks[usize::from(id) - 1];
                 let is_new = scenario.joiners().contains(&id);
-                let format = |disk: &_| if is_new { system.format_joining(id, disk) } else { system.format(disk) };
+                let format =
+                    |disk: &_| if is_new { system.format_joining(id, disk) } else { system.format_founder(id, disk) };
                 let slot =
                     Slot::new(translate::disk(&scenario, id, format), NodeClock::new(clock.skew_us, clock.drift_ppm));
                 slot.new.set(is_new);

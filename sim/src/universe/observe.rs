@@ -22,7 +22,7 @@ impl<S: System> Universe<S> {
             return self.inherit(last, term, || (0..last).map(|_| (term, 0)));
         }
         let disk = SimDisk::new(DiskOptions::default(), stream(0, "disk", 0));
-        self.system.format(&disk);
+        self.system.format_founder(1, &disk);
         let node = match self.system.open(1, 0, &disk) {
             Ok(node) if node.repair() == Repair::Nothing => node,
             other => {

@@ -34,6 +34,11 @@ pub trait System: Sized + 'static {
     /// Prepares a new disk. This takes no virtual time and meets no faults.
     fn format(&self, disk: &SimDisk);
 
+    /// Prepares the disk of a node with which the cluster begins, if the disks of the nodes differ.
+    fn format_founder(&self, _id: u8, disk: &SimDisk) {
+        self.format(disk);
+    }
+
     /// Prepares the disk of a node that joins the running cluster. By default it stays empty, like one that was wiped.
     fn format_joining(&self, _id: u8, _disk: &SimDisk) {}
 

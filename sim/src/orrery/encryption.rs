@@ -1,0 +1,46 @@
+//! Unlocks an encrypted disk when a process starts, and rotates its key at some starts.
+//!
+//! A rotation meets the faults of the process, and an older image of a disk brings an older key back. So the operator keeps two
+//! keys, and takes turns with them. One of the two must always fit.
+
+use engine::disk::{EncryptedDisk, EncryptionKey, Entropy, Error, ErrorKind, KeyError, rotate_key};
+use rand_core::Rng as _;
+use scenarios::streams::stream;
+
+use crate::hardware::disk::SimDisk;
+use crate::hardware::draw::chance;
+
+/// The disk as a process sees it.
+pub type Files = EncryptedDisk<SimDisk>;
+
+const ROTATION_PPM: u32 = 300_000;
+
+/// Each process of a disk needs another `seed`.
+pub fn unlock(disk: &SimDisk, is_encrypted: bool, seed: u64) -> Result<Files, Error> {
+    if !is_encrypted {
+        return Ok(EncryptedDisk::plain(disk.clone()));
+    }
+    let random = &mut stream(seed, "encryption", 0);
+    let rotates = chance(random, ROTATION_PPM);
+    let mut entropy = || Entropy::predictable(random.next_u64());
+    let [mut key, mut other] = [1, 2].map(|byte| EncryptionKey::from_bytes([byte; 32]));
+    let files = match EncryptedDisk::with_key(disk.clone(), &key, entropy()) {
+        Err(Error { kind: ErrorKind::Key(KeyError::Wrong), .. }) => {
+            std::mem::swap(&mut key, &mut other);
+            EncryptedDisk::with_key(disk.clone(), &key, entropy())
+        }
+        opened => opened,
+    };
+    if let Err(error @ Error { kind: ErrorKind::Key(KeyError::Wrong | KeyError::NotEncrypted), .. }) = &files {
+        panic!("no fault explains this: {error}");
+    }
+    let files = files?;
+    if rotates {
+        match rotate_key(disk, &key, &other, &entropy()) {
+            // The old key stays, and the process goes on.
+            Err(Error { kind: ErrorKind::NoSpace, .. }) => {}
+            rotated => rotated?,
+        }
+    }
+    Ok(files)
+}
