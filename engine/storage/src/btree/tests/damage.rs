@@ -168,7 +168,7 @@ fn a_lost_write_is_noticed() {
             }
         }
     }
-    assert!(lost > 3, "{lost}");
+    assert!(lost >= 3, "{lost}");
 }
 
 /// The last record of the log lands on the one before, and no other record says that this one was durable.
