@@ -33,8 +33,8 @@ pub(super) struct Entry {
 
 impl Entry {
     #[inline]
-    fn decode(bytes: &[u8; ENTRY]) -> Self {
-        Self { room: usize::from(u16_at(bytes, 0)).checked_sub(1), child: u32_at(bytes, 2) }
+    fn decode(bytes: [u8; ENTRY]) -> Self {
+        Self { room: usize::from(u16_at(&bytes, 0)).checked_sub(1), child: u32_at(&bytes, 2) }
     }
 
     pub fn write(self, page: &mut Page, position: usize) {
@@ -57,11 +57,11 @@ impl Node {
     }
 
     pub fn entries(&self) -> impl Iterator<Item = Entry> {
-        self.stored().iter().map(Entry::decode)
+        self.stored().iter().copied().map(Entry::decode)
     }
 
     pub fn entry(&self, position: usize) -> Entry {
-        Entry::decode(&self.stored()[position])
+        Entry::decode(self.stored()[position])
     }
 
     /// How many pages an entry stands for.

@@ -80,7 +80,9 @@ fn lookups_agree_with_a_map() {
         for step in 0..300 {
             if step % 100 == 0 {
                 let least = random.next();
-                set_knobs(|knob| if least >> (knob.name.len() % 32) & 3 == 0 { knob.least } else { knob.default });
+                set_knobs(
+                    |knob| if (least >> (knob.name.len() % 32)).is_multiple_of(4) { knob.least } else { knob.default },
+                );
                 check(&store, &map, values);
                 drop(store);
                 store = open(&disk, options).unwrap();

@@ -121,7 +121,7 @@ fn blocks_have_many_wide_pairs_and_a_bounded_size() {
 fn compression_saves_pages_in_chains_and_in_the_heap() {
     for (heap, len) in [(false, 20_000), (true, 400)] {
         let [plain, packed] = [Compression::None, Compression::Lz4].map(|compression| {
-            let mut store = open(&MemDisk::new(), BTreeOptions { heap, compression, ..HEAP }).unwrap();
+            let mut store = open(&MemDisk::new(), BTreeOptions { compression, heap, ..HEAP }).unwrap();
             write(&mut store, (2..160).step_by(4), Some(len));
             store.survey().unwrap()
         });
