@@ -15,7 +15,8 @@
 //!
 //! **Torn or damaged.** A power loss can leave zeros, noise or foreign blocks where a file grew, but never half a block. The
 //! mark is the index, masked with a secret. So a sector that has the mark of its place and fails its tag was a block once, and
-//! is [damaged](Found::Damaged). Any other bad sector is [missing](Found::Missing).
+//! is [damaged](Found::Damaged). One that is authentic for the index in its mark is [misplaced](Found::Misplaced): a write has
+//! gone astray, and may have destroyed synced data. Any other bad sector is [missing](Found::Missing).
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -56,7 +57,9 @@ pub(super) fn capacity(bytes: u64) -> u64 {
 pub(super) enum Found {
     /// A block that was sealed for this index. Its payload is decrypted now.
     Authentic { id: FileId, used: usize },
-    /// No block of this index.
+    /// A block that was sealed for another index.
+    Misplaced { id: FileId },
+    /// No block at all.
     Missing,
     /// A block of this index that has changed since it was sealed.
     Damaged,
@@ -65,6 +68,14 @@ pub(super) enum Found {
 pub(super) struct Subkey {
     salt: Salt,
     cipher: LessSafeKey,
+}
+
+impl Subkey {
+    /// Decrypts a block in place, if it was sealed for this index.
+    fn opens(&self, block: &mut Block, index: u64) -> bool {
+        let tag = Tag::from(field::<16>(block, TAG));
+        self.cipher.open_in_place_separate_tag(nonce(block), aad(block, index), tag, &mut block[DATA], 0..).is_ok()
+    }
 }
 
 /// Seals and opens the blocks of one disk.
@@ -132,9 +143,15 @@ impl Cipher {
             Some(subkey) if subkey.salt == salt => subkey,
             _ => recent.insert(self.subkey_for(salt, has_mark)),
         };
-        let tag = Tag::from(field::<16>(block, TAG));
-        if subkey.cipher.open_in_place_separate_tag(nonce(block), aad(block, index), tag, &mut block[DATA], 0..).is_ok()
-        {
+        if !has_mark {
+            let marked =
+                index ^ u64::from(u32::from_be_bytes(field(block, MARK)) ^ u32::from_be_bytes(self.mark(index)));
+            // On a copy, because a failure wipes the payload, and only the mark may be wrong.
+            if subkey.opens(&mut { *block }, marked) {
+                return Found::Misplaced { id: field(block, ID) };
+            }
+        }
+        if subkey.opens(block, index) {
             Found::Authentic { id: field(block, ID), used: u16::from_be_bytes(field(block, USED)).into() }
         } else if has_mark {
             Found::Damaged

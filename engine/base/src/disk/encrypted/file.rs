@@ -8,7 +8,7 @@
 //! | A sector that is | reads as | A write to a part of it |
 //! |---|---|---|
 //! | missing, or of another file | poison | keeps poison in the other part |
-//! | damaged | [`ErrorKind::Damaged`] | fails alike, and leaves it |
+//! | damaged, or of another place in this file | [`ErrorKind::Damaged`] | fails alike, and leaves it |
 //! | unreadable | [`ErrorKind::Io`] | fails with [`ErrorKind::Unreadable`], and leaves it |
 //!
 //! Poison fails the checksums of the layers above. They know what was synced, and so tell a torn tail from a loss. A write of
@@ -96,7 +96,7 @@ impl<F: File> Handle<'_, F> {
 
     /// Reads and opens one block, until it is authentic or the tries are used up.
     fn read_steadily(&self, block: &mut Block, index: u64) -> Result<Found, Error> {
-        let (mut recent, mut verdict) = (None, Found::Missing);
+        let (mut recent, mut verdict, mut misplaced) = (None, Found::Missing, 0);
         for _ in 0..READ_TRIES {
             read_again(self.file, block, index * BLOCK as u64).map_err(|error| match error.kind {
                 ErrorKind::Io => Error { kind: ErrorKind::Unreadable, ..error },
@@ -105,6 +105,13 @@ impl<F: File> Handle<'_, F> {
             match self.inode.cipher.open(block, index, &mut recent) {
                 found @ Found::Authentic { .. } => return Ok(found),
                 Found::Damaged => verdict = Found::Damaged,
+                found @ Found::Misplaced { .. } => {
+                    // A read can go astray too, but not most of the time.
+                    misplaced += 1;
+                    if misplaced > READ_TRIES / 2 {
+                        verdict = found;
+                    }
+                }
                 Found::Missing => {}
             }
         }
@@ -113,13 +120,15 @@ impl<F: File> Handle<'_, F> {
 
     /// Puts the payload of a block in place, or poison. Returns how much of it is used.
     fn fetch(&self, block: &mut Block, index: u64, file: FileId) -> Result<usize, Error> {
+        let damaged = || self.error("read", ErrorKind::Damaged { offset: index * BLOCK as u64 });
         match self.read_steadily(block, index)? {
             Found::Authentic { id, used } if id == file => Ok(used),
-            Found::Authentic { .. } | Found::Missing => {
+            Found::Misplaced { id } if id == file => Err(damaged()),
+            Found::Authentic { .. } | Found::Misplaced { .. } | Found::Missing => {
                 block[DATA].copy_from_slice(&self.inode.cipher.poison);
                 Ok(PAYLOAD)
             }
-            Found::Damaged => Err(self.error("read", ErrorKind::Damaged { offset: index * BLOCK as u64 })),
+            Found::Damaged => Err(damaged()),
         }
     }
 
@@ -142,7 +151,7 @@ impl<F: File> Handle<'_, F> {
             match self.read_steadily(&mut [0; BLOCK], index) {
                 Ok(Found::Authentic { id, .. }) => return Ok(id),
                 // A read of this block will report it.
-                Ok(Found::Missing | Found::Damaged) => {}
+                Ok(Found::Missing | Found::Misplaced { .. } | Found::Damaged) => {}
                 Err(error) if error.kind == ErrorKind::Unreadable => unreadable = Some(error),
                 Err(error) => return Err(error),
             }

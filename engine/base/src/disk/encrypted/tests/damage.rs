@@ -45,3 +45,17 @@ fn failed_reads_do_not_give_a_file_a_new_id() {
     assert_eq!(file.len().unwrap_err().kind, ErrorKind::Unreadable);
     assert_eq!(file.len(), Ok(100));
 }
+
+#[test]
+fn a_block_in_another_place_of_its_file_is_damage() {
+    let raw = MemDisk::new();
+    let disk = open(&raw, 0);
+    put(&disk, "a", &text(4 * PAYLOAD));
+    let whole = read(&raw, "a").unwrap();
+    for (from, to) in [(3, 1), (3, 0), (0, 3)] {
+        let mut bytes = whole.clone();
+        bytes.copy_within(from * BLOCK..(from + 1) * BLOCK, to * BLOCK);
+        put(&raw, "a", &bytes);
+        assert_eq!(read(&disk, "a").unwrap_err().kind, ErrorKind::Damaged { offset: (to * BLOCK) as u64 });
+    }
+}

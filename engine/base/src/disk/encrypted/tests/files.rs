@@ -104,14 +104,14 @@ fn a_flipped_bit_is_an_error_or_changes_nothing() {
 }
 
 #[test]
-fn zeros_and_blocks_of_other_places_read_as_poison() {
+fn zeros_and_blocks_of_other_files_read_as_poison() {
     let raw = MemDisk::new();
     let (disk, content) = (open(&raw, 0), text(3 * PAYLOAD));
     put(&disk, "a", &content);
     put(&disk, "b", &content);
     let (a, b) = (read(&raw, "a").unwrap(), read(&raw, "b").unwrap());
     let poison = disk.encryption.as_ref().unwrap().cipher.poison;
-    for (index, stranger) in [(0, &[0; BLOCK][..]), (1, &a[..BLOCK]), (1, &b[BLOCK..2 * BLOCK]), (2, &[7; BLOCK])] {
+    for (index, stranger) in [(0, &[0; BLOCK][..]), (1, &b[..BLOCK]), (1, &b[BLOCK..2 * BLOCK]), (2, &[7; BLOCK])] {
         put(&raw, "a", &a);
         raw.open("a").unwrap().write_at(stranger, (index * BLOCK) as u64).unwrap();
         let mut expected = content.clone();
