@@ -64,6 +64,7 @@ impl Units {
     }
 }
 
+#[derive(Clone, Copy)]
 pub(super) struct Path;
 
 impl Form for Path {
@@ -352,6 +353,29 @@ impl<F: Form> Form for Optional<F> {
 
     fn allowed(&self) -> String {
         format!("{}; or off", self.0.allowed())
+    }
+
+    fn placeholder(&self) -> &'static str {
+        self.0.placeholder()
+    }
+}
+
+/// A value, or `off`. An empty text is refused: it can be an unset variable of a script, which must not turn a protection off.
+pub(super) struct Deliberate<F>(pub F);
+
+impl<F: Form + Copy> Form for Deliberate<F> {
+    type Value = Option<F::Value>;
+
+    fn parse(&self, text: &str) -> Option<Self::Value> {
+        if text == "off" { Some(None) } else { self.0.parse(text).map(Some) }
+    }
+
+    fn show(&self, value: &Self::Value) -> String {
+        Optional(self.0).show(value)
+    }
+
+    fn allowed(&self) -> String {
+        Optional(self.0).allowed()
     }
 
     fn placeholder(&self) -> &'static str {

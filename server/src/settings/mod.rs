@@ -25,7 +25,8 @@ use engine::storage::{Compaction, Compression, Engine, Replacement};
 pub use self::error::Error;
 pub use self::form::Shape;
 use self::form::{
-    Address, Choice, Count, Engines, Form, HostAndPort, List, Optional, PageSize, Path, Size, Switch, Time, Timeout,
+    Address, Choice, Count, Deliberate, Engines, Form, HostAndPort, List, Optional, PageSize, Path, Size, Switch, Time,
+    Timeout,
 };
 pub use self::shared::SharedSettings;
 pub use self::sources::{CONFIG_VARIABLE, Origin, Sources};
@@ -122,7 +123,7 @@ settings! {
     /// A file with the password that the superuser gets at the start, unless it has one.
     initial_password_file: Option<PathBuf> = None, Optional(Path), Fixed;
     /// A file with the key that encrypts the directory. Only a new directory can become encrypted.
-    key_file: Option<PathBuf> = None, Optional(Path), Fixed;
+    key_file: Option<PathBuf> = None, Deliberate(Path), Fixed;
     /// Whether clients on TCP must use TLS.
     require_tls: bool = false, Switch, Reload;
     /// The most connections of clients that this node has at once.

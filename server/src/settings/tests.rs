@@ -100,6 +100,13 @@ fn a_mistake_has_its_place_and_a_remedy() {
 }
 
 #[test]
+fn an_empty_key_file_does_not_turn_encryption_off() {
+    for error in [refusal("", &[("ORRERY_KEY_FILE", "")]), refusal("key_file = ''", &[])] {
+        assert!(error.ends_with(r#"key_file cannot be ""; it must be a path; or off"#), "{error}");
+    }
+}
+
+#[test]
 fn the_variables_of_kubernetes_are_no_settings() {
     let place = tempfile::tempdir().unwrap();
     let variables = [
