@@ -94,14 +94,22 @@ fn pairs(old: &impl Storage, mut new: impl Storage) -> anyhow::Result<()> {
 }
 
 impl Copied {
-    /// Copies the file or directory `name` from one database to the other, durably.
+    /// Copies the file or directory `name` from one database to the other, durably. Leaves out what was set aside or is unfinished.
     pub fn also(&self, name: &str) -> anyhow::Result<()> {
         let Self { source, target, .. } = self;
         if self.from.join(name).is_dir() {
             target.create_dir(name)?;
             for file in source.list(name)? {
-                self.also(&format!("{name}/{file}"))?;
+                let path = format!("{name}/{file}");
+                match path.rsplit_once('.') {
+                    // A file that was set aside may not decrypt. Until it has a successor, its name says that the node has
+                    // lost its log, and is not new.
+                    Some((original, "damaged")) if !source.exists(original)? => target.open(&path)?.sync()?,
+                    Some((_, "damaged" | "next")) => {}
+                    _ => self.also(&path)?,
+                }
             }
+            target.sync_dir(name)?;
         } else {
             // Opening a missing file would create it.
             ensure!(source.exists(name)?, "{} is missing", self.from.join(name).display());

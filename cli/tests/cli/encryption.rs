@@ -139,6 +139,23 @@ fn convert_encrypts_changes_the_key_and_decrypts() {
 }
 
 #[test]
+fn convert_leaves_out_a_log_that_was_set_aside() {
+    let place = Place::new();
+    place.ok("sql d --key-file k", FILL);
+    let mut log = fs::read(place.path("d/raft/log")).unwrap();
+    log[100] ^= 1;
+    for name in ["d/raft/log.damaged", "d/raft/log.next"] {
+        fs::write(place.path(name), &log).unwrap();
+    }
+    place.ok("convert d e --key-file k", "");
+    assert!(!place.path("e/raft/log.damaged").exists() && !place.path("e/raft/log.next").exists());
+    assert_eq!(place.ok("sql e --key-file k", COUNT), "500\n");
+    fs::remove_file(place.path("d/raft/log")).unwrap();
+    place.ok("convert d f --key-file k", "");
+    assert_eq!(fs::read(place.path("f/raft/log.damaged")).unwrap(), b"");
+}
+
+#[test]
 fn a_running_node_gets_a_new_key_a_backup_and_a_plain_peer() {
     let place = Place::new();
     let (mut server, peers) = place.serve("--data d --key-file k");
