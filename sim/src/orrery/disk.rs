@@ -79,6 +79,7 @@ impl File for NodeFile {
         fn write_at(data: &[u8], offset: u64) -> Result<(), Error>;
         fn len() -> Result<u64, Error>;
         fn set_len(len: u64) -> Result<(), Error>;
+        fn remains() -> Result<Option<Vec<u8>>, Error>;
         fn read_ahead(offset: u64, len: u64);
         fn write_back();
         fn is_writing_back() -> bool;
