@@ -71,7 +71,10 @@ pub fn create(
     fill(settings.open_store_in(&target, &unfinished, Freshness::Kept, plugins)?)?;
     fs::rename(to.join(&unfinished), to.join(store)).with_context(|| format!("cannot use {}", to.display()))?;
     target.sync_dir("")?;
-    let store = settings.open_store_in(&target, store, Freshness::Kept, plugins)?;
+    let mut store = settings.open_store_in(&target, store, Freshness::Kept, plugins)?;
+    if let AnyStorage::BitCask(cask) = &mut store {
+        cask.vouch()?;
+    }
     Ok((target, store))
 }
 
