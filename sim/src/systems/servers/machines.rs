@@ -257,6 +257,7 @@ impl World {
         let carried = u64::from(self.scenario.window) * 100_000 / (u64::from(self.scenario.latency_us) + 4_000);
         settings.commit_part_size = settings.commit_part_size.min(carried.max(1) as usize);
         settings.retention = self.scenario.retention as usize;
+        self.scenario.store_of(machine.number).apply_to(&mut settings);
         SharedSettings::new(settings)
     }
 

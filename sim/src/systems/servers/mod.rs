@@ -16,6 +16,7 @@ mod record;
 mod run;
 mod scenario;
 mod sql;
+mod stores;
 mod trials;
 
 use engine::probe::Probe;

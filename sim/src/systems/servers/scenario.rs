@@ -7,6 +7,7 @@ use sim_core::machine::{Invalid, scaled};
 
 use super::super::alone::Overrides;
 use super::faults::{Fault, Step};
+use super::stores::Store;
 use super::trials::Trial;
 use crate::hardware::draw::{MILLION, below, chance};
 
@@ -37,6 +38,9 @@ pub struct Scenario {
     pub retention: u32,
     pub steps: Vec<Step>,
     pub trials: Vec<Trial>,
+    /// The machines get these stores in turn. Without any, each has a plain B+ tree.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) stores: Vec<Store>,
 }
 
 impl Scenario {
@@ -61,7 +65,12 @@ impl Scenario {
             retention: if chance(random, 200_000) { 10 } else { 100_000 },
             steps,
             trials: Trial::draw(random),
+            stores: Store::draw(seed),
         }
+    }
+
+    pub(super) fn store_of(&self, machine: u8) -> Store {
+        self.stores.iter().copied().cycle().nth(usize::from(machine) - 1).unwrap_or_default()
     }
 
     pub(super) fn validate(&self) -> Result<(), Invalid> {
@@ -97,6 +106,7 @@ impl Scenario {
             ("trials", if trials.is_empty() { "none".into() } else { trials.join(", ") }),
         ];
         let steps = self.steps.iter().map(|step| ("fault", step.to_string()));
-        rows.into_iter().chain(steps).map(|(label, text)| (label.into(), text)).collect()
+        let stores = self.stores.iter().map(|store| ("store", store.to_string()));
+        rows.into_iter().chain(stores).chain(steps).map(|(label, text)| (label.into(), text)).collect()
     }
 }

@@ -308,7 +308,7 @@ async fn restore(world: &World, machine: &Machine) -> anyhow::Result<Rc<Machine>
         file.extend(part);
     }
     let restored = world.add_machine(true);
-    let store = || AnyStorage::open(restored.disk.clone(), STORE, Engine::BTree);
+    let store = || AnyStorage::open(restored.disk.clone(), STORE, world.scenario.store_of(restored.number).engine());
     BackupReader::new(&file[..])?.load(store()?, |_| {})?;
     server::directory::rescue_on(&restored.disk, restored.disk.clone(), "restored".as_ref(), store()?)?;
     Ok(restored)
@@ -335,8 +335,10 @@ async fn vacuum(world: &World, machine: &Machine) -> Result<(), Broken> {
     let size =
         || machine.disk.files().iter().filter(|(path, _)| path.starts_with(STORE)).map(|(_, size)| size).sum::<u64>();
     operator.query("CREATE TABLE dead (k int, v text)").await?;
-    for _ in 0..16 {
-        operator.query("INSERT INTO dead VALUES (1, repeat('x', 4000))").await?;
+    for row in 0..16 {
+        // 4,000 bytes that compression does not shorten.
+        let text = format!("string_agg(md5(({row} * 125 + k)::text), '') FROM generate_series(1, 125) k");
+        operator.query(&format!("INSERT INTO dead SELECT 1, {text}")).await?;
     }
     reader.query("BEGIN ISOLATION LEVEL REPEATABLE READ; TABLE trials").await?;
     operator.query("DELETE FROM dead").await?;
