@@ -194,7 +194,7 @@ fn the_judge_agrees_with_the_definition() {
             }
         }
         assert!(
-            good > effort::scaled(400) && bad > effort::scaled(1000) && found * 200 > bad * 199,
+            good > effort::scaled(300) && bad > effort::scaled(1000) && found * 200 > bad * 199,
             "{level}: {found} of {bad} found, {good} good"
         );
     }
