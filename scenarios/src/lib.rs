@@ -17,6 +17,7 @@ mod faults;
 pub mod file;
 mod judge;
 pub mod knobs;
+mod layout;
 mod overrides;
 mod protocol;
 mod recorder;
@@ -37,6 +38,7 @@ pub use faults::{
     Side, Target, When, World,
 };
 pub use judge::{CheckResult, Verdict, judge};
+pub use layout::Layout;
 pub use protocol::{Protocol, ProtocolKind, Style};
 pub use recorder::{FailedStatement, Recorder, Stats, Told};
 pub use scenario::{

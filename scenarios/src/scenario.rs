@@ -151,6 +151,9 @@ pub struct EngineOptions {
     /// The nodes whose disks are encrypted. They rotate their keys at some starts.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub encrypted: BTreeSet<u8>,
+    /// The nodes that compress their data or have a table heap, by their ids. They write plain data after some starts.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub layouts: BTreeMap<u8, crate::Layout>,
 }
 
 impl EngineOptions {

@@ -11,6 +11,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::draw::Record;
+use crate::layout::Layout;
 use crate::validate::{Error, error, within};
 
 /// Where a node stores the state that results from its log.
@@ -133,6 +134,17 @@ impl StorageOptions {
 
     /// Opens the store in a directory of a node's disk.
     pub fn open<D: Disk>(&self, disk: D, dir: &str, freshness: Freshness) -> Result<AnyStorage<D>, storage::Error> {
+        self.open_with(disk, dir, freshness, Layout::default())
+    }
+
+    /// Like [`StorageOptions::open`]. A B+ tree writes new data in this layout.
+    pub fn open_with<D: Disk>(
+        &self,
+        disk: D,
+        dir: &str,
+        freshness: Freshness,
+        layout: Layout,
+    ) -> Result<AnyStorage<D>, storage::Error> {
         match *self {
             Self::Memory => Ok(AnyStorage::Memory(Memory::new())),
             Self::BitCask { compact_garbage_percent, compact_min_bytes } => {
@@ -152,7 +164,8 @@ impl StorageOptions {
                     memory: page_size as usize * pages as usize,
                     replacement: replacement.policy(),
                     log_bytes,
-                    ..BTreeOptions::default()
+                    compression: layout.compression(),
+                    heap: layout.heap,
                 };
                 Ok(AnyStorage::BTree(match freshness {
                     Freshness::Kept => BTree::open(disk, dir, options)?,

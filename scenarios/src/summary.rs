@@ -89,7 +89,8 @@ impl Scenario {
         };
         let others = self.engine.node_storage.iter().map(|(node, store)| format!("; on n{node} {store}"));
         let encrypted = self.engine.encrypted.iter().map(|node| format!("; n{node} encrypted"));
-        let others = others.chain(encrypted).collect::<Vec<_>>().concat();
+        let layouts = self.engine.layouts.iter().map(|(node, layout)| format!("; n{node} {layout}"));
+        let others = others.chain(layouts).chain(encrypted).collect::<Vec<_>>().concat();
         format!(
             "{}{others}; flushed every {}; {retention}{log}{outcomes}{files}; {} parsed statements kept{}{dialect}",
             self.engine.storage,

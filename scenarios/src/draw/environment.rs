@@ -160,6 +160,7 @@ pub(super) fn engine(
         upkeep: None,
         node_storage: std::collections::BTreeMap::new(),
         encrypted: std::collections::BTreeSet::new(),
+        layouts: std::collections::BTreeMap::new(),
     }
 }
 

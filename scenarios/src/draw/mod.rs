@@ -12,6 +12,7 @@ mod encryption;
 mod engines;
 mod environment;
 mod growth;
+mod layouts;
 mod overlap;
 mod region;
 mod spill;
@@ -246,6 +247,7 @@ impl Scenario {
             upkeep::add(&mut scenario, &size);
             engines::add(&mut scenario);
             encryption::add(&mut scenario);
+            layouts::add(&mut scenario);
             scenario.draw_protocol(overrides.protocol);
         }
         if let Some(classes) = &overrides.fault_classes {

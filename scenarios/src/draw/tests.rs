@@ -365,3 +365,13 @@ fn some_clusters_have_different_stores() {
     let mixed = (0..300).map(draw).filter(is_mixed).count();
     assert!(mixed >= 5, "only {mixed} of 300 seeds");
 }
+
+#[test]
+fn some_clusters_have_a_heap_or_compression_on_only_some_nodes() {
+    let scenarios: Vec<Scenario> = (0..300).map(draw).collect();
+    for has in [|layout: &crate::Layout| layout.heap, |layout: &crate::Layout| layout.compressed] {
+        let count = |scenario: &Scenario| scenario.engine.layouts.values().filter(|layout| has(layout)).count();
+        let mixed = scenarios.iter().filter(|scenario| (1..usize::from(scenario.nodes)).contains(&count(scenario)));
+        assert!(mixed.count() >= 3);
+    }
+}

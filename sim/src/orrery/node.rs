@@ -83,6 +83,7 @@ impl OrreryNode {
         causes: &Rc<RefCell<Causes>>,
     ) -> Result<Self, Death> {
         let storage = scenario.engine.storage_of(id);
+        let layout = scenario.engine.layouts.get(&id).copied().unwrap_or_default().of_process(seed);
         let waits_for_space = scenario.faults.iter().any(|fault| matches!(fault.kind, FaultKind::WaitForSpace { .. }));
         let files = encryption::unlock(disk, scenario.engine.encrypted.contains(&id), seed);
         let files = files.map_err(|error| death(error.into()))?;
@@ -95,11 +96,12 @@ impl OrreryNode {
         let has_new_store = Cell::new(false);
         let open = |freshness| {
             has_new_store.set(freshness == node::Freshness::Empty);
-            storage.open(seen.clone(), "store", freshness)
+            storage.open_with(seen.clone(), "store", freshness, layout)
         };
         let temporary = NodeFiles::open(scenario, seed, &files).map_err(|error| death(error.into()))?;
         let mut node = node::Node::open(config(scenario, id), seen.clone(), seed, open)
             .map_err(|error| death(check_space(error, survives_full_disk)))?;
+        node.compress(layout.compression());
         if let Some(temporary) = &temporary {
             node.spill_to(&temporary.files);
         }

@@ -7,7 +7,7 @@ use engine::node::Freshness;
 use engine::storage::{self, AnyStorage};
 use scenarios::knobs::{self, Knobs};
 use scenarios::streams::stream;
-use scenarios::{FaultsMode, Replacement, StorageOptions};
+use scenarios::{FaultsMode, Layout, Replacement, StorageOptions};
 use serde::{Deserialize, Serialize};
 use sim_core::System;
 use sim_core::machine::{Class, Drive, Invalid, Plan, scaled};
@@ -20,7 +20,7 @@ use crate::orrery::{NodeDisk, encryption};
 /// How many other seeds shrinking tries, once a scenario is small.
 const OTHER_SEEDS: usize = 24;
 /// The manual quotes the earlier seeds.
-const FIRST_ENCRYPTED_SEED: u64 = 30;
+const FIRST_VARIED_SEED: u64 = 30;
 
 /// What the command line can fix.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -98,6 +98,9 @@ pub struct Engine {
     /// Whether the disk is encrypted. Its key is rotated at some starts.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub encrypted: bool,
+    /// How a B+ tree lays out new data. It writes plain data after some starts.
+    #[serde(default, skip_serializing_if = "Layout::is_plain")]
+    pub layout: Layout,
 }
 
 impl Engine {
@@ -119,8 +122,11 @@ impl Engine {
         };
         let mut knobs = knobs::draw(seed);
         knobs.retain(|name, _| has_knob(name));
-        let encrypted = seed >= FIRST_ENCRYPTED_SEED && chance(&mut stream(seed, "encrypted", 0), 250_000);
-        Self { storage, knobs, encrypted }
+        let encrypted = seed >= FIRST_VARIED_SEED && chance(&mut stream(seed, "encrypted", 0), 250_000);
+        let has_layout = seed >= FIRST_VARIED_SEED
+            && matches!(storage, StorageOptions::BTree { .. })
+            && chance(&mut stream(seed, "layouts", 0), 600_000);
+        Self { storage, knobs, encrypted, layout: if has_layout { Layout::draw(seed, 0) } else { Layout::default() } }
     }
 
     pub(super) fn validate(&self) -> Result<(), Invalid> {
@@ -137,20 +143,23 @@ impl Engine {
     /// Opens the store. It has the type of a node's store, because each further type would compile the stores again.
     pub(super) fn open(&self, disk: SimDisk) -> Result<AnyStorage<NodeDisk>, storage::Error> {
         // Each life has done something with the disk, so the count differs from that at any earlier start.
-        let files = encryption::unlock(&disk, self.encrypted, disk.counters().operations)?;
-        self.storage.open(NodeDisk::Direct(files), "data", Freshness::Kept)
+        let process = disk.counters().operations;
+        let files = encryption::unlock(&disk, self.encrypted, process)?;
+        self.storage.open_with(NodeDisk::Direct(files), "data", Freshness::Kept, self.layout.of_process(process))
     }
 
     pub(super) fn rows(&self) -> [(String, String); 2] {
         let knobs: Vec<String> = self.knobs.iter().map(|(name, value)| format!("{name} {value}")).collect();
         let knobs = if knobs.is_empty() { "all as by default".into() } else { knobs.join(", ") };
         let encrypted = if self.encrypted { "; encrypted" } else { "" };
-        [("storage".into(), format!("{}{encrypted}", self.storage)), ("knobs".into(), knobs)]
+        let layout = if self.layout.is_plain() { String::new() } else { format!("; {}", self.layout) };
+        [("storage".into(), format!("{}{layout}{encrypted}", self.storage)), ("knobs".into(), knobs)]
     }
 
-    /// Encryption counts like a knob, so that a plan without it is smaller.
+    /// Encryption and a layout count like knobs, so that a plan without them is smaller.
     pub(super) fn dimension(&self) -> Dimension {
-        Dimension::new("knobs", self.knobs.len() as u64 + u64::from(self.encrypted)).shown_as("knobs", " changed")
+        let options = u64::from(self.encrypted) + u64::from(!self.layout.is_plain());
+        Dimension::new("knobs", self.knobs.len() as u64 + options).shown_as("knobs", " changed")
     }
 }
 
@@ -190,8 +199,14 @@ where
             shrinker.adopt(vec![plain]);
         }
     };
+    let reset_layout = |shrinker: &mut Shrinker<'_, S>| {
+        let mut plain = shrinker.best().clone();
+        if !std::mem::take(&mut plain.options.as_mut().layout).is_plain() {
+            shrinker.adopt(vec![plain]);
+        }
+    };
     for seeds in [0, OTHER_SEEDS] {
         shrinker.try_other_seeds(seeds);
-        shrinker.repeat(&[Plan::shrink, reset_knobs, decrypt, own]);
+        shrinker.repeat(&[Plan::shrink, reset_knobs, decrypt, reset_layout, own]);
     }
 }

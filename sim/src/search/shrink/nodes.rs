@@ -42,6 +42,8 @@ pub(super) fn keep(scenario: &Scenario, kept: &[u8]) -> Scenario {
     let stores = scenario.engine.node_storage.iter();
     smaller.engine.node_storage = stores.filter_map(|(&node, store)| Some((new(node)?, store.clone()))).collect();
     smaller.engine.encrypted = scenario.engine.encrypted.iter().filter_map(|&node| new(node)).collect();
+    let layouts = scenario.engine.layouts.iter();
+    smaller.engine.layouts = layouts.filter_map(|(&node, &layout)| Some((new(node)?, layout))).collect();
     smaller.faults = scenario.faults.iter().filter_map(|fault| fault.renumbered(&new)).collect();
     smaller.fates = scenario.fates.iter().filter_map(|fate| fate.renumbered(&new)).collect();
     smaller

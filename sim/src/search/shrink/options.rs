@@ -24,7 +24,7 @@ pub(super) const RATES: [fn(&mut Scenario) -> &mut u32; 11] = [
 ];
 
 /// Each of these makes one option plain.
-const PLAIN: [fn(&mut Scenario); 24] = [
+const PLAIN: [fn(&mut Scenario); 25] = [
     |s| s.engine.locks = s.workload.locks().unwrap_or(false),
     |s| s.buggify = 0,
     |s| s.knobs.clear(),
@@ -39,6 +39,7 @@ const PLAIN: [fn(&mut Scenario); 24] = [
     |s| (s.engine.storage, s.engine.node_storage) = (StorageOptions::Memory, BTreeMap::new()),
     |s| s.engine.node_storage.clear(),
     |s| s.engine.encrypted.clear(),
+    |s| s.engine.layouts.clear(),
     |s| s.engine.upkeep = None,
     |s| (s.engine.retention, s.engine.upkeep) = (None, None),
     |s| {
