@@ -5,7 +5,12 @@
 //!
 //! `-- KEYS` sets the number of keys, and `-- DIR` where the files go.
 
-#![expect(clippy::print_stdout, clippy::disallowed_methods, reason = "a report about files of the host")]
+#![expect(
+    clippy::print_stdout,
+    clippy::disallowed_methods,
+    clippy::disallowed_types,
+    reason = "a report about files of the host"
+)]
 
 use std::path::{Path, PathBuf};
 use std::time::Instant;

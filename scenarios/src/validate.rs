@@ -123,7 +123,7 @@ impl Scenario {
         if let Some(node) = self.engine.encrypted.iter().find(|node| !(1..=self.nodes).contains(*node)) {
             return Err(error("engine.encrypted", format!("there is no node {node}")));
         }
-        if let Some(node) = self.engine.layouts.keys().find(|node| !(1..=self.nodes).contains(node)) {
+        if let Some(node) = self.engine.layouts.keys().find(|node| !(1..=self.nodes).contains(*node)) {
             return Err(error("engine.layouts", format!("there is no node {node}")));
         }
         Ok(())

@@ -141,10 +141,10 @@ impl Engine {
     }
 
     /// Opens the store. It has the type of a node's store, because each further type would compile the stores again.
-    pub(super) fn open(&self, disk: SimDisk) -> Result<AnyStorage<NodeDisk>, storage::Error> {
+    pub(super) fn open(&self, disk: &SimDisk) -> Result<AnyStorage<NodeDisk>, storage::Error> {
         // Each life has done something with the disk, so the count differs from that at any earlier start.
         let process = disk.counters().operations;
-        let files = encryption::unlock(&disk, self.encrypted, process)?;
+        let files = encryption::unlock(disk, self.encrypted, process)?;
         self.storage.open_with(NodeDisk::Direct(files), "data", Freshness::Kept, self.layout.of_process(process))
     }
 

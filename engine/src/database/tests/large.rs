@@ -23,7 +23,12 @@ fn open<D: Disk>(disk: &D) -> Result<Database<BTree<D>>, Failure> {
     }
     let options = BTreeOptions { page_size: 512, memory: 12 * 512, log_bytes: 20_000, ..BTreeOptions::default() };
     let temporary: CreateTemporary<BTree<D>> = |store, next| DiskSpill::create_in(store.disk(), DATA, next);
-    Database::with(BTree::open(disk.clone(), DATA, options)?, DatabaseOptions::default(), Some(temporary))
+    Database::with(
+        BTree::open(disk.clone(), DATA, options)?,
+        DatabaseOptions::default(),
+        Some(temporary),
+        Plugins::default(),
+    )
 }
 
 fn spilled<S: Storage>(database: &Database<S>) -> usize {

@@ -20,7 +20,7 @@ fn large(options: DatabaseOptions) -> Database<BTree<MemDisk>> {
     set_knobs(&[("ddl.small_table", 100)]);
     let temporary: CreateTemporary<BTree<MemDisk>> = |store, next| DiskSpill::create_in(store.disk(), DATA, next);
     let store = BTree::open(MemDisk::new(), DATA, BTreeOptions::default()).unwrap();
-    let database = Database::with(store, options, Some(temporary)).unwrap();
+    let database = Database::with(store, options, Some(temporary), Plugins::default()).unwrap();
     let table = "CREATE TABLE t (id int PRIMARY KEY, n int); CREATE INDEX by_n ON t (n); CREATE TABLE other (n int);
         INSERT INTO t SELECT i, i * 37 % 101 FROM generate_series(1, 100) AS g(i)";
     database.session().execute(table).unwrap();

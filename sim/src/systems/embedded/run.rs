@@ -139,7 +139,7 @@ impl Run {
         let mut options = DatabaseOptions { history: self.options.history.into(), ..DatabaseOptions::default() };
         options.statements.settings.memory = self.options.memory as usize;
         let open = || -> Result<Database, Failure> {
-            let database = Database::on_any(self.options.engine.open(disk)?, options)?;
+            let database = Database::on_any(self.options.engine.open(&disk)?, options)?;
             let mut session = database.session();
             if !self.has_tables.get() {
                 session.execute(&operation::setup(self.options.accounts))?;

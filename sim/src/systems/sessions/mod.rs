@@ -156,7 +156,7 @@ fn run(machine: &Rc<Machine>, Scenario { seed, options, lives, .. }: Scenario) -
     scenarios::knobs::apply(&options.engine.knobs);
     let mut ids = 1..;
     for Life { faults, operations } in lives {
-        let store = options.engine.open(machine.begin_life(&faults)).expect("a store opens on a disk without faults");
+        let store = options.engine.open(&machine.begin_life(&faults)).expect("a store opens on a disk without faults");
         let database = engine::Database::on_any(store, DatabaseOptions::default()).expect("so does its database");
         for (Dialogue { topic, seed: said, steps }, id) in operations.into_iter().zip(&mut ids) {
             machine.record(format!("dialogue {id} begins: {}", topic.name()));

@@ -117,7 +117,7 @@ impl System for Store {
     }
 
     fn play(scenario: &Scenario, purpose: Purpose) -> Played<()> {
-        Self::play_on(scenario, purpose, |options, disk| options.engine.open(disk))
+        Self::play_on(scenario, purpose, |options, disk| options.engine.open(&disk))
     }
 
     fn size(scenario: &Scenario, _: &Report) -> Size {
