@@ -92,11 +92,15 @@ impl<F: File> Wal<F> {
     pub fn begin_with<D: Disk<File = F>>(&mut self, directory: &mut Directory<D>, entries: &[u8]) -> Result<(), Error> {
         if !entries.is_empty() {
             let record = &mut Vec::new();
-            self.append(directory, entries, record)?;
+            self.write(directory, entries, record)?;
             // An empty record vouches for them. That is true by the time that a manifest names this log.
             self.shared.synced.store(self.end, Ordering::Release);
-            self.append(directory, &[], record)?;
+            self.write(directory, &[], record)?;
         }
+        self.sync()
+    }
+
+    fn sync(&self) -> Result<(), Error> {
         self.shared.sync()?;
         self.shared.synced.store(self.end, Ordering::Release);
         Ok(())
@@ -151,6 +155,21 @@ impl<F: File> Wal<F> {
 
     /// Writes a record, which it builds in `record`. If the disk is full, the log stays as it was.
     pub fn append<D: Disk<File = F>>(
+        &mut self,
+        directory: &mut Directory<D>,
+        entries: &[u8],
+        record: &mut Vec<u8>,
+    ) -> Result<(), Error> {
+        // An encrypted file takes its id from its first sector. If a power loss could leave an old block there, other old
+        // blocks of the same removed file would pass for this log's own writes that have gone astray.
+        if self.end == 0 && !entries.is_empty() {
+            self.write(directory, &[], record)?;
+            self.sync()?;
+        }
+        self.write(directory, entries, record)
+    }
+
+    fn write<D: Disk<File = F>>(
         &mut self,
         directory: &mut Directory<D>,
         entries: &[u8],
