@@ -194,9 +194,11 @@ fn power_is_lost_again_during_recovery() {
     }
 }
 
+/// With a heap, of every recovery only at full effort: each batch then has many more operations.
 #[test]
 fn power_is_lost_at_every_operation_of_every_recovery() {
-    crash_twice(BTreeOptions { log_bytes: 3_000, ..TINY }, 1);
+    let stride = if TINY.heap { 100_u64.div_ceil(effort::scaled(100)) } else { 1 };
+    crash_twice(BTreeOptions { log_bytes: 3_000, ..TINY }, stride);
 }
 
 /// At full effort, of every recovery.
