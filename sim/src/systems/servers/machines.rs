@@ -19,6 +19,7 @@ use tokio::sync::oneshot;
 use super::Scenario;
 use super::network::{Network, elapsed, ip_of};
 use super::record::Record;
+use super::stores::Store;
 use crate::hardware::disk::{DiskOptions, SimDisk};
 use crate::hardware::draw::{Dice, below};
 use crate::run::verdict::{Finding, Verdict};
@@ -51,6 +52,7 @@ pub struct Machine {
     pub id: Cell<Option<u8>>,
     /// Set for a machine that is not meant to be in the cluster. A trial looks how its process ends.
     pub is_guest: bool,
+    pub store: Cell<Store>,
 }
 
 enum State {
@@ -180,6 +182,7 @@ impl World {
             port: Cell::new(7_000),
             state: RefCell::new(State::Down),
             id: Cell::new(None),
+            store: Cell::new(self.scenario.store_of(number)),
             is_guest,
         });
         self.machines.borrow_mut().push(Rc::clone(&machine));
@@ -257,7 +260,7 @@ impl World {
         let carried = u64::from(self.scenario.window) * 100_000 / (u64::from(self.scenario.latency_us) + 4_000);
         settings.commit_part_size = settings.commit_part_size.min(carried.max(1) as usize);
         settings.retention = self.scenario.retention as usize;
-        self.scenario.store_of(machine.number).apply_to(&mut settings);
+        machine.store.get().apply_to(&mut settings);
         SharedSettings::new(settings)
     }
 

@@ -163,6 +163,7 @@ async fn no_quorum(world: &World, machine: &Rc<Machine>) -> Result<(), Broken> {
 async fn copy(world: &Rc<World>, machine: &Rc<Machine>) -> Result<(), Broken> {
     let twin = world.add_machine(true);
     copy_files(&machine.disk, &twin.disk);
+    twin.store.set(machine.store.get());
     // If the original has started again, its peers know at once.
     if world.below(2) == 0 {
         machine.kill();
@@ -308,7 +309,7 @@ async fn restore(world: &World, machine: &Machine) -> anyhow::Result<Rc<Machine>
         file.extend(part);
     }
     let restored = world.add_machine(true);
-    let store = || AnyStorage::open(restored.disk.clone(), STORE, world.scenario.store_of(restored.number).engine());
+    let store = || AnyStorage::open(restored.disk.clone(), STORE, restored.store.get().engine());
     BackupReader::new(&file[..])?.load(store()?, |_| {})?;
     server::directory::rescue_on(&restored.disk, restored.disk.clone(), "restored".as_ref(), store()?)?;
     Ok(restored)
