@@ -201,16 +201,7 @@ fn power_is_lost_at_every_operation_of_every_recovery() {
     crash_twice(BTreeOptions { log_bytes: 3_000, ..TINY }, stride);
 }
 
-/// At full effort, of every recovery.
-#[test]
-fn power_is_lost_at_every_operation_of_recoveries_of_a_packed_log() {
-    crash_twice(
-        BTreeOptions { log_bytes: 1_500, compression: Compression::Lz4, ..TINY },
-        100_u64.div_ceil(effort::scaled(100)),
-    );
-}
-
-fn crash_twice(options: BTreeOptions, stride: u64) {
+pub(super) fn crash_twice(options: BTreeOptions, stride: u64) {
     with_each_fault(Fault::PowerLoss, options, |crashed, possible, first| {
         if !first.is_multiple_of(stride) {
             return;

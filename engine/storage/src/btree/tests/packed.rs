@@ -1,6 +1,6 @@
 //! Compressed records of the log.
 
-use super::crash::{Possible, batch};
+use super::crash::{Possible, batch, crash_twice};
 use super::faulty::{FaultyDisk, Random};
 use super::*;
 
@@ -84,4 +84,10 @@ fn the_space_for_an_undo_does_not_count_on_compression() {
         possible.found(contents(&open(&disk, TINY).unwrap()).unwrap());
     }
     assert!(refused > 5, "only {refused} batches were refused");
+}
+
+/// At full effort, of every recovery.
+#[test]
+fn power_is_lost_at_every_operation_of_recoveries() {
+    crash_twice(packed(BTreeOptions { log_bytes: 1_500, ..TINY }), 100_u64.div_ceil(effort::scaled(100)));
 }
