@@ -24,8 +24,10 @@ use super::{Lsm, LsmOptions};
 use crate::{Error, Storage};
 use engine_base::disk::Disk;
 
-/// The bytes of the frozen memtable that are written for each byte of a batch.
-const PACE: u64 = 16;
+knob! {
+    /// The bytes of the frozen memtable that are written for each byte of a batch.
+    PACE = "lsm.flush_pace", 16, at least 2
+}
 
 /// A flush that is under way.
 pub(super) struct Flush<D: Disk> {
@@ -52,7 +54,7 @@ impl<D: Disk> Lsm<D> {
 
     /// Does the part of a flush that a batch of this size pays for.
     pub(super) fn pay_for_flush(&mut self, bytes: usize) -> Result<(), Error> {
-        fits(self.continue_flush(PACE * bytes as u64)).map(drop)
+        fits(self.continue_flush(PACE.get() as u64 * bytes as u64)).map(drop)
     }
 
     /// Begins a flush.

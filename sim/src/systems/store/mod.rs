@@ -58,7 +58,7 @@ impl Store {
         let key_padding = scaled(random, 600) as u16;
         let groups = &mut stream(seed, "groups", 0);
         let group_keys = NonZeroU16::new(1 << below(groups, 6)).filter(|_| chance(groups, 333_333));
-        let has_knob = |name: &str| name.starts_with("btree.") || name.starts_with("bitcask.");
+        let has_knob = |name: &str| ["btree.", "bitcask.", "lsm."].iter().any(|layer| name.starts_with(layer));
         let options = |drive: &Drive| Options { engine: Engine::draw(seed, drive, has_knob), key_padding, group_keys };
         Plan::draw(seed, classes, options, &operation::draw(random, operations.unwrap_or(count), keys))
     }
