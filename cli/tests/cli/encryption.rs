@@ -179,7 +179,7 @@ fn an_embedded_database_and_its_temporary_files_are_encrypted() {
     let place = Place::new();
     let key = EncryptionKey::parse(&fs::read(place.path("k")).unwrap()).unwrap();
     let mut options = DatabaseOptions::default();
-    options.statements.settings.memory = 64 << 10;
+    options.statements.settings.memory = 512 << 10;
     let database = Database::open_encrypted(place.path("d"), &key, Engine::BTree, options).unwrap();
     database.session().execute(FILL).unwrap();
     let sort = "SELECT max(x) FROM (SELECT 'zebra_secret' || i AS x FROM generate_series(1, 20000) g(i) ORDER BY x OFFSET 1) s";
