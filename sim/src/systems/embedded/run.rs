@@ -80,7 +80,7 @@ pub(super) async fn run(machine: Rc<Machine>, Scenario { seed, options, lives, .
     let mut ids = 1..;
     for Life { faults, operations } in lives.into_iter().chain([Life { faults: Vec::new(), operations: Vec::new() }]) {
         let disk = run.machine.begin_life(&faults);
-        run.spawn(move |run| run.start(disk));
+        run.spawn(move |run| run.start(&disk));
         run.join().await?;
         let mut programs: BTreeMap<u8, Vec<(u64, Action)>> = BTreeMap::new();
         for (operation, id) in operations.into_iter().zip(&mut ids) {
@@ -135,11 +135,11 @@ impl Run {
     }
 
     /// Opens the database, and checks what it has recovered.
-    fn start(&self, disk: SimDisk) {
+    fn start(&self, disk: &SimDisk) {
         let mut options = DatabaseOptions { history: self.options.history.into(), ..DatabaseOptions::default() };
         options.statements.settings.memory = self.options.memory as usize;
         let open = || -> Result<Database, Failure> {
-            let database = Database::on_any(self.options.engine.open(&disk)?, options)?;
+            let database = Database::on_any(self.options.engine.open(disk)?, options)?;
             let mut session = database.session();
             if !self.has_tables.get() {
                 session.execute(&operation::setup(self.options.accounts))?;
