@@ -4,6 +4,7 @@ import re
 from contextlib import ExitStack
 from itertools import product
 from pathlib import Path
+from threading import Timer
 
 from . import BenchmarkError, progress
 from .options import Options
@@ -49,7 +50,13 @@ def pgbench(server: Server, *flags: str) -> str:
 
 def measure(server: Server, flags: list[str]) -> Usage:
     meter = Meter(server.pid)
-    output = pgbench(server, "--no-vacuum", *flags)
+    # PostgreSQL's processes end with their clients.
+    near_end = Timer(0.9 * server.options.seconds, meter.note_peak)
+    near_end.start()
+    try:
+        output = pgbench(server, "--no-vacuum", *flags)
+    finally:
+        near_end.cancel()
     usage = meter.read()
     done = re.search(r"actually processed: ([1-9]\d*)\nnumber of failed transactions: 0 ", output)
     if not done:

@@ -37,6 +37,7 @@ class Meter:
             with suppress(*GONE):
                 # This resets the peak to the present size.
                 Path(f"/proc/{member.pid}/clear_refs").write_text("5")
+        self.peak_mib = 0.0
         self.cpu_at_start = self.cpu_seconds()
         self.start = time.monotonic()
 
@@ -56,10 +57,15 @@ class Meter:
                     return running + times.children_user + times.children_system
         raise ProcessLookupError(f"the server with the pid {self.server.pid} has ended")
 
+    def note_peak(self) -> None:
+        """The peak of a process is gone when it ends."""
+        self.peak_mib = max(self.peak_mib, *(peak_mib(member.pid) for member in self.members()))
+
     def read(self) -> Usage:
         wall = time.monotonic() - self.start
         cpu = self.cpu_seconds() - self.cpu_at_start
-        return Usage(cpu, wall, max(peak_mib(member.pid) for member in self.members()))
+        self.note_peak()
+        return Usage(cpu, wall, self.peak_mib)
 
 
 def cpu_clock(pid: int) -> int:
