@@ -10,6 +10,11 @@ use super::stages::Parts;
 use super::{Cursor, Error, Lent, Scan, Version};
 use engine_storage::{Block, KeyRange, Pair, Storage};
 
+knob! {
+    /// After so many versions, a scan asks for ever larger blocks.
+    LONG_SCAN = "mvcc.long_scan", 128, at least 0
+}
+
 /// A [`Scan`] as a cursor, for transactions that have nothing faster.
 pub(super) struct Pairs<'a> {
     scan: Scan<'a>,
@@ -59,6 +64,10 @@ pub(super) struct Visible<'a, S: Storage> {
     value: Vec<u8>,
     /// Whether a pair was lent.
     has_begun: bool,
+    /// The versions of all blocks so far.
+    loaded: usize,
+    /// How many versions the next block should have.
+    expected: usize,
 }
 
 impl<'a, S: Storage> Visible<'a, S> {
@@ -67,7 +76,7 @@ impl<'a, S: Storage> Visible<'a, S> {
         let (key, value) = (Vec::new(), Vec::new());
         let (block, rest, sees_all, goes_on, has_begun) = (None, 0..0, false, true, false);
         let equal = layout::equal_prefix(range);
-        Self { reader, parts, reverse, low, high, equal, block, rest, sees_all, goes_on, key, value, has_begun }
+        Self { reader, parts, reverse, low, high, equal, block, rest, sees_all, goes_on, key, value, has_begun, loaded: 0, expected: 0 }
     }
 
     /// Whether the cursor has returned a key, or one behind it.
@@ -84,8 +93,14 @@ impl<'a, S: Storage> Visible<'a, S> {
             self.block = Some(block);
             return Ok(true);
         }
-        let from = if self.reverse { &self.high } else { &self.low };
-        let found = if self.goes_on { self.reader.find(from, self.reverse)? } else { None };
+        if !self.goes_on {
+            return Ok(false);
+        }
+        let found = if self.reverse {
+            self.reader.find(&self.high, true)?
+        } else {
+            self.reader.find_range(&self.low, &self.high, self.expected)?
+        };
         let Some((block, position)) = found else { return Ok(false) };
         if self.reverse {
             self.rest = block.before(&self.low)..position + 1;
@@ -93,6 +108,11 @@ impl<'a, S: Storage> Visible<'a, S> {
         } else {
             self.rest = position..block.up_to(&self.high);
             self.goes_on = self.rest.end == block.len();
+        }
+        self.loaded += self.rest.len();
+        if self.loaded >= LONG_SCAN.get() {
+            // Long values end a block early, so only full blocks lead to larger ones.
+            self.expected = (4 * self.rest.len()).max(self.expected / 2);
         }
         let hidden = self.parts.as_ref().and_then(|parts| parts.first_hidden(self.reader.at));
         let all_seen_up_to = hidden.map_or(self.reader.at, |first| first - 1);

@@ -63,6 +63,11 @@ impl<'a, S: Storage> Reader<'a, S> {
         Self { interrupts: Some((pause, cancelled)), ..self }
     }
 
+    /// The latch of the store, if others may use it.
+    pub fn latch(self) -> Option<&'a Latch<Store<S>>> {
+        if let Source::Shared(store) = self.store { Some(store) } else { None }
+    }
+
     pub fn cancelled(self) -> Option<&'a AtomicBool> {
         self.interrupts.map(|(_, cancelled)| cancelled)
     }
@@ -84,6 +89,11 @@ impl<'a, S: Storage> Reader<'a, S> {
     /// Finds a version by its storage key, as [`Storage::find`] does.
     pub fn find(self, key: &[u8], reverse: bool) -> Result<Option<(Block, usize)>, Error> {
         self.look(|store| Ok(store.storage().find(key, reverse)?))
+    }
+
+    /// See [`Storage::find_range`].
+    pub fn find_range(self, first: &[u8], last: &[u8], pairs: usize) -> Result<Option<(Block, usize)>, Error> {
+        self.look(|store| Ok(store.storage().find_range(first, last, pairs)?))
     }
 
     /// Finds all versions whose storage keys have a prefix, as [`Storage::find_equal`] does.

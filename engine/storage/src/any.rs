@@ -85,6 +85,18 @@ macro_rules! any_storage {
                 }
             }
 
+            fn find_range(&self, first: &[u8], last: &[u8], pairs: usize) -> Result<Option<(Block, usize)>, Error> {
+                match self {
+                    $(Self::$Engine(store) => store.find_range(first, last, pairs),)*
+                }
+            }
+
+            fn key_after(&self, key: &[u8], bytes: usize) -> Result<Option<Vec<u8>>, Error> {
+                match self {
+                    $(Self::$Engine(store) => store.key_after(key, bytes),)*
+                }
+            }
+
             fn find_last(&self, key: &[u8]) -> Result<Option<(Block, usize)>, Error> {
                 match self {
                     $(Self::$Engine(store) => store.find_last(key),)*

@@ -3,8 +3,8 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
-use super::Error;
 use super::memory::Leaf;
+use super::{Error, Storage};
 
 /// Neighbouring pairs, as a store held them when it was asked.
 #[derive(Clone)]
@@ -81,4 +81,19 @@ impl Block {
     pub fn up_to(&self, key: &[u8]) -> usize {
         self.leaf.up_to(key)
     }
+}
+
+/// [`Storage::key_after`], for a store that has its keys in memory.
+pub(super) fn key_after(store: &impl Storage, key: &[u8], bytes: usize) -> Result<Option<Vec<u8>>, Error> {
+    let status = store.status();
+    let mut pairs = bytes / (status.size / status.keys.max(1)).max(1) as usize;
+    let mut from = key.to_vec();
+    while let Some((block, position)) = store.find(&from, false)? {
+        if position + pairs < block.len() {
+            return Ok(Some(block.key(position + pairs).to_vec()));
+        }
+        pairs -= block.len() - position;
+        from = [block.key(block.len() - 1), &[0]].concat();
+    }
+    Ok(None)
 }

@@ -97,6 +97,17 @@ pub trait Storage {
         };
         Ok(pair.map(|(key, value)| (Block::of(&key, &value), 0)))
     }
+    /// Like [`Storage::find`] from `first` on, for a caller that stops behind `last`, and expects to read so many more pairs.
+    #[doc(hidden)]
+    fn find_range(&self, first: &[u8], _last: &[u8], _pairs: usize) -> Result<Option<(Block, usize)>, Error> {
+        self.find(first, false)
+    }
+    /// A key that the store has or had, with about so many bytes of pairs between `key` and itself. `None` if there are
+    /// fewer, or if the store would have to read them. Parallel queries divide their tables at such keys.
+    #[doc(hidden)]
+    fn key_after(&self, _key: &[u8], _bytes: usize) -> Result<Option<Vec<u8>>, Error> {
+        Ok(None)
+    }
     /// Finds the last pair up to `key`, like [`Storage::find`], for a caller that needs no neighbours.
     fn find_last(&self, key: &[u8]) -> Result<Option<(Block, usize)>, Error> {
         self.find(key, true)

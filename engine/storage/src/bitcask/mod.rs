@@ -271,6 +271,10 @@ impl<D: Disk> Storage for BitCask<D> {
         self.entries(range).map(|entry| entry.map(|(key, _)| key.to_vec()))
     }
 
+    fn key_after(&self, key: &[u8], bytes: usize) -> Result<Option<Vec<u8>>, Error> {
+        crate::block::key_after(self, key, bytes)
+    }
+
     fn find(&self, key: &[u8], reverse: bool) -> Result<Option<(Block, usize)>, Error> {
         self.current.data.check()?;
         Ok(self.current.keydir.seek(key, reverse).map(|(leaf, position)| {

@@ -117,10 +117,32 @@ impl<F: File> DataFile<F> {
         if read.is_err() || !page.is_sealed(self.generation, number) {
             // Perhaps only this read was wrong, so try again.
             disk::read_steadily(&self.file, page.bytes_mut(), self.offset(number)).map_err(Error::from_read)?;
+            if !page.is_sealed(self.generation, number) {
+                return Err(self.corrupt(number, "the checksum of a page does not match"));
+            }
         }
-        if !page.is_sealed(self.generation, number) {
-            return Err(self.corrupt(number, "the checksum of a page does not match"));
-        }
+        self.check(page, number, version, log_end)
+    }
+
+    /// Like [`DataFile::read`] for a page and those behind it, one for each version, with a single read of the file.
+    pub fn read_run(&self, first: PageNo, versions: &[Option<u32>], log_end: Lsn) -> Result<Vec<Page>, Error> {
+        let mut bytes = vec![0; versions.len() * self.page_size];
+        let is_within = first as usize + versions.len() <= self.len() as usize;
+        let is_read = is_within && self.file.read_at(&mut bytes, self.offset(first)).is_ok();
+        let pages = bytes.chunks(self.page_size).map(Page::of).zip(first..=PageNo::MAX).zip(versions);
+        let checked = pages.map(|((page, number), &version)| {
+            if is_read && page.is_sealed(self.generation, number) {
+                self.check(page, number, version, log_end)
+            } else {
+                // This tries again, and reports what is wrong.
+                self.read(number, version, log_end)
+            }
+        });
+        checked.collect()
+    }
+
+    /// Checks a page whose checksum matches.
+    fn check(&self, page: Page, number: PageNo, version: Option<u32>, log_end: Lsn) -> Result<Page, Error> {
         if page.is(Kind::Node) && !page.is_sound_node() {
             return Err(self.corrupt(number, "a cell goes past the end of its page"));
         }

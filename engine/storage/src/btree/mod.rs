@@ -45,6 +45,7 @@ mod pages;
 mod patch;
 mod pool;
 mod probation;
+mod ranges;
 mod read_ahead;
 mod reader;
 mod replacement;
@@ -446,6 +447,27 @@ impl<D: Disk> Storage for BTree<D> {
             return self.read(Access::Scan, |pages| wide::block(pages, &leaf, position, reverse)).map(Some);
         }
         self.block(&leaf, position, Access::Scan).map(Some)
+    }
+
+    fn find_range(&self, first: &[u8], last: &[u8], pairs: usize) -> Result<Option<(Block, usize)>, Error> {
+        let Some((leaf, position)) = self.read(Access::Scan, |pages| pages.seek(Cut::Before(first), false))? else {
+            return Ok(None);
+        };
+        if wide::is_ahead(&leaf, position, false) {
+            return self.read(Access::Scan, |pages| wide::block(pages, &leaf, position, false)).map(Some);
+        }
+        if !leaf.is_whole(position) {
+            return self.block(&leaf, position, Access::Scan).map(Some);
+        }
+        let following = match (pairs / leaf.count()).min(ranges::MAX_BYTES.get() / leaf.size()) {
+            0 => Vec::new(),
+            count => self.read(Access::Scan, |pages| ranges::leaves_after(pages, (&leaf.cell(position).key(), last), count))?,
+        };
+        Ok(Some((ranges::block(&leaf, position, &following, last), 0)))
+    }
+
+    fn key_after(&self, key: &[u8], bytes: usize) -> Result<Option<Vec<u8>>, Error> {
+        self.read(Access::Scan, |pages| ranges::key_after(pages, key, (bytes / self.page_size()).max(1)))
     }
 
     fn find_last(&self, key: &[u8]) -> Result<Option<(Block, usize)>, Error> {

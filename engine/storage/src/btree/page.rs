@@ -68,6 +68,10 @@ impl Page {
         Self(zeros(size).into())
     }
 
+    pub fn of(bytes: &[u8]) -> Self {
+        Self(bytes.into())
+    }
+
     #[inline]
     pub fn bytes(&self) -> &[u8] {
         &self.0

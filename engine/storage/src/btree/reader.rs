@@ -59,6 +59,36 @@ impl<'a, D: Disk> Reader<'a, D> {
         Ok(page)
     }
 
+    /// Reads pages for a long scan. They replace no others in the pool, which they would leave before their next use.
+    pub fn read_all(&mut self, numbers: &[PageNo]) -> Result<Vec<Page>, Error> {
+        let Pages { pool, is_watched, log, .. } = self.pages();
+        if *is_watched {
+            return numbers.iter().map(|&number| self.read(number)).collect();
+        }
+        let log_end = log.end();
+        let mut found: Vec<_> = numbers.iter().map(|&number| pool.request(number, Access::Scan).cloned()).collect();
+        let mut missing: Vec<usize> = (0..numbers.len()).filter(|&at| found[at].is_none()).collect();
+        missing.sort_unstable_by_key(|&at| numbers[at]);
+        let runs = || missing.chunk_by(|&a, &b| numbers[b] - numbers[a] == 1);
+        self.release();
+        // The disk can then fetch the runs side by side.
+        runs().skip(1).for_each(|run| self.file.read_ahead(numbers[run[0]], run.len()));
+        for run in runs() {
+            let versions = run.iter().map(|&at| self.version(numbers[at])).collect::<Result<Vec<_>, _>>()?;
+            self.release();
+            let read = self.file.read_run(numbers[run[0]], &versions, log_end)?;
+            let Pages { pool, capacity, .. } = self.pages();
+            for (&at, page) in run.iter().zip(read) {
+                pool.traffic.reads += 1;
+                if pool.len() < *capacity && pool.peek(numbers[at]).is_none() {
+                    pool.insert(numbers[at], page.clone(), Access::Scan);
+                }
+                found[at] = Some(page);
+            }
+        }
+        Ok(found.into_iter().map(|page| page.expect("each page was in the pool or in a run")).collect())
+    }
+
     /// Like [`Pages::version`].
     fn version(&mut self, number: PageNo) -> Result<Option<u32>, Error> {
         if let Some(version) = self.pages().written.get(&number) {

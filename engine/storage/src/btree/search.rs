@@ -41,6 +41,11 @@ pub(super) trait Search: Sized {
     fn child(&mut self, parent: &Page, position: usize) -> Result<Page, Error> {
         let number = parent.cell(position).child();
         let page = self.read(number)?;
+        self.as_child(parent, number, page)
+    }
+
+    /// Checks a page that a branch has led to.
+    fn as_child(&self, parent: &Page, number: PageNo, page: Page) -> Result<Page, Error> {
         let is_child = page.is(Kind::Node) && page.level() + 1 == parent.level() && page.count() > 0;
         if is_child { Ok(page) } else { Err(self.corrupt(number, "a branch leads to a page that is no child of it")) }
     }

@@ -37,6 +37,20 @@ pub(super) fn table_for<'a, D: Disk>(run: &'a Run<D>, key: &[u8], hash: u64) -> 
     covering(run, key).filter(|table| table.summary.filter.may_have(hash))
 }
 
+/// The last key of the block that ends so many bytes behind `key`, if the run is that long.
+pub(super) fn key_after<'a, D: Disk>(run: &'a Run<D>, key: &[u8], bytes: usize) -> Option<&'a [u8]> {
+    let indexes = run.iter().skip_while(|table| table.last() < key).map(|table| &table.summary.index);
+    let mut passed = 0;
+    for (index, block) in indexes.flat_map(|index| (index.find(key)..index.len()).map(move |block| (index, block))) {
+        let place = index.place(block);
+        passed += place.end - place.start;
+        if passed >= bytes as u64 {
+            return Some(index.last_key(block));
+        }
+    }
+    None
+}
+
 /// The places of the tables of a run that overlap the keys from `first` to `last`.
 pub(super) fn overlap<D: Disk>(run: &[Arc<Table<D>>], first: &[u8], last: &[u8]) -> Range<usize> {
     run.partition_point(|table| table.last() < first)..run.partition_point(|table| table.first() <= last)

@@ -265,6 +265,11 @@ impl<D: Disk> Storage for Lsm<D> {
         Scan::new(self, range, |key, _| key.to_vec())
     }
 
+    fn key_after(&self, key: &[u8], bytes: usize) -> Result<Option<Vec<u8>>, Error> {
+        let in_tables = self.tree.levels.runs().filter_map(|run| levels::key_after(run, key, bytes));
+        Ok(in_tables.map(<[u8]>::to_vec).chain(self.tree.memtable.key_after(key, bytes)?).min())
+    }
+
     fn find(&self, key: &[u8], reverse: bool) -> Result<Option<(Block, usize)>, Error> {
         self.read(|| self.tree.find(key, reverse))
     }

@@ -160,6 +160,10 @@ impl Storage for Memory {
         Some(keys.iter().zip(places).map(last).collect())
     }
 
+    fn key_after(&self, key: &[u8], bytes: usize) -> Result<Option<Vec<u8>>, Error> {
+        crate::block::key_after(self, key, bytes)
+    }
+
     fn find(&self, key: &[u8], reverse: bool) -> Result<Option<(Block, usize)>, Error> {
         Ok(self.seek(key, reverse).map(|(leaf, position)| (Block::new(leaf, None), position)))
     }
