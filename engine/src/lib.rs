@@ -34,6 +34,8 @@ pub mod plugin;
 mod tests;
 
 pub use database::Database;
+#[doc(hidden)]
+pub use engine_base::workers;
 #[doc(inline)]
 pub use {
     engine_base::{buggify, disk, knob, probe},

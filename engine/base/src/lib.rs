@@ -5,6 +5,8 @@
 
 #[macro_use]
 pub mod probe;
+#[doc(hidden)]
+pub mod workers;
 
 #[macro_use]
 pub mod knob;

@@ -18,6 +18,7 @@ mod garbage;
 mod layout;
 pub mod locks;
 mod overlay;
+mod parallel;
 mod past;
 mod reader;
 mod reads;
@@ -42,6 +43,8 @@ pub use claims::Claims;
 pub use claims::{Known, Mark};
 #[doc(hidden)]
 pub use overlay::{with_writers, without_writes};
+#[doc(hidden)]
+pub use parallel::{Parallel, StoreWorkers};
 pub use past::Past;
 #[doc(hidden)]
 pub use spill::SpillId;
@@ -254,6 +257,11 @@ pub trait Transaction {
     }
     /// Lets the host do something else, as before each access to the store. Statements call it during other long work.
     fn pause(&self) {}
+    /// A way to read on several threads, if the host has workers, and they would see what the transaction sees.
+    #[doc(hidden)]
+    fn parallel(&self) -> Option<Box<dyn Parallel + '_>> {
+        None
+    }
     /// A read-only view of the transaction as it was at a savepoint, without the writes since.
     fn past<'a>(&'a self, past: &'a mut Past) -> Box<dyn Transaction + 'a>;
     /// Another way into the transaction, which can write while this one reads. Only an overlay has it.

@@ -6,6 +6,7 @@ use std::sync::atomic::AtomicBool;
 
 use super::cursor::Pairs;
 use super::gap::Gap;
+use super::parallel::{Parallel, StoreWorkers, Team};
 use super::past::{Past, PastView};
 use super::reader::Reader;
 use super::{
@@ -23,18 +24,19 @@ pub struct View<'a, S: Storage> {
     spill: Option<&'a Latch<Store<S>>>,
     head: Option<&'a Head>,
     gap: RefCell<Gap>,
+    workers: Option<StoreWorkers<'a, S>>,
 }
 
 impl<'a, S: Storage> View<'a, S> {
     /// Runs `txn` over a replica's store, which must have applied its snapshot.
     pub fn new(store: &'a Store<S>, txn: &'a mut Txn) -> Self {
-        Self { reader: Reader::new(store, txn.snapshot()), txn, spill: None, head: None, gap: RefCell::default() }
+        Self { reader: Reader::new(store, txn.snapshot()), txn, spill: None, head: None, gap: RefCell::default(), workers: None }
     }
 
     /// Like [`View::new`], but others may use the store, and change it.
     #[doc(hidden)]
     pub fn shared(store: &'a Latch<Store<S>>, txn: &'a mut Txn) -> Self {
-        Self { reader: Reader::shared(store, txn.snapshot()), txn, spill: None, head: None, gap: RefCell::default() }
+        Self { reader: Reader::shared(store, txn.snapshot()), txn, spill: None, head: None, gap: RefCell::default(), workers: None }
     }
 
     /// Like [`View::shared`], and many writes spill into the store. See [`Txn::spill_id`] for what the caller owes then.
@@ -48,6 +50,13 @@ impl<'a, S: Storage> View<'a, S> {
     #[must_use]
     pub fn with_head(self, head: &'a Head) -> Self {
         Self { head: Some(head), ..self }
+    }
+
+    /// Lets queries run in parallel.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_workers(self, workers: Option<StoreWorkers<'a, S>>) -> Self {
+        Self { workers, ..self }
     }
 
     fn write(&mut self, key: Vec<u8>, value: Change) -> Result<(), Error> {
@@ -213,6 +222,11 @@ impl<S: Storage> Transaction for View<'_, S> {
 
     fn past<'a>(&'a self, past: &'a mut Past) -> Box<dyn Transaction + 'a> {
         Box::new(PastView::new(self.reader, self.txn, past))
+    }
+
+    fn parallel(&self) -> Option<Box<dyn Parallel + '_>> {
+        let workers = self.workers.filter(|_| self.txn.can_read_in_parallel())?;
+        Some(Box::new(Team { reader: self.reader, txn: self.txn, store: self.reader.latch()?, workers }))
     }
 
     fn pause(&self) {
