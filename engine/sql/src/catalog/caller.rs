@@ -13,22 +13,24 @@ pub(crate) struct Caller<'a> {
     txn: Option<&'a dyn Transaction>,
     variables: Option<&'a Variables>,
     has_zone: bool,
+    /// A worker of a parallel query lacks the locks and the recorded reads of its statement's transaction.
+    pub is_worker: bool,
     /// How many triggers are running.
     pub trigger_depth: u16,
 }
 
 impl<'a> Caller<'a> {
     /// Knows nothing, because a plan serves all sessions.
-    pub const PLANNER: Self = Self { txn: None, variables: None, has_zone: false, trigger_depth: 0 };
+    pub const PLANNER: Self = Self { txn: None, variables: None, has_zone: false, is_worker: false, trigger_depth: 0 };
     /// Has no session, and the time zone UTC.
     pub const ANYBODY: Self = Self { has_zone: true, ..Self::PLANNER };
 
     pub fn new(txn: &'a dyn Transaction, variables: Option<&'a Variables>) -> Self {
-        Self { txn: Some(txn), variables, has_zone: true, trigger_depth: 0 }
+        Self { txn: Some(txn), variables, has_zone: true, is_worker: false, trigger_depth: 0 }
     }
 
     pub fn txn(self) -> Result<&'a dyn Transaction, Error> {
-        self.txn.ok_or_else(no_session)
+        self.txn.filter(|_| !self.is_worker).ok_or_else(no_session)
     }
 
     pub fn catalog(self) -> Result<Catalog<'a>, Error> {
@@ -37,7 +39,7 @@ impl<'a> Caller<'a> {
 
     /// The settings, with what the statement has set so far.
     pub fn variables(self) -> Result<Variables, Error> {
-        let mut variables = self.txn().map(|_| self.variables.cloned().unwrap_or_default())?;
+        let mut variables = self.txn.ok_or_else(no_session).map(|_| self.variables.cloned().unwrap_or_default())?;
         variables
             .inputs()
             .map(Inputs::settings)

@@ -1,5 +1,8 @@
 //! The states of aggregate functions.
 
+mod merge;
+mod vectors;
+
 use std::cmp::Ordering;
 
 use super::context::Memory;
@@ -7,7 +10,10 @@ use crate::algebra::Binary;
 use crate::error::{Error, Failure, SqlState};
 use crate::functions::operators::binary;
 use crate::functions::{AggregateFunction, check_length};
-use crate::types::Value;
+use crate::types::{Numeric, Value, WordKind};
+
+/// In place of a group's number: the row belongs to no group.
+pub(super) const NO_GROUP: u32 = u32::MAX;
 
 /// The states of one aggregate, by group number. The common aggregates have compact states: with many groups, an update
 /// is mostly a cache miss, and smaller states miss less.
@@ -161,6 +167,11 @@ pub(super) enum Accumulator {
         count: u64,
         sum: [u8; 16],
     },
+    /// A sum of NUMERIC whose mantissa fits into an `i128`.
+    Decimals {
+        sum: [u8; 16],
+        scale: u16,
+    },
     /// A sum that contains a float.
     Floats {
         count: u64,
@@ -225,6 +236,19 @@ impl Accumulator {
         Ok(())
     }
 
+    /// Adds a decimal to a sum of decimals. Otherwise, or if the sum would be too large, changes nothing and returns `None`.
+    #[inline]
+    fn add_decimal(&mut self, kind: WordKind, word: i64) -> Option<()> {
+        let (Self::Decimals { sum, scale }, WordKind::Decimal(own)) = (self, kind) else { return None };
+        let (mut before, mut added, common) = (i128::from_ne_bytes(*sum), i128::from(word), own.max(*scale));
+        if own != *scale {
+            before = before.checked_mul(10i128.checked_pow((common - *scale).into())?)?;
+            added = added.checked_mul(10i128.checked_pow((common - own).into())?)?;
+        }
+        (*sum, *scale) = (before.checked_add(added)?.to_ne_bytes(), common);
+        Some(())
+    }
+
     /// The rest of [`Accumulator::add`], apart so that the common case stays small enough to inline.
     fn add_rarer(
         &mut self,
@@ -241,6 +265,18 @@ impl Accumulator {
             (Self::Floats { count, sum }, value @ (Value::Float(_) | Value::Integer(_))) => {
                 *count += 1;
                 *sum += number(value);
+            }
+            (state @ Self::Sum { count: 0, .. }, value)
+                if let Some((WordKind::Decimal(scale), word)) = value.as_word() =>
+            {
+                *state = Self::Decimals { sum: i128::from(word).to_ne_bytes(), scale };
+            }
+            (state @ Self::Decimals { .. }, value) => {
+                if value.as_word().and_then(|(kind, word)| state.add_decimal(kind, word)).is_none() {
+                    let mut sum = Value::Null;
+                    state.finish(function, &mut sum)?;
+                    *state = Self::OtherSum(binary(Binary::Add, &sum, value)?);
+                }
             }
             (state @ Self::Sum { count: 0, .. }, value) => *state = Self::OtherSum(value.clone()),
             (Self::OtherSum(Value::Numeric(sum)), Value::Numeric(number)) => *sum = sum.plus(number)?,
@@ -313,6 +349,7 @@ impl Accumulator {
                     })?),
                 }
             }
+            Self::Decimals { sum, scale } => Numeric::new(i128::from_ne_bytes(*sum), *scale).into(),
             Self::Floats { count, sum } => match function {
                 AggregateFunction::Avg => Value::float(sum / *count as f64),
                 _ => Value::float(*sum),

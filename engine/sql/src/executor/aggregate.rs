@@ -3,11 +3,15 @@
 //! When memory runs out, the hash table keeps the groups it has and takes no new ones. Rows of other groups are sorted
 //! by group, in temporary files if needed, and aggregated afterwards. Either way the rows of a group arrive in input
 //! order, so sums of floats do not depend on the memory limit.
+//!
+//! In a [parallel query](super::gather), each worker aggregates its part, and the leader merges their groups.
 
-use super::accumulate::States;
+use super::accumulate::{NO_GROUP, States};
 use super::batch::{Batch, WANTED};
+use super::bytecode::Compiled;
 use super::context::Memory;
 use super::evaluate::{Env, Tuple};
+use super::gather::{Gather, Part, suits_worker};
 use super::hash::{Image, Key, Keys};
 use super::key_table::KeyTable;
 use super::sort::{Sorted, Sorter};
@@ -17,9 +21,6 @@ use crate::algebra::{Aggregate, Expr};
 use crate::error::Failure;
 use crate::functions::operators::same;
 use crate::types::Value;
-
-/// In place of a group's number: the row belongs to no group in the table.
-const NONE: u32 = u32::MAX;
 
 /// The arguments that a DISTINCT aggregate has already counted, each after its group's number.
 struct Seen<'a> {
@@ -37,6 +38,8 @@ struct Groups<'a> {
     seen: Vec<Option<Seen<'a>>>,
     memory: Memory<'a>,
     scratch: Vec<Value>,
+    /// The argument of each call.
+    compiled: Vec<Compiled<'a>>,
 }
 
 impl<'a> Groups<'a> {
@@ -46,7 +49,8 @@ impl<'a> Groups<'a> {
             call.distinct.then(|| Seen { table: KeyTable::new(width), columns: (0..width).collect(), rest: None })
         });
         let states = aggregate.calls.iter().map(|call| States::new(call.function)).collect();
-        Self { ctx, aggregate, states, seen: seen.collect(), memory: Memory::new(ctx), scratch: Vec::new() }
+        let compiled = aggregate.calls.iter().map(|_| Compiled::NotYet).collect();
+        Self { ctx, aggregate, states, compiled, seen: seen.collect(), memory: Memory::new(ctx), scratch: Vec::new() }
     }
 
     /// Adds a group, with the states of an empty input.
@@ -65,13 +69,20 @@ impl<'a> Groups<'a> {
     /// groups, updates are mostly cache misses, and a tight loop lets the processor overlap them.
     fn add(&mut self, rows: &Batch, groups: &[u32], env: Env<'_>) -> Result<(), Failure> {
         for (nth, call) in self.aggregate.calls.iter().enumerate() {
-            let members = rows.iter().zip(groups).filter(|(_, group)| **group != NONE);
+            let members = rows.iter().zip(groups).filter(|(_, group)| **group != NO_GROUP);
             let members = members.map(|(row, group)| (row, *group as usize));
             let plain = call.filter.is_none() && !call.distinct;
             match call.args.as_slice() {
                 [] if plain => {
                     let rows = members.map(|(_, group)| (group, &Value::Null));
                     self.states[nth].add_all(call.function, rows, &mut self.memory)?;
+                }
+                [arg]
+                    if plain
+                        && gains_from_vector(arg, &self.states[nth])
+                        && let Some(vector) = self.compiled[nth].evaluate(arg, rows, env)? =>
+                {
+                    self.states[nth].add_vector(call.function, vector, groups, &mut self.memory)?;
                 }
                 // NULLs do not count, except for COUNT(*).
                 [Expr::Column(column)] if plain => {
@@ -183,11 +194,19 @@ impl<'a> Groups<'a> {
     }
 }
 
+/// Only sums of decimals take a column faster as a vector than from the rows.
+fn gains_from_vector(arg: &Expr, states: &States) -> bool {
+    !matches!(arg, Expr::Column(_)) || states.are_decimals()
+}
+
+/// The groups of a part of the input, and the states of each call for them.
+type Partial = (KeyTable, Vec<States>);
+
 /// Aggregates with a hash table. Groups come out in the order of their first rows.
 pub(super) struct HashAggregate<'a> {
     ctx: &'a Context<'a>,
     aggregate: &'a Aggregate,
-    input: Option<Boxed<'a>>,
+    input: Option<Gather<'a>>,
     keys: Keys<'a>,
     table: KeyTable,
     groups: Groups<'a>,
@@ -198,7 +217,7 @@ pub(super) struct HashAggregate<'a> {
 }
 
 impl<'a> HashAggregate<'a> {
-    pub fn new(ctx: &'a Context<'a>, aggregate: &'a Aggregate, input: Boxed<'a>) -> Self {
+    pub fn new(ctx: &'a Context<'a>, aggregate: &'a Aggregate, input: Gather<'a>) -> Self {
         Self {
             ctx,
             aggregate,
@@ -211,7 +230,49 @@ impl<'a> HashAggregate<'a> {
         }
     }
 
-    fn run(&mut self, mut input: Boxed<'a>, outer: Option<&Outer<'_>>) -> Result<(), Failure> {
+    /// Lets workers aggregate as much of the input as they can.
+    fn run_parts(&mut self, input: &mut Gather<'a>, outer: Option<&Outer<'_>>) -> Result<(), Failure> {
+        let aggregate = self.aggregate;
+        let of_calls = aggregate.calls.iter().flat_map(|call| call.args.iter().chain(&call.filter));
+        if !input.is_parallel()
+            || aggregate.calls.iter().any(|call| call.distinct)
+            || !of_calls.chain(&aggregate.groups).all(|expr| suits_worker(0, expr))
+        {
+            return Ok(());
+        }
+        let work = |Part { ctx, pipeline, .. }: Part<'_, 'a>| {
+            let mut own = HashAggregate::new(ctx, aggregate, Gather::serial(pipeline));
+            own.run(None)?;
+            Ok(own.groups.states.iter().all(States::can_merge).then_some((own.table, own.groups.states)))
+        };
+        while input.round(outer, work, |partial| self.merge(partial))? {}
+        Ok(())
+    }
+
+    /// Returns false, and changes nothing, if the new groups do not fit in memory.
+    fn merge(&mut self, (table, states): Partial) -> Result<bool, Failure> {
+        let columns: Vec<usize> = (0..table.width()).collect();
+        let keys = (0..table.len()).map(|number| Key { values: table.key(number), columns: &columns });
+        let found: Vec<_> = keys.map(|key| (key, self.table.find(key.image(), key))).collect();
+        let new = found.iter().filter(|(_, number)| number.is_none());
+        if !self.groups.memory.try_take(new.map(|(key, _)| KeyTable::size_of(*key) + self.groups.size()).sum()) {
+            return Ok(false);
+        }
+        let mut insert = |key: Key<'_>| {
+            self.groups.add_group();
+            self.table.insert(key.image(), key)
+        };
+        let numbers: Vec<u32> =
+            found.into_iter().map(|(key, number)| number.unwrap_or_else(|| insert(key)) as u32).collect();
+        for ((call, own), part) in self.aggregate.calls.iter().zip(&mut self.groups.states).zip(states) {
+            own.merge(call.function, part, &numbers, &mut self.groups.memory)?;
+        }
+        Ok(true)
+    }
+
+    /// Reads the whole input, unless an earlier call has.
+    fn run(&mut self, outer: Option<&Outer<'_>>) -> Result<(), Failure> {
+        let Some(mut input) = self.input.take() else { return Ok(()) };
         let env = Env::new(self.ctx, outer);
         let mut numbers: Vec<u32> = Vec::new();
         // Without GROUP BY there is one group, even for an empty input.
@@ -219,6 +280,7 @@ impl<'a> HashAggregate<'a> {
             let key = Key { values: &[], columns: &[] };
             self.table.insert(key.image(), key);
             self.groups.add_group();
+            self.run_parts(&mut input, outer)?;
             while let Some(batch) = input.next(outer, WANTED.get())? {
                 self.ctx.step(batch.len())?;
                 numbers.resize(batch.len(), 0);
@@ -226,6 +288,7 @@ impl<'a> HashAggregate<'a> {
             }
             return self.groups.complete();
         }
+        self.run_parts(&mut input, outer)?;
         let mut rest: Option<Sorter<'a>> = None;
         let mut images: Vec<Image> = Vec::new();
         while let Some(batch) = input.next(outer, WANTED.get())? {
@@ -247,7 +310,7 @@ impl<'a> HashAggregate<'a> {
                 // earlier rows of the same group may already be in `rest`.
                 if rest.is_some() || !left.is_empty() || !self.groups.memory.take(size) {
                     left.push(batch.row(position));
-                    numbers.push(NONE);
+                    numbers.push(NO_GROUP);
                 } else {
                     self.groups.add_group();
                     numbers.push(self.table.insert(image, key) as u32);
@@ -278,9 +341,7 @@ impl<'a> HashAggregate<'a> {
 
 impl Operator for HashAggregate<'_> {
     fn next(&mut self, outer: Option<&Outer<'_>>, want: usize) -> Result<Option<Batch>, Failure> {
-        if let Some(input) = self.input.take() {
-            self.run(input, outer)?;
-        }
+        self.run(outer)?;
         let count = want.min(self.table.len() - self.given);
         if count > 0 {
             let mut batch = Batch::with_capacity(self.aggregate.groups.len() + self.aggregate.calls.len(), count);

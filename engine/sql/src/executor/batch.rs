@@ -23,7 +23,7 @@ pub struct Batch {
 impl Drop for Batch {
     fn drop(&mut self) {
         while let Some(value) = self.values.last_mut() {
-            if !matches!(value, Value::Null | Value::Boolean(_) | Value::Integer(_) | Value::Float(_)) {
+            if !matches!(value, Value::Null | Value::Boolean(_) | Value::Integer(_)) && value.as_word().is_none() {
                 *value = Value::Null;
             }
             std::mem::forget(self.values.pop());
@@ -225,6 +225,15 @@ impl Batch {
         }
         self.truncate(kept);
         Ok(())
+    }
+
+    /// Keeps the rows at some positions, which ascend.
+    pub(super) fn retain_positions(&mut self, positions: &[u32]) {
+        for (kept, &position) in positions.iter().enumerate().filter(|(kept, position)| *kept < **position as usize) {
+            let (before, from) = self.values.split_at_mut(position as usize * self.width);
+            before[kept * self.width..][..self.width].swap_with_slice(&mut from[..self.width]);
+        }
+        self.truncate(positions.len());
     }
 
     /// Moves out up to `most` rows, starting at `from`. NULLs take their place, so the positions of later rows stay

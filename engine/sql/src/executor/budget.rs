@@ -101,6 +101,11 @@ impl Context<'_> {
         if length as u64 >= CHECKPOINT { self.touch(length) } else { Ok(()) }
     }
 
+    /// Like [`Context::touch_row`], for rows with so many bytes together.
+    pub(super) fn touch_rows(&self, rows: usize, bytes: usize) -> Result<(), Failure> {
+        if bytes as u64 >= CHECKPOINT * rows as u64 { self.touch(bytes) } else { Ok(()) }
+    }
+
     /// Counts a row or an entry of so many bytes that a schema change reads or writes. That is work for the host and for the
     /// timeout, but `max_steps` does not limit it: nobody can change the schema for fewer rows.
     pub(crate) fn count_row(&self, length: usize) -> Result<(), Failure> {

@@ -2,14 +2,16 @@
 //!
 //! The rows are computed at the first pull of the query that uses them, and kept. A query that runs again for another
 //! outer row computes them again only if they can differ.
+//!
+//! A recursive query with a single reader keeps only the rows of its last round, and runs no further than it is read.
 
 use std::rc::Rc;
 
-use super::batch::{Batch, WANTED};
+use super::batch::Batch;
 use super::context::Memory;
 use super::hash::Key;
 use super::key_table::KeyTable;
-use super::store::{Store, StoreReader, StoreWriter};
+use super::store::{StoreReader, StoreWriter};
 use super::{Boxed, Context, Operator, Outer, build};
 use crate::algebra::{Expr, Node, Recursive};
 use crate::error::Failure;
@@ -17,11 +19,11 @@ use crate::error::Failure;
 pub(super) struct With<'a> {
     ctx: &'a Context<'a>,
     id: usize,
-    width: usize,
-    /// The plan of the rows, until they are computed; `None` from the start if another run has left rows that still
-    /// hold.
-    common: Option<Boxed<'a>>,
+    /// The plan of the rows, until the first pull.
+    common: Option<&'a Node>,
     recursive: Option<&'a Recursive>,
+    /// Whether the body only returns the rows.
+    is_bare: bool,
     depth: usize,
     memory: Memory<'a>,
     body: Boxed<'a>,
@@ -36,55 +38,111 @@ impl<'a> With<'a> {
         body: &'a Node,
         depth: usize,
     ) -> Result<Self, Failure> {
-        // Within a correlated subquery, `With` is built once per outer row.
-        let width = common.width();
-        let is_there = ctx.has_cte(id) && is_fixed(id, common, recursive);
-        let common = if is_there { None } else { Some(build(common, ctx, depth)?) };
+        let is_bare = body.is_common(id);
         let body = build(body, ctx, depth)?;
-        Ok(Self { ctx, id, width, common, recursive, depth, memory: Memory::new(ctx), body })
+        Ok(Self { ctx, id, common: Some(common), recursive, is_bare, depth, memory: Memory::new(ctx), body })
     }
 
-    /// Semi-naive evaluation: runs the recursive term on the rows of the previous round until a round adds none.
-    fn recur(
-        &mut self,
-        mut common: Boxed<'a>,
-        recursive: &'a Recursive,
-        outer: Option<&Outer<'_>>,
-    ) -> Result<Store, Failure> {
-        let columns: Vec<usize> = (0..self.width).collect();
-        // For UNION, every row given so far; for UNION ALL it stays empty.
-        let mut seen = KeyTable::new(self.width);
-        let mut rows = StoreWriter::new(self.ctx, self.width);
-        let mut _previous = Memory::new(self.ctx);
-        loop {
-            let mut memory = Memory::new(self.ctx);
-            let mut newest = StoreWriter::new(self.ctx, self.width);
-            let mut count = 0;
-            while let Some(mut batch) = common.next(outer, WANTED.get())? {
-                if !recursive.all {
-                    batch.try_retain(|row| {
-                        let key = Key { values: row, columns: &columns };
-                        let image = key.image();
-                        if seen.find(image, key).is_some() {
-                            return Ok(false);
-                        }
-                        self.memory.must_take(KeyTable::size_of(key))?;
-                        seen.insert(image, key);
-                        Ok::<_, Failure>(true)
-                    })?;
-                }
-                count += batch.len();
-                rows.push(batch.clone(), &mut self.memory)?;
-                newest.push(batch, &mut memory)?;
-            }
-            if count == 0 {
-                return rows.finish();
-            }
-            self.ctx.set_cte(self.id, Rc::new(newest.finish()?));
-            common = build(&recursive.step, self.ctx, self.depth)?;
-            // The step scans the rows in `newest` during the next round, so their memory counts until that round ends.
-            _previous = memory;
+    fn start(&mut self, common: &'a Node, outer: Option<&Outer<'_>>) -> Result<(), Failure> {
+        let (ctx, width) = (self.ctx, common.width());
+        // Within a correlated subquery, `With` is built once per outer row. Rows that serve all of these are worth keeping.
+        let is_fixed = is_fixed(self.id, common, self.recursive);
+        let streams = self.is_bare && !(is_fixed && outer.is_some());
+        if !streams && is_fixed && ctx.has_cte(self.id) {
+            return Ok(());
         }
+        let mut rows = build(common, ctx, self.depth)?;
+        if let Some(recursive) = self.recursive {
+            rows = Box::new(Recursion {
+                ctx,
+                id: self.id,
+                recursive,
+                depth: self.depth,
+                columns: (0..width).collect(),
+                round: Some(Round::new(ctx, rows, width)),
+                previous: Memory::new(ctx),
+                seen: KeyTable::new(width),
+                memory: Memory::new(ctx),
+            });
+        }
+        if streams {
+            self.body = rows;
+        } else {
+            let store = StoreWriter::new(ctx, width).drain(&mut *rows, outer, &mut self.memory)?;
+            ctx.set_cte(self.id, Rc::new(store));
+        }
+        Ok(())
+    }
+}
+
+/// Semi-naive evaluation: runs the recursive term on the rows of the previous round until a round adds none.
+struct Recursion<'a> {
+    ctx: &'a Context<'a>,
+    id: usize,
+    recursive: &'a Recursive,
+    depth: usize,
+    columns: Vec<usize>,
+    /// `None` after the last one.
+    round: Option<Round<'a>>,
+    /// For the rows of the previous round, which the present one reads.
+    previous: Memory<'a>,
+    /// For UNION, every row given so far; for UNION ALL it stays empty.
+    seen: KeyTable,
+    /// For `seen`.
+    memory: Memory<'a>,
+}
+
+struct Round<'a> {
+    source: Boxed<'a>,
+    rows: StoreWriter<'a>,
+    memory: Memory<'a>,
+}
+
+impl<'a> Round<'a> {
+    fn new(ctx: &'a Context<'a>, source: Boxed<'a>, width: usize) -> Self {
+        Self { source, rows: StoreWriter::new(ctx, width), memory: Memory::new(ctx) }
+    }
+}
+
+impl Recursion<'_> {
+    fn end_round(&mut self) -> Result<(), Failure> {
+        let Round { rows, memory, .. } = self.round.take().expect("a round is running");
+        let rows = rows.finish()?;
+        if rows.len() > 0 {
+            self.ctx.set_cte(self.id, Rc::new(rows));
+            self.previous = memory;
+            let step = build(&self.recursive.step, self.ctx, self.depth)?;
+            self.round = Some(Round::new(self.ctx, step, self.columns.len()));
+        }
+        Ok(())
+    }
+}
+
+impl Operator for Recursion<'_> {
+    fn next(&mut self, outer: Option<&Outer<'_>>, want: usize) -> Result<Option<Batch>, Failure> {
+        while let Some(round) = &mut self.round {
+            let Some(mut batch) = round.source.next(outer, want)? else {
+                self.end_round()?;
+                continue;
+            };
+            if !self.recursive.all {
+                batch.try_retain(|row| {
+                    let key = Key { values: row, columns: &self.columns };
+                    let image = key.image();
+                    if self.seen.find(image, key).is_some() {
+                        return Ok(false);
+                    }
+                    self.memory.must_take(KeyTable::size_of(key))?;
+                    self.seen.insert(image, key);
+                    Ok::<_, Failure>(true)
+                })?;
+            }
+            if !batch.is_empty() {
+                round.rows.push(batch.clone(), &mut round.memory)?;
+                return Ok(Some(batch));
+            }
+        }
+        Ok(None)
     }
 }
 
@@ -101,12 +159,8 @@ fn is_fixed(id: usize, common: &Node, recursive: Option<&Recursive>) -> bool {
 
 impl Operator for With<'_> {
     fn next(&mut self, outer: Option<&Outer<'_>>, want: usize) -> Result<Option<Batch>, Failure> {
-        if let Some(mut common) = self.common.take() {
-            let store = match self.recursive {
-                Some(recursive) => self.recur(common, recursive, outer)?,
-                None => StoreWriter::new(self.ctx, self.width).drain(&mut *common, outer, &mut self.memory)?,
-            };
-            self.ctx.set_cte(self.id, Rc::new(store));
+        if let Some(common) = self.common.take() {
+            self.start(common, outer)?;
         }
         self.body.next(outer, want)
     }

@@ -21,7 +21,7 @@ use crate::functions::environment::Environment;
 use crate::functions::routine::Called;
 use crate::settings::{Options, Settings, Variables};
 use crate::types::Value;
-use engine_mvcc::{Read, Transaction};
+use engine_mvcc::{Parallel, Read, Transaction};
 
 knob! {
     /// Operators that can use temporary files do so beyond this many bytes, even if `work_mem` allows more. Unlike a
@@ -50,6 +50,8 @@ pub struct Context<'a> {
     /// For the statements of routines.
     pub(super) functions: Option<&'a Registry>,
     trigger_depth: u16,
+    /// Whether it runs a part of a parallel query.
+    is_worker: bool,
     /// The results of casts of constants and parameters, by the address of the operand.
     pub(super) casts: RefCell<AddressMap<Value>>,
     /// The sorted positions of known rows, by the address of their node.
@@ -81,6 +83,7 @@ impl<'a> Context<'a> {
             variables: None,
             functions: None,
             trigger_depth: 0,
+            is_worker: false,
             casts: RefCell::default(),
             orders: RefCell::default(),
         }
@@ -114,6 +117,7 @@ impl<'a> Context<'a> {
     pub(crate) fn caller(&self) -> Caller<'a> {
         let mut caller = self.txn.map_or(Caller::PLANNER, |txn| Caller::new(txn, self.variables));
         caller.trigger_depth = self.trigger_depth;
+        caller.is_worker = self.is_worker;
         caller
     }
 
@@ -248,6 +252,49 @@ impl<'a> Context<'a> {
     }
 }
 
+/// What the workers of a [parallel query](super::gather) get of the leader's context.
+pub(super) struct Fork<'a> {
+    params: &'a [Value],
+    settings: Settings,
+    variables: Option<&'a Variables>,
+    cancelled: Option<&'a AtomicBool>,
+    deadline: Option<Deadline>,
+    trigger_depth: u16,
+}
+
+impl Fork<'_> {
+    pub fn context<'p>(&'p self, txn: &'p dyn Transaction) -> Context<'p> {
+        let mut context = Context::new(txn, self.params).with_settings(self.settings).with_variables(self.variables);
+        context.budget.cancelled = self.cancelled;
+        context.budget.deadline = self.deadline;
+        Context { trigger_depth: self.trigger_depth, is_worker: true, ..context }
+    }
+}
+
+impl<'a> Context<'a> {
+    /// How many threads the statement may use, with its own.
+    pub(super) fn threads(&self) -> usize {
+        1 + self.variables.map_or(0, Variables::parallel_workers)
+    }
+
+    /// `None` if the statement runs on one thread. A profile counts on one, and constraints need their reads recorded.
+    pub(super) fn team(&self) -> Option<Box<dyn Parallel + 'a>> {
+        let is_allowed = self.threads() > 1 && self.profile.is_none() && self.read == Read::Data;
+        self.txn.filter(|_| is_allowed)?.parallel()
+    }
+
+    pub(super) fn free_memory(&self) -> usize {
+        self.settings.memory.saturating_sub(self.memory.get())
+    }
+
+    /// For parts with so much memory each.
+    pub(super) fn fork(&self, memory: usize) -> Fork<'a> {
+        let settings = Settings { memory, steps: self.settings.steps.saturating_sub(self.steps()), ..self.settings };
+        let Self { params, variables, trigger_depth, budget: Budget { cancelled, deadline, .. }, .. } = *self;
+        Fork { params, settings, variables, cancelled, deadline, trigger_depth }
+    }
+}
+
 impl<'a> Environment<'a> {
     pub fn context(&self, txn: &'a dyn Transaction, params: &'a [Value]) -> Context<'a> {
         let mut context = Context::new(txn, params)
@@ -293,6 +340,11 @@ impl<'a> Memory<'a> {
         self.ctx.memory.set(total);
         self.taken += bytes;
         total <= limit || self.taken <= limit / 16
+    }
+
+    /// Reserves memory only if that is within the limit.
+    pub fn try_take(&mut self, bytes: usize) -> bool {
+        self.ctx.memory.get() + bytes <= self.spill_limit && self.take(bytes)
     }
 
     /// Reserves memory, or fails: for rows that cannot spill.

@@ -1,10 +1,10 @@
-//! Evaluates expressions over rows.
+//! The interpreter: evaluates an expression for one row. [Bytecode](super::bytecode) must give the same for many.
 
 use std::borrow::Cow;
 
 use hashbrown::hash_map::Entry;
 
-use super::like::like;
+use super::like::like_values;
 use super::{Context, Outer};
 use crate::algebra::{Binary, Expr, Is, Unary};
 use crate::error::{Error, Failure, SqlState};
@@ -243,19 +243,7 @@ impl<'e> Env<'e> {
                 a => or(a, self.truth(b, row)?),
             },
             Expr::Binary(op, a, b) if !is_scalar(*op) => self.compare(*op, a, b, row)?,
-            Expr::Is { expr, what, negated } => {
-                let value = self.value(expr, row)?;
-                let holds = match (what, &*value) {
-                    (Is::Null | Is::Unknown, value) => matches!(value, Value::Null),
-                    (Is::True, value) => matches!(value, Value::Boolean(true)),
-                    (Is::False, value) => matches!(value, Value::Boolean(false)),
-                    (Is::Nan, Value::Null) => return Ok(None),
-                    (Is::Nan, Value::Real(x)) => x.is_nan(),
-                    (Is::Nan, Value::Numeric(number)) => number.is_nan(),
-                    (Is::Nan, value) => matches!(value, Value::Float(x) if x.is_nan()),
-                };
-                Some(holds != *negated)
-            }
+            Expr::Is { expr, what, negated } => negate(is(*what, &*self.value(expr, row)?), *negated),
             Expr::In { expr, list, negated } => {
                 let value = self.value(expr, row)?;
                 let mut found = Some(false);
@@ -278,13 +266,8 @@ impl<'e> Env<'e> {
                 negate(within, *negated)
             }
             Expr::Like { expr, pattern, escape, insensitive, negated } => {
-                match (&*self.value(expr, row)?, &*self.value(pattern, row)?) {
-                    (Value::Text(text), Value::Text(pattern)) => {
-                        Some(like(self.ctx, text, pattern, *escape, *insensitive)? != *negated)
-                    }
-                    (Value::Null, _) | (_, Value::Null) => None,
-                    (a, b) => return Err(type_error("LIKE", a, b)),
-                }
+                let (text, pattern) = (self.value(expr, row)?, self.value(pattern, row)?);
+                negate(like_values(self.ctx, &text, &pattern, *escape, *insensitive)?, *negated)
             }
             other => match &*self.value(other, row)? {
                 Value::Boolean(truth) => Some(*truth),
@@ -316,8 +299,17 @@ impl<'e> Env<'e> {
     }
 }
 
-fn type_error(op: &str, a: &Value, b: &Value) -> Failure {
-    Error::new(SqlState::DATATYPE_MISMATCH, format!("{op} does not take {a:?} and {b:?}")).into()
+/// `IS NULL` and its relatives; `None` is unknown.
+pub(super) fn is(what: Is, value: &Value) -> Option<bool> {
+    Some(match (what, value) {
+        (Is::Null | Is::Unknown, value) => matches!(value, Value::Null),
+        (Is::True, value) => matches!(value, Value::Boolean(true)),
+        (Is::False, value) => matches!(value, Value::Boolean(false)),
+        (Is::Nan, Value::Null) => return None,
+        (Is::Nan, Value::Real(x)) => x.is_nan(),
+        (Is::Nan, Value::Numeric(number)) => number.is_nan(),
+        (Is::Nan, value) => matches!(value, Value::Float(x) if x.is_nan()),
+    })
 }
 
 /// Whether the operator gives a value rather than a truth.

@@ -220,7 +220,7 @@ impl Current<'_> {
                 // Only the last part knows which left rows had no partner at all.
                 let known = &mut self.partnered[..];
                 let known = if part.only { None } else { Some(&mut known[part.base..part.base + part.count]) };
-                part.probe.run(&mut part.table, condition, env, (out, want), (known, part.last))?;
+                part.probe.run(&part.table, condition, env, (out, want), (known, part.last))?;
             }
         }
         self.part = Some(part);

@@ -3,6 +3,7 @@
 use std::hash::{BuildHasherDefault, Hasher};
 
 use super::batch::Batch;
+use super::bytecode::{Compiled, project};
 use super::evaluate::{Env, Tuple};
 use crate::algebra::Expr;
 use crate::error::{Failure, SqlState};
@@ -42,9 +43,7 @@ fn hash_bytes(hash: u64, bytes: &[u8]) -> u64 {
     // The length is mixed in first, so the zero padding of the last word is not ambiguous.
     let (words, rest) = bytes.as_chunks::<8>();
     let hash = words.iter().fold(mix(hash, bytes.len() as u64), |hash, word| mix(hash, u64::from_le_bytes(*word)));
-    let mut last = [0; 8];
-    last[..rest.len()].copy_from_slice(rest);
-    mix(hash, u64::from_le_bytes(last))
+    mix(hash, rest.iter().rfold(0, |word, byte| word << 8 | u64::from(*byte)))
 }
 
 #[inline(never)]
@@ -53,6 +52,9 @@ fn hash_other(hash: u64, value: &Value) -> u64 {
         Value::Date(date) => mix(hash, date.0 as u64),
         Value::Timestamp(time) => mix(hash, time.0 as u64),
         Value::TimestampTz(time) => mix(hash, time.micros as u64),
+        Value::Numeric(number) if let Some((mantissa, scale)) = number.shortest() => {
+            mix(mix(hash, scale.into()), mantissa as u64)
+        }
         Value::Uuid(id) => hash_bytes(hash, id),
         Value::Array(_) | Value::Record(_) => value.parts().iter().fold(hash, hash_value),
         other => {
@@ -97,6 +99,7 @@ pub(super) struct Keys<'a> {
     /// Where the key's values stand: in the row itself or, if `computed` is set, in that.
     columns: Vec<usize>,
     computed: Option<Batch>,
+    compiled: Vec<Compiled<'a>>,
 }
 
 impl<'a> Keys<'a> {
@@ -104,8 +107,13 @@ impl<'a> Keys<'a> {
         let columns: Option<Vec<usize>> =
             exprs.iter().map(|expr| if let Expr::Column(column) = expr { Some(*column) } else { None }).collect();
         match columns {
-            Some(columns) => Self { exprs, columns, computed: None },
-            None => Self { columns: (0..exprs.len()).collect(), computed: Some(Batch::new(exprs.len())), exprs },
+            Some(columns) => Self { exprs, columns, computed: None, compiled: Vec::new() },
+            None => Self {
+                columns: (0..exprs.len()).collect(),
+                computed: Some(Batch::new(exprs.len())),
+                exprs,
+                compiled: Vec::new(),
+            },
         }
     }
 
@@ -128,6 +136,10 @@ impl<'a> Keys<'a> {
 
     pub fn of_rows<'r>(&'r mut self, rows: &'r Batch, env: Env<'_>) -> Result<RowKeys<'r>, Failure> {
         let Some(computed) = &mut self.computed else { return Ok(RowKeys { rows, columns: &self.columns }) };
+        if let Some(keys) = project(&mut self.compiled, self.exprs.iter().copied(), rows, env)? {
+            *computed = keys;
+            return Ok(RowKeys { rows: computed, columns: &self.columns });
+        }
         *computed = Batch::with_capacity(self.exprs.len(), rows.len());
         rows.iter().try_for_each(|row| compute(&self.exprs, row, computed, env))?;
         Ok(RowKeys { rows: computed, columns: &self.columns })
@@ -142,6 +154,10 @@ impl<'a> Keys<'a> {
         env: Env<'_>,
     ) -> Result<RowKeys<'r>, Failure> {
         let Some(computed) = &mut self.computed else { return Ok(RowKeys { rows, columns: &self.columns }) };
+        if let Some(keys) = project(&mut self.compiled, self.exprs.iter().copied(), rows, env)? {
+            *computed = keys;
+            return Ok(RowKeys { rows: computed, columns: &self.columns });
+        }
         *computed = Batch::with_capacity(self.exprs.len(), rows.len());
         for (position, row) in rows.iter().enumerate() {
             match compute(&self.exprs, row, computed, env) {
@@ -154,6 +170,11 @@ impl<'a> Keys<'a> {
             }
         }
         Ok(RowKeys { rows: computed, columns: &self.columns })
+    }
+
+    /// The columns, if the key consists of nothing else.
+    pub fn bare_columns(&self) -> Option<&[usize]> {
+        self.computed.is_none().then_some(&self.columns)
     }
 
     /// Whether any key is more than a bare column. Only then can its evaluation fail.
@@ -175,7 +196,7 @@ fn compute(exprs: &[&Expr], row: &[Value], computed: &mut Batch, env: Env<'_>) -
 }
 
 /// Whether the error comes from the values, and not from limits, cancellation, temporary files or the store.
-fn is_of_values(failure: &Failure) -> bool {
+pub(super) fn is_of_values(failure: &Failure) -> bool {
     use SqlState as State;
     const OTHERS: [State; 5] =
         [State::QUERY_CANCELED, State::OUT_OF_MEMORY, State::DISK_FULL, State::IO_ERROR, State::INTERNAL_ERROR];

@@ -9,6 +9,9 @@
 //!
 //! When the right side does not fit in memory, both sides are partitioned ([`super::grace`]).
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+
 use super::batch::{Batch, WANTED};
 use super::context::Memory;
 use super::evaluate::{Env, Tuple};
@@ -16,10 +19,12 @@ use super::grace::Partitions;
 use super::hash::{Image, Keys};
 use super::join::Shape;
 use super::key_table::KeyTable;
+use super::sieve::{Sieve, may_precede};
 use super::{Boxed, Context, Operator, Outer};
 use crate::algebra::{self, Expr, JoinKind};
 use crate::error::Failure;
 use crate::types::Value;
+use engine_storage::KeyRange;
 
 /// No right row.
 const NONE: u32 = u32::MAX;
@@ -64,7 +69,9 @@ pub(super) struct Table {
     /// Rows whose keys fail to evaluate.
     unknown: Vec<u32>,
     /// Which rows have had a partner. Empty unless the join returns right rows without one.
-    partnered: Vec<bool>,
+    partnered: Vec<AtomicBool>,
+    /// Columns of the left side, each with the values that can find a partner.
+    sieves: Vec<(usize, Arc<Sieve>)>,
 }
 
 /// Links rows with equal keys, in input order.
@@ -85,7 +92,14 @@ impl Chains {
 impl Table {
     pub fn new(condition: &Condition<'_>, keys: usize) -> Self {
         let rows = Batch::new(condition.shape.right);
-        Self { rows, keys: KeyTable::new(keys), chains: None, unknown: Vec::new(), partnered: Vec::new() }
+        Self {
+            rows,
+            keys: KeyTable::new(keys),
+            chains: None,
+            unknown: Vec::new(),
+            partnered: Vec::new(),
+            sieves: Vec::new(),
+        }
     }
 
     /// Adds rows, and returns their approximate size in bytes. Drops rows that equal nothing if nobody needs them.
@@ -97,7 +111,8 @@ impl Table {
         let images: Vec<Option<Image>> = keys.comparable_images().collect();
         if self.rows.is_empty() && self.keys.fill_dense(&images) {
             size += batch.len() * (KeyTable::size_of(keys.key(0)) + 8);
-            self.partnered.resize(if condition.shape.gives_lone_right() { batch.len() } else { 0 }, false);
+            self.partnered
+                .resize_with(if condition.shape.gives_lone_right() { batch.len() } else { 0 }, AtomicBool::default);
             self.rows = batch;
             return Ok(size);
         }
@@ -145,9 +160,20 @@ impl Table {
         let placed = self.chains.as_ref().map_or(self.keys.len(), |chains| chains.following.len());
         assert_eq!(placed, self.rows.len(), "each row has its place");
         if condition.shape.gives_lone_right() {
-            self.partnered.resize(self.rows.len(), false);
+            self.partnered.resize_with(self.rows.len(), AtomicBool::default);
         }
         Ok(size)
+    }
+
+    /// Makes the sieves, if left rows without a partner have no effect. The table must be complete.
+    fn make_sieves(&mut self, condition: &Condition<'_>) {
+        if condition.shape.gives_lone_left() || !self.unknown.is_empty() {
+            return;
+        }
+        for (nth, &column) in condition.left.bare_columns().unwrap_or_default().iter().enumerate() {
+            let sieve = Sieve::of((0..self.keys.len()).map(|number| &self.keys.key(number)[nth]));
+            self.sieves.extend(sieve.map(|sieve| (column, Arc::new(sieve))));
+        }
     }
 
     /// Appends, for each left row, the first right row with its key, or `NONE` or `UNKNOWN`.
@@ -204,7 +230,7 @@ impl Table {
     /// continue.
     pub fn push_lone(&self, shape: Shape, mut from: usize, out: &mut Batch, want: usize) -> usize {
         while from < self.rows.len() && out.len() < want {
-            if !self.partnered[from] {
+            if !self.partnered[from].load(Relaxed) {
                 shape.push_lone_right(out, self.rows.row(from));
             }
             from += 1;
@@ -269,7 +295,7 @@ impl Probe {
     /// without a partner are final now.
     pub fn run(
         &mut self,
-        table: &mut Table,
+        table: &Table,
         condition: &mut Condition<'_>,
         env: Env<'_>,
         (out, want): (&mut Batch, usize),
@@ -321,8 +347,8 @@ impl Probe {
                 if env.holds(condition.residual, Tuple::pair(left, right))? {
                     partnered = true;
                     shape.push_pair(out, left, right);
-                    if let Some(partnered) = table.partnered.get_mut(at as usize) {
-                        *partnered = true;
+                    if let Some(partnered) = table.partnered.get(at as usize) {
+                        partnered.store(true, Relaxed);
                     }
                     if shape.is_decided_by_first() {
                         break;
@@ -345,15 +371,16 @@ impl Probe {
 pub(super) struct HashJoin<'a> {
     condition: Condition<'a>,
     left: Boxed<'a>,
-    right: Option<Boxed<'a>>,
     keys: usize,
     memory: Memory<'a>,
     state: State<'a>,
 }
 
 enum State<'a> {
+    /// The right side is still to read.
+    Waiting(Boxed<'a>),
     Memory {
-        table: Box<Table>,
+        table: Arc<Table>,
         probe: Probe,
         left_done: bool,
         /// The next right row to check for having had no partner.
@@ -378,16 +405,26 @@ impl<'a> HashJoin<'a> {
             residual,
             on: join.on.as_ref(),
         };
-        let table = Box::new(Table::new(&condition, keys.len()));
-        let state = State::Memory { table, probe: Probe::default(), left_done: false, lone: 0 };
-        Self { condition, left, right: Some(right), keys: keys.len(), memory: Memory::new(ctx), state }
+        Self { condition, left, keys: keys.len(), memory: Memory::new(ctx), state: State::Waiting(right) }
     }
 
-    /// Builds the hash table, or partitions both sides if it gets too large.
-    fn build(&mut self, mut right: Boxed<'a>, outer: Option<&Outer<'_>>) -> Result<(), Failure> {
+    /// Begins to look up left rows. Right rows from `lone` on are returned in the end if they have had no partner.
+    fn start(&mut self, table: Arc<Table>, lone: usize) {
+        table.sieves.iter().for_each(|(column, sieve)| self.left.sieve(*column, sieve));
+        // Each row of the result then needs a left row of its own, so small batches save nothing.
+        if table.has_single_partners(&self.condition) {
+            self.left.expect_all();
+        }
+        self.state = State::Memory { table, probe: Probe::default(), left_done: false, lone };
+    }
+
+    /// Builds the hash table, or partitions both sides if it gets too large. Only the first call does anything.
+    fn build(&mut self, outer: Option<&Outer<'_>>) -> Result<(), Failure> {
+        let State::Waiting(right) = &mut self.state else { return Ok(()) };
+        let mut right = std::mem::replace(right, Box::new(super::row::Nothing));
         let ctx = self.condition.ctx;
         let env = Env::new(ctx, outer);
-        let State::Memory { table, .. } = &mut self.state else { return Ok(()) };
+        let mut table = Table::new(&self.condition, self.keys);
         let mut fits = true;
         right.expect_all();
         while let Some(batch) = right.next(outer, WANTED.get())? {
@@ -399,12 +436,14 @@ impl<'a> HashJoin<'a> {
             }
         }
         if fits {
+            table.make_sieves(&self.condition);
+            self.start(Arc::new(table), 0);
             return Ok(());
         }
         // The right side does not fit. Partition the rows read so far, the rest of them, and the whole left side.
         let mut partitions = Partitions::new(ctx, self.keys, self.condition.shape)?;
         let rows = std::mem::take(&mut table.rows);
-        **table = Table::new(&self.condition, self.keys);
+        drop(table);
         self.memory.clear();
         partitions.add_right(&rows, &mut self.condition, env)?;
         drop(rows);
@@ -423,18 +462,40 @@ impl<'a> HashJoin<'a> {
 }
 
 impl Operator for HashJoin<'_> {
-    fn next(&mut self, outer: Option<&Outer<'_>>, want: usize) -> Result<Option<Batch>, Failure> {
-        if let Some(right) = self.right.take() {
-            self.build(right, outer)?;
-            // Each row of the result then needs a left row of its own, so small batches save nothing.
-            if matches!(&self.state, State::Memory { table, .. } if table.has_single_partners(&self.condition)) {
-                self.left.expect_all();
-            }
+    fn sieve(&mut self, column: usize, sieve: &Arc<Sieve>) {
+        let Condition { shape, on, .. } = self.condition;
+        if !on.is_some_and(may_precede) {
+            return;
         }
+        match (column.checked_sub(shape.left), &mut self.state) {
+            (None, _) if !shape.gives_lone_right() => self.left.sieve(column, sieve),
+            (Some(column), State::Waiting(right)) if !shape.gives_lone_left() => right.sieve(column, sieve),
+            _ => {}
+        }
+    }
+
+    fn divide(&mut self, outer: Option<&Outer<'_>>, tables: &mut Vec<Arc<Table>>) -> Result<Option<KeyRange>, Failure> {
+        self.build(outer)?;
+        let State::Memory { table, .. } = &self.state else { return Ok(None) };
+        tables.push(Arc::clone(table));
+        self.left.divide(outer, tables)
+    }
+
+    fn confine(&mut self, keys: &KeyRange, mut tables: &[Arc<Table>]) {
+        if let Some(table) = tables.split_off_first() {
+            // Only the leader, which comes last, knows the right rows without a partner.
+            self.start(Arc::clone(table), table.rows.len());
+        }
+        self.left.confine(keys, tables);
+    }
+
+    fn next(&mut self, outer: Option<&Outer<'_>>, want: usize) -> Result<Option<Batch>, Failure> {
+        self.build(outer)?;
         let env = Env::new(self.condition.ctx, outer);
         let shape = self.condition.shape;
         let mut out = Batch::new(shape.width());
         match &mut self.state {
+            State::Waiting(_) => unreachable!("the right side was read"),
             State::Partitioned(partitions) => partitions.run(&mut self.condition, env, (&mut out, want))?,
             State::Memory { table, probe, left_done, lone } => {
                 while out.len() < want && !*left_done {

@@ -1,15 +1,27 @@
 //! Nested loop joins and lateral joins, and what all join operators share.
+//!
+//! A nested loop keeps its right side. A cross join with a large right side instead reads that again for each left row,
+//! so it needs no memory, and returns its first rows at once.
 
 use std::rc::Rc;
+use std::sync::Arc;
 
-use super::batch::Batch;
+use super::batch::{Batch, WANTED};
 use super::context::Memory;
 use super::evaluate::{Env, Tuple};
+use super::sieve::{Sieve, may_precede};
 use super::store::{Store, StoreReader, StoreWriter};
 use super::{Boxed, Context, Operator, Outer, build};
-use crate::algebra::{self, Expr, JoinKind};
+use crate::algebra::{self, Expr, JoinKind, Node};
 use crate::error::{Error, Failure, SqlState};
 use crate::types::Value;
+
+knob! {
+    /// The most bytes that a cross join keeps of a right side that it can read again.
+    MAX_KEPT = "join.kept", 1 << 20, at least 0
+}
+/// A right side that takes more steps for each of its rows is too costly to read again.
+const MAX_STEPS_PER_ROW: u64 = 16;
 
 /// What a join returns, and how wide its sides are.
 #[derive(Clone, Copy)]
@@ -77,8 +89,10 @@ impl Shape {
 pub(super) struct NestedLoop<'a> {
     ctx: &'a Context<'a>,
     shape: Shape,
-    on: Option<&'a Expr>,
+    join: &'a algebra::Join,
     left: Boxed<'a>,
+    /// Takes over if the right side is not kept.
+    rereading: Option<Lateral<'a>>,
     /// The right side, until the first pull reads all of it into `kept`.
     right: Option<Boxed<'a>>,
     kept: Rc<Store>,
@@ -112,8 +126,9 @@ impl<'a> NestedLoop<'a> {
         Self {
             ctx,
             shape: Shape::new(join),
-            on: join.on.as_ref(),
+            join,
             left,
+            rereading: None,
             right: Some(right),
             kept: Rc::default(),
             memory: Memory::new(ctx),
@@ -123,6 +138,35 @@ impl<'a> NestedLoop<'a> {
             at: None,
             lone: None,
         }
+    }
+
+    /// Reads the right side into `kept`, or gives that up for `rereading`.
+    fn keep(&mut self, mut right: Boxed<'a>, outer: Option<&Outer<'_>>) -> Result<(), Failure> {
+        let (ctx, join) = (self.ctx, self.join);
+        let can_reread = join.on.is_none() && !self.shape.gives_lone_right() && is_repeatable(&join.right);
+        let most = MAX_KEPT.get().min(ctx.memory_limit() / 16);
+        let mut writer = StoreWriter::new(ctx, self.shape.right);
+        let start = ctx.steps();
+        let (mut rows, mut size) = (0, 0);
+        while let Some(batch) = right.next(outer, WANTED.get())? {
+            rows += batch.len() as u64;
+            // A row without columns counts too.
+            size += batch.size().max(batch.len());
+            if can_reread && size > most && ctx.steps() <= start + rows * MAX_STEPS_PER_ROW {
+                self.memory.clear();
+                let left = std::mem::replace(&mut self.left, Box::new(super::row::Nothing));
+                // The right side has been built at its true depth, so that is within the limit.
+                self.rereading = Some(Lateral::new(ctx, join, left, 0)?);
+                return Ok(());
+            }
+            writer.push(batch, &mut self.memory)?;
+        }
+        self.kept = Rc::new(writer.finish()?);
+        if self.shape.gives_lone_right() {
+            self.memory.count(self.kept.len())?;
+            self.partnered = vec![false; self.kept.len()];
+        }
+        Ok(())
     }
 
     /// Compares the current left row with the rest of the right side. Returns false if `out` was full before the end.
@@ -142,7 +186,7 @@ impl<'a> NestedLoop<'a> {
                     return Ok(false);
                 }
                 let right = chunk.row(place.row);
-                if env.holds(self.on, Tuple::pair(left, right))? {
+                if env.holds(self.join.on.as_ref(), Tuple::pair(left, right))? {
                     place.partnered = true;
                     self.shape.push_pair(out, left, right);
                     if self.shape.is_decided_by_first() {
@@ -162,13 +206,11 @@ impl<'a> NestedLoop<'a> {
 
 impl Operator for NestedLoop<'_> {
     fn next(&mut self, outer: Option<&Outer<'_>>, want: usize) -> Result<Option<Batch>, Failure> {
-        if let Some(mut right) = self.right.take() {
-            let writer = StoreWriter::new(self.ctx, self.shape.right);
-            self.kept = Rc::new(writer.drain(&mut *right, outer, &mut self.memory)?);
-            if self.shape.gives_lone_right() {
-                self.memory.count(self.kept.len())?;
-                self.partnered = vec![false; self.kept.len()];
-            }
+        if let Some(right) = self.right.take() {
+            self.keep(right, outer)?;
+        }
+        if let Some(rereading) = &mut self.rereading {
+            return rereading.next(outer, want);
         }
         let env = Env::new(self.ctx, outer);
         let mut out = Batch::new(self.shape.width());
@@ -214,12 +256,22 @@ impl Operator for NestedLoop<'_> {
     }
 }
 
-/// Runs the right side again for each left row, which becomes its innermost outer row.
+/// Whether a plan gives the same rows each time, and has no effects.
+fn is_repeatable(node: &Node) -> bool {
+    let mut repeats = !matches!(node, Node::Lock { .. } | Node::Limit { .. } | Node::With { .. });
+    node.for_each_expr(&mut |expr| repeats &= !expr.has_effects() && !expr.calls_routine());
+    node.for_each_input(&mut |input, _| repeats &= is_repeatable(input));
+    repeats
+}
+
+/// Runs the right side again for each left row.
 pub(super) struct Lateral<'a> {
     ctx: &'a Context<'a>,
     shape: Shape,
     on: Option<&'a Expr>,
-    node: &'a algebra::Node,
+    node: &'a Node,
+    /// Whether the left row becomes the innermost outer row of the right side.
+    is_correlated: bool,
     /// The depth at which to build the right side.
     depth: usize,
     left: Boxed<'a>,
@@ -245,6 +297,7 @@ impl<'a> Lateral<'a> {
             shape,
             on,
             node,
+            is_correlated: join.method == algebra::JoinMethod::Lateral,
             depth,
             left,
             rows: Batch::default(),
@@ -267,6 +320,17 @@ impl<'a> Lateral<'a> {
 }
 
 impl Operator for Lateral<'_> {
+    fn streamed_input(&mut self) -> Option<&mut dyn Operator> {
+        Some(&mut *self.left)
+    }
+
+    fn sieve(&mut self, column: usize, sieve: &Arc<Sieve>) {
+        let is_lookup = matches!(self.node, Node::Scan(scan) if scan.filter.iter().all(may_precede));
+        if column < self.shape.left && is_lookup && self.on.is_none_or(may_precede) {
+            self.left.sieve(column, sieve);
+        }
+    }
+
     fn next(&mut self, outer: Option<&Outer<'_>>, want: usize) -> Result<Option<Batch>, Failure> {
         let env = Env::new(self.ctx, outer);
         let mut out = Batch::new(self.shape.width());
@@ -286,7 +350,8 @@ impl Operator for Lateral<'_> {
             let inner = Outer { row: Tuple::of(left), around: outer };
             // Without a condition, the first right row already decides a semijoin or antijoin.
             let decided_by_any = self.on.is_none() && self.shape.is_decided_by_first();
-            let batch = right.next(Some(&inner), if decided_by_any { 1 } else { want - out.len() })?;
+            let around = if self.is_correlated { Some(&inner) } else { outer };
+            let batch = right.next(around, if decided_by_any { 1 } else { want - out.len() })?;
             // The left row costs a step of its own, or an empty right side would run for free.
             self.ctx.step(1 + batch.as_ref().map_or(0, Batch::len))?;
             let mut decided = batch.is_none();

@@ -2,10 +2,26 @@
 
 use super::Context;
 use crate::error::{Error, Failure, SqlState};
+use crate::types::Value;
+
+/// `None` is unknown.
+pub(super) fn like_values(
+    ctx: &Context<'_>,
+    text: &Value,
+    pattern: &Value,
+    escape: Option<char>,
+    insensitive: bool,
+) -> Result<Option<bool>, Failure> {
+    match (text, pattern) {
+        (Value::Text(text), Value::Text(pattern)) => like(ctx, text, pattern, escape, insensitive).map(Some),
+        (Value::Null, _) | (_, Value::Null) => Ok(None),
+        (a, b) => Err(Error::new(SqlState::DATATYPE_MISMATCH, format!("LIKE does not take {a:?} and {b:?}")).into()),
+    }
+}
 
 /// Whether a text matches a pattern. The worst case takes time proportional to the product of the lengths; that time
 /// counts as steps.
-pub(super) fn like(
+fn like(
     ctx: &Context<'_>,
     text: &str,
     pattern: &str,

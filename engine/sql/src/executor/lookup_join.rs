@@ -3,6 +3,8 @@
 //! A [lateral join](super::join::Lateral) does the same, but starts the right side again and takes a batch from it for each
 //! left row. That takes longer than the lookup. Here the store gets the keys of a whole batch at once.
 
+use std::sync::Arc;
+
 use crate::algebra::{self, Expr, JoinKind, JoinMethod, Node};
 use crate::error::Failure;
 use crate::schema::keys;
@@ -11,6 +13,7 @@ use crate::types::Value;
 
 use super::batch::Batch;
 use super::evaluate::{Env, Tuple};
+use super::sieve::{Sieve, may_precede};
 use super::{Boxed, Context, Operator, Outer};
 use engine_storage::Packed;
 
@@ -26,6 +29,7 @@ pub(super) struct LookupJoin<'a> {
     row_key: Option<usize>,
     /// Whether left rows without a partner are returned.
     gives_lone: bool,
+    left_width: usize,
 }
 
 /// Whether a lateral join only looks up rows. A profile counts the rows of the right side, which has no operator here.
@@ -69,7 +73,7 @@ impl<'a> LookupJoin<'a> {
         let places = columns.iter().enumerate().filter_map(of_right);
         let row_key = places.clone().find(|(column, _)| *column == right.table.columns.len()).map(|(_, slot)| slot);
         let decoder = Decoder::new(&right.table, places);
-        Self { ctx, left, right, columns, decoder, row_key, gives_lone: join.kind == JoinKind::Left }
+        Self { ctx, left, right, columns, decoder, row_key, gives_lone: join.kind == JoinKind::Left, left_width: width }
     }
 
     /// The keys of the partners that can exist, and the positions of their left rows.
@@ -118,6 +122,16 @@ impl<'a> LookupJoin<'a> {
 }
 
 impl Operator for LookupJoin<'_> {
+    fn streamed_input(&mut self) -> Option<&mut dyn Operator> {
+        Some(&mut *self.left)
+    }
+
+    fn sieve(&mut self, column: usize, sieve: &Arc<Sieve>) {
+        if self.columns[column] < self.left_width && self.right.filter.iter().all(may_precede) {
+            self.left.sieve(self.columns[column], sieve);
+        }
+    }
+
     fn next(&mut self, outer: Option<&Outer<'_>>, want: usize) -> Result<Option<Batch>, Failure> {
         // No left row has more than one partner, so none of these is looked up in vain.
         while let Some(rows) = self.left.next(outer, want)? {

@@ -12,6 +12,9 @@
 //! The plan and the data determine the order of the rows. Numbers compare by value, whether integer or float. NULL
 //! equals nothing in conditions, joins and keys; in groups, DISTINCT and set operations, NULLs count as equal.
 //!
+//! Expressions run as `bytecode` on the columns of a batch. Where an operator reads all of an input, `gather` may run that on
+//! several threads.
+//!
 //! Each pull passes the outer rows of a correlated query down, so operators hold no reference to them.
 
 mod access;
@@ -19,12 +22,14 @@ mod accumulate;
 mod aggregate;
 mod batch;
 mod budget;
+mod bytecode;
 mod common;
 mod context;
 mod dense;
 mod evaluate;
 mod expand;
 mod frame;
+mod gather;
 mod grace;
 mod hash;
 mod hash_join;
@@ -44,6 +49,7 @@ mod row;
 mod scan;
 mod screen;
 mod set;
+mod sieve;
 mod sort;
 mod sort_keys;
 mod spill;
@@ -53,24 +59,31 @@ mod subquery;
 mod window;
 
 use std::ops::RangeInclusive;
+use std::sync::Arc;
 
 use crate::algebra::{AggregateMethod, Expr, JoinMethod, Node, SetOperator};
 use crate::error::{Error, Failure, SqlState};
 use crate::schema::Row;
 use crate::types::Value;
+use engine_storage::KeyRange;
 
 pub use crate::functions::environment::{Clock, Spill, SpillFile};
 pub use crate::functions::operators::{binary, comparison, unary};
 pub use crate::settings::{STEPS_PER_MILLISECOND, Settings};
 pub use batch::Batch;
 use batch::WANTED;
+pub(crate) use bytecode::Program;
 pub use context::{Context, Profile, Tally};
 pub(crate) use pair_sort::{PairSorter, SortedPairs};
 pub(crate) use point::is_point;
+pub(crate) use screen::has_screen_only;
 pub use spill::DiskSpill;
 pub(crate) use spool::Spool;
 
 use evaluate::{Env, Tuple};
+use gather::Gather;
+use hash_join::Table;
+use sieve::Sieve;
 
 /// The deepest nesting of operators. `build` and `next` recurse, so this bounds the stack.
 const MAX_DEPTH: usize = 256;
@@ -94,6 +107,25 @@ trait Operator {
     /// Tells that the caller drops rows whose value in a column is an integer outside of a range, so the operator may
     /// leave them out. Each call replaces the one before.
     fn narrow(&mut self, _column: usize, _range: RangeInclusive<i64>) {}
+
+    /// Tells that the caller drops rows whose value in a column is an integer outside of a set. It comes before the first pull.
+    fn sieve(&mut self, _column: usize, _sieve: &Arc<Sieve>) {}
+
+    /// The next operator of a [pipeline](gather).
+    fn streamed_input(&mut self) -> Option<&mut dyn Operator> {
+        None
+    }
+
+    /// Prepares the leader's pipeline for parts: appends the tables of its joins, and returns the keys of its scan. `None` if
+    /// the pipeline cannot be divided.
+    fn divide(&mut self, outer: Option<&Outer<'_>>, tables: &mut Vec<Arc<Table>>) -> Result<Option<KeyRange>, Failure> {
+        self.streamed_input().map_or(Ok(None), |input| input.divide(outer, tables))
+    }
+
+    /// Lets the scan of a pipeline read only some keys. The pipeline of a worker also gets the leader's tables.
+    fn confine(&mut self, keys: &KeyRange, tables: &[Arc<Table>]) {
+        self.streamed_input().expect("the pipeline could be divided").confine(keys, tables);
+    }
 
     /// Tells that the caller reads all rows, so the first batches need not be small.
     fn expect_all(&mut self) {}
@@ -174,13 +206,13 @@ impl Rows<'_> {
 
 /// Starts a plan. It reads no data before the first pull.
 pub fn open<'a>(node: &'a Node, ctx: &'a Context<'a>) -> Result<Rows<'a>, Failure> {
-    Ok(Rows { operator: build(node, ctx, 0)?, width: node.width() })
+    Ok(Rows { operator: Gather::new(node, ctx, Position::default())?.boxed(), width: node.width() })
 }
 
 /// Runs a plan to its end. The result may take as much memory as the statement's limit, in addition to what operators
 /// keep.
 pub fn collect(node: &Node, ctx: &Context<'_>) -> Result<Vec<Row>, Failure> {
-    let mut operator = build(node, ctx, 0)?;
+    let mut operator = Gather::new(node, ctx, Position::default())?;
     let (mut rows, mut size) = (Vec::new(), 0);
     while let Some(batch) = operator.next(None, WANTED.get())? {
         size += batch.size();
@@ -220,19 +252,37 @@ pub fn truth(expr: &Expr, row: &[Value], ctx: &Context<'_>) -> Result<Option<boo
     Env::new(ctx, None).truth(expr, Tuple::of(row))
 }
 
+/// Where an operator stands in its plan.
+#[derive(Clone, Copy, Default)]
+struct Position<'a> {
+    depth: usize,
+    consumer: Option<&'a Node>,
+    /// Whether there are workers, and all rows of the operator are read.
+    gathers: bool,
+}
+
 fn build<'a>(node: &'a Node, ctx: &'a Context<'a>, depth: usize) -> Result<Boxed<'a>, Failure> {
+    build_at(node, ctx, Position { depth, ..Position::default() })
+}
+
+fn build_at<'a>(node: &'a Node, ctx: &'a Context<'a>, position: Position<'a>) -> Result<Boxed<'a>, Failure> {
+    let Position { depth, consumer, gathers } = position;
     if depth > MAX_DEPTH {
         let message = format!("the query nests more than {MAX_DEPTH} operators");
         return Err(Error::new(SqlState::STATEMENT_TOO_COMPLEX, message).into());
     }
-    let below = |node: &'a Node| build(node, ctx, depth + 1);
+    let of_input = Position { depth: depth + 1, consumer: Some(node), gathers: false };
+    let whole = |input: &'a Node| Gather::new(input, ctx, of_input);
+    let reads_all = gathers && !matches!(node, Node::Limit { .. });
+    let below =
+        |input: &'a Node| if reads_all { whole(input).map(Gather::boxed) } else { build_at(input, ctx, of_input) };
     // Operators that may exceed `want` are wrapped in `Surplus`.
     let operator: Boxed<'a> = match node {
         Node::Nothing { .. } => Box::new(row::Nothing),
         Node::Values { rows, width } => Box::new(row::Values::new(ctx, rows, *width)),
         Node::Rows { rows, width } => Box::new(row::Known::new(ctx, rows, *width)),
         Node::Scan(scan) if is_point(node) => Box::new(point::Point::new(ctx, scan)),
-        Node::Scan(scan) => Box::new(scan::Scan::new(ctx, scan)?),
+        Node::Scan(scan) => Box::new(scan::Scan::new(ctx, scan)?.read_by(consumer)),
         Node::Filter { input, predicate } => {
             let input = probe::Probe::boxed(ctx, input, predicate).map_or_else(|| below(input), Ok)?;
             Box::new(row::Filter::new(ctx, input, predicate))
@@ -241,7 +291,8 @@ fn build<'a>(node: &'a Node, ctx: &'a Context<'a>, depth: usize) -> Result<Boxed
             if let Node::Join(join) = &**input
                 && let Some(columns) = lookup_join::projection(join, exprs, ctx) =>
         {
-            Box::new(lookup_join::LookupJoin::new(ctx, join, below(&join.left)?, columns))
+            let left = build_at(&join.left, ctx, Position { consumer: Some(input), gathers, ..of_input })?;
+            Box::new(lookup_join::LookupJoin::new(ctx, join, left, columns))
         }
         Node::Project { input, exprs } => Box::new(row::Project::new(ctx, below(input)?, exprs)),
         Node::Number { input, partition } => Box::new(row::Number::new(ctx, below(input)?, partition, node.width())),
@@ -261,7 +312,7 @@ fn build<'a>(node: &'a Node, ctx: &'a Context<'a>, depth: usize) -> Result<Boxed
                 join,
                 (keys, residual.as_ref()),
                 below(&join.left)?,
-                below(&join.right)?,
+                whole(&join.right)?.boxed(),
             )),
             JoinMethod::Merge { keys, residual } => Surplus::boxed(merge_join::MergeJoin::new(
                 ctx,
@@ -271,15 +322,14 @@ fn build<'a>(node: &'a Node, ctx: &'a Context<'a>, depth: usize) -> Result<Boxed
                 below(&join.right)?,
             )),
         },
-        Node::Aggregate(aggregate) => {
-            let input = below(&aggregate.input)?;
-            match aggregate.method {
-                AggregateMethod::Hash => Box::new(aggregate::HashAggregate::new(ctx, aggregate, input)),
-                AggregateMethod::Sorted => Box::new(aggregate::SortedAggregate::new(ctx, aggregate, input)),
+        Node::Aggregate(aggregate) => match aggregate.method {
+            AggregateMethod::Hash => Box::new(aggregate::HashAggregate::new(ctx, aggregate, whole(&aggregate.input)?)),
+            AggregateMethod::Sorted => {
+                Box::new(aggregate::SortedAggregate::new(ctx, aggregate, below(&aggregate.input)?))
             }
-        }
+        },
         Node::Sort { input, keys, first } => {
-            Box::new(sort::Sort::new(ctx, below(input)?, keys, first.as_ref(), input.width()))
+            Box::new(sort::Sort::new(ctx, whole(input)?, keys, first.as_ref(), input.width()))
         }
         Node::Limit { input, offset, limit } => {
             Box::new(row::Limit::new(ctx, below(input)?, offset.as_ref(), limit.as_ref()))

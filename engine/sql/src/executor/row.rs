@@ -1,9 +1,12 @@
 //! Operators that process one row at a time: VALUES, filters, projections, LIMIT.
 
 use std::cmp::Ordering;
+use std::sync::Arc;
 
 use super::batch::{Batch, WANTED};
+use super::bytecode::{Compiled, Selected, project};
 use super::evaluate::{Env, Tuple};
+use super::sieve::{Sieve, may_precede};
 use super::{Boxed, Context, Operator, Outer};
 use crate::algebra::Expr;
 use crate::error::{Error, Failure, SqlState};
@@ -86,20 +89,39 @@ pub(super) struct Filter<'a> {
     ctx: &'a Context<'a>,
     input: Boxed<'a>,
     predicate: &'a Expr,
+    compiled: Compiled<'a>,
 }
 
 impl<'a> Filter<'a> {
     pub fn new(ctx: &'a Context<'a>, input: Boxed<'a>, predicate: &'a Expr) -> Self {
-        Self { ctx, input, predicate }
+        Self { ctx, input, predicate, compiled: Compiled::NotYet }
     }
 }
 
 impl Operator for Filter<'_> {
+    fn streamed_input(&mut self) -> Option<&mut dyn Operator> {
+        Some(&mut *self.input)
+    }
+
+    fn sieve(&mut self, column: usize, sieve: &Arc<Sieve>) {
+        if may_precede(self.predicate) {
+            self.input.sieve(column, sieve);
+        }
+    }
+
     fn next(&mut self, outer: Option<&Outer<'_>>, want: usize) -> Result<Option<Batch>, Failure> {
         let env = Env::new(self.ctx, outer);
         while let Some(mut batch) = self.input.next(outer, want)? {
             self.ctx.step(batch.len())?;
-            batch.try_retain(|row| env.holds(Some(self.predicate), Tuple::of(row)))?;
+            let mut is_filtered = false;
+            if batch.len() >= self.ctx.compiles_from() {
+                let Selected { positions, is_final } = self.compiled.select(self.predicate, &batch, env)?;
+                batch.retain_positions(&positions);
+                is_filtered = is_final;
+            }
+            if !is_filtered {
+                batch.try_retain(|row| env.holds(Some(self.predicate), Tuple::of(row)))?;
+            }
             if !batch.is_empty() {
                 return Ok(Some(batch));
             }
@@ -109,7 +131,7 @@ impl Operator for Filter<'_> {
 }
 
 /// Bytes of text after which a projection ends its batch early. Without it, 512 rows of long texts could exceed memory.
-const MAX_TEXTS: usize = 1 << 20;
+pub(super) const MAX_TEXTS: usize = 1 << 20;
 
 pub(super) struct Project<'a> {
     ctx: &'a Context<'a>,
@@ -120,6 +142,7 @@ pub(super) struct Project<'a> {
     /// An input batch with rows left, and the position of the next. Left over when the texts got too long, or `want`
     /// was reached.
     pending: Option<(Batch, usize)>,
+    compiled: Vec<Compiled<'a>>,
 }
 
 impl<'a> Project<'a> {
@@ -132,7 +155,7 @@ impl<'a> Project<'a> {
             Expr::Column(column) if plain && uses(*column) == 1 => Some(*column),
             _ => None,
         });
-        Self { ctx, input, moved: moved.collect(), exprs, pending: None }
+        Self { ctx, input, moved: moved.collect(), exprs, pending: None, compiled: Vec::new() }
     }
 }
 
@@ -141,6 +164,18 @@ fn reads_columns(expr: &Expr) -> bool {
 }
 
 impl Operator for Project<'_> {
+    fn streamed_input(&mut self) -> Option<&mut dyn Operator> {
+        Some(&mut *self.input)
+    }
+
+    fn sieve(&mut self, column: usize, sieve: &Arc<Sieve>) {
+        if let Expr::Column(column) = self.exprs[column]
+            && self.exprs.iter().all(may_precede)
+        {
+            self.input.sieve(column, sieve);
+        }
+    }
+
     fn next(&mut self, outer: Option<&Outer<'_>>, want: usize) -> Result<Option<Batch>, Failure> {
         let (mut input, start) = match self.pending.take() {
             Some(pending) => pending,
@@ -155,6 +190,11 @@ impl Operator for Project<'_> {
             return Ok(Some(input.select(self.moved.iter().map(|column| column.expect("each one is moved")))));
         }
         let env = Env::new(self.ctx, outer);
+        if end - start == input.len()
+            && let Some(batch) = project(&mut self.compiled, self.exprs.iter(), &input, env)?
+        {
+            return Ok(Some(batch));
+        }
         let mut batch = Batch::with_capacity(self.exprs.len(), end - start);
         let mut texts = 0;
         for position in start..end {

@@ -1,11 +1,17 @@
 //! Table scans through the primary key or an index.
 
-use std::ops::{ControlFlow, RangeInclusive};
+mod long;
 
+use std::ops::{ControlFlow, RangeInclusive};
+use std::sync::Arc;
+
+use self::long::Buffer;
 use super::access::{Place, Way};
 use super::batch::{Batch, WANTED};
 use super::evaluate::{Env, Tuple};
+use super::hash_join::Table;
 use super::screen::Screen;
+use super::sieve::{ColumnSieve, Sieve, may_precede};
 use super::{Context, Operator, Outer};
 use crate::algebra;
 use crate::error::{Error, Failure, SqlState};
@@ -14,7 +20,7 @@ use crate::schema::keys::{self, RowKey};
 use crate::schema::row::Decoder;
 use crate::types::Value;
 use engine_mvcc::{Cursor, Lent, Transaction};
-use engine_storage::encoding;
+use engine_storage::{KeyRange, encoding};
 
 knob! {
     /// The size of the first batch. It grows from there, so a query that needs one row reads few.
@@ -37,6 +43,13 @@ pub(super) struct Scan<'a> {
     with_key: bool,
     /// The maximum size of the next batch.
     size: usize,
+    /// The operator that takes the rows.
+    consumer: Option<&'a algebra::Node>,
+    /// The rows of ranges that were read since the start.
+    looked: usize,
+    /// After so many of them, the scan becomes a [`long`] one.
+    long_from: usize,
+    buffer: Option<Box<Buffer<'a>>>,
 }
 
 enum Source {
@@ -55,6 +68,9 @@ struct Stored {
     screen: Option<(Screen, bool)>,
     /// What [`Operator::narrow`] allows.
     narrow: Option<Screen>,
+    /// The sieves that are tested before the filter, and after it.
+    early_sieves: Vec<ColumnSieve>,
+    late_sieves: Vec<ColumnSieve>,
 }
 
 impl<'a> Scan<'a> {
@@ -67,7 +83,32 @@ impl<'a> Scan<'a> {
         let row_key = scan.columns.iter().position(|&column| column == scan.table.columns.len());
         let with_key = way.index.is_some() || row_key.is_some();
         let txn = ctx.txn()?;
-        Ok(Self { ctx, txn, plan: scan, way, source, places: None, cursor: None, row_key, with_key, size: FIRST.get() })
+        Ok(Self {
+            ctx,
+            txn,
+            plan: scan,
+            way,
+            source,
+            places: None,
+            cursor: None,
+            row_key,
+            with_key,
+            size: FIRST.get(),
+            consumer: None,
+            looked: 0,
+            long_from: ctx.compiles_from(),
+            buffer: None,
+        })
+    }
+
+    /// Allows the scan to leave out what this operator does not read.
+    pub fn read_by(self, consumer: Option<&'a algebra::Node>) -> Self {
+        Self { consumer, ..self }
+    }
+
+    /// Whether the current range has rows left.
+    fn is_within_range(&self) -> bool {
+        self.cursor.is_some() || self.buffer.as_ref().is_some_and(|buffer| buffer.has_rows())
     }
 
     /// Decodes a key-value pair of the access path, and appends the row unless the filter rejects it.
@@ -114,20 +155,15 @@ impl<'a> Scan<'a> {
         env: Env<'_>,
     ) -> Result<bool, Failure> {
         self.ctx.touch_row(value.len())?;
-        let is_sure = match &stored.screen {
-            None => false,
-            Some((screen, is_whole)) => match screen.admits(value) {
-                Some(false) => return Ok(false),
-                Some(true) => *is_whole,
-                None => false,
-            },
+        let is_sure = match stored.screen(value) {
+            Some(false) => return Ok(false),
+            verdict => verdict.is_some(),
         };
         stored.filtered.decode(value, row)?;
         if !is_sure && !self.passes(row, env)? {
             return Ok(false);
         }
-        // Only now, because the filter may fail on a row that the caller would drop.
-        if stored.narrow.as_ref().is_some_and(|screen| screen.admits(value) == Some(false)) {
+        if stored.is_dropped_later(value) {
             return Ok(false);
         }
         stored.others.decode(value, row)?;
@@ -167,23 +203,16 @@ impl<'a> Scan<'a> {
         Ok(())
     }
 
-    /// Reads on in the current range until the batch has `size` rows or the range ends.
+    /// Reads on in the current range until the batch has `size` rows, but for no more than a batch of stored rows.
     fn read_on(&mut self, batch: &mut Batch, size: usize, env: Env<'_>) -> Result<(), Failure> {
         let Some(mut cursor) = self.cursor.take() else { return Ok(()) };
-        let (most, mut looked, mut result) = (WANTED.get(), 0, Ok::<_, Failure>(()));
+        let (most, mut looked, mut result) = (WANTED.get().min(self.long_from - self.looked), 0, Ok::<_, Failure>(()));
         let flow = cursor.each(self.with_key, &mut |(key, value)| {
             looked += 1;
-            let mut add = || {
-                self.add(key, value, batch, env)?;
+            match self.add(key, value, batch, env) {
                 // The filter may reject any number of rows, so steps cannot wait until the batch is full.
-                if looked >= most {
-                    self.ctx.step(std::mem::take(&mut looked))?;
-                }
-                Ok::<_, Failure>(batch.len() < size)
-            };
-            match add() {
-                Ok(true) => ControlFlow::Continue(()),
-                Ok(false) => ControlFlow::Break(()),
+                Ok(()) if batch.len() < size && looked < most => ControlFlow::Continue(()),
+                Ok(()) => ControlFlow::Break(()),
                 Err(failure) => {
                     result = Err(failure);
                     ControlFlow::Break(())
@@ -191,6 +220,7 @@ impl<'a> Scan<'a> {
             }
         })?;
         result?;
+        self.looked += looked;
         self.ctx.step(looked)?;
         if flow.is_break() {
             self.cursor = Some(cursor);
@@ -228,7 +258,35 @@ impl Stored {
             Decoder::new(&scan.table, columns.map(|(slot, &column)| (column, slot)))
         };
         let screen = Screen::of_filter(scan, ctx);
-        Self { filtered: columns(true), others: columns(false), screen, narrow: None }
+        Self {
+            filtered: columns(true),
+            others: columns(false),
+            screen,
+            narrow: None,
+            early_sieves: Vec::new(),
+            late_sieves: Vec::new(),
+        }
+    }
+
+    /// Whether a row passes the filter and the early sieves, if that is known without decoding it.
+    #[inline]
+    fn screen(&self, value: &[u8]) -> Option<bool> {
+        let mut is_sure = false;
+        if let Some((screen, is_whole)) = &self.screen {
+            match screen.admits(value) {
+                Some(false) => return Some(false),
+                Some(true) => is_sure = *is_whole,
+                None => {}
+            }
+        }
+        if self.early_sieves.iter().any(|sieve| sieve.rejects(value)) { Some(false) } else { is_sure.then_some(true) }
+    }
+
+    /// Whether the caller would drop a row. This comes after the filter, which may fail on such a row.
+    #[inline]
+    fn is_dropped_later(&self, value: &[u8]) -> bool {
+        self.narrow.as_ref().is_some_and(|screen| screen.admits(value) == Some(false))
+            || self.late_sieves.iter().any(|sieve| sieve.rejects(value))
     }
 }
 
@@ -257,8 +315,34 @@ impl Operator for Scan<'_> {
         (self.places, self.cursor, self.size) = (None, None, FIRST.get());
         if let Source::Row(stored) = &mut self.source {
             stored.narrow = None;
+            stored.early_sieves.clear();
+            stored.late_sieves.clear();
         }
+        if self.buffer.take().is_some() {
+            self.long_from = self.ctx.compiles_from();
+        }
+        self.looked = 0;
         true
+    }
+
+    fn sieve(&mut self, slot: usize, sieve: &Arc<Sieve>) {
+        if let Source::Row(stored) = &mut self.source
+            && self.row_key != Some(slot)
+        {
+            let is_early = self.plan.filter.as_ref().is_none_or(may_precede);
+            let sieves = if is_early { &mut stored.early_sieves } else { &mut stored.late_sieves };
+            sieves.push(ColumnSieve::new(self.plan.columns[slot], sieve));
+        }
+    }
+
+    fn divide(&mut self, outer: Option<&Outer<'_>>, _: &mut Vec<Arc<Table>>) -> Result<Option<KeyRange>, Failure> {
+        let places = self.way.places(&self.plan.access.ranges, Env::new(self.ctx, outer))?;
+        Ok(if let [Place::Range(range)] = &places[..] { Some(range.clone()) } else { None })
+    }
+
+    fn confine(&mut self, keys: &KeyRange, _: &[Arc<Table>]) {
+        assert!(self.places.is_none(), "the scan has not begun");
+        self.places = Some(vec![Place::Range(keys.clone())]);
     }
 
     fn expect_all(&mut self) {
@@ -281,13 +365,21 @@ impl Operator for Scan<'_> {
             }
             self.places = Some(places);
         }
-        if self.cursor.is_none() && self.places.as_ref().is_some_and(Vec::is_empty) {
+        if !self.is_within_range() && self.places.as_ref().is_some_and(Vec::is_empty) {
             return Ok(None);
         }
         let size = self.size.min(want);
         let mut batch = Batch::with_capacity(self.plan.columns.len(), size);
-        while batch.len() < size && (self.cursor.is_some() || self.advance(&mut batch, env)?) {
-            self.read_on(&mut batch, size, env)?;
+        while batch.len() < size && (self.is_within_range() || self.advance(&mut batch, env)?) {
+            if self.looked >= self.long_from {
+                self.become_long();
+            }
+            if let Some(mut buffer) = self.buffer.take() {
+                self.read_buffered(&mut buffer, &mut batch, size, env)?;
+                self.buffer = Some(buffer);
+            } else {
+                self.read_on(&mut batch, size, env)?;
+            }
         }
         batch.drop_spares();
         self.size = WANTED.get().min(self.size * 4);

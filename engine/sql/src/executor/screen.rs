@@ -53,8 +53,13 @@ impl Screen {
     }
 }
 
+/// Whether a screen takes the place of the whole filter of a scan, whatever the parameters are.
+pub(crate) fn has_screen_only(scan: &algebra::Scan) -> bool {
+    !scan.access.only && matches!(Screen::of_filter(scan, &Context::without_data(&[])), Some((_, true)))
+}
+
 /// Appends the conditions that AND connects, in the order of their evaluation.
-fn conjuncts<'e>(filter: &'e Expr, conditions: &mut Vec<&'e Expr>) {
+pub(super) fn conjuncts<'e>(filter: &'e Expr, conditions: &mut Vec<&'e Expr>) {
     if let Expr::Binary(Binary::And, a, b) = filter {
         conjuncts(a, conditions);
         conjuncts(b, conditions);

@@ -3,21 +3,23 @@
 //! The sort is stable: ties are broken by input position in memory, and by the order of the runs between them.
 
 use std::cmp::{Ordering, Reverse};
-use std::collections::BinaryHeap;
+use std::collections::{BinaryHeap, VecDeque};
 use std::ops::RangeInclusive;
 use std::rc::Rc;
 
 use super::batch::{BATCH, Batch, WANTED};
 use super::context::Memory;
 use super::evaluate::{Env, Tuple};
+use super::gather::{Gather, Part, drain, suits_worker};
 use super::pile::Pile;
 use super::row::count;
 use super::sort_keys::{Keys, key_into};
 use super::spill::{File, Reader, Writer, row_from, row_into};
-use super::{Boxed, Context, Operator, Outer};
+use super::{Context, Operator, Outer};
 use crate::algebra::{Expr, SortKey};
 use crate::error::{Failure, SqlState};
 use crate::types::Value;
+use engine_base::latch::Latch;
 use engine_storage::Lent;
 
 /// A row to sort. `prefix` holds the part of the key that decides most comparisons, see [`Keys::prefixes`]; it is set
@@ -32,6 +34,23 @@ struct Entry {
 knob! {
     /// The most runs that one merge reads.
     pub(super) FAN_IN = "sort.fan_in", 64, at least 2
+}
+
+knob! {
+    /// A worker gets at least so many rows to sort.
+    PIECE = "sort.piece", 1 << 14, at least 1
+}
+
+/// With workers, splits the entries at their quantiles, so that each piece can be sorted alone. No two entries may be equal.
+fn sort_entries(ctx: &Context<'_>, entries: &mut [Entry], order: impl Fn(&Entry, &Entry) -> Ordering + Sync) {
+    let count = ctx.threads().min(entries.len() / PIECE.get());
+    let Some(team) = (count > 1).then(|| ctx.team()).flatten() else { return entries.sort_unstable_by(&order) };
+    let size = entries.len().div_ceil(count);
+    for start in (0..entries.len() - size).step_by(size) {
+        entries[start..].select_nth_unstable_by(size, &order);
+    }
+    let pieces = Latch::new(entries.chunks_mut(size));
+    team.run(count, &|_| std::iter::from_fn(|| pieces.write().next()).for_each(|piece| piece.sort_unstable_by(&order)));
 }
 
 /// Collects rows, then returns them sorted by their byte keys.
@@ -91,9 +110,10 @@ impl<'a> Sorter<'a> {
         }
         if prefixes.are_all {
             // The row number breaks ties, and the whole comparison needs no branch.
-            self.entries.sort_unstable_by_key(|entry| u128::from(entry.prefix) << 32 | u128::from(entry.row));
+            let number = |entry: &Entry| u128::from(entry.prefix) << 32 | u128::from(entry.row);
+            sort_entries(self.ctx, &mut self.entries, |a, b| number(a).cmp(&number(b)));
         } else {
-            self.entries.sort_unstable_by(|a, b| {
+            sort_entries(self.ctx, &mut self.entries, |a, b| {
                 let by_rest = || prefixes.rest(a.key).cmp(prefixes.rest(b.key));
                 a.prefix.cmp(&b.prefix).then_with(by_rest).then(a.row.cmp(&b.row))
             });
@@ -324,10 +344,17 @@ impl Last {
     }
 }
 
+/// The rows that workers have found to be among the first of their parts.
+struct Candidates {
+    batches: VecDeque<Batch>,
+    /// Whether workers may take further parts.
+    has_parts: bool,
+}
+
 /// ORDER BY, possibly with a known number of rows to return (top-N).
 pub(super) struct Sort<'a> {
     ctx: &'a Context<'a>,
-    input: Boxed<'a>,
+    input: Gather<'a>,
     keys: &'a [SortKey],
     first: Option<&'a Expr>,
     width: usize,
@@ -338,12 +365,27 @@ pub(super) struct Sort<'a> {
 impl<'a> Sort<'a> {
     pub fn new(
         ctx: &'a Context<'a>,
-        input: Boxed<'a>,
+        input: Gather<'a>,
         keys: &'a [SortKey],
         first: Option<&'a Expr>,
         width: usize,
     ) -> Self {
         Self { ctx, input, keys, first, width, sorted: None }
+    }
+
+    /// The next rows to sort. For top-N, workers return only the first rows of each part.
+    fn next_input(&mut self, candidates: &mut Candidates, outer: Option<&Outer<'_>>) -> Result<Option<Batch>, Failure> {
+        let Self { keys, first, width, .. } = *self;
+        let work = |Part { ctx, pipeline, .. }: Part<'_, 'a>| {
+            drain(ctx, &mut Sort::new(ctx, Gather::serial(pipeline), keys, first, width))
+        };
+        while candidates.has_parts && candidates.batches.is_empty() {
+            candidates.has_parts = self.input.round(outer, work, |batches| {
+                candidates.batches.extend(batches);
+                Ok(true)
+            })?;
+        }
+        candidates.batches.pop_front().map_or_else(|| self.input.next(outer, WANTED.get()), |batch| Ok(Some(batch)))
     }
 
     fn sort(&mut self, outer: Option<&Outer<'_>>) -> Result<(Sorted<'a>, usize), Failure> {
@@ -358,7 +400,11 @@ impl<'a> Sort<'a> {
         // many keeps the cost of these passes proportional to the input.
         let most = first.saturating_mul(2).max(2 * BATCH);
         let mut last: Option<Last> = None;
-        while let Some(mut batch) = self.input.next(outer, WANTED.get())? {
+        let of_keys = self.keys.iter().map(|key| &key.expr);
+        let has_parts =
+            self.input.is_parallel() && first <= BATCH && of_keys.chain(self.first).all(|expr| suits_worker(0, expr));
+        let mut candidates = Candidates { batches: VecDeque::new(), has_parts };
+        while let Some(mut batch) = self.next_input(&mut candidates, outer)? {
             let order = |row: &[Value], bytes: &mut Vec<u8>| {
                 for key in self.keys {
                     env.with_value(&key.expr, Tuple::of(row), |value| {

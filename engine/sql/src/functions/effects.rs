@@ -77,7 +77,7 @@ impl Statement {
             Node::Transaction(_) | Node::Show(_) | Node::Types(_) => true,
             Node::Manage(statement) => statement.what.is_read_only(),
             // EXPLAIN ANALYZE executes its statement.
-            Node::Explain { analyze, statement } => !analyze || matches!(**statement, Node::Query(_)),
+            Node::Explain { analyze, statement, .. } => !analyze || matches!(**statement, Node::Query(_)),
             _ => false,
         }
     }

@@ -95,6 +95,8 @@ pub struct Scalar {
     effect: Option<Effect>,
     /// Whether it uses the texts of its arguments, which depend on the settings of the session.
     reads_texts: bool,
+    /// Whether it reads only that member of a JSONB object which its second argument names.
+    takes_member: bool,
     code: Code,
 }
 
@@ -155,6 +157,7 @@ impl Scalar {
             totality: Totality::Partial,
             effect: None,
             reads_texts: false,
+            takes_member: false,
             code,
         }
     }
@@ -169,6 +172,10 @@ impl Scalar {
 
     const fn of_texts(self) -> Self {
         Self { reads_texts: true, ..self.stable() }
+    }
+
+    const fn takes_member(self) -> Self {
+        Self { takes_member: true, ..self }
     }
 
     const fn volatile(self) -> Self {
@@ -442,6 +449,10 @@ impl Function {
     /// Whether the arguments must be prepared with [`Value::shown_to`].
     pub(crate) fn reads_texts(&self) -> bool {
         matches!(self, Self::Scalar(scalar) if scalar.reads_texts)
+    }
+
+    pub(crate) fn takes_member(&self) -> bool {
+        matches!(self, Self::Scalar(scalar) if scalar.takes_member)
     }
 
     fn is_null_for(&self, args: &[&Value]) -> bool {

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::{Environment, Result, system_rows, types};
+use super::{Environment, Result, programs, system_rows, types};
 use crate::algebra::Node;
 use crate::binder::{
     Binder, Delete, Insert, Invocation, Load, Merge, Output as Named, Query, Returning, Target, Update,
@@ -45,6 +45,7 @@ pub(super) enum Body {
     },
     Explain {
         analyze: bool,
+        bytecode: bool,
         body: Box<Self>,
     },
     /// Executed from the syntax tree: schema changes and the like.
@@ -90,9 +91,9 @@ impl Body {
                 Self::Merge(Merge { target, source: optimized(merge.source), ..merge })
             }
             ast::Node::Load { table, columns } => Self::Load(binder.load(table, columns)?),
-            ast::Node::Explain { analyze, statement } => {
+            ast::Node::Explain { analyze, bytecode, statement } => {
                 let body = Box::new(Self::new(statement, binder, facts, environment)?);
-                Self::Explain { analyze: *analyze, body }
+                Self::Explain { analyze: *analyze, bytecode: *bytecode, body }
             }
             ast::Node::Call(call) => {
                 let invocation = binder.procedure(call)?;
@@ -163,8 +164,12 @@ impl Body {
             Self::Direct(node) => return ddl::execute(node, writing.txn, writing.environment),
             Self::Load(load) => return Ok(Output::Insert { count: dml::load(load, writing)? }),
             Self::Merge(merge) => return Ok(Output::Merge { count: dml::merge(merge, writing)? }),
-            Self::Explain { analyze, body } => {
-                return Ok(Output::Explain { text: body.explain(*analyze, writing)? });
+            Self::Explain { analyze, bytecode, body } => {
+                let mut lines = vec![body.explain(*analyze, writing)?];
+                if *bytecode && let Some((_, node)) = body.explained() {
+                    programs::list(node, &mut lines);
+                }
+                return Ok(Output::Explain { text: lines.join("\n") });
             }
             Self::Call(invocation, columns) => return call(invocation, columns.as_deref(), writing),
             Self::Staged { stages, first, body } => {
@@ -218,7 +223,7 @@ impl Body {
             while rows.next_batch()?.is_some() {}
         }
         let text = {
-            let catalog = Catalog::new(&*writing.txn);
+            let catalog = Catalog::of_session(&*writing.txn, environment.variables);
             let facts = Facts::new(&catalog);
             let text = explain(node, title, Some(&facts), analyze.then_some(&profile));
             if let Some(failure) = facts.into_failure() {

@@ -61,7 +61,14 @@ impl Explain<'_> {
             line.push(')');
         }
         self.line(depth, &line);
-        node.for_each_input(&mut |input, _| self.node(input, depth + 1));
+        match node {
+            // The rows go straight to the operator above.
+            Node::With { common, recursive: Some(recursive), .. } if node.is_bare_recursion() => {
+                self.node(common, depth + 1);
+                self.node(&recursive.step, depth + 1);
+            }
+            _ => node.for_each_input(&mut |input, _| self.node(input, depth + 1)),
+        }
         // Subqueries follow the inputs. Depth 0 leaves out nested ones, which appear below their own query.
         node.for_each_expr(&mut |expr| {
             expr.walk(0, &mut |level, expr| {
@@ -75,7 +82,7 @@ impl Explain<'_> {
     }
 }
 
-fn describe(node: &Node) -> String {
+pub(super) fn describe(node: &Node) -> String {
     match node {
         Node::Nothing { .. } => "Nothing".into(),
         Node::Values { rows, .. } => format!("Values: {} rows", rows.len()),
@@ -244,7 +251,7 @@ fn join(join: &Join) -> String {
 }
 
 /// Names for the columns of an operator's rows: those of tables where possible, else the expressions.
-fn names(node: &Node) -> Vec<String> {
+pub(super) fn names(node: &Node) -> Vec<String> {
     match node {
         Node::Scan(scan) => scan
             .columns
@@ -307,7 +314,7 @@ fn list(exprs: &[Expr], names: &[String]) -> String {
 }
 
 /// Renders an expression over columns with these names.
-fn show(expr: &Expr, names: &[String]) -> String {
+pub(super) fn show(expr: &Expr, names: &[String]) -> String {
     let show = |expr: &Expr| show(expr, names);
     let not = |negated: bool| if negated { "NOT " } else { "" };
     match expr {

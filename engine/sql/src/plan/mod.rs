@@ -2,6 +2,7 @@
 
 mod body;
 pub(crate) mod explain;
+mod programs;
 mod system_rows;
 mod types;
 
@@ -22,7 +23,7 @@ use crate::optimizer::Facts;
 use crate::schema::Modifiers;
 use crate::settings::inputs::Inputs;
 use crate::settings::monitor::Outline;
-use crate::settings::{Options, Variables};
+use crate::settings::{Options, Planner, Variables};
 use crate::syntax::ast::{self, Statement};
 use crate::types::{Column, DataType, Dialect, Value};
 use crate::{ddl, locking};
@@ -43,6 +44,7 @@ pub struct Plan {
     /// The plan contains data, such as rows of a system table, and must not be reused.
     momentary: bool,
     optimized: bool,
+    planner: Planner,
     dialect: Dialect,
     /// How its names were resolved, and the schema of temporary tables.
     lookup: (Arc<Lookup>, Option<u128>),
@@ -107,6 +109,7 @@ impl Plan {
             params: params.to_vec(),
             momentary,
             optimized,
+            planner: variables.planner(),
             dialect: variables.dialect(),
             lookup: (Arc::clone(variables.lookup()), variables.temporary()),
             has_locks,
@@ -134,10 +137,11 @@ impl Plan {
             && self.is_current(txn)?)
     }
 
-    /// Whether names and literals mean the same in a session as in the plan.
+    /// Whether names and literals mean the same in a session as in the plan, and the same methods are allowed.
     pub(crate) fn suits(&self, environment: Environment<'_>) -> bool {
         let variables = environment.variables();
         self.dialect == variables.dialect()
+            && self.planner == variables.planner()
             && self.lookup.0 == *variables.lookup()
             && self.lookup.1 == variables.temporary()
     }

@@ -14,6 +14,8 @@
 //!
 //! A value of another type is written like a text. Its bytes are 0xff, which begins no UTF-8, and the [`Value`] as postcard.
 
+pub(crate) mod direct;
+
 use super::{Row, Table};
 use crate::types::{SmolStr, Value, one_nan};
 use engine_storage::encoding::Error;
@@ -102,6 +104,13 @@ fn length(bytes: &mut &[u8]) -> Result<usize, Error> {
     long_length(bytes)
 }
 
+/// The number of columns of a row, and where its first value begins. `None` if the row is damaged.
+#[inline]
+pub(crate) fn header(bytes: &[u8]) -> Option<(usize, usize)> {
+    let mut rest = bytes;
+    Some((length(&mut rest).ok()?, bytes.len() - rest.len()))
+}
+
 #[cold]
 fn long_length(bytes: &mut &[u8]) -> Result<usize, Error> {
     let mut length = 0;
@@ -148,7 +157,7 @@ fn content<'a>(bytes: &mut &'a [u8]) -> Result<(u8, &'a [u8]), Error> {
 
 /// Where the next value begins, if there is one at `at`. A position behind the end stands for a row that ends too early.
 #[inline]
-fn after(bytes: &[u8], at: usize) -> usize {
+pub(crate) fn after(bytes: &[u8], at: usize) -> usize {
     match bytes.get(at) {
         Some(&LONG) | None => after_long(bytes, at),
         Some(&tag) => at + 1 + usize::from(LENGTHS[usize::from(tag)]),
@@ -227,6 +236,10 @@ fn decode_to(bytes: &[u8], at: usize, value: &mut Value) -> Result<usize, Error>
 }
 
 fn decode_any(bytes: &[u8], at: usize, value: &mut Value) -> Result<usize, Error> {
+    if let Some((kind, word, end)) = direct::word(bytes, at) {
+        value.set_with(|| kind.value(word));
+        return Ok(end);
+    }
     let mut rest = bytes.get(at..).ok_or_else(early)?;
     let (tag, content) = content(&mut rest)?;
     let new = match tag {
@@ -237,13 +250,18 @@ fn decode_any(bytes: &[u8], at: usize, value: &mut Value) -> Result<usize, Error
         FLOAT => Value::float(f64::from_le_bytes(content.try_into().expect("a float has eight bytes"))),
         _ if let [OTHER, other @ ..] = content => postcard::from_bytes(other)
             .map_err(|error| Error::Value(format!("a value in a row is damaged: {error}")))?,
-        _ => match std::str::from_utf8(content) {
-            Ok(text) => Value::Text(SmolStr::new(text)),
-            Err(_) => return Err(Error::Value("a text in a row is not UTF-8".into())),
-        },
+        _ => decode_text(content)?,
     };
     value.set_with(|| new);
     Ok(bytes.len() - rest.len())
+}
+
+#[inline]
+pub(crate) fn decode_text(content: &[u8]) -> Result<Value, Error> {
+    match std::str::from_utf8(content) {
+        Ok(text) => Ok(Value::Text(SmolStr::new(text))),
+        Err(_) => Err(Error::Value("a text in a row is not UTF-8".into())),
+    }
 }
 
 /// Decodes selected columns of a table's rows.
@@ -257,6 +275,8 @@ pub struct Decoder {
     repeated: Vec<(usize, usize)>,
     /// Whether all wanted columns are integers, and none is wanted twice.
     has_only_integers: bool,
+    /// Places in the output, each with the only members that are needed of a JSONB object there.
+    members: Vec<(usize, Vec<SmolStr>)>,
 }
 
 impl Decoder {
@@ -281,7 +301,14 @@ impl Decoder {
         };
         let has_only_integers =
             repeated.is_empty() && wanted.iter().all(|(column, _)| table.columns[*column].datatype.is_integer());
-        Self { wanted, missing, repeated, has_only_integers }
+        Self { wanted, missing, repeated, has_only_integers, members: Vec::new() }
+    }
+
+    /// Allows to leave out all other members of a JSONB object.
+    pub(crate) fn keep_members(&mut self, slot: usize, keys: Vec<SmolStr>) {
+        if self.repeated.is_empty() {
+            self.members.push((slot, keys));
+        }
     }
 
     /// Writes the selected columns of a row to their places in `out`, and leaves the other places as they are.
@@ -334,6 +361,12 @@ impl Decoder {
             while position < column {
                 at = after(bytes, at);
                 position += 1;
+            }
+            if let Some((_, keys)) = self.members.iter().find(|(place, _)| *place == slot)
+                && let Some(object) = direct::members(bytes, at, keys)
+            {
+                out[slot] = object;
+                continue;
             }
             at = decode_to(bytes, at, &mut out[slot])?;
             position += 1;

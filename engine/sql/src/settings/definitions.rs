@@ -11,11 +11,16 @@ const fn unbounded(_: &Settings) -> u64 {
 }
 
 // Sorted by name, as SHOW ALL lists them.
-pub(super) const DEFINITIONS: [Definition; 25] = [
+pub(super) const DEFINITIONS: [Definition; 35] = [
     Definition {
         name: "application_name",
         form: Form::Text(|values| &mut values.application_name),
         about: "What the client calls itself.",
+    },
+    Definition {
+        name: "bytecode",
+        form: Form::Switch(|values| &mut values.bytecode),
+        about: "Whether expressions run as bytecode on many rows at once; off interprets them row by row.",
     },
     Definition {
         name: "datestyle",
@@ -36,6 +41,46 @@ pub(super) const DEFINITIONS: [Definition; 25] = [
         name: "dialect",
         form: Form::Dialect,
         about: "postgresql, or orrery: all integers and floats have 64 bits, and 0.1 is a float.",
+    },
+    Definition {
+        name: "enable_hashagg",
+        form: Form::Switch(|values| &mut values.planner.hash_aggregate),
+        about: "With off, the optimizer avoids hash tables for GROUP BY.",
+    },
+    Definition {
+        name: "enable_hashjoin",
+        form: Form::Switch(|values| &mut values.planner.hash_join),
+        about: "With off, the optimizer avoids hash joins.",
+    },
+    Definition {
+        name: "enable_indexonlyscan",
+        form: Form::Switch(|values| &mut values.planner.index_only_scan),
+        about: "With off, the optimizer avoids reading an index without its table.",
+    },
+    Definition {
+        name: "enable_indexscan",
+        form: Form::Switch(|values| &mut values.planner.index_scan),
+        about: "With off, the optimizer avoids lookups by a key or an index.",
+    },
+    Definition {
+        name: "enable_mergejoin",
+        form: Form::Switch(|values| &mut values.planner.merge_join),
+        about: "With off, the optimizer avoids merge joins.",
+    },
+    Definition {
+        name: "enable_nestloop",
+        form: Form::Switch(|values| &mut values.planner.nested_loop),
+        about: "With off, the optimizer avoids nested loops and lateral joins.",
+    },
+    Definition {
+        name: "enable_seqscan",
+        form: Form::Switch(|values| &mut values.planner.full_scan),
+        about: "With off, the optimizer avoids scans of whole tables.",
+    },
+    Definition {
+        name: "enable_sort",
+        form: Form::Switch(|values| &mut values.planner.sort),
+        about: "With off, the optimizer avoids sorts.",
     },
     Definition {
         name: "extra_float_digits",
@@ -85,6 +130,17 @@ pub(super) const DEFINITIONS: [Definition; 25] = [
             most: unbounded,
         }),
         about: "The maximum nesting depth of an expression.",
+    },
+    Definition {
+        name: "max_parallel_workers_per_gather",
+        form: Form::Number(Number {
+            unit: Unit::None,
+            range: (0, 1024),
+            unlimited: false,
+            get: |values| Slot::Size(&mut values.parallel_workers),
+            most: unbounded,
+        }),
+        about: "How many threads a query may use besides its own.",
     },
     Definition {
         name: "max_statement_length",

@@ -10,6 +10,7 @@ pub(crate) mod meter;
 pub mod monitor;
 mod number;
 mod options;
+mod planner;
 mod reported;
 mod server;
 pub(crate) mod signals;
@@ -21,6 +22,7 @@ use std::sync::Arc;
 
 use self::definitions::DEFINITIONS;
 pub use self::options::{Locking, Options, STEPS_PER_MILLISECOND, Settings};
+pub(crate) use self::planner::Planner;
 pub use self::reported::Reported;
 pub use self::server::{ServerSetting, ServerSettings};
 pub(crate) use self::users::Pending;
@@ -71,6 +73,9 @@ pub struct Variables {
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Values {
     optimizer: bool,
+    planner: Planner,
+    bytecode: bool,
+    parallel_workers: usize,
     limits: Settings,
     text: Limits,
     isolation: Isolation,
@@ -155,6 +160,9 @@ impl Variables {
     ) -> Self {
         let values = Values {
             optimizer: optimize,
+            planner: Planner::default(),
+            bytecode: true,
+            parallel_workers: 2,
             limits: settings,
             text: Limits::default(),
             isolation,
@@ -204,8 +212,20 @@ impl Variables {
         self.inputs()?.temporary_schema()
     }
 
+    pub(crate) fn planner(&self) -> Planner {
+        self.values.planner
+    }
+
     pub(crate) fn zone(&self) -> &Zone {
         &self.values.zone
+    }
+
+    pub(crate) fn uses_bytecode(&self) -> bool {
+        self.values.bytecode
+    }
+
+    pub(crate) fn parallel_workers(&self) -> usize {
+        self.values.parallel_workers
     }
 
     /// The options for executing statements.

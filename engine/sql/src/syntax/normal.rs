@@ -47,7 +47,7 @@ fn category(node: &Node) -> Category {
             Category::Control
         }
         Node::Query(_) | Node::Show(_) | Node::Types(_) | Node::Explain { analyze: false, .. } => Category::Read,
-        Node::Explain { analyze: true, statement } => category(statement),
+        Node::Explain { analyze: true, statement, .. } => category(statement),
         Node::Insert(_)
         | Node::Update(_)
         | Node::Delete(_)

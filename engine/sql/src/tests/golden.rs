@@ -95,6 +95,7 @@ fn show(sql: &str, output: &Output) -> String {
 golden_scripts! {
     "testscripts", Runner { database: Database::new(), params: Vec::new() };
     access_paths,
+    bytecode,
     create_table,
     delete,
     drop_table,

@@ -14,6 +14,7 @@ pub mod special;
 mod style;
 pub mod time;
 mod volatility;
+mod word;
 
 use std::cmp::Ordering;
 use std::fmt;
@@ -33,6 +34,7 @@ pub(crate) use style::BytesStyle;
 pub use style::Style;
 pub use time::{Date, Interval, Time, Timestamp, TimestampTz, Zone};
 pub(crate) use volatility::Volatility;
+pub(crate) use word::WordKind;
 
 /// Rows and the log store a variant as its position in this list, so new variants go to the end.
 #[derive(Debug, Serialize, Deserialize)]

@@ -1,5 +1,6 @@
 //! Executor tests: random plans against a reference model, random scans, and resource limits.
 
+mod bytecode;
 mod limits;
 mod model;
 mod plans;

@@ -23,7 +23,7 @@ use query::{plain_query, query};
 const MAX_STEPS: usize = 10_000_000;
 
 pub(super) static FUNCTIONS: &[Scalar] = functions! {
-    "->"(json: Jsonb, key: Text) -> Jsonb = json.get(key).cloned();
+    "->"(json: Jsonb, key: Text) -> Jsonb, takes_member = json.get(key).cloned();
     "->"(json: Jsonb, index: Integer) -> Jsonb = tree::at(json, index).cloned();
     "jsonb subscript"(json: Jsonb, step: Text) -> Jsonb = tree::child(json, step).cloned();
     "jsonb subscript"(json: Jsonb, step: Integer) -> Jsonb = tree::child(json, &step.to_string()).cloned();
@@ -31,7 +31,7 @@ pub(super) static FUNCTIONS: &[Scalar] = functions! {
     "jsonb_extract_path"(json: Jsonb, ..path: Text) -> Jsonb = tree::follow(json, path.iter().copied()).cloned();
     "jsonb_array_elements" Rows(json: Jsonb) -> Jsonb = rows(tree::elements(json)?, |value| Ok(value.clone().into()))?;
     "jsonb_each value" Rows(json: Jsonb) -> Jsonb = rows(tree::members(json)?, |(_, value)| Ok(value.clone().into()))?;
-    "->>"(json: Jsonb, key: Text) -> Text = json.get(key).map(tree::text);
+    "->>"(json: Jsonb, key: Text) -> Text, takes_member = json.get(key).map(tree::text);
     "->>"(json: Jsonb, index: Integer) -> Text = tree::at(json, index).map(tree::text);
     "#>>"(json: Jsonb, path: Texts) -> Text = tree::follow(json, path).map(tree::text);
     "jsonb_extract_path_text"(json: Jsonb, ..path: Text) -> Text =

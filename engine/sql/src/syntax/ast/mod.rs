@@ -88,6 +88,17 @@ impl Statement {
         matches!(&self.node, Node::Query(query) if query.locks.iter().any(|lock| lock.marks_rows))
     }
 
+    /// Whether it writes rows and returns none, whatever the schema is.
+    #[doc(hidden)]
+    pub fn only_counts_rows(&self) -> bool {
+        match &self.node {
+            Node::Insert(insert) => insert.returning.is_none(),
+            Node::Update(update) => update.returning.is_none(),
+            Node::Delete(delete) => delete.returning.is_none(),
+            node => matches!(node, Node::Merge(_)),
+        }
+    }
+
     /// Whether a transaction keeps its snapshot from this statement on.
     pub(crate) fn takes_snapshot(&self) -> bool {
         match &self.node {
@@ -177,6 +188,7 @@ pub(crate) enum Node {
     AlterTable(AlterTable),
     Explain {
         analyze: bool,
+        bytecode: bool,
         statement: Box<Self>,
     },
     /// EXPLAIN (TYPES) of any statement.

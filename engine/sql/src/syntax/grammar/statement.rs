@@ -157,6 +157,9 @@ fn explain(parser: &mut Parser<'_>) -> Result<Node> {
     if options.types && options.analyze {
         return Err(parser.unsupported("EXPLAIN with both ANALYZE and TYPES"));
     }
+    if options.types && options.bytecode {
+        return Err(parser.unsupported("EXPLAIN with both BYTECODE and TYPES"));
+    }
     if options.types {
         return Ok(Node::Types(Box::new(statement(parser)?)));
     }
@@ -166,7 +169,7 @@ fn explain(parser: &mut Parser<'_>) -> Result<Node> {
     let position = parser.peek().position();
     match statement(parser)? {
         node @ (Node::Query(_) | Node::Insert(_) | Node::Update(_) | Node::Delete(_) | Node::Merge(_)) => {
-            Ok(Node::Explain { analyze: options.analyze, statement: Box::new(node) })
+            Ok(Node::Explain { analyze: options.analyze, bytecode: options.bytecode, statement: Box::new(node) })
         }
         _ => Err(Error::unsupported("EXPLAIN of this statement").at(position)),
     }
@@ -176,6 +179,7 @@ fn explain(parser: &mut Parser<'_>) -> Result<Node> {
 #[derive(Default)]
 struct Options {
     analyze: bool,
+    bytecode: bool,
     types: bool,
 }
 
@@ -192,6 +196,7 @@ impl Options {
         };
         match (&*name.to_ascii_lowercase(), on) {
             ("analyze", Some(on)) => self.analyze = on,
+            ("bytecode", Some(on)) => self.bytecode = on,
             ("types", Some(on)) => self.types = on,
             ("costs" | "summary" | "timing", Some(true))
             | ("verbose" | "buffers" | "wal" | "settings", Some(false)) => {}

@@ -38,7 +38,7 @@ pub(in crate::syntax) fn calls(node: &Node) -> Vec<Name> {
     let mut names = Names::default();
     match node {
         Node::Query(query) => names.of_query(query),
-        Node::Explain { analyze: true, statement } => return calls(statement),
+        Node::Explain { analyze: true, statement, .. } => return calls(statement),
         _ => {}
     }
     names.calls

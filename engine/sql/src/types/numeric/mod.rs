@@ -51,6 +51,34 @@ impl Numeric {
         })
     }
 
+    #[inline]
+    pub(super) fn small(mantissa: i64, scale: u16) -> Self {
+        Self(Form::Small(mantissa, scale))
+    }
+
+    #[inline]
+    pub(super) fn small_mantissa(&self) -> Option<i64> {
+        if let Form::Small(mantissa, _) = self.0 { Some(mantissa) } else { None }
+    }
+
+    /// The mantissa and the scale without zeros at the end of the fraction, if that mantissa is small. Equal numbers have the same.
+    pub(crate) fn shortest(&self) -> Option<(i64, u16)> {
+        fn shorten<T: Signed + Clone>(mut mantissa: T, mut scale: u16, ten: &T) -> (T, u16) {
+            while scale > 0 && (mantissa.clone() % ten.clone()).is_zero() {
+                (mantissa, scale) = (mantissa / ten.clone(), scale - 1);
+            }
+            (mantissa, scale)
+        }
+        match &self.0 {
+            Form::Small(small, scale) => Some(shorten(*small, *scale, &10)),
+            Form::Big(big, scale) => {
+                let (mantissa, scale) = shorten((**big).clone(), *scale, &10.into());
+                Some((mantissa.to_i64()?, scale))
+            }
+            Form::NaN => None,
+        }
+    }
+
     fn of(mantissa: BigInt, scale: u16) -> Self {
         Self(match mantissa.to_i64() {
             Some(small) => Form::Small(small, scale),
@@ -72,6 +100,7 @@ impl Numeric {
     }
 
     /// The number of digits after the point.
+    #[inline]
     pub fn scale(&self) -> u16 {
         match self.0 {
             Form::Small(_, scale) | Form::Big(_, scale) => scale,
