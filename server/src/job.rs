@@ -3,6 +3,7 @@
 use std::ops::ControlFlow;
 
 use engine::disk::{DeferringDisk, Disk};
+use engine::mvcc::StoreWorkers;
 use engine::node::{self, Replica, TemporaryFiles};
 use engine::sql::Output;
 use engine::storage::AnyStorage;
@@ -23,18 +24,18 @@ pub struct Job<D: Disk> {
 impl<D: Disk> Job<D> {
     /// Runs the statement to its end, and returns all its rows with the reply. It never waits for a task.
     pub fn run(self) {
-        Self { parts: None, ..self }.stream();
+        Self { parts: None, ..self }.stream(None);
     }
 
     /// Runs the statement, and passes its rows on as they come. It blocks its thread while the client does not take them.
-    pub(crate) fn stream(self) {
+    pub(crate) fn stream(self, workers: Option<StoreWorkers<'_, AnyStorage<DeferringDisk<D>>>>) {
         let Self { statement, replica, files, parts, inbox } = self;
         let done = match parts {
             Some(parts) => {
                 let mut take = |part| parts.blocking_send(part).map_or(ControlFlow::Break(()), ControlFlow::Continue);
-                statement.run_with(&replica, Some(&files), &|| {}, Some(&mut take))
+                statement.run_on(workers, &replica, Some(&files), &|| {}, Some(&mut take))
             }
-            None => statement.run_with(&replica, Some(&files), &|| {}, None),
+            None => statement.run_on(workers, &replica, Some(&files), &|| {}, None),
         };
         if let Some(inbox) = inbox.upgrade() {
             // A node that has stopped needs no results.

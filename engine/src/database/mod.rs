@@ -206,6 +206,14 @@ impl<S: Storage> Database<S> {
         self.0.add_function(function)
     }
 
+    /// Lets a query of a large table start further threads, up to the setting `max_parallel_workers_per_gather`.
+    pub fn allow_threads(&self)
+    where
+        S: Send + Sync,
+    {
+        self.0.workers.get_or_init(|| Box::new(crate::workers::Threads));
+    }
+
     /// The position of the last commit. AS OF SYSTEM TIME accepts it.
     pub fn position(&self) -> Version {
         self.0.snapshots.latest()

@@ -8,8 +8,9 @@
 //!   that wait share the next sync. Only then do new transactions see the commits, because a crash could undo them until
 //!   then.
 
-use std::sync::Arc;
+use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 
 use super::DatabaseOptions;
 use super::locks::Locks;
@@ -26,6 +27,7 @@ use crate::sql::types::Value;
 use crate::sql::{Environment, Error, Failure, Output, Prepared, Variables, catch_panic};
 use crate::storage::Storage;
 use engine_base::latch::Latch;
+use engine_base::workers::Workers;
 
 type Result<T> = std::result::Result<T, Failure>;
 
@@ -38,10 +40,14 @@ knob! {
 /// and no object, because it is `Send` whatever the disk is.
 pub(super) type CreateTemporary<S> = fn(&S, &AtomicU64) -> std::result::Result<Box<dyn SpillFile>, disk::Error>;
 
+type OwnedWorkers<S> = Box<dyn Workers<Latch<Store<S>>> + Send + Sync + RefUnwindSafe + UnwindSafe>;
+
 pub(super) struct Shared<S: Storage> {
     /// Readers write to the latch, so it must not share a cache line with the other fields.
     pub store: Box<Latch<Store<S>>>,
     pub head: Head,
+    /// For parallel queries.
+    pub workers: OnceLock<OwnedWorkers<S>>,
     pub snapshots: Snapshots,
     pub locks: Locks,
     pub blocks: Arc<Blocks>,
@@ -136,6 +142,7 @@ impl<S: Storage> Shared<S> {
             store: Box::new(Latch::new(store)),
             has_functions: has_functions.into(),
             snapshots,
+            workers: OnceLock::new(),
             locks: Locks::default(),
             blocks: Arc::default(),
             listeners: Listeners::default(),
@@ -157,7 +164,7 @@ impl<S: Storage> Shared<S> {
     /// The store as a transaction sees it. After writes, the caller must ask for a [`Shared::spill_guard`].
     pub fn view<'a>(&'a self, txn: &'a mut Txn) -> View<'a, S> {
         let view = if self.spills { View::spilling(&self.store, txn) } else { View::shared(&self.store, txn) };
-        view.with_head(&self.head)
+        view.with_head(&self.head).with_workers(self.workers.get().map(|workers| &**workers as _))
     }
 
     /// The guard of a transaction that has spilled. The caller keeps it until the transaction has ended.

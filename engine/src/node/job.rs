@@ -23,7 +23,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use super::GatewayOptions;
 use super::protocol::ClientId;
 use super::temporary::NoFiles;
-use crate::mvcc::{Store, Transaction, Txn, View};
+use crate::mvcc::{Store, StoreWorkers, Transaction, Txn, View};
 use crate::plugin::Plugins;
 use crate::sql::executor::{Rows, STEPS_PER_MILLISECOND, Spill};
 use crate::sql::functions::Registry;
@@ -181,7 +181,20 @@ impl Job {
     /// Like [`Job::run`], or like [`Job::stream`] if there is a `take`. What exceeds `work_mem` continues in `files`,
     /// which are usually the node's [`TemporaryFiles`](super::TemporaryFiles).
     pub fn run_with<S: Storage>(
+        self,
+        replica: &Replica<S>,
+        files: Option<&dyn Spill>,
+        pause: &dyn Fn(),
+        take: Option<TakePart<'_>>,
+    ) -> Done {
+        self.run_on(None, replica, files, pause, take)
+    }
+
+    /// Like [`Job::run_with`]. A query may run in parallel on the `workers`.
+    #[doc(hidden)]
+    pub fn run_on<S: Storage>(
         mut self,
+        workers: Option<StoreWorkers<'_, S>>,
         replica: &Replica<S>,
         files: Option<&dyn Spill>,
         pause: &dyn Fn(),
@@ -201,7 +214,7 @@ impl Job {
         let mut options = self.variables.options();
         options.settings.timeout = u64::MAX;
         let view = if self.spills { View::spilling } else { View::shared };
-        let mut view = view(&replica.0, self.place.txn()).interrupted(pause, is_cancelled);
+        let mut view = view(&replica.0, self.place.txn()).interrupted(pause, is_cancelled).with_workers(workers);
         let functions = functions(&self.plugins);
         let environment = environment(&functions, &self.variables, options, files);
         let result = execute(&self.statement, &self.params, &mut view, environment, take);

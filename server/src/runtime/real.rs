@@ -32,7 +32,7 @@ pub fn executor() -> Result<tokio::runtime::Runtime, Error> {
 }
 
 pub fn start_job(job: Job<Files>) {
-    tokio::task::spawn_blocking(move || job.stream());
+    tokio::task::spawn_blocking(move || job.stream(Some(&engine::workers::Threads)));
 }
 
 pub fn now() -> Duration {

@@ -21,6 +21,7 @@ mod stages;
 pub(crate) mod still;
 mod temporary;
 mod witness;
+mod workers;
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;

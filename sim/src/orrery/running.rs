@@ -15,6 +15,7 @@ use scenarios::{AnyStorage, FaultKind, Scenario, WorkloadKind};
 use super::disk::NodeDisk;
 use super::postgres::Parts;
 use super::temporary::JobFiles;
+use super::workers::Interleaved;
 use crate::hardware::draw::{Dice, below};
 use crate::host::stacks;
 
@@ -29,6 +30,15 @@ const STALLS: u64 = 12;
 thread_local! {
     /// The stacks of statements that have ended. A new stack costs more than most statements.
     static STACKS: RefCell<Vec<DefaultStack>> = const { RefCell::new(Vec::new()) };
+}
+
+pub(super) fn take_stack(bytes: usize) -> DefaultStack {
+    STACKS.with_borrow_mut(Vec::pop).unwrap_or_else(|| stacks::for_coroutine(bytes))
+}
+
+pub(super) fn keep_stack(stack: DefaultStack) {
+    // After a panic, this can happen while the thread ends, which needs no stack any more.
+    _ = STACKS.try_with(|stacks| stacks.borrow_mut().push(stack));
 }
 
 /// How large the stack of each statement of a universe must be. Only scripts and visitors can have statements of any depth.
@@ -78,13 +88,13 @@ impl Running {
         collects_soon: bool,
         dice: &mut Dice,
     ) -> Self {
-        let stack = STACKS.with_borrow_mut(Vec::pop).unwrap_or_else(|| stacks::for_coroutine(stack_bytes));
-        let coroutine = Coroutine::with_stack(stack, move |coroutine, ()| {
+        let coroutine = Coroutine::with_stack(take_stack(stack_bytes), move |coroutine, ()| {
             let files = files.as_ref().map(|files| files as &dyn Spill);
             let pause = || coroutine.suspend(Stop::Access);
-            let Some(parts) = parts else { return job.run_with(&replica, files, &pause, None) };
+            let workers = Interleaved { dice: Dice::of([now_ns, 0, 0, 0]).into(), stack_bytes, pause: &pause };
+            let Some(parts) = parts else { return job.run_on(Some(&workers), &replica, files, &pause, None) };
             let mut take = |part| parts.pass(part, || coroutine.suspend(Stop::Client));
-            job.run_with(&replica, files, &pause, Some(&mut take))
+            job.run_on(Some(&workers), &replica, files, &pause, Some(&mut take))
         });
         let pace_ns = PACES[below(dice, PACES.len() as u64) as usize];
         let stall =
@@ -120,7 +130,6 @@ impl Drop for Running {
         while !coroutine.done() {
             coroutine.resume(());
         }
-        // After a panic, this can happen while the thread ends, which needs no stack any more.
-        _ = STACKS.try_with(|stacks| stacks.borrow_mut().push(coroutine.into_stack()));
+        keep_stack(coroutine.into_stack());
     }
 }

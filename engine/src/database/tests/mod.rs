@@ -10,6 +10,7 @@ mod large;
 mod locks;
 mod many_joins;
 mod panics;
+mod parallel;
 mod prepared;
 mod schedules;
 mod schema_changes;
