@@ -2,6 +2,7 @@
 
 mod consistency;
 mod constants;
+mod plans;
 mod released;
 mod slt;
 mod sql;

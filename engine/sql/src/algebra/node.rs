@@ -282,6 +282,15 @@ impl Node {
         }
     }
 
+    /// Whether this is a recursive query that only returns its own rows, which therefore need not be kept.
+    pub(crate) fn is_bare_recursion(&self) -> bool {
+        matches!(self, Self::With { id, recursive: Some(_), body, .. } if body.is_common(*id))
+    }
+
+    pub(crate) fn is_common(&self, id: usize) -> bool {
+        matches!(self, Self::Common { id: own, .. } if *own == id)
+    }
+
     pub fn width_of_join(kind: JoinKind, left: usize, right: usize) -> usize {
         match kind {
             JoinKind::Semi | JoinKind::Anti => left,

@@ -8,7 +8,6 @@ use std::borrow::Cow;
 use std::ops::Bound;
 
 use super::conjuncts::{all, is_known, parts};
-use super::estimate::way_cost;
 use super::facts::Facts;
 use crate::algebra::{Access, Binary, Expr, Is, KeyRange, Scan};
 use crate::functions::Function;
@@ -58,17 +57,20 @@ impl Facts<'_> {
             return;
         }
         let conditions = parts(scan.filter.take());
-        let ways = ways(scan, &conditions);
-        let best = match ways.iter().position(|way| way.single) {
+        let mut ways = ways(scan, &conditions);
+        for way in &mut ways {
+            way.access.only &= self.planner.index_only_scan;
+        }
+        let best = match ways.iter().position(|way| way.single && self.planner.index_scan) {
             Some(single) => Some(single),
             None if ways.is_empty() => None,
             None => {
                 // The filter was taken out above. Any expression in its place makes `way_cost` charge for it.
                 scan.filter = Some(Expr::Parameter(0));
-                let mut best = (way_cost(scan, self.rows(&scan.table)), None);
+                let mut best = (self.way_cost(scan, self.rows(&scan.table)), None);
                 for (nth, way) in ways.iter().enumerate() {
                     scan.access = way.access.clone();
-                    let cost = way_cost(scan, self.looked_at(scan));
+                    let cost = self.way_cost(scan, self.looked_at(scan));
                     if cost < best.0 {
                         best = (cost, Some(nth));
                     }
@@ -98,6 +100,35 @@ impl Facts<'_> {
         };
         self.rows(&scan.table) * scan.access.ranges.iter().map(share).sum::<f64>().min(1.0)
     }
+}
+
+/// The conditions of a planned scan over the columns of its table, including those that its access path has replaced.
+/// For estimates only.
+pub(super) fn conditions_of(scan: &Scan) -> Vec<Expr> {
+    let mut conditions = parts(scan.filter.clone());
+    for condition in &mut conditions {
+        condition.map_columns(&mut |position| scan.columns[position]);
+    }
+    if scan.table.is_guarded() {
+        return conditions;
+    }
+    let ranges = &scan.access.ranges;
+    let fixed = ranges.iter().map(|range| range.prefix.len()).min().unwrap_or(0);
+    for (position, column) in super::estimate::way(scan).0.into_iter().enumerate().take(fixed) {
+        // The ranges are all combinations of the columns' values, so the list of one column repeats.
+        let mut list: Vec<Expr> = ranges.iter().map(|range| range.prefix[position].clone()).collect();
+        list.dedup();
+        list.truncate(1 + list[1..].iter().take_while(|value| **value != list[0]).count());
+        let expr = Box::new(Expr::Column(column));
+        conditions.push(match &list[..] {
+            [only] if *only == KeyRange::IS_NULL => Expr::Is { expr, what: Is::Null, negated: false },
+            // The filter still has this condition.
+            values if !values.iter().all(is_known) => continue,
+            [only] => Expr::Binary(Binary::Equal, expr, Box::new(only.clone())),
+            _ => Expr::In { expr, list, negated: false },
+        });
+    }
+    conditions
 }
 
 /// Whether an index has all columns that a scan reads. Only the basic types can be decoded from keys, and FLOAT does not

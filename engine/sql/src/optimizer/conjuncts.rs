@@ -8,10 +8,15 @@ use crate::types::Value;
 
 /// Appends the conjuncts of a condition to `parts`.
 pub(super) fn split(condition: Expr, parts: &mut Vec<Expr>) {
+    operands(Binary::And, condition, parts);
+}
+
+/// Appends the operands of a chain of ANDs, or of ORs.
+pub(super) fn operands(op: Binary, condition: Expr, parts: &mut Vec<Expr>) {
     match condition {
-        Expr::Binary(Binary::And, a, b) => {
-            split(*a, parts);
-            split(*b, parts);
+        Expr::Binary(own, a, b) if own == op => {
+            operands(op, *a, parts);
+            operands(op, *b, parts);
         }
         condition => parts.push(condition),
     }
@@ -30,16 +35,21 @@ pub(super) fn parts(condition: Option<Expr>) -> Vec<Expr> {
 const GROUP: usize = 16;
 
 /// Joins conditions by AND, in order; `None` if there are none.
-pub(super) fn all(mut conditions: Vec<Expr>) -> Option<Expr> {
-    while conditions.len() > GROUP {
-        let mut rest = conditions.into_iter();
-        conditions = std::iter::from_fn(|| chain(rest.by_ref().take(GROUP))).collect();
-    }
-    chain(conditions.into_iter())
+pub(super) fn all(conditions: Vec<Expr>) -> Option<Expr> {
+    connected(Binary::And, conditions)
 }
 
-fn chain(conditions: impl Iterator<Item = Expr>) -> Option<Expr> {
-    conditions.reduce(|a, b| Expr::Binary(Binary::And, Box::new(a), Box::new(b)))
+/// Joins conditions by AND or by OR.
+pub(super) fn connected(op: Binary, mut conditions: Vec<Expr>) -> Option<Expr> {
+    while conditions.len() > GROUP {
+        let mut rest = conditions.into_iter();
+        conditions = std::iter::from_fn(|| chain(op, rest.by_ref().take(GROUP))).collect();
+    }
+    chain(op, conditions.into_iter())
+}
+
+fn chain(op: Binary, conditions: impl Iterator<Item = Expr>) -> Option<Expr> {
+    conditions.reduce(|a, b| Expr::Binary(op, Box::new(a), Box::new(b)))
 }
 
 pub(super) fn filtered(input: Node, conditions: Vec<Expr>) -> Node {

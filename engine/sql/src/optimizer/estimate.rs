@@ -1,14 +1,16 @@
 //! Cardinality and cost estimates (after Selinger et al., 1979).
 //!
 //! Assumes that conditions are independent, and that the values on one side of a join all occur on the other. The unit
-//! of cost is roughly the time to read one row in a scan.
+//! of cost is roughly the time to read one row in a scan. [`pairs`](super::pairs) has the selectivity of joins.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::ops::Bound;
 
-use super::conjuncts::{equal_columns, split};
-use super::facts::{ColumnFacts, Facts, is_unique, origin};
+use super::access::conditions_of;
+use super::conjuncts::{equal_columns, is_known, parts, split};
+use super::facts::{ColumnFacts, Facts, Sources, is_unique, origin, origin_in_pair};
+use super::unnest::{reads_outer, to_columns};
 use crate::algebra::{
     AggregateMethod, Binary, Expr, Is, Join, JoinKind, JoinMethod, KeyRange, Node, Scan, SetOperator, SubqueryKind,
     Unary,
@@ -43,6 +45,34 @@ pub(super) mod weight {
     pub const COMPARE: f64 = 0.25;
     /// Encode the sort key of a row.
     pub const KEY: f64 = 1.5;
+    /// Use a method that a setting has switched off.
+    pub const DISABLED: f64 = 1e13;
+}
+
+knob! {
+    /// Up to this many rows, a table is taken to fit into the fastest cache.
+    pub(super) CACHED_ROWS = "optimizer.cached_rows", 2000, at least 1
+}
+
+/// How many times as much a random access costs among so many rows as among few. Ever more accesses miss the caches of
+/// the processor, and then the pool of pages.
+fn slowdown(rows: f64) -> f64 {
+    libm::cbrt(rows / CACHED_ROWS.get() as f64).clamp(1.0, 16.0)
+}
+
+/// What a setting adds to the cost of a method.
+pub(super) fn penalty(is_enabled: bool) -> f64 {
+    if is_enabled { 0.0 } else { weight::DISABLED }
+}
+
+/// The cost of a nested loop without its inputs. It keeps the right rows, so the smaller side belongs there.
+pub(super) fn looping(left: f64, right: f64) -> f64 {
+    left * right * weight::PAIR + (right - left).max(0.0) * weight::COPY
+}
+
+/// The cost of a merge join that sorts both inputs, without them.
+pub(super) fn merging(left: f64, right: f64) -> f64 {
+    sort_cost(left, left) + sort_cost(right, right) + (left + right) * weight::MERGE
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -55,7 +85,9 @@ pub(crate) struct Estimate {
 
 /// The cost of a hash join without its inputs. `alone` says that no two right rows have the same key.
 pub(super) fn hashing(left: f64, right: f64, alone: bool) -> f64 {
-    left * weight::PROBE + right * if alone { weight::BUILD } else { weight::BUILD + weight::CHAIN }
+    let build = if alone { weight::BUILD } else { weight::BUILD + weight::CHAIN };
+    // A hash table is far denser than the pages of a tree, and takes one access where a tree takes several.
+    (left * weight::PROBE + right * build) * slowdown(right / 32.0)
 }
 
 /// Whether one of the expressions is a column of a scan whose values differ in all rows. `base` is the number of the scan's
@@ -65,7 +97,7 @@ pub(super) fn has_key<'e>(scan: &Scan, base: usize, mut exprs: impl Iterator<Ite
 }
 
 /// The statistics of a column by its position; `None` if it does not come from a table.
-type Origins<'o> = &'o dyn Fn(usize) -> Option<ColumnFacts>;
+pub(super) type Origins<'o> = &'o dyn Fn(usize) -> Option<ColumnFacts>;
 
 /// A condition with hidden columns, which have statistics, in place of the expressions that indexes have.
 fn over_hidden_columns(condition: &Expr) -> Cow<'_, Expr> {
@@ -87,14 +119,14 @@ fn over_hidden_columns(condition: &Expr) -> Cow<'_, Expr> {
 impl Facts<'_> {
     /// The statistics of a plan's column, if it comes from a table.
     fn column_of(&self, node: &Node, column: usize) -> Option<ColumnFacts> {
-        origin(node, column).map(|(scan, column)| self.column(&scan.table, column))
+        self.column_at(origin(node, column))
     }
 
     /// The number of distinct values of an expression over `rows` rows of a plan.
     pub fn distinct(&self, node: &Node, expr: &Expr, rows: f64) -> f64 {
         let distinct = match expr {
             Expr::Column(column) => self.column_of(node, *column).map(|column| column.distinct),
-            expr if super::conjuncts::is_known(expr) => Some(1.0),
+            expr if is_known(expr) => Some(1.0),
             _ => None,
         };
         distinct.unwrap_or(rows / 10.0).min(rows).max(1.0)
@@ -135,13 +167,14 @@ impl Facts<'_> {
                 share *= 0.1;
                 continue;
             };
+            let is_included = !matches!(condition, Expr::Binary(Binary::Less | Binary::Greater, ..));
             let entry = ranges.entry(column).or_insert((facts, None, None));
             let least = |before: Option<f64>, share: f64| Some(before.map_or(share, |before: f64| before.min(share)));
             if let Some(low) = low {
-                entry.1 = least(entry.1, entry.0.sides(constant(low)).1);
+                entry.1 = least(entry.1, entry.0.sides(constant(low), is_included).1);
             }
             if let Some(high) = high {
-                entry.2 = least(entry.2, entry.0.sides(constant(high)).0);
+                entry.2 = least(entry.2, entry.0.sides(constant(high), is_included).0);
             }
         }
         for (facts, above, below) in ranges.into_values() {
@@ -167,6 +200,11 @@ impl Facts<'_> {
                 a + b - a * b
             }
             Expr::Unary(Unary::Not, inner) => 1.0 - share(inner),
+            _ if !has_formula(condition)
+                && let Some(share) = self.share_in_sample(condition, origins) =>
+            {
+                share
+            }
             Expr::Binary(Binary::Equal | Binary::Same, a, b) => match (&**a, &**b) {
                 (Expr::Column(a), Expr::Column(b)) => match (origins(*a), origins(*b)) {
                     (Some(a), Some(b)) => 1.0 / a.distinct.max(b.distinct),
@@ -221,7 +259,7 @@ impl Facts<'_> {
     /// The selectivity of a key range, in two factors: that of its prefix and that of the bounds on the next column.
     /// `columns` are those of the index, and `unique` says whether they identify a row.
     pub fn share_of_range(&self, scan: &Scan, columns: &[usize], unique: bool, range: &KeyRange) -> (f64, f64) {
-        let mut equal = 1.0;
+        let mut equal: f64 = 1.0;
         // A REAL column is compared with wider numbers, but its statistics hold values of its own type.
         let key = |column: usize, value: &Expr| match (constant(value)?.clone(), scan.table.columns[column].datatype) {
             (number, DataType::Real) => number.cast(DataType::Real).ok(),
@@ -235,6 +273,10 @@ impl Facts<'_> {
                 facts.equal(key(column, value).as_ref())
             };
         }
+        // Values from another table mostly occur together, however rare each of them is.
+        if range.prefix.iter().filter(|value| matches!(value, Expr::Outer { .. })).count() > 1 {
+            equal = equal.max(1.0 / self.rows(&scan.table));
+        }
         if unique && !range.finds_nulls() && range.prefix.len() == columns.len() && !columns.is_empty() {
             equal = 1.0 / self.rows(&scan.table).max(1.0);
         }
@@ -242,7 +284,9 @@ impl Facts<'_> {
         let end = |bound: &Bound<Expr>, above: bool| match bound {
             Bound::Unbounded => None,
             Bound::Included(value) | Bound::Excluded(value) => {
-                let (below, over) = self.column(&scan.table, next).sides(key(next, value).as_ref());
+                let (below, over) = self
+                    .column(&scan.table, next)
+                    .sides(key(next, value).as_ref(), matches!(bound, Bound::Included(_)));
                 Some(if above { over } else { below })
             }
         };
@@ -273,7 +317,7 @@ impl Facts<'_> {
         // Under policies, the filter keeps all conditions.
         let equal = if scan.table.is_guarded() { 1.0 } else { equal };
         let rows = (table_rows * f64::min(equal, 1.0) * filtered).min(looked);
-        Estimate { rows, cost: way_cost(scan, looked) }
+        Estimate { rows, cost: self.way_cost(scan, looked) }
     }
 
     /// Estimates the number of rows and the cost of a plan.
@@ -306,8 +350,9 @@ impl Facts<'_> {
                 }
                 estimate
             }
-            // Nothing tells how many rows a function returns.
-            Node::Expand { input, .. } => plain(input, 100.0, weight::COPY),
+            Node::Expand { input, calls } => {
+                plain(input, calls.iter().map(rows_of_call).fold(0.0, f64::max), weight::COPY)
+            }
             Node::Number { input, .. } | Node::Window { input, .. } | Node::Lock { input, .. } => {
                 plain(input, 1.0, weight::COPY)
             }
@@ -328,7 +373,7 @@ impl Facts<'_> {
             Node::Sort { input, first, .. } => {
                 let input = self.estimate(input);
                 let kept = first.as_ref().and_then(count).unwrap_or(input.rows).min(input.rows);
-                Estimate { rows: kept, cost: input.cost + sort_cost(input.rows, kept) }
+                Estimate { rows: kept, cost: input.cost + sort_cost(input.rows, kept) + penalty(self.planner.sort) }
             }
             Node::Limit { input, offset, limit } => {
                 // The input stops early, so it costs only the fraction that is read.
@@ -356,14 +401,25 @@ impl Facts<'_> {
                 let each = if *operator == SetOperator::Union && *all { 0.0 } else { weight::BUILD };
                 Estimate { rows, cost: left.cost + right.cost + (left.rows + right.rows) * each }
             }
-            Node::With { common, recursive, body, .. } => {
-                let (common, body) = (self.estimate(common), self.estimate(body));
+            Node::With { id, common, recursive, body } => {
+                let common = if recursive.is_some() { self.estimate(common) } else { self.estimate_cte(*id, common) };
+                let body = self.estimate(body);
                 // The number of rounds of a recursion is unknown.
                 let rounds = if recursive.is_some() { 10.0 } else { 1.0 };
                 Estimate { rows: body.rows, cost: common.cost * rounds + body.cost }
             }
-            Node::Common { .. } => Estimate { rows: 100.0, cost: 100.0 * weight::COPY },
+            Node::Common { id, .. } => {
+                let rows = self.ctes.borrow().get(id).copied().unwrap_or(100.0);
+                Estimate { rows, cost: rows * weight::COPY }
+            }
         }
+    }
+
+    /// Estimates a common table expression, and notes its rows for its readers.
+    pub(super) fn estimate_cte(&self, id: usize, common: &Node) -> Estimate {
+        let estimate = self.estimate(common);
+        self.ctes.borrow_mut().insert(id, estimate.rows);
+        estimate
     }
 
     /// The cost of the subqueries in an expression that is evaluated for `rows` rows.
@@ -385,36 +441,40 @@ impl Facts<'_> {
         cost
     }
 
+    /// The rows of a join whose sides have so many.
+    fn rows_of_join(&self, join: &Join, (left, right): (f64, f64), on: &[Expr], sources: Sources<'_, '_>) -> f64 {
+        let share = self.share_of_pairs(on, sources);
+        let pairs = left * right * share;
+        let partnered =
+            || share_with_partner(on, right, share, join.left.width(), &|column| self.column_at(sources(column)));
+        // An outer join returns each row of a preserved side at least once.
+        match join.kind {
+            JoinKind::Inner => pairs,
+            JoinKind::Left => pairs.max(left),
+            JoinKind::Right => pairs.max(right),
+            JoinKind::Full => pairs.max(left).max(right),
+            JoinKind::Semi => left * partnered(),
+            JoinKind::Anti => left * (1.0 - partnered()).max(0.1),
+        }
+    }
+
     fn estimate_join(&self, join: &Join) -> Estimate {
         let (left, right) = (self.estimate(&join.left), self.estimate(&join.right));
-        let left_width = join.left.width();
-        let mut conditions = Vec::new();
-        if let Some(on) = &join.on {
-            split(on.clone(), &mut conditions);
-        }
-        let origins = |column: usize| {
-            if column < left_width {
-                self.column_of(&join.left, column)
-            } else {
-                self.column_of(&join.right, column - left_width)
+        let rows = match Lookup::of(join) {
+            Some(lookup) => {
+                let table = &lookup.scan.table;
+                let share = self.share_of_all(&lookup.filter, &|column| Some(self.column(table, column)));
+                self.rows_of_join(join, (left.rows, self.rows(table) * share), &lookup.on, &|column| {
+                    lookup.origin(column)
+                })
             }
-        };
-        let share = self.share_of_all(&conditions, &origins);
-        let pairs = left.rows * right.rows * share;
-        // An outer join returns each row of a preserved side at least once.
-        let rows = match join.kind {
-            JoinKind::Inner => pairs,
-            JoinKind::Left => pairs.max(left.rows),
-            JoinKind::Right => pairs.max(right.rows),
-            JoinKind::Full => pairs.max(left.rows).max(right.rows),
-            JoinKind::Semi => left.rows * share_with_partner(&conditions, right.rows, share, left_width, &origins),
-            JoinKind::Anti => {
-                left.rows * (1.0 - share_with_partner(&conditions, right.rows, share, left_width, &origins)).max(0.1)
-            }
+            None => self.rows_of_join(join, (left.rows, right.rows), &parts(join.on.clone()), &|column| {
+                origin_in_pair(join, column)
+            }),
         };
         let decided = matches!(join.kind, JoinKind::Semi | JoinKind::Anti);
         let cost = match &join.method {
-            JoinMethod::NestedLoop => left.cost + right.cost + left.rows * right.rows * weight::PAIR,
+            JoinMethod::NestedLoop => left.cost + right.cost + looping(left.rows, right.rows),
             JoinMethod::Lateral => {
                 let part = if decided && join.on.is_none() { 1.0 / right.rows.max(1.0) } else { 1.0 };
                 left.cost + left.rows * (weight::START + right.cost * part)
@@ -426,17 +486,83 @@ impl Facts<'_> {
             }
             JoinMethod::Merge { .. } => left.cost + right.cost + (left.rows + right.rows) * weight::MERGE,
         };
-        Estimate { rows, cost: cost + rows * weight::COPY }
+        let is_enabled = match join.method {
+            JoinMethod::NestedLoop | JoinMethod::Lateral => self.planner.nested_loop,
+            JoinMethod::Hash { .. } => self.planner.hash_join,
+            JoinMethod::Merge { .. } => self.planner.merge_join,
+        };
+        Estimate { rows, cost: cost + rows * weight::COPY + penalty(is_enabled) }
+    }
+
+    /// The cost of reading `looked` rows or entries through a scan's access path.
+    pub(super) fn way_cost(&self, scan: &Scan, looked: f64) -> f64 {
+        let fetch = if scan.access.index.is_some() && !scan.access.only { weight::FETCH } else { 0.0 };
+        let filter = if scan.filter.is_some() { weight::EXPR } else { 0.0 };
+        let everything = scan.access.ranges == [KeyRange::all()];
+        let seeks = if everything { 0.0 } else { scan.access.ranges.len() as f64 * weight::SEEK };
+        let is_enabled =
+            if everything && scan.access.index.is_none() { self.planner.full_scan } else { self.planner.index_scan };
+        (seeks + looked * fetch) * slowdown(self.rows(&scan.table))
+            + looked * (weight::ROW + filter)
+            + penalty(is_enabled)
     }
 }
 
-/// The cost of reading `looked` rows or entries through a scan's access path.
-pub(super) fn way_cost(scan: &Scan, looked: f64) -> f64 {
-    let fetch = if scan.access.index.is_some() && !scan.access.only { weight::FETCH } else { 0.0 };
-    let filter = if scan.filter.is_some() { weight::EXPR } else { 0.0 };
-    let everything = scan.access.ranges == [KeyRange::all()];
-    let seeks = if everything { 0.0 } else { scan.access.ranges.len() as f64 * weight::SEEK };
-    seeks + looked * (weight::ROW + fetch + filter)
+/// A lateral join with a scan, as an ordinary join with the whole table. So the method of a join does not change its
+/// estimated rows.
+pub(super) struct Lookup<'n> {
+    left: &'n Node,
+    pub scan: &'n Scan,
+    /// Over the columns of the table.
+    pub filter: Vec<Expr>,
+    /// Over the left columns, followed by those of the table.
+    pub on: Vec<Expr>,
+}
+
+impl<'n> Lookup<'n> {
+    pub fn of(join: &'n Join) -> Option<Self> {
+        let Join { left, right: Node::Scan(scan), on: None, method: JoinMethod::Lateral, .. } = join else {
+            return None;
+        };
+        let (mut on, filter): (Vec<Expr>, Vec<Expr>) = conditions_of(scan).into_iter().partition(reads_outer);
+        let left_width = left.width();
+        for condition in &mut on {
+            condition.map_columns(&mut |column| column + left_width);
+            to_columns(condition);
+        }
+        Some(Self { left, scan, filter, on })
+    }
+
+    /// The origin of a column of `on`.
+    pub fn origin(&self, column: usize) -> Option<(&'n Scan, usize)> {
+        match column.checked_sub(self.left.width()) {
+            Some(column) => Some((self.scan, column)),
+            None => origin(self.left, column),
+        }
+    }
+}
+
+/// Whether a condition tests a bare column in a way that statistics are made for.
+fn has_formula(condition: &Expr) -> bool {
+    match condition {
+        Expr::In { expr, .. } | Expr::Between { expr, .. } | Expr::Is { expr, what: Is::Null, .. } => {
+            matches!(**expr, Expr::Column(_))
+        }
+        other => other.as_comparison().is_some(),
+    }
+}
+
+/// How many rows a function returns. Only a series of integers tells that.
+fn rows_of_call(call: &Expr) -> f64 {
+    match call {
+        Expr::Call(function, args)
+            if function.name() == "generate_series"
+                && let [Expr::Constant(Value::Integer(first)), Expr::Constant(Value::Integer(last))] = args[..] =>
+        {
+            (last as f64 - first as f64 + 1.0).max(1.0)
+        }
+        _ => 100.0,
+    }
 }
 
 /// The fraction of left rows that have a partner on the right. `share` is the selectivity of the conditions over all
@@ -478,8 +604,8 @@ pub(super) fn way(scan: &Scan) -> (Vec<usize>, bool) {
 /// The selectivity of a range. `above` and `below` are those of its two bounds alone.
 fn range(facts: &ColumnFacts, above: Option<f64>, below: Option<f64>) -> f64 {
     match (above, below) {
-        // The two fractions should overlap. If not, they are defaults rather than measured.
-        (Some(above), Some(below)) if above + below < 1.0 - facts.nulls => 0.3 * above.min(below),
+        // The two fractions should overlap, or nearly so. If not, they are defaults rather than measured.
+        (Some(above), Some(below)) if above + below < 0.99 * (1.0 - facts.nulls) => 0.3 * above.min(below),
         (Some(above), Some(below)) => (above + below - (1.0 - facts.nulls)).max(0.5 / facts.rows),
         (Some(share), None) | (None, Some(share)) => share.max(0.5 / facts.rows),
         (None, None) => 1.0,

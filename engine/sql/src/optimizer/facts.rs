@@ -5,10 +5,11 @@ use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use crate::algebra::{Expr, Node, Scan};
-use crate::catalog::{Catalog, Statistics};
+use crate::algebra::{Expr, Join, Node, Scan};
+use crate::catalog::{Catalog, ColumnStatistics, Statistics};
 use crate::error::Failure;
 use crate::schema::Table;
+use crate::settings::{Planner, Variables};
 use crate::types::{DataType, Value};
 
 /// The assumed size of a table that was never analyzed.
@@ -24,11 +25,29 @@ pub(crate) struct Facts<'a> {
     found: RefCell<BTreeMap<u32, Option<Rc<Statistics>>>>,
     /// The last failure. Estimates go on with defaults, and the caller reports it at the end.
     failure: RefCell<Option<Failure>>,
+    pub(super) planner: Planner,
+    /// By table id and column. The search for a join order asks for the same ones many times.
+    pub(super) sampled: RefCell<BTreeMap<(u32, usize), Vec<Sampled>>>,
+    /// The estimated rows of common table expressions, by id.
+    pub(super) ctes: RefCell<BTreeMap<usize, f64>>,
 }
+
+/// A condition, and its selectivity in a [sample](super::sample).
+type Sampled = (Expr, Option<f64>);
+
+/// The [`origin`] of a column by its position.
+pub(super) type Sources<'f, 'n> = &'f dyn Fn(usize) -> Option<(&'n Scan, usize)>;
 
 impl<'a> Facts<'a> {
     pub fn new(catalog: &'a Catalog<'a>) -> Self {
-        Self { catalog, found: RefCell::default(), failure: RefCell::default() }
+        Self {
+            catalog,
+            found: RefCell::default(),
+            failure: RefCell::default(),
+            planner: catalog.variables().map(Variables::planner).unwrap_or_default(),
+            sampled: RefCell::default(),
+            ctes: RefCell::default(),
+        }
     }
 
     pub fn catalog(&self) -> &'a Catalog<'a> {
@@ -75,10 +94,14 @@ impl<'a> Facts<'a> {
             },
         };
         let nulls = analyzed.map_or(0.0, |analyzed| analyzed.nulls as f64 / rows.max(1.0));
-        let analyzed = analyzed.is_some();
         // The estimates of EXPLAIN would tell which values the hidden rows have.
         let statistics = statistics.filter(|_| !table.is_guarded());
-        ColumnFacts { rows: rows.max(1.0), distinct: distinct.max(1.0), nulls, statistics, column, analyzed }
+        ColumnFacts { rows: rows.max(1.0), distinct: distinct.max(1.0), nulls, statistics, table: table.id, column }
+    }
+
+    /// The statistics of a column with this [`origin`].
+    pub(super) fn column_at(&self, origin: Option<(&Scan, usize)>) -> Option<ColumnFacts> {
+        origin.map(|(scan, column)| self.column(&scan.table, column))
     }
 }
 
@@ -100,14 +123,19 @@ pub(super) struct ColumnFacts {
     /// The fraction of rows with NULL.
     pub nulls: f64,
     statistics: Option<Rc<Statistics>>,
-    column: usize,
-    analyzed: bool,
+    pub table: u32,
+    pub column: usize,
 }
 
 /// The selectivity of a one-sided range if the bound or the column's distribution is unknown.
 const OPEN: f64 = 0.1;
 
 impl ColumnFacts {
+    /// What ANALYZE has found, if the user may know it.
+    pub fn values(&self) -> Option<&ColumnStatistics> {
+        self.statistics.as_ref()?.columns.get(self.column)
+    }
+
     /// The selectivity of `column = value`; `None` is a value not known at planning time.
     pub fn equal(&self, value: Option<&Value>) -> f64 {
         let any = (1.0 - self.nulls) / self.distinct;
@@ -115,7 +143,7 @@ impl ColumnFacts {
         if matches!(value, Value::Null) {
             return 0.0;
         }
-        let Some(found) = self.statistics.as_ref().and_then(|statistics| statistics.columns.get(self.column)) else {
+        let Some(found) = self.values() else {
             return any;
         };
         if let Some((_, count)) =
@@ -137,10 +165,7 @@ impl ColumnFacts {
 
     /// The fraction of rows below a value, from the histogram; `None` without statistics.
     pub fn below(&self, value: &Value) -> Option<f64> {
-        if !self.analyzed {
-            return None;
-        }
-        let found = self.statistics.as_ref().and_then(|statistics| statistics.columns.get(self.column))?;
+        let found = self.values()?;
         let is_below = |other: &Value| other.sort_order(value).is_lt();
         let common: u64 = found.common.iter().map(|(_, count)| count).sum();
         let below: u64 = found.common.iter().filter(|(other, _)| is_below(other)).map(|(_, count)| count).sum();
@@ -162,13 +187,17 @@ impl ColumnFacts {
         Some(below as f64 / self.rows + part * rest)
     }
 
-    /// The fractions of rows below and above a value, or defaults.
-    pub fn sides(&self, value: Option<&Value>) -> (f64, f64) {
+    /// The fractions of rows below and above a value, or defaults. If `is_included`, both count the value itself.
+    pub fn sides(&self, value: Option<&Value>, is_included: bool) -> (f64, f64) {
         if matches!(value, Some(Value::Null)) {
             return (0.0, 0.0);
         }
         match value.and_then(|value| self.below(value)) {
-            Some(below) => (below, (1.0 - self.nulls - below).max(0.0)),
+            Some(below) => {
+                let rest = (1.0 - self.nulls - below).max(0.0);
+                let equal = self.equal(value).min(rest);
+                if is_included { (below + equal, rest) } else { (below, rest - equal) }
+            }
             None => (OPEN, OPEN),
         }
     }
@@ -199,10 +228,7 @@ pub(super) fn origin(node: &Node, column: usize) -> Option<(&Scan, usize)> {
             Expr::Column(column) => origin(input, column),
             _ => None,
         },
-        Node::Join(join) => {
-            let left_width = join.left.width();
-            if column < left_width { origin(&join.left, column) } else { origin(&join.right, column - left_width) }
-        }
+        Node::Join(join) => origin_in_pair(join, column),
         Node::Aggregate(aggregate) => match aggregate.groups.get(column) {
             Some(Expr::Column(column)) => origin(&aggregate.input, *column),
             _ => None,
@@ -210,4 +236,10 @@ pub(super) fn origin(node: &Node, column: usize) -> Option<(&Scan, usize)> {
         Node::With { body, .. } => origin(body, column),
         _ => None,
     }
+}
+
+/// The [`origin`] of a column in the condition of a join.
+pub(super) fn origin_in_pair(join: &Join, column: usize) -> Option<(&Scan, usize)> {
+    let left_width = join.left.width();
+    if column < left_width { origin(&join.left, column) } else { origin(&join.right, column - left_width) }
 }

@@ -4,12 +4,13 @@
 //! for rows for which the original plan evaluates it; all others can move freely. Exceeding a limit on memory, steps or
 //! time does not count as failing.
 
+use super::facts::origin;
 use crate::algebra::{AggregateCall, Binary, Expr, Node, SubqueryKind, Unary};
 use crate::functions::AggregateFunction;
 use crate::types::{DataType, Value};
 
 /// Whether evaluating the expression can fail. The binder has checked the types, so comparisons cannot.
-pub(super) fn can_fail(expr: &Expr) -> bool {
+pub(crate) fn can_fail(expr: &Expr) -> bool {
     use Binary::{Add, Concat, Divide, Multiply, Power, Remainder, Subtract};
     if expr.as_computed().is_some() {
         return false;
@@ -68,7 +69,7 @@ pub(super) fn plan_can_fail(node: &Node) -> bool {
             let is_count = |expr: &Expr| matches!(expr, Expr::Constant(Value::Null | Value::Integer(0..)));
             !offset.iter().chain(limit).all(is_count)
         }
-        Node::Aggregate(aggregate) => aggregate.calls.iter().any(call_can_fail),
+        Node::Aggregate(aggregate) => aggregate.calls.iter().any(|call| call_can_fail(call, &aggregate.input)),
         Node::Lock { .. } => true,
         // Recursion may never end.
         Node::With { recursive, .. } => recursive.is_some(),
@@ -89,12 +90,19 @@ pub(super) fn plan_can_fail(node: &Node) -> bool {
     found
 }
 
-fn call_can_fail(call: &AggregateCall) -> bool {
+fn call_can_fail(call: &AggregateCall, input: &Node) -> bool {
     match call.function {
-        AggregateFunction::Sum => !call.args.iter().all(is_float),
+        AggregateFunction::Sum => !call.args.iter().all(|arg| is_float(arg) || has_few_digits(arg, input)),
         AggregateFunction::Concat => true,
         _ => false,
     }
+}
+
+/// Whether the value comes from a NUMERIC column with a precision. No sum of such values nears the limit of the type.
+fn has_few_digits(expr: &Expr, input: &Node) -> bool {
+    let Expr::Column(position) = expr else { return false };
+    let column = origin(input, *position).and_then(|(scan, column)| scan.table.columns.get(column));
+    column.is_some_and(|column| column.datatype == DataType::Numeric && column.details.digits.is_some())
 }
 
 /// Whether the value is certain to be a FLOAT or NULL.

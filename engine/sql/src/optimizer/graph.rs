@@ -2,7 +2,11 @@
 //!
 //! Columns are numbered across all relations, in the order of the statement.
 
+use std::collections::BTreeSet;
+
+use super::edges::Edge;
 use super::estimate::Estimate;
+use super::facts::origin;
 use crate::algebra::{Binary, Expr, JoinKind, Node, Scan};
 
 /// A set of relations, with one bit for each.
@@ -28,7 +32,7 @@ pub(super) struct Relation {
     pub share: f64,
 }
 
-/// A join condition that cannot fail and reads at least two relations.
+/// A join condition that cannot fail and reads at least two relations, other than an equality of columns.
 pub(super) struct Condition {
     pub expr: Expr,
     pub relations: Relations,
@@ -41,6 +45,7 @@ pub(super) enum Method {
     NestedLoop,
     Lateral,
     Hash,
+    Merge,
 }
 
 /// The best tree found for a set of relations.
@@ -57,6 +62,9 @@ pub(super) struct Part {
 pub(super) struct Graph {
     pub relations: Vec<Relation>,
     pub conditions: Vec<Condition>,
+    /// The pairs of equal columns in different relations, each with its lower number first.
+    pub equal: BTreeSet<(usize, usize)>,
+    pub edges: Vec<Edge>,
     /// Conditions for after all joins, in evaluation order: those that can fail, or read fewer than two relations.
     pub last: Vec<Expr>,
     /// The relation of each column, by the column's number.
@@ -76,6 +84,12 @@ impl Relation {
 }
 
 impl Graph {
+    /// The table column that a column comes from.
+    pub fn origin(&self, column: usize) -> Option<(&Scan, usize)> {
+        let relation = &self.relations[self.owners[column]];
+        origin(&relation.node, column - relation.base)
+    }
+
     /// The relations whose columns a condition reads.
     pub fn relations_of(&self, condition: &Expr) -> Relations {
         let mut relations = 0;
@@ -90,7 +104,7 @@ impl Graph {
         let mut own =
             own.map(|(_, relation)| if relation.is_inner() { relation.estimate.rows } else { relation.share });
         let within = self.conditions.iter().filter(|condition| condition.relations & !relations == 0);
-        let mut shares = within.map(|condition| condition.share);
+        let mut shares = within.map(|condition| condition.share).chain(self.shares_of_edges(relations));
         // Alternate between growing and shrinking factors: the product of many large tables alone would overflow to
         // infinity.
         let mut rows = 1.0;
@@ -104,20 +118,28 @@ impl Graph {
 
     /// The conditions to check when two parts are joined: those that read both sides. For a semijoin, its own
     /// condition.
-    pub fn between(&self, left: Relations, right: Relations) -> impl Iterator<Item = &Expr> {
-        let single = right.is_power_of_two().then(|| &self.relations[right.trailing_zeros() as usize]);
-        let semijoin = single.filter(|relation| !relation.is_inner());
-        let both = left | right;
-        let new = move |condition: &&Condition| {
-            let relations = condition.relations;
-            semijoin.is_none() && relations & !both == 0 && relations & left != 0 && relations & right != 0
-        };
-        let own = semijoin.into_iter().flat_map(|relation| &relation.on);
-        own.chain(self.conditions.iter().filter(new).map(|condition| &condition.expr))
+    pub fn between(&self, left: Relations, right: Relations) -> Vec<&Expr> {
+        if let Some(semijoin) = self.semijoin(right) {
+            return semijoin.on.iter().collect();
+        }
+        let others = self.conditions.iter().filter(|condition| connects(condition.relations, left, right));
+        let mut conditions = self.equalities_between(left, right);
+        conditions.extend(others.map(|condition| &condition.expr));
+        conditions
     }
 
     pub fn are_connected(&self, left: Relations, right: Relations) -> bool {
-        self.between(left, right).next().is_some()
+        if let Some(semijoin) = self.semijoin(right) {
+            return !semijoin.on.is_empty();
+        }
+        self.edges.iter().any(|edge| connects(edge.relations, left, right))
+            || self.conditions.iter().any(|condition| connects(condition.relations, left, right))
+    }
+
+    /// The relation, if the part is the right side of a semijoin or antijoin.
+    fn semijoin(&self, part: Relations) -> Option<&Relation> {
+        let single = part.is_power_of_two().then(|| &self.relations[part.trailing_zeros() as usize]);
+        single.filter(|relation| !relation.is_inner())
     }
 
     /// The sides of an equality that can serve as hash keys: the expression over the left part, then that over the
@@ -134,4 +156,9 @@ impl Graph {
             None
         }
     }
+}
+
+/// Whether a condition over these relations reads both parts, and nothing else.
+fn connects(relations: Relations, left: Relations, right: Relations) -> bool {
+    relations & !(left | right) == 0 && relations & left != 0 && relations & right != 0
 }

@@ -8,13 +8,14 @@
 
 use std::collections::BTreeMap;
 
-use super::conjuncts::{all, filtered, parts};
-use super::estimate::{Estimate, has_key, hashing, share_with_partner, weight};
-use super::facts::{ColumnFacts, Facts, origin};
-use super::fallible::can_fail;
+use super::conjuncts::{all, equal_columns, filtered, parts};
+use super::estimate::{CACHED_ROWS, Estimate, has_key, hashing, looping, merging, penalty, share_with_partner, weight};
+use super::facts::Facts;
+use super::fallible::{can_fail, plan_can_fail};
 use super::graph::{Condition, Graph, Method, Part, Relation, Relations};
-use super::order::order;
-use crate::algebra::{Binary, Expr, Join, JoinKind, JoinMethod, Node, Scan, SortKey};
+use super::normal::is_movable;
+use super::order::{ascending, order};
+use crate::algebra::{Binary, Expr, Join, JoinKind, JoinMethod, Node, Scan};
 
 knob! {
     /// The most relations for which all join orders are tried.
@@ -36,6 +37,11 @@ impl Facts<'_> {
         let width = Node::width_of_join(join.kind, join.left.width(), join.right.width());
         let mut graph = Graph::default();
         let columns = self.flatten(Node::Join(Box::new(join)), &mut graph);
+        // The implied equalities grow with the square of the relations.
+        if graph.relations.len() <= EXHAUSTIVE.get() {
+            graph.close_equalities();
+        }
+        graph.edges = self.edges(&graph);
         let best = self.best(&graph);
         let whole = Relations::MAX >> (MAX_RELATIONS - graph.relations.len());
         let last = std::mem::take(&mut graph.last);
@@ -77,8 +83,8 @@ impl Facts<'_> {
                 // The condition reads no left column, so any relation of the left will do.
                 needs = 1 << left.first().map_or(0, |&column| graph.owners[column]);
             }
-            let origins = |column: usize| self.of_graph(graph, column);
-            let pair = self.share_of_all(&on, &origins);
+            let origins = |column: usize| self.column_at(graph.origin(column));
+            let pair = self.share_of_pairs(&on, &|column| graph.origin(column));
             let rows = graph.relations[number].estimate.rows;
             let mut share = share_with_partner(&on, rows, pair, base, &origins);
             // Never assume that an antijoin removes nearly everything; an error here would spread to all later
@@ -88,6 +94,7 @@ impl Facts<'_> {
             }
             let relation = &mut graph.relations[number];
             (relation.on, relation.needs, relation.share) = (on, needs, share);
+            self.free_semijoin(graph);
             return left;
         }
         let right = self.flatten(join.right, graph);
@@ -100,7 +107,11 @@ impl Facts<'_> {
                 graph.last.push(expr);
                 continue;
             }
-            let share = self.share_of_all(std::slice::from_ref(&expr), &|column| self.of_graph(graph, column));
+            if let Some((a, b)) = equal_columns(&expr) {
+                graph.equal.insert((a.min(b), a.max(b)));
+                continue;
+            }
+            let share = self.share_of_pairs(std::slice::from_ref(&expr), &|column| graph.origin(column));
             graph.conditions.push(Condition { expr, relations, share });
         }
         both
@@ -119,12 +130,6 @@ impl Facts<'_> {
         let (on, needs, share) = (Vec::new(), 0, 1.0);
         graph.relations.push(Relation { raw, node, estimate, kind, base, on, needs, share });
         (base..base + width).collect()
-    }
-
-    /// The statistics of a column of the graph.
-    fn of_graph(&self, graph: &Graph, column: usize) -> Option<ColumnFacts> {
-        let relation = &graph.relations[graph.owners[column]];
-        origin(&relation.node, column - relation.base).map(|(scan, column)| self.column(&scan.table, column))
     }
 
     /// Finds the best tree over every subset of relations, or greedily only the subsets on the way to one tree.
@@ -179,33 +184,65 @@ impl Facts<'_> {
             }
         };
         let relations = left.relations | right;
-        let rows = graph.rows(relations);
-        let conditions: Vec<&Expr> = graph.between(left.relations, right).collect();
-        let plain = left.cost + right_cost;
-        let mut choices = vec![(plain + left.rows * right_rows * weight::PAIR, Method::NestedLoop)];
-        let mut keys =
-            conditions.iter().filter_map(|condition| graph.keys(condition, left.relations, right)).peekable();
-        if keys.peek().is_some() {
-            let scan = single.and_then(|relation| Some((relation.raw.as_ref()?, relation.base)));
-            let alone = scan.is_some_and(|(scan, base)| has_key(scan, base, keys.map(|(_, right)| right)));
-            choices.push((plain + hashing(left.rows, right_rows, alone), Method::Hash));
-        }
+        let rows = best.get(&relations).map_or_else(|| graph.rows(relations), |known| known.rows);
+        let conditions = graph.between(left.relations, right);
+        let keys: Vec<_> =
+            conditions.iter().filter_map(|condition| graph.keys(condition, left.relations, right)).collect();
+        let scan = single.and_then(|relation| Some((relation.raw.as_ref()?, relation.base)));
+        let (cost, mut method) = self.cheapest_method((left.rows, right_rows), &keys, scan);
+        let mut cost = left.cost + right_cost + cost;
         if let Some(relation) = single
             && let Some(scan) = self.lookup(relation, &conditions, &|column| column)
         {
+            // The estimate of the join knows the keys of both tables, and may expect more partners than that of the scan.
+            let least = self.way_cost(&scan, rows / left.rows.max(1.0));
+            let start = self.way_cost(&scan, 0.0);
             let found = self.estimate(&Node::Scan(Box::new(scan)));
             // A semijoin stops at the first match.
-            let part = if relation.is_inner() { 1.0 } else { 1.0 / found.rows.max(1.0) };
-            choices.push((left.cost + left.rows * (weight::START + found.cost * part), Method::Lateral));
+            let each = if relation.is_inner() {
+                found.cost.max(least)
+            } else {
+                start + (found.cost - start) / found.rows.max(1.0)
+            };
+            let lateral = left.cost + left.rows * (weight::START + each) + penalty(self.planner.nested_loop);
+            if lateral < cost {
+                (cost, method) = (lateral, Method::Lateral);
+            }
         }
-        let (cost, method) = choices.into_iter().reduce(|a, b| if b.0 < a.0 { b } else { a })?;
         let join = Some((left.relations, right, method));
         Some(Part { relations, rows, cost: cost + rows * weight::COPY, join })
     }
 
+    /// The cheapest method that reads each side once, and its cost without the sides. If the right side is a scan, `scan`
+    /// has it with the number of its first column.
+    fn cheapest_method(
+        &self,
+        (left, right): (f64, f64),
+        keys: &[(&Expr, &Expr)],
+        scan: Option<(&Scan, usize)>,
+    ) -> (f64, Method) {
+        let planner = self.planner;
+        let nested = (looping(left, right) + penalty(planner.nested_loop), Method::NestedLoop);
+        if keys.is_empty() {
+            return nested;
+        }
+        let alone = scan.is_some_and(|(scan, base)| has_key(scan, base, keys.iter().map(|(_, right)| *right)));
+        let hash = (hashing(left, right, alone) + penalty(planner.hash_join), Method::Hash);
+        let can_merge = keys.iter().all(|(a, b)| is_movable(a) && is_movable(b));
+        let merge =
+            can_merge.then(|| (merging(left, right) + penalty(planner.merge_join && planner.sort), Method::Merge));
+        std::iter::once(hash).chain(merge).fold(nested, |a, b| if b.0 < a.0 { b } else { a })
+    }
+
     /// A scan of the relation that looks up the partners of one left row, if an index or the primary key allows it.
     /// `place` gives the position of a left column in that row.
-    fn lookup(&self, relation: &Relation, conditions: &[&Expr], place: &dyn Fn(usize) -> usize) -> Option<Scan> {
+    pub(super) fn lookup(
+        &self,
+        relation: &Relation,
+        conditions: &[&Expr],
+        place: &dyn Fn(usize) -> usize,
+    ) -> Option<Scan> {
+        let scan = relation.raw.as_ref().filter(|_| !conditions.is_empty())?;
         let own = relation.base..relation.base + relation.node.width();
         let conditions = conditions.iter().map(|condition| {
             let mut condition = (*condition).clone();
@@ -215,7 +252,7 @@ impl Facts<'_> {
             });
             condition
         });
-        self.lookup_scan(relation.raw.as_ref()?, conditions.collect())
+        self.lookup_scan(scan, conditions.collect())
     }
 
     /// The scan with the join conditions as a part of its filter, if its access path then depends on the left row.
@@ -253,7 +290,7 @@ impl Facts<'_> {
             let relation = &mut graph.relations[whole.trailing_zeros() as usize];
             return relation.take();
         };
-        let conditions: Vec<Expr> = graph.between(left, right).cloned().collect();
+        let conditions: Vec<Expr> = graph.between(left, right).into_iter().cloned().collect();
         let (left_node, left_columns) = self.build(graph, best, left);
         let number = right.trailing_zeros() as usize;
         let single = right.is_power_of_two();
@@ -281,33 +318,41 @@ impl Facts<'_> {
         });
         let on = on.collect();
         let join = Join { left: left_node, right: right_node, kind, on: None, method: JoinMethod::NestedLoop };
-        let node = self.with_method(join, on, method == Method::Hash);
+        let node = self.with_method(join, on, method);
         (node, layout(kind, left_columns, right_columns))
     }
 
-    /// Completes a join. With keys in its condition and `hash` set, it becomes a hash join, or a merge join if both
-    /// sides are sorted already and that is cheaper.
-    fn with_method(&self, mut join: Join, on: Vec<Expr>, hash: bool) -> Node {
-        let (keys, method) = methods(&on, join.left.width(), hash);
+    /// Completes a join. A hash join becomes a merge join if both sides are sorted already and that is cheaper.
+    fn with_method(&self, mut join: Join, on: Vec<Expr>, method: Method) -> Node {
+        let (keys, keyed) = methods(&on, join.left.width(), method != Method::NestedLoop);
         join.on = all(on);
-        if let Some(method) = method {
-            let by = |exprs: Vec<&Expr>| -> Vec<SortKey> {
-                let key = |expr: &Expr| SortKey { expr: expr.clone(), descending: false, nulls_first: false };
-                exprs.into_iter().map(key).collect()
+        if let Some(keyed) = keyed {
+            join.method = keyed;
+            let in_order = order(&join.left).is_by(&ascending(keys.iter().map(|(a, _)| a)))
+                && order(&join.right).is_by(&ascending(keys.iter().map(|(_, b)| b)));
+            let is_cheaper = || {
+                let (left, right) = (self.estimate(&join.left).rows, self.estimate(&join.right).rows);
+                (left + right) * weight::MERGE
+                    < left * weight::PROBE + right * weight::BUILD + penalty(self.planner.hash_join)
             };
-            let in_order = order(&join.left).is_by(&by(keys.iter().map(|(a, _)| a).collect()))
-                && order(&join.right).is_by(&by(keys.iter().map(|(_, b)| b).collect()));
-            let (left, right) = (self.estimate(&join.left).rows, self.estimate(&join.right).rows);
-            // A merge join cannot handle keys that fail to evaluate.
-            let total = !keys.iter().any(|(a, b)| can_fail(a) || can_fail(b));
-            let merge =
-                total && in_order && (left + right) * weight::MERGE < left * weight::PROBE + right * weight::BUILD;
-            join.method = match method {
-                JoinMethod::Hash { keys, residual } if merge => JoinMethod::Merge { keys, residual },
-                method => method,
-            };
+            if method == Method::Merge || self.planner.merge_join && in_order && is_cheaper() {
+                join = self.merged(join);
+            }
         }
         Node::Join(Box::new(join))
+    }
+
+    /// Turns a hash join into a merge join, and sorts the sides that need it. Keys that can fail prevent that.
+    pub(super) fn merged(&self, join: Join) -> Join {
+        match join.method {
+            JoinMethod::Hash { keys, residual } if keys.iter().all(|(a, b)| is_movable(a) && is_movable(b)) => Join {
+                left: self.sorted(join.left, ascending(keys.iter().map(|(a, _)| a)), None),
+                right: self.sorted(join.right, ascending(keys.iter().map(|(_, b)| b)), None),
+                method: JoinMethod::Merge { keys, residual },
+                ..join
+            },
+            _ => join,
+        }
     }
 
     /// Plans a join of too many relations for a graph, without comparing costs.
@@ -331,35 +376,62 @@ impl Facts<'_> {
         let left_width = join.left.width();
         let on = parts(join.on.take());
         let (left, right) = (self.estimate(&join.left), self.estimate(&join.right));
-        let plain = left.cost + right.cost;
-        let keyed = has_keys(&on, left_width, false) || has_keys(&on, left_width, true);
-        let mut least = plain + left.rows * right.rows * weight::PAIR;
         let (keys, _) = methods(&on, left_width, true);
-        let alone = raw.as_ref().is_some_and(|scan| has_key(scan, 0, keys.iter().map(|(_, right)| right)));
-        let hash = plain + hashing(left.rows, right.rows, alone);
-        if keyed {
-            least = least.min(hash);
+        let keys: Vec<_> = keys.iter().map(|(a, b)| (a, b)).collect();
+        let (mut cost, method) =
+            self.cheapest_method((left.rows, right.rows), &keys, raw.as_ref().map(|scan| (scan, 0)));
+        // An outer join can keep either side in its hash table.
+        let is_turned = method == Method::Hash
+            && matches!(join.kind, JoinKind::Left | JoinKind::Right | JoinKind::Full)
+            && right.rows > (2.0 * left.rows).max(CACHED_ROWS.get() as f64)
+            && on.iter().all(is_movable)
+            && !plan_can_fail(&join.left);
+        if is_turned {
+            cost = hashing(right.rows, left.rows, false) + penalty(self.planner.hash_join);
         }
-        // A lookup join cannot return right rows without a partner.
-        if let (JoinKind::Left | JoinKind::Semi | JoinKind::Anti, Some(raw)) = (join.kind, &raw) {
-            let conditions = on.iter().map(|condition| {
-                let mut condition = condition.clone();
-                condition.shift_outer(1);
-                let side = |column: usize| if column < left_width { Ok(column) } else { Err(column - left_width) };
-                outwards(&mut condition, &side);
-                condition
-            });
-            if let Some(scan) = self.lookup_scan(raw, conditions.collect())
-                && !on.iter().any(can_fail)
-            {
-                let right = Node::Scan(Box::new(scan));
-                if left.cost + left.rows * (weight::START + self.estimate(&right).cost) < least {
-                    let (on, method) = (None, JoinMethod::Lateral);
-                    return Node::Join(Box::new(Join { right, on, method, ..join }));
-                }
+        if let Some(lookup) = raw.and_then(|raw| self.partners(&join, &raw, &on)) {
+            let each = weight::START + self.estimate(&lookup).cost;
+            if left.rows * each + penalty(self.planner.nested_loop) < right.cost + cost {
+                return Node::Join(Box::new(Join { right: lookup, method: JoinMethod::Lateral, ..join }));
             }
         }
-        self.with_method(join, on, keyed && hash <= least)
+        if is_turned { self.turned(join, on) } else { self.with_method(join, on, method) }
+    }
+
+    /// The right side for a lateral join in place of `join`, from its scan without an access path.
+    pub(super) fn partners(&self, join: &Join, raw: &Scan, on: &[Expr]) -> Option<Node> {
+        // A lookup join cannot return right rows without a partner.
+        if matches!(join.kind, JoinKind::Right | JoinKind::Full) || on.iter().any(can_fail) {
+            return None;
+        }
+        let left_width = join.left.width();
+        let conditions = on.iter().map(|condition| {
+            let mut condition = condition.clone();
+            condition.shift_outer(1);
+            let side = |column: usize| if column < left_width { Ok(column) } else { Err(column - left_width) };
+            outwards(&mut condition, &side);
+            condition
+        });
+        Some(Node::Scan(Box::new(self.lookup_scan(raw, conditions.collect())?)))
+    }
+
+    /// An outer hash join with its sides exchanged, below a projection that restores the order of the columns.
+    fn turned(&self, join: Join, mut on: Vec<Expr>) -> Node {
+        let (left_width, right_width) = (join.left.width(), join.right.width());
+        let mut place = |column: usize| if column < left_width { column + right_width } else { column - left_width };
+        for condition in &mut on {
+            condition.map_columns(&mut place);
+        }
+        let kind = match join.kind {
+            JoinKind::Left => JoinKind::Right,
+            JoinKind::Right => JoinKind::Left,
+            symmetric => symmetric,
+        };
+        let input = self.with_method(Join { left: join.right, right: join.left, kind, ..join }, on, Method::Hash);
+        Node::Project {
+            input: Box::new(input),
+            exprs: (0..left_width + right_width).map(place).map(Expr::Column).collect(),
+        }
     }
 }
 

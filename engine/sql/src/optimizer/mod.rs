@@ -2,10 +2,11 @@
 //!
 //! The binder's plan passes through these steps, each in a module of its own:
 //!
-//! 1. [`fold`]: evaluates constant expressions and simplifies conditions. [`factor`] then moves what all branches of an
-//!    OR share in front of it.
+//! 1. [`fold`]: evaluates constant expressions and simplifies conditions. [`normal`] gives equivalent conditions one
+//!    form, and [`factor`] moves what all branches of an OR share in front of it.
 //! 2. [`unnest`]: turns subqueries in filters into semijoins, and inlines common table expressions that are read once.
-//! 3. [`push`]: moves predicates down to the rows they are about, and turns outer joins into inner ones.
+//! 3. [`push`]: moves predicates down to the rows they are about, and turns outer joins into inner ones. An OR over
+//!    several tables gives filters for each of them ([`mod@derive`]).
 //! 4. [`prune`]: removes columns that nobody reads.
 //! 5. Choices by estimated cost ([`estimate`]) from table statistics ([`facts`]): access paths ([`access`]), join order
 //!    and join methods ([`joins`]), and sort orders that exist already, top-N, and MIN and MAX from one end of an index
@@ -13,25 +14,31 @@
 //!
 //! **The optimizer never makes a query fail that would succeed without it.** An expression that can fail ([`fallible`])
 //! is evaluated only for rows for which the original plan evaluates it too. (Which rows a LIMIT without ORDER BY
-//! returns is up to the plan.) Without ORDER BY, rows may come in another order. The result depends only on the plan
-//! and the statistics from ANALYZE, so every replica makes the same plan.
+//! returns is up to the plan.) Without ORDER BY, rows may come in another order. The result depends only on the plan,
+//! the settings and the statistics.
 //!
 //! **The policies of row-level security stay at the front of their scan's filter**, so that no expression of the user is
 //! evaluated for a hidden row. That does not depend on which expressions can fail.
 
 mod access;
 mod conjuncts;
+mod derive;
+mod edges;
 mod estimate;
 mod factor;
 mod facts;
-mod fallible;
+pub(crate) mod fallible;
 mod fold;
 mod graph;
 mod greedy;
 mod joins;
+mod normal;
 mod order;
+mod pairs;
 mod prune;
 mod push;
+mod sample;
+mod semijoin;
 mod unnest;
 
 use crate::algebra::{Binary, Expr, Node, SortKey, Subquery, SubqueryKind, Wait};
@@ -50,6 +57,7 @@ pub(crate) fn optimize(mut node: Node, facts: &Facts<'_>) -> Node {
         return node;
     }
     fold::fold(&mut node);
+    normal::normalize(&mut node);
     factor::factor(&mut node);
     let node = unnest::unnest(node);
     facts.query(node, None)
@@ -126,6 +134,16 @@ impl Facts<'_> {
             Node::Limit { input, offset, limit } => {
                 let input = self.limited(*input, offset.as_ref(), limit.as_ref());
                 Node::Limit { input: Box::new(input), offset, limit }
+            }
+            Node::With { id, common, mut recursive, body } => {
+                let common = Box::new(self.plan(*common));
+                if let Some(recursive) = &mut recursive {
+                    let step = std::mem::replace(&mut recursive.step, Node::Nothing { width: 0 });
+                    recursive.step = self.plan(step);
+                } else {
+                    self.estimate_cte(id, &common);
+                }
+                Node::With { id, common, recursive, body: Box::new(self.plan(*body)) }
             }
             mut other => {
                 other.for_each_input_mut(&mut |input, _| {

@@ -1,8 +1,10 @@
 //! Uses orders that rows already have, to avoid sorting: for ORDER BY, GROUP BY, MIN and MAX.
 
 use super::access::is_covered;
-use super::estimate::{sort_cost, way_cost};
+use super::conjuncts::parts;
+use super::estimate::{penalty, sort_cost};
 use super::facts::Facts;
+use super::graph::Method;
 use crate::algebra::{
     Access, Aggregate, AggregateMethod, Expr, Is, Join, JoinKind, JoinMethod, KeyRange, Node, Scan, SortKey,
 };
@@ -155,7 +157,7 @@ fn order_of_scan(scan: &Scan) -> Order {
     for key in &mut keys {
         if let Some(filter) = &scan.filter {
             let known = Expr::Is { expr: Box::new(Expr::Column(key.column)), what: Is::Null, negated: true };
-            key.nullable &= !super::conjuncts::parts(Some(filter.clone())).contains(&known);
+            key.nullable &= !parts(Some(filter.clone())).contains(&known);
         }
     }
     let total = total && (scan.access.index.is_some() || !table.primary_key.is_empty());
@@ -173,31 +175,82 @@ impl Facts<'_> {
         }
         let plain = self.estimate(&input);
         let kept = first.unwrap_or(plain.rows).min(plain.rows);
-        let most = plain.cost + sort_cost(plain.rows, kept);
+        let most = plain.cost + sort_cost(plain.rows, kept) + penalty(self.planner.sort);
         let part = if plain.rows > 0.0 { (kept / plain.rows).min(1.0) } else { 1.0 };
         // An order from an index needs only the part of the input that is read; a sort needs all of it.
-        let mut other = input.clone();
-        if self.arrange(&mut other, &keys) && order(&other).is_by(&keys) && self.estimate(&other).cost * part <= most {
+        let arranged = |method: Method| {
+            let mut other = input.clone();
+            let is_arranged = self.arrange(&mut other, &keys, method);
+            (is_arranged && order(&other).is_by(&keys)).then(|| {
+                let (whole, start) = (self.estimate(&other).cost, self.cost_of_start(&other));
+                (start + (whole - start) * part, other)
+            })
+        };
+        let best = [Method::Lateral, Method::Merge].into_iter().filter_map(arranged).min_by(|a, b| a.0.total_cmp(&b.0));
+        if let Some((_, other)) = best.filter(|(cost, _)| *cost <= most) {
             return other;
         }
         Node::Sort { input: Box::new(input), keys, first: None }
     }
 
-    /// Gives the plan a certain order by changing the access path of a scan. If it returns false, the plan may be half
-    /// changed and must be discarded.
-    fn arrange(&self, node: &mut Node, keys: &[SortKey]) -> bool {
+    /// The part of the cost that comes before the first row, and that no LIMIT saves.
+    fn cost_of_start(&self, node: &Node) -> f64 {
+        match node {
+            Node::Scan(_) => 0.0,
+            Node::Filter { input, .. } | Node::Project { input, .. } => self.cost_of_start(input),
+            Node::Join(join) => {
+                let right = match join.method {
+                    JoinMethod::Lateral => 0.0,
+                    JoinMethod::Merge { .. } => self.cost_of_start(&join.right),
+                    JoinMethod::NestedLoop | JoinMethod::Hash { .. } => self.estimate(&join.right).cost,
+                };
+                self.cost_of_start(&join.left) + right
+            }
+            other => self.estimate(other).cost,
+        }
+    }
+
+    /// Tries to give the plan a certain order by changing the access path of a scan. Hash joins on the way get `method`,
+    /// which keeps an order. If it returns false, the plan may be half changed and must be discarded.
+    fn arrange(&self, node: &mut Node, keys: &[SortKey], method: Method) -> bool {
+        if order(node).is_by(keys) {
+            return true;
+        }
         match node {
             Node::Scan(scan) => self.arrange_scan(scan, keys),
-            Node::Filter { input, .. } => self.arrange(input, keys),
+            Node::Filter { input, .. } => self.arrange(input, keys, method),
             Node::Project { input, exprs } => {
                 let keys: Option<Vec<SortKey>> = keys.iter().map(|key| below(key, exprs)).collect();
-                keys.is_some_and(|keys| self.arrange(input, &keys))
+                keys.is_some_and(|keys| self.arrange(input, &keys, method))
+            }
+            Node::Join(join)
+                if let JoinMethod::Hash { keys: pairs, .. } = &join.method
+                    && method == Method::Merge =>
+            {
+                let fits = self.planner.merge_join && ascending(pairs.iter().map(|(left, _)| left)).starts_with(keys);
+                if fits {
+                    **join = self.merged((**join).clone());
+                }
+                fits
+            }
+            Node::Join(join) if matches!(join.method, JoinMethod::Hash { .. }) && self.planner.nested_loop => {
+                let lookup = match &join.right {
+                    Node::Scan(scan) if scan.access == Access::all() => {
+                        self.partners(join, scan, &parts(join.on.clone()))
+                    }
+                    _ => None,
+                };
+                let Some(lookup) = lookup else { return false };
+                join.right = lookup;
+                join.on = None;
+                join.method = JoinMethod::Lateral;
+                self.arrange(node, keys, method)
             }
             // A merge join needs the orders that its sides have.
             Node::Join(join) if keeps_left_order(join) && !matches!(join.method, JoinMethod::Merge { .. }) => {
                 let left_width = join.left.width();
                 let of_left = |key: &SortKey| matches!(key.expr, Expr::Column(column) if column < left_width);
-                keys.iter().all(of_left) && self.arrange(&mut join.left, keys)
+                keys.iter().all(of_left) && self.arrange(&mut join.left, keys, method)
             }
             _ => false,
         }
@@ -215,11 +268,11 @@ impl Facts<'_> {
         }
         let mut best: Option<(f64, Scan)> = None;
         for index in (0..scan.table.indexes.len()).filter(|&index| scan.table.can_read(&scan.table.indexes[index])) {
-            let only = is_covered(scan, index);
+            let only = self.planner.index_only_scan && is_covered(scan, index);
             let access = Access { index: Some(index), ranges: vec![KeyRange::all()], only };
             for reverse in [false, true] {
                 let other = Scan { access: access.clone(), reverse, ..scan.clone() };
-                let cost = way_cost(&other, self.rows(&other.table));
+                let cost = self.way_cost(&other, self.rows(&other.table));
                 if order_of_scan(&other).is_by(keys) && best.as_ref().is_none_or(|(least, _)| cost < *least) {
                     best = Some((cost, other));
                 }
@@ -240,6 +293,11 @@ impl Facts<'_> {
             };
         }
         if order(&aggregate.input).groups(&aggregate.groups) {
+            aggregate.method = AggregateMethod::Sorted;
+        } else if !self.planner.hash_aggregate && !aggregate.groups.iter().any(Expr::has_effects) {
+            // A stable sort keeps the order within each group, on which `string_agg` depends. An index would not.
+            let keys = ascending(aggregate.groups.iter());
+            aggregate.input = Node::Sort { input: Box::new(aggregate.input), keys, first: None };
             aggregate.method = AggregateMethod::Sorted;
         }
         Node::Aggregate(Box::new(aggregate))
@@ -299,4 +357,9 @@ fn below(key: &SortKey, exprs: &[Expr]) -> Option<SortKey> {
         },
         _ => None,
     }
+}
+
+/// The order that a merge join or a sorted aggregate needs.
+pub(super) fn ascending<'e>(exprs: impl Iterator<Item = &'e Expr>) -> Vec<SortKey> {
+    exprs.map(|expr| SortKey { expr: expr.clone(), descending: false, nulls_first: false }).collect()
 }

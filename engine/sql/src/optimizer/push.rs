@@ -7,7 +7,9 @@
 //! `a = 5`.
 
 use super::conjuncts::{all, consistent, divide, equal_columns, filtered, is_known, parts, split};
+use super::derive::derive;
 use super::fallible::can_fail;
+use super::normal::ordered;
 use crate::algebra::{Binary, Expr, Join, JoinKind, JoinMethod, Node, SetOperator, Subquery};
 
 /// Pushes conditions, given in evaluation order, into a plan.
@@ -26,7 +28,8 @@ pub(super) fn push(node: Node, conditions: Vec<Expr>) -> Node {
             let mut filter = parts(scan.filter.take());
             filter.extend(conditions);
             let Some(filter) = consistent(filter) else { return Node::Nothing { width } };
-            scan.filter = all(filter);
+            // Nothing may overtake a policy.
+            scan.filter = all(if scan.table.is_guarded() { filter } else { ordered(filter) });
             Node::Scan(scan)
         }
         Node::Project { input, exprs } => {
@@ -84,7 +87,7 @@ pub(super) fn push(node: Node, conditions: Vec<Expr>) -> Node {
             filtered(set, above)
         }
         // Conditions on the body do not reach the common table expression: it may have other readers.
-        Node::With { id, common, recursive, body } => {
+        Node::With { id, common, recursive, body } if !body.is_common(id) => {
             let common = Box::new(push(*common, Vec::new()));
             let recursive = recursive.map(|mut recursive| {
                 recursive.step = push(recursive.step, Vec::new());
@@ -220,6 +223,12 @@ fn join(mut join: Join, mut conditions: Vec<Expr>) -> Node {
         JoinKind::Right => (false, true),
         JoinKind::Full => (false, false),
     };
+    if to_left {
+        derive(&mut conditions, &join.left, 0);
+    }
+    if to_right {
+        derive(&mut conditions, &join.right, left_width);
+    }
     // A condition that reads both sides and can fail may follow the join's own conditions: there it is evaluated for
     // the same pairs as above the join.
     let mut last = Vec::new();
@@ -244,7 +253,11 @@ fn join(mut join: Join, mut conditions: Vec<Expr>) -> Node {
         JoinKind::Right => (true, false),
         JoinKind::Full => (false, false),
     };
+    if from_left {
+        derive(&mut on, &join.left, 0);
+    }
     if from_right {
+        derive(&mut on, &join.right, left_width);
         for condition in implied(&left, &on, 0, left_width) {
             right.push(of_right(condition, left_width, lateral));
         }
@@ -266,7 +279,7 @@ fn join(mut join: Join, mut conditions: Vec<Expr>) -> Node {
     join.left = push(join.left, left);
     join.right = push(join.right, right);
     let Some(on) = consistent(pairs) else { return without_pairs(join, above) };
-    join.on = all(on);
+    join.on = all(ordered(on));
     match (join.kind, is_nothing(&join.left), is_nothing(&join.right)) {
         (JoinKind::Inner | JoinKind::Semi | JoinKind::Right, _, true) => Node::Nothing { width },
         (JoinKind::Inner | JoinKind::Semi | JoinKind::Left | JoinKind::Anti, true, _) => Node::Nothing { width },

@@ -6,12 +6,15 @@
 //! subquery stays as it is if it can fail or must run for each row, because a join would run it for other rows than
 //! before.
 //!
-//! A common table expression that is read once replaces its reader.
+//! A common table expression that is read once replaces its reader. A recursive one then returns its rows as it finds
+//! them, so a LIMIT ends the recursion.
 
 use super::conjuncts::{all, filtered, parts};
 use super::fallible::{can_fail, plan_can_fail};
 use super::push::substitute;
-use crate::algebra::{Binary, Expr, Join, JoinKind, JoinMethod, Node, Quantifier, Subquery, SubqueryKind, Unary};
+use crate::algebra::{
+    Binary, Expr, Join, JoinKind, JoinMethod, Node, Quantifier, Recursive, Subquery, SubqueryKind, Unary,
+};
 use crate::types::Value;
 
 /// Rewrites a plan, innermost subqueries first.
@@ -30,6 +33,10 @@ pub(super) fn unnest(node: Node) -> Node {
             for condition in parts(Some(predicate)) {
                 match semijoin(condition, &input) {
                     Ok((right, kind, on)) => {
+                        // An antijoin reads all rows of its table anyway, so the cheap conditions before it stay there.
+                        if kind == JoinKind::Anti && matches!(input, Node::Scan(_)) && rest.iter().all(is_cheap) {
+                            input = filtered(input, std::mem::take(&mut rest));
+                        }
                         let method = JoinMethod::NestedLoop;
                         input = Node::Join(Box::new(Join { left: input, right, kind, on, method }));
                     }
@@ -42,6 +49,13 @@ pub(super) fn unnest(node: Node) -> Node {
     }
 }
 
+/// Whether a condition runs no query or routine for each row.
+fn is_cheap(condition: &Expr) -> bool {
+    let mut is_correlated = false;
+    condition.walk(0, &mut |_, expr| is_correlated |= matches!(expr, Expr::Subquery(query) if !query.outer.is_empty()));
+    !is_correlated && !condition.calls_routine() && !condition.has_effects()
+}
+
 pub(super) fn in_expr(expr: &mut Expr) {
     expr.for_each_operand_mut(&mut in_expr);
     if let Expr::Subquery(subquery) = expr {
@@ -52,40 +66,43 @@ pub(super) fn in_expr(expr: &mut Expr) {
 
 /// Inlines a common table expression that is read once, outside of subqueries. Drops one that is never read.
 fn inlined(node: Node) -> Node {
-    let Node::With { id, common, recursive: None, mut body } = node else { return node };
+    if node.is_bare_recursion() {
+        return node;
+    }
+    let Node::With { id, common, recursive, mut body } = node else { return node };
     let mut count = 0;
     body.for_each_common(&mut |other| count += usize::from(other == id));
-    match count {
-        0 => inlined(*body),
-        1 => {
-            let mut common = Some(*common);
-            replace(&mut body, id, &mut common);
-            match common {
-                None => inlined(*body),
-                Some(common) => Node::With { id, common: Box::new(common), recursive: None, body },
-            }
-        }
-        _ => Node::With { id, common, recursive: None, body },
+    let mut definition = Some((common, recursive));
+    if count == 1 {
+        replace(&mut body, id, &mut definition);
+    }
+    match definition {
+        Some((common, recursive)) if count > 0 => Node::With { id, common, recursive, body },
+        _ => inlined(*body),
     }
 }
 
+/// The query of a common table expression, and its recursive term.
+type Definition = (Box<Node>, Option<Box<Recursive>>);
+
 /// Puts the common table expression in place of its reader, unless that runs repeatedly.
-fn replace(node: &mut Node, id: usize, common: &mut Option<Node>) {
+fn replace(node: &mut Node, id: usize, definition: &mut Option<Definition>) {
     match node {
         Node::Common { id: other, .. } if *other == id => {
-            if let Some(common) = common.take() {
-                *node = common;
-            }
+            *node = match definition.take().expect("there is one reader") {
+                (common, None) => *common,
+                (common, recursive) => Node::With { id, common, recursive, body: Box::new(node.clone()) },
+            };
         }
         // The recursive term runs once per round, so nothing is inlined there.
         Node::With { recursive: Some(_), common: first, body, .. } => {
-            replace(first, id, common);
-            replace(body, id, common);
+            replace(first, id, definition);
+            replace(body, id, definition);
         }
         // `inwards` is 1 for the right side of a lateral join, which runs once per left row.
         node => node.for_each_input_mut(&mut |input, inwards| {
             if inwards == 0 {
-                replace(input, id, common);
+                replace(input, id, definition);
             }
         }),
     }
@@ -193,7 +210,7 @@ fn parts_of(subquery: &Subquery, input: &Node, anti: bool) -> Option<(Node, Opti
 }
 
 /// Turns references to the enclosing row into left columns. The expression must not have subqueries.
-fn to_columns(expr: &mut Expr) {
+pub(super) fn to_columns(expr: &mut Expr) {
     if let Expr::Outer { level: 1, column } = expr {
         *expr = Expr::Column(*column);
         return;
@@ -243,7 +260,7 @@ fn pulled(node: Node, offset: usize, out: &mut Vec<Expr>) -> Node {
 }
 
 /// Whether an expression reads the enclosing row. Expressions with subqueries do not count, because they cannot move.
-fn reads_outer(condition: &Expr) -> bool {
+pub(super) fn reads_outer(condition: &Expr) -> bool {
     let (mut found, mut queries) = (false, false);
     condition.walk(0, &mut |depth, expr| match expr {
         Expr::Subquery(_) => queries = true,
