@@ -34,8 +34,18 @@ pub(super) fn diff(from: &[u8], to: &[u8], out: &mut Vec<u8>) {
 fn leading(old: &[[u8; WORD]], new: &[[u8; WORD]], holds: impl Fn(u64, u64) -> bool) -> usize {
     let holds = |(old, new): (&[u8; WORD], &[u8; WORD])| holds(u64::from_ne_bytes(*old), u64::from_ne_bytes(*new));
     let lines = old.as_chunks::<8>().0.iter().zip(new.as_chunks::<8>().0);
-    let whole =
-        8 * lines.take_while(|(old, new)| old.iter().zip(*new).fold(true, |all, pair| all & holds(pair))).count();
+    let mut whole = 0;
+    // With adapters in the place of these loops, a build without link-time optimisation makes calls for each line.
+    for (old, new) in lines {
+        let mut all = true;
+        for at in 0..8 {
+            all &= holds((&old[at], &new[at]));
+        }
+        if !all {
+            break;
+        }
+        whole += 8;
+    }
     whole + old[whole..].iter().zip(&new[whole..]).take_while(|pair| holds(*pair)).count()
 }
 
