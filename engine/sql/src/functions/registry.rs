@@ -1,6 +1,6 @@
 //! Finds the function for a call.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, LazyLock};
 
 use super::routine::{Interpreter, NewInterpreter, Run};
@@ -150,8 +150,12 @@ impl Registry {
         Natives { scalars, aggregates: aggregate::names().collect(), plugins: self.plugins.clone() }
     }
 
+    /// In the order of [`Registry::all`].
     fn named(&self, name: &str) -> impl Iterator<Item = &'static Scalar> {
-        self.all().filter(move |function| function.name == name)
+        static BY_NAME: LazyLock<[ByName; 2]> = LazyLock::new(|| [BUILT_IN, REPLACEABLE].map(by_name));
+        let [built_in, replaceable] = BY_NAME.each_ref().map(|all| all.get(name).map_or(&[][..], Vec::as_slice));
+        let added = self.added.iter().filter(move |function| function.name == name);
+        built_in.iter().chain(added).chain(replaceable).copied()
     }
 
     pub(crate) fn all(&self) -> impl Iterator<Item = &'static Scalar> {
@@ -161,6 +165,16 @@ impl Registry {
     fn fixed(&self) -> impl Iterator<Item = &'static Scalar> {
         BUILT_IN.iter().flat_map(|functions| functions.iter()).chain(self.added.iter().copied())
     }
+}
+
+type ByName = BTreeMap<&'static str, Vec<&'static Scalar>>;
+
+fn by_name(families: &[&'static [Scalar]]) -> ByName {
+    let mut all = ByName::new();
+    for function in families.iter().copied().flatten() {
+        all.entry(function.name).or_default().push(function);
+    }
+    all
 }
 
 /// Resolves a call of a built-in function: see [`Registry::scalar`].

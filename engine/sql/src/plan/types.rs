@@ -26,7 +26,8 @@ pub(super) fn explain(
     let mut rows = Vec::new();
     // The session handles these itself. They have neither parameters nor results.
     if !matches!(statement, ast::Node::Transaction(_)) {
-        let mut params = vec![Some(DataType::Text); MAX_PARAMETERS];
+        // This copies blocks, where `vec!` would clone each element.
+        let mut params = [Some(DataType::Text)].repeat(MAX_PARAMETERS);
         for (param, given) in params.iter_mut().zip(given) {
             *param = given.or(*param);
         }

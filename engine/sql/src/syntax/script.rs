@@ -12,7 +12,9 @@ pub fn statements(text: &str) -> Vec<&str> {
     let mut statements = Vec::new();
     let mut rest = text;
     while !rest.is_empty() {
-        let end = Scanner::default().scan(rest);
+        // Most texts need no lexer, because nothing follows a semicolon.
+        let may_go_on = rest.find(';').is_some_and(|first| first + 1 < rest.len());
+        let end = if may_go_on { Scanner::default().scan(rest) } else { None };
         let (statement, after) = rest.split_at(end.unwrap_or(rest.len()));
         if !is_empty(statement) {
             statements.push(statement);
