@@ -4,7 +4,7 @@ use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::{Bytes, BytesMut};
+use bytes::{Buf, Bytes, BytesMut};
 use engine::node::protocol::{ClientId, Request};
 use engine::sql::{self, Output};
 use engine_postgres::{Canceller, Connection, Effect, Patience, Response};
@@ -164,7 +164,15 @@ impl Link {
     async fn write(&mut self) -> std::io::Result<()> {
         let limit = self.time_to_log_in();
         let write = async {
-            self.client.socket.write_all_buf(&mut self.output).await?;
+            // `write_all_buf` would call `writev`, which takes a longer way through the kernel than `send`.
+            while !self.output.is_empty() {
+                match self.client.socket.write(&self.output).await? {
+                    0 => return Err(std::io::ErrorKind::WriteZero.into()),
+                    written => self.output.advance(written),
+                }
+            }
+            // The connection can use the memory again.
+            self.output = Bytes::new();
             self.client.socket.flush().await
         };
         let Some(limit) = limit else { return write.await };

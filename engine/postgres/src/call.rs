@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use engine::disk::Disk;
 use engine::node::protocol::{Reply, ReplyBody, Request};
-use engine::node::{self, Input, Node};
+use engine::node::{self, Node, Parsed};
 use engine::sql::monitor::Monitor;
 use engine::sql::{Description, Inbox, Notice, Reported};
 use engine::storage::Storage;
@@ -20,6 +20,7 @@ pub struct Call {
     pub takes_parts: bool,
     /// The columns that the client expects.
     pub(crate) description: Option<Arc<Description>>,
+    pub(crate) parsed: Option<Parsed>,
     /// It comes with the first call after the login.
     pub(crate) monitor: Option<NewMonitor>,
 }
@@ -39,13 +40,13 @@ impl Call {
             node.monitor(self.request.client, monitor);
         }
         node.expect_columns(self.request.client, self.description);
-        node.step(Input::Client(self.request))
+        node.step_parsed(self.request, self.parsed)
     }
 }
 
 impl From<Request> for Call {
     fn from(request: Request) -> Self {
-        Self { request, takes_parts: false, description: None, monitor: None }
+        Self { request, takes_parts: false, description: None, parsed: None, monitor: None }
     }
 }
 

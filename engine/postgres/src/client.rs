@@ -4,6 +4,7 @@ use std::ops::Deref;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use engine::node::Parsed;
 use engine::node::protocol::{Body, ClientId, Reply, ReplyBody, Request, next_transaction};
 use engine::sql::types::Value;
 use engine::sql::{self, Category, Description, Kind, Limits, Output, SqlState};
@@ -15,11 +16,17 @@ use crate::report::Report;
 /// The longest statement that a session can allow with the setting `max_statement_length`.
 pub const LIMITS: Limits = Limits { length: 64 << 20, depth: 200 };
 
+/// The trees of a longer text are not kept for the node, because they take up to a hundred times its memory.
+pub const MAX_PARSED_BYTES: usize = 16 << 10;
+
 /// An SQL statement as the client sent it, and what the session has to know of it.
 #[derive(Clone, Debug)]
 pub struct Statement {
     pub sql: Arc<str>,
+    pub parsed: Option<Parsed>,
     pub kind: Kind,
+    /// Whether it is known to return no rows.
+    pub only_counts_rows: bool,
     /// Whether the statement may write.
     pub writes: bool,
     /// Whether it has AS OF SYSTEM TIME, and so cannot join an open transaction.
@@ -39,7 +46,9 @@ pub struct Statement {
 
 impl Statement {
     pub fn parse(sql: &str) -> Result<Self, sql::Error> {
-        let statement = sql::parse_within(sql, LIMITS)?;
+        let sql: Arc<str> = sql.into();
+        let parsed = Parsed::new(Arc::clone(&sql), LIMITS)?;
+        let statement = parsed.statement();
         let (kind, writes) = (statement.kind(), !statement.is_read_only());
         let is_in_the_past = statement.as_of().is_some() || matches!(kind, Kind::Begin { as_of: Some(_), .. });
         let (refuses_transaction, runs_alone) = (statement.refuses_transaction(), statement.runs_alone());
@@ -48,8 +57,8 @@ impl Statement {
             category => category,
         };
         Ok(Self {
-            sql: sql.into(),
             kind,
+            only_counts_rows: statement.only_counts_rows(),
             writes,
             is_in_the_past,
             refuses_transaction,
@@ -58,6 +67,8 @@ impl Statement {
             description: None,
             category,
             id: None,
+            parsed: (sql.len() <= MAX_PARSED_BYTES).then_some(parsed),
+            sql,
         })
     }
 
@@ -66,7 +77,9 @@ impl Statement {
         let category = Category::Read;
         Self {
             sql,
+            parsed: None,
             kind: Kind::Query,
+            only_counts_rows: false,
             writes: false,
             is_in_the_past: false,
             refuses_transaction: false,

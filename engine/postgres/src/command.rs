@@ -46,6 +46,14 @@ impl Command {
         })
     }
 
+    /// Frees its syntax tree. The node then parses the text itself.
+    pub fn without_tree(self) -> Self {
+        match self {
+            Self::Statement(statement) => Self::Statement(Statement { parsed: None, ..statement }),
+            other => other,
+        }
+    }
+
     /// The id of its normal form, if that is known without another look at the text.
     pub fn query_id(&self) -> Option<i64> {
         if let Self::Statement(statement) = self { statement.id } else { None }

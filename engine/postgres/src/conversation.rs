@@ -10,7 +10,7 @@ use engine::sql::client::statements as statements_of;
 use engine::sql::types::Value;
 use engine::sql::{Kind, Notice, Setting, Severity, SqlState};
 
-use crate::client::Statement;
+use crate::client::{MAX_PARSED_BYTES, Statement};
 use crate::command::Command;
 use crate::extended::{Life, Portal, Prepared};
 use crate::failure::Failure;
@@ -168,8 +168,10 @@ impl<'w> Conversation<'w> {
         let text = &self.wire.sql(bytes)?;
         let statements = statements_of(text);
         // Parse all of them first, so that none runs if there is a syntax error.
-        let parse =
-            |&statement: &&str| Command::parse(statement).map_err(|error| Report::from(error).within(text, statement));
+        let parse = |&statement: &&str| {
+            let command = Command::parse(statement).map_err(|error| Report::from(error).within(text, statement));
+            if text.len() > MAX_PARSED_BYTES { command.map(Command::without_tree) } else { command }
+        };
         let commands = statements.iter().map(parse).collect::<Result<Vec<_>, _>>();
         let commands = commands.inspect_err(|_| self.watch(|watch, status| watch.reject(text, status)))?;
         let is_solitary = |command: &Command| matches!(command, Command::Statement(one) if one.refuses_transaction);

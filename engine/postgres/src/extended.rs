@@ -189,6 +189,11 @@ impl Conversation<'_> {
 
     async fn describe_portal(&mut self, name: &str) -> Result<(), Failure> {
         let Portal { text, command, params, formats, results, known, .. } = self.portal(name)?;
+        // libpq describes each portal. To ask the node would take longer than most statements do.
+        if let Command::Statement(Statement { only_counts_rows: true, .. }) = command {
+            self.session.check_failed()?;
+            return self.wire.put(&Backend::NoData);
+        }
         let known = Arc::clone(known);
         let (text, command, params, formats) = (Arc::clone(text), command.clone(), params.clone(), formats.clone());
         if let Some(results) = results {

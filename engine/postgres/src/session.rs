@@ -48,6 +48,8 @@ pub struct Session {
     reported: Reported,
     /// Those of them that the client knows.
     known: Vec<(&'static str, String)>,
+    /// Whether the two may differ.
+    has_news: bool,
     pub encoding: Encoding,
     /// The notices that the client has yet to get.
     pub notices: Vec<Notice>,
@@ -75,6 +77,7 @@ impl Session {
             unanswered: None,
             reported: reported.ok_or_else(ended)?,
             known: Vec::new(),
+            has_news: true,
             encoding: Encoding::Utf8,
             notices: Vec::new(),
             inbox: inbox.ok_or_else(ended)?,
@@ -222,6 +225,7 @@ impl Session {
             let encoding = reported.settings.iter().find(|(name, _)| *name == ENCODING);
             self.encoding = encoding.and_then(|(_, name)| Encoding::parse(name).ok()).unwrap_or(self.encoding);
             self.reported = reported;
+            self.has_news = true;
         }
         // A rollback can bring dropped tables back.
         self.may_have_temporary_tables |= response.may_have_temporary_tables;
@@ -277,7 +281,8 @@ impl Session {
         self.writes += u64::from(statement.writes);
         loop {
             let request = self.client.execute(statement, params.to_vec());
-            self.port.call(Call { takes_parts, description: statement.description.clone(), ..request.into() })?;
+            let (description, parsed) = (statement.description.clone(), statement.parsed.clone());
+            self.port.call(Call { takes_parts, description, parsed, ..request.into() })?;
             if takes_parts && let Some(first) = self.port.part().await? {
                 return Ok(Part::Early(first));
             }
@@ -301,9 +306,10 @@ impl Session {
 
     /// The settings that have changed since the last call, except for [`Session::encoding`].
     pub fn take_changes(&mut self) -> Vec<(&'static str, String)> {
-        if self.known == self.reported.settings {
+        if !self.has_news {
             return Vec::new();
         }
+        self.has_news = false;
         let known = std::mem::replace(&mut self.known, self.reported.settings.clone());
         self.known.iter().filter(|setting| setting.0 != ENCODING && !known.contains(setting)).cloned().collect()
     }

@@ -20,6 +20,9 @@ knob! {
     FLUSH_BYTES = "postgres.flush_bytes", 64 << 10, at least 0
 }
 
+/// Enough for the answer to a short statement.
+const FIRST_CAPACITY: usize = 1 << 10;
+
 /// Where the client is.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Peer {
@@ -110,6 +113,10 @@ impl Wire {
 
     pub fn put(&mut self, message: &Backend) -> Result<(), Failure> {
         let encoding = self.output_encoding();
+        if self.output.is_empty() {
+            // This takes the memory of the last output back, once that is sent.
+            self.output.reserve(FIRST_CAPACITY);
+        }
         Ok(message.encode(encoding, &mut self.output)?)
     }
 

@@ -49,7 +49,7 @@ pub(super) struct Gateway {
     idle_check: u64,
     next_connection: u64,
     pub(super) sessions: BTreeMap<ClientId, Session>,
-    statements: Statements,
+    pub(super) statements: Statements,
     pub(super) reads: Reads,
     pub(super) router: Router,
     /// `None` keeps the records of all clients.

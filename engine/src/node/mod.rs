@@ -34,6 +34,7 @@ mod machine;
 mod notify;
 mod observe;
 mod options;
+mod parsed;
 mod past;
 mod proposals;
 pub mod protocol;
@@ -70,6 +71,8 @@ pub use observe::Backlog;
 #[doc(hidden)]
 pub use observe::Wait;
 pub use options::GatewayOptions;
+#[doc(hidden)]
+pub use parsed::Parsed;
 use protocol::{Body, Message, Reply, ReplyBody, Request};
 pub use repair::{Freshness, Repair, format, format_joining};
 pub use rescue::{Rescued, rescue};
@@ -491,7 +494,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
             self.step_locks(message);
         }
         if let Some(manager) = &mut self.lock_manager {
-            self.gateway.blocks_queries = manager.table.is_contested(&mvcc::space::ALL_TABLES);
+            self.gateway.blocks_queries = manager.blocks_queries();
             for message in manager.send(self.config.id, true) {
                 has_moved = true;
                 if let Some(link) = &mut self.gateway.link {

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use super::Parsed;
 use crate::sql::{self, Limits, ParsedStatements, Prepared, catch_panic};
 
 knob! {
@@ -19,11 +20,13 @@ pub(super) struct Statements {
     length: usize,
     /// What other nodes of this process have parsed.
     shared: Option<Arc<ParsedStatements>>,
+    /// What the client of the present request has parsed.
+    pub offered: Option<Parsed>,
 }
 
 impl Statements {
     pub fn new(most: usize) -> Self {
-        Self { kept: BTreeMap::new(), most, length: 0, shared: None }
+        Self { kept: BTreeMap::new(), most, length: 0, shared: None, offered: None }
     }
 
     pub fn share(&mut self, shared: Arc<ParsedStatements>) {
@@ -35,9 +38,11 @@ impl Statements {
         if let Some(statement) = self.kept.get(&key) {
             return Ok(Arc::clone(statement));
         }
-        let parsed = catch_panic(|| match &self.shared {
-            Some(shared) => shared.parse(sql, limits),
-            None => sql::parse_within(sql, limits).map(Arc::new),
+        let offered = self.offered.take().and_then(|offered| offered.into_tree_of(sql, limits));
+        let parsed = catch_panic(|| match (offered, &self.shared) {
+            (Some(statement), _) => Ok(statement),
+            (None, Some(shared)) => shared.parse(sql, limits),
+            (None, None) => sql::parse_within(sql, limits).map(Arc::new),
         });
         let statement = Arc::new(Prepared::new(parsed?).with_text(Arc::clone(sql)));
         if sql::redact_passwords(sql) != **sql {

@@ -235,6 +235,31 @@ fn prepared_statements_are_described_before_they_run() {
 }
 
 #[test]
+fn only_a_write_with_returning_is_described_by_the_node() {
+    let server = Running::start();
+    let (mut raw, _) = Raw::session(&server);
+    raw.ask(&messages![query("CREATE TABLE t (i INTEGER)")]);
+    let mut described =
+        |sql: &str| raw.ask(&messages![parse("", sql), bind("", &[], &[]), describe(b'P', ""), Sync::new()]);
+    for write in ["INSERT INTO t VALUES (1)", "UPDATE t SET i = 2", "DELETE FROM t"] {
+        assert_eq!(described(&format!("{write} RETURNING i")), "ParseComplete BindComplete (i:23:0) Idle");
+        // The node would miss the table.
+        assert_eq!(described(&write.replace(" t", " missing")), "ParseComplete BindComplete NoData Idle");
+    }
+}
+
+#[test]
+fn the_limits_of_a_session_hold_for_what_its_connection_has_parsed() {
+    let server = Running::start();
+    let sql = format!("SELECT {}1{}{}", "abs(".repeat(30), ")".repeat(30), " ".repeat(2_000));
+    for (setting, state) in [(("max_expression_depth", "20"), "54001"), (("max_statement_length", "1kB"), "54000")] {
+        let answer = Raw::with(&server, &[setting]).ask(&messages![query(&sql)]);
+        assert!(answer.contains(state), "{setting:?}: {answer}");
+    }
+    assert_eq!(Raw::session(&server).0.value(&sql), "1");
+}
+
+#[test]
 fn fetch_and_move_start_a_portal() {
     let server = Running::start();
     let (mut raw, _) = Raw::session(&server);

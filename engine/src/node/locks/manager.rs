@@ -11,6 +11,7 @@ use super::super::protocol::ClientId;
 use super::stream::Stream;
 use super::{Answered, Call, Content, LockMessage};
 use crate::locks::{Entry, Owner, Request, Table};
+use crate::mvcc::space;
 use crate::raft::{Index, NodeId, Raft, Role, Term};
 
 pub(in crate::node) struct LockManager {
@@ -20,6 +21,22 @@ pub(in crate::node) struct LockManager {
     /// How many links it has had.
     instances: u64,
     now_ms: u64,
+    due: Due,
+    /// Whether a query may have to wait, and for which number of the table's steps that is known.
+    contested: (bool, u64),
+}
+
+/// The links that have a message to get, with their nodes, in the order of the links. The node asks for them several times a
+/// turn, and most peers are links that their gateways have given up.
+#[derive(Default)]
+struct Due(Vec<(u64, NodeId)>);
+
+impl Due {
+    fn add(&mut self, link: u64, node: NodeId) {
+        if let Err(place) = self.0.binary_search(&(link, node)) {
+            self.0.insert(place, (link, node));
+        }
+    }
 }
 
 /// A gateway, for as long as one of its links lasts.
@@ -36,12 +53,22 @@ impl LockManager {
     /// The log of a leader has every commit that the holders of earlier terms can still get.
     pub fn new(raft: &Raft) -> Self {
         let (table, peers) = (Table::at(raft.last_index()), BTreeMap::new());
-        Self { term: raft.term(), table, peers, instances: 0, now_ms: 0 }
+        Self { term: raft.term(), table, peers, instances: 0, now_ms: 0, due: Due::default(), contested: (false, 0) }
     }
 
     /// Whether the node still leads the term of this table.
     pub fn is_current(&self, raft: &Raft) -> bool {
         raft.role() == Role::Leader && raft.term() == self.term
+    }
+
+    /// Whether a single query may have to wait for a table.
+    pub fn blocks_queries(&mut self) -> bool {
+        let (is_contested, steps) = &mut self.contested;
+        if *steps != self.table.steps() {
+            *is_contested = self.table.is_contested(&space::ALL_TABLES);
+            *steps = self.table.steps();
+        }
+        *is_contested
     }
 
     pub fn list(&self) -> Vec<Entry> {
@@ -84,6 +111,7 @@ impl LockManager {
             }
         });
         peer.answers.is_due = true;
+        self.due.add(link, peer.node);
         // The link has expired, which the gateway learns from the answer.
         if instance.is_some_and(|instance| instance != peer.instance) {
             return;
@@ -129,18 +157,18 @@ impl LockManager {
             if let Some(peer) = self.peers.get_mut(&link) {
                 let (call, _) = peer.sessions[&client];
                 peer.answers.push(Answered { client, call, answer, index });
+                self.due.add(link, peer.node);
             }
         }
     }
 
     /// The messages that are due: to the node itself, or to all others.
     pub fn send(&mut self, from: NodeId, to_itself: bool) -> impl Iterator<Item = LockMessage> {
-        let term = self.term;
-        self.peers.iter_mut().filter(move |(_, peer)| (peer.node == from) == to_itself).filter_map(
-            move |(&link, peer)| {
-                let content = Content::Answers(peer.answers.send()?);
-                Some(LockMessage { from, to: peer.node, term, link, instance: Some(peer.instance), content })
-            },
-        )
+        let (term, peers) = (self.term, &mut self.peers);
+        self.due.0.extract_if(.., move |(_, node)| (*node == from) == to_itself).filter_map(move |(link, _)| {
+            let peer = peers.get_mut(&link)?;
+            let content = Content::Answers(peer.answers.send()?);
+            Some(LockMessage { from, to: peer.node, term, link, instance: Some(peer.instance), content })
+        })
     }
 }
