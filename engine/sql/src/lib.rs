@@ -112,7 +112,7 @@ pub use session::{SessionState, Step};
 pub use settings::inbox::{Delivery, Inbox, Notification};
 pub use settings::{Locking, Options, Reported, ServerSetting, ServerSettings, Variables};
 #[doc(hidden)]
-pub use settings::{inbox::Subscription, signals::Signals};
+pub use settings::{inbox::Subscription, learned::Learned, signals::Signals};
 #[doc(hidden)]
 pub use settings::{inputs, monitor};
 pub use syntax::as_of::AsOf;

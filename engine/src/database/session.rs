@@ -46,6 +46,7 @@ impl<S: Storage> Session<S> {
         let variables = Variables::new(shared.options.statements, Settings::UNLIMITED);
         let seed = [shared.snapshots.latest(), shared.now().unwrap_or(0), number];
         let mut inputs = Inputs::new(seed, Arc::clone(&shared.blocks));
+        inputs.learned = Arc::clone(&shared.learned);
         inputs.can_vacuum = true;
         let inputs = Arc::new(inputs);
         Self {

@@ -51,6 +51,7 @@ pub(super) struct Shared<S: Storage> {
     pub snapshots: Snapshots,
     pub locks: Locks,
     pub blocks: Arc<Blocks>,
+    pub learned: Arc<crate::sql::Learned>,
     pub listeners: Listeners,
     /// Counts BEGINs, to tell the younger of two transactions at one snapshot.
     pub begins: AtomicU64,
@@ -145,6 +146,7 @@ impl<S: Storage> Shared<S> {
             workers: OnceLock::new(),
             locks: Locks::default(),
             blocks: Arc::default(),
+            learned: Arc::default(),
             listeners: Listeners::default(),
             begins: AtomicU64::new(0),
             committing: Latch::default(),

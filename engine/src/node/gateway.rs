@@ -74,6 +74,7 @@ pub(super) struct Gateway {
     pub(super) blocks_queries: bool,
     pub(super) journal: Journal,
     pub(super) server_settings: Option<Arc<dyn sql::ServerSettings>>,
+    learned: Arc<sql::Learned>,
     pub(super) plugins: Plugins,
     /// Whether a job may have a deadline. If not, a tick need not look at the sessions.
     pub(super) has_timed_jobs: bool,
@@ -116,6 +117,7 @@ impl Gateway {
             blocks_queries: false,
             journal: Journal::default(),
             server_settings: None,
+            learned: Arc::default(),
             plugins: Plugins::default(),
             has_timed_jobs: false,
             wanting_facts: Vec::new(),
@@ -257,6 +259,7 @@ impl Gateway {
         self.next_connection = self.next_connection.wrapping_add(2);
         let mut inputs = Inputs::new([connection, client, request], Arc::clone(&self.sequences.blocks));
         inputs.server.clone_from(&self.server_settings);
+        inputs.learned = Arc::clone(&self.learned);
         inputs.can_vacuum = self.vacuums.are_served;
         let variables = self.options.variables().with_inputs(Arc::new(inputs.of_session(sql::SessionId(client))));
         let mut session = Session::new(client, connection, request, self.now, variables);

@@ -2,6 +2,7 @@
 
 mod consistency;
 mod constants;
+mod learning;
 mod plans;
 mod released;
 mod slt;

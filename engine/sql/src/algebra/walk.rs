@@ -398,7 +398,7 @@ impl Node {
 
 impl Node {
     /// Calls `f` with each operator, subqueries included.
-    fn for_each_node(&self, f: &mut dyn FnMut(&Self)) {
+    pub(crate) fn for_each_node(&self, f: &mut dyn FnMut(&Self)) {
         f(self);
         self.for_each_expr(&mut |expr| {
             expr.walk(0, &mut |depth, expr| {

@@ -4,6 +4,7 @@ use std::cell::{Cell, OnceCell, RefCell};
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::rc::Rc;
+use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
@@ -19,6 +20,7 @@ use crate::error::{Error, Failure, SqlState};
 use crate::functions::Registry;
 use crate::functions::environment::Environment;
 use crate::functions::routine::Called;
+use crate::settings::learned::Signature;
 use crate::settings::{Options, Settings, Variables};
 use crate::types::Value;
 use engine_mvcc::{Parallel, Read, Transaction};
@@ -56,6 +58,8 @@ pub struct Context<'a> {
     pub(super) casts: RefCell<AddressMap<Value>>,
     /// The sorted positions of known rows, by the address of their node.
     pub(super) orders: RefCell<AddressMap<Rc<[usize]>>>,
+    /// The operators whose rows are to be [counted](super::watch), by the address of their node.
+    pub(super) watched: RefCell<AddressMap<Arc<Signature>>>,
 }
 
 impl<'a> Context<'a> {
@@ -86,6 +90,7 @@ impl<'a> Context<'a> {
             is_worker: false,
             casts: RefCell::default(),
             orders: RefCell::default(),
+            watched: RefCell::default(),
         }
     }
 

@@ -56,6 +56,7 @@ mod spill;
 mod spool;
 mod store;
 mod subquery;
+mod watch;
 mod window;
 
 use std::ops::RangeInclusive;
@@ -289,6 +290,7 @@ fn build_at<'a>(node: &'a Node, ctx: &'a Context<'a>, position: Position<'a>) ->
         }
         Node::Project { input, exprs }
             if let Node::Join(join) = &**input
+                && !ctx.is_watched(input)
                 && let Some(columns) = lookup_join::projection(join, exprs, ctx) =>
         {
             let left = build_at(&join.left, ctx, Position { consumer: Some(input), gathers, ..of_input })?;
@@ -356,6 +358,7 @@ fn build_at<'a>(node: &'a Node, ctx: &'a Context<'a>, position: Position<'a>) ->
         }
         Node::Common { id, .. } => Surplus::boxed(common::Common::new(ctx, *id)),
     };
+    let operator = ctx.with_counter(node, operator);
     // EXPLAIN ANALYZE wraps every operator; normal execution pays nothing for it.
     Ok(match ctx.profile() {
         Some(profile) => Box::new(context::Counted::new(profile, node, operator)),

@@ -56,6 +56,8 @@ impl Facts<'_> {
         if scan.access != Access::all() {
             return;
         }
+        // No path reads fewer rows than the scan returns.
+        let least = self.learned_rows_of_scan(scan).unwrap_or(0.0);
         let conditions = parts(scan.filter.take());
         let mut ways = ways(scan, &conditions);
         for way in &mut ways {
@@ -67,10 +69,10 @@ impl Facts<'_> {
             None => {
                 // The filter was taken out above. Any expression in its place makes `way_cost` charge for it.
                 scan.filter = Some(Expr::Parameter(0));
-                let mut best = (self.way_cost(scan, self.rows(&scan.table)), None);
+                let mut best = (self.way_cost(scan, self.rows(&scan.table).max(least)), None);
                 for (nth, way) in ways.iter().enumerate() {
                     scan.access = way.access.clone();
-                    let cost = self.way_cost(scan, self.looked_at(scan));
+                    let cost = self.way_cost(scan, self.looked_at(scan).max(least));
                     if cost < best.0 {
                         best = (cost, Some(nth));
                     }

@@ -86,6 +86,10 @@ impl Graph {
         self.edges.iter().filter(move |edge| edge.relations & !relations == 0)
     }
 
+    pub fn equalities_within(&self, relations: Relations) -> impl Iterator<Item = &Expr> {
+        self.edges_within(relations).flat_map(|edge| &edge.equalities).map(|equality| &equality.expr)
+    }
+
     /// The factors of the selectivity of all equalities within a set of relations.
     pub fn shares_of_edges(&self, relations: Relations) -> impl Iterator<Item = f64> {
         let mut classes = Classes::new(self);

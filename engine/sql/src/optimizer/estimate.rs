@@ -317,7 +317,8 @@ impl Facts<'_> {
         // Under policies, the filter keeps all conditions.
         let equal = if scan.table.is_guarded() { 1.0 } else { equal };
         let rows = (table_rows * f64::min(equal, 1.0) * filtered).min(looked);
-        Estimate { rows, cost: self.way_cost(scan, looked) }
+        let rows = self.learned_rows_of_scan(scan).unwrap_or(rows);
+        Estimate { rows, cost: self.way_cost(scan, looked.max(rows)) }
     }
 
     /// Estimates the number of rows and the cost of a plan.
@@ -356,7 +357,7 @@ impl Facts<'_> {
             Node::Number { input, .. } | Node::Window { input, .. } | Node::Lock { input, .. } => {
                 plain(input, 1.0, weight::COPY)
             }
-            Node::Join(join) => self.estimate_join(join),
+            Node::Join(join) => self.estimate_join(join, self.learned_rows(node)),
             Node::Aggregate(aggregate) => {
                 let input = self.estimate(&aggregate.input);
                 let each = |group: &Expr| self.distinct(&aggregate.input, group, input.rows);
@@ -458,7 +459,7 @@ impl Facts<'_> {
         }
     }
 
-    fn estimate_join(&self, join: &Join) -> Estimate {
+    fn estimate_join(&self, join: &Join, learned: Option<f64>) -> Estimate {
         let (left, right) = (self.estimate(&join.left), self.estimate(&join.right));
         let rows = match Lookup::of(join) {
             Some(lookup) => {
@@ -472,6 +473,7 @@ impl Facts<'_> {
                 origin_in_pair(join, column)
             }),
         };
+        let rows = learned.unwrap_or(rows);
         let decided = matches!(join.kind, JoinKind::Semi | JoinKind::Anti);
         let cost = match &join.method {
             JoinMethod::NestedLoop => left.cost + right.cost + looping(left.rows, right.rows),

@@ -9,6 +9,7 @@ use crate::algebra::{Expr, Join, Node, Scan};
 use crate::catalog::{Catalog, ColumnStatistics, Statistics};
 use crate::error::Failure;
 use crate::schema::Table;
+use crate::settings::learned::Learned;
 use crate::settings::{Planner, Variables};
 use crate::types::{DataType, Value};
 
@@ -26,6 +27,7 @@ pub(crate) struct Facts<'a> {
     /// The last failure. Estimates go on with defaults, and the caller reports it at the end.
     failure: RefCell<Option<Failure>>,
     pub(super) planner: Planner,
+    pub(super) learned: Option<&'a Learned>,
     /// By table id and column. The search for a join order asks for the same ones many times.
     pub(super) sampled: RefCell<BTreeMap<(u32, usize), Vec<Sampled>>>,
     /// The estimated rows of common table expressions, by id.
@@ -45,6 +47,7 @@ impl<'a> Facts<'a> {
             found: RefCell::default(),
             failure: RefCell::default(),
             planner: catalog.variables().map(Variables::planner).unwrap_or_default(),
+            learned: catalog.variables().and_then(Variables::learned),
             sampled: RefCell::default(),
             ctes: RefCell::default(),
         }

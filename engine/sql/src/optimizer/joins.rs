@@ -184,7 +184,10 @@ impl Facts<'_> {
             }
         };
         let relations = left.relations | right;
-        let rows = best.get(&relations).map_or_else(|| graph.rows(relations), |known| known.rows);
+        let rows = best.get(&relations).map_or_else(
+            || self.learned_rows_of_part(graph, relations).unwrap_or_else(|| graph.rows(relations)),
+            |known| known.rows,
+        );
         let conditions = graph.between(left.relations, right);
         let keys: Vec<_> =
             conditions.iter().filter_map(|condition| graph.keys(condition, left.relations, right)).collect();

@@ -15,7 +15,7 @@
 //! **The optimizer never makes a query fail that would succeed without it.** An expression that can fail ([`fallible`])
 //! is evaluated only for rows for which the original plan evaluates it too. (Which rows a LIMIT without ORDER BY
 //! returns is up to the plan.) Without ORDER BY, rows may come in another order. The result depends only on the plan,
-//! the settings and the statistics.
+//! the settings, the statistics, and what has been learned ([`signature`]).
 //!
 //! **The policies of row-level security stay at the front of their scan's filter**, so that no expression of the user is
 //! evaluated for a hidden row. That does not depend on which expressions can fail.
@@ -39,6 +39,7 @@ mod prune;
 mod push;
 mod sample;
 mod semijoin;
+mod signature;
 mod unnest;
 
 use crate::algebra::{Binary, Expr, Node, SortKey, Subquery, SubqueryKind, Wait};
@@ -90,6 +91,11 @@ fn depth_of_queries(expr: &Expr) -> usize {
 }
 
 impl Facts<'_> {
+    /// Whether the executions of an optimized plan should teach the model.
+    pub fn learns_from(&self, plan: &Node) -> bool {
+        self.learned.is_some() && depth(plan) <= MAX_DEPTH
+    }
+
     /// Optimizes a query after `fold` and `unnest`. `kind` is set for a subquery.
     fn query(&self, node: Node, kind: Option<&SubqueryKind>) -> Node {
         let node = push::push(node, Vec::new());

@@ -189,6 +189,19 @@ impl Body {
         })
     }
 
+    /// The query that gives the statement its rows.
+    pub fn source(&self) -> Option<&Node> {
+        match self {
+            Self::Query { node, .. } => Some(node),
+            Self::Insert(Insert { source, .. })
+            | Self::Update(Update { source, .. })
+            | Self::Delete(Delete { source, .. })
+            | Self::Merge(Merge { source, .. }) => Some(source),
+            Self::Explain { body, .. } | Self::Staged { body, .. } => body.source(),
+            Self::Load(_) | Self::Call(..) | Self::Direct(_) => None,
+        }
+    }
+
     /// What EXPLAIN shows: the title of a statement that writes, and the query.
     pub fn explained(&self) -> Option<(Option<String>, &Node)> {
         Some(match self {

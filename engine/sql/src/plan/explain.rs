@@ -49,8 +49,10 @@ impl Explain<'_> {
 
     fn node(&mut self, node: &Node, depth: usize) {
         let mut line = describe(node);
-        if let Some(estimate) = self.facts.map(|facts| facts.estimate(node)) {
-            let _ = write!(line, " (rows≈{:.0}, cost≈{:.0})", estimate.rows, estimate.cost);
+        if let Some(facts) = self.facts {
+            let estimate = facts.estimate(node);
+            let mark = if facts.learned_rows(node).is_some() { " learned" } else { "" };
+            let _ = write!(line, " (rows≈{:.0}{mark}, cost≈{:.0})", estimate.rows, estimate.cost);
         }
         if let Some(profile) = self.profile {
             let Tally { rows, starts, time } = profile.tally(node);

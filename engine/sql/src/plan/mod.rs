@@ -2,6 +2,7 @@
 
 mod body;
 pub(crate) mod explain;
+mod lessons;
 mod programs;
 mod system_rows;
 mod types;
@@ -9,6 +10,7 @@ mod types;
 use std::sync::Arc;
 
 use self::body::Body;
+use self::lessons::Lessons;
 use crate::algebra::Node;
 use crate::binder::{Binder, Locals};
 use crate::catalog::{Catalog, Seen, has_privileges, is_unchanged};
@@ -45,6 +47,7 @@ pub struct Plan {
     momentary: bool,
     optimized: bool,
     planner: Planner,
+    lessons: Lessons,
     dialect: Dialect,
     /// How its names were resolved, and the schema of temporary tables.
     lookup: (Arc<Lookup>, Option<u128>),
@@ -91,6 +94,8 @@ impl Plan {
         let facts = Facts::new(&catalog);
         // The optimizer goes on with defaults when statistics cannot be read; the failure surfaces here.
         let body = Body::new(node, &binder, &facts, environment)?;
+        let source = body.source().filter(|_| environment.options.optimize);
+        let lessons = source.map(|node| Lessons::of(node, &facts)).unwrap_or_default();
         if let Some(failure) = facts.into_failure() {
             return Err(failure);
         }
@@ -110,6 +115,7 @@ impl Plan {
             momentary,
             optimized,
             planner: variables.planner(),
+            lessons,
             dialect: variables.dialect(),
             lookup: (Arc::clone(variables.lookup()), variables.temporary()),
             has_locks,
@@ -137,11 +143,12 @@ impl Plan {
             && self.is_current(txn)?)
     }
 
-    /// Whether names and literals mean the same in a session as in the plan, and the same methods are allowed.
+    /// Whether names and literals mean the same in a session as in the plan, and the optimizer would choose alike.
     pub(crate) fn suits(&self, environment: Environment<'_>) -> bool {
         let variables = environment.variables();
         self.dialect == variables.dialect()
             && self.planner == variables.planner()
+            && variables.learned().is_none_or(|model| self.lessons.agree_with(model))
             && self.lookup.0 == *variables.lookup()
             && self.lookup.1 == variables.temporary()
     }
@@ -198,7 +205,9 @@ impl Plan {
 
     fn run(&self, params: &[Value], txn: &mut dyn Transaction, environment: Environment<'_>) -> Result<Output> {
         if let (Body::Query { node, columns, .. }, false) = (&self.body, self.calls_volatile) {
-            let rows = executor::collect(node, &environment.context(&*txn, params))?;
+            let context = environment.context(&*txn, params);
+            self.lessons.watch(node, &context);
+            let rows = executor::collect(node, &context)?;
             return Ok(Output::Select { columns: columns.clone(), rows });
         }
         let functions = &environment.functions.with_interpreter(self.new_interpreter);
@@ -257,7 +266,10 @@ impl Plan {
     /// Starts a query whose rows the caller pulls. `None` if the statement is not a query; use [`Plan::execute`] then.
     pub fn open<'a>(&'a self, context: &'a executor::Context<'a>) -> Result<Option<Rows<'a>>> {
         match &self.body {
-            Body::Query { node, .. } => executor::open(node, context).map(Some),
+            Body::Query { node, .. } => {
+                self.lessons.watch(node, context);
+                executor::open(node, context).map(Some)
+            }
             _ => Ok(None),
         }
     }

@@ -11,7 +11,7 @@ const fn unbounded(_: &Settings) -> u64 {
 }
 
 // Sorted by name, as SHOW ALL lists them.
-pub(super) const DEFINITIONS: [Definition; 35] = [
+pub(super) const DEFINITIONS: [Definition; 36] = [
     Definition {
         name: "application_name",
         form: Form::Text(|values| &mut values.application_name),
@@ -104,6 +104,11 @@ pub(super) const DEFINITIONS: [Definition; 35] = [
         about: "Which transactions wait for the rows that they write: on (all), read committed, or off.",
     },
     Definition { name: "integer_datetimes", form: Form::Fixed(&["on"]), about: "Always on; for client compatibility." },
+    Definition {
+        name: "learned_estimates",
+        form: Form::Switch(|values| &mut values.planner.learns),
+        about: "Whether the optimizer learns from the rows that queries return.",
+    },
     Definition {
         name: "lock_timeout",
         form: Form::Number(Number {

@@ -15,6 +15,7 @@ use crate::names::SessionId;
 use crate::schema::Builder;
 use crate::schema::sequence::{Blocks, Position, Sequence, Wanted};
 use crate::settings::inbox::Inbox;
+use crate::settings::learned::Learned;
 use crate::settings::meter::Meter;
 use crate::settings::monitor::{Facts, Monitored, Used};
 use crate::settings::{Pending, ServerSettings};
@@ -31,6 +32,8 @@ pub struct Inputs {
     gateway: u64,
     blocks: Arc<Blocks>,
     pub inbox: Arc<Inbox>,
+    /// A host gives all its sessions the same one.
+    pub learned: Arc<Learned>,
     /// `None` outside of a server.
     pub server: Option<Arc<dyn ServerSettings>>,
     /// Whether the host answers [`SqlState::VACUUM_FIRST`].
@@ -104,6 +107,7 @@ impl Inputs {
             gateway: 0,
             blocks,
             inbox: Arc::default(),
+            learned: Arc::default(),
             server: None,
             can_vacuum: false,
             times: [u64::MAX; 2].map(AtomicU64::new),

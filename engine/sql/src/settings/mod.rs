@@ -6,6 +6,7 @@
 mod definitions;
 pub(crate) mod inbox;
 pub mod inputs;
+pub(crate) mod learned;
 pub(crate) mod meter;
 pub mod monitor;
 mod number;
@@ -214,6 +215,11 @@ impl Variables {
 
     pub(crate) fn planner(&self) -> Planner {
         self.values.planner
+    }
+
+    /// The model of learned estimates, if the session uses it.
+    pub(crate) fn learned(&self) -> Option<&learned::Learned> {
+        self.inputs().filter(|_| self.values.planner.learns).map(|inputs| &*inputs.learned)
     }
 
     pub(crate) fn zone(&self) -> &Zone {

@@ -12,6 +12,8 @@ pub(crate) struct Planner {
     pub nested_loop: bool,
     pub full_scan: bool,
     pub sort: bool,
+    /// Whether it uses and teaches the [model](super::learned).
+    pub learns: bool,
 }
 
 impl Default for Planner {
@@ -25,6 +27,7 @@ impl Default for Planner {
             nested_loop: true,
             full_scan: true,
             sort: true,
+            learns: false,
         }
     }
 }
