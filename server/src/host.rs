@@ -68,6 +68,9 @@ pub struct Host<D: Disk> {
     is_stopping: bool,
 }
 
+/// The pause before each index that the node builds by itself.
+const ADVISOR_PAUSE: Duration = Duration::from_secs(5);
+
 /// Why a node has stopped without an error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
@@ -168,6 +171,8 @@ impl<D: Disk> Host<D> {
     fn tick(&mut self) -> Result<(), Error> {
         self.tell_time();
         self.node.limit_data(self.settings.get().max_data_size.map(|bytes| bytes as u64));
+        self.node.cache_results(self.settings.get().result_cache_size.unwrap_or(0));
+        self.node.build_advised_indexes(self.settings.get().max_automatic_indexes, ticks(ADVISOR_PAUSE));
         self.node.step(Input::Tick)?;
         if let Some(cluster) = &mut self.cluster {
             cluster.tick(&mut self.node)?;

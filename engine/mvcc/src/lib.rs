@@ -221,6 +221,12 @@ pub trait Transaction {
     fn schema(&self) -> Option<Snapshot> {
         self.snapshot()
     }
+    /// Whether what was read of a table at another snapshot can stand for a read by this transaction: it certainly sees the same rows,
+    /// and its commit validates no reads of them. `table` is the prefix of all its keys.
+    #[doc(hidden)]
+    fn may_reuse(&self, _table: &[u8], _read_at: &Snapshot) -> bool {
+        false
+    }
     /// Has the effects of a [`Read::Schema`] of the key.
     fn rely_on(&self, key: &[u8]) -> Result<(), Error> {
         self.read(key, Read::Schema).map(drop)

@@ -13,6 +13,7 @@ use std::ops::{Bound, Range, RangeBounds as _};
 
 use super::Version;
 use super::space::group_of;
+use engine_base::latch::Latch;
 use engine_storage::{KeyRange, Packed};
 
 knob! {
@@ -32,6 +33,14 @@ pub(super) struct Recent {
     tables: BTreeMap<Vec<u8>, Version>,
     /// All forgotten commits after this position are in `tables`.
     tables_since: Version,
+    summary: Latch<Summary>,
+}
+
+/// For each table, the last of the kept commits that has changed it. Readers bring it up to date, so a commit pays nothing for it.
+#[derive(Default)]
+struct Summary {
+    tables: BTreeMap<Vec<u8>, Version>,
+    up_to: Version,
 }
 
 impl Recent {
@@ -43,6 +52,7 @@ impl Recent {
             since: applied,
             tables: BTreeMap::new(),
             tables_since: applied,
+            summary: Latch::default(),
         }
     }
 
@@ -111,6 +121,27 @@ impl Recent {
         let tables = tables.take_while(move |(table, _)| !self.covers(position) && is_within(table));
         let changed = tables.filter(move |(_, last)| **last > position).map(|(table, _)| table.as_slice());
         (position >= self.tables_since).then_some(changed)
+    }
+
+    /// A position after which a table has not changed.
+    pub fn last_change(&self, table: &[u8]) -> Version {
+        assert_eq!(group_of(table), table, "it is the prefix of a table");
+        let summary = &mut *self.summary.write();
+        if summary.tables.len() > KEPT.get() {
+            *summary = Summary::default();
+        }
+        let known = self.commits.partition_point(|(commit, _)| *commit <= summary.up_to);
+        for (commit, keys) in self.commits.range(known..) {
+            for changed in keys.clone().map(|number| group_of(self.keys.get(number))) {
+                match summary.tables.get_mut(changed) {
+                    Some(last) => *last = *commit,
+                    None => drop(summary.tables.insert(changed.to_vec(), *commit)),
+                }
+            }
+            summary.up_to = *commit;
+        }
+        let changes = summary.tables.get(table).into_iter().chain(self.tables.get(table));
+        changes.copied().fold(self.tables_since, Version::max)
     }
 
     /// The first of these keys that is not `before`.

@@ -150,6 +150,12 @@ impl<S: Storage> Store<S> {
         is_readable.then_some(Snapshot { store: self.number, position, schema })
     }
 
+    /// Whether a table certainly has the same rows at a position as in a snapshot. It reads nothing from the storage.
+    pub(super) fn has_same_rows(&self, table: &[u8], position: Version, other: &Snapshot) -> bool {
+        other.store == self.number
+            && (position == other.position || self.recent.last_change(table) <= position.min(other.position))
+    }
+
     pub fn snapshot_get(&self, key: &[u8], at: Version) -> Result<Option<Vec<u8>>, Error> {
         Ok(self.snapshot_read(key, at)?.map(Cow::into_owned))
     }

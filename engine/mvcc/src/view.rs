@@ -14,6 +14,7 @@ use super::{
     Transaction, Txn, read_each, space,
 };
 use engine_base::latch::Latch;
+use engine_storage::encoding::keycode::prefix_range;
 use engine_storage::{KeyRange, Packed, Pair, Report, Storage, is_empty_range};
 
 /// A store at the transaction's snapshot, with the transaction's own writes on top.
@@ -30,13 +31,27 @@ pub struct View<'a, S: Storage> {
 impl<'a, S: Storage> View<'a, S> {
     /// Runs `txn` over a replica's store, which must have applied its snapshot.
     pub fn new(store: &'a Store<S>, txn: &'a mut Txn) -> Self {
-        Self { reader: Reader::new(store, txn.snapshot()), txn, spill: None, head: None, gap: RefCell::default(), workers: None }
+        Self {
+            reader: Reader::new(store, txn.snapshot()),
+            txn,
+            spill: None,
+            head: None,
+            gap: RefCell::default(),
+            workers: None,
+        }
     }
 
     /// Like [`View::new`], but others may use the store, and change it.
     #[doc(hidden)]
     pub fn shared(store: &'a Latch<Store<S>>, txn: &'a mut Txn) -> Self {
-        Self { reader: Reader::shared(store, txn.snapshot()), txn, spill: None, head: None, gap: RefCell::default(), workers: None }
+        Self {
+            reader: Reader::shared(store, txn.snapshot()),
+            txn,
+            spill: None,
+            head: None,
+            gap: RefCell::default(),
+            workers: None,
+        }
     }
 
     /// Like [`View::shared`], and many writes spill into the store. See [`Txn::spill_id`] for what the caller owes then.
@@ -143,6 +158,13 @@ impl<S: Storage> Transaction for View<'_, S> {
     fn schema(&self) -> Option<Snapshot> {
         let at = self.txn.has_written_only_rows().then(|| self.txn.snapshot())?;
         self.head.map(|head| head.snapshot(at)).or_else(|| self.reader.with(|store| store.snapshot(at)))
+    }
+
+    fn may_reuse(&self, table: &[u8], read_at: &Snapshot) -> bool {
+        let has_written = self.txn.spilled().is_some() || self.txn.own_in(&prefix_range(table)).next().is_some();
+        !has_written
+            && !self.txn.validates(Read::Data)
+            && self.reader.with(|store| store.has_same_rows(table, self.txn.snapshot(), read_at))
     }
 
     fn rely_on(&self, key: &[u8]) -> Result<(), Error> {

@@ -33,6 +33,7 @@
 //! | [`types`] | values, their types, and casts |
 //! | [`schema`] | definitions of tables, sequences and routines; the encoding of rows and keys |
 //! | **`syntax`** | the lexer, the parser and the syntax tree |
+//! | `cache` | what sessions share of their queries: results, and plans for the advisor of indexes |
 //! | `settings` | what SET changes, and a session's clock, random numbers and notifications |
 //! | `catalog` | stores definitions, roles and statistics, and resolves names |
 //! | `locking` | the locks that a statement claims |
@@ -54,6 +55,7 @@
 //! | trait | lets | implemented in |
 //! |---|---|---|
 //! | `types::CastContext` | a cast ask for the time zone, the time or the labels of an enum | `catalog` |
+//! | `cache::workload::Advisable` | the advisor ask a plan which indexes it lacks | `plan` |
 //! | `system::NativeScalar` | `pg_proc` list the built-in functions | `functions` |
 //! | `system::TextBinder` | a system table show the columns of a view, which is stored as text | `binder` |
 //! | `functions::routine::Interpreter` | an expression, a trigger or CALL run a routine | `routine` |
@@ -68,6 +70,7 @@ extern crate engine_testing;
 
 pub mod algebra;
 mod binder;
+mod cache;
 mod catalog;
 mod ddl;
 mod dml;
@@ -88,8 +91,12 @@ mod system;
 pub mod types;
 
 #[doc(hidden)]
+pub use cache::{ClockCache, QueryCaches};
+#[doc(hidden)]
 pub use catalog::{Account, Verifier};
 pub use catalog::{ColumnStatistics, Statistics, stored_table};
+#[doc(hidden)]
+pub use ddl::automatic::{AutomaticIndexes, IndexTask};
 #[doc(hidden)]
 pub use ddl::{before_commit, concurrent::is_step, estimate::Estimates};
 pub use error::notice::{Notice, Severity};

@@ -28,6 +28,7 @@ mod shared;
 mod snapshots;
 #[cfg(test)]
 mod tests;
+mod tuning;
 mod vacuum;
 
 use std::path::Path;

@@ -35,7 +35,7 @@ pub struct Session<S: Storage> {
     transactions: u64,
     state: SessionState,
     locker: Locker,
-    inputs: Arc<Inputs>,
+    pub(super) inputs: Arc<Inputs>,
     /// Keeps what the present transaction reads.
     hold: Hold,
     spill: Option<SpillGuard<S>>,
@@ -48,6 +48,7 @@ impl<S: Storage> Session<S> {
         let mut inputs = Inputs::new(seed, Arc::clone(&shared.blocks));
         inputs.learned = Arc::clone(&shared.learned);
         inputs.can_vacuum = true;
+        inputs.caches = Arc::clone(&shared.caches);
         let inputs = Arc::new(inputs);
         Self {
             hold: shared.snapshots.hold(),
@@ -109,14 +110,14 @@ impl<S: Storage> Session<S> {
         let statements = catch_panic(|| sql::parse_all_within(sql, self.state.variables().limits()));
         let statements = self.end(statements.map_err(Failure::from))?;
         let text = Arc::from(sql);
-        let prepare = |statement| Prepared::new(statement).with_text(Arc::clone(&text));
-        statements.into_iter().map(|statement| self.run(&prepare(statement), &[])).collect()
+        let prepare = |(number, statement)| Prepared::new(statement).parsed_from(Arc::clone(&text), number);
+        statements.into_iter().enumerate().map(|statement| self.run(&prepare(statement), &[])).collect()
     }
 
     /// Parses a statement, which can then run many times.
     pub fn prepare(&self, sql: &str) -> Result<Prepared> {
         let statement = catch_panic(|| sql::parse_within(sql, self.state.variables().limits()))?;
-        Ok(Prepared::new(statement).with_text(sql.into()))
+        Ok(Prepared::new(statement).parsed_from(sql.into(), 0))
     }
 
     /// Runs a statement, and returns all its rows at once. See also [`Session::query`].

@@ -24,7 +24,9 @@ use crate::sql::executor::{Spill, SpillFile};
 use crate::sql::functions::{Registry, Scalar};
 use crate::sql::sequence::{Blocks, State, Wanted};
 use crate::sql::types::Value;
-use crate::sql::{Environment, Error, Failure, Output, Prepared, Variables, catch_panic};
+use crate::sql::{
+    AutomaticIndexes, Environment, Error, Failure, Output, Prepared, QueryCaches, Variables, catch_panic,
+};
 use crate::storage::Storage;
 use engine_base::latch::Latch;
 use engine_base::workers::Workers;
@@ -53,6 +55,9 @@ pub(super) struct Shared<S: Storage> {
     pub blocks: Arc<Blocks>,
     pub learned: Arc<crate::sql::Learned>,
     pub listeners: Listeners,
+    pub caches: Arc<QueryCaches>,
+    /// Held by the thread that builds them.
+    pub automatic_indexes: Latch<AutomaticIndexes>,
     /// Counts BEGINs, to tell the younger of two transactions at one snapshot.
     pub begins: AtomicU64,
     /// Held by the thread that commits.
@@ -148,6 +153,8 @@ impl<S: Storage> Shared<S> {
             blocks: Arc::default(),
             learned: Arc::default(),
             listeners: Listeners::default(),
+            caches: Arc::default(),
+            automatic_indexes: Latch::default(),
             begins: AtomicU64::new(0),
             committing: Latch::default(),
             syncing: Latch::default(),

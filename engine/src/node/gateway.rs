@@ -50,6 +50,7 @@ pub(super) struct Gateway {
     next_connection: u64,
     pub(super) sessions: BTreeMap<ClientId, Session>,
     pub(super) statements: Statements,
+    pub(super) caches: Arc<sql::QueryCaches>,
     pub(super) reads: Reads,
     pub(super) router: Router,
     /// `None` keeps the records of all clients.
@@ -103,6 +104,7 @@ impl Gateway {
             next_connection,
             sessions: BTreeMap::new(),
             statements,
+            caches: Arc::default(),
             reads: Reads::default(),
             proposals: Proposals::default(),
             time: None,
@@ -260,6 +262,7 @@ impl Gateway {
         let mut inputs = Inputs::new([connection, client, request], Arc::clone(&self.sequences.blocks));
         inputs.server.clone_from(&self.server_settings);
         inputs.learned = Arc::clone(&self.learned);
+        inputs.caches = Arc::clone(&self.caches);
         inputs.can_vacuum = self.vacuums.are_served;
         let variables = self.options.variables().with_inputs(Arc::new(inputs.of_session(sql::SessionId(client))));
         let mut session = Session::new(client, connection, request, self.now, variables);

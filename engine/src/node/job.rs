@@ -302,12 +302,25 @@ fn execute(
     take: Option<TakePart<'_>>,
 ) -> Result<Output, Failure> {
     catch_panic(|| {
+        let Some(take) = take else { return statement.execute(params, txn, environment) };
         let plan = statement.plan(params, txn, environment)?;
-        if let (Some(take), Some(columns)) = (take, plan.columns())
+        let mut slot = statement.cache_slot(&plan, params, txn, environment);
+        if let Some(output) = slot.as_ref().and_then(|slot| slot.get(&plan, txn)) {
+            return Ok(output);
+        }
+        if let Some(columns) = plan.columns()
             && plan.streams(txn)?
             && let Some(rows) = plan.open(&environment.context(&*txn, params))?
         {
-            return in_parts(rows, columns, take);
+            let last = in_parts(rows, columns, &mut |part| {
+                // Nobody has the whole result from now on.
+                slot = None;
+                take(part)
+            })?;
+            if let Some(slot) = slot {
+                slot.fill(&last);
+            }
+            return Ok(last);
         }
         plan.execute(params, txn, environment)
     })

@@ -24,6 +24,7 @@ mod execution;
 mod expiry;
 mod facts;
 mod gateway;
+mod indexing;
 mod job;
 #[doc(hidden)]
 pub mod journal;
@@ -223,6 +224,7 @@ pub struct Node<D: Disk, S: Storage> {
     /// `None` unless the node [follows its readers](Node::follow_readers).
     collector: Option<Box<Collector>>,
     analysis: Analysis,
+    indexing: indexing::Indexing,
 
     /// The tick at which a shutdown stops waiting for a successor.
     shutdown: Option<u64>,
@@ -273,6 +275,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
             versions: Versions::default(),
             collector: None,
             analysis: Analysis::default(),
+            indexing: indexing::Indexing::new(config.id, seed),
 
             shutdown: None,
             config,
@@ -336,6 +339,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
                 self.abandon_stages()?;
                 self.tick_compaction()?;
                 self.tick_version()?;
+                self.tick_indexing()?;
             }
             Input::Peer(Message::Raft(envelope)) => {
                 if let Err(forgot) = self.raft.step(envelope) {

@@ -167,6 +167,11 @@ impl<D: Disk, S: Storage> Node<D, S> {
         self.gateway.plugins = plugins;
     }
 
+    /// Keeps the results of queries in about so many bytes, for as long as their tables do not change. The default of 0 keeps none.
+    pub fn cache_results(&mut self, bytes: usize) {
+        self.gateway.caches.results.resize(bytes);
+    }
+
     /// Makes the next statements of a client fail, unless they have the columns that were described to it.
     pub fn expect_columns(&self, client: ClientId, description: Option<Arc<Description>>) {
         if let Some(inputs) = self.gateway.inputs(client) {

@@ -1,10 +1,9 @@
 //! The statements that a gateway keeps, so that one that comes again is parsed and planned only once.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::Parsed;
-use crate::sql::{self, Limits, ParsedStatements, Prepared, catch_panic};
+use crate::sql::{self, ClockCache, Limits, ParsedStatements, Prepared, catch_panic};
 
 knob! {
     /// The total length of the texts that are kept. A parsed statement takes up to a hundred times the memory of its text.
@@ -13,11 +12,9 @@ knob! {
 
 pub(super) struct Statements {
     /// By their text and the limits that applied to parsing.
-    kept: BTreeMap<(Arc<str>, Limits), Arc<Prepared>>,
+    kept: ClockCache<(Arc<str>, Limits), Arc<Prepared>>,
     /// The most statements that are kept.
     most: usize,
-    /// The length of all texts.
-    length: usize,
     /// What other nodes of this process have parsed.
     shared: Option<Arc<ParsedStatements>>,
     /// What the client of the present request has parsed.
@@ -26,7 +23,7 @@ pub(super) struct Statements {
 
 impl Statements {
     pub fn new(most: usize) -> Self {
-        Self { kept: BTreeMap::new(), most, length: 0, shared: None, offered: None }
+        Self { kept: ClockCache::default(), most, shared: None, offered: None }
     }
 
     pub fn share(&mut self, shared: Arc<ParsedStatements>) {
@@ -44,18 +41,35 @@ impl Statements {
             (None, Some(shared)) => shared.parse(sql, limits),
             (None, None) => sql::parse_within(sql, limits).map(Arc::new),
         });
-        let statement = Arc::new(Prepared::new(parsed?).with_text(Arc::clone(sql)));
+        let statement = Arc::new(Prepared::new(parsed?).parsed_from(Arc::clone(sql), 0));
         if sql::redact_passwords(sql) != **sql {
             // A password must not stay in memory.
             return Ok(statement);
         }
-        // A full cache starts over, which saves tracking what was used last.
-        if self.kept.len() >= self.most || self.length + sql.len() > KEPT.get() {
-            self.kept.clear();
-            self.length = 0;
-        }
-        self.length += sql.len();
-        self.kept.insert(key, Arc::clone(&statement));
+        self.kept.shrink(self.most.saturating_sub(1), KEPT.get());
+        self.kept.insert(key, Arc::clone(&statement), sql.len(), KEPT.get());
         Ok(statement)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_full_cache_evicts_the_least_used() {
+        KEPT.set(1 << 20);
+        let mut statements = Statements::new(8);
+        let mut parse = |n: u32| statements.parse(&format!("SELECT {n}").into(), Limits::default()).unwrap();
+        let (often, once) = (parse(0), parse(1));
+        for n in 2..100 {
+            assert!(Arc::ptr_eq(&often, &parse(0)));
+            // More than the cache holds.
+            (0..10).for_each(|other| drop(parse(100 * n + other)));
+            parse(0);
+        }
+        assert!(!Arc::ptr_eq(&once, &parse(1)));
+        (1_000..1_100).for_each(|n| drop(parse(n)));
+        assert!(!Arc::ptr_eq(&often, &parse(0)));
     }
 }

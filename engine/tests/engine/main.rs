@@ -1,9 +1,11 @@
 //! Tests of the engine from outside: SQL scripts on an embedded database, its released paths, and rules for its source.
 
+mod advisor;
 mod consistency;
 mod constants;
 mod learning;
 mod plans;
 mod released;
+mod result_cache;
 mod slt;
 mod sql;

@@ -29,7 +29,15 @@ impl<'a> Caller<'a> {
         Self { txn: Some(txn), variables, has_zone: true, is_worker: false, trigger_depth: 0 }
     }
 
+    /// The result of the statement then depends on more than its tables, and is not cached.
+    fn note_asked(self) {
+        if let Some(inputs) = self.variables.and_then(Variables::inputs) {
+            inputs.note_asked();
+        }
+    }
+
     pub fn txn(self) -> Result<&'a dyn Transaction, Error> {
+        self.note_asked();
         self.txn.filter(|_| !self.is_worker).ok_or_else(no_session)
     }
 
@@ -39,6 +47,7 @@ impl<'a> Caller<'a> {
 
     /// The settings, with what the statement has set so far.
     pub fn variables(self) -> Result<Variables, Error> {
+        self.note_asked();
         let mut variables = self.txn.ok_or_else(no_session).map(|_| self.variables.cloned().unwrap_or_default())?;
         variables
             .inputs()
@@ -69,6 +78,7 @@ impl<'a> Caller<'a> {
     }
 
     pub fn inputs(self) -> Result<&'a Inputs, Error> {
+        self.note_asked();
         self.variables.and_then(Variables::inputs).ok_or_else(no_session)
     }
 

@@ -40,6 +40,7 @@ impl Change<'_> {
                 self.free_name_of(&table, &parts.join("_"), "idx")?
             }
         };
+        self.check_automatic_limit()?;
         let included = create.included.iter().map(|name| table.column_position(name)).collect::<Result<_>>()?;
         // A foreign key may have the same name, and so shares the options.
         let Options { deferral, is_unvalidated, matches_fully, restricts, .. } = *table.options(&name);

@@ -6,6 +6,7 @@
 //! waits, or fails if it takes no locks. CREATE INDEX spares readers, and with [CONCURRENTLY](concurrent) writers too.
 
 mod alter;
+pub(crate) mod automatic;
 pub(crate) mod concurrent;
 mod constraints;
 mod copy;

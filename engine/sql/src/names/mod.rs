@@ -5,6 +5,8 @@ pub(crate) mod quote;
 mod session;
 pub(crate) mod spelling;
 
+use serde::Serialize;
+
 pub use qualified::QualifiedName;
 pub use session::SessionId;
 
@@ -19,7 +21,7 @@ pub const TEMPORARY: &str = "pg_temp";
 pub const EXTENSIONS: &str = "pg_extension";
 
 /// The settings that decide which objects a statement finds and may use.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Lookup {
     pub search_path: String,
     pub login: User,
@@ -32,7 +34,7 @@ pub struct Lookup {
 }
 
 /// A role that a setting names.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct User {
     /// Empty if the setting names no role.
     pub name: String,
@@ -41,7 +43,7 @@ pub struct User {
 }
 
 /// The role that a name stood for when it was set. The session keeps this role, whoever gets the name later.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub struct Identity {
     pub id: u32,
     /// Only for the setting `is_superuser`. Checks read the role.

@@ -21,6 +21,7 @@
 //! evaluated for a hidden row. That does not depend on which expressions can fail.
 
 mod access;
+pub(crate) mod advice;
 mod conjuncts;
 mod derive;
 mod edges;

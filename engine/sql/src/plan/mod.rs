@@ -4,6 +4,7 @@ mod body;
 pub(crate) mod explain;
 mod lessons;
 mod programs;
+mod reads;
 mod system_rows;
 mod types;
 

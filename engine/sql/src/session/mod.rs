@@ -9,6 +9,7 @@ pub(crate) mod consistency;
 pub(crate) mod execute;
 pub(crate) mod outdated;
 pub(crate) mod prepared;
+mod results;
 
 use crate::error::panics::catch_panic;
 use crate::error::{Error, Failure, SqlState};

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use crate::cache::workload::Pattern;
 use crate::error::{Error, Failure, Field, SqlState};
 use crate::executor::output::Output;
 use crate::functions::environment::Environment;
@@ -20,7 +21,16 @@ pub struct Prepared {
     statement: Arc<Statement>,
     /// The result of `current_query`.
     text: Option<Arc<str>>,
-    plan: Latch<Option<Arc<Plan>>>,
+    /// Which statement of that text it is, if that is known.
+    number: Option<usize>,
+    plan: Latch<Option<Planned>>,
+}
+
+#[derive(Clone, Debug)]
+struct Planned {
+    plan: Arc<Plan>,
+    /// `None` if the plan is of no interest to the advisor.
+    pattern: Option<Pattern>,
 }
 
 impl Description {
@@ -59,13 +69,25 @@ impl PartialEq for Prepared {
 
 impl Prepared {
     pub fn new(statement: impl Into<Arc<Statement>>) -> Self {
-        Self { statement: statement.into(), text: None, plan: Latch::default() }
+        Self { statement: statement.into(), text: None, number: None, plan: Latch::default() }
     }
 
     /// Keeps the text that the client has sent, for `current_query()`. Without a text, that function returns NULL.
     #[must_use]
     pub fn with_text(self, text: Arc<str>) -> Self {
-        Self { text: Some(text), ..self }
+        Self { text: Some(text), number: None, ..self }
+    }
+
+    /// Like [`Prepared::with_text`], and promises that this is the statement with that number in the text. Only then can its
+    /// results be cached.
+    #[must_use]
+    #[doc(hidden)]
+    pub fn parsed_from(self, text: Arc<str>, number: usize) -> Self {
+        Self { text: Some(text), number: Some(number), ..self }
+    }
+
+    pub(super) fn parsed_text(&self) -> Option<(&str, usize)> {
+        self.text.as_deref().zip(self.number)
     }
 
     pub fn statement(&self) -> &Statement {
@@ -82,10 +104,16 @@ impl Prepared {
         txn: &dyn Transaction,
         environment: Environment<'_>,
     ) -> Result<Arc<Plan>, Failure> {
-        let plan = self.current_plan(params, txn, environment)?;
+        let Planned { plan, pattern } = self.current_plan(params, txn, environment)?;
         let inputs = environment.variables.and_then(Variables::inputs);
         if let Some(inputs) = inputs.filter(|_| plan.may_read_query()) {
             inputs.set_query(self.text.clone());
+        }
+        if let (Some(pattern), Some(variables), Some(inputs)) = (pattern, environment.variables, inputs)
+            && inputs.count_once()
+        {
+            let role = variables.lookup().user().and_then(|user| user.identity).map_or(0, |identity| identity.id);
+            inputs.caches.workload.note(role, pattern, Arc::clone(&plan) as _);
         }
         if let Some(monitored) = inputs.and_then(Inputs::monitored) {
             monitored.monitor.planned(Arc::clone(&plan) as _);
@@ -106,18 +134,19 @@ impl Prepared {
         params: &[Value],
         txn: &dyn Transaction,
         environment: Environment<'_>,
-    ) -> Result<Arc<Plan>, Failure> {
+    ) -> Result<Planned, Failure> {
         let cached = self.plan.read().clone();
-        if let Some(plan) = cached
-            && plan.suits(environment)
-            && plan.is_valid(params, txn, environment.options)?
+        if let Some(planned) = cached
+            && planned.plan.suits(environment)
+            && planned.plan.is_valid(params, txn, environment.options)?
         {
-            return Ok(plan);
+            return Ok(planned);
         }
         let types: Vec<Option<DataType>> = params.iter().map(Value::datatype).collect();
         let plan = Arc::new(Plan::new(&self.statement, &types, txn, environment)?);
-        *self.plan.write() = Some(Arc::clone(&plan));
-        Ok(plan)
+        let planned = Planned { pattern: plan.pattern(), plan };
+        *self.plan.write() = Some(planned.clone());
+        Ok(planned)
     }
 
     /// Runs the statement. If it fails, its writes are rolled back, but not those of earlier statements.
@@ -130,6 +159,13 @@ impl Prepared {
         txn: &mut dyn Transaction,
         environment: Environment<'_>,
     ) -> Result<Output, Failure> {
-        self.plan(params, txn, environment)?.execute(params, txn, environment)
+        let plan = self.plan(params, txn, environment)?;
+        let Some(slot) = self.cache_slot(&plan, params, txn, environment) else {
+            return plan.execute(params, txn, environment);
+        };
+        match slot.get(&plan, txn) {
+            Some(output) => Ok(output),
+            None => plan.execute(params, txn, environment).inspect(|output| slot.fill(output)),
+        }
     }
 }

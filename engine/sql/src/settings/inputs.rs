@@ -9,6 +9,7 @@ use std::sync::{Arc, OnceLock};
 
 use sha2::{Digest, Sha256};
 
+use crate::cache::QueryCaches;
 use crate::error::notice::Notice;
 use crate::error::{Error, Failure, SqlState};
 use crate::names::SessionId;
@@ -24,6 +25,9 @@ use engine_base::latch::Latch;
 use engine_mvcc::{Time, Transaction, Version};
 
 const MAX_NOTICES: usize = 10_000;
+
+/// The identity of all builds of automatic indexes. The catalog stores it.
+pub(crate) const AUTOMATIC_BUILDER: Builder = [u64::MAX; 3];
 
 #[derive(Debug)]
 pub struct Inputs {
@@ -57,6 +61,14 @@ pub struct Inputs {
     has_facts: AtomicBool,
     /// The position of the session's last commit; 0 before the first one.
     last_commit: AtomicU64,
+    /// Those of the node or the database.
+    pub caches: Arc<QueryCaches>,
+    /// See [`Inputs::take_was_asked`].
+    was_asked: AtomicBool,
+    /// Whether the advisor has counted the statement, which may run again.
+    is_counted: AtomicBool,
+    /// See [`Inputs::build_automatically`].
+    automatic_limit: OnceLock<usize>,
 }
 
 #[derive(Debug, Default)]
@@ -122,6 +134,10 @@ impl Inputs {
             monitored: OnceLock::new(),
             has_facts: false.into(),
             last_commit: 0.into(),
+            caches: Arc::default(),
+            was_asked: false.into(),
+            is_counted: false.into(),
+            automatic_limit: OnceLock::new(),
         }
     }
 
@@ -147,6 +163,7 @@ impl Inputs {
     pub fn begin(&self, time: Option<Time>, is_in_transaction: bool) {
         self.is_in_transaction.store(is_in_transaction, Relaxed);
         self.meter.begin();
+        self.is_counted.store(false, Relaxed);
         if self.has_facts.load(Relaxed)
             && let Some(monitored) = self.monitored()
         {
@@ -242,6 +259,32 @@ impl Inputs {
 
     pub(crate) fn last_commit(&self) -> Option<Version> {
         Some(self.last_commit.load(Relaxed)).filter(|&position| position > 0)
+    }
+
+    pub(crate) fn note_asked(&self) {
+        // The threads of a query share the cache line for as long as they only read it.
+        if !self.was_asked.load(Relaxed) {
+            self.was_asked.store(true, Relaxed);
+        }
+    }
+
+    /// Whether a function or a cast has asked the session for more than its time zone and styles, since the last call.
+    pub(crate) fn take_was_asked(&self) -> bool {
+        self.was_asked.swap(false, Relaxed)
+    }
+
+    /// Returns true once for each statement.
+    pub(crate) fn count_once(&self) -> bool {
+        !self.is_counted.swap(true, Relaxed)
+    }
+
+    /// Declares that the session builds automatic indexes, of which the database may have `limit`. It keeps its first limit.
+    pub fn build_automatically(&self, limit: usize) {
+        self.automatic_limit.get_or_init(|| limit);
+    }
+
+    pub(crate) fn automatic_limit(&self) -> Option<usize> {
+        self.automatic_limit.get().copied()
     }
 
     pub fn set_query(&self, text: Option<Arc<str>>) {
@@ -380,6 +423,7 @@ impl Inputs {
 
     /// Promises to run the statement again after the commit of each of its steps. No other statement may ever have this identity.
     pub fn allow_steps(&self, identity: [u64; 3]) {
+        let identity = if self.automatic_limit().is_some() { AUTOMATIC_BUILDER } else { identity };
         self.draw(|draws| draws.builder = Some(identity));
     }
 

@@ -134,6 +134,12 @@ fn is_on(name: &str, value: &str) -> Result<bool, Error> {
 }
 
 impl Variables {
+    /// The settings that can change the result of a query that [asks its session nothing](super::Inputs::take_was_asked).
+    pub(crate) fn of_results(&self) -> impl serde::Serialize {
+        let Values { dialect, zone, lookup, texts, .. } = &self.values;
+        (dialect.name(), zone.name(), lookup, texts, self.temporary())
+    }
+
     pub(crate) fn style(&self) -> Style {
         let own = |name: &str| Some(self.values.texts.as_ref()?.get(name)?.as_str());
         Style {

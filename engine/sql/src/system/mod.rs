@@ -20,6 +20,7 @@ macro_rules! row {
 
 pub(crate) mod access;
 pub(crate) mod activity;
+mod caches;
 pub(crate) mod comments;
 pub(crate) mod constraints;
 pub(crate) mod definitions;
@@ -142,7 +143,9 @@ impl SystemTable {
         let listing = reader.listing;
         Ok(match self.name {
             name if self.schema == "information_schema" => information::rows(reader, name)?,
+            "orrery_index_advice" => caches::index_advice(reader)?,
             "orrery_plugins" => listing.natives.plugins.iter().map(|plugin| plugin.row()).collect(),
+            "orrery_result_cache" => caches::result_cache(reader),
             "pg_am" => methods::methods(),
             "pg_attrdef" => relations::defaults(listing),
             "pg_attribute" => relations::attributes(reader)?,

@@ -20,6 +20,7 @@ const LAYERS: &[&str] = &[
     "types",
     "schema",
     "syntax",
+    "cache",
     "settings",
     "catalog",
     "locking",

@@ -22,6 +22,7 @@ mod roster;
 mod snapshots;
 mod staging;
 mod temporary;
+mod tuning;
 
 use cluster::Cluster;
 

@@ -1,0 +1,22 @@
+//! What the sessions of one node, or of one embedded database, remember of their queries.
+//!
+//! All of it is in memory, bounded, and unknown to other nodes. None of it changes a result.
+
+mod clock;
+pub(crate) mod results;
+pub(crate) mod workload;
+
+pub use clock::ClockCache;
+
+#[derive(Default)]
+pub struct QueryCaches {
+    pub results: results::ResultCache,
+    pub(crate) workload: workload::Workload,
+}
+
+/// The content belongs to other sessions too, so it appears in no log.
+impl std::fmt::Debug for QueryCaches {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("QueryCaches").finish_non_exhaustive()
+    }
+}
