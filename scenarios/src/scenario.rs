@@ -176,6 +176,12 @@ pub struct Upkeep {
     pub reader_ticks: u64,
     /// The pause between two rounds of new statistics, in ticks. Without a value, only ANALYZE collects any.
     pub analyze_ticks: Option<u64>,
+    /// The memory for the results of queries. Without a value, none are cached.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub result_cache_bytes: Option<u32>,
+    /// The pause before a node builds an index that its advisor recommends, in ticks. Without a value, it builds none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub advisor_ticks: Option<u64>,
 }
 
 /// A distribution of latencies: a minimum plus an exponentially distributed part.

@@ -82,8 +82,11 @@ impl Scenario {
                     let size = upkeep.history_bytes.map_or(String::new(), |bytes| format!(" or {bytes} bytes"));
                     let ticks = upkeep.reader_ticks;
                     let statistics = if upkeep.analyze_ticks.is_some() { "; statistics renew themselves" } else { "" };
+                    let cache = upkeep.result_cache_bytes.map(|bytes| format!("; {bytes} bytes of results cached"));
+                    let indexes = if upkeep.advisor_ticks.is_some() { "; automatic indexes" } else { "" };
+                    let tuning = format!("{statistics}{}{indexes}", cache.unwrap_or_default());
                     let readers = format!("and for readers up to {ticks} ticks");
-                    format!("versions kept for {positions} positions{time}{size}, {readers}{statistics}")
+                    format!("versions kept for {positions} positions{time}{size}, {readers}{tuning}")
                 }
             },
         };

@@ -1,9 +1,11 @@
 //! Lets the nodes of some seeds follow their readers, as those of a server do, and lets visitors send VACUUM.
+//! Some of these nodes also cache results, and build indexes by themselves.
 
 use super::Size;
 use super::region::{Record, Region};
 use crate::faults::{Fault, FaultKind, When};
 use crate::scenario::{FaultsMode, Scenario, Upkeep};
+use crate::workloads::WorkloadKind;
 
 /// The share of the seeds that collect garbage, from [`FIRST_SEED`] on. The manual quotes the earlier ones.
 const PERCENT: u64 = 40;
@@ -14,11 +16,16 @@ pub(super) fn add(scenario: &mut Scenario, size: &Size) {
     if !record.percent(PERCENT) || scenario.engine.retention.is_none() || scenario.seed < FIRST_SEED {
         return;
     }
+    let mut tuning: Record<32> = Region::of_seed(scenario.seed, "tuning", 0).record();
+    // These search by columns without an index. Others compare the schema with a model, or look up keys only.
+    let lacks_indexes = matches!(scenario.workload.kind(), WorkloadKind::Ddl | WorkloadKind::ForeignKey);
     scenario.engine.upkeep = Some(Upkeep {
         history_ms: record.percent(30).then(|| record.scale(20, 5_000)),
         history_bytes: record.percent(40).then(|| record.scale(16, 4_000)),
         reader_ticks: record.scale(2, 2_000),
         analyze_ticks: record.percent(60).then(|| record.scale(1, 200)),
+        result_cache_bytes: tuning.percent(70).then(|| tuning.scale(2_000, 1 << 20) as u32),
+        advisor_ticks: lacks_indexes.then(|| tuning.scale(1, 100)),
     });
     if scenario.faults_mode != FaultsMode::Full {
         return;

@@ -33,6 +33,9 @@ use crate::universe::system::{Gauge, Input, Node, Output, Repair, Role, Status};
 /// With a retention up to this, a statement can wait for the next garbage collection before its client gives up.
 const SHORT_RETENTION: u64 = 20;
 
+/// How many indexes the nodes may build by themselves.
+const AUTOMATIC_INDEXES: usize = 2;
+
 /// A statement that runs at once takes no virtual time. So longer ones are always jobs, which can time out.
 const MOST_STEPS_AT_ONCE: u64 = 1_000_000;
 
@@ -118,6 +121,10 @@ impl OrreryNode {
             node.follow_readers(limits);
             if let Some(ticks) = upkeep.analyze_ticks {
                 node.renew_statistics(ticks);
+            }
+            node.cache_results(upkeep.result_cache_bytes.unwrap_or(0) as usize);
+            if let Some(ticks) = upkeep.advisor_ticks {
+                node.build_advised_indexes(AUTOMATIC_INDEXES, ticks);
             }
         }
         Ok(Self {
@@ -298,6 +305,7 @@ impl Node for OrreryNode {
         let turn = self.follow_orders().and_then(|()| self.node.ready(&mut self.ready));
         let mut more = turn.map_err(|error| death(check_space(error, self.survives_full_disk)))?;
         self.watch.turned(&mut self.node, &self.ready);
+        self.ready.replies.retain(|reply| reply.client != self.node.own_client());
         self.bases = [self.bases[1], self.node.raft().base_index()];
         // Moved and not copied. The emptied buffers are used again in the next turn.
         let messages = self.ready.messages.drain(..);

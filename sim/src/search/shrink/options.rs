@@ -24,7 +24,7 @@ pub(super) const RATES: [fn(&mut Scenario) -> &mut u32; 11] = [
 ];
 
 /// Each of these makes one option plain.
-const PLAIN: [fn(&mut Scenario); 25] = [
+const PLAIN: [fn(&mut Scenario); 27] = [
     |s| s.engine.locks = s.workload.locks().unwrap_or(false),
     |s| s.buggify = 0,
     |s| s.knobs.clear(),
@@ -41,6 +41,8 @@ const PLAIN: [fn(&mut Scenario); 25] = [
     |s| s.engine.encrypted.clear(),
     |s| s.engine.layouts.clear(),
     |s| s.engine.upkeep = None,
+    |s| _ = s.engine.upkeep.as_mut().and_then(|upkeep| upkeep.result_cache_bytes.take()),
+    |s| _ = s.engine.upkeep.as_mut().and_then(|upkeep| upkeep.advisor_ticks.take()),
     |s| (s.engine.retention, s.engine.upkeep) = (None, None),
     |s| {
         let engine = &mut s.engine;

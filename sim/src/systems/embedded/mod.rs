@@ -49,6 +49,9 @@ pub struct Options {
     pub history: u32,
     /// The bytes that a statement may keep in memory. A larger sort uses temporary files.
     pub memory: u32,
+    /// The memory for the results of queries. Without a value, none are cached.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub result_cache_bytes: Option<u32>,
 }
 
 impl System for Embedded {
@@ -65,6 +68,8 @@ impl System for Embedded {
             (15 + below(random, 60) as usize, 1 + below(random, 4), 2 + scaled(random, 60));
         let history = scaled(random, 30) as u32;
         let memory = if chance(random, 600_000) { LEAST_MEMORY as u32 } else { 64 << 20 };
+        let cache = &mut stream(seed, "result cache", 0);
+        let result_cache_bytes = chance(cache, 300_000).then(|| 4_000 + scaled(cache, 1 << 20) as u32);
         let has_knob = |name: &str| {
             !["node.", "postgres.", "raft.", "snapshot.", "memory."].iter().any(|layer| name.starts_with(layer))
         };
@@ -73,13 +78,14 @@ impl System for Embedded {
             accounts: accounts as u16,
             history,
             memory,
+            result_cache_bytes,
         };
         let operations = operation::draw(random, overrides.ops.unwrap_or(count), threads, accounts);
         Plan::draw(seed, &overrides.classes(seed, &[]), options, &operations)
     }
 
     fn validate(scenario: &Scenario) -> Result<(), Invalid> {
-        let Options { engine, accounts, memory, history: _ } = &scenario.options;
+        let Options { engine, accounts, memory, history: _, result_cache_bytes: _ } = &scenario.options;
         scenario.validate()?;
         engine.validate()?;
         Invalid::unless_within("options.accounts", (*accounts).into(), 1, MAX_ACCOUNTS)?;
@@ -102,10 +108,11 @@ impl System for Embedded {
     }
 
     fn describe(scenario: &Scenario) -> Description {
-        let Options { engine, accounts, history, memory } = &scenario.options;
+        let Options { engine, accounts, history, memory, result_cache_bytes } = &scenario.options;
+        let cache = result_cache_bytes.map_or(String::new(), |bytes| format!(", {bytes} bytes of results cached"));
         let (threads, memory) = (threads(scenario), number((*memory).into()));
         let database = format!(
-            "{threads} threads, {accounts} accounts, a history of {history} commits, {memory} bytes for a statement"
+            "{threads} threads, {accounts} accounts, a history of {history} commits, {memory} bytes for a statement{cache}"
         );
         let rows = [("database".into(), database)].into_iter().chain(engine.rows()).chain(scenario.rows());
         Description { name: Self::NAME, rows: rows.collect() }

@@ -140,6 +140,7 @@ impl Run {
         options.statements.settings.memory = self.options.memory as usize;
         let open = || -> Result<Database, Failure> {
             let database = Database::on_any(self.options.engine.open(disk)?, options)?;
+            database.cache_results(self.options.result_cache_bytes.unwrap_or(0) as usize);
             let mut session = database.session();
             if !self.has_tables.get() {
                 session.execute(&operation::setup(self.options.accounts))?;
