@@ -183,6 +183,8 @@ pub const JUDGES: &[&str] = &[
     "memory",
     "optimizer",
     "parameters",
+    "cache",
+    "cache after a change",
     "parts: aggregate",
     "parts: distinct",
     "parts: group",

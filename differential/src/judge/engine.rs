@@ -3,11 +3,13 @@
 use std::cell::Cell;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::rc::Rc;
+use std::sync::Arc;
 
 use engine::disk::MemDisk;
 use engine::mvcc::{Store, Txn, View};
 use engine::sql::executor::{DiskSpill, Settings, Spill, SpillFile};
 use engine::sql::functions::Registry;
+use engine::sql::inputs::Inputs;
 use engine::sql::types::Value;
 use engine::sql::{Environment, Failure, Options, Output, Prepared, SessionState, Statement, Step, Variables, parse};
 use engine::storage::Memory;
@@ -16,6 +18,8 @@ use super::answer::Answer;
 
 /// The maximum number of steps of a statement. Longer statements would only slow the test down.
 const MAX_STEPS: u64 = 100_000;
+
+const RESULT_CACHE_BYTES: usize = 1 << 20;
 
 /// Options of a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -38,6 +42,8 @@ pub struct Engine {
     /// The open transaction.
     state: SessionState,
     spill: Counting,
+    /// The settings of a session with a cache of results.
+    caching: Variables,
 }
 
 /// Temporary files of the executor, with a counter.
@@ -58,7 +64,10 @@ impl Engine {
         let inner = DiskSpill::open(MemDisk::new(), "temporary")?;
         let spill = Counting { inner, files: Rc::default() };
         let state = SessionState::new(Variables::new(Options::default(), Settings::UNLIMITED));
-        Ok(Self { store: Store::new(Memory::new())?, functions: Registry::default(), number: 0, state, spill })
+        let inputs = Inputs::new([0; 3], Arc::default());
+        inputs.caches.results.resize(RESULT_CACHE_BYTES);
+        let caching = Variables::default().with_inputs(Arc::new(inputs));
+        Ok(Self { store: Store::new(Memory::new())?, functions: Registry::default(), number: 0, state, spill, caching })
     }
 
     /// How many temporary files were created.
@@ -84,6 +93,19 @@ impl Engine {
     /// Runs a statement on what the open transaction sees, and discards its changes.
     pub fn ask(&self, sql: &Parsed, params: &[Value], how: How) -> Answer {
         self.execute(&mut self.copy(), sql, params, how)
+    }
+
+    /// Like [`Engine::ask`], through the cache of results, which lasts for the whole case.
+    pub fn ask_cache(&self, sql: &str) -> Answer {
+        let options = Options { optimize: true, settings: Settings { steps: MAX_STEPS, ..Settings::default() } };
+        let variables = Some(&self.caching);
+        let environment = Environment { functions: &self.functions, options, variables, spill: None, clock: None };
+        self.caching.inputs().inspect(|inputs| inputs.begin(None, self.is_open()));
+        let result = caught(|| {
+            let prepared = Prepared::new(parse(sql)?).parsed_from(sql.into(), 0);
+            prepared.execute(&[], &mut View::new(&self.store, &mut self.copy()), environment)
+        });
+        result.map_or_else(|answer| answer, answer)
     }
 
     /// Runs a statement, then queries that see its changes, and discards the changes.

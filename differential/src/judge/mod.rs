@@ -5,6 +5,7 @@
 //! | optimizer | without the optimizer |
 //! | keys | on the same rows, in tables without secondary indexes and with other primary keys or none |
 //! | parameters | with parameters instead of literals, and with the plan of an earlier run |
+//! | cache | from the cache of results: at once, and again after each statement that changes something |
 //! | memory | with so little memory that it spills |
 //! | `SQLite` | in SQLite |
 //! | parts | as the rows for which a predicate is true, false or unknown, put together |
@@ -35,6 +36,7 @@
 //! own (*determined*).
 
 pub mod answer;
+mod cache;
 pub mod engine;
 mod indexes;
 mod parts;
@@ -96,6 +98,8 @@ struct Session<'t> {
     failed: bool,
     /// The tables and columns that foreign keys refer to. They must stay unique in the twin.
     referenced: Vec<(String, Vec<String>)>,
+    /// The last query whose result the cache may have.
+    cached: Option<String>,
     tally: &'t mut Tally,
     step: usize,
 }
@@ -110,8 +114,9 @@ pub fn judge(case: &Case, tally: &mut Tally) -> anyhow::Result<Option<Mismatch>>
         _ => &[],
     });
     let referenced = keys.map(|key| (key.parent.clone(), key.referenced.clone())).collect();
-    let (schema, made, planned, failed) = Default::default();
-    let mut session = Session { engine, twin, sqlite, schema, made, planned, failed, referenced, tally, step: 0 };
+    let (schema, made, planned, failed, cached) = Default::default();
+    let mut session =
+        Session { engine, twin, sqlite, schema, made, planned, failed, referenced, cached, tally, step: 0 };
     let mut aborting = Vec::new();
     for (position, step) in case.steps.iter().enumerate() {
         session.step = position;
@@ -128,6 +133,9 @@ pub fn judge(case: &Case, tally: &mut Tally) -> anyhow::Result<Option<Mismatch>>
             && !session.engine.has_failed()
             && let Err(mismatch) = session.compare_all(step)
         {
+            return Ok(Some(mismatch));
+        }
+        if let Err(mismatch) = session.compare_cached(step) {
             return Ok(Some(mismatch));
         }
         if !expected {
@@ -261,6 +269,7 @@ impl Session<'_> {
         let prepared = self.engine.ask(&parsed(&parameters.sql), &parameters.params, How { twice: true, ..USUAL });
         let label = format!("{} with {:?}", parameters.sql, parameters.params);
         self.agree("parameters", sql, &answer, &label, &prepared, how, fallible)?;
+        self.cache(sql, &answer)?;
         // Spilling is slow, so only a third of the queries do it. The length of the SQL serves as a reproducible choice
         // of the query and of its memory, from almost nothing to nearly enough.
         let choice = sql.len() % 12;
