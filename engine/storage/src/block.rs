@@ -1,17 +1,23 @@
 //! Pairs that a reader owns. It needs no lock for them, and no later batch changes them.
 
+mod shared;
+
 use std::borrow::Cow;
 use std::sync::Arc;
 
+pub(super) use self::shared::SharedPages;
 use super::memory::Leaf;
 use super::{Error, Storage};
 
 /// Neighbouring pairs, as a store held them when it was asked.
 #[derive(Clone)]
-pub struct Block {
-    leaf: Arc<Leaf>,
-    /// Reads the values, if the leaf has only their places.
-    values: Option<Arc<dyn Values>>,
+pub struct Block(Pairs);
+
+#[derive(Clone)]
+enum Pairs {
+    /// With what reads the values, if the leaf has only their places.
+    Leaf(Arc<Leaf>, Option<Arc<dyn Values>>),
+    Pages(Arc<SharedPages>),
 }
 
 /// Reads values outside of a store's memory.
@@ -22,7 +28,11 @@ pub(super) trait Values {
 
 impl Block {
     pub(super) fn new(leaf: &Arc<Leaf>, values: Option<Arc<dyn Values>>) -> Self {
-        Self { leaf: Arc::clone(leaf), values }
+        Self(Pairs::Leaf(Arc::clone(leaf), values))
+    }
+
+    pub(super) fn of_pages(pages: SharedPages) -> Self {
+        Self(Pairs::Pages(Arc::new(pages)))
     }
 
     /// A block of one pair.
@@ -32,11 +42,15 @@ impl Block {
 
     /// See [`Leaf::of_sorted`].
     pub(super) fn of_sorted<'a>(pairs: impl ExactSizeIterator<Item = [&'a [u8]; 3]>, capacity: usize) -> Self {
-        Self { leaf: Arc::new(Leaf::of_sorted(pairs, capacity)), values: None }
+        Self(Pairs::Leaf(Arc::new(Leaf::of_sorted(pairs, capacity)), None))
     }
 
+    #[inline]
     pub fn len(&self) -> usize {
-        self.leaf.len()
+        match &self.0 {
+            Pairs::Leaf(leaf, _) => leaf.len(),
+            Pairs::Pages(pages) => pages.len(),
+        }
     }
 
     pub fn is_empty(&self) -> bool {
@@ -47,7 +61,10 @@ impl Block {
     /// at each key again. All callers must derive the same.
     #[inline]
     pub fn noted(&self, derive: impl FnOnce(&Self) -> u64) -> u64 {
-        self.leaf.noted(|| derive(self))
+        match &self.0 {
+            Pairs::Leaf(leaf, _) => leaf.noted(|| derive(self)),
+            Pairs::Pages(_) => derive(self),
+        }
     }
 
     /// The key at a position.
@@ -56,7 +73,10 @@ impl Block {
     /// If there is none.
     #[inline]
     pub fn key(&self, position: usize) -> &[u8] {
-        self.leaf.pair(position).0
+        match &self.0 {
+            Pairs::Leaf(leaf, _) => leaf.pair(position).0,
+            Pairs::Pages(pages) => pages.key(position),
+        }
     }
 
     /// The value at a position. Reads it from the disk if the store keeps only keys in memory.
@@ -65,21 +85,27 @@ impl Block {
     /// If there is none.
     #[inline]
     pub fn value(&self, position: usize) -> Result<Cow<'_, [u8]>, Error> {
-        let (_, value) = self.leaf.pair(position);
-        match &self.values {
-            None => Ok(Cow::Borrowed(value)),
-            Some(values) => values.read_at(value).map(Cow::Owned),
+        match &self.0 {
+            Pairs::Leaf(leaf, None) => Ok(Cow::Borrowed(leaf.pair(position).1)),
+            Pairs::Leaf(leaf, Some(values)) => values.read_at(leaf.pair(position).1).map(Cow::Owned),
+            Pairs::Pages(pages) => Ok(Cow::Borrowed(pages.value(position))),
         }
     }
 
     /// The number of keys less than `key`.
     pub fn before(&self, key: &[u8]) -> usize {
-        self.leaf.before(key)
+        match &self.0 {
+            Pairs::Leaf(leaf, _) => leaf.before(key),
+            Pairs::Pages(pages) => pages.count(|own| own < key),
+        }
     }
 
     /// The number of keys less than or equal to `key`.
     pub fn up_to(&self, key: &[u8]) -> usize {
-        self.leaf.up_to(key)
+        match &self.0 {
+            Pairs::Leaf(leaf, _) => leaf.up_to(key),
+            Pairs::Pages(pages) => pages.count(|own| own <= key),
+        }
     }
 }
 

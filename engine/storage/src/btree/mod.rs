@@ -453,7 +453,8 @@ impl<D: Disk> Storage for BTree<D> {
         let Some((leaf, position)) = self.read(Access::Scan, |pages| pages.seek(Cut::Before(first), false))? else {
             return Ok(None);
         };
-        if wide::is_ahead(&leaf, position, false) {
+        let end = ranges::end_in(&leaf, last).max(position + 1);
+        if !(position..end).all(|position| leaf.is_whole(position)) && wide::is_ahead(&leaf, position, false) {
             return self.read(Access::Scan, |pages| wide::block(pages, &leaf, position, false)).map(Some);
         }
         if !leaf.is_whole(position) {
@@ -461,9 +462,11 @@ impl<D: Disk> Storage for BTree<D> {
         }
         let following = match (pairs / leaf.count()).min(ranges::MAX_BYTES.get() / leaf.size()) {
             0 => Vec::new(),
-            count => self.read(Access::Scan, |pages| ranges::leaves_after(pages, (&leaf.cell(position).key(), last), count))?,
+            count => {
+                self.read(Access::Scan, |pages| ranges::leaves_after(pages, (&leaf.cell(position).key(), last), count))?
+            }
         };
-        Ok(Some((ranges::block(&leaf, position, &following, last), 0)))
+        Ok(Some((ranges::block(&leaf, position..end, &following, last), 0)))
     }
 
     fn key_after(&self, key: &[u8], bytes: usize) -> Result<Option<Vec<u8>>, Error> {

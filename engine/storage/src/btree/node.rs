@@ -19,6 +19,7 @@
 //! and moves what is stored; [`super::tree`] reads the rest. An *indirect* cell says where its value is, see [`super::value`].
 
 use std::cmp::Ordering;
+use std::ops::Range;
 
 use super::page::{Kind, Page, PageNo, put, u16_at, u32_at};
 
@@ -225,7 +226,7 @@ impl Page {
     }
 
     #[inline]
-    fn prefix(&self) -> &[u8] {
+    pub fn prefix(&self) -> &[u8] {
         &self.bytes()[self.size() - self.field(PREFIX)..]
     }
 
@@ -267,6 +268,14 @@ impl Page {
         u16_at(self.cell_bytes(position), 2) & (SPILLED | INDIRECT) == 0
     }
 
+    /// Where the suffix of a key begins in the page, and where its value is. `None` unless the cell [is whole](Cell::is_whole).
+    #[inline]
+    pub fn whole_pair(&self, position: usize) -> Option<(usize, Range<usize>)> {
+        let start = self.field(SLOTS + position * SLOT);
+        let (value, length) = (start + CELL + self.field(start), u16_at(self.bytes(), start + 2));
+        (length & (SPILLED | INDIRECT) == 0).then_some((start + CELL, value..value + usize::from(length)))
+    }
+
     pub fn cells(&self) -> Vec<Cell<'_>> {
         (0..self.count()).map(|position| self.cell(position)).collect()
     }
@@ -298,7 +307,7 @@ impl Page {
         };
         while from < to {
             let middle = usize::midpoint(from, to);
-            match suffix(self.cell_bytes(middle)).cmp(rest) {
+            match compare(suffix(self.cell_bytes(middle)), rest) {
                 Ordering::Less => from = middle + 1,
                 Ordering::Equal => return (middle, true),
                 Ordering::Greater => to = middle,
@@ -403,6 +412,17 @@ impl Page {
         self.remove(position);
         self.insert(position, cell)
     }
+}
+
+/// Like `cmp`. Behind the prefix of their node, most keys differ within a few bytes, for which a call takes too long.
+#[inline]
+fn compare(a: &[u8], b: &[u8]) -> Ordering {
+    if let (Some(a), Some(b)) = (a.first_chunk(), b.first_chunk())
+        && a != b
+    {
+        return u64::from_be_bytes(*a).cmp(&u64::from_be_bytes(*b));
+    }
+    if a.len().min(b.len()) < 8 { a.iter().cmp(b) } else { a.cmp(b) }
 }
 
 /// The key in a cell, without the prefix of its node.

@@ -7,14 +7,17 @@
 //! branch   ... | 71 | 72 | 73 | 90 | 74 | ...      in the pool: 73      reads: 71 to 72, 74, 90
 //! ```
 
+use std::ops::Range;
+
 use super::page::{Page, PageNo};
 use super::reader::Reader;
 use super::search::{Cut, Search};
+use crate::block::SharedPages;
 use crate::{Block, Error};
 use engine_base::disk::Disk;
 
 knob! {
-    /// The most bytes of leaves that a scan takes at once. They and their copy should stay in the processor's cache.
+    /// The most bytes of leaves that a scan takes at once. They should stay in the processor's cache.
     pub(super) MAX_BYTES = "btree.scan_bytes", 256 << 10, at least 0
 }
 
@@ -69,22 +72,23 @@ pub(super) fn leaves_after<D: Disk>(
     numbers.into_iter().zip(leaves).map(|(number, leaf)| reader.as_child(&branch, number, leaf)).collect()
 }
 
-/// Copies the pairs from a position in `leaf` on, through the leaves that follow, and up to the first long pair. One or two
-/// pairs behind `last` come along, and tell the caller that its range has ended.
-pub(super) fn block(leaf: &Page, position: usize, following: &[Page], last: &[u8]) -> Block {
-    let ends_at = |leaf: &Page| leaf.count().min(leaf.locate(last).0 + 2);
-    let first = (leaf, position..ends_at(leaf).max(position + 1));
-    let (mut pieces, mut pairs, mut bytes) = (Vec::with_capacity(1 + following.len()), 0, 0);
-    for (leaf, positions) in [first].into_iter().chain(following.iter().map(|leaf| (leaf, 0..ends_at(leaf)))) {
-        let count = positions.clone().take_while(|&position| leaf.is_whole(position)).count();
-        pieces.push((leaf, positions.start..positions.start + count));
-        pairs += count;
-        bytes += count * (leaf.cell(0).prefix.len() + leaf.used() / leaf.count());
-        if positions.start + count < leaf.count() {
+/// Where a block ends in a leaf. One or two pairs behind `last` come along, and tell the caller that its range has ended.
+pub(super) fn end_in(leaf: &Page, last: &[u8]) -> usize {
+    leaf.count().min(leaf.locate(last).0 + 2)
+}
+
+/// Some pairs of `leaf` and those of the leaves that follow, up to the first long pair.
+pub(super) fn block(leaf: &Page, first: Range<usize>, following: &[Page], last: &[u8]) -> Block {
+    let pairs = first.len() + following.iter().map(Page::count).sum::<usize>();
+    let mut pages = SharedPages::with_capacity(1 + following.len(), pairs);
+    for (leaf, positions) in
+        [(leaf, first)].into_iter().chain(following.iter().map(|leaf| (leaf, 0..end_in(leaf, last))))
+    {
+        let with_all = pages.len() + leaf.count() - positions.start;
+        pages.push(leaf.shared(), leaf.prefix(), positions.map_while(|position| leaf.whole_pair(position)));
+        if pages.len() < with_all {
             break;
         }
     }
-    let mut cells = pieces.into_iter().flat_map(|(leaf, positions)| positions.map(|position| leaf.cell(position)));
-    let cells = (0..pairs).map(|_| cells.next().expect("the cells were counted"));
-    Block::of_sorted(cells.map(|cell| [cell.prefix, cell.suffix, cell.value]), bytes)
+    Block::of_pages(pages)
 }
