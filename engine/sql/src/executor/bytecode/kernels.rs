@@ -97,6 +97,7 @@ pub(in crate::executor) fn sum(words: &[i64]) -> Option<i64> {
 }
 
 /// The positions for which `keep` is true.
+#[inline]
 pub(super) fn select(positions: &[u32], keep: impl Iterator<Item = bool>) -> Vec<u32> {
     let (mut kept, mut count) = (vec![0; positions.len()], 0);
     for (position, keep) in positions.iter().zip(keep) {

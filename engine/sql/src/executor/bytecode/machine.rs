@@ -153,7 +153,7 @@ impl<'r, 'e> Machine<'r, 'e> {
         })
     }
 
-    fn compare(&self, op: Binary, a: &Vector<'r>, b: &Vector<'r>) -> Result<Vec<Truth>> {
+    fn compare(&self, op: Binary, a: &Vector<'_>, b: &Vector<'_>) -> Result<Vec<Truth>> {
         let rows = self.rows();
         if let Some(truths) = operations::compare(op, a, b, rows) {
             return Ok(truths);
@@ -164,6 +164,7 @@ impl<'r, 'e> Machine<'r, 'e> {
 
     fn is_in(&mut self, list: &[Expr]) -> Result<Vector<'r>> {
         let (value, mut found) = (self.pop(), vec![Truth::False; self.rows()]);
+        let value = value.lent();
         for item in list {
             let equal = self.compare(Binary::Equal, &value, &self.scalar(item)?)?;
             found.iter_mut().zip(equal).for_each(|(found, equal)| *found = equal.max(*found));
@@ -173,9 +174,8 @@ impl<'r, 'e> Machine<'r, 'e> {
 
     fn matches(&mut self, pattern: &Pattern<'_>) -> Result<Vector<'r>> {
         let operand = self.pop();
-        let borrowed = if let Vector::Values(values) = &operand { Vector::compact(values.iter()) } else { None };
         let ctx = self.env.ctx;
-        if let Vector::Texts(texts) = borrowed.as_ref().unwrap_or(&operand) {
+        if let Vector::Texts(texts) = &*operand.lent() {
             ctx.touch(texts.iter().flatten().map(|text| text.len()).sum())?;
             return Ok(Vector::Truths(operations::test_texts(texts, |text| pattern.matches(text))));
         }

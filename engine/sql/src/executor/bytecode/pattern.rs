@@ -25,6 +25,10 @@ impl<'a> Pattern<'a> {
     }
 
     pub fn matches(&self, text: &[u8]) -> bool {
+        // Most texts fail at their first byte, which saves a call.
+        if self.prefix.first().is_some_and(|first| text.first() != Some(first)) {
+            return false;
+        }
         let Some(between) = text.strip_prefix(self.prefix).and_then(|rest| rest.strip_suffix(self.suffix)) else {
             return false;
         };

@@ -144,6 +144,12 @@ impl<'r> Vector<'r> {
         Words::of(values.iter()).map_or(Self::Values(values), Self::Words)
     }
 
+    /// The same, with texts that functions have returned in the form for kernels.
+    pub(super) fn lent(&self) -> Cow<'_, Vector<'_>> {
+        let texts = if let Self::Values(values) = self { Vector::compact(values.iter()) } else { None };
+        texts.map_or(Cow::Borrowed(self), Cow::Owned)
+    }
+
     /// Writes one value to each place. The places must be NULL.
     pub fn write_to<'v>(self, places: impl Iterator<Item = &'v mut Value>) -> Result<(), Failure> {
         match self {

@@ -10,6 +10,7 @@
 //!
 //! Each function returns `None` for what it does not know, damage included. The general decoder then decides.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use super::{FLOAT, INTEGER, LONG, NULL, OTHER, TEXT, content, integer, length};
@@ -49,30 +50,33 @@ pub(crate) fn word(bytes: &[u8], at: usize) -> Option<(WordKind, i64, usize)> {
         TEXT..LONG => {
             let end = start + usize::from(tag - TEXT);
             let (kind, digits) = match bytes.get(start..end)? {
-                [OTHER, NUMERIC, 0, digits @ .., scale @ 0..0x80] => (WordKind::Decimal((*scale).into()), digits),
-                [OTHER, DATE, digits @ ..] if digits.len() < 5 => (WordKind::Date, digits),
-                [OTHER, TIMESTAMP, digits @ ..] => (WordKind::Timestamp, digits),
-                [OTHER, TIMESTAMP_TZ, digits @ .., 0] => (WordKind::TimestampTz, digits),
+                [OTHER, NUMERIC, 0, .., scale @ 0..0x80] => (WordKind::Decimal((*scale).into()), start + 3..end - 1),
+                [OTHER, DATE, digits @ ..] if digits.len() < 5 => (WordKind::Date, start + 2..end),
+                [OTHER, TIMESTAMP, ..] => (WordKind::Timestamp, start + 2..end),
+                [OTHER, TIMESTAMP_TZ, .., 0] => (WordKind::TimestampTz, start + 2..end - 1),
                 _ => return None,
             };
-            Some((kind, signed(digits)?, end))
+            Some((kind, signed(bytes, digits)?, end))
         }
         NULL..INTEGER | LONG => None,
     }
 }
 
-/// The number that takes exactly these bytes.
-#[inline]
-fn signed(digits: &[u8]) -> Option<i64> {
-    let [lower @ .., highest @ 0..0x80] = digits else { return None };
-    let mut doubled = u64::from(*highest);
-    for digit in lower.iter().rev() {
-        if *digit < 0x80 {
-            return None;
-        }
-        doubled = doubled << 7 | u64::from(digit & 0x7f);
+/// The number that takes exactly these bytes, if they are at most eight. A loop would often be mispredicted.
+#[expect(clippy::inline_always, reason = "a call takes as long as the work")]
+#[inline(always)]
+fn signed(bytes: &[u8], digits: Range<usize>) -> Option<i64> {
+    let length @ 1..=8 = digits.len() else { return None };
+    let own = u64::MAX >> (64 - 8 * length);
+    let word = integer(bytes, digits.end, length)? as u64 & own;
+    // Each byte but the last has its highest bit set.
+    if (word ^ own >> 8) & 0x8080_8080_8080_8080 != 0 {
+        return None;
     }
-    (lower.len() < 9).then_some((doubled >> 1) as i64 ^ -((doubled & 1) as i64))
+    let pairs = word & 0x007f_007f_007f_007f | (word & 0x7f00_7f00_7f00_7f00) >> 1;
+    let halves = pairs & 0x0000_3fff_0000_3fff | (pairs & 0x3fff_0000_3fff_0000) >> 2;
+    let doubled = halves & 0x0fff_ffff | (halves & 0x0fff_ffff_0000_0000) >> 4;
+    Some((doubled >> 1) as i64 ^ -((doubled & 1) as i64))
 }
 
 /// The bytes of the text at a position.
