@@ -76,7 +76,23 @@ impl<'a, S: Storage> Visible<'a, S> {
         let (key, value) = (Vec::new(), Vec::new());
         let (block, rest, sees_all, goes_on, has_begun) = (None, 0..0, false, true, false);
         let equal = layout::equal_prefix(range);
-        Self { reader, parts, reverse, low, high, equal, block, rest, sees_all, goes_on, key, value, has_begun, loaded: 0, expected: 0 }
+        Self {
+            reader,
+            parts,
+            reverse,
+            low,
+            high,
+            equal,
+            block,
+            rest,
+            sees_all,
+            goes_on,
+            key,
+            value,
+            has_begun,
+            loaded: 0,
+            expected: 0,
+        }
     }
 
     /// Whether the cursor has returned a key, or one behind it.
