@@ -22,7 +22,7 @@ pub(super) struct With<'a> {
     /// The plan of the rows, until the first pull.
     common: Option<&'a Node>,
     recursive: Option<&'a Recursive>,
-    /// Whether the body only returns the rows.
+    /// Whether the body only returns the rows of a recursion.
     is_bare: bool,
     depth: usize,
     memory: Memory<'a>,
@@ -38,7 +38,7 @@ impl<'a> With<'a> {
         body: &'a Node,
         depth: usize,
     ) -> Result<Self, Failure> {
-        let is_bare = body.is_common(id);
+        let is_bare = recursive.is_some() && body.is_common(id);
         let body = build(body, ctx, depth)?;
         Ok(Self { ctx, id, common: Some(common), recursive, is_bare, depth, memory: Memory::new(ctx), body })
     }
