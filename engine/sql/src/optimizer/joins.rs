@@ -198,7 +198,7 @@ impl Facts<'_> {
             && let Some(scan) = self.lookup(relation, &conditions, &|column| column)
         {
             // The estimate of the join knows the keys of both tables, and may expect more partners than that of the scan.
-            let least = self.way_cost(&scan, rows / left.rows.max(1.0));
+            let least = if keys.is_empty() { 0.0 } else { self.way_cost(&scan, rows / left.rows.max(1.0)) };
             let start = self.way_cost(&scan, 0.0);
             let found = self.estimate(&Node::Scan(Box::new(scan)));
             // A semijoin stops at the first match.
