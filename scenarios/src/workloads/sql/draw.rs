@@ -3,6 +3,7 @@
 //! The names of tables begin with the client's id, so clients never share a table. Queries sort their rows or return
 //! only one, so that the answer does not depend on the plan.
 
+use super::reference::ANY_PLAN;
 use crate::draw::Record;
 
 type Bytes = Record<1024>;
@@ -16,6 +17,9 @@ pub(super) fn script(client: u32, step: usize, bytes: &mut Bytes) -> Vec<String>
     }
     if script.bytes.percent(70) {
         return vec![script.statement()];
+    }
+    if script.bytes.percent(30) {
+        return script.with_other_plans();
     }
     let mut statements = vec!["BEGIN".to_owned()];
     let mut saved = false;
@@ -127,6 +131,37 @@ impl Script<'_> {
             10 => self.alter(),
             _ => self.query(),
         }
+    }
+
+    /// Queries under other settings of the optimizer. Each runs twice, because its first run can teach the node another
+    /// plan. There are no writes, since the plan decides which row violates a constraint first.
+    fn with_other_plans(&mut self) -> Vec<String> {
+        let learns = self.one(&["on", "on", "off"]);
+        let mut statements = vec!["BEGIN".to_owned(), format!("SET LOCAL learned_estimates = {learns} {ANY_PLAN}")];
+        for method in ["hashagg", "hashjoin", "indexonlyscan", "indexscan", "mergejoin", "nestloop", "seqscan", "sort"]
+        {
+            if self.bytes.percent(30) {
+                statements.push(format!("SET LOCAL enable_{method} = off"));
+            }
+        }
+        for query in [self.query(), self.join_of_three()] {
+            statements.extend([query.clone(), query]);
+        }
+        statements.push("COMMIT".to_owned());
+        statements
+    }
+
+    fn join_of_three(&mut self) -> String {
+        let (one, two) = (self.table(), self.table());
+        let three = if self.bytes.percent(25) { "series".to_owned() } else { self.table() };
+        let on = self.one(&["p.k = q.k AND q.k = r.k", "p.n = q.k AND p.s = q.s", "p.s = q.s AND q.n = r.k", "true"]);
+        let [a, b, c, d] = ["p", "q", "p", "q"].map(|of| self.condition(of));
+        let not = self.one(&["", "NOT "]);
+        format!(
+            "WITH RECURSIVE series (k) AS (SELECT 0 UNION ALL SELECT k + 1 FROM series WHERE k < 5) \
+             SELECT count(*), sum(p.k), sum(q.n), sum(r.k) FROM {one} AS p, {two} AS q, {three} AS r \
+             WHERE {on} AND {not}(({a}) AND ({b}) OR ({c}) AND NOT ({d}))"
+        )
     }
 
     fn insert(&mut self) -> String {

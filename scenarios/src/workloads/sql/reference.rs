@@ -25,6 +25,10 @@ const CLOCK_BITS: u64 = 23;
 /// A sequence jumps to one of this many values. All of them fit a SMALLSERIAL.
 const JUMPS: u64 = 30_000;
 
+/// Ends a SET LOCAL after which no answer of the transaction depends on a plan. A reference switches its optimizer off
+/// instead, so that it does not share the optimizer's mistakes with the cluster.
+pub(super) const ANY_PLAN: &str = "/* any plan */";
+
 thread_local! {
     /// The time of the reference that runs now. A database takes its clock as a plain function.
     static NOW_MS: Cell<u64> = const { Cell::new(BEGINNING_MS) };
@@ -55,7 +59,7 @@ impl Reference {
         }
         let answers = script.statements.iter().map(|sql| {
             self.set_clock(BEGINNING_MS + script.at / 1_000_000);
-            self.execute(sql)
+            self.execute(if sql.ends_with(ANY_PLAN) { "SET LOCAL optimizer = off" } else { sql })
         });
         let answers = answers.collect();
         if self.session.in_transaction() {
