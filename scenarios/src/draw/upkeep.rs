@@ -19,6 +19,10 @@ pub(super) fn add(scenario: &mut Scenario, size: &Size) {
     let mut tuning: Record<32> = Region::of_seed(scenario.seed, "tuning", 0).record();
     // These search by columns without an index. Others compare the schema with a model, or look up keys only.
     let lacks_indexes = matches!(scenario.workload.kind(), WorkloadKind::Ddl | WorkloadKind::ForeignKey);
+    if lacks_indexes {
+        // No life of a node has enough queries to pay for a build.
+        scenario.knobs.insert("advisor.build_cost".into(), 0);
+    }
     scenario.engine.upkeep = Some(Upkeep {
         history_ms: record.percent(30).then(|| record.scale(20, 5_000)),
         history_bytes: record.percent(40).then(|| record.scale(16, 4_000)),
