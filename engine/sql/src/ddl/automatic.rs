@@ -90,10 +90,10 @@ impl AutomaticIndexes {
     /// Takes the outcome of a task. Returns false if the same task may come again, after a pause.
     pub fn settle(&mut self, IndexTask { sql, index }: IndexTask, error: Option<&Error>) -> bool {
         let Some(error) = error else {
-            tracing::info!(sql, "followed the advisor");
+            tracing::info!(target: "engine::sql::advisor", sql, "followed the advisor");
             return true;
         };
-        tracing::info!(sql, state = error.state.code(), "could not follow the advisor");
+        tracing::info!(target: "engine::sql::advisor", sql, state = error.state.code(), "could not follow the advisor");
         error.state == SqlState::PROGRAM_LIMIT_EXCEEDED && self.impossible.insert(index)
     }
 }
