@@ -13,6 +13,8 @@ use engine::sql::inputs::Inputs;
 use engine::sql::types::Value;
 use engine::sql::{Environment, Failure, Options, Output, Prepared, SessionState, Statement, Step, Variables, parse};
 use engine::storage::Memory;
+use engine_base::latch::Latch;
+use engine_base::workers::Threads;
 
 use super::answer::Answer;
 
@@ -35,7 +37,7 @@ pub struct How {
 pub const USUAL: How = How { optimize: true, memory: None, twice: false };
 
 pub struct Engine {
-    store: Store<Memory>,
+    store: Latch<Store<Memory>>,
     functions: Registry,
     /// The number of transactions so far.
     number: u64,
@@ -67,7 +69,14 @@ impl Engine {
         let inputs = Inputs::new([0; 3], Arc::default());
         inputs.caches.results.resize(RESULT_CACHE_BYTES);
         let caching = Variables::default().with_inputs(Arc::new(inputs));
-        Ok(Self { store: Store::new(Memory::new())?, functions: Registry::default(), number: 0, state, spill, caching })
+        Ok(Self {
+            store: Latch::new(Store::new(Memory::new())?),
+            functions: Registry::default(),
+            number: 0,
+            state,
+            spill,
+            caching,
+        })
     }
 
     /// How many temporary files were created.
@@ -103,8 +112,25 @@ impl Engine {
         self.caching.inputs().inspect(|inputs| inputs.begin(None, self.is_open()));
         let result = caught(|| {
             let prepared = Prepared::new(parse(sql)?).parsed_from(sql.into(), 0);
-            prepared.execute(&[], &mut View::new(&self.store, &mut self.copy()), environment)
+            prepared.execute(&[], &mut View::new(&self.store.read(), &mut self.copy()), environment)
         });
+        result.map_or_else(|answer| answer, answer)
+    }
+
+    /// Like [`Engine::ask`], with or without bytecode, and with so many workers.
+    pub fn ask_executed(&self, sql: &Parsed, bytecode: bool, workers: usize) -> Answer {
+        let run = |statement: &Statement| {
+            let mut variables = Variables::default();
+            variables.control(parse(&format!("SET bytecode = {bytecode}"))?.kind())?;
+            variables.control(parse(&format!("SET max_parallel_workers_per_gather = {workers}"))?.kind())?;
+            let options = Options { optimize: true, settings: Settings { steps: MAX_STEPS, ..Settings::default() } };
+            let variables = Some(&variables);
+            let environment = Environment { functions: &self.functions, options, variables, spill: None, clock: None };
+            let mut txn = self.copy();
+            let mut view = View::shared(&self.store, &mut txn).with_workers(Some(&Threads));
+            Prepared::new(statement.clone()).execute(&[], &mut view, environment)
+        };
+        let result = sql.as_ref().map_err(Clone::clone).and_then(|statement| caught(|| run(statement)));
         result.map_or_else(|answer| answer, answer)
     }
 
@@ -163,9 +189,9 @@ impl Engine {
             return answer;
         }
         let commit = txn.into_commit();
-        let result = self.store.validate(&commit).map(|valid| valid.is_ok());
-        let version = self.store.applied() + 1;
-        match result.and_then(|valid| self.store.commit(version, commit.writes, []).map(|()| valid)) {
+        let result = self.store.read().validate(&commit).map(|valid| valid.is_ok());
+        let version = self.store.read().applied() + 1;
+        match result.and_then(|valid| self.store.write().commit(version, commit.writes, []).map(|()| valid)) {
             Ok(true) => answer,
             // No other transaction runs, so a conflict is a bug.
             Ok(false) => Answer::Error {
@@ -177,7 +203,7 @@ impl Engine {
     }
 
     fn begin(&self, number: u64) -> Txn {
-        Txn::new(self.store.applied(), Default::default(), false).identified(1, number)
+        Txn::new(self.store.read().applied(), Default::default(), false).identified(1, number)
     }
 
     /// A copy of the open transaction, or a new one.
@@ -203,14 +229,15 @@ impl Engine {
                 // This corresponds to an embedded database, where the second run reuses the schema that the first one
                 // read. Only a statement outside of BEGIN is alone.
                 let mut alone = if self.is_open() { txn.clone() } else { txn.clone().alone() };
-                let mut view = View::new(&self.store, &mut alone);
+                let store = self.store.read();
+                let mut view = View::new(&store, &mut alone);
                 prepared.execute(params, &mut view, environment)?;
                 return prepared.execute(params, &mut view, environment);
             }
             if how.twice {
-                prepared.execute(params, &mut View::new(&self.store, &mut txn.clone()), environment)?;
+                prepared.execute(params, &mut View::new(&self.store.read(), &mut txn.clone()), environment)?;
             }
-            prepared.execute(params, &mut View::new(&self.store, txn), environment)
+            prepared.execute(params, &mut View::new(&self.store.read(), txn), environment)
         });
         result.map_or_else(|answer| answer, answer)
     }

@@ -6,6 +6,7 @@
 //! | keys | on the same rows, in tables without secondary indexes and with other primary keys or none |
 //! | parameters | with parameters instead of literals, and with the plan of an earlier run |
 //! | cache | from the cache of results: at once, and again after each statement that changes something |
+//! | interpreter, bytecode, threads | row by row; as bytecode from the first row on; in parts of one row, on threads |
 //! | memory | with so little memory that it spills |
 //! | `SQLite` | in SQLite |
 //! | parts | as the rows for which a predicate is true, false or unknown, put together |
@@ -38,6 +39,7 @@
 pub mod answer;
 mod cache;
 pub mod engine;
+mod execution;
 mod indexes;
 mod parts;
 mod reopen;
@@ -269,6 +271,7 @@ impl Session<'_> {
         let prepared = self.engine.ask(&parsed(&parameters.sql), &parameters.params, How { twice: true, ..USUAL });
         let label = format!("{} with {:?}", parameters.sql, parameters.params);
         self.agree("parameters", sql, &answer, &label, &prepared, how, fallible)?;
+        self.executions(sql, &statement, &answer)?;
         self.cache(sql, &answer)?;
         // Spilling is slow, so only a third of the queries do it. The length of the SQL serves as a reproducible choice
         // of the query and of its memory, from almost nothing to nearly enough.
