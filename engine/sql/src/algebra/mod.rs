@@ -8,11 +8,13 @@
 //! be cached and executed again with other parameters.
 
 mod expression;
+mod fallible;
 mod indexed;
 mod node;
 mod walk;
 
 pub use expression::{Expr, Subquery, SubqueryKind};
+pub(crate) use fallible::{can_fail, is_float};
 pub use node::{
     Access, Aggregate, AggregateCall, AggregateMethod, Join, JoinMethod, KeyRange, Node, Recursive, RowLock, Scan,
     SortKey,

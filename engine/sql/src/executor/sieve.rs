@@ -8,8 +8,7 @@ use std::cell::Cell;
 use std::sync::Arc;
 
 use super::bytecode::is_pure;
-use crate::algebra::Expr;
-use crate::optimizer::fallible::can_fail;
+use crate::algebra::{Expr, can_fail};
 use crate::schema::row::integer_at;
 use crate::types::Value;
 

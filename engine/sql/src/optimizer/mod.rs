@@ -28,7 +28,7 @@ mod edges;
 mod estimate;
 mod factor;
 mod facts;
-pub(crate) mod fallible;
+mod fallible;
 mod fold;
 mod graph;
 mod greedy;
