@@ -142,7 +142,7 @@ impl<'a> VersionRef<'a> {
 
     #[inline]
     pub fn is_tombstone(self) -> bool {
-        self.0.ends_with(&[TOMBSTONE])
+        self.0.last() == Some(&TOMBSTONE)
     }
 
     /// Whether both are versions of the same key. Neighbouring keys mostly differ in their last bytes, so compares

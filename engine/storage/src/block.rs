@@ -83,7 +83,8 @@ impl Block {
     ///
     /// # Panics
     /// If there is none.
-    #[inline]
+    #[expect(clippy::inline_always, reason = "a call takes as long as the work")]
+    #[inline(always)]
     pub fn value(&self, position: usize) -> Result<Cow<'_, [u8]>, Error> {
         match &self.0 {
             Pairs::Leaf(leaf, None) => Ok(Cow::Borrowed(leaf.pair(position).1)),

@@ -84,6 +84,10 @@ pub(super) fn block(leaf: &Page, first: Range<usize>, following: &[Page], last: 
     for (leaf, positions) in
         [(leaf, first)].into_iter().chain(following.iter().map(|leaf| (leaf, 0..end_in(leaf, last))))
     {
+        if !following.is_empty() {
+            // One byte of each cache line, in a loop so tight that the processor fetches many lines at once.
+            std::hint::black_box(leaf.bytes().as_chunks::<64>().0.iter().fold(0, |all, line| all | line[0]));
+        }
         let with_all = pages.len() + leaf.count() - positions.start;
         pages.push(leaf.shared(), leaf.prefix(), positions.map_while(|position| leaf.whole_pair(position)));
         if pages.len() < with_all {
