@@ -52,9 +52,6 @@ fn hash_other(hash: u64, value: &Value) -> u64 {
         Value::Date(date) => mix(hash, date.0 as u64),
         Value::Timestamp(time) => mix(hash, time.0 as u64),
         Value::TimestampTz(time) => mix(hash, time.micros as u64),
-        Value::Numeric(number) if let Some((mantissa, scale)) = number.shortest() => {
-            mix(mix(hash, scale.into()), mantissa as u64)
-        }
         Value::Uuid(id) => hash_bytes(hash, id),
         Value::Array(_) | Value::Record(_) => value.parts().iter().fold(hash, hash_value),
         other => {

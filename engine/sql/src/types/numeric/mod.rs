@@ -61,24 +61,6 @@ impl Numeric {
         if let Form::Small(mantissa, _) = self.0 { Some(mantissa) } else { None }
     }
 
-    /// The mantissa and the scale without zeros at the end of the fraction, if that mantissa is small. Equal numbers have the same.
-    pub(crate) fn shortest(&self) -> Option<(i64, u16)> {
-        fn shorten<T: Signed + Clone>(mut mantissa: T, mut scale: u16, ten: &T) -> (T, u16) {
-            while scale > 0 && (mantissa.clone() % ten.clone()).is_zero() {
-                (mantissa, scale) = (mantissa / ten.clone(), scale - 1);
-            }
-            (mantissa, scale)
-        }
-        match &self.0 {
-            Form::Small(small, scale) => Some(shorten(*small, *scale, &10)),
-            Form::Big(big, scale) => {
-                let (mantissa, scale) = shorten((**big).clone(), *scale, &10.into());
-                Some((mantissa.to_i64()?, scale))
-            }
-            Form::NaN => None,
-        }
-    }
-
     fn of(mantissa: BigInt, scale: u16) -> Self {
         Self(match mantissa.to_i64() {
             Some(small) => Form::Small(small, scale),
