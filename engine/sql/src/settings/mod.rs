@@ -227,7 +227,7 @@ impl Variables {
     }
 
     pub(crate) fn uses_bytecode(&self) -> bool {
-        self.values.bytecode
+        self.values.bytecode && self.values.optimizer
     }
 
     pub(crate) fn parallel_workers(&self) -> usize {

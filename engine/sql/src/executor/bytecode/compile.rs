@@ -96,6 +96,10 @@ impl<'a> Program<'a> {
 
     /// A program that selects rows by the conditions of a filter, up to the first that cannot be compiled.
     pub fn of_filter(filter: &'a Expr) -> Option<Self> {
+        // The first condition of a row could read what the last condition of the row before has set.
+        if filter.has_effects() {
+            return None;
+        }
         let mut conditions = Vec::new();
         conjuncts(filter, &mut conditions);
         let programs: Vec<Self> = conditions.iter().map_while(|condition| Self::of_value(condition)).collect();

@@ -6,7 +6,8 @@
 use std::borrow::Cow;
 
 use crate::error::{Error, Failure, SqlState};
-use crate::executor::Batch;
+use crate::executor::batch::{BATCH, Batch};
+use crate::executor::row::MAX_TEXTS;
 use crate::schema::row;
 use crate::types::{SmolStr, Value, WordKind};
 
@@ -87,7 +88,9 @@ impl<'r> Field<'r> for &'r Value {
 
     #[inline]
     fn text(self) -> Option<&'r [u8]> {
-        if let Value::Text(text) = self { Some(text.as_bytes()) } else { None }
+        let Value::Text(text) = self else { return None };
+        // After a join, many rows share one long text. Lent bytes would become a copy for each of them.
+        (text.len() <= MAX_TEXTS / BATCH).then_some(text.as_bytes())
     }
 }
 

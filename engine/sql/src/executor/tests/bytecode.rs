@@ -137,3 +137,13 @@ fn bytecode_agrees_with_the_interpreter() {
     }
     assert!(failures.get() > 0, "no expression has failed");
 }
+
+#[test]
+fn rows_go_on_sharing_a_long_text() {
+    let (long, mut batch) = (Value::from("x".repeat(10_000)), Batch::new(1));
+    (0..40).for_each(|_| batch.push(std::slice::from_ref(&long)));
+    let (ctx, expr) = (Context::without_data(&[]), column(0));
+    let vector = Compiled::NotYet.evaluate(&expr, &batch, Env::new(&ctx, None)).unwrap().unwrap();
+    let values = vector.into_values(40).unwrap();
+    assert!(matches!((&values[39], &long), (Value::Text(copy), Value::Text(text)) if copy.as_ptr() == text.as_ptr()));
+}
