@@ -192,6 +192,7 @@ impl<D: Disk> BTree<D> {
         let mut pages = Pages::new(Arc::clone(&file), log, Pool::new(options.replacement, capacity), capacity);
         pages.log.compression = options.compression;
         pages.recover(analysis.open)?;
+        pages.log.link_old()?;
         pages.placement = Placement { heap: options.heap, compression: options.compression };
         let status = status(&mut pages)?;
         let has_heap = options.heap || !pages.heap_use()?.is_empty();

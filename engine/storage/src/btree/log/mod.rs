@@ -247,7 +247,12 @@ impl<D: Disk> Log<D> {
         let next = Segment::create(&self.directory, self.current.number + 1, self.end, format)?;
         self.old = Some(std::mem::replace(&mut self.current, Arc::new(next)));
         self.reserved = self.end;
-        Ok(())
+        self.link_old()
+    }
+
+    /// Lets the old log, if there is one, tell of the current one. A recovery repeats this, because a crash may have come first.
+    pub fn link_old(&self) -> Result<(), Error> {
+        self.old.as_ref().map_or(Ok(()), |old| old.mark_continued(self.current.start))
     }
 
     /// Removes the old log. The data file must hold everything that it describes, durably.

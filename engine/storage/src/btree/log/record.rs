@@ -46,11 +46,16 @@ pub(in crate::btree) enum Kind {
     Compensation = 3,
     /// The data file holds everything from before this log.
     Checkpoint = 4,
+    /// There is a next log. This record stands at the LSN where that one starts, so it is read only if that one is missing.
+    /// Versions that do not know the kind therefore open the store as before.
+    Continued = 5,
 }
 
 impl Kind {
     fn from(byte: u8) -> Option<Self> {
-        [Self::Change, Self::Commit, Self::Compensation, Self::Checkpoint].into_iter().find(|kind| *kind as u8 == byte)
+        [Self::Change, Self::Commit, Self::Compensation, Self::Checkpoint, Self::Continued]
+            .into_iter()
+            .find(|kind| *kind as u8 == byte)
     }
 }
 

@@ -104,6 +104,21 @@ impl<F: File> Segment<F> {
         self.file.write_at(bytes, self.offset(lsn))
     }
 
+    /// Notes durably that the next log, which must be durable, starts at this LSN. If that log gets lost, this one would
+    /// otherwise pass for the last. A full disk goes without the note, because only the checkpoint can free space.
+    pub fn mark_continued(&self, end: Lsn) -> Result<(), Error> {
+        if end < self.start {
+            return Err(self.corrupt(self.start, "this log starts after the next one"));
+        }
+        let mut record = Builder::default();
+        record.begin(Kind::Continued, 0, 0);
+        match self.write(&mut record, end) {
+            Ok(()) => self.sync_file(),
+            Err(error) if error.kind == disk::ErrorKind::NoSpace => Ok(()),
+            Err(error) => Err(error.into()),
+        }
+    }
+
     /// Writes zeros.
     pub fn extend(&self, from: Lsn, to: Lsn) -> Result<(), Error> {
         let zeros = vec![0; (to - from).min(CHUNK.get() as u64) as usize];
@@ -177,6 +192,10 @@ impl<F: File> Segment<F> {
                 Kind::Commit => found.open = 0,
                 Kind::Compensation => found.open = record.previous,
                 Kind::Checkpoint => found.is_complete = true,
+                Kind::Continued => {
+                    let reason = format!("the log continues in log.{}, which is missing", self.number + 1);
+                    return Err(self.corrupt(record.lsn, reason));
+                }
             }
             found.end = record.end;
             found.synced = found.synced.max(record.synced);

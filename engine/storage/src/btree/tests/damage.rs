@@ -83,8 +83,6 @@ fn a_page_in_another_place_is_noticed() {
 #[test]
 fn a_missing_file_is_noticed() {
     let (disk, states) = store(SMALL);
-    // During a checkpoint, nothing but its own name may tell of the newest log.
-    open(&disk, SMALL).unwrap().close().unwrap();
     let open_without = |missing: &str| {
         let copy = copy(&disk, |_, _| {});
         copy.remove(&format!("{DIR}/{missing}")).unwrap();
@@ -95,6 +93,35 @@ fn a_missing_file_is_noticed() {
             Ok(found) if name == "lock" => assert_eq!(found, *states.last().unwrap()),
             Ok(found) => assert!(name == DATA && found.is_empty(), "{name} is not missed"),
             Err(error) => assert!(error.is_loss() && name.starts_with("log."), "{error}"),
+        }
+    }
+}
+
+#[test]
+fn the_newest_log_is_missed_whenever_a_crash_has_interrupted_its_beginning() {
+    let options = BTreeOptions { log_bytes: u64::MAX, ..SMALL };
+    for at in 0.. {
+        let disk = faulty::FaultyDisk::default();
+        let mut store = open(&disk, options).unwrap();
+        store.apply(batch(1, [(1, Some(30))])).unwrap();
+        let pages = store.pages.get_mut().unwrap();
+        pages.end_checkpoint().unwrap();
+        disk.fault_at(disk.operations() + at, faulty::Fault::PowerLoss);
+        let has_begun = pages.log.begin().is_ok();
+        drop(store);
+        disk.crash(|| false);
+        if !has_begun {
+            drop(open(&disk, options).unwrap());
+            disk.crash(|| false);
+        }
+        let logs: Vec<String> = disk.list(DIR).unwrap().into_iter().filter(|name| name.starts_with("log.")).collect();
+        if let [_, newest] = &logs[..] {
+            disk.remove(&format!("{DIR}/{newest}")).unwrap();
+            let error = open(&disk, options).map(drop).unwrap_err();
+            assert!(error.is_loss() && error.to_string().contains(newest), "{error}");
+        }
+        if has_begun {
+            return assert!(at > 4 && logs.len() == 2, "{at} operations have left {logs:?}");
         }
     }
 }
