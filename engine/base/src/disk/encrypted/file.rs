@@ -22,11 +22,13 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use super::block::{BLOCK, Block, Cipher, DATA, FileId, Found, PAYLOAD};
-use crate::disk::{Error, ErrorKind, Extent, File, READ_TRIES, Writing, read_again, write_now};
+use crate::disk::{Error, ErrorKind, Extent, File, READ_TRIES, Writing, read_again};
 use crate::latch::Latch;
 
 /// How many blocks are read or written at once.
 pub(super) const PIECE: usize = 512;
+/// One read of so many blocks is cheaper than two reads of the first and the last one. A page of 4 KiB has 9 or 10.
+const SHORT_SPAN: usize = 10;
 
 /// A file of an [`EncryptedDisk`](super::EncryptedDisk).
 pub struct EncryptedFile<F> {
@@ -221,6 +223,24 @@ impl<F: File> Handle<'_, F> {
         Ok(())
     }
 
+    /// Tries to [recall](Self::recall) the first and the last block with one read. The blocks between them are left undefined.
+    fn recall_ends(&self, state: &State, blocks: &mut [Block], first: u64) -> Result<bool, Error> {
+        let knows_first = state.written.as_ref().is_some_and(|(written, _)| *written == first);
+        if knows_first || !(2..=SHORT_SPAN).contains(&blocks.len()) {
+            return Ok(false);
+        }
+        match self.file.read_at(blocks.as_flattened_mut(), first * BLOCK as u64) {
+            // The write may be about to repair the sector that has failed.
+            Err(error) if error.kind == ErrorKind::Io => return Ok(false),
+            result => result?,
+        }
+        let mut recent = None;
+        Ok([0, blocks.len() - 1].into_iter().all(|at| {
+            let found = self.inode.cipher.open(&mut blocks[at], first + at as u64, &mut recent);
+            matches!(found, Found::Authentic { id, .. } if id == state.id)
+        }))
+    }
+
     /// Writes `data`, and zeros between the end of the file and `offset`.
     fn write(&self, state: &mut State, data: &[u8], offset: u64) -> Result<(), Error> {
         let end = offset.checked_add(data.len() as u64).filter(|&end| end < 1 << 62);
@@ -229,10 +249,11 @@ impl<F: File> Handle<'_, F> {
         for piece in pieces(blocks_of(&(offset.min(old.end)..bytes.end))) {
             let mut sectors = vec![0; (piece.end - piece.start) as usize * BLOCK];
             let blocks = sectors.as_chunks_mut().0;
+            let has_ends = if bytes.end < old.end { self.recall_ends(state, blocks, piece.start)? } else { false };
             for (block, index) in blocks.iter_mut().zip(piece.clone()) {
                 let ((inside, outside), (kept, _)) = (overlap(index, &bytes), overlap(index, &old));
                 let is_replaced = inside.start == 0 && inside.end >= kept.end;
-                if !kept.is_empty() && !is_replaced {
+                if !kept.is_empty() && !is_replaced && !has_ends {
                     self.recall(state, block, index)?;
                 }
                 block[DATA][inside].copy_from_slice(&data[outside]);
@@ -333,7 +354,18 @@ impl<F: File> File for EncryptedFile<F> {
 
     /// A sealed block also holds bytes beside an extent, which the caller may use meanwhile. So those writes are done at once.
     fn write_behind(&self, extents: Vec<Extent>) -> Result<Writing, Error> {
-        if self.inode.is_some() { write_now(self, &extents) } else { self.file.write_behind(extents) }
+        if self.inode.is_none() {
+            return self.file.write_behind(extents);
+        }
+        // Neighbours are joined, so that the block between two of them is sealed once, and never read.
+        for run in extents.chunk_by(|(offset, bytes), (next, _)| next.checked_sub(*offset) == Some(bytes.len() as u64))
+        {
+            match run {
+                [(offset, bytes)] => self.write_at(bytes, *offset)?,
+                _ => self.write_at(&run.iter().map(|(_, bytes)| &bytes[..]).collect::<Vec<_>>().concat(), run[0].0)?,
+            }
+        }
+        Ok(Writing::done())
     }
 
     fn write_back(&self) {

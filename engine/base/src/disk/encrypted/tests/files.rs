@@ -5,6 +5,7 @@ use super::*;
 use crate::disk::{MemFile, OsDisk};
 use crate::mix::splitmix64;
 
+/// Ten million operations with `TEST_EFFORT=2000`.
 #[test]
 fn files_behave_like_plain_ones() {
     let mut draws = (0..).map(splitmix64);
@@ -26,6 +27,11 @@ fn files_behave_like_plain_ones() {
                 0 => assert_eq!(file.set_len(offset), plain.set_len(offset)),
                 1 => assert_eq!(disk.rename(name, other), model.rename(name, other)),
                 2 if below(4) == 0 => assert_eq!(disk.remove(name), model.remove(name)),
+                3 => {
+                    let extent = |at| (offset + (at * length) as u64, vec![at as u8; length].into());
+                    let write = |file: &dyn File| file.write_behind([0, 1, 3].map(extent).into())?.wait();
+                    assert_eq!(write(file), write(plain));
+                }
                 2..7 => {
                     let data = vec![below(256) as u8; length];
                     assert_eq!(file.write_at(&data, offset), plain.write_at(&data, offset));
