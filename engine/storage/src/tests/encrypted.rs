@@ -110,6 +110,34 @@ fn power_is_lost_at_every_operation_and_again_in_recovery() {
     }
 }
 
+/// With `TEST_EFFORT=100`, no recovery is left out.
+#[test]
+fn power_is_lost_at_every_operation_of_every_recovery() {
+    let (random, stride) = (&mut Random(7), 100_usize.div_ceil(effort::scaled(100)));
+    for engine in ENGINES {
+        for first in (0..).step_by(stride) {
+            let (crashed, mut possible) = (FaultyDisk::default(), vec![Map::new()]);
+            crashed.fault_at(first, Fault::PowerLoss);
+            let result =
+                open(&crashed, engine, random).and_then(|mut store| run(&mut store, &mut possible, &mut Random(0), 12));
+            let Err(error) = result else {
+                assert!(first > 40, "only {first} operations");
+                break;
+            };
+            assert!(crashed.is_powerless(), "{engine:?}: {error}");
+            crashed.lose_power(random);
+            for second in 0.. {
+                let disk = crashed.fork();
+                disk.fault_at(second, Fault::PowerLoss);
+                let Err(error) = open(&disk, engine, random) else { break };
+                assert!(disk.is_powerless(), "{engine:?}: {error}");
+                disk.lose_power(random);
+                recovered(&disk, engine, &possible, random);
+            }
+        }
+    }
+}
+
 #[test]
 fn a_full_disk_leaves_a_store_as_it_was() {
     for engine in ENGINES {
