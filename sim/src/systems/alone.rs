@@ -142,10 +142,13 @@ impl Engine {
 
     /// Opens the store. It has the type of a node's store, because each further type would compile the stores again.
     pub(super) fn open(&self, disk: &SimDisk) -> Result<AnyStorage<NodeDisk>, storage::Error> {
-        // Each life has done something with the disk, so the count differs from that at any earlier start.
-        let process = disk.counters().operations;
-        let files = encryption::unlock(disk, self.encrypted, process)?;
-        self.storage.open_with(NodeDisk::Direct(files), "data", Freshness::Kept, self.layout.of_process(process))
+        let layout = self.layout.of_process(process_on(disk));
+        self.storage.open_with(self.unlock(disk)?, "data", Freshness::Kept, layout)
+    }
+
+    /// The disk as a process that starts now sees it.
+    pub(super) fn unlock(&self, disk: &SimDisk) -> Result<NodeDisk, storage::Error> {
+        Ok(NodeDisk::Direct(encryption::unlock(disk, self.encrypted, process_on(disk))?))
     }
 
     pub(super) fn rows(&self) -> [(String, String); 2] {
@@ -161,6 +164,11 @@ impl Engine {
         let options = u64::from(self.encrypted) + u64::from(!self.layout.is_plain());
         Dimension::new("knobs", self.knobs.len() as u64 + options).shown_as("knobs", " changed")
     }
+}
+
+/// A number for a process that starts now. Each life has done something with the disk, so no earlier start has had it.
+fn process_on(disk: &SimDisk) -> u64 {
+    disk.counters().operations
 }
 
 /// A third of the seeds have an LSM tree, which is so small that a few batches fill a level.

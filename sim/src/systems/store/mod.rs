@@ -10,7 +10,7 @@ mod run;
 use std::num::NonZeroU16;
 
 use engine::probe::Probe;
-use engine::storage::{self, PluginEngine, PluginStorage, Storage};
+use engine::storage::{self, AnyStorage, PluginEngine, PluginStorage, Storage};
 use scenarios::streams::stream;
 use serde::{Deserialize, Serialize};
 use sim_core::machine::{self, Class, Drive, Invalid, Plan, Subject, scaled};
@@ -60,7 +60,9 @@ impl Store {
         let group_keys = NonZeroU16::new(1 << below(groups, 6)).filter(|_| chance(groups, 333_333));
         let has_knob = |name: &str| ["btree.", "bitcask.", "lsm."].iter().any(|layer| name.starts_with(layer));
         let options = |drive: &Drive| Options { engine: Engine::draw(seed, drive, has_knob), key_padding, group_keys };
-        Plan::draw(seed, classes, options, &operation::draw(random, operations.unwrap_or(count), keys))
+        let mut operations = operation::draw(random, operations.unwrap_or(count), keys);
+        operation::draw_repeats(&mut stream(seed, "repeats", 0), &mut operations);
+        Plan::draw(seed, classes, options, &operations)
     }
 
     /// Plays a scenario on any store, instead of the one that the scenario names.
@@ -74,10 +76,14 @@ impl Store {
         })
     }
 
-    /// Plays a scenario on the engine of a plugin, instead of the one that the scenario names.
+    /// Plays a scenario on the engine of a plugin, instead of the one that the scenario names. The disk may be encrypted.
     pub fn play_plugin(scenario: &Scenario, purpose: Purpose, engine: PluginEngine) -> Played<()> {
         machine::play(SUBJECT, scenario, purpose, async move |machine, scenario| {
-            run::run(&machine, &scenario, &|_, disk| PluginStorage::open(disk, "data", engine)).await
+            let open = |options: &Options, disk| {
+                let disk = options.engine.unlock(&disk)?;
+                PluginStorage::open(disk, "data", engine).map(AnyStorage::Plugin)
+            };
+            run::run(&machine, &scenario, &open).await
         })
     }
 }

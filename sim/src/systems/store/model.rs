@@ -30,7 +30,7 @@ struct Version {
     /// The position that was durable when the batch was written, which its record in a log can tell. 0 if the batch changes
     /// nothing, because then it needs no record.
     vouches_for: usize,
-    /// The bytes of all new values so far. The log has at least as many.
+    /// The random bytes of all new values so far. The log has at least as many.
     bytes: usize,
 }
 
@@ -95,7 +95,7 @@ impl Model {
             };
         }
         let new = state.iter().filter(|(key, value)| before.state.get(key) != Some(value));
-        let bytes = before.bytes + new.map(|(_, value)| usize::from(value.len)).sum::<usize>();
+        let bytes = before.bytes + new.map(|(_, value)| value.random_bytes()).sum::<usize>();
         let vouches_for = if state == before.state { 0 } else { self.flushed };
         self.versions.push(Version { state, vouches_for, bytes });
     }
@@ -162,7 +162,7 @@ mod tests {
 
     #[test]
     fn a_start_must_find_what_was_flushed_and_a_prefix_of_the_rest() {
-        let value = Value { start: 7, len: 3 };
+        let value = Value { start: 7, len: 3, repeats: false };
         let recovered = |keys: &[u16]| {
             let mut model = Model::new(5, 0);
             for key in 1..=4 {
@@ -184,7 +184,7 @@ mod tests {
         let is_vouched_for = |len, flush_ends_after| {
             let mut model = Model::new(0, 512);
             for key in 1..=3 {
-                model.apply(&[Write { key, value: Some(Value { start: 0, len }) }]);
+                model.apply(&[Write { key, value: Some(Value { start: 0, len, repeats: false }) }]);
                 if key == flush_ends_after {
                     model.flush(1);
                 }

@@ -11,6 +11,8 @@ use crate::hardware::draw::{Draw, below, chance};
 
 /// How many writes of a batch its text names.
 const NAMED: usize = 4;
+/// How often each word of 8 bytes comes in a value that repeats.
+const REPEATS: usize = 3;
 
 /// Keys are numbers here. The order of the numbers is that of their bytes in the store.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -57,6 +59,9 @@ pub struct Write {
 pub struct Value {
     pub start: u16,
     pub len: u16,
+    /// Whether each word of the string comes several times, so that compression shrinks the value.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub repeats: bool,
 }
 
 impl Value {
@@ -66,7 +71,15 @@ impl Value {
             stream(0, "values", 0).fill_bytes(&mut noise);
             noise
         });
-        &NOISE[usize::from(self.start)..][..usize::from(self.len)]
+        static REPEATING: LazyLock<Vec<u8>> =
+            LazyLock::new(|| NOISE.chunks(8).flat_map(|word| word.repeat(REPEATS)).collect());
+        let string = if self.repeats { &REPEATING } else { &NOISE };
+        &string[usize::from(self.start)..][..usize::from(self.len)]
+    }
+
+    /// The bytes that compression leaves at least.
+    pub(super) fn random_bytes(self) -> usize {
+        usize::from(self.len) / if self.repeats { REPEATS } else { 1 }
     }
 }
 
@@ -104,6 +117,18 @@ pub(super) fn draw(random: &mut impl Draw, count: usize, keys: u64) -> Vec<Opera
     (0..count).map(operation).collect()
 }
 
+/// Lets none, half or all of the values repeat.
+pub(super) fn draw_repeats(random: &mut impl Draw, operations: &mut [Operation]) {
+    let ppm = [0, 0, 500_000, 1_000_000][below(random, 4) as usize];
+    for operation in operations {
+        if let Operation::Apply(writes) | Operation::ApplyDuringFlush(writes) = operation {
+            for value in writes.iter_mut().filter_map(|write| write.value.as_mut()) {
+                value.repeats = chance(random, ppm);
+            }
+        }
+    }
+}
+
 /// A batch has random keys, or a run of neighbours, which fills or empties whole pages.
 fn batch(random: &mut impl Draw, keys: u64, deletions_ppm: u32) -> Vec<Write> {
     let count = 1 << below(random, 7);
@@ -114,7 +139,7 @@ fn batch(random: &mut impl Draw, keys: u64, deletions_ppm: u32) -> Vec<Write> {
             None => (below(random, keys), chance(random, deletions_ppm)),
         };
         let longest = if chance(random, 25_000) { 9_000 } else { 400 };
-        let value = Value { start: random.draw() as u16, len: below(random, longest) as u16 };
+        let value = Value { start: random.draw() as u16, len: below(random, longest) as u16, repeats: false };
         Write { key: key as u16, value: (!deletes).then_some(value) }
     };
     (0..count).map(write).collect()
