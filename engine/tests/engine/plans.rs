@@ -118,7 +118,10 @@ fn rewrites_keep_the_rows() {
         ("lines a WHERE part IN (SELECT id FROM parts WHERE size = 3)", "Lateral join (inner)"),
         ("parts a WHERE id IN (SELECT part FROM lines GROUP BY part HAVING sum(amount) > 40)", "join (inner)"),
         ("parts a LEFT JOIN lines ON a.id = supplier", "Hash join (right)"),
-        ("parts a WHERE size + 1 = 5 AND NOT EXISTS (SELECT FROM offers WHERE supplier = id)", "parts as a where"),
+        (
+            "parts a WHERE substr(size::text, 1, 1) = '5' AND NOT EXISTS (SELECT FROM offers WHERE supplier = id)",
+            "parts as a where",
+        ),
     ] {
         let query = format!("SELECT count(*), sum(a.id) FROM {from}");
         client.expect(&query, part);

@@ -18,6 +18,8 @@ pub(super) enum Totality {
     Total,
     /// Only an invalid regular expression is an error, so a call with a valid constant one cannot fail.
     WithValidPattern,
+    /// Only a negative length, the third argument, is an error.
+    WithValidLength,
 }
 
 /// What a session must know of a function before a statement calls it.
@@ -40,6 +42,10 @@ impl Scalar {
 
     pub(crate) const fn total_with_valid_pattern(self) -> Self {
         Self { totality: Totality::WithValidPattern, ..self }
+    }
+
+    pub(crate) const fn total_with_valid_length(self) -> Self {
+        Self { totality: Totality::WithValidLength, ..self }
     }
 
     pub(crate) const fn changes_sequence(self) -> Self {

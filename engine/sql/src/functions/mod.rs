@@ -498,9 +498,13 @@ impl Function {
 
     /// Whether the function never fails with these arguments, where `None` is one that is not constant.
     pub fn is_total_with(&self, args: &[Option<&Value>]) -> bool {
-        self.is_total()
-            || matches!(self, Self::Scalar(Scalar { totality: Totality::WithValidPattern, .. }))
-                && pattern::is_valid(args)
+        match self {
+            Self::Scalar(Scalar { totality: Totality::WithValidPattern, .. }) => pattern::is_valid(args),
+            Self::Scalar(Scalar { totality: Totality::WithValidLength, .. }) => {
+                matches!(args, [_, _] | [_, _, Some(Value::Integer(0..))])
+            }
+            _ => self.is_total(),
+        }
     }
 
     /// Calls the function. The arguments must have the types that it resolved to.

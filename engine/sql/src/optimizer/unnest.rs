@@ -33,10 +33,6 @@ pub(super) fn unnest(node: Node) -> Node {
             for condition in parts(Some(predicate)) {
                 match semijoin(condition, &input) {
                     Ok((right, kind, on)) => {
-                        // An antijoin reads all rows of its table anyway, so the cheap conditions before it stay there.
-                        if kind == JoinKind::Anti && matches!(input, Node::Scan(_)) && rest.iter().all(is_cheap) {
-                            input = filtered(input, std::mem::take(&mut rest));
-                        }
                         let method = JoinMethod::NestedLoop;
                         input = Node::Join(Box::new(Join { left: input, right, kind, on, method }));
                     }
@@ -47,13 +43,6 @@ pub(super) fn unnest(node: Node) -> Node {
         }
         node => node,
     }
-}
-
-/// Whether a condition runs no query or routine for each row.
-fn is_cheap(condition: &Expr) -> bool {
-    let mut is_correlated = false;
-    condition.walk(0, &mut |_, expr| is_correlated |= matches!(expr, Expr::Subquery(query) if !query.outer.is_empty()));
-    !is_correlated && !condition.calls_routine() && !condition.has_effects()
 }
 
 pub(super) fn in_expr(expr: &mut Expr) {
