@@ -89,6 +89,9 @@ pub(super) fn equal_columns(condition: &Expr) -> Option<(usize, usize)> {
     }
 }
 
+/// Each condition is compared with so many of the first ones. NOT IN of rows can give thousands.
+const COMPARED: usize = 64;
+
 /// Removes redundant conditions. Returns `None` if they contradict each other, so that no row passes.
 pub(super) fn consistent(conditions: Vec<Expr>) -> Option<Vec<Expr>> {
     let mut kept: Vec<Expr> = Vec::with_capacity(conditions.len());
@@ -96,12 +99,12 @@ pub(super) fn consistent(conditions: Vec<Expr>) -> Option<Vec<Expr>> {
         match condition {
             Expr::Constant(Value::Boolean(true)) => {}
             Expr::Constant(Value::Boolean(false) | Value::Null) => return None,
-            condition if kept.contains(&condition) => {}
+            condition if kept.iter().take(COMPARED).any(|other| *other == condition) => {}
             condition => kept.push(condition),
         }
     }
     for (nth, condition) in kept.iter().enumerate() {
-        if kept[..nth].iter().any(|other| contradict(other, condition)) {
+        if kept[..nth.min(COMPARED)].iter().any(|other| contradict(other, condition)) {
             return None;
         }
     }

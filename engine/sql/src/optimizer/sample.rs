@@ -5,6 +5,7 @@
 
 use super::estimate::Origins;
 use super::facts::{ColumnFacts, Facts};
+use super::normal::is_movable;
 use crate::algebra::Expr;
 use crate::executor::{self, Context, Settings};
 use crate::types::Value;
@@ -15,7 +16,8 @@ const MAX_STEPS: u64 = 1000;
 impl Facts<'_> {
     /// The selectivity of a condition, if it depends on nothing but one column with statistics.
     pub(super) fn share_in_sample(&self, condition: &Expr, origins: Origins<'_>) -> Option<f64> {
-        let (mut column, mut is_closed) = (None, !condition.has_effects() && !condition.calls_routine());
+        // Planning has no timeout. The functions that can make a value much longer, and so take long, can all fail.
+        let (mut column, mut is_closed) = (None, is_movable(condition) && !condition.calls_routine());
         condition.walk(0, &mut |_, expr| match expr {
             Expr::Column(own) => is_closed &= column.get_or_insert(*own) == own,
             Expr::Parameter(_) | Expr::Outer { .. } | Expr::Subquery(_) => is_closed = false,
