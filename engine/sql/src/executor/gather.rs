@@ -225,7 +225,9 @@ impl<'a> Division<'a> {
             while let Some((keys, outcome)) = parts.iter().zip(&outcomes).nth(next.fetch_add(1, Relaxed)) {
                 let ctx = fork.context(txn);
                 let result = build_at(node, &ctx, *position).and_then(|mut pipeline| {
-                    sieves.iter().for_each(|(column, sieve)| pipeline.sieve(*column, sieve));
+                    for (column, sieve) in sieves {
+                        pipeline.sieve(*column, sieve);
+                    }
                     pipeline.confine(keys, tables);
                     work(Part { ctx: &ctx, pipeline, plan: PhantomData })
                 });

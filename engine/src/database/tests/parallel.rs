@@ -85,7 +85,8 @@ fn each_store_divides_its_tables() {
     let options = DatabaseOptions::default;
     let pages = BTreeOptions { page_size: 512, memory: 1 << 14, ..BTreeOptions::default() };
     agrees_with_one_thread(&Database::on(BTree::open(MemDisk::new(), DATA, pages).unwrap(), options()).unwrap());
-    let tables = LsmOptions { memtable_bytes: 1 << 14, block_bytes: 512, ..LsmOptions::default() };
+    let mut tables = LsmOptions::default();
+    (tables.memtable_bytes, tables.block_bytes) = (1 << 14, 512);
     agrees_with_one_thread(&Database::on(Lsm::open(MemDisk::new(), DATA, tables).unwrap(), options()).unwrap());
     agrees_with_one_thread(&Database::on_disk(MemDisk::new(), options()).unwrap());
 }

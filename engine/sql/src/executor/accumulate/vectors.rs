@@ -2,7 +2,7 @@
 
 use super::{Accumulator, NO_GROUP, States};
 use crate::error::Failure;
-use crate::executor::bytecode::{self, Vector, Words};
+use crate::executor::bytecode::{self, Vector, WordVector};
 use crate::executor::context::Memory;
 use crate::functions::AggregateFunction;
 use crate::types::Value;
@@ -46,7 +46,7 @@ impl States {
     }
 
     /// Adds all words at once, if there is one group with an exact sum.
-    fn add_to_only_sum(&mut self, words: &Words, groups: &[u32]) -> Option<()> {
+    fn add_to_only_sum(&mut self, words: &WordVector, groups: &[u32]) -> Option<()> {
         let total = || bytecode::sum(&words.words).filter(|_| words.nulls.is_empty() && !groups.contains(&NO_GROUP));
         match self {
             Self::Sums(sums) if sums.len() == 1 => {

@@ -43,7 +43,7 @@ pub(crate) use compile::Program;
 pub(super) use compile::{is_pure, member_of_column};
 pub(super) use kernels::sum;
 pub(super) use stored::StoredRows;
-pub(super) use vector::{Source, Vector, Words};
+pub(super) use vector::{Source, Vector, WordVector};
 
 knob! {
     /// Fewer rows are interpreted.

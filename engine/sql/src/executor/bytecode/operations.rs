@@ -4,7 +4,7 @@
 use std::borrow::Cow;
 
 use super::kernels;
-use super::vector::{Truth, Vector, Words};
+use super::vector::{Truth, Vector, WordVector};
 use crate::algebra::Binary;
 use crate::types::WordKind::{self, Decimal, Float, Integer};
 use crate::types::{DataType, Date, Value};
@@ -12,19 +12,19 @@ use crate::types::{DataType, Date, Value};
 /// Products with a larger scale are left to NUMERIC, which knows when to round them.
 const MAX_SCALE: u16 = 100;
 
-fn words<'v>(vector: &'v Vector<'_>, rows: usize) -> Option<Cow<'v, Words>> {
+fn words<'v>(vector: &'v Vector<'_>, rows: usize) -> Option<Cow<'v, WordVector>> {
     match vector {
         Vector::Words(words) => Some(Cow::Borrowed(words)),
         Vector::Scalar(value) => {
             let (kind, word) = value.as_word()?;
-            Some(Cow::Owned(Words { kind, words: vec![word; rows], nulls: Vec::new() }))
+            Some(Cow::Owned(WordVector { kind, words: vec![word; rows], nulls: Vec::new() }))
         }
         _ => None,
     }
 }
 
 /// The words of both operands as one kind: decimals get the larger scale.
-fn aligned<'v>(a: &'v Words, b: &'v Words) -> Option<(WordKind, [Cow<'v, [i64]>; 2])> {
+fn aligned<'v>(a: &'v WordVector, b: &'v WordVector) -> Option<(WordKind, [Cow<'v, [i64]>; 2])> {
     let shifted = |words: &[i64], digits: u16| {
         kernels::integers(Binary::Multiply, words, &vec![10i64.checked_pow(digits.into())?; words.len()])
             .map(Cow::Owned)
@@ -37,7 +37,7 @@ fn aligned<'v>(a: &'v Words, b: &'v Words) -> Option<(WordKind, [Cow<'v, [i64]>;
     }
 }
 
-fn either_null(a: &Words, b: &Words) -> Vec<bool> {
+fn either_null(a: &WordVector, b: &WordVector) -> Vec<bool> {
     (0..a.nulls.len().max(b.nulls.len())).map(|position| a.is_null(position) || b.is_null(position)).collect()
 }
 
@@ -74,7 +74,7 @@ pub(super) fn test_texts(texts: &[Option<&[u8]>], test: impl Fn(&[u8]) -> bool) 
     texts.iter().map(|text| text.map(&test).into()).collect()
 }
 
-pub(super) fn calculate(op: Binary, a: &Vector<'_>, b: &Vector<'_>, rows: usize) -> Option<Words> {
+pub(super) fn calculate(op: Binary, a: &Vector<'_>, b: &Vector<'_>, rows: usize) -> Option<WordVector> {
     let (a, b) = (words(a, rows)?, words(b, rows)?);
     let (kind, words) = match (op, a.kind, b.kind) {
         (_, Integer, Integer) => (Integer, kernels::integers(op, &a.words, &b.words)?),
@@ -88,12 +88,12 @@ pub(super) fn calculate(op: Binary, a: &Vector<'_>, b: &Vector<'_>, rows: usize)
         }
         _ => return None,
     };
-    Some(Words { kind, words, nulls: either_null(&a, &b) })
+    Some(WordVector { kind, words, nulls: either_null(&a, &b) })
 }
 
 /// Converts a vector in place.
 pub(super) fn cast(vector: &mut Vector<'_>, to: DataType) -> Option<()> {
-    let Vector::Words(Words { kind, words, .. }) = vector else {
+    let Vector::Words(WordVector { kind, words, .. }) = vector else {
         return matches!((vector, to), (Vector::Texts(_), DataType::Text)).then_some(());
     };
     match (*kind, to) {
@@ -103,11 +103,15 @@ pub(super) fn cast(vector: &mut Vector<'_>, to: DataType) -> Option<()> {
         (Integer, DataType::Numeric) => *kind = Decimal(0),
         (Integer, DataType::Float) => {
             *kind = Float;
-            words.iter_mut().for_each(|word| *word = (*word as f64).to_bits() as i64);
+            for word in words {
+                *word = (*word as f64).to_bits() as i64;
+            }
         }
         (WordKind::Date, DataType::Timestamp) => {
             *kind = WordKind::Timestamp;
-            words.iter_mut().for_each(|word| *word = Date(*word as i32).midnight().0);
+            for word in words {
+                *word = Date(*word as i32).midnight().0;
+            }
         }
         _ => return None,
     }

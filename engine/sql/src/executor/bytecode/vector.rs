@@ -15,7 +15,7 @@ use crate::types::{SmolStr, Value, WordKind};
 pub(in crate::executor) enum Vector<'r> {
     /// The same value for each row.
     Scalar(Value),
-    Words(Words),
+    Words(WordVector),
     Truths(Vec<Truth>),
     /// Borrowed from the rows; `None` is NULL.
     Texts(Vec<Option<&'r [u8]>>),
@@ -23,7 +23,7 @@ pub(in crate::executor) enum Vector<'r> {
 }
 
 #[derive(Clone, Debug)]
-pub(in crate::executor) struct Words {
+pub(in crate::executor) struct WordVector {
     pub kind: WordKind,
     /// Where a value is NULL, its word means nothing.
     pub words: Vec<i64>,
@@ -105,7 +105,7 @@ impl Source for Batch {
     }
 }
 
-impl Words {
+impl WordVector {
     /// `None` unless the fields are NULLs and words of one kind.
     fn of<'r>(fields: impl ExactSizeIterator<Item = impl Field<'r>> + Clone) -> Option<Self> {
         let (kind, _) = fields.clone().find(|field| !field.is_null())?.word()?;
@@ -133,7 +133,7 @@ impl Words {
 impl<'r> Vector<'r> {
     /// The fields as words or texts, if they are all alike.
     pub(super) fn compact(fields: impl ExactSizeIterator<Item = impl Field<'r>> + Clone) -> Option<Self> {
-        if let Some(words) = Words::of(fields.clone()) {
+        if let Some(words) = WordVector::of(fields.clone()) {
             return Some(Self::Words(words));
         }
         let mut texts = Vec::with_capacity(fields.len());
@@ -144,7 +144,7 @@ impl<'r> Vector<'r> {
     }
 
     pub(super) fn of_values(values: Vec<Value>) -> Self {
-        Words::of(values.iter()).map_or(Self::Values(values), Self::Words)
+        WordVector::of(values.iter()).map_or(Self::Values(values), Self::Words)
     }
 
     /// The same, with texts that functions have returned in the form for kernels.
