@@ -121,8 +121,8 @@ impl Engine {
     pub fn ask_executed(&self, sql: &Parsed, bytecode: bool, workers: usize) -> Answer {
         let run = |statement: &Statement| {
             let mut variables = Variables::default();
-            variables.control(parse(&format!("SET bytecode = {bytecode}"))?.kind())?;
-            variables.control(parse(&format!("SET max_parallel_workers_per_gather = {workers}"))?.kind())?;
+            variables.control(&parse(&format!("SET bytecode = {bytecode}"))?.kind())?;
+            variables.control(&parse(&format!("SET max_parallel_workers_per_gather = {workers}"))?.kind())?;
             let options = Options { optimize: true, settings: Settings { steps: MAX_STEPS, ..Settings::default() } };
             let variables = Some(&variables);
             let environment = Environment { functions: &self.functions, options, variables, spill: None, clock: None };
