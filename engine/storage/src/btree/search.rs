@@ -41,6 +41,10 @@ pub(super) trait Search: Sized {
     fn child(&mut self, parent: &Page, position: usize) -> Result<Page, Error> {
         let number = parent.cell(position).child();
         let page = self.read(number)?;
+        if parent.level() == 1 {
+            // A leaf is seldom in the processor's cache, so its search is the longest part of a lookup.
+            self.release();
+        }
         self.as_child(parent, number, page)
     }
 
