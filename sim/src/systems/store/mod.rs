@@ -9,6 +9,7 @@ mod run;
 
 use std::num::NonZeroU16;
 
+use engine::disk::Disk;
 use engine::probe::Probe;
 use engine::storage::{self, AnyStorage, PluginEngine, PluginStorage, Storage};
 use scenarios::streams::stream;
@@ -45,21 +46,30 @@ pub struct Options {
     /// So many neighbouring keys begin with the same group, which a B+ tree puts into its hash index.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub group_keys: Option<NonZeroU16>,
+    /// Whether all keys have the whole padding. Those that differ only in their last nine bytes are then versions of one key.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub versioned: bool,
 }
 
 /// The most that a key is padded, in bytes.
 const LONGEST_PADDING: u64 = 2_000;
+
+/// With this padding, the second byte of a key's number is the first of its version.
+const VERSION_PADDING: u16 = storage::VERSION_BYTES as u16 - 1;
 
 impl Store {
     /// Draws a scenario with faults of these classes. Without `operations`, the seed decides their number.
     pub fn draw_with(seed: u64, classes: &[Class], operations: Option<usize>) -> Scenario {
         let random = &mut stream(seed, "store", 0);
         let (count, keys) = (20 + below(random, 140) as usize, 8 << below(random, 9));
+        let versioned = chance(&mut stream(seed, "versions", 0), 250_000);
         let key_padding = scaled(random, 600) as u16;
+        let key_padding = if versioned { VERSION_PADDING } else { key_padding };
         let groups = &mut stream(seed, "groups", 0);
         let group_keys = NonZeroU16::new(1 << below(groups, 6)).filter(|_| chance(groups, 333_333));
         let has_knob = |name: &str| ["btree.", "bitcask.", "lsm."].iter().any(|layer| name.starts_with(layer));
-        let options = |drive: &Drive| Options { engine: Engine::draw(seed, drive, has_knob), key_padding, group_keys };
+        let options =
+            |drive: &Drive| Options { engine: Engine::draw(seed, drive, has_knob), key_padding, group_keys, versioned };
         let mut operations = operation::draw(random, operations.unwrap_or(count), keys);
         operation::draw_repeats(&mut stream(seed, "repeats", 0), &mut operations);
         Plan::draw(seed, classes, options, &operations)
@@ -72,7 +82,7 @@ impl Store {
         open: fn(&Options, SimDisk) -> Result<S, storage::Error>,
     ) -> Played<()> {
         machine::play(SUBJECT, scenario, purpose, async move |machine, scenario| {
-            run::run(&machine, &scenario, &open).await
+            run::run(&machine, &scenario, &open, |_| Ok(())).await
         })
     }
 
@@ -83,7 +93,7 @@ impl Store {
                 let disk = options.engine.unlock(&disk)?;
                 PluginStorage::open(disk, "data", engine).map(AnyStorage::Plugin)
             };
-            run::run(&machine, &scenario, &open).await
+            run::run(&machine, &scenario, &open, |_| Ok(())).await
         })
     }
 }
@@ -118,12 +128,15 @@ impl System for Store {
         let mut rows = scenario.options.engine.rows().to_vec();
         rows.push(("keys".into(), format!("of up to {} bytes", 2 + scenario.options.key_padding)));
         rows.extend(scenario.options.group_keys.map(|keys| ("hashed".into(), format!("in groups of {keys} keys"))));
+        rows.extend(scenario.options.versioned.then(|| ("versions".into(), "keys have one length".into())));
         rows.extend(scenario.rows());
         Description { name: Self::NAME, rows }
     }
 
     fn play(scenario: &Scenario, purpose: Purpose) -> Played<()> {
-        Self::play_on(scenario, purpose, |options, disk| options.engine.open(&disk))
+        machine::play(SUBJECT, scenario, purpose, async move |machine, scenario| {
+            run::run(&machine, &scenario, &|options, disk| options.engine.open(&disk), check_structure).await
+        })
     }
 
     fn size(scenario: &Scenario, _: &Report) -> Size {
@@ -154,6 +167,15 @@ impl AsMut<Engine> for Options {
 impl Offered for Store {
     fn overrides(options: scenarios::Overrides) -> anyhow::Result<Overrides> {
         Overrides::of(&options, Self::NAME)
+    }
+}
+
+/// Lets a store check what no read shows, such as its free pages and the depths of its hash buckets.
+fn check_structure(store: &AnyStorage<impl Disk>) -> Result<(), storage::Error> {
+    match store {
+        AnyStorage::BTree(tree) => tree.survey().map(drop),
+        AnyStorage::Lsm(tree) => tree.check(),
+        _ => Ok(()),
     }
 }
 

@@ -16,6 +16,8 @@ pub(super) struct Model {
     key_padding: u16,
     /// See [`super::Options::group_keys`].
     group_keys: Option<NonZeroU16>,
+    /// See [`super::Options::versioned`].
+    pub is_versioned: bool,
     /// The size of the disk's sectors, in bytes.
     sector: usize,
     /// The empty state, and the one after each batch that may have been applied.
@@ -49,7 +51,14 @@ pub(super) enum Recovered {
 
 impl Model {
     pub fn new(key_padding: u16, sector: u32) -> Self {
-        Self { key_padding, group_keys: None, sector: sector as usize, versions: vec![Version::default()], flushed: 0 }
+        Self {
+            key_padding,
+            group_keys: None,
+            is_versioned: false,
+            sector: sector as usize,
+            versions: vec![Version::default()],
+            flushed: 0,
+        }
     }
 
     pub fn with_groups(self, group_keys: Option<NonZeroU16>) -> Self {
@@ -63,7 +72,8 @@ impl Model {
 
     /// The bytes of a key. Their length varies from key to key.
     pub fn key(&self, key: u16) -> Vec<u8> {
-        let padding = usize::from(key) * 7_919 % (usize::from(self.key_padding) + 1);
+        let most = usize::from(self.key_padding);
+        let padding = if self.is_versioned { most } else { usize::from(key) * 7_919 % (most + 1) };
         [&self.group(key).unwrap_or_default()[..], &key.to_be_bytes(), &vec![b'k'; padding]].concat()
     }
 

@@ -5,7 +5,7 @@
 
 use std::ops::Bound;
 
-use engine::storage::{Batch, Error, Pair, Storage};
+use engine::storage::{Batch, Error, Pair, Storage, VERSION_BYTES};
 use sim_core::machine::{Damage, Ending, Life, Machine};
 use sim_core::tasks;
 
@@ -45,16 +45,21 @@ pub(super) async fn run<S: Storage>(
     machine: &Machine,
     scenario: &Scenario,
     open: &dyn Fn(&Options, SimDisk) -> Result<S, Error>,
+    check_structure: fn(&S) -> Result<(), Error>,
 ) -> Result<(), Verdict> {
     scenarios::knobs::apply(&scenario.options.engine.knobs);
-    let model =
+    let mut model =
         Model::new(scenario.options.key_padding, scenario.drive.device.sector).with_groups(scenario.options.group_keys);
+    model.is_versioned = scenario.options.versioned;
     let mut run = Run { machine, model };
     let last = Life { faults: Vec::new(), operations: Vec::new() };
     for (index, life) in scenario.lives.iter().chain([&last]).enumerate() {
         let (mut store, result) = match open(&scenario.options, machine.begin_life(&life.faults)) {
             Ok(mut store) => {
-                let result = run.live(&mut store, &life.operations).await;
+                let mut result = run.live(&mut store, &life.operations).await;
+                if index == scenario.lives.len() && machine.damage().is_none() {
+                    result = result.and_then(|()| Ok(check_structure(&store)?));
+                }
                 (Some(store), result)
             }
             Err(error) => (None, Err(Stop::Failed(error))),
@@ -115,6 +120,7 @@ impl Run<'_> {
         let expected: Vec<Pair> = self.model.present().iter().map(|entry| self.model.pair(entry)).collect();
         self.compare("a scan of everything", &everything(store)?, &expected)?;
         let mut keys: Vec<u16> = self.model.present().keys().copied().collect();
+        keys.iter().try_for_each(|key| self.look_up_version(store, *key))?;
         keys.dedup_by_key(|key| self.model.group(*key));
         keys.into_iter().try_for_each(|key| self.look_up_group(store, key))?;
         let (counted, keys) = (store.status().keys, expected.len());
@@ -177,6 +183,7 @@ impl Run<'_> {
             }
             Operation::Get { key } => {
                 self.look_up_group(store, key)?;
+                self.look_up_version(store, key)?;
                 let found = store.get(&model.key(key))?.map(|value| (model.key(key), value));
                 (Vec::from_iter(found), Vec::from_iter(state.get_key_value(&key)))
             }
@@ -215,6 +222,21 @@ impl Run<'_> {
                 Ok(result.map(|()| Ending::Committed)?)
             }
         }
+    }
+
+    /// Compares the newest version up to a key, if keys are versions.
+    fn look_up_version(&self, store: &impl Storage, key: u16) -> Result<(), Stop> {
+        let wanted = self.model.key(key);
+        let Some(stem) = wanted.len().checked_sub(VERSION_BYTES).filter(|_| self.model.is_versioned) else {
+            return Ok(());
+        };
+        let found = match store.find_version(&wanted)? {
+            Some((block, at)) => Some((block.key(at).to_vec(), block.value(at)?.into_owned())),
+            None => None,
+        };
+        let expected = self.model.present().range(..=key).next_back().map(|entry| self.model.pair(entry));
+        let [found, expected] = [found, expected].map(|pair| pair.filter(|(key, _)| key.starts_with(&wanted[..stem])));
+        self.compare(&format!("a lookup of the version {key}"), found.as_slice(), expected.as_slice())
     }
 
     /// Compares the pairs in the group of a key, if keys have groups.
