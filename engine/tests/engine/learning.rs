@@ -69,10 +69,10 @@ fn learning_halves_the_median_error_of_unseen_queries() {
     }
     let after: Vec<f64> = unseen.iter().map(|query| client.error(query)).collect();
     for (kind, (before, after)) in before.chunks(25).zip(after.chunks(25)).enumerate() {
-        println!("kind {kind}: {:.2} before, {:.2} after", median(before), median(after));
+        eprintln!("kind {kind}: {:.2} before, {:.2} after", median(before), median(after));
     }
     let (before, after) = (median(&before), median(&after));
-    println!("all: {before:.2} before, {after:.2} after");
+    eprintln!("all: {before:.2} before, {after:.2} after");
     assert!(after <= before / 2.0);
 }
 
