@@ -120,7 +120,7 @@ fn a_filter_fails_for_no_row_behind_a_limit() {
 #[test]
 fn a_filter_sees_its_own_effects_on_earlier_rows() {
     let mut session = filled(&Database::in_memory());
-    let chain = "SET x.y = 0; SELECT max(id) FROM sales
+    let chain = "SET x.y = 0; SELECT count(*) FROM sales
         WHERE current_setting('x.y')::int = id - 1 AND set_config('x.y', id::text, false) <> ''";
-    assert_eq!(ask(&mut session, chain).0, ask(&mut session, "SELECT max(id) FROM sales WHERE id < 300").0);
+    assert_eq!(ask(&mut session, chain).0, ask(&mut session, "SELECT count(*) FROM sales WHERE id < 300").0);
 }
