@@ -2,6 +2,8 @@
 
 use std::hash::{BuildHasherDefault, Hasher};
 
+use multiversion::multiversion;
+
 use super::batch::Batch;
 use super::bytecode::{Compiled, project};
 use super::evaluate::{Env, Tuple};
@@ -9,11 +11,31 @@ use crate::algebra::Expr;
 use crate::error::{Failure, SqlState};
 use crate::types::{Value, ordered};
 
+/// The hash of a key without columns.
+const SEED: u64 = 0x243f_6a88_85a3_08d3;
+const MULTIPLIER: u64 = 0x9e37_79b9_7f4a_7c15;
+
 /// Mixes a number into a hash by a folded multiplication: the high and the low half of the product, combined.
 #[inline]
 fn mix(hash: u64, n: u64) -> u64 {
-    let product = u128::from(hash ^ n) * 0x9e37_79b9_7f4a_7c15;
+    let product = u128::from(hash ^ n) * u128::from(MULTIPLIER);
     (product as u64) ^ (product >> 64) as u64
+}
+
+/// Does [`mix`] for each pair, with vector instructions. Those multiply only 32 bits, so each product consists of four.
+#[multiversion(targets("x86_64+avx2"))]
+fn mix_all(hashes: &mut [u64], words: &[u64]) {
+    let (low, high) = (|n: u64| n & 0xffff_ffff, |n: u64| n >> 32);
+    // The compiler could otherwise recognise the long multiplication, and use the scalar instruction.
+    let [by_low, by_high] = std::hint::black_box([MULTIPLIER, high(MULTIPLIER)]).map(low);
+    for (hash, word) in hashes.iter_mut().zip(words) {
+        let n = *hash ^ word;
+        let first = low(n).wrapping_mul(by_low);
+        let second = high(n).wrapping_mul(by_low).wrapping_add(high(first));
+        let third = low(n).wrapping_mul(by_high).wrapping_add(low(second));
+        let upper = high(n).wrapping_mul(by_high).wrapping_add(high(second)).wrapping_add(high(third));
+        *hash = (third << 32 | low(first)) ^ upper;
+    }
 }
 
 /// The integer equal to a float, if there is one. Equal numbers must hash alike, whatever their types.
@@ -65,7 +87,7 @@ fn hash_other(hash: u64, value: &Value) -> u64 {
 /// Hashes the key columns of a row. Values that are the same (see [`same`](crate::functions::operators::same)) hash alike.
 #[inline]
 fn hash(row: &[Value], columns: &[usize]) -> u64 {
-    columns.iter().fold(0x243f_6a88_85a3_08d3, |hash, &column| hash_value(hash, &row[column]))
+    columns.iter().fold(SEED, |hash, &column| hash_value(hash, &row[column]))
 }
 
 #[derive(Default)]
@@ -210,7 +232,12 @@ pub(super) struct Key<'r> {
 impl<'r> Key<'r> {
     #[inline]
     pub fn image(self) -> Image {
-        let (hash, integer) = (hash(self.values, self.columns), self.integer());
+        self.with_hash(hash(self.values, self.columns))
+    }
+
+    #[inline]
+    fn with_hash(self, hash: u64) -> Image {
+        let integer = self.integer();
         Image { hash, bits: integer.map_or(hash, |n| n as u64), is_integer: integer.is_some() }
     }
 
@@ -254,13 +281,30 @@ impl<'r> RowKeys<'r> {
         self.rows.iter().map(move |values| Key { values, columns: self.columns })
     }
 
+    /// Hashes one column after the other, so that a column of integers can go through [`mix_all`].
+    fn hashes(self) -> Vec<u64> {
+        let (mut hashes, mut words) = (vec![SEED; self.rows.len()], Vec::with_capacity(self.rows.len()));
+        for &column in self.columns {
+            let values = |from| (from..self.rows.len()).map(|position| &self.rows.row(position)[column]);
+            words.clear();
+            words.extend(
+                values(0).map_while(|value| if let Value::Integer(n) = value { Some(*n as u64) } else { None }),
+            );
+            mix_all(&mut hashes, &words);
+            for (hash, value) in hashes[words.len()..].iter_mut().zip(values(words.len())) {
+                *hash = hash_value(*hash, value);
+            }
+        }
+        hashes
+    }
+
     pub fn images(self) -> impl Iterator<Item = Image> {
-        self.iter().map(Key::image)
+        self.iter().zip(self.hashes()).map(|(key, hash)| key.with_hash(hash))
     }
 
     /// The images of the keys in order; `None` for those with a NULL, which equal nothing.
     pub fn comparable_images(self) -> impl Iterator<Item = Option<Image>> {
-        self.iter().map(|key| key.is_comparable().then(|| key.image()))
+        self.iter().zip(self.hashes()).map(|(key, hash)| key.is_comparable().then(|| key.with_hash(hash)))
     }
 }
 
@@ -271,4 +315,19 @@ pub(super) struct Image {
     /// The key itself if it is a single integer, else its hash.
     pub bits: u64,
     pub is_integer: bool,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_batch_has_the_hashes_of_its_rows() {
+        let mut rows = Batch::new(2);
+        for n in (0..100).map(|n| mix(SEED, n) as i64).chain([0, -1, i64::MIN, i64::MAX]) {
+            rows.push(&[Value::Integer(n), if rows.len() == 50 { Value::Null } else { Value::Integer(!n) }]);
+        }
+        let keys = RowKeys { rows: &rows, columns: &[1, 0] };
+        assert_eq!(keys.hashes(), keys.iter().map(|key| key.image().hash).collect::<Vec<_>>());
+    }
 }
