@@ -50,7 +50,10 @@ impl Reference {
         let database = Database::on(Memory::new(), options).expect("an empty database opens");
         // The number of a session seeds its random numbers.
         (0..number).for_each(|_| drop(database.session()));
-        Self { session: database.session(), database, number, dice: stream(0, "reference", number) }
+        let mut session = database.session();
+        // The interpreter judges the bytecode of the cluster.
+        session.execute("SET bytecode = off").expect("the engine has this setting");
+        Self { session, database, number, dice: stream(0, "reference", number) }
     }
 
     pub(super) fn run(&mut self, script: &Script) -> Vec<Result<Output, Error>> {
