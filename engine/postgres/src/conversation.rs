@@ -2,6 +2,8 @@
 //!
 //! After an error, the messages up to the next Sync are skipped, because they were sent before the client knew of it.
 //! `extended` has the messages for prepared statements, and `copy` has COPY.
+//!
+//! The future of each message is copied, and is as large as its largest branch. So the rare branches are in boxes.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -28,7 +30,7 @@ pub struct Conversation<'w> {
     pub session: Session,
     /// By name. The unnamed one has an empty name, as has the unnamed portal.
     pub statements: BTreeMap<String, Prepared>,
-    pub portals: BTreeMap<String, Portal>,
+    pub portals: BTreeMap<String, Box<Portal>>,
     /// The savepoints of the open transaction, the oldest first.
     pub savepoints: Vec<String>,
 }
@@ -105,7 +107,7 @@ impl<'w> Conversation<'w> {
             Err(Failure::Report(report)) => {
                 self.watch(|watch, _| watch.fail(&report));
                 self.wire.put(&Backend::Error(report.into_fields("ERROR")))?;
-                self.session.fail().await?;
+                Box::pin(self.session.fail()).await?;
                 Ok(true)
             }
             Err(failure) => Err(failure),
@@ -196,10 +198,10 @@ impl<'w> Conversation<'w> {
     async fn simple(&mut self, text: &str, command: &Command, last: bool) -> Result<(), Failure> {
         let mut results = match command {
             Command::Empty => return Ok(()),
-            Command::Copy(copy) => return self.copy(copy, last).await,
-            Command::Cursor(cursor) => return self.cursor(cursor, &[], None).await,
-            Command::Preparation(preparation) => return self.preparation(preparation).await,
-            Command::Execute(call) => self.call(call, last).await?,
+            Command::Copy(copy) => return Box::pin(self.copy(copy, last)).await,
+            Command::Cursor(cursor) => return Box::pin(self.cursor(cursor, &[], None)).await,
+            Command::Preparation(preparation) => return Box::pin(self.preparation(preparation)).await,
+            Command::Execute(call) => Box::pin(self.call(call, last)).await?,
             // The statements of one query are one transaction, which has no room for steps.
             Command::Statement(statement) if statement.takes_steps && !last => {
                 self.execute(&Statement { runs_alone: false, ..statement.clone() }, &[], last).await?

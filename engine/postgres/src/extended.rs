@@ -98,7 +98,7 @@ impl Conversation<'_> {
         match message {
             Frontend::Parse { name, sql, oids } => self.parse(name, &sql, &oids),
             Frontend::Bind(bind) => self.bind(bind).await,
-            Frontend::Describe(Target::Statement(name)) => self.describe_statement(&name).await,
+            Frontend::Describe(Target::Statement(name)) => Box::pin(self.describe_statement(&name)).await,
             Frontend::Describe(Target::Portal(name)) => self.describe_portal(&name).await,
             Frontend::Execute { portal, max_rows } => self.execute_portal(portal, max_rows).await,
             Frontend::Close(target) => {
@@ -148,7 +148,7 @@ impl Conversation<'_> {
         let params = &self.prepared(&name)?.params;
         // A binary value says nothing without its type.
         if (0..bind.params.len()).any(|position| formats.is_binary(position) && param(params, position).oid == 0) {
-            self.types_of_statement(&name).await?;
+            Box::pin(self.types_of_statement(&name)).await?;
         }
         let Prepared { text, command, params, described, known } = self.prepared(&name)?;
         let mut values = Vec::with_capacity(bind.params.len());
@@ -168,7 +168,7 @@ impl Conversation<'_> {
     }
 
     pub fn add_portal(&mut self, name: String, portal: Portal) {
-        self.portals.insert(name, Portal { savepoints: self.savepoints.len(), ..portal });
+        self.portals.insert(name, Box::new(Portal { savepoints: self.savepoints.len(), ..portal }));
     }
 
     pub fn prepared(&self, name: &str) -> Result<&Prepared, Report> {
@@ -178,7 +178,7 @@ impl Conversation<'_> {
     }
 
     fn portal(&mut self, name: &str) -> Result<&mut Portal, Report> {
-        self.portals.get_mut(name).ok_or_else(|| no_portal(name))
+        self.portals.get_mut(name).map(Box::as_mut).ok_or_else(|| no_portal(name))
     }
 
     async fn describe_statement(&mut self, name: &str) -> Result<(), Failure> {
@@ -209,7 +209,7 @@ impl Conversation<'_> {
             self.portal(name)?.results = Some(results);
             return self.describe(columns.as_deref(), &formats);
         }
-        let Types { columns, .. } = self.types(&command, &params).await?;
+        let Types { columns, .. } = Box::pin(self.types(&command, &params)).await?;
         self.describe(columns.as_deref(), &formats)
     }
 
@@ -319,7 +319,7 @@ impl Conversation<'_> {
         result
     }
 
-    pub fn take_portal(&mut self, name: &str) -> Result<Portal, Report> {
+    pub fn take_portal(&mut self, name: &str) -> Result<Box<Portal>, Report> {
         self.portals.remove(name).ok_or_else(|| no_portal(name))
     }
 
@@ -353,10 +353,10 @@ impl Conversation<'_> {
                 results
             }
             (Command::Empty, _) => return self.wire.put(&Backend::EmptyQuery),
-            (Command::Copy(copy), _) => return self.copy(copy, false).await,
-            (Command::Cursor(cursor), _) => return self.cursor(cursor, params, Some(formats)).await,
-            (Command::Preparation(preparation), _) => return self.preparation(preparation).await,
-            (Command::Execute(call), results) => results.insert(self.call(call, last).await?),
+            (Command::Copy(copy), _) => return Box::pin(self.copy(copy, false)).await,
+            (Command::Cursor(cursor), _) => return Box::pin(self.cursor(cursor, params, Some(formats))).await,
+            (Command::Preparation(preparation), _) => return Box::pin(self.preparation(preparation)).await,
+            (Command::Execute(call), results) => results.insert(Box::pin(self.call(call, last)).await?),
             (Command::Statement(statement), results) => {
                 let started = self.execute_prepared(statement, known, params, last).await;
                 results.insert(started.map_err(|failure| failure.within(text, text))?)

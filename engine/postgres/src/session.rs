@@ -301,7 +301,7 @@ impl Session {
     }
 
     async fn control(&mut self, sql: &str) -> Result<Answer, Failure> {
-        self.try_out(&Statement::parse(sql)?, &[]).await
+        Box::pin(self.try_out(&Statement::parse(sql)?, &[])).await
     }
 
     /// The settings that have changed since the last call, except for [`Session::encoding`].

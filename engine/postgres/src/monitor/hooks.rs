@@ -8,7 +8,6 @@ use super::{Asked, Watch};
 use crate::command::Command;
 use crate::conversation::Conversation;
 use crate::cursor::Cursor;
-use crate::extended::Portal;
 use crate::failure::Failure;
 use crate::message::Status;
 use crate::report::Report;
@@ -29,7 +28,9 @@ impl Conversation<'_> {
         };
         let prepared = match command {
             Command::Execute(call) => self.statements.get(&call.name).map(|prepared| &prepared.command),
-            Command::Cursor(Cursor::Fetch(fetch)) => self.portals.get(&fetch.name).and_then(Portal::unstarted),
+            Command::Cursor(Cursor::Fetch(fetch)) => {
+                self.portals.get(&fetch.name).and_then(|portal| portal.unstarted())
+            }
             _ => None,
         };
         let statement = Asked {

@@ -68,8 +68,10 @@ impl Catalog<'_> {
         {
             return vec![PUBLIC.into()];
         }
-        let mut seen = BTreeSet::new();
-        path.retain(|schema| seen.insert(schema.clone()));
+        if path.len() > 1 {
+            let mut seen = BTreeSet::new();
+            path.retain(|schema| seen.insert(schema.clone()));
+        }
         path
     }
 
