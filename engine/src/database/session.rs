@@ -9,7 +9,7 @@ use super::notify::has_effects;
 use super::shared::{Shared, SpillGuard};
 use super::snapshots::{Hold, Release};
 use crate::locks::Request;
-use crate::mvcc::{Isolation, Transaction as _, Txn, View, space};
+use crate::mvcc::{Isolation, Txn, View, space};
 use crate::node::Abort;
 use crate::sql::executor::{self, Settings};
 use crate::sql::inputs::Inputs;
@@ -145,10 +145,8 @@ impl<S: Storage> Session<S> {
             shared.with_environment(variables, |environment| {
                 let mut view = shared.view(txn);
                 let plan = catch_panic(|| prepared.plan(params, &view, environment))?;
-                // A single row can wait for its locks, which saves a second run.
-                if view.claims().is_some()
-                    && let Some(node) = plan.point()
-                {
+                // A single row needs no operators. It can also wait for its locks, which saves a second run.
+                if let Some(node) = plan.point() {
                     return catch_panic(|| executor::collect(node, &environment.context(&view, params)));
                 }
                 if plan.streams(&view)? {

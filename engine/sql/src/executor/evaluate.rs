@@ -124,6 +124,18 @@ impl<'e> Env<'e> {
         })
     }
 
+    /// Evaluates a list of expressions.
+    pub fn row(self, exprs: &[Expr], row: Tuple<'_>) -> Result<Vec<Value>, Failure> {
+        let mut values: Vec<Value> = Value::nulls(exprs.len()).collect();
+        for (value, expr) in values.iter_mut().zip(exprs) {
+            match self.standing(expr, row) {
+                Some(given) => value.set(given),
+                None => *value = self.evaluate(expr, row)?,
+            }
+        }
+        Ok(values)
+    }
+
     #[inline(never)]
     fn concat(self, a: &Expr, b: &Expr, row: Tuple<'_>) -> Result<Value, Failure> {
         let (a, b) = (self.value(a, row)?, self.value(b, row)?);

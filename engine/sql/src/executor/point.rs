@@ -6,6 +6,7 @@ use super::scan::Scan;
 use super::{Context, Operator, Outer};
 use crate::algebra::{self, Node};
 use crate::error::Failure;
+use crate::schema::Row;
 use crate::schema::keys::{self, KeyColumn, RowKey};
 
 pub(super) struct Point<'a> {
@@ -33,6 +34,25 @@ pub(crate) fn is_point(node: &Node) -> bool {
         }
         _ => false,
     }
+}
+
+/// Runs a plan that is such a scan, perhaps with a projection, without a tree of operators. `None` for another plan.
+pub(super) fn collect(node: &Node, ctx: &Context<'_>) -> Result<Option<Vec<Row>>, Failure> {
+    let (input, exprs) = if let Node::Project { input, exprs } = node { (&**input, Some(exprs)) } else { (node, None) };
+    let Node::Scan(scan) = input else { return Ok(None) };
+    if !is_point(input) || ctx.profile().is_some() || !ctx.watched.borrow().is_empty() {
+        return Ok(None);
+    }
+    let (mut point, mut rows) = (Point::new(ctx, scan), Vec::new());
+    while let Some(batch) = point.next(None, 1)? {
+        if let Some(exprs) = exprs {
+            ctx.step(1)?;
+            rows.push(Env::new(ctx, None).row(exprs, Tuple::of(batch.row(0)))?);
+        } else {
+            batch.into_rows(&mut rows);
+        }
+    }
+    Ok(Some(rows))
 }
 
 impl<'a> Point<'a> {

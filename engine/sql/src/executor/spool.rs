@@ -5,7 +5,7 @@
 use std::rc::Rc;
 
 use super::spill::{File, Reader, Writer};
-use super::{Batch, Context, WANTED, open, values};
+use super::{Batch, Context, WANTED, open, point, values};
 use crate::algebra::Node;
 use crate::error::Failure;
 use crate::schema::Row;
@@ -31,6 +31,12 @@ impl Spool {
             return Ok(Self(Place::Memory(Some(values(rows, ctx)?))));
         }
         let most = if ctx.spills_writes() { IN_MEMORY.get() } else { usize::MAX };
+        if let Some(rows) = point::collect(node, ctx)? {
+            if rows.iter().all(|row| Batch::size_of(row) <= most) {
+                return Ok(Self(Place::Memory(Some(rows))));
+            }
+            return Self::of_rows(rows.into_iter().map(Ok), node.width(), ctx);
+        }
         let (mut source, mut rows, mut size) = (open(node, ctx)?, Vec::new(), 0);
         while size <= most {
             let Some(batch) = source.next_batch()? else { return Ok(Self(Place::Memory(Some(rows)))) };
