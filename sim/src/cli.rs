@@ -1,7 +1,6 @@
 //! The command line of `sim`. It plays single universes and replays traces; other modules define the other subcommands.
 
 use std::cell::OnceCell;
-use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
@@ -9,9 +8,10 @@ use anyhow::{Context, anyhow, bail};
 use clap::{Args, CommandFactory, Parser, Subcommand};
 use scenarios::file::{IsolationLevel, parse_duration};
 use scenarios::{FaultChoice, Mode, Overrides, ProtocolKind, WorkloadKind};
+pub(crate) use sim_core::command::{print, print_json};
 use sim_core::saved::Saved;
 use sim_core::trace::Trace;
-use sim_core::{Purpose, System, digest, isolation, report};
+use sim_core::{System, command};
 
 use crate::explain::inspect::cli::Inspect;
 use crate::logging;
@@ -225,32 +225,7 @@ fn run_seed<S: Offered>(seed: u64, run: &Run) -> anyhow::Result<u8> {
         Trace::<S>::check_writable(path)?;
     }
     let overrides = run.overrides.of::<S>()?;
-    let scenario = S::draw(seed, &overrides);
-    if !run.json {
-        print(&report::draw::<S>(&scenario))?;
-    }
-    let play = || S::play(&scenario, Purpose::Verdict).report;
-    let report = if run.twice { isolation::twice(play) } else { play() };
-    let outcome = report.outcome.clone();
-    if let Some(path) = &run.trace {
-        Trace::<S>::new(scenario, report.digest.clone(), outcome.clone()).save(path)?;
-    }
-    if run.json {
-        print_json(&report)?;
-    } else {
-        print(&report.text())?;
-        let again = match &run.trace {
-            Some(path) => format!("replay {}", path.display()),
-            None => format!("--seed {seed}{}", S::options(seed, &report.scenario, &overrides)),
-        };
-        let line = outcome.line(seed);
-        if outcome.is_pass() {
-            print(&format!("{line} digest={}\n", report.digest))?;
-        } else {
-            print(&format!("{line} digest={} | replay: cargo run -p sim -- {again}\n", report.digest))?;
-        }
-    }
-    Ok(outcome.exit_code())
+    command::play_seed::<S>(seed, &overrides, run.trace.as_deref(), run.twice, run.json)
 }
 
 fn replay(path: &Path, json: bool, log: &Log) -> anyhow::Result<u8> {
@@ -264,48 +239,5 @@ fn replay_trace<S: System>(file: &Saved, json: bool) -> anyhow::Result<u8> {
         Ok(trace) => trace,
         Err(error) => return model::replay(file, json).unwrap_or_else(|| Err(error.into())),
     };
-    if !json {
-        print(&report::draw::<S>(&trace.scenario))?;
-    }
-    let report = S::play(&trace.scenario, Purpose::Verdict).report;
-    // The event and the time of a failure can change with the source, so only the signatures are compared.
-    let same_verdict = report.outcome.signature() == trace.outcome.signature();
-    let incomparable = digest::why_incomparable(trace.digest_version);
-    let same_digest = incomparable.is_none() && report.digest == trace.digest;
-    if json {
-        let result = serde_json::json!({
-            "report": report,
-            "trace": { "revision": trace.revision, "outcome": trace.outcome, "digest": trace.digest },
-            "same_verdict": same_verdict,
-            "same_digest": same_digest,
-            "comparable_digest": incomparable.is_none(),
-        });
-        print_json(&result)?;
-    } else {
-        print(&report.text())?;
-        print(&format!("{} digest={}\n", report.outcome.line(report.seed), report.digest))?;
-        print(&format!(
-            "verdict: {}; digest: {} (the trace is of revision {})\n",
-            if same_verdict { "the same".to_string() } else { format!("was {}", trace.outcome.signature()) },
-            match incomparable {
-                Some(why) => format!("cannot be compared, because {why}"),
-                None if same_digest => "the same".to_string(),
-                None => format!("was {}", trace.digest),
-            },
-            trace.revision
-        ))?;
-    }
-    Ok(report.outcome.exit_code())
-}
-
-pub(crate) fn print(text: &str) -> anyhow::Result<()> {
-    match std::io::stdout().write_all(text.as_bytes()) {
-        // The reader closed the pipe, as `head` does. That is no error.
-        Err(error) if error.kind() == std::io::ErrorKind::BrokenPipe => Ok(()),
-        result => result.context("cannot write to standard output"),
-    }
-}
-
-pub(crate) fn print_json(value: &impl serde::Serialize) -> anyhow::Result<()> {
-    print(&(serde_json::to_string_pretty(value)? + "\n"))
+    command::replay(&trace, json)
 }

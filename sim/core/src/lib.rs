@@ -12,6 +12,7 @@
 //! | [`trace`] | saves a run as a file that can be replayed |
 //! | [`sweep`] | plays many seeds in parallel, and sums them up |
 //! | [`shrink`] | makes a failing scenario small |
+//! | [`command`] | prints all of this for a command line |
 //!
 //! This crate knows neither SQL nor Raft, and needs no compiler flag. Of Orrery it uses only `engine-base`, for the
 //! trait `Disk` and for probes.
@@ -19,6 +20,7 @@
 //! Generic code is compiled again for each system. So the loops of sweeps and of shrinking, and all formatting, work on
 //! data without a type parameter.
 
+pub mod command;
 pub mod digest;
 pub mod host;
 pub mod isolation;

@@ -1,22 +1,20 @@
 //! The subcommands that inspect runs: their arguments, output and exit codes.
 
 use std::ops::Range;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
 
-use anyhow::{Context, bail};
 use clap::Subcommand;
-use commands::files;
+use sim_core::command::{refuse_same, shrink_trace};
 use sim_core::host::cores;
 use sim_core::saved::Saved;
+use sim_core::shrink;
 use sim_core::trace::Trace;
-use sim_core::{System, shrink};
 
 use crate::cli::{Fixed, print, print_json};
 use crate::explain::{inspect, post_mortem};
 use crate::host::interrupt;
 use crate::run::trace;
-use crate::run::verdict::Verdict;
 use crate::search::sweep::cli::seeds;
 use crate::systems::{self, Kind, with_system};
 
@@ -152,36 +150,4 @@ impl Inspect {
             }
         }
     }
-}
-
-/// Refuses to overwrite the input.
-fn refuse_same(input: &Path, out: &Path) -> anyhow::Result<()> {
-    if files::are_same(input, out) {
-        bail!("--out {} is the trace itself: choose another file", out.display());
-    }
-    Ok(())
-}
-
-fn shrink_trace<S: System>(file: &Saved, out: &Path, options: &shrink::Options, json: bool) -> anyhow::Result<u8> {
-    let trace = Trace::<S>::parse(file)?;
-    // Shrinking takes a minute, so files that cannot be written must fail before it.
-    files::check_writable(out)?;
-    if let Some(directory) = &options.steps {
-        files::check_writable(&directory.join("writable"))?;
-    }
-    interrupt::listen()?;
-    let shrunk = shrink::shrink::<S>(&trace.scenario, options)
-        .with_context(|| format!("cannot shrink {}", file.path().display()))?;
-    shrunk.trace().save(out)?;
-    if json {
-        print_json(&shrunk)?;
-    } else {
-        print(&shrunk.gain.text())?;
-        if let Verdict::Rule(finding) = &shrunk.report.outcome {
-            print(&sim_core::report::evidence(finding))?;
-        }
-        let line = shrunk.report.outcome.line(shrunk.report.seed);
-        print(&format!("{line} | replay: cargo run -p sim -- replay {}\n", out.display()))?;
-    }
-    Ok(0)
 }

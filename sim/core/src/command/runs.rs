@@ -1,0 +1,118 @@
+//! The commands on a single run: they play a seed, replay a trace, or shrink one.
+
+use std::path::Path;
+
+use anyhow::{Context, bail};
+use commands::files;
+
+use super::{print, print_json};
+use crate::host::interrupt;
+use crate::saved::Saved;
+use crate::trace::Trace;
+use crate::verdict::Verdict;
+use crate::{Purpose, System, digest, isolation, program, report, shrink};
+
+/// Plays a seed, prints its report, and saves it as `trace`.
+pub fn play_seed<S: System>(
+    seed: u64,
+    overrides: &S::Overrides,
+    trace: Option<&Path>,
+    twice: bool,
+    json: bool,
+) -> anyhow::Result<u8> {
+    let scenario = S::draw(seed, overrides);
+    if !json {
+        print(&report::draw::<S>(&scenario))?;
+    }
+    let play = || S::play(&scenario, Purpose::Verdict).report;
+    let report = if twice { isolation::twice(play) } else { play() };
+    let outcome = report.outcome.clone();
+    if let Some(path) = trace {
+        Trace::<S>::new(scenario, report.digest.clone(), outcome.clone()).save(path)?;
+    }
+    if json {
+        print_json(&report)?;
+    } else {
+        print(&report.text())?;
+        let again = match trace {
+            Some(path) => format!("replay {}", path.display()),
+            None => format!("--seed {seed}{}", S::options(seed, &report.scenario, overrides)),
+        };
+        let line = outcome.line(seed);
+        if outcome.is_pass() {
+            print(&format!("{line} digest={}\n", report.digest))?;
+        } else {
+            print(&format!("{line} digest={} | replay: {} {again}\n", report.digest, program::this().command))?;
+        }
+    }
+    Ok(outcome.exit_code())
+}
+
+/// Plays a trace, and tells whether its verdict and its digest are the same.
+pub fn replay<S: System>(trace: &Trace<S>, json: bool) -> anyhow::Result<u8> {
+    if !json {
+        print(&report::draw::<S>(&trace.scenario))?;
+    }
+    let report = S::play(&trace.scenario, Purpose::Verdict).report;
+    // The event and the time of a failure can change with the source, so only the signatures are compared.
+    let same_verdict = report.outcome.signature() == trace.outcome.signature();
+    let incomparable = digest::why_incomparable(trace.digest_version);
+    let same_digest = incomparable.is_none() && report.digest == trace.digest;
+    if json {
+        let result = serde_json::json!({
+            "report": report,
+            "trace": { "revision": trace.revision, "outcome": trace.outcome, "digest": trace.digest },
+            "same_verdict": same_verdict,
+            "same_digest": same_digest,
+            "comparable_digest": incomparable.is_none(),
+        });
+        print_json(&result)?;
+    } else {
+        print(&report.text())?;
+        print(&format!("{} digest={}\n", report.outcome.line(report.seed), report.digest))?;
+        print(&format!(
+            "verdict: {}; digest: {} (the trace is of revision {})\n",
+            if same_verdict { "the same".to_string() } else { format!("was {}", trace.outcome.signature()) },
+            match incomparable {
+                Some(why) => format!("cannot be compared, because {why}"),
+                None if same_digest => "the same".to_string(),
+                None => format!("was {}", trace.digest),
+            },
+            trace.revision
+        ))?;
+    }
+    Ok(report.outcome.exit_code())
+}
+
+/// Refuses to overwrite the input.
+pub fn refuse_same(input: &Path, out: &Path) -> anyhow::Result<()> {
+    if files::are_same(input, out) {
+        bail!("--out {} is the trace itself: choose another file", out.display());
+    }
+    Ok(())
+}
+
+/// Shrinks the trace in a file, and saves the result as `out`.
+pub fn shrink_trace<S: System>(file: &Saved, out: &Path, options: &shrink::Options, json: bool) -> anyhow::Result<u8> {
+    let trace = Trace::<S>::parse(file)?;
+    // Shrinking takes a minute, so files that cannot be written must fail before it.
+    files::check_writable(out)?;
+    if let Some(directory) = &options.steps {
+        files::check_writable(&directory.join("writable"))?;
+    }
+    interrupt::listen()?;
+    let shrunk = shrink::shrink::<S>(&trace.scenario, options)
+        .with_context(|| format!("cannot shrink {}", file.path().display()))?;
+    shrunk.trace().save(out)?;
+    if json {
+        print_json(&shrunk)?;
+    } else {
+        print(&shrunk.gain.text())?;
+        if let Verdict::Rule(finding) = &shrunk.report.outcome {
+            print(&report::evidence(finding))?;
+        }
+        let line = shrunk.report.outcome.line(shrunk.report.seed);
+        print(&format!("{line} | replay: {} replay {}\n", program::this().command, out.display()))?;
+    }
+    Ok(0)
+}
