@@ -1,0 +1,162 @@
+//! An [`Engine`] as a system of the core. Its scenario is a [`Plan`] of one machine.
+
+use engine_base::probe::Probe;
+use sim_core::hardware::draw::{below, chance};
+use sim_core::hardware::streams::stream;
+use sim_core::machine::{self, Class, Invalid, Plan, Subject, scaled};
+use sim_core::report::Report;
+use sim_core::shrink::{Dimension, Shrinker, Size};
+use sim_core::{Description, Played, Purpose, System};
+
+use super::operation::{self, Change, Operation};
+use super::{Engine, Fault, run};
+use crate::overrides::Overrides;
+use crate::simulated::{OTHER_SEEDS, STACK_BYTES, system_type};
+
+type Scenario = Plan<(), Operation>;
+
+system_type!(Storage);
+
+impl<E: Engine> System for Storage<E> {
+    const NAME: &'static str = "storage";
+
+    type Scenario = Scenario;
+    type Overrides = Overrides<Fault>;
+    type Invalid = Invalid;
+    type Remarks = ();
+
+    fn draw(seed: u64, overrides: &Self::Overrides) -> Scenario {
+        let operations = operation::draw(&mut stream(seed, "operations", 0), overrides.ops, E::MAX_VALUE_BYTES);
+        draw(seed, &overrides.draw_faults(seed, E::FAULTS), &operations)
+    }
+
+    fn validate(scenario: &Scenario) -> Result<(), Invalid> {
+        // Many engines do not promise to survive a fault during their creation, and no seed draws one. Shrinking must
+        // not turn a real failure into that one.
+        let can_hit_creation = |fault: &machine::Fault| {
+            matches!(
+                fault,
+                machine::Fault::Unreliable | machine::Fault::PowerAfter { .. } | machine::Fault::Full { .. }
+            )
+        };
+        if scenario.lives.first().is_some_and(|life| life.faults.iter().any(can_hit_creation)) {
+            let reason = "the first life creates the store, so its faults can only come at its end".into();
+            return Err(Invalid { field: "lives[0].faults".into(), reason });
+        }
+        scenario.validate()
+    }
+
+    fn seed(scenario: &Scenario) -> u64 {
+        scenario.seed
+    }
+
+    fn with_seed(scenario: Scenario, seed: u64) -> Scenario {
+        Plan { seed, ..scenario }
+    }
+
+    fn describe(scenario: &Scenario) -> Description {
+        Description { name: Self::NAME, rows: scenario.rows() }
+    }
+
+    fn play(scenario: &Scenario, purpose: Purpose) -> Played<()> {
+        let subject = Subject { name: Self::NAME, checkers: &run::CHECKERS, stack_bytes: STACK_BYTES };
+        machine::play(subject, scenario, purpose, async |machine, plan| run::run::<E>(&machine, &plan.lives).await)
+    }
+
+    fn size(scenario: &Scenario, _: &Report) -> Size {
+        let mut size = scenario.size();
+        size.0.push(Dimension::new("writes", changes(scenario).len() as u64));
+        size
+    }
+
+    fn shrink(shrinker: &mut Shrinker<'_, Self>) {
+        for seeds in [0, OTHER_SEEDS] {
+            shrinker.try_other_seeds(seeds);
+            shrinker.repeat(&[Plan::shrink, |shrinker| shrinker.reduce(changes, with_changes)]);
+        }
+    }
+
+    fn options(_: u64, _: &str, overrides: &Self::Overrides) -> String {
+        overrides.to_string()
+    }
+
+    fn expected_faults(overrides: &Self::Overrides) -> Vec<&'static str> {
+        let names = |fault: &Fault| match fault {
+            Fault::Kill => vec!["process crash"],
+            Fault::PowerLoss => vec!["power loss", "write lost", "write torn"],
+            _ => classes(*fault).iter().copied().flat_map(Class::counted_as).collect(),
+        };
+        overrides.allowed(E::FAULTS).iter().flat_map(names).collect()
+    }
+
+    fn has_probe(_: &Probe) -> bool {
+        false
+    }
+}
+
+/// The classes of the core for a kind of faults. A seed draws one of them.
+fn classes(fault: Fault) -> &'static [Class] {
+    match fault {
+        Fault::Kill | Fault::PowerLoss => &[Class::Crashes],
+        Fault::DiskErrors => &[Class::Errors],
+        Fault::DroppedPages => &[Class::DroppedPages],
+        Fault::FullDisk => &[Class::FullDisk],
+        Fault::WrongReads => &[Class::WrongReads],
+        Fault::OldBlocks => &[Class::OldBlocks],
+        Fault::Damage => &Class::DESTRUCTIVE,
+    }
+}
+
+fn draw(seed: u64, faults: &[Fault], operations: &[Operation]) -> Scenario {
+    let random = &mut stream(seed, "faults", 0);
+    let choose = |classes: &[Class]| classes[below(random, classes.len() as u64) as usize];
+    let chosen: Vec<Class> = faults.iter().copied().map(classes).map(choose).collect();
+    let mut plan = Plan::draw(seed, &chosen, |_| (), operations);
+    // The core has one class for kills and power losses, but some engines promise to survive only kills.
+    let loses_power = faults.contains(&Fault::PowerLoss);
+    if !loses_power {
+        plan.drive.device.crash_in_flight_ppm = 0;
+    }
+    for (index, life) in plan.lives.iter_mut().enumerate() {
+        life.faults.retain(|fault| match fault {
+            machine::Fault::Kill => faults.contains(&Fault::Kill),
+            machine::Fault::PowerLoss | machine::Fault::PowerAfter { .. } => loses_power,
+            _ => true,
+        });
+        if loses_power && index > 0 && chance(random, 700_000) {
+            let place = below(random, life.operations.len() as u64 + 1) as usize;
+            life.operations.insert(place, Operation::CutPower { after_syncs: scaled(random, 3) as u8 });
+        }
+    }
+    plan
+}
+
+/// The changes of all commits, each with the index of its operation among those of all lives.
+fn changes(scenario: &Scenario) -> Vec<(usize, Change)> {
+    let mut all = Vec::new();
+    for (index, operation) in scenario.operations().enumerate() {
+        if let Operation::Commit { changes, .. } = operation {
+            all.extend(changes.iter().map(|change| (index, *change)));
+        }
+    }
+    all
+}
+
+/// The inverse of [`changes`]. It leaves no empty commit, which an engine might skip together with its sync.
+fn with_changes(scenario: &Scenario, kept: Vec<(usize, Change)>) -> Scenario {
+    let mut scenario = scenario.clone();
+    let mut kept = kept.into_iter().peekable();
+    for (index, operation) in scenario.lives.iter_mut().flat_map(|life| &mut life.operations).enumerate() {
+        if let Operation::Commit { changes, .. } = operation {
+            changes.clear();
+            while let Some((_, change)) = kept.next_if(|(of, _)| *of == index) {
+                changes.push(change);
+            }
+        }
+    }
+    for life in &mut scenario.lives {
+        life.operations
+            .retain(|operation| !matches!(operation, Operation::Commit { changes, .. } if changes.is_empty()));
+    }
+    scenario
+}

@@ -1,0 +1,63 @@
+//! One value that clients read and write. The answers must be linearizable.
+
+use checkers::linearizability::cas_register::{CasRegister, Op, Ret};
+use checkers::linearizability::check;
+use serde::{Deserialize, Serialize};
+
+use super::{Call, SEARCH_BUDGET, Verdict, Workload};
+
+#[derive(Clone, Copy, Debug)]
+pub struct Register;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Request {
+    Read,
+    Write(i64),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Response {
+    /// The register holds 0 at first.
+    Value(i64),
+    Written,
+}
+
+impl Workload for Register {
+    const NAME: &'static str = "register";
+
+    type Request = Request;
+    type Response = Response;
+
+    fn draw(&self, number: u32, random: &mut dyn FnMut(u64) -> u64) -> Request {
+        if random(3) == 0 { self.write(number) } else { Request::Read }
+    }
+
+    fn read_all(&self) -> Request {
+        Request::Read
+    }
+
+    fn write(&self, number: u32) -> Request {
+        Request::Write(number.into())
+    }
+
+    fn is_write(&self, request: &Request) -> bool {
+        *request != Request::Read
+    }
+
+    fn judge(&self, calls: &[Call<Self>]) -> Verdict {
+        let operation = |call: &Call<Self>| {
+            let input = match call.request {
+                Request::Read => Op::Read,
+                Request::Write(value) => Op::Write(value),
+            };
+            let output = call.response.map(|response| match response {
+                Response::Value(value) => Ret::Value(Some(value)),
+                Response::Written => Ret::Written,
+            });
+            call.operation(input, output)
+        };
+        let operations: Vec<_> = calls.iter().filter(|call| !call.is_refused()).map(operation).collect();
+        check(&CasRegister(Some(0)), &operations, SEARCH_BUDGET)
+    }
+}
