@@ -66,6 +66,9 @@ enum Command {
     Model(model::Arguments),
     /// Run the workloads against real servers: a local cluster of Orrery under faults, or any PostgreSQL URL
     Real(real::Arguments),
+    #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+    #[command(flatten)]
+    Supervised(sim_supervisor::Command),
 }
 
 #[derive(Args)]
@@ -198,6 +201,8 @@ pub fn main() -> ExitCode {
         Some(Command::Merge(arguments)) => run_merge(arguments),
         Some(Command::Model(arguments)) => model::run(&arguments),
         Some(Command::Real(arguments)) => real::run(&arguments),
+        #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+        Some(Command::Supervised(command)) => command.run().map_err(Into::into),
         None => run(&cli.run),
     };
     match result {

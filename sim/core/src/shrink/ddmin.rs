@@ -5,7 +5,7 @@
 
 /// Removes items as long as the rest works. `works` gets several lists and returns the index of the first one that
 /// works. The removed parts are halves at first, then become smaller and smaller, and end as single items.
-pub(super) fn ddmin<T: Clone>(mut items: Vec<T>, mut works: impl FnMut(&[Vec<T>]) -> Option<usize>) -> Vec<T> {
+pub fn ddmin<T: Clone>(mut items: Vec<T>, mut works: impl FnMut(&[Vec<T>]) -> Option<usize>) -> Vec<T> {
     if items.is_empty() {
         return items;
     }

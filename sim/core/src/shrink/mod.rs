@@ -26,7 +26,7 @@ use crate::host::interrupt;
 use crate::report::{Report, number, row, seconds};
 use crate::trace::{self, Trace};
 use crate::{Played, Purpose, System};
-use ddmin::ddmin;
+pub use ddmin::ddmin;
 use trials::{Growth, Trial, Trials};
 
 pub use size::{Dimension, Size};

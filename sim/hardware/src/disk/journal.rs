@@ -117,7 +117,7 @@ impl Journal {
 
     /// Applies all changes to the page cache, and those that survive to the device. `survives` gets the index of the
     /// change and, for a write, the sector.
-    fn replay(
+    pub(super) fn replay(
         &self,
         sector: usize,
         cache: &mut Vec<u8>,

@@ -36,6 +36,7 @@
 //! that locks leave behind; old blocks that a file has cut off itself; links, permissions, and the removal of directories.
 
 mod background;
+mod cached;
 mod contents;
 mod counters;
 mod damage;
@@ -49,6 +50,7 @@ mod options;
 mod state;
 mod tripwire;
 
+pub use cached::CachedFile;
 pub use counters::Counters;
 pub use damage::Damage;
 pub use decisions::{Decision, Kind};

@@ -67,7 +67,7 @@ pub(crate) enum Inspect {
     },
     /// Find the first event in which two runs differ, for example those of two builds or machines
     Diff {
-        /// A film, or a trace to play
+        /// A film, also one of `exec`, or a trace to play
         left: PathBuf,
         /// The film or trace to compare it with
         right: PathBuf,
@@ -123,6 +123,12 @@ impl Inspect {
                 });
                 print(&format!("{events} events in {}\n", out.display()))?;
                 Ok(0)
+            }
+            #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+            Self::Diff { left, right } if sim_supervisor::is_film(&left) || sim_supervisor::is_film(&right) => {
+                let (text, same) = sim_supervisor::diff(&left, &right)?;
+                print(&text)?;
+                Ok(if same { 0 } else { DIFFERENT })
             }
             Self::Diff { left, right } => {
                 let (text, same) = inspect::diff(&left, &right)?;

@@ -1,0 +1,78 @@
+//! Draws when the power fails, what it takes, and which call fails before.
+//!
+//! Most is at stake just before a sync, and just after a line. A workload repeats its usual commit a thousand times and grows or
+//! renames a file once, so moments are sorted into classes by what has led to them, and each class gets an equal chance.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use sim_hardware::draw::{Dice, Draw as _, below, chance};
+
+use super::check::without_numbers;
+use crate::recording::{Change, Disk, Event, Fault, Pieces, Recording};
+use crate::run::Injection;
+
+fn pick<'a, T>(items: &'a [T], dice: &mut Dice) -> Option<&'a T> {
+    items.get(below(dice, items.len() as u64) as usize)
+}
+
+/// What an event does to which kind of file.
+fn class(event: &Event) -> String {
+    if let Change::Acknowledged(_) = event.change { String::new() } else { without_numbers(&event.to_string()) }
+}
+
+pub fn first_fault(recording: &Recording) -> Option<usize> {
+    recording.events.iter().position(|event| matches!(event.change, Change::Failed(..)))
+}
+
+/// In ascending order. A moment is the number of events before it.
+pub fn moments(recording: &Recording, earliest: usize, count: usize, dice: &mut Dice) -> Vec<usize> {
+    let end = recording.events.len();
+    if earliest > end {
+        return Vec::new();
+    }
+    let (mut classes, mut since_sync) = (BTreeMap::from([(BTreeSet::new(), vec![end])]), BTreeSet::new());
+    for (at, event) in recording.events.iter().enumerate().skip(earliest) {
+        since_sync.insert(class(event));
+        match event.change {
+            Change::Sync(_) => classes.entry(std::mem::take(&mut since_sync)).or_default().push(at),
+            Change::Acknowledged(_) | Change::Names(_) => classes.entry(since_sync.clone()).or_default().push(at + 1),
+            _ => {}
+        }
+    }
+    let classes: Vec<Vec<usize>> = classes.into_values().collect();
+    let critical = classes.concat();
+    let mut moments: Vec<usize> = std::iter::repeat_with(|| match below(dice, 4) {
+        0 => earliest + below(dice, (end + 1 - earliest) as u64) as usize,
+        1 => *pick(&critical, dice).expect("the end is critical"),
+        _ => *pick(&classes, dice).and_then(|class| pick(class, dice)).expect("no class is empty"),
+    })
+    .take(count)
+    .collect();
+    moments.sort_unstable();
+    moments
+}
+
+pub fn lost(disk: &Disk<'_>, dice: &mut Dice) -> Pieces {
+    let mut pieces = disk.unsynced();
+    let mut events: Vec<usize> = pieces.iter().map(|piece| piece.event).collect();
+    events.dedup();
+    let Some(&chosen) = pick(&events, dice) else { return pieces };
+    let (ppm, salt) = ([100_000, 500_000, 900_000][below(dice, 3) as usize], dice.draw());
+    match below(dice, 10) {
+        0 => {}
+        1 => pieces.clear(),
+        2 => pieces.retain(|piece| piece.event >= chosen),
+        3 => pieces.retain(|piece| piece.event == chosen),
+        4 => pieces.retain(|piece| piece.event != chosen),
+        5..=7 => pieces.retain(|piece| chance(&mut Dice::of([salt, piece.event as u64, 0, 0]), ppm)),
+        _ => pieces.retain(|_| chance(dice, ppm)),
+    }
+    pieces
+}
+
+/// `None` without faults. The place comes from a run without any.
+pub fn injection(recording: &Recording, earliest: usize, faults: &[Fault], dice: &mut Dice) -> Option<Injection> {
+    let fault = *pick(faults, dice)?;
+    let after = moments(recording, earliest, 1, dice).pop()?;
+    Some(Injection { fault, after, count: if fault == Fault::Full { 1 + below(dice, 20) } else { 1 } })
+}

@@ -1,0 +1,312 @@
+//! Searches for an image of the data directory that fails the user's check.
+//!
+//! A run is recorded once, and then gives many images. The check of some images is recorded too, and gives images of a second
+//! power loss during the recovery. Failures with the same symptom form one *finding*, so that a frequent one hides no other.
+
+mod check;
+mod draw;
+mod explain;
+mod shrink;
+
+use std::collections::BTreeSet;
+use std::hash::{Hash as _, Hasher as _};
+
+use commands::Progress;
+use serde::Serialize;
+use sim_hardware::draw::Dice;
+use xxhash_rust::xxh3::Xxh3;
+
+use self::check::Failure;
+pub use self::check::{Check, Kind};
+use self::explain::Explanation;
+pub use self::explain::Fate;
+use crate::error::Error;
+use crate::recording::{Change, Disk, Fault, Names, Pieces, Recording};
+use crate::run::{Data, Ending, Injection, Outcome, Run};
+use crate::sandbox;
+use crate::tree::Tree;
+
+/// How many images a run gives, without and with a fault.
+const IMAGES_OF_RUN: usize = 200;
+const IMAGES_OF_FAULT: usize = 10;
+
+/// The recovery of the first images is recorded, and then that of one in so many. Each gives further images.
+const RECOVERY_EVERY: u64 = 8;
+const IMAGES_OF_RECOVERY: usize = 4;
+
+/// The search ends after so many runs in a row without a new image.
+const BARREN_RUNS: u32 = 20;
+
+/// The search ends with so many findings of one kind, because each takes many checks to shrink.
+const MOST_FINDINGS: usize = 8;
+
+pub struct Plan<'a> {
+    /// The first run. The later ones have the next seeds.
+    pub run: Run<'a>,
+    /// Whether the program may still run at the limit of time, as a server does.
+    pub may_go_on: bool,
+    pub check: Check<'a>,
+    pub images: u64,
+    pub names: Names,
+    pub faults: &'a [Fault],
+    /// The power stays on until so many lines are printed.
+    pub after_lines: usize,
+    pub allowed: &'a [Kind],
+}
+
+#[derive(Default, Serialize)]
+pub struct Report {
+    pub runs: u64,
+    pub runs_with_faults: u64,
+    /// No two of them have the same files and lines.
+    pub images: u64,
+    pub images_during_recovery: u64,
+    /// Those that fail in a way that the user allows.
+    pub allowed_images: u64,
+    pub findings: Vec<Finding>,
+    pub warnings: BTreeSet<String>,
+}
+
+#[derive(Serialize)]
+pub struct Finding {
+    pub kind: Kind,
+    pub symptom: String,
+    pub images: u64,
+    /// The rest is about the first of these images, after it was shrunk.
+    pub seed: u64,
+    pub check_output: String,
+    pub needs_names: Names,
+    /// That of the program, and perhaps one during its recovery.
+    pub power_losses: Vec<Explanation>,
+    #[serde(skip)]
+    pub image: Tree,
+    #[serde(skip)]
+    pub acknowledged: Vec<u8>,
+}
+
+/// Why a search has ended without a verdict on the program.
+pub enum Stop {
+    GaveUp(String),
+    DoesNotRepeat(String),
+    Vacuous(&'static str),
+    Error(Error),
+}
+
+impl From<Error> for Stop {
+    fn from(error: Error) -> Self {
+        Self::Error(error)
+    }
+}
+
+/// A power loss.
+#[derive(Clone, Copy)]
+struct Loss<'a> {
+    disk: &'a Disk<'a>,
+    lost: &'a Pieces,
+}
+
+pub struct Search<'a> {
+    plan: &'a Plan<'a>,
+    pub report: Report,
+    progress: Progress,
+    /// The hashes of the images so far.
+    seen: BTreeSet<u64>,
+    /// The faults that have hit a call.
+    met: Vec<Fault>,
+    /// The present run, and its digest.
+    run: (Run<'a>, u64),
+}
+
+impl<'a> Search<'a> {
+    pub fn new(plan: &'a Plan<'a>) -> Self {
+        let progress = Progress::new(plan.images, "images", None);
+        Self { plan, report: Report::default(), progress, seen: BTreeSet::new(), met: Vec::new(), run: (plan.run, 0) }
+    }
+
+    fn warn(&mut self, warning: impl Into<String>) {
+        self.report.warnings.insert(warning.into());
+    }
+
+    fn is_done(&self) -> bool {
+        let Report { images, findings, .. } = &self.report;
+        let of_kind = |kind| findings.iter().filter(|finding| finding.kind == kind).count();
+        *images >= self.plan.images || findings.last().is_some_and(|last| of_kind(last.kind) >= MOST_FINDINGS)
+    }
+
+    pub fn run(&mut self) -> Result<(), Stop> {
+        let first = self.record(None)?;
+        self.examine(&first)?;
+        let share = if self.plan.faults.is_empty() { self.plan.images } else { self.plan.images / 4 };
+        self.explore(&first, IMAGES_OF_RUN.min(share as usize * 2 / 3 + 1))?;
+        let first = (!self.plan.faults.is_empty()).then_some(first);
+        let mut barren = 0;
+        while !self.is_done() && barren < BARREN_RUNS {
+            let (before, dice) = (self.report.images, &mut Dice::of([self.run.0.seed, 1, 0, 0]));
+            let injection =
+                first.as_ref().and_then(|first| draw::injection(first, self.earliest(first), self.plan.faults, dice));
+            let recording = self.record(injection)?;
+            self.explore(&recording, if injection.is_some() { IMAGES_OF_FAULT } else { IMAGES_OF_RUN })?;
+            barren = if self.report.images == before { barren + 1 } else { 0 };
+        }
+        for fault in self.plan.faults {
+            if !self.met.contains(fault) {
+                self.warn(format!("no run met the fault {fault:?}").to_lowercase());
+            }
+        }
+        if barren == BARREN_RUNS {
+            self.warn("further runs gave no new image; a longer workload has more");
+        } else if self.report.images < self.plan.images {
+            self.warn("the search ended early, with eight findings of one kind");
+        }
+        Ok(())
+    }
+
+    fn record(&mut self, injection: Option<Injection>) -> Result<Recording, Stop> {
+        let (first, seed) = (self.plan.run, self.plan.run.seed.wrapping_add(self.report.runs));
+        let run = Run { seed, data: first.data.map(|data| Data { is_recorded: true, injection, ..data }), ..first };
+        let Outcome { ending, digest, last_output, recording, .. } = sandbox::play(&run)?;
+        let recording = recording.expect("the run is recorded");
+        let has_fault = draw::first_fault(&recording).is_some();
+        self.report.runs += 1;
+        self.report.runs_with_faults += u64::from(has_fault);
+        self.run = (run, digest);
+        self.met.extend(injection.filter(|_| has_fault).map(|injection| injection.fault));
+        match ending {
+            _ if ending.is_undecided() => Err(Stop::GaveUp(format!("in the program with seed {seed}, {ending}"))),
+            Ending::Exited(0) => Ok(recording),
+            Ending::TimeIsUp | Ending::Stuck(_) if self.plan.may_go_on => Ok(recording),
+            // To stop is a right answer to a disk that fails.
+            Ending::Exited(_) if has_fault => Ok(recording),
+            _ if has_fault => {
+                self.warn(format!("after a fault of the disk, {}", check::without_numbers(&ending.to_string())));
+                Ok(recording)
+            }
+            _ => Err(Error::Usage(format!(
+                "the program fails without any fault, with seed {seed}: {ending}\n{last_output}"
+            ))
+            .into()),
+        }
+    }
+
+    /// The first moment at which the power may fail. It is behind the end if the run has printed too few lines.
+    fn earliest(&self, recording: &Recording) -> usize {
+        let Some(nth) = self.plan.after_lines.checked_sub(1) else { return recording.start };
+        let mut lines =
+            recording.events.iter().zip(1..).filter(|(event, _)| matches!(event.change, Change::Acknowledged(_)));
+        lines.nth(nth).map_or(recording.events.len() + 1, |(_, moment)| moment)
+    }
+
+    /// Makes sure that the program and its check fit together, and can show anything.
+    fn examine(&mut self, recording: &Recording) -> Result<(), Stop> {
+        let end = recording.events.len();
+        let is_change = |&at: &usize| !matches!(recording.events[at].change, Change::Acknowledged(_) | Change::Sync(_));
+        let Some(last_change) = (self.earliest(recording)..end).rfind(is_change) else {
+            return Err(Stop::Vacuous("the program changes nothing in the data directory while the power may fail"));
+        };
+        let lines = recording.acknowledged(end).collect::<Vec<_>>();
+        if lines.is_empty() {
+            self.warn("the program prints no line, so the check cannot tell whether a write is lost");
+        } else if lines.len() > 1 && recording.acknowledged(last_change).next().is_none() {
+            self.warn("all lines come after the last write: does the program flush its standard output?");
+        }
+        let whole = Disk::at(recording, self.plan.names, end).image(&Pieces::new());
+        if let Some(Failure { output, .. }) = self.plan.check.judge(recording.next_boot, &whole, &lines.concat())? {
+            return Err(Error::Usage(format!("the check fails although nothing is lost:\n{output}")).into());
+        }
+        if !lines.is_empty() && self.plan.check.judge(recording.next_boot, &Tree::default(), &lines.concat())?.is_none()
+        {
+            self.warn("the check passes an empty directory with all lines, so it notices no lost write");
+        }
+        Ok(())
+    }
+
+    fn explore(&mut self, recording: &Recording, count: usize) -> Result<(), Stop> {
+        let dice = &mut Dice::of([self.run.0.seed, 0, 0, 0]);
+        let earliest = self.earliest(recording).max(draw::first_fault(recording).map_or(0, |event| event + 1));
+        let mut disk = Disk::at(recording, self.plan.names, 0);
+        for moment in draw::moments(recording, earliest, count, dice) {
+            disk.advance(moment);
+            let loss = Loss { disk: &disk, lost: &draw::lost(&disk, dice) };
+            let lines = recording.acknowledged(moment).collect::<Vec<_>>().concat();
+            if let Some(recovery) = self.try_image(loss, None, &lines)? {
+                for moment in draw::moments(&recovery, recovery.start + 1, IMAGES_OF_RECOVERY, dice) {
+                    let disk = Disk::at(&recovery, self.plan.names, moment);
+                    self.try_image(Loss { disk: &disk, lost: &draw::lost(&disk, dice) }, Some(loss), &lines)?;
+                }
+            }
+            if self.is_done() {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    /// Checks an image, unless it is known. For some of those that pass, returns what the check has done to them.
+    fn try_image(
+        &mut self,
+        loss: Loss<'_>,
+        earlier: Option<Loss<'_>>,
+        lines: &[u8],
+    ) -> Result<Option<Recording>, Stop> {
+        let (image, mut hasher) = (loss.disk.image(loss.lost), Xxh3::new());
+        (&image, lines).hash(&mut hasher);
+        if self.is_done() || !self.seen.insert(hasher.finish()) {
+            return Ok(None);
+        }
+        self.report.images += 1;
+        self.report.images_during_recovery += u64::from(earlier.is_some());
+        self.progress.advance(1);
+        let nth = self.report.images - self.report.images_during_recovery;
+        let is_recorded = earlier.is_none() && (nth < RECOVERY_EVERY || nth.is_multiple_of(RECOVERY_EVERY));
+        let outcome = self.plan.check.play(loss.disk.recording().next_boot, &image, lines, is_recorded)?;
+        let Some(failure) = Failure::of(&outcome) else { return Ok(outcome.recording) };
+        let is_same = |finding: &&mut Finding| (finding.kind, &finding.symptom) == (failure.kind, &failure.symptom);
+        if self.plan.allowed.contains(&failure.kind) {
+            self.report.allowed_images += 1;
+        } else if let Some(known) = self.report.findings.iter_mut().find(is_same) {
+            known.images += 1;
+        } else {
+            let finding = self.finding(loss, earlier, lines, &failure)?;
+            self.report.findings.push(finding);
+            self.progress.say(format!("findings: {}", self.report.findings.len()));
+        }
+        Ok(None)
+    }
+
+    fn finding(
+        &self,
+        loss: Loss<'_>,
+        earlier: Option<Loss<'_>>,
+        lines: &[u8],
+        failure: &Failure,
+    ) -> Result<Finding, Stop> {
+        let (run, digest) = &self.run;
+        if sandbox::play(run)?.digest != *digest {
+            return Err(Stop::DoesNotRepeat(format!("two runs of the program with seed {} differ", run.seed)));
+        }
+        let boot = loss.disk.recording().next_boot;
+        let same = |image: &Tree| Ok(self.plan.check.judge(boot, image, lines)?.filter(|other| other.is_like(failure)));
+        let shrunk = shrink::shrink(loss, &|image| same(image).map(|failure: Option<Failure>| failure.is_some()))?;
+        let last = Loss { lost: &shrunk.lost, ..loss };
+        let image = last.disk.image(last.lost);
+        let Some(Failure { kind, symptom, output }) = same(&image)? else {
+            return Err(Stop::DoesNotRepeat("two runs of the check on one image differ".into()));
+        };
+        let ordered = |Loss { disk, lost }| Disk::at(disk.recording(), Names::Ordered, disk.moment()).image(lost);
+        let is_ordered = earlier.is_none_or(|first| ordered(first) == first.disk.image(first.lost))
+            && same(&ordered(last))?.is_some();
+        let mut power_losses = Vec::from_iter(earlier.map(Explanation::brief));
+        power_losses.push(Explanation::of(last, &shrunk.needed, earlier.is_none()));
+        Ok(Finding {
+            kind,
+            symptom,
+            images: 1,
+            seed: run.seed,
+            check_output: output,
+            needs_names: if is_ordered { Names::Ordered } else { Names::Strict },
+            power_losses,
+            image,
+            acknowledged: lines.to_vec(),
+        })
+    }
+}

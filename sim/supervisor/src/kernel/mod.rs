@@ -1,0 +1,117 @@
+//! The system calls for which `nix` has no safe function. All `unsafe` of the crate is in this folder.
+//!
+//! Unless a comment says more, a call is sound because it gets only numbers, and pointers to locals of the type that its manual
+//! page names.
+
+#![expect(unsafe_code, reason = "system calls")]
+
+mod tracee;
+pub mod vdso;
+
+use std::os::fd::{AsRawFd, FromRawFd, OwnedFd};
+
+use nix::errno::Errno;
+use nix::libc;
+use nix::sched::CloneFlags;
+use nix::sys::signal::{SaFlags, SigAction, SigHandler, SigSet, Signal, sigaction};
+use nix::sys::socket::{AddressFamily, SockFlag, SockType, socket};
+use nix::unistd::Pid;
+use syscalls::Sysno;
+
+pub use tracee::{Status, Tracee};
+
+fn done(result: impl Into<i64>) -> nix::Result<()> {
+    Errno::result(result.into()).map(drop)
+}
+
+/// Runs `child` in a copy of this process, which has these new namespaces.
+pub fn fork(namespaces: CloneFlags, child: impl FnOnce()) -> nix::Result<Pid> {
+    // A directory has two links, and one more for each directory within.
+    assert_eq!(nix::sys::stat::stat("/proc/self/task")?.st_nlink, 3, "only a process with one thread can fork");
+    // SAFETY: No other thread can hold a lock. Without a stack, the call copies the memory as `fork` does.
+    let pid = unsafe { libc::syscall(libc::SYS_clone, namespaces.bits() | libc::SIGCHLD, 0_u64, 0_u64, 0_u64, 0_u64) };
+    if pid == 0 {
+        // The copy must never return into the code of its parent.
+        let has_panicked = std::panic::catch_unwind(std::panic::AssertUnwindSafe(child)).is_err();
+        unsafe { libc::_exit(has_panicked.into()) }
+    }
+    Errno::result(pid).map(|pid| Pid::from_raw(pid as i32))
+}
+
+pub fn make_all_mounts_read_only() -> nix::Result<()> {
+    let attributes = libc::mount_attr {
+        attr_set: libc::MOUNT_ATTR_RDONLY,
+        attr_clr: 0,
+        propagation: libc::MS_PRIVATE,
+        userns_fd: 0,
+    };
+    let (root, size) = (c"/".as_ptr(), size_of_val(&attributes));
+    done(unsafe { libc::syscall(libc::SYS_mount_setattr, -1, root, libc::AT_RECURSIVE, &raw const attributes, size) })
+}
+
+pub fn start_loopback() -> nix::Result<()> {
+    let socket = socket(AddressFamily::Inet, SockType::Datagram, SockFlag::empty(), None)?;
+    // An `ifreq` has 16 bytes for the name, and then the flags.
+    let mut request = [0; size_of::<libc::ifreq>()];
+    request[..2].copy_from_slice(b"lo");
+    request[libc::IFNAMSIZ] = libc::IFF_UP as u8;
+    done(unsafe { libc::ioctl(socket.as_raw_fd(), libc::SIOCSIFFLAGS as _, request.as_mut_ptr()) })
+}
+
+/// From now on, a call that waits fails with EINTR once a second.
+pub fn interrupt_each_second() -> nix::Result<()> {
+    extern "C" fn nothing(_: i32) {}
+    // SAFETY: The handler does nothing.
+    unsafe {
+        sigaction(Signal::SIGALRM, &SigAction::new(SigHandler::Handler(nothing), SaFlags::empty(), SigSet::empty()))
+    }?;
+    SigSet::empty().thread_set_mask()?;
+    let second = libc::timeval { tv_sec: 1, tv_usec: 0 };
+    let timer = libc::itimerval { it_interval: second, it_value: second };
+    done(unsafe { libc::syscall(libc::SYS_setitimer, libc::ITIMER_REAL, &raw const timer, 0_u64) })
+}
+
+/// Lets the next program inherit no ignored signal, and no descriptor but the first three.
+pub fn inherit_nothing() -> nix::Result<()> {
+    for signal in Signal::iterator().filter(|signal| !matches!(signal, Signal::SIGKILL | Signal::SIGSTOP)) {
+        unsafe { nix::sys::signal::signal(signal, SigHandler::SigDfl) }?;
+    }
+    SigSet::empty().thread_set_mask()?;
+    done(unsafe { libc::syscall(libc::SYS_close_range, 3, u32::MAX, libc::CLOSE_RANGE_CLOEXEC) })
+}
+
+/// Lets the instruction `rdtsc` raise SIGSEGV.
+pub fn trap_time_stamps() -> nix::Result<()> {
+    done(unsafe { libc::prctl(libc::PR_SET_TSC, libc::PR_TSC_SIGSEGV as u64) })
+}
+
+/// Installs a seccomp filter that stops this process and its children for the tracer at all calls but these.
+pub fn stop_at_calls_except(unseen: &[Sysno]) -> nix::Result<()> {
+    use libc::{BPF_ABS, BPF_JEQ, BPF_JMP, BPF_LD, BPF_RET};
+    let instruction = |code: u32, k, skip: usize| libc::sock_filter { code: code as u16, jt: skip as u8, jf: 0, k };
+    let mut filter = vec![instruction(BPF_LD | BPF_ABS, 0, 0)];
+    for (position, call) in unseen.iter().enumerate() {
+        filter.push(instruction(BPF_JMP | BPF_JEQ, call.id() as u32, unseen.len() - position));
+    }
+    filter.extend([libc::SECCOMP_RET_TRACE, libc::SECCOMP_RET_ALLOW].map(|action| instruction(BPF_RET, action, 0)));
+    let program = libc::sock_fprog { len: filter.len() as u16, filter: filter.as_mut_ptr() };
+    nix::sys::prctl::set_no_new_privs()?;
+    done(unsafe { libc::syscall(libc::SYS_seccomp, libc::SECCOMP_SET_MODE_FILTER, 0, &raw const program) })
+}
+
+/// The way to the open files of another process.
+pub struct Descriptors(OwnedFd);
+
+impl Descriptors {
+    pub fn of(process: Pid) -> nix::Result<Self> {
+        let fd = Errno::result(unsafe { libc::syscall(libc::SYS_pidfd_open, process.as_raw(), 0) })?;
+        // SAFETY: The descriptor is new, here and in `copy`.
+        Ok(Self(unsafe { OwnedFd::from_raw_fd(fd as i32) }))
+    }
+
+    /// The copy shares its position and its flags with the original.
+    pub fn copy(&self, fd: i32) -> nix::Result<OwnedFd> {
+        let fd = Errno::result(unsafe { libc::syscall(libc::SYS_pidfd_getfd, self.0.as_raw_fd(), fd, 0) })?;
+        Ok(unsafe { OwnedFd::from_raw_fd(fd as i32) })
+    }
+}

@@ -1,0 +1,114 @@
+//! A traced thread: its stops, its signals and its memory.
+//!
+//! Signals are numbers here, because the type of `nix` has no real-time signals, which thread libraries use.
+
+use std::ffi::OsString;
+use std::io::{IoSlice, IoSliceMut};
+use std::os::unix::ffi::OsStringExt;
+use std::path::PathBuf;
+
+use nix::errno::Errno;
+use nix::libc;
+use nix::sys::uio::{RemoteIoVec, process_vm_readv, process_vm_writev};
+use nix::unistd::Pid;
+
+use super::done;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Tracee(pub Pid);
+
+/// Why a thread has stopped.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Status {
+    BeforeCall,
+    AfterCall,
+    /// It has started a thread or a process. After `vfork`, it cannot go on until that has run a program or ended.
+    Cloned {
+        is_vfork: bool,
+    },
+    Executed,
+    /// It is about to get this signal.
+    Signal(i32),
+    Exited(i32),
+    Killed(i32),
+}
+
+impl Tracee {
+    pub fn wait(self) -> nix::Result<Status> {
+        let mut status = 0;
+        done(unsafe { libc::waitpid(self.0.as_raw(), &raw mut status, libc::__WALL) })?;
+        Ok(match status >> 16 {
+            _ if libc::WIFEXITED(status) => Status::Exited(libc::WEXITSTATUS(status)),
+            _ if libc::WIFSIGNALED(status) => Status::Killed(libc::WTERMSIG(status)),
+            libc::PTRACE_EVENT_SECCOMP => Status::BeforeCall,
+            libc::PTRACE_EVENT_CLONE | libc::PTRACE_EVENT_FORK => Status::Cloned { is_vfork: false },
+            libc::PTRACE_EVENT_VFORK => Status::Cloned { is_vfork: true },
+            libc::PTRACE_EVENT_EXEC => Status::Executed,
+            _ if libc::WSTOPSIG(status) == libc::SIGTRAP | 0x80 => Status::AfterCall,
+            _ => Status::Signal(libc::WSTOPSIG(status)),
+        })
+    }
+
+    /// Lets it go on with a signal, or with none for 0.
+    pub fn resume(self, signal: i32) -> nix::Result<()> {
+        done(unsafe { libc::ptrace(libc::PTRACE_CONT, self.0.as_raw(), 0_u64, i64::from(signal)) })
+    }
+
+    /// Sets the blocked signals, and returns those from before.
+    pub fn replace_mask(self, mask: u64) -> nix::Result<u64> {
+        let (tid, mut old) = (self.0.as_raw(), 0_u64);
+        done(unsafe { libc::ptrace(libc::PTRACE_GETSIGMASK, tid, size_of::<u64>(), &raw mut old) })?;
+        done(unsafe { libc::ptrace(libc::PTRACE_SETSIGMASK, tid, size_of::<u64>(), &raw const mask) })?;
+        Ok(old)
+    }
+
+    pub fn read(self, address: u64, len: usize) -> nix::Result<Vec<u8>> {
+        let mut bytes = vec![0; len];
+        let remote = [RemoteIoVec { base: address as usize, len }];
+        let read = process_vm_readv(self.0, &mut [IoSliceMut::new(&mut bytes)], &remote)?;
+        if read == len { Ok(bytes) } else { Err(Errno::EFAULT) }
+    }
+
+    pub fn write(self, address: u64, bytes: &[u8]) -> nix::Result<()> {
+        let remote = [RemoteIoVec { base: address as usize, len: bytes.len() }];
+        if process_vm_writev(self.0, &[IoSlice::new(bytes)], &remote)? == bytes.len() {
+            Ok(())
+        } else {
+            Err(Errno::EFAULT)
+        }
+    }
+
+    pub fn read_u32(self, address: u64) -> nix::Result<u32> {
+        Ok(u32::from_ne_bytes(self.read(address, 4)?.as_chunks().0[0]))
+    }
+
+    /// Most structures of the kernel consist of words of 64 bits.
+    pub fn read_words<const N: usize>(self, address: u64) -> nix::Result<[u64; N]> {
+        let bytes = self.read(address, 8 * N)?;
+        Ok(std::array::from_fn(|position| u64::from_ne_bytes(bytes.as_chunks().0[position])))
+    }
+
+    /// Writes nothing to a null pointer, which stands for a result that the caller does not want.
+    pub fn write_words<const N: usize>(self, address: u64, words: [u64; N]) -> nix::Result<()> {
+        if address == 0 { Ok(()) } else { self.write(address, words.map(u64::to_ne_bytes).as_flattened()) }
+    }
+
+    pub fn read_path(self, address: u64) -> nix::Result<PathBuf> {
+        let mut path = Vec::new();
+        while path.len() < libc::PATH_MAX as usize {
+            // An aligned piece does not reach into the next page, which may be missing.
+            let at = address + path.len() as u64;
+            let piece = self.read(at, 256 - at as usize % 256)?;
+            path.extend(piece.iter().take_while(|byte| **byte != 0));
+            if piece.contains(&0) {
+                return Ok(OsString::from_vec(path).into());
+            }
+        }
+        Err(Errno::ENAMETOOLONG)
+    }
+
+    /// The path of one of its files in `/proc`.
+    pub fn proc(self, name: impl std::fmt::Display) -> PathBuf {
+        format!("/proc/{}/{name}", self.0).into()
+    }
+}

@@ -1,0 +1,39 @@
+//! Runs unmodified Linux programs deterministically, and tests what a power loss does to their files.
+//!
+//! The kernel does the work, and the supervisor decides when. It stops each thread at each system call with `ptrace`, lets only
+//! one thread run at a time, and answers the calls for time and randomness itself (Navarro Leija et al., "Reproducible
+//! Containers", 2020). From the lowest layer to the highest:
+//!
+//! | module | what it does |
+//! |---|---|
+//! | `kernel` | safe functions around the system calls that need `unsafe` |
+//! | `tree`, `recording` | a directory as data, and the changes that a run has made to it |
+//! | `run`, `film` | what a run gets and gives, and the list of its calls |
+//! | `tracer` | schedules the threads, and imitates their calls |
+//! | `sandbox` | starts the tracer in namespaces of its own |
+//! | `crash` | makes the images that a power loss could leave of a recording, and judges and shrinks them |
+//! | `cli` | `sim exec` and `sim crash` |
+//!
+//! On other systems than Linux on x86-64, this crate is empty.
+
+#![cfg(all(target_os = "linux", target_arch = "x86_64"))]
+#![expect(
+    clippy::disallowed_types,
+    clippy::disallowed_methods,
+    reason = "the programs are real, and so are their files"
+)]
+
+mod cli;
+mod crash;
+mod error;
+mod film;
+mod kernel;
+mod recording;
+mod run;
+mod sandbox;
+mod tracer;
+mod tree;
+
+pub use cli::{Command, main};
+pub use error::Error;
+pub use film::{diff, is_film};

@@ -1,0 +1,104 @@
+//! What one run of a program gets, and what it gives.
+
+use std::ffi::OsString;
+use std::fmt;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use crate::recording::{Boot, Fault, Recording};
+use crate::tree::Tree;
+
+/// With the files of the machine, this decides a run.
+#[derive(Clone, Copy)]
+pub struct Run<'a> {
+    pub seed: u64,
+    pub boot: Boot,
+    pub command: &'a [OsString],
+    pub surroundings: &'a Surroundings,
+    pub input: &'a [u8],
+    pub data: Option<Data<'a>>,
+    /// In virtual time.
+    pub limit: Duration,
+    pub is_filmed: bool,
+    /// Whether the output of the program goes to that of the supervisor.
+    pub is_heard: bool,
+}
+
+pub struct Surroundings {
+    /// Each is `NAME=VALUE`.
+    pub environment: Vec<OsString>,
+    pub working_directory: PathBuf,
+    /// What stays visible in the directories that a run gets new.
+    pub shown: Vec<PathBuf>,
+    /// The CPU time after which a thread without a system call ends the run.
+    pub spin_limit: Duration,
+}
+
+/// The data directory of a run, which is in memory.
+#[derive(Clone, Copy)]
+pub struct Data<'a> {
+    pub path: &'a Path,
+    pub contents: &'a Tree,
+    pub is_recorded: bool,
+    pub injection: Option<Injection>,
+}
+
+/// A fault that hits the next `count` calls of its kind, once the recording has `after` events.
+#[derive(Clone, Copy)]
+pub struct Injection {
+    pub fault: Fault,
+    pub after: usize,
+    pub count: u64,
+}
+
+#[derive(Serialize, Deserialize)]
+pub struct Outcome {
+    pub ending: Ending,
+    pub digest: u64,
+    pub calls: u64,
+    pub time: Duration,
+    /// The end of standard output and standard error.
+    pub last_output: String,
+    pub film: Option<String>,
+    pub recording: Option<Recording>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Ending {
+    Exited(i32),
+    Killed(i32),
+    TimeIsUp,
+    /// All threads wait, and none has a deadline.
+    Stuck(Vec<String>),
+    /// This thread makes no system call, so no other one can run.
+    Spins(String),
+    /// The supervisor cannot imitate this.
+    Unsupported(String),
+}
+
+impl Ending {
+    /// Whether the supervisor has given up, so that the run says nothing about the program.
+    pub fn is_undecided(&self) -> bool {
+        matches!(self, Self::Spins(_) | Self::Unsupported(_))
+    }
+}
+
+impl fmt::Display for Ending {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Exited(code) => write!(f, "it exited with code {code}"),
+            Self::Killed(signal) => write!(f, "it was killed by signal {signal}"),
+            Self::TimeIsUp => write!(f, "it still ran at the limit of virtual time"),
+            Self::Stuck(threads) => write!(f, "all its threads wait for ever: {}", threads.join(", ")),
+            Self::Spins(thread) => write!(
+                f,
+                "{thread} makes no system call, so the supervisor cannot switch to another thread. \
+                 If it only computes, raise --spin-limit"
+            ),
+            Self::Unsupported(what) => write!(f, "the supervisor does not support {what}"),
+        }
+    }
+}

@@ -1,0 +1,73 @@
+//! Starts each run in new namespaces, so that process numbers repeat, no packet leaves, and no file of the machine changes.
+//!
+//! ```text
+//! sim --fork--> the tracer, which is process 1 --fork--> the program, which is process 2
+//!     <--pipe-- the outcome
+//! ```
+//!
+//! A user namespace gives the tracer the rights for all this, so it needs no root. When the tracer ends, the kernel kills all
+//! that is left of the run. This keeps accidents away from the machine, but is no defence against a hostile program.
+
+mod mounts;
+
+use std::io::{Read as _, Write as _};
+
+use nix::sched::{CloneFlags, CpuSet, sched_getcpu, sched_setaffinity};
+use nix::sys::signal::Signal;
+use nix::unistd::{Gid, Pid, Uid, sethostname, setsid};
+
+use crate::error::{Context, Error};
+use crate::recording::Boot;
+use crate::run::{Outcome, Run};
+use crate::{kernel, tracer};
+
+/// The user and the group of the program. Nearly all machines have a name for this number, and PostgreSQL refuses root.
+const NOBODY: u32 = 65534;
+
+const ALLOW_NAMESPACES: &str = "See the settings user.max_user_namespaces and kernel.apparmor_restrict_unprivileged_userns of \
+                                sysctl; in a container, see its seccomp profile";
+
+pub fn play(run: &Run<'_>) -> Result<Outcome, Error> {
+    use CloneFlags as F;
+    let namespaces =
+        F::CLONE_NEWUSER | F::CLONE_NEWPID | F::CLONE_NEWNS | F::CLONE_NEWNET | F::CLONE_NEWIPC | F::CLONE_NEWUTS;
+    let (mut reader, mut writer) = std::io::pipe().doing("create a pipe")?;
+    let (user, group) = (Uid::effective(), Gid::effective());
+    let tracer = kernel::fork(namespaces, move || {
+        let result = enter(user, group, run.boot).and_then(|()| mounts::arrange(run)).and_then(|()| tracer::trace(run));
+        writer
+            .write_all(&postcard::to_stdvec(&result).expect("an outcome is plain data"))
+            .expect("the parent reads it");
+    });
+    let tracer = tracer.needing("new namespaces for users, processes, mounts and networks", ALLOW_NAMESPACES)?;
+    let mut answer = Vec::new();
+    reader.read_to_end(&mut answer).doing("read the outcome")?;
+    let status = nix::sys::wait::waitpid(tracer, None).doing("wait for the tracer")?;
+    postcard::from_bytes(&answer)
+        .map_err(|_| format!("the tracer has ended early, as {status:?}"))
+        .doing("finish the run")?
+}
+
+fn enter(user: Uid, group: Gid, boot: Boot) -> Result<(), Error> {
+    nix::sys::prctl::set_pdeathsig(Signal::SIGKILL).doing("tie the run to its supervisor")?;
+    let maps = [
+        ("setgroups", "deny".into()),
+        ("uid_map", format!("{NOBODY} {user} 1")),
+        ("gid_map", format!("{NOBODY} {group} 1")),
+    ];
+    for (file, text) in maps {
+        std::fs::write(format!("/proc/self/{file}"), text).needing("users in a new namespace", ALLOW_NAMESPACES)?;
+    }
+    sethostname("localhost").needing("rights within a new namespace", ALLOW_NAMESPACES)?;
+    if boot.number > 0 {
+        // An old file with a process number must not name the check. The random choices of its threads change too.
+        std::fs::write("/proc/sys/kernel/ns_last_pid", (10_000 * boot.number).to_string())
+            .needing("a choice of process numbers", "The kernel needs CONFIG_CHECKPOINT_RESTORE")?;
+    }
+    setsid().doing("leave the terminal")?;
+    nix::sys::stat::umask(nix::sys::stat::Mode::from_bits_truncate(0o022));
+    // Only one thread runs at a time, and to wake another processor takes longer than a call.
+    let mut processor = CpuSet::new();
+    let stays = sched_getcpu().and_then(|this| processor.set(this));
+    stays.and_then(|()| sched_setaffinity(Pid::from_raw(0), &processor)).doing("stay on one processor")
+}

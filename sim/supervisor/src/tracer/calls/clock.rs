@@ -1,0 +1,125 @@
+//! Clocks and sleeps, in virtual time.
+
+use std::time::Duration;
+
+use nix::errno::Errno;
+use nix::libc;
+use nix::sys::ptrace;
+use syscalls::Sysno;
+
+use crate::error::Context;
+use crate::kernel::Tracee;
+use crate::run::Ending;
+use crate::tracer::schedule::{Until, Wait};
+use crate::tracer::signals::Interruption;
+use crate::tracer::{Call, Halt, Result, Step, Tracer};
+
+/// Each run begins on 1 January 2025, on a machine that has been up for a while.
+pub const BEGINNING: Duration = Duration::from_hours(482_136);
+pub const UPTIME: Duration = Duration::from_secs(1000);
+
+/// Longer times are cut to this, so that no sum overflows.
+const MOST_SECONDS: u64 = 1 << 40;
+
+/// The unit of the second word of a time.
+#[derive(Clone, Copy)]
+pub enum Unit {
+    Nanos = 1,
+    Micros = 1000,
+}
+
+impl Unit {
+    pub fn decode(self, [seconds, fraction]: [u64; 2]) -> Result<Duration> {
+        if (seconds as i64) < 0 || fraction >= 1_000_000_000 / self as u64 {
+            return Err(Errno::EINVAL.into());
+        }
+        Ok(Duration::new(seconds.min(MOST_SECONDS), fraction as u32 * self as u32))
+    }
+
+    pub fn encode(self, time: Duration) -> [u64; 2] {
+        [time.as_secs(), (time.subsec_nanos() / self as u32).into()]
+    }
+}
+
+/// What a clock shows at the start of a run.
+pub fn origin(clock: i32) -> Result<Duration> {
+    match clock {
+        libc::CLOCK_REALTIME | libc::CLOCK_REALTIME_COARSE | libc::CLOCK_TAI => Ok(BEGINNING),
+        libc::CLOCK_MONOTONIC | libc::CLOCK_MONOTONIC_RAW | libc::CLOCK_MONOTONIC_COARSE | libc::CLOCK_BOOTTIME => {
+            Ok(UPTIME)
+        }
+        _ => Err(Errno::EINVAL.into()),
+    }
+}
+
+impl Call {
+    /// An argument that points to a `timespec`, or is null.
+    pub fn timespec(&self, position: usize) -> Result<Option<Duration>> {
+        let address = self.args[position];
+        (address != 0).then(|| Unit::Nanos.decode(self.tracee.read_words(address)?)).transpose()
+    }
+}
+
+impl Tracer {
+    /// All threads and processes seem to have used a microsecond for each call of the run.
+    pub(super) fn cpu_time(&self) -> Duration {
+        Duration::from_micros(self.film.calls)
+    }
+
+    fn time_of(&self, clock: i32) -> Result<Duration> {
+        match clock {
+            ..0 | libc::CLOCK_PROCESS_CPUTIME_ID | libc::CLOCK_THREAD_CPUTIME_ID => Ok(self.cpu_time()),
+            _ => Ok(origin(clock)? + self.now),
+        }
+    }
+
+    pub(super) fn read_clock(&mut self, call: &mut Call) -> Result<Step> {
+        let (tracee, [first, second, ..], date) = (call.tracee, call.args, BEGINNING + self.now);
+        match call.number {
+            Sysno::clock_gettime => tracee.write_words(second, Unit::Nanos.encode(self.time_of(call.int(0))?))?,
+            Sysno::clock_getres => tracee.write_words(second, self.time_of(call.int(0)).map(|_| [0, 1])?)?,
+            Sysno::gettimeofday => {
+                tracee.write_words(first, Unit::Micros.encode(date)).and(tracee.write_words(second, [0]))?;
+            }
+            _ => {
+                return Ok(tracee
+                    .write_words(first, [date.as_secs()])
+                    .map(|()| Step::Answer(date.as_secs() as i64))?);
+            }
+        }
+        Ok(Step::Answer(0))
+    }
+
+    pub(super) fn sleep(&mut self, call: &mut Call) -> Result<Step> {
+        let (position, is_absolute) =
+            if call.number == Sysno::nanosleep { (0, false) } else { (2, call.int(1) & libc::TIMER_ABSTIME != 0) };
+        let time = call.timespec(position)?.ok_or(Errno::EFAULT)?;
+        // Linux wakes a sleeper up to 50 µs late. Without that, short sleeps in a loop would cost many more calls.
+        let slack = Duration::from_micros(50);
+        let deadline = slack + if is_absolute { time.saturating_sub(origin(call.int(0))?) } else { call.began + time };
+        let step = self.park(call, Wait { until: Until::Signal, deadline: Some(deadline) }, Interruption::Fails, 0)?;
+        if matches!(step, Step::Answer(..0)) && !is_absolute {
+            call.tracee
+                .write_words(call.args[position + 1], Unit::Nanos.encode(deadline.saturating_sub(self.now + slack)))?;
+        }
+        Ok(step)
+    }
+
+    /// Does the work of `rdtsc` or `rdtscp`, for a processor with 1 GHz. Returns false if the thread stands at neither.
+    pub(in crate::tracer) fn imitate_time_stamp(&mut self, tracee: Tracee) -> Result<bool> {
+        let mut registers = ptrace::getregs(tracee.0).doing("read the registers of a thread")?;
+        match tracee.read(registers.rip, 3).as_deref() {
+            Ok([0x0f, 0x31, _]) => registers.rip += 2,
+            Ok([0x0f, 0x01, 0xf9]) => (registers.rip, registers.rcx) = (registers.rip + 3, 0),
+            _ => return Ok(false),
+        }
+        self.now += self.schedule.time_of(Sysno::clock_gettime);
+        if self.now >= self.limit {
+            return Err(Halt::End(Ending::Spins(format!("thread {}", tracee.0))));
+        }
+        let ticks = (UPTIME + self.now).as_nanos() as u64;
+        (registers.rdx, registers.rax) = (ticks >> 32, ticks & 0xffff_ffff);
+        ptrace::setregs(tracee.0, registers).doing("set the registers of a thread")?;
+        Ok(true)
+    }
+}

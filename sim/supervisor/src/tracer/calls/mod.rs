@@ -1,0 +1,230 @@
+//! The treatment of each system call. A call that is on no list ends the run, because it might not repeat.
+
+mod clock;
+mod files;
+mod futex;
+mod machine;
+mod procfs;
+mod sockets;
+mod status;
+mod timers;
+mod transfer;
+mod waiting;
+
+use std::os::fd::OwnedFd;
+
+use nix::errno::Errno;
+use nix::sys::stat::{FileStat, fstat};
+use syscalls::Sysno;
+#[cfg_attr(not(test), expect(clippy::enum_glob_use, reason = "this file is a table of these names"))]
+use syscalls::Sysno::*;
+
+pub(super) use self::futex::Futex;
+pub(super) use self::sockets::Sockets;
+pub(super) use self::status::Inodes;
+pub(super) use self::timers::Timers;
+use super::call::Call;
+use super::{Result, Step, Tracer, unsupported};
+use crate::error::Context;
+
+/// These concern only the caller, and repeat by themselves. They make no stop, and are not in the film.
+#[rustfmt::skip]
+pub(super) const UNSEEN: &[Sysno] = &[
+    brk, madvise, mprotect, mremap, munmap, arch_prctl, set_robust_list, set_tid_address,
+    rt_sigaction, rt_sigprocmask, rt_sigreturn, sigaltstack, getpid, gettid, getuid, geteuid, getgid, getegid,
+];
+
+enum Treatment {
+    Unseen,
+    /// The kernel runs it. The argument at this position is a path.
+    Real(Option<usize>),
+    Imitated(fn(&mut Tracer, &mut Call) -> Result<Step>),
+    /// It fails with ENOSYS, as on an older kernel. Programs have another way.
+    Refused,
+}
+
+fn treatment(number: Sysno) -> Option<Treatment> {
+    Some(Treatment::Imitated(match number {
+        clock_gettime | clock_getres | gettimeofday | time => Tracer::read_clock,
+        nanosleep | clock_nanosleep => Tracer::sleep,
+        alarm | setitimer | getitimer => Tracer::alarm,
+        timerfd_create | timerfd_settime | timerfd_gettime => Tracer::timer_file,
+        futex => Tracer::futex,
+
+        clone | fork | vfork => Tracer::spawn,
+        execve => Tracer::execute,
+        exit | exit_group => Tracer::exit,
+        wait4 | waitid => Tracer::await_child,
+        kill | tkill | tgkill => Tracer::kill,
+        pause | rt_sigsuspend => Tracer::pause,
+        rt_sigtimedwait => Tracer::await_signal,
+
+        read | readv | pread64 | preadv | recvfrom | recvmsg => Tracer::read,
+        write | writev | pwrite64 | pwritev | sendto | sendmsg => Tracer::write,
+        poll | ppoll => Tracer::poll,
+        select | pselect6 => Tracer::select,
+        epoll_wait | epoll_pwait => Tracer::epoll,
+        flock | fcntl => Tracer::lock,
+        close | close_range | dup2 | dup3 => Tracer::close,
+
+        socket => Tracer::socket,
+        bind => Tracer::bind,
+        listen => Tracer::listen,
+        connect => Tracer::connect,
+        accept | accept4 => Tracer::accept,
+        getsockname | getpeername => Tracer::socket_name,
+        getsockopt | setsockopt => Tracer::socket_option,
+
+        open | openat | creat => Tracer::open,
+        mkdir | mkdirat | rmdir | unlink | unlinkat | link | linkat | symlink | symlinkat | rename | renameat
+        | renameat2 => Tracer::change_names,
+        truncate | ftruncate | fallocate => Tracer::resize,
+        fsync | fdatasync | msync | sync | syncfs => Tracer::sync,
+        mmap => Tracer::map,
+        utimensat => Tracer::set_times,
+        stat | lstat | Sysno::fstat | newfstatat => Tracer::stat,
+        statx => Tracer::statx,
+        statfs | fstatfs => Tracer::statfs,
+        getdents64 => Tracer::list,
+
+        getrandom => Tracer::random,
+        getcpu | sched_getaffinity | sched_setaffinity | sched_yield | getpriority | setpriority | sysinfo
+        | getrusage | times => Tracer::machine,
+
+        access | chdir | chmod | chown | lchown | mknod | readlink | utime | utimes | getxattr | lgetxattr
+        | listxattr | llistxattr | setxattr | lsetxattr | removexattr => return Some(Treatment::Real(Some(0))),
+        faccessat | faccessat2 | fchmodat | fchownat | mknodat | readlinkat | inotify_add_watch => {
+            return Some(Treatment::Real(Some(1)));
+        }
+        dup
+        | lseek
+        | ioctl
+        | pipe
+        | pipe2
+        | socketpair
+        | shutdown
+        | getcwd
+        | fchdir
+        | fchmod
+        | fchown
+        | umask
+        | fgetxattr
+        | flistxattr
+        | fsetxattr
+        | fadvise64
+        | readahead
+        | sync_file_range
+        | memfd_create
+        | epoll_create
+        | epoll_create1
+        | epoll_ctl
+        | eventfd
+        | eventfd2
+        | signalfd
+        | signalfd4
+        | inotify_init
+        | inotify_init1
+        | inotify_rm_watch
+        | rt_sigpending
+        | shmget
+        | shmat
+        | shmdt
+        | shmctl
+        | mlock
+        | munlock
+        | mlockall
+        | munlockall
+        | membarrier
+        | uname
+        | prctl
+        | capget
+        | getrlimit
+        | setrlimit
+        | prlimit64
+        | getppid
+        | getpgid
+        | getpgrp
+        | setpgid
+        | getsid
+        | setsid
+        | getgroups
+        | getresuid
+        | getresgid
+        | setuid
+        | setgid
+        | setresuid
+        | setresgid
+        | setgroups
+        | sched_getparam
+        | sched_getscheduler
+        | sched_get_priority_min
+        | sched_get_priority_max => {
+            return Some(Treatment::Real(None));
+        }
+
+        rseq | clone3 | openat2 | fchmodat2 | epoll_pwait2 | preadv2 | pwritev2 | sendmmsg | recvmmsg | sendfile
+        | splice | copy_file_range | io_uring_setup | io_setup | pidfd_open | timer_create | mincore
+        | get_mempolicy | set_mempolicy | mbind | pkey_alloc | perf_event_open | userfaultfd | ioprio_set
+        | ioprio_get | sched_setscheduler => return Some(Treatment::Refused),
+        _ => return UNSEEN.contains(&number).then_some(Treatment::Unseen),
+    }))
+}
+
+/// The name of each known call, and a word for its treatment.
+pub fn treatments() -> impl Iterator<Item = (&'static str, &'static str)> {
+    Sysno::iter().filter_map(|number| {
+        let word = match treatment(number)? {
+            Treatment::Unseen => "unseen",
+            Treatment::Real(_) => "real",
+            Treatment::Imitated(_) => "imitated",
+            Treatment::Refused => "refused",
+        };
+        Some((number.name(), word))
+    })
+}
+
+/// A copy of a descriptor of the program.
+struct Descriptor {
+    fd: OwnedFd,
+    status: FileStat,
+}
+
+impl Descriptor {
+    /// `kind` is one of the constants `S_IF…`.
+    fn is(&self, kind: u32) -> bool {
+        self.status.st_mode & nix::libc::S_IFMT == kind
+    }
+}
+
+impl Tracer {
+    pub(super) fn attempt(&mut self, call: &mut Call) -> Result<Step> {
+        if let Some(mirror) = &mut self.mirror {
+            mirror.call = self.film.calls + 1;
+        }
+        match treatment(call.number) {
+            Some(Treatment::Imitated(imitate)) => imitate(self, call),
+            Some(Treatment::Real(Some(path))) => call.path(path).and_then(|_| call.run()).map(Step::Answer),
+            Some(Treatment::Real(None) | Treatment::Unseen) => call.run().map(Step::Answer),
+            Some(Treatment::Refused) => Err(Errno::ENOSYS.into()),
+            None => unsupported(format!("the system call {}", call.number)),
+        }
+    }
+
+    fn copy(&self, call: &Call, fd: i32) -> Result<OwnedFd> {
+        match self.processes[&call.process].copy(fd) {
+            Err(Errno::EBADF) => Err(Errno::EBADF.into()),
+            copy => Ok(copy.doing("copy a descriptor of the program")?),
+        }
+    }
+
+    fn descriptor(&self, call: &Call, fd: i32) -> Result<Descriptor> {
+        let fd = self.copy(call, fd)?;
+        Ok(Descriptor { status: fstat(&fd).doing("look at a file of the program")?, fd })
+    }
+
+    /// The descriptor that is the first argument. The film gets its number.
+    fn first_descriptor(&self, call: &mut Call) -> Result<Descriptor> {
+        call.detail = call.int(0).to_string();
+        self.descriptor(call, call.int(0))
+    }
+}

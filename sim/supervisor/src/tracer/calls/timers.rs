@@ -1,0 +1,146 @@
+//! Timers in virtual time.
+//!
+//! An alarm is a signal from the tracer. For a `timerfd`, the program gets an `eventfd`, which reads alike, and the tracer adds
+//! the expirations to its counter.
+
+use std::collections::BTreeMap;
+use std::os::fd::AsFd as _;
+use std::time::Duration;
+
+use nix::libc;
+use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
+use syscalls::Sysno;
+
+use super::clock::{Unit, origin};
+use crate::error::Context;
+use crate::tracer::schedule::Until;
+use crate::tracer::{Call, Result, Step, Tracer, unsupported};
+
+/// By process and descriptor. The alarm has no descriptor.
+#[derive(Default)]
+pub struct Timers(BTreeMap<(Pid, Option<i32>), Timer>);
+
+#[derive(Default)]
+struct Timer {
+    deadline: Option<Duration>,
+    /// Zero if it fires once.
+    interval: Duration,
+    /// That of its clock.
+    origin: Duration,
+}
+
+impl Timer {
+    fn left(&self, now: Duration) -> Duration {
+        self.deadline.map_or(Duration::ZERO, |deadline| deadline.saturating_sub(now).max(Duration::from_micros(1)))
+    }
+
+    /// The interval and the time that is left.
+    fn encode(&self, unit: Unit, now: Duration) -> [u64; 4] {
+        let ([a, b], [c, d]) = (unit.encode(self.interval), unit.encode(self.left(now)));
+        [a, b, c, d]
+    }
+
+    /// Without `now`, the time is absolute.
+    fn set(&mut self, unit: Unit, [a, b, c, d]: [u64; 4], now: Option<Duration>) -> Result<()> {
+        let time = unit.decode([c, d])?;
+        self.interval = unit.decode([a, b])?;
+        self.deadline = (!time.is_zero()).then(|| now.map_or(time.saturating_sub(self.origin), |now| now + time));
+        Ok(())
+    }
+}
+
+impl Timers {
+    pub fn next(&self) -> Option<Duration> {
+        self.0.values().filter_map(|timer| timer.deadline).min()
+    }
+
+    pub fn forget(&mut self, process: Pid) {
+        self.0.retain(|(owner, _), _| *owner != process);
+    }
+}
+
+impl Tracer {
+    pub(in crate::tracer) fn fire_timers(&mut self) -> Result<()> {
+        let now = self.now;
+        while let Some((&(process, fd), timer)) =
+            self.timers.0.iter_mut().find(|(_, timer)| timer.deadline.is_some_and(|deadline| deadline <= now))
+        {
+            let late = now.saturating_sub(timer.deadline.expect("it is due")).as_nanos();
+            let interval = timer.interval.as_nanos();
+            timer.deadline = late.checked_rem(interval).map(|rest| now + Duration::from_nanos_u128(interval - rest));
+            if let Some(fd) = fd {
+                let expirations = 1 + late.checked_div(interval).unwrap_or(0) as u64;
+                let file = self.processes[&process].copy(fd);
+                file.and_then(|file| nix::unistd::write(file, &expirations.to_ne_bytes())).doing("fire a timer")?;
+            } else {
+                kill(process, Signal::SIGALRM).doing("send an alarm")?;
+                self.announce_signal(Some(process));
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn alarm(&mut self, call: &mut Call) -> Result<Step> {
+        let timer = self.timers.0.entry((call.process, None)).or_default();
+        let (old, left) = (timer.encode(Unit::Micros, self.now), timer.left(self.now));
+        match call.number {
+            Sysno::alarm => {
+                timer.set(Unit::Micros, [0, 0, (call.args[0] as u32).into(), 0], Some(self.now))?;
+                return Ok(Step::Answer(
+                    (left + Duration::from_millis(500)).as_secs().max((!left.is_zero()).into()) as i64
+                ));
+            }
+            _ if call.int(0) != libc::ITIMER_REAL => return unsupported("timers of CPU time"),
+            Sysno::getitimer => call.tracee.write_words(call.args[1], old)?,
+            _ => {
+                timer.set(Unit::Micros, call.tracee.read_words(call.args[1])?, Some(self.now))?;
+                call.tracee.write_words(call.args[2], old)?;
+            }
+        }
+        Ok(Step::Answer(0))
+    }
+
+    pub(super) fn timer_file(&mut self, call: &mut Call) -> Result<Step> {
+        if call.number == Sysno::timerfd_create {
+            let timer = Timer { origin: origin(call.int(0))?, ..Timer::default() };
+            let fd = call.run_as(Sysno::eventfd2, [0, call.args[1], 0, 0, 0, 0])?;
+            self.timers.0.extend((fd >= 0).then_some(((call.process, Some(fd as i32)), timer)));
+            return Ok(Step::Answer(fd));
+        }
+        let file = self.first_descriptor(call)?.fd;
+        let Some(timer) = self.timers.0.get_mut(&(call.process, Some(call.int(0)))) else {
+            return unsupported("a timerfd that was copied or inherited");
+        };
+        let old = timer.encode(Unit::Nanos, self.now);
+        if call.number == Sysno::timerfd_gettime {
+            call.tracee.write_words(call.args[1], old)?;
+        } else {
+            let is_relative = call.int(1) & libc::TFD_TIMER_ABSTIME == 0;
+            timer.set(Unit::Nanos, call.tracee.read_words(call.args[2])?, is_relative.then_some(self.now))?;
+            call.tracee.write_words(call.args[3], old)?;
+            if poll(&mut [PollFd::new(file.as_fd(), PollFlags::POLLIN)], PollTimeout::ZERO) == Ok(1) {
+                nix::unistd::read(file, &mut [0; 8]).doing("reset a timer")?;
+            }
+        }
+        Ok(Step::Answer(0))
+    }
+
+    pub(in crate::tracer) fn forget_closed_timers(&mut self) {
+        self.timers.0.retain(|(process, fd), _| fd.is_none_or(|fd| self.processes[process].copy(fd).is_ok()));
+    }
+
+    /// The end of a descriptor can be that of a timer or of a lock.
+    pub(super) fn close(&mut self, call: &mut Call) -> Result<Step> {
+        call.detail = call.int(0).to_string();
+        let result = call.run()?;
+        match call.number {
+            Sysno::close => drop(self.timers.0.remove(&(call.process, Some(call.int(0))))),
+            Sysno::close_range => self.forget_closed_timers(),
+            _ => drop(self.timers.0.remove(&(call.process, Some(result as i32)))),
+        }
+        self.wake(|until| matches!(until, Until::Released));
+        Ok(Step::Answer(result))
+    }
+}

@@ -1,0 +1,241 @@
+//! Reads and writes.
+//!
+//! A file never lets its caller wait, but a pipe or a socket does. So such a descriptor is made non-blocking for the length of an
+//! attempt. A blocking write must write everything, so further attempts write the rest.
+
+use std::fmt::Write as _;
+use std::time::Duration;
+
+use nix::errno::Errno;
+use nix::fcntl::{FcntlArg, OFlag, fcntl};
+use nix::libc::{self, S_IFCHR, S_IFREG, S_IFSOCK};
+use nix::poll::PollFlags;
+use nix::sys::socket::{SockType, getsockopt, sockopt};
+use nix::sys::stat::makedev;
+use nix::unistd::{Whence, lseek};
+use syscalls::Sysno;
+use xxhash_rust::xxh3::xxh3_64;
+
+use super::Descriptor;
+use super::files::check_len;
+use crate::error::Context;
+use crate::recording::Fault;
+use crate::tracer::schedule::{Until, Wait};
+use crate::tracer::signals::Interruption;
+use crate::tracer::{Call, Result, Step, Tracer, failure};
+
+const AGAIN: i64 = failure(Errno::EAGAIN);
+const RANDOM_DEVICES: [u64; 2] = [makedev(1, 8), makedev(1, 9)];
+
+/// How many written bytes the film shows.
+const SHOWN: usize = 40;
+
+/// The addresses and lengths of the memory that a call reads or fills.
+struct Buffers(Vec<[u64; 2]>);
+
+impl Buffers {
+    fn of(call: &Call) -> Result<Self> {
+        let [list, count] = match call.number {
+            Sysno::readv | Sysno::preadv | Sysno::writev | Sysno::pwritev => [call.args[1], call.int(2) as u64],
+            Sysno::recvmsg | Sysno::sendmsg => {
+                call.tracee.read_words(call.args[1]).map(|[_, _, list, count]| [list, count])?
+            }
+            _ => return Ok(Self(vec![[call.args[1], call.args[2]]])),
+        };
+        if count > libc::UIO_MAXIOV as u64 {
+            return Err(Errno::EINVAL.into());
+        }
+        let bytes = call.tracee.read(list, 16 * count as usize)?;
+        Ok(Self(bytes.as_chunks().0.as_chunks().0.iter().map(|words| words.map(u64::from_ne_bytes)).collect()))
+    }
+
+    fn len(&self) -> u64 {
+        self.0.iter().fold(0, |sum, [_, len]| sum.saturating_add(*len))
+    }
+
+    /// What is left of the first buffer that `done` bytes do not fill.
+    fn behind(&self, mut done: u64) -> Option<[u64; 2]> {
+        self.0.iter().find_map(|&[address, len]| {
+            let rest = (done < len).then(|| [address + done, len - done]);
+            done = done.saturating_sub(len);
+            rest
+        })
+    }
+
+    fn read(&self, call: &Call, count: usize) -> Result<Vec<u8>> {
+        let mut bytes = Vec::new();
+        for &[address, len] in &self.0 {
+            bytes.append(&mut call.tracee.read(address, (count - bytes.len()).min(len as usize))?);
+        }
+        Ok(bytes)
+    }
+
+    fn fill(&self, call: &Call, mut bytes: &[u8]) -> Result<()> {
+        for &[address, len] in &self.0 {
+            let (part, rest) = bytes.split_at(bytes.len().min(len as usize));
+            call.tracee.write(address, part)?;
+            bytes = rest;
+        }
+        Ok(())
+    }
+}
+
+impl Call {
+    fn message_flags(&self) -> i32 {
+        match self.number {
+            Sysno::sendto | Sysno::recvfrom => self.int(3),
+            Sysno::sendmsg | Sysno::recvmsg => self.int(2),
+            _ => 0,
+        }
+    }
+
+    /// `None` if the call uses the position of its descriptor.
+    fn offset(&self) -> Option<u64> {
+        matches!(self.number, Sysno::pread64 | Sysno::preadv | Sysno::pwrite64 | Sysno::pwritev).then_some(self.args[3])
+    }
+
+    fn show(&mut self, bytes: &[u8]) {
+        let start = bytes[..bytes.len().min(SHOWN)].escape_ascii();
+        let offset = self.offset().map(|offset| format!(", at {offset}")).unwrap_or_default();
+        write!(self.detail, ", \"{start}\" {:016x}{offset}", xxh3_64(bytes)).expect("a text grows");
+    }
+}
+
+impl Descriptor {
+    fn flags(&self) -> Result<OFlag> {
+        Ok(OFlag::from_bits_retain(fcntl(&self.fd, FcntlArg::F_GETFL)?))
+    }
+
+    fn position(&self) -> Result<u64> {
+        Ok(lseek(&self.fd, 0, Whence::SeekCur)? as u64)
+    }
+
+    /// Does something while the descriptor does not block. Also returns whether it usually does.
+    pub(super) fn at_once<T>(&self, attempt: impl FnOnce() -> Result<T>) -> Result<(T, bool)> {
+        let flags = self.flags()?;
+        if flags.contains(OFlag::O_NONBLOCK) {
+            return Ok((attempt()?, false));
+        }
+        fcntl(&self.fd, FcntlArg::F_SETFL(flags | OFlag::O_NONBLOCK))?;
+        let result = attempt();
+        fcntl(&self.fd, FcntlArg::F_SETFL(flags))?;
+        Ok((result?, true))
+    }
+}
+
+impl Tracer {
+    /// Parks a call until its descriptor is ready, or the timeout of its socket is over.
+    pub(super) fn await_descriptor(&self, call: &mut Call, file: Descriptor, events: PollFlags) -> Result<Step> {
+        let timeout = match events {
+            _ if !file.is(S_IFSOCK) => None,
+            PollFlags::POLLIN => Some(getsockopt(&file.fd, sockopt::ReceiveTimeout)?),
+            _ => Some(getsockopt(&file.fd, sockopt::SendTimeout)?),
+        };
+        let timeout = timeout.map(|time| Duration::new(time.tv_sec() as u64, 1000 * time.tv_usec() as u32));
+        let deadline = timeout.filter(|time| !time.is_zero()).map(|time| call.began + time);
+        let wait = Wait { until: Until::Ready(vec![(file.fd, events)]), deadline };
+        match call.moved as i64 {
+            0 => self.park(call, wait, Interruption::MayRestart, AGAIN),
+            moved => self.park(call, wait, Interruption::Returns(moved), moved),
+        }
+    }
+
+    /// One attempt on a pipe, a socket or the like. With `whole`, a blocking call ends only when all those bytes have moved.
+    fn stream(&self, call: &mut Call, file: Descriptor, events: PollFlags, whole: Option<&Buffers>) -> Result<Step> {
+        let flags = call.message_flags();
+        let (result, blocks) =
+            file.at_once(|| match whole.filter(|_| call.moved > 0).and_then(|all| all.behind(call.moved)) {
+                None => call.run(),
+                Some([address, len]) => {
+                    let writes = if file.is(S_IFSOCK) { Sysno::sendto } else { Sysno::write };
+                    let number = if events == PollFlags::POLLIN { Sysno::recvfrom } else { writes };
+                    call.run_as(number, [call.args[0], address, len, flags as u64, 0, 0])
+                }
+            })?;
+        call.moved += result.max(0) as u64;
+        let wants_more = result == AGAIN || result > 0 && whole.is_some_and(|all| call.moved < all.len());
+        if wants_more && blocks && flags & libc::MSG_DONTWAIT == 0 {
+            return self.await_descriptor(call, file, events);
+        }
+        Ok(Step::Answer(if call.moved > 0 { call.moved as i64 } else { result }))
+    }
+
+    pub(super) fn read(&mut self, call: &mut Call) -> Result<Step> {
+        let file = self.first_descriptor(call)?;
+        if file.is(S_IFCHR) && RANDOM_DEVICES.contains(&file.status.st_rdev) {
+            let count = call.run()?;
+            Buffers::of(call)?.fill(call, &self.random_bytes(call.tracee, count.max(0) as usize))?;
+            return Ok(Step::Answer(count));
+        }
+        if let Some(text) = self.imitated_file(&file)? {
+            let (buffers, start) = (Buffers::of(call)?, call.offset().map_or_else(|| file.position(), Ok)?);
+            let rest = text.as_bytes().get(start as usize..).unwrap_or_default();
+            let count = buffers.len().min(rest.len() as u64) as i64;
+            buffers.fill(call, rest)?;
+            if call.offset().is_none() {
+                lseek(&file.fd, count, Whence::SeekCur)?;
+            }
+            return Ok(Step::Answer(count));
+        }
+        if file.is(S_IFREG) {
+            return call.run().map(Step::Answer);
+        }
+        let wants_all = call.message_flags() & (libc::MSG_WAITALL | libc::MSG_PEEK) == libc::MSG_WAITALL
+            && getsockopt(&file.fd, sockopt::SockType)? == SockType::Stream;
+        let (whole, is_tcp) = (wants_all.then(|| Buffers::of(call)).transpose()?, self.sockets.is_tcp(&file));
+        let step = self.stream(call, file, PollFlags::POLLIN, whole.as_ref())?;
+        // TCP tells no sender, so the length of its address is 0.
+        match call.number {
+            Sysno::recvfrom if is_tcp && call.args[4] != 0 => call.tracee.write(call.args[5], &[0; 4])?,
+            Sysno::recvmsg if is_tcp => call.tracee.write(call.args[1].wrapping_add(8), &[0; 4])?,
+            _ => {}
+        }
+        Ok(step)
+    }
+
+    pub(super) fn write(&mut self, call: &mut Call) -> Result<Step> {
+        let (file, buffers) = (self.first_descriptor(call)?, Buffers::of(call)?);
+        if file.is(S_IFREG) {
+            return self.write_file(call, &file, &buffers);
+        }
+        self.before_datagram(call, &file)?;
+        if call.moved == 0 && self.sockets.swallows_write(&file) {
+            return Ok(Step::Answer(buffers.len() as i64));
+        }
+        let status = file.status;
+        let step = self.stream(call, file, PollFlags::POLLOUT, Some(&buffers))?;
+        if let (Some(printed), Some(mirror)) =
+            (self.output.drain(&status).doing("pass the output on")?, &mut self.mirror)
+        {
+            mirror.print(&printed)?;
+        }
+        if let Step::Answer(count @ 1..) = step {
+            call.show(&buffers.read(call, count as usize)?);
+        }
+        Ok(step)
+    }
+
+    fn write_file(&mut self, call: &mut Call, file: &Descriptor, buffers: &Buffers) -> Result<Step> {
+        if let Some(wait) = self.stall(call) {
+            return Ok(Step::Park(wait));
+        }
+        self.inodes.touch(&file.status, self.now);
+        let (inode, len, flags) = (file.status.st_ino, file.status.st_size as u64, file.flags()?);
+        let offset =
+            if flags.contains(OFlag::O_APPEND) { len } else { call.offset().map_or_else(|| file.position(), Ok)? };
+        let mut mirror = self.mirror_of(file.status.st_dev);
+        if let Some(mirror) = &mut mirror {
+            let end = check_len(offset.saturating_add(buffers.len()))?;
+            mirror.inject(if end > len { &[Fault::Write, Fault::Full] } else { &[Fault::Write] }, inode)?;
+        }
+        let count = call.run()?;
+        if count > 0 {
+            let data = buffers.read(call, count as usize)?;
+            call.show(&data);
+            if let Some(mirror) = mirror {
+                mirror.write(inode, offset as usize, data, flags.contains(OFlag::O_DSYNC));
+            }
+        }
+        Ok(Step::Answer(count))
+    }
+}

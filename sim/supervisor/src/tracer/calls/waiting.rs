@@ -1,0 +1,143 @@
+//! Calls that wait for descriptors, children or locks. The kernel runs each without waiting, and if nothing comes, the thread is
+//! parked.
+
+use std::time::Duration;
+
+use nix::errno::Errno;
+use nix::libc;
+use nix::poll::PollFlags;
+use syscalls::Sysno;
+
+use super::clock::Unit;
+use crate::tracer::schedule::{Until, Wait};
+use crate::tracer::signals::Interruption;
+use crate::tracer::{Call, Result, Step, Tracer, failure};
+
+/// A traced thread is interrupted even by signals that it ignores. So [`Tracer::park`] decides about interruptions.
+fn is_nothing(result: i64) -> bool {
+    matches!(result, 0 | -516..=-512) || result == failure(Errno::EINTR)
+}
+
+fn milliseconds(call: &Call, position: usize) -> Option<Duration> {
+    call.int(position).try_into().ok().map(Duration::from_millis)
+}
+
+impl Tracer {
+    fn await_ready(
+        &self,
+        call: &mut Call,
+        watched: &[(i32, PollFlags)],
+        timeout: Option<Duration>,
+        mask: u64,
+    ) -> Result<Step> {
+        let copies = watched.iter().filter(|(fd, _)| *fd >= 0).map(|(fd, events)| Ok((self.copy(call, *fd)?, *events)));
+        let wait = Wait {
+            until: Until::Ready(copies.collect::<Result<_>>()?),
+            deadline: timeout.map(|time| call.began + time),
+        };
+        self.park(call, wait, Interruption::FailsUnder(mask), 0)
+    }
+
+    /// Some calls write the rest of their timeout back. As in Linux, it is no error if that memory is read-only.
+    fn tell_time_left(&self, call: &Call, step: &Step, timeout: Option<Duration>, (position, unit): (usize, Unit)) {
+        if let (Step::Answer(_), Some(timeout)) = (step, timeout) {
+            call.tracee
+                .write_words(call.args[position], unit.encode((call.began + timeout).saturating_sub(self.now)))
+                .ok();
+        }
+    }
+
+    pub(super) fn epoll(&mut self, call: &mut Call) -> Result<Step> {
+        call.detail = call.int(0).to_string();
+        let result = call.run_with(3, 0)?;
+        if !is_nothing(result) {
+            return Ok(Step::Answer(result));
+        }
+        let mask = if call.number == Sysno::epoll_pwait { call.args[4] } else { 0 };
+        self.await_ready(call, &[(call.int(0), PollFlags::POLLIN)], milliseconds(call, 3), mask)
+    }
+
+    pub(super) fn poll(&mut self, call: &mut Call) -> Result<Step> {
+        let ([list, count, _, mask, ..], is_plain) = (call.args, call.number == Sysno::poll);
+        let (timeout, mask) = if is_plain { (milliseconds(call, 2), 0) } else { (call.timespec(2)?, mask) };
+        let result = call.run_as(Sysno::poll, [list, count, 0, 0, 0, 0])?;
+        let step = if is_nothing(result) {
+            let entries = call.tracee.read(list, size_of::<libc::pollfd>() * count as u32 as usize)?;
+            let watched = entries.as_chunks().0.iter().map(|&[a, b, c, d, low, high, _, _]| {
+                (i32::from_ne_bytes([a, b, c, d]), PollFlags::from_bits_retain(i16::from_ne_bytes([low, high])))
+            });
+            self.await_ready(call, &watched.collect::<Vec<_>>(), timeout, mask)?
+        } else {
+            Step::Answer(result)
+        };
+        self.tell_time_left(call, &step, timeout.filter(|_| !is_plain), (2, Unit::Nanos));
+        Ok(step)
+    }
+
+    pub(super) fn select(&mut self, call: &mut Call) -> Result<Step> {
+        let (tracee, [_, reads, writes, errors, time, signals]) = (call.tracee, call.args);
+        let count = usize::try_from(call.int(0)).map_err(|_| Errno::EINVAL)?;
+        let (unit, timeout, [mask]) = if call.number == Sysno::select {
+            let words = (time != 0).then(|| tracee.read_words(time)).transpose()?;
+            // Only this call takes more than a second in microseconds.
+            let words = words.map(|[seconds, micros]| [seconds.saturating_add(micros / 1_000_000), micros % 1_000_000]);
+            (Unit::Micros, words.map(|words| Unit::Micros.decode(words)).transpose()?, [0])
+        } else {
+            (Unit::Nanos, call.timespec(4)?, if signals == 0 { [0] } else { tracee.read_words(signals)? })
+        };
+        let (mut sets, mut watched) = (Vec::new(), Vec::new());
+        for (address, events) in
+            [(reads, PollFlags::POLLIN), (writes, PollFlags::POLLOUT), (errors, PollFlags::POLLPRI)]
+        {
+            if address != 0 {
+                let set = tracee.read(address, count.div_ceil(8))?;
+                watched.extend((0..count).filter(|fd| set[fd / 8] >> (fd % 8) & 1 == 1).map(|fd| (fd as i32, events)));
+                sets.push((address, set));
+            }
+        }
+        let result = call.run_with_zero_time(4)?;
+        let step =
+            if is_nothing(result) { self.await_ready(call, &watched, timeout, mask)? } else { Step::Answer(result) };
+        // The kernel has overwritten the sets, which the next attempt needs.
+        for (address, mut set) in sets.into_iter().filter(|_| is_nothing(result)) {
+            if matches!(step, Step::Answer(0)) {
+                set.fill(0);
+            }
+            tracee.write(address, &set)?;
+        }
+        self.tell_time_left(call, &step, timeout, (4, unit));
+        Ok(step)
+    }
+
+    pub(super) fn await_child(&mut self, call: &mut Call) -> Result<Step> {
+        let has_info = call.number == Sysno::waitid;
+        let options = if has_info { 3 } else { 2 };
+        let result = call.run_with(options, call.args[options] | libc::WNOHANG as u64)?;
+        // `waitid` tells its success only by the signal in its result.
+        let has_found = result > 0 || result == 0 && has_info && call.tracee.read_u32(call.args[2])? != 0;
+        if has_found {
+            call.tracee.write_words(call.args[options + 1], self.usage())?;
+        } else if result == 0 && call.int(options) & libc::WNOHANG == 0 {
+            // Each end of a process announces a signal.
+            return self.park(call, Wait { until: Until::Signal, deadline: None }, Interruption::MayRestart, 0);
+        }
+        Ok(Step::Answer(result))
+    }
+
+    pub(super) fn lock(&mut self, call: &mut Call) -> Result<Step> {
+        let command = call.int(1);
+        call.detail = format!("{}, {command}", call.int(0));
+        let at_once = match command {
+            _ if call.number == Sysno::flock => command | libc::LOCK_NB,
+            libc::F_SETLKW => libc::F_SETLK,
+            libc::F_OFD_SETLKW => libc::F_OFD_SETLK,
+            _ => command,
+        };
+        let result = call.run_with(1, at_once as u64)?;
+        if at_once != command && result == failure(Errno::EAGAIN) {
+            return self.park(call, Wait { until: Until::Released, deadline: None }, Interruption::MayRestart, 0);
+        }
+        self.wake(|until| matches!(until, Until::Released));
+        Ok(Step::Answer(result))
+    }
+}

@@ -1,0 +1,123 @@
+//! The starts and ends of threads and processes.
+//!
+//! The kernel does all of it. But a death takes real time, in which files are closed and the parent gets a signal. So the
+//! tracer foresees each death, and waits for it before anything else runs.
+
+use nix::errno::Errno;
+use nix::libc;
+use nix::sys::ptrace;
+use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
+use nix::unistd::Pid;
+use syscalls::Sysno;
+
+use super::call::Call;
+use super::schedule::{Until, Wait};
+use super::{Halt, Result, Step, Thread, Tracer, unsupported};
+use crate::error::Context;
+use crate::kernel::{Descriptors, Status, Tracee};
+use crate::run::Ending;
+
+impl Tracer {
+    pub(super) fn add_thread(&mut self, tracee: Tracee, process: Pid) -> Result<()> {
+        if tracee.0 == process {
+            self.processes.insert(process, Descriptors::of(process).doing("reach the files of a process")?);
+        }
+        self.threads.insert(tracee, Thread { process, call: None, wait: None, turns: 0, may_have_signal: false });
+        Ok(())
+    }
+
+    /// The threads of a process besides its first one.
+    fn further_threads(&self, process: Pid) -> Vec<Tracee> {
+        let further = self.threads.iter().filter(|(tracee, thread)| thread.process == process && tracee.0 != process);
+        further.map(|(tracee, _)| *tracee).collect()
+    }
+
+    pub(super) fn spawn(&mut self, call: &mut Call) -> Result<Step> {
+        let flags = if call.number == Sysno::clone { call.int(0) } else { 0 };
+        if flags & (libc::CLONE_UNTRACED | libc::CLONE_NEWUSER) != 0 {
+            return unsupported("a child that is not traced, or that has namespaces of its own");
+        }
+        let Status::Cloned { is_vfork } = call.start(call.number, call.args)? else {
+            return call.result().map(Step::Answer);
+        };
+        let child = Tracee(Pid::from_raw(ptrace::getevent(call.tracee.0).doing("find a new thread")? as i32));
+        self.watchdog.wait(child, Some(call.number))?;
+        self.add_thread(child, if flags & libc::CLONE_THREAD == 0 { child.0 } else { call.process })?;
+        self.thread(call.tracee).wait = is_vfork.then_some(Wait { until: Until::Detached(child), deadline: None });
+        Ok(Step::Continued(child.0.as_raw().into()))
+    }
+
+    pub(super) fn execute(&mut self, call: &mut Call) -> Result<Step> {
+        call.path(0)?;
+        if !self.further_threads(call.process).is_empty() {
+            return unsupported("execve in a process with several threads");
+        }
+        if call.start(call.number, call.args)? != Status::Executed {
+            return call.result().map(Step::Answer);
+        }
+        self.prepare_program(call.tracee)?;
+        self.forget_closed_timers();
+        self.release(call.tracee);
+        Ok(Step::Continued(0))
+    }
+
+    pub(super) fn exit(&mut self, call: &mut Call) -> Result<Step> {
+        let is_all = call.number == Sysno::exit_group || self.further_threads(call.process).is_empty();
+        if !is_all && call.tracee.0 == call.process {
+            return unsupported("a first thread that ends before the others");
+        }
+        call.tracee.resume(0).doing("end a thread")?;
+        if is_all {
+            self.reap(call.process)?;
+        } else {
+            self.reap_thread(call.tracee)?;
+            self.wake_changed_futexes();
+            self.reap_killed()?;
+        }
+        Ok(Step::Ended)
+    }
+
+    fn release(&mut self, tracee: Tracee) {
+        self.wake(|until| {
+            matches!(until, Until::Released) || matches!(until, Until::Detached(child) if *child == tracee)
+        });
+    }
+
+    fn reap_thread(&mut self, tracee: Tracee) -> Result<Ending> {
+        let ending = match self.watchdog.wait(tracee, None)? {
+            Status::Exited(code) => Ending::Exited(code),
+            Status::Killed(signal) => Ending::Killed(signal),
+            status => return unsupported(format!("a thread that outlives its end: {status:?}")),
+        };
+        self.threads.remove(&tracee);
+        self.film.add(self.now, format_args!("thread {} ends: {ending}", tracee.0));
+        Ok(ending)
+    }
+
+    /// Waits for a process that is dying.
+    pub(super) fn reap(&mut self, process: Pid) -> Result<()> {
+        // The kernel reports the first thread last.
+        for tracee in self.further_threads(process) {
+            self.reap_thread(tracee)?;
+        }
+        let ending = self.reap_thread(Tracee(process))?;
+        if process == self.first {
+            return Err(Halt::End(ending));
+        }
+        self.processes.remove(&process);
+        self.timers.forget(process);
+        self.reap_killed()?;
+        // As process 1, the tracer inherits the zombies of a parent that has ended.
+        while !matches!(waitpid(None, Some(WaitPidFlag::WNOHANG)), Ok(WaitStatus::StillAlive) | Err(Errno::ECHILD)) {}
+        self.wake_changed_futexes();
+        self.release(Tracee(process));
+        self.announce_signal(None);
+        Ok(())
+    }
+
+    /// SIGKILL ends even a stopped thread. From the moment it is sent, `ptrace` no longer reaches that thread.
+    pub(super) fn reap_killed(&mut self) -> Result<()> {
+        let killed = self.processes.keys().find(|process| ptrace::getevent(**process) == Err(Errno::ESRCH));
+        killed.copied().map_or(Ok(()), |process| self.reap(process))
+    }
+}

@@ -1,0 +1,153 @@
+//! Signals. The kernel queues and delivers them, but a parked thread does not sleep there, so the tracer has to end its wait.
+
+use nix::errno::Errno;
+use nix::libc::{self, SIGCHLD, SIGCONT, SIGKILL, SIGSEGV, SIGSTOP, SIGTTOU, SIGURG, SIGWINCH};
+use nix::sys::ptrace;
+use nix::unistd::{Pid, getpgid};
+use syscalls::Sysno;
+
+use super::call::Call;
+use super::schedule::{Until, Wait};
+use super::{Result, Step, Tracer, failure, unsupported};
+use crate::error::Context;
+use crate::kernel::Tracee;
+
+/// The kernel's `ERESTARTSYS`: it repeats the call after a handler with `SA_RESTART`, and otherwise lets it fail with EINTR.
+const RESTART: i64 = -512;
+
+/// What a handler does to a call that waits.
+#[derive(Clone, Copy)]
+pub enum Interruption {
+    MayRestart,
+    Fails,
+    /// It fails, and has a pointer to the signals that it blocks meanwhile.
+    FailsUnder(u64),
+    /// It has done a part of its work.
+    Returns(i64),
+}
+
+const fn bit(signal: i32) -> u64 {
+    1 << (signal - 1)
+}
+
+/// Sets of the signals of a thread.
+struct Sets {
+    pending: u64,
+    blocked: u64,
+    caught: u64,
+    ignored: u64,
+}
+
+impl Sets {
+    fn of(tracee: Tracee) -> Result<Self> {
+        let status = std::fs::read(tracee.proc("status")).doing("read the signals of a thread")?;
+        let status = String::from_utf8_lossy(&status);
+        let set = |name| {
+            let (_, rest) = status.split_once(name).expect("the status has all sets");
+            u64::from_str_radix(&rest[..16], 16).expect("a set has 16 digits")
+        };
+        let caught = set("\nSigCgt:\t");
+        let ignored = set("\nSigIgn:\t") | (bit(SIGCHLD) | bit(SIGCONT) | bit(SIGURG) | bit(SIGWINCH)) & !caught;
+        Ok(Self { pending: set("\nSigPnd:\t") | set("\nShdPnd:\t"), blocked: set("\nSigBlk:\t"), caught, ignored })
+    }
+}
+
+impl Tracer {
+    /// Lets the threads of a process, or of all, look for a signal.
+    pub(super) fn announce_signal(&mut self, process: Option<Pid>) {
+        for thread in self.threads.values_mut().filter(|thread| process.is_none_or(|process| process == thread.process))
+        {
+            thread.may_have_signal = true;
+        }
+    }
+
+    /// For a call that cannot end yet. It ends all the same if a signal has come, or with `late` if its time is over.
+    pub(super) fn park(&self, call: &mut Call, wait: Wait, interruption: Interruption, late: i64) -> Result<Step> {
+        if wait.deadline.is_some_and(|deadline| deadline <= self.now) {
+            return Ok(Step::Answer(late));
+        }
+        let mask = if let Interruption::FailsUnder(address @ 1..) = interruption { Some(address) } else { None };
+        if !call.may_have_signal && mask.is_none() {
+            return Ok(Step::Park(wait));
+        }
+        let Sets { pending, blocked, ignored, .. } = Sets::of(call.tracee)?;
+        let [blocked] = mask.map_or(Ok([blocked]), |address| call.tracee.read_words(address))?;
+        if pending & !blocked & !ignored == 0 {
+            return Ok(Step::Park(wait));
+        }
+        // The kernel acts on the result only behind a real call. `sigsuspend` also keeps the mask until the handler runs.
+        match mask {
+            Some(address) => call.run_as(Sysno::rt_sigsuspend, [address, 8, 0, 0, 0, 0])?,
+            None => call.run_as(Sysno::getpid, call.args)?,
+        };
+        Ok(Step::Answer(match interruption {
+            Interruption::MayRestart if wait.deadline.is_none() => RESTART,
+            Interruption::Returns(result) => result,
+            _ => failure(Errno::EINTR),
+        }))
+    }
+
+    pub(super) fn pause(&mut self, call: &mut Call) -> Result<Step> {
+        let mask = if call.number == Sysno::pause { 0 } else { call.args[0] };
+        self.park(call, Wait { until: Until::Signal, deadline: None }, Interruption::FailsUnder(mask), 0)
+    }
+
+    pub(super) fn await_signal(&mut self, call: &mut Call) -> Result<Step> {
+        let deadline = call.timespec(2)?.map(|timeout| call.began + timeout);
+        match call.run_with_zero_time(2)? {
+            nothing if nothing == failure(Errno::EAGAIN) => {
+                self.park(call, Wait { until: Until::Signal, deadline }, Interruption::Fails, nothing)
+            }
+            result => Ok(Step::Answer(result)),
+        }
+    }
+
+    pub(super) fn kill(&mut self, call: &mut Call) -> Result<Step> {
+        let (target, signal) = (call.int(0), call.int(if call.number == Sysno::tgkill { 2 } else { 1 }));
+        call.detail = format!("{target}, {signal}");
+        if signal == SIGSTOP {
+            return unsupported("signals that stop a process");
+        }
+        let process = self.threads.get(&Tracee(Pid::from_raw(target))).map(|thread| thread.process);
+        if signal == SIGKILL
+            && (process == Some(call.process) || target == 0 || target == -getpgid(Some(call.process))?.as_raw())
+        {
+            call.tracee.resume(0).doing("end a process")?;
+            return self.reap(call.process).map(|()| Step::Ended);
+        }
+        let result = call.run()?;
+        match signal {
+            0 => {}
+            SIGKILL => self.reap_killed()?,
+            _ if call.number == Sysno::tgkill && result == 0 => {
+                self.threads
+                    .entry(Tracee(Pid::from_raw(call.int(1))))
+                    .and_modify(|thread| thread.may_have_signal = true);
+            }
+            _ => self.announce_signal(process),
+        }
+        // The end of a parent can take the caller along.
+        Ok(if self.threads.contains_key(&call.tracee) { Step::Answer(result) } else { Step::Ended })
+    }
+
+    /// Returns the signal with which the thread goes on, which is 0 for none. `None` if the signal has ended its process.
+    pub(super) fn before_signal(&mut self, tracee: Tracee, signal: i32) -> Result<Option<i32>> {
+        if signal == SIGSEGV
+            && ptrace::getsiginfo(tracee.0).doing("look at a signal")?.si_code == libc::SI_KERNEL
+            && self.imitate_time_stamp(tracee)?
+        {
+            return Ok(Some(0));
+        }
+        self.film.add(self.now, format_args!("thread {} gets signal {signal}", tracee.0));
+        let Sets { caught, ignored, .. } = Sets::of(tracee)?;
+        if (caught | ignored) & bit(signal) != 0 {
+            return Ok(Some(signal));
+        }
+        if (SIGSTOP..=SIGTTOU).contains(&signal) {
+            return unsupported("signals that stop a process");
+        }
+        tracee.resume(signal).doing("end a process")?;
+        let process = self.thread(tracee).process;
+        self.reap(process).map(|()| None)
+    }
+}
