@@ -101,7 +101,7 @@ fn workers_share_the_lookups_behind_a_small_table() {
     for sql in [
         "SELECT name, s.price FROM shops h LEFT JOIN sales s ON h.id = shop",
         "SELECT n, day FROM generate_series(1, 1400) AS n LEFT JOIN sales ON id = n",
-        "SELECT name, s.id FROM shops h LEFT JOIN sales s ON h.id = shop AND 1 / (s.id - 1030) = 0",
+        "SELECT * FROM generate_series(1, 1400) AS n, LATERAL (SELECT 1 / (id - 1030) FROM sales WHERE id = n LIMIT 1) s",
     ] {
         let before = parts();
         let found = ask(&mut session, &format!("SET max_parallel_workers_per_gather = 2; {sql}")).0;
