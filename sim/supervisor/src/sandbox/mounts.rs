@@ -37,7 +37,8 @@ pub fn arrange(run: &Run<'_>) -> Result<(), Error> {
     let handles: Vec<_> = kept.iter().map(|path| handle(path)).collect();
 
     for path in NEW.map(Path::new).into_iter().filter(|path| path.is_dir()) {
-        memory(path, "1777").needing("mounts in a new namespace", ALLOW_NAMESPACES)?;
+        // With the sticky bit, Linux would refuse `>/dev/null` to all users but root.
+        memory(path, "0777").needing("mounts in a new namespace", ALLOW_NAMESPACES)?;
     }
     let flags = MsFlags::MS_RDONLY | MsFlags::MS_NOSUID | MsFlags::MS_NODEV | MsFlags::MS_NOEXEC;
     mount(Some("proc"), "/proc", Some("proc"), flags, None::<&str>)
