@@ -32,7 +32,7 @@ impl Table {
     /// The first line of a plan. A text in it can have line breaks, so the line ends with its counts.
     pub fn top_of_plan(&self) -> String {
         let plan: String = self.rows.iter().map(show).collect();
-        plan.split_inclusive("starts ").next().unwrap_or_default().to_owned()
+        plan.split_inclusive(", starts ").next().unwrap_or_default().to_owned()
     }
 }
 
