@@ -1,6 +1,7 @@
 """Two threads withdraw from one account without a lock: `sim exec --seeds 0..20 -- python3 race.py`."""
 
 import sys
+import tempfile
 import threading
 
 balance = 100
@@ -9,7 +10,8 @@ balance = 100
 def withdraw(name: str) -> None:
     global balance
     if balance >= 100:
-        print(f"{name} withdraws 100", flush=True)
+        with tempfile.TemporaryFile("w") as receipt:
+            receipt.write(f"{name} withdraws 100")
         balance -= 100
 
 
