@@ -26,19 +26,19 @@ use super::bytecode::is_pure;
 use super::context::Memory;
 use super::hash_join::Table;
 use super::sieve::Sieve;
-use super::{Boxed, Context, Operator, Outer, Position, Sharing, build_at, is_point};
+use super::{Boxed, Context, Operator, Outer, Position, build_at, is_point};
 use crate::algebra::{Expr, JoinMethod, Node};
 use crate::error::Failure;
-use engine_mvcc::{Parallel, Transaction};
+use engine_mvcc::Parallel;
 use engine_storage::KeyRange;
 
 knob! {
     /// The stored bytes of the first parts. A table with less than two parts is read by one thread.
-    pub(super) FIRST_PART = "parallel.first_part", 64 << 10, at least 1
+    FIRST_PART = "parallel.first_part", 64 << 10, at least 1
 }
 
 /// Parts grow to so many times their first size, and rounds to so many parts for each worker.
-pub(super) const GROWTH: usize = 16;
+const GROWTH: usize = 16;
 
 /// The input of an operator that reads all of it.
 pub(super) struct Gather<'a> {
@@ -98,7 +98,7 @@ fn is_pipeline(node: &Node) -> bool {
 }
 
 /// Whether a plan needs nothing of the leader.
-pub(super) fn is_self_contained(node: &Node, depth: usize) -> bool {
+fn is_self_contained(node: &Node, depth: usize) -> bool {
     let mut suits = !matches!(node, Node::Lock { .. } | Node::Common { .. });
     node.for_each_expr(&mut |expr| suits = suits && suits_worker(depth, expr));
     node.for_each_input(&mut |input, deeper| suits = suits && is_self_contained(input, depth + deeper));
@@ -116,58 +116,18 @@ pub(super) fn drain(ctx: &Context<'_>, input: &mut dyn Operator) -> Result<Optio
     Ok(Some(batches))
 }
 
-/// Takes up to `want` rows from the front of a queue.
-pub(super) fn pop_rows(queue: &mut VecDeque<Batch>, want: usize) -> Option<Batch> {
-    let mut batch = queue.pop_front()?;
-    if batch.len() > want {
-        queue.push_front(batch.take(want, usize::MAX));
-        batch.truncate(want);
-    }
-    Some(batch)
-}
-
-/// The result of a part, and its steps. `None` if the worker has refused the part, or if no worker has come to it.
-pub(super) type Outcome<T> = Result<Option<(T, u64)>, Failure>;
-
-/// Lets the workers take one part after the other, up to the first one without a result.
-pub(super) fn run_parts<P: Sync, T: Send + Sync>(
-    team: &dyn Parallel,
-    threads: usize,
-    parts: &[P],
-    work: &(dyn Fn(&dyn Transaction, &P) -> Outcome<T> + Sync),
-) -> Vec<Outcome<T>> {
-    let outcomes: Vec<OnceLock<_>> = parts.iter().map(|_| OnceLock::new()).collect();
-    let next = AtomicUsize::new(0);
-    team.run(threads.min(parts.len()), &|txn| {
-        while let Some((part, outcome)) = parts.iter().zip(&outcomes).nth(next.fetch_add(1, Relaxed)) {
-            let result = work(txn, part);
-            if !matches!(result, Ok(Some(_))) {
-                next.store(parts.len(), Relaxed);
-            }
-            assert!(outcome.set(result).is_ok(), "each part runs once");
-        }
-    });
-    outcomes.into_iter().map(|outcome| outcome.into_inner().unwrap_or(Ok(None))).collect()
-}
-
-/// After an error of SQL the leader runs the part itself. It then meets the same error, unless only the worker lacked memory.
-pub(super) fn accepted<T>(outcome: Outcome<T>) -> Outcome<T> {
-    if let Err(Failure::Sql(_)) = outcome { Ok(None) } else { outcome }
-}
-
 impl<'a> Gather<'a> {
     pub fn new(node: &'a Node, ctx: &'a Context<'a>, position: Position<'a>) -> Result<Self, Failure> {
         let team = ctx.team();
-        let sharing = if team.is_some() { Sharing::ScansAndLookups } else { Sharing::Nothing };
+        let has_team = team.is_some();
         let Some(team) = team.filter(|_| is_pipeline(node)) else {
-            return build_at(node, ctx, Position { sharing, ..position }).map(Self::serial);
+            return build_at(node, ctx, Position { gathers: has_team, ..position }).map(Self::serial);
         };
-        let input = build_at(node, ctx, Position { sharing: Sharing::Lookups, ..position })?;
-        let position = Position { sharing: Sharing::Nothing, ..position };
+        let position = Position { gathers: false, ..position };
         let (sieves, tables, ready) = Default::default();
         let division =
             Division { ctx, node, position, team, sieves, tables, rest: None, taken: 0, ready, goes_on: true };
-        Ok(Self { input, division: Some(Box::new(division)) })
+        Ok(Self { input: build_at(node, ctx, position)?, division: Some(Box::new(division)) })
     }
 
     pub fn serial(input: Boxed<'a>) -> Self {
@@ -200,7 +160,11 @@ impl<'a> Gather<'a> {
             return Ok(false);
         }
         for ((_, last), result) in parts.iter().zip(division.run(&parts, &work)) {
-            let Some((result, steps)) = accepted(result)? else { return Ok(false) };
+            let (result, steps) = match result {
+                Some(Ok((Some(result), steps))) => (result, steps),
+                Some(Err(failure @ Failure::Storage(_))) => return Err(failure),
+                Some(Ok((None, _)) | Err(Failure::Sql(_))) | None => return Ok(false),
+            };
             if !take(result)? {
                 return Ok(false);
             }
@@ -221,6 +185,9 @@ impl<'a> Gather<'a> {
         }
     }
 }
+
+/// The result of a part, and its steps. `None` if no worker has come to the part.
+type Outcome<T> = Option<Result<(Option<T>, u64), Failure>>;
 
 impl<'a> Division<'a> {
     /// Half of the free memory is for the results of a round.
@@ -252,23 +219,37 @@ impl<'a> Division<'a> {
     ) -> Vec<Outcome<T>> {
         let Self { node, position, sieves, tables, .. } = self;
         let fork = self.ctx.fork(self.memory_per_part(parts.len()));
-        run_parts(&*self.team, self.ctx.threads(), parts, &|txn, keys| {
-            let ctx = fork.context(txn);
-            let mut pipeline = build_at(node, &ctx, *position)?;
-            for (column, sieve) in sieves {
-                pipeline.sieve(*column, sieve);
+        let outcomes: Vec<OnceLock<_>> = parts.iter().map(|_| OnceLock::new()).collect();
+        let next = AtomicUsize::new(0);
+        self.team.run(self.ctx.threads().min(parts.len()), &|txn| {
+            while let Some((keys, outcome)) = parts.iter().zip(&outcomes).nth(next.fetch_add(1, Relaxed)) {
+                let ctx = fork.context(txn);
+                let result = build_at(node, &ctx, *position).and_then(|mut pipeline| {
+                    for (column, sieve) in sieves {
+                        pipeline.sieve(*column, sieve);
+                    }
+                    pipeline.confine(keys, tables);
+                    work(Part { ctx: &ctx, pipeline, plan: PhantomData })
+                });
+                if !matches!(result, Ok(Some(_))) {
+                    // The leader will take no later part.
+                    next.store(parts.len(), Relaxed);
+                }
+                assert!(outcome.set(result.map(|result| (result, ctx.steps()))).is_ok(), "each part runs once");
             }
-            pipeline.confine(keys, tables);
-            let result = work(Part { ctx: &ctx, pipeline, plan: PhantomData })?;
-            Ok(result.map(|result| (result, ctx.steps())))
-        })
+        });
+        outcomes.into_iter().map(OnceLock::into_inner).collect()
     }
 }
 
 impl Operator for Gather<'_> {
     fn next(&mut self, outer: Option<&Outer<'_>>, want: usize) -> Result<Option<Batch>, Failure> {
         while let Some(division) = &mut self.division {
-            if let Some(batch) = pop_rows(&mut division.ready, want) {
+            if let Some(mut batch) = division.ready.pop_front() {
+                if batch.len() > want {
+                    division.ready.push_front(batch.take(want, usize::MAX));
+                    batch.truncate(want);
+                }
                 return Ok(Some(batch));
             }
             if !division.goes_on {

@@ -12,8 +12,8 @@
 //! The plan and the data determine the order of the rows. Numbers compare by value, whether integer or float. NULL
 //! equals nothing in conditions, joins and keys; in groups, DISTINCT and set operations, NULLs count as equal.
 //!
-//! Expressions run as `bytecode` on the columns of a batch. Where an operator reads all of an input, `gather` and `scatter` may
-//! run that on several threads.
+//! Expressions run as `bytecode` on the columns of a batch. Where an operator reads all of an input, `gather` may run that on
+//! several threads.
 //!
 //! Each pull passes the outer rows of a correlated query down, so operators hold no reference to them.
 
@@ -47,7 +47,6 @@ mod point;
 mod probe;
 mod row;
 mod scan;
-mod scatter;
 mod screen;
 mod set;
 mod sieve;
@@ -85,7 +84,6 @@ pub(crate) use spool::Spool;
 use evaluate::{Env, Tuple};
 use gather::Gather;
 use hash_join::Table;
-use scatter::{Lookups, Scatter};
 use sieve::Sieve;
 
 /// The deepest nesting of operators. `build` and `next` recurse, so this bounds the stack.
@@ -253,18 +251,8 @@ pub fn truth(expr: &Expr, row: &[Value], ctx: &Context<'_>) -> Result<Option<boo
 struct Position<'a> {
     depth: usize,
     consumer: Option<&'a Node>,
-    sharing: Sharing,
-}
-
-/// What an operator and its streamed inputs may give to workers.
-#[derive(Clone, Copy, Default, PartialEq, Eq)]
-enum Sharing {
-    /// There are no workers, or not all rows of the operator are read.
-    #[default]
-    Nothing,
-    /// A [`Gather`] above divides the scan already.
-    Lookups,
-    ScansAndLookups,
+    /// Whether there are workers, and all rows of the operator are read.
+    gathers: bool,
 }
 
 fn build<'a>(node: &'a Node, ctx: &'a Context<'a>, depth: usize) -> Result<Boxed<'a>, Failure> {
@@ -272,22 +260,16 @@ fn build<'a>(node: &'a Node, ctx: &'a Context<'a>, depth: usize) -> Result<Boxed
 }
 
 fn build_at<'a>(node: &'a Node, ctx: &'a Context<'a>, position: Position<'a>) -> Result<Boxed<'a>, Failure> {
-    let Position { depth, consumer, sharing } = position;
+    let Position { depth, consumer, gathers } = position;
     if depth > MAX_DEPTH {
         let message = format!("the query nests more than {MAX_DEPTH} operators");
         return Err(Error::new(SqlState::STATEMENT_TOO_COMPLEX, message).into());
     }
-    let of_input = Position { depth: depth + 1, consumer: Some(node), sharing: Sharing::Nothing };
+    let of_input = Position { depth: depth + 1, consumer: Some(node), gathers: false };
     let whole = |input: &'a Node| Gather::new(input, ctx, of_input);
-    let below = |input: &'a Node| match sharing {
-        _ if matches!(node, Node::Limit { .. }) => build_at(input, ctx, of_input),
-        Sharing::ScansAndLookups => whole(input).map(Gather::boxed),
-        Sharing::Lookups | Sharing::Nothing => build_at(input, ctx, Position { sharing, ..of_input }),
-    };
-    let lateral = |join, columns, left| {
-        let lookups = Lookups { join, columns, depth: depth + 1 };
-        if sharing == Sharing::Nothing { lookups.operator(ctx, left) } else { Scatter::boxed(node, ctx, lookups, left) }
-    };
+    let reads_all = gathers && !matches!(node, Node::Limit { .. });
+    let below =
+        |input: &'a Node| if reads_all { whole(input).map(Gather::boxed) } else { build_at(input, ctx, of_input) };
     // Operators that may exceed `want` are wrapped in `Surplus`.
     let operator: Boxed<'a> = match node {
         Node::Nothing { .. } => Box::new(row::Nothing),
@@ -304,8 +286,8 @@ fn build_at<'a>(node: &'a Node, ctx: &'a Context<'a>, position: Position<'a>) ->
                 && !ctx.is_watched(input)
                 && let Some(columns) = lookup_join::projection(join, exprs, ctx) =>
         {
-            let left = build_at(&join.left, ctx, Position { consumer: Some(input), sharing, ..of_input })?;
-            lateral(join, Some(columns), left)?
+            let left = build_at(&join.left, ctx, Position { consumer: Some(input), gathers, ..of_input })?;
+            Box::new(lookup_join::LookupJoin::new(ctx, join, left, columns))
         }
         Node::Project { input, exprs } => Box::new(row::Project::new(ctx, below(input)?, exprs)),
         Node::Number { input, partition } => Box::new(row::Number::new(ctx, below(input)?, partition, node.width())),
@@ -316,10 +298,10 @@ fn build_at<'a>(node: &'a Node, ctx: &'a Context<'a>, position: Position<'a>) ->
             JoinMethod::NestedLoop => {
                 Surplus::boxed(join::NestedLoop::new(ctx, join, below(&join.left)?, below(&join.right)?))
             }
-            JoinMethod::Lateral => {
-                let columns = lookup_join::fits(join, ctx).then(|| (0..node.width()).collect());
-                lateral(join, columns, below(&join.left)?)?
+            JoinMethod::Lateral if lookup_join::fits(join, ctx) => {
+                Box::new(lookup_join::LookupJoin::new(ctx, join, below(&join.left)?, (0..node.width()).collect()))
             }
+            JoinMethod::Lateral => Box::new(join::Lateral::new(ctx, join, below(&join.left)?, depth + 1)?),
             JoinMethod::Hash { keys, residual } => Box::new(hash_join::HashJoin::new(
                 ctx,
                 join,

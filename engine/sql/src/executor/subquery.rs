@@ -11,7 +11,7 @@ use super::batch::WANTED;
 use super::evaluate::{Env, Tuple};
 use super::hash::{AddressMap, Key};
 use super::key_table::KeyTable;
-use super::{Gather, Outer, Position, build};
+use super::{Outer, build};
 use crate::algebra::{Binary, Quantifier, Subquery, SubqueryKind};
 use crate::error::{Error, Failure, SqlState};
 use crate::functions::operators::{and, comparison, or};
@@ -130,12 +130,7 @@ impl Env<'_> {
     /// Runs the subquery with `row` as its innermost outer row.
     fn run(self, subquery: &Subquery, row: Tuple<'_>) -> Result<Answer, Failure> {
         let outer = Outer { row, around: self.outer };
-        let reads_all = matches!(subquery.kind, SubqueryKind::In { .. } | SubqueryKind::Quantified { .. });
-        let mut rows = if reads_all && subquery.outer.is_empty() {
-            Gather::new(&subquery.plan, self.ctx, Position::default())?.boxed()
-        } else {
-            build(&subquery.plan, self.ctx, 0)?
-        };
+        let mut rows = build(&subquery.plan, self.ctx, 0)?;
         Ok(match &subquery.kind {
             SubqueryKind::Exists => Answer::Value(Value::Boolean(rows.next(Some(&outer), 1)?.is_some())),
             SubqueryKind::Scalar => {

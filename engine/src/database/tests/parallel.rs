@@ -92,25 +92,6 @@ fn each_store_divides_its_tables() {
 }
 
 #[test]
-fn workers_share_the_lookups_behind_a_small_table() {
-    let database = Database::in_memory();
-    database.allow_threads();
-    let mut session = filled(&database);
-    session.execute("CREATE INDEX ON sales (shop); SET enable_hashjoin = off; SET enable_mergejoin = off").unwrap();
-    let parts = || crate::probe::counts().get("a worker has looked up the partners of rows").copied().unwrap_or(0);
-    for sql in [
-        "SELECT name, s.price FROM shops h LEFT JOIN sales s ON h.id = shop",
-        "SELECT n, day FROM generate_series(1, 1400) AS n LEFT JOIN sales ON id = n",
-        "SELECT * FROM generate_series(1, 1400) AS n, LATERAL (SELECT 1 / (id - 1030) FROM sales WHERE id = n LIMIT 1) s",
-    ] {
-        let before = parts();
-        let found = ask(&mut session, &format!("SET max_parallel_workers_per_gather = 2; {sql}")).0;
-        assert!(parts() > before + 3, "{sql}");
-        assert_eq!(found, ask(&mut session, &format!("SET max_parallel_workers_per_gather = 0; {sql}")).0, "{sql}");
-    }
-}
-
-#[test]
 fn own_writes_and_validated_reads_stay_on_one_thread() {
     let database = Database::in_memory();
     database.allow_threads();
