@@ -199,7 +199,7 @@ impl Disk for OsDisk {
     fn lock(&self, path: &str) -> Result<OsLock, Error> {
         let file = self.open_file("lock", path)?;
         match file.try_lock() {
-            Ok(()) => Ok(OsLock { _file: file }),
+            Ok(()) => Ok(OsLock { file }),
             Err(TryLockError::WouldBlock) => Err(Error::new("lock", path, ErrorKind::Locked)),
             Err(TryLockError::Error(error)) => Err(failed("lock", path, &error)),
         }
@@ -295,10 +295,18 @@ impl File for OsFile {
     }
 }
 
-/// The operating system releases the lock when the file is closed.
+/// Holds the lock until it is dropped, or until the process ends.
 #[derive(Debug)]
 pub struct OsLock {
-    _file: fs::File,
+    file: fs::File,
+}
+
+impl Drop for OsLock {
+    fn drop(&mut self) {
+        // A child process that another thread is starting has a copy of the descriptor, which would keep the lock for a moment.
+        // If this fails, the lock still ends when the last copy is closed.
+        _ = self.file.unlock();
+    }
 }
 
 /// `EIO` on Linux, the BSDs and macOS. The standard library has no [`io::ErrorKind`] for it.
@@ -427,6 +435,17 @@ mod tests {
             }
         });
         assert_eq!(warnings.load(Ordering::Relaxed), 1);
+    }
+
+    #[test]
+    fn a_lock_ends_although_a_child_process_has_its_descriptor() {
+        let scratch = tempfile::tempdir().unwrap();
+        let disk = OsDisk::new(scratch.path().into());
+        let lock = disk.lock("lock").unwrap();
+        let _inherited = lock.file.try_clone().unwrap();
+        assert!(disk.lock("lock").is_err());
+        drop(lock);
+        disk.lock("lock").unwrap();
     }
 
     #[test]
