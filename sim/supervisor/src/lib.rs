@@ -12,6 +12,7 @@
 //! | `tracer` | schedules the threads, and imitates their calls |
 //! | `sandbox` | starts the tracer in namespaces of its own |
 //! | `crash` | makes the images that a power loss could leave of a recording, and judges and shrinks them |
+//! | [`cluster`] | plays several servers and their clients under the faults of a plan |
 //! | `cli` | `sim exec` and `sim crash` |
 //!
 //! On other systems than Linux on x86-64, this crate is empty.
@@ -24,6 +25,7 @@
 )]
 
 mod cli;
+pub mod cluster;
 mod crash;
 mod error;
 mod film;

@@ -1,4 +1,4 @@
-//! What one run of a program gets, and what it gives.
+//! What one run of a program gets, and what it gives. Runs of clusters share the types at the end.
 
 use std::ffi::OsString;
 use std::fmt;
@@ -101,4 +101,73 @@ impl fmt::Display for Ending {
             Self::Unsupported(what) => write!(f, "the supervisor does not support {what}"),
         }
     }
+}
+
+impl From<Exit> for Ending {
+    fn from(exit: Exit) -> Self {
+        match exit {
+            Exit::Code(code) => Self::Exited(code),
+            Exit::Signal(signal) => Self::Killed(signal),
+        }
+    }
+}
+
+/// A kind of call on the disk of a node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum DiskCall {
+    Read,
+    /// Also a change of length.
+    Write,
+    /// Also a write with `O_DSYNC`.
+    Sync,
+    /// A creation, a rename or a removal.
+    Name,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Exit {
+    Code(i32),
+    Signal(i32),
+}
+
+impl fmt::Display for Exit {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Code(code) => write!(f, "exited with code {code}"),
+            Self::Signal(signal) => write!(f, "was killed by signal {signal}"),
+        }
+    }
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Printed {
+    pub output: Vec<Line>,
+    pub errors: Vec<Line>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Line {
+    pub time: Duration,
+    /// Without its end.
+    pub text: String,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Counts {
+    /// The lines of the film.
+    pub calls: u64,
+    /// Those that took no system call.
+    pub clock_reads: u64,
+    /// Between different hosts, as are the bytes.
+    pub connections: u64,
+    pub bytes: u64,
+    /// The connections that a fault has reset.
+    pub resets: u64,
+    pub syncs: u64,
+    pub slow_disk_calls: u64,
+    pub failed_disk_calls: u64,
 }

@@ -1,24 +1,61 @@
 //! A directory with all that it contains, as data.
 
 use std::collections::BTreeMap;
-use std::fs::{self, DirBuilder, Metadata, OpenOptions};
+use std::fs::{self, DirBuilder, File, Metadata, OpenOptions};
 use std::io::{self, Write as _};
-use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as _, symlink};
+use std::os::unix::fs::{DirBuilderExt as _, FileExt as _, MetadataExt as _, OpenOptionsExt as _, symlink};
 use std::path::{Path, PathBuf};
 
+use nix::errno::Errno;
+use nix::unistd::{Whence, lseek};
+use serde::{Deserialize, Serialize};
 use sim_hardware::disk::MAX_FILE_LEN;
 
 /// By their relative paths. So a directory comes before its entries.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Tree(pub BTreeMap<PathBuf, Entry>);
 
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Entry {
     Directory,
-    File(Vec<u8>),
+    File(Contents),
     Symlink(PathBuf),
     /// A further name of the file with this earlier path.
     Link(PathBuf),
+}
+
+/// The bytes of a file. Databases preallocate large logs, so the zeros at the end take no memory.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct Contents {
+    /// It does not end with a zero, so equal files have equal heads.
+    #[serde(with = "serde_bytes")]
+    pub head: Vec<u8>,
+    pub len: usize,
+}
+
+impl Contents {
+    pub fn new(mut head: Vec<u8>, len: usize) -> Self {
+        for zeros in [&[0; 4096][..], &[0; 64], &[0]] {
+            while head.ends_with(zeros) {
+                head.truncate(head.len() - zeros.len());
+            }
+        }
+        head.shrink_to_fit();
+        Self { head, len }
+    }
+
+    pub fn read(path: &Path) -> io::Result<Self> {
+        let (file, mut end) = (File::open(path)?, 0);
+        loop {
+            match lseek(&file, end, Whence::SeekData) {
+                Err(Errno::ENXIO) => break,
+                data => end = lseek(&file, data?, Whence::SeekHole)?,
+            }
+        }
+        let mut head = vec![0; end as usize];
+        file.read_exact_at(&mut head, 0)?;
+        Ok(Self::new(head, file.metadata()?.len() as usize))
+    }
 }
 
 /// The relative paths of all that a directory contains, in order.
@@ -49,7 +86,11 @@ impl Tree {
                 Entry::Symlink(fs::read_link(root.join(&path))?)
             } else if metadata.is_file() {
                 let first = first_names.entry((metadata.dev(), metadata.ino())).or_insert_with(|| path.clone());
-                if *first == path { Entry::File(fs::read(root.join(&path))?) } else { Entry::Link(first.clone()) }
+                if *first == path {
+                    Entry::File(Contents::read(&root.join(&path))?)
+                } else {
+                    Entry::Link(first.clone())
+                }
             } else {
                 continue;
             };
@@ -64,8 +105,9 @@ impl Tree {
             let path = root.join(path);
             match entry {
                 Entry::Directory => DirBuilder::new().mode(0o700).create(path),
-                Entry::File(bytes) => {
-                    OpenOptions::new().write(true).create_new(true).mode(0o600).open(path)?.write_all(bytes)
+                Entry::File(Contents { head, len }) => {
+                    let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(path)?;
+                    file.write_all(head).and_then(|()| file.set_len(*len as u64))
                 }
                 Entry::Symlink(target) => symlink(target, path),
                 Entry::Link(first) => fs::hard_link(root.join(first), path),

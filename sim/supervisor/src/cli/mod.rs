@@ -13,6 +13,7 @@ use std::time::Duration;
 use clap::{Args, Parser, Subcommand};
 use serde::Serialize;
 
+use crate::cluster;
 use crate::error::{Context, Error};
 use crate::recording::Boot;
 use crate::run::{Data, Run, Surroundings};
@@ -52,12 +53,16 @@ enum Alone {
     Shared(Box<Command>),
     /// Find the first call in which two films of `exec --film` differ
     Diff { left: PathBuf, right: PathBuf },
+    /// Play plans of one cluster, given as JSON on standard input, and print each outcome. Tests need this, because they have threads
+    #[command(hide = true)]
+    Play,
 }
 
 /// The program `sim-supervisor`.
 pub fn main() -> ExitCode {
     let result = match Alone::parse() {
         Alone::Shared(command) => command.run(),
+        Alone::Play => play_plans().map(|()| 0),
         Alone::Diff { left, right } => crate::diff(&left, &right).and_then(|(text, same)| {
             print(&text).map(|()| if same { Verdict::Pass } else { Verdict::Determinism } as u8)
         }),
@@ -66,6 +71,17 @@ pub fn main() -> ExitCode {
         eprintln!("error: {error}");
         2
     }))
+}
+
+fn play_plans() -> Result<(), Error> {
+    let mut prepared = None;
+    for plan in serde_json::Deserializer::from_reader(std::io::stdin().lock()).into_iter() {
+        let plan = plan.doing("read a plan")?;
+        let disks = prepared.take().map_or_else(|| cluster::prepare(&plan), Ok)?;
+        let outcome = cluster::play(&plan, prepared.insert(disks))?;
+        print(&(serde_json::to_string(&outcome).doing("write an outcome")? + "\n"))?;
+    }
+    Ok(())
 }
 
 /// With the exit codes that all commands of `sim` have.

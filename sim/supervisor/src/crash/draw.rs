@@ -1,14 +1,14 @@
-//! Draws when the power fails, what it takes, and which call fails before.
+//! Draws when the power fails, and which call fails before.
 //!
 //! Most is at stake just before a sync, and just after a line. A workload repeats its usual commit a thousand times and grows or
 //! renames a file once, so moments are sorted into classes by what has led to them, and each class gets an equal chance.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use sim_hardware::draw::{Dice, Draw as _, below, chance};
+use sim_hardware::draw::{Dice, below};
 
 use super::check::without_numbers;
-use crate::recording::{Change, Disk, Event, Fault, Pieces, Recording};
+use crate::recording::{Change, Event, Fault, Recording};
 use crate::run::Injection;
 
 fn pick<'a, T>(items: &'a [T], dice: &mut Dice) -> Option<&'a T> {
@@ -50,24 +50,6 @@ pub fn moments(recording: &Recording, earliest: usize, count: usize, dice: &mut 
     .collect();
     moments.sort_unstable();
     moments
-}
-
-pub fn lost(disk: &Disk<'_>, dice: &mut Dice) -> Pieces {
-    let mut pieces = disk.unsynced();
-    let mut events: Vec<usize> = pieces.iter().map(|piece| piece.event).collect();
-    events.dedup();
-    let Some(&chosen) = pick(&events, dice) else { return pieces };
-    let (ppm, salt) = ([100_000, 500_000, 900_000][below(dice, 3) as usize], dice.draw());
-    match below(dice, 10) {
-        0 => {}
-        1 => pieces.clear(),
-        2 => pieces.retain(|piece| piece.event >= chosen),
-        3 => pieces.retain(|piece| piece.event == chosen),
-        4 => pieces.retain(|piece| piece.event != chosen),
-        5..=7 => pieces.retain(|piece| chance(&mut Dice::of([salt, piece.event as u64, 0, 0]), ppm)),
-        _ => pieces.retain(|_| chance(dice, ppm)),
-    }
-    pieces
 }
 
 /// `None` without faults. The place comes from a run without any.

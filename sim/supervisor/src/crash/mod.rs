@@ -226,12 +226,12 @@ impl<'a> Search<'a> {
         let mut disk = Disk::at(recording, self.plan.names, 0);
         for moment in draw::moments(recording, earliest, count, dice) {
             disk.advance(moment);
-            let loss = Loss { disk: &disk, lost: &draw::lost(&disk, dice) };
+            let loss = Loss { disk: &disk, lost: &disk.draw_lost(dice) };
             let lines = recording.acknowledged(moment).collect::<Vec<_>>().concat();
             if let Some(recovery) = self.try_image(loss, None, &lines)? {
                 for moment in draw::moments(&recovery, recovery.start + 1, IMAGES_OF_RECOVERY, dice) {
                     let disk = Disk::at(&recovery, self.plan.names, moment);
-                    self.try_image(Loss { disk: &disk, lost: &draw::lost(&disk, dice) }, Some(loss), &lines)?;
+                    self.try_image(Loss { disk: &disk, lost: &disk.draw_lost(dice) }, Some(loss), &lines)?;
                 }
             }
             if self.is_done() {

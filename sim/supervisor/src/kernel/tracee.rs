@@ -5,7 +5,7 @@
 use std::ffi::OsString;
 use std::io::{IoSlice, IoSliceMut};
 use std::os::unix::ffi::OsStringExt;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use nix::errno::Errno;
 use nix::libc;
@@ -105,6 +105,14 @@ impl Tracee {
             }
         }
         Err(Errno::ENAMETOOLONG)
+    }
+
+    /// The way from the tracer to a path of the thread, whose mounts may differ. A relative one begins at `start` in `/proc`.
+    pub fn reach(self, start: &str, path: &Path) -> PathBuf {
+        match path.strip_prefix("/") {
+            Ok(rest) => self.proc("root").join(rest),
+            Err(_) => self.proc(start).join(path),
+        }
     }
 
     /// The path of one of its files in `/proc`.

@@ -13,14 +13,15 @@ use std::ffi::OsString;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use sim_hardware::disk::{CachedFile, SECTOR};
+use sim_hardware::draw::{Dice, Draw as _, below, chance};
 
 use super::{Change, Fault, Inode, Node, Recording, Slot};
-use crate::tree::{Entry, Tree};
+use crate::tree::{Contents, Entry, Tree};
 
 /// When creations, renames and removals become durable.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, clap::ValueEnum)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, clap::ValueEnum)]
 #[serde(rename_all = "lowercase")]
 pub enum Names {
     /// They survive in order, and any sync saves the earlier ones, much as with a journal
@@ -48,19 +49,34 @@ struct File {
     len: usize,
     /// Each change of length, with the sectors that it has added.
     growths: Vec<(usize, Range<usize>)>,
+    /// No write of the whole recording touches a sector from this offset on, so the zeros there need no memory.
+    extent: usize,
+    /// The lengths beyond the extent. In `contents`, the length `extent + 1 + n` stands for the nth of them.
+    long_lengths: Vec<usize>,
 }
 
 impl File {
+    fn set_len(&mut self, len: usize) {
+        if len > self.extent {
+            self.long_lengths.push(len);
+            self.contents.set_len(self.extent + self.long_lengths.len());
+        } else {
+            self.contents.set_len(len);
+        }
+    }
+
     /// A write into a file that was made longer does not change the length again, so it is lost together with that change.
-    fn image(&self, lost: &Pieces) -> Vec<u8> {
+    fn image(&self, lost: &Pieces) -> Contents {
         let missing: Vec<_> =
             self.growths.iter().filter(|(event, _)| lost.contains(&Piece { event: *event, sector: None })).collect();
-        self.contents.image(|nth, sector| {
+        let bytes = self.contents.image(|nth, sector| {
             let event = self.changes[nth];
             let has_no_place =
                 |sector| missing.iter().any(|(growth, added)| *growth < event && added.contains(&sector));
             !lost.contains(&Piece { event, sector }) && !sector.is_some_and(has_no_place)
-        })
+        });
+        let len = bytes.len().checked_sub(self.extent + 1).map_or(bytes.len(), |nth| self.long_lengths[nth]);
+        Contents::new(bytes, len)
     }
 }
 
@@ -70,6 +86,8 @@ pub struct Disk<'r> {
     /// How many events have happened.
     moment: usize,
     files: BTreeMap<Inode, File>,
+    /// The [`File::extent`] of each file that has a write.
+    extents: BTreeMap<Inode, usize>,
     durable_names: BTreeMap<Slot, Node>,
     /// The events of the other changes of names.
     unsynced_names: Vec<usize>,
@@ -87,7 +105,14 @@ fn apply(names: &mut BTreeMap<Slot, Node>, changes: &[(Slot, Option<Node>)]) {
 impl<'r> Disk<'r> {
     pub fn at(recording: &'r Recording, model: Names, moment: usize) -> Self {
         let (files, durable_names, unsynced_names) = Default::default();
-        let mut disk = Self { recording, model, moment: 0, files, durable_names, unsynced_names };
+        let mut extents = BTreeMap::new();
+        for event in &recording.events {
+            if let Change::Write { file, offset, data, .. } = &event.change {
+                let extent = extents.entry(*file).or_default();
+                *extent = (offset + data.len()).next_multiple_of(SECTOR).max(*extent);
+            }
+        }
+        let mut disk = Self { recording, model, moment: 0, files, extents, durable_names, unsynced_names };
         disk.advance(moment);
         disk
     }
@@ -117,7 +142,7 @@ impl<'r> Disk<'r> {
                 }
                 Change::SetLen { file, len } => {
                     let own = self.change(file, event);
-                    own.contents.set_len(len);
+                    own.set_len(len);
                     own.growths
                         .push((event, std::mem::replace(&mut own.len, len).div_ceil(SECTOR)..len.div_ceil(SECTOR)));
                 }
@@ -141,7 +166,8 @@ impl<'r> Disk<'r> {
     }
 
     fn change(&mut self, file: Inode, event: usize) -> &mut File {
-        let file = self.files.entry(file).or_default();
+        let extent = self.extents.get(&file).copied().unwrap_or(0);
+        let file = self.files.entry(file).or_insert_with(|| File { extent, ..File::default() });
         file.changes.push(event);
         file
     }
@@ -212,6 +238,41 @@ impl<'r> Disk<'r> {
         pieces
     }
 
+    /// Chooses what a power loss takes.
+    pub fn draw_lost(&self, dice: &mut Dice) -> Pieces {
+        let mut pieces = self.unsynced();
+        let mut events: Vec<usize> = pieces.iter().map(|piece| piece.event).collect();
+        events.dedup();
+        let Some(&chosen) = events.get(below(dice, events.len() as u64) as usize) else { return pieces };
+        let (ppm, salt) = ([100_000, 500_000, 900_000][below(dice, 3) as usize], dice.draw());
+        match below(dice, 10) {
+            0 => {}
+            1 => pieces.clear(),
+            2 => pieces.retain(|piece| piece.event >= chosen),
+            3 => pieces.retain(|piece| piece.event == chosen),
+            4 => pieces.retain(|piece| piece.event != chosen),
+            5..=7 => pieces.retain(|piece| chance(&mut Dice::of([salt, piece.event as u64, 0, 0]), ppm)),
+            _ => pieces.retain(|_| chance(dice, ppm)),
+        }
+        pieces
+    }
+
+    /// What an image lacks, in words.
+    pub fn describe(&self, lost: &Pieces) -> Vec<String> {
+        let events = &self.recording.events[..self.moment];
+        let mut fates: BTreeMap<_, _> = lost.iter().map(|piece| (piece.event, "was lost")).collect();
+        for piece in self.unsynced().difference(lost) {
+            fates.entry(piece.event).and_modify(|fate| *fate = "was torn");
+        }
+        for event in self.surviving_names(|event| !lost.contains(&Piece { event, sector: None })) {
+            fates.remove(&event);
+        }
+        let dropped = events.iter().filter(|event| matches!(event.change, Change::Failed(Fault::Drop, _)));
+        let dropped =
+            dropped.map(|event| format!("the pages of {} that a failed sync dropped were lost", event.subject));
+        dropped.chain(fates.into_iter().map(|(event, fate)| format!("{} {fate}", events[event]))).collect()
+    }
+
     /// The directory after a power loss. A lost change of names survives all the same if a surviving one needs it.
     pub fn image(&self, lost: &Pieces) -> Tree {
         let mut names = self.durable_names.clone();
@@ -230,7 +291,7 @@ impl<'r> Disk<'r> {
                 Node::File(inode) if let Some(first) = first_names.get(inode) => Entry::Link(first.clone()),
                 Node::File(inode) => {
                     first_names.insert(*inode, path.clone());
-                    Entry::File(self.files.get(inode).map_or_else(Vec::new, |file| file.image(lost)))
+                    Entry::File(self.files.get(inode).map_or_else(Contents::default, |file| file.image(lost)))
                 }
                 // A directory has one name in each image, so this meets no cycle.
                 Node::Directory(inode) => {
@@ -273,7 +334,8 @@ mod tests {
         let images = (0..1_u32 << disk.unsynced().len()).map(|mask| {
             let lost = disk.unsynced().into_iter().zip(0..).filter(|(_, bit)| mask >> bit & 1 == 1);
             let files = disk.image(&lost.map(|(piece, _)| piece).collect()).0.into_iter().map(|(path, entry)| {
-                let Entry::File(bytes) = entry else { panic!("{entry:?}") };
+                let Entry::File(Contents { head: mut bytes, len }) = entry else { panic!("{entry:?}") };
+                bytes.resize(len, 0);
                 let sectors: String = bytes.chunks(SECTOR).map(|sector| char::from(sector[0].max(b'0'))).collect();
                 format!("{}={sectors}", path.display())
             });

@@ -10,15 +10,22 @@
 
 mod mounts;
 
+use std::fs::File;
 use std::io::{Read as _, Write as _};
 
-use nix::sched::{CloneFlags, CpuSet, sched_getcpu, sched_setaffinity};
-use nix::sys::signal::Signal;
+use nix::errno::Errno;
+use nix::sched::{CloneFlags, CpuSet, sched_getcpu, sched_setaffinity, setns, unshare};
+use nix::sys::resource::{Resource, getrlimit, setrlimit};
+use nix::sys::signal::{Signal, kill};
+use nix::sys::wait::{WaitPidFlag, waitpid};
 use nix::unistd::{Gid, Pid, Uid, sethostname, setsid};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 
+pub use self::mounts::Files;
 use crate::error::{Context, Error};
 use crate::recording::Boot;
-use crate::run::{Outcome, Run};
+use crate::run::{Outcome, Run, Surroundings};
 use crate::{kernel, tracer};
 
 /// The user and the group of the program. Nearly all machines have a name for this number, and PostgreSQL refuses root.
@@ -28,24 +35,57 @@ const ALLOW_NAMESPACES: &str = "See the settings user.max_user_namespaces and ke
                                 sysctl; in a container, see its seccomp profile";
 
 pub fn play(run: &Run<'_>) -> Result<Outcome, Error> {
+    let Surroundings { working_directory, shown, .. } = run.surroundings;
+    let disks = run.data.iter().map(|data| (data.path, data.contents)).collect();
+    isolate(&Files { working_directory, shown, disks }, run.boot, || tracer::trace(run))
+}
+
+/// Runs `trace` as process 1 of new namespaces.
+pub fn isolate<T: Serialize + DeserializeOwned>(
+    files: &Files<'_>,
+    boot: Boot,
+    trace: impl FnOnce() -> Result<T, Error>,
+) -> Result<T, Error> {
     use CloneFlags as F;
     let namespaces =
         F::CLONE_NEWUSER | F::CLONE_NEWPID | F::CLONE_NEWNS | F::CLONE_NEWNET | F::CLONE_NEWIPC | F::CLONE_NEWUTS;
     let (mut reader, mut writer) = std::io::pipe().doing("create a pipe")?;
     let (user, group) = (Uid::effective(), Gid::effective());
     let tracer = kernel::fork(namespaces, move || {
-        let result = enter(user, group, run.boot).and_then(|()| mounts::arrange(run)).and_then(|()| tracer::trace(run));
-        writer
-            .write_all(&postcard::to_stdvec(&result).expect("an outcome is plain data"))
-            .expect("the parent reads it");
+        let result = enter(user, group, boot).and_then(|()| mounts::arrange(files)).and_then(|()| trace());
+        let answer = postcard::to_stdvec(&result).doing("pass on the name of a file that is not UTF-8");
+        let answer = answer.or_else(|error| postcard::to_stdvec(&Err::<T, _>(error))).expect("an error is plain data");
+        writer.write_all(&answer).expect("the parent reads it");
+        end_programs();
     });
     let tracer = tracer.needing("new namespaces for users, processes, mounts and networks", ALLOW_NAMESPACES)?;
     let mut answer = Vec::new();
     reader.read_to_end(&mut answer).doing("read the outcome")?;
-    let status = nix::sys::wait::waitpid(tracer, None).doing("wait for the tracer")?;
+    let status = waitpid(tracer, None).doing("wait for the tracer")?;
     postcard::from_bytes(&answer)
         .map_err(|_| format!("the tracer has ended early, as {status:?}"))
         .doing("finish the run")?
+}
+
+/// The kernel would do this too, but their CPU time would then count for nobody.
+fn end_programs() {
+    assert_eq!(Pid::this().as_raw(), 1, "the signal reaches only the namespace of the run");
+    if kill(Pid::from_raw(-1), Signal::SIGKILL).is_ok() {
+        while waitpid(None, Some(WaitPidFlag::__WALL)) != Err(Errno::ECHILD) {}
+    }
+}
+
+/// Within a run, makes the namespaces of a host that has just booted: it has its own temporary files and shared memory.
+pub fn boot_host(files: &Files<'_>) -> Result<Vec<File>, Error> {
+    let open = |kind| File::open(format!("/proc/self/ns/{kind}")).doing("keep a namespace");
+    let own = [open("mnt")?, open("ipc")?];
+    unshare(CloneFlags::CLONE_NEWNS | CloneFlags::CLONE_NEWIPC)
+        .needing("namespaces for each host", ALLOW_NAMESPACES)?;
+    mounts::arrange_host(files).doing("give a host its own temporary files")?;
+    let new = vec![open("mnt")?, open("ipc")?];
+    own.iter().try_for_each(|namespace| setns(namespace, CloneFlags::empty())).doing("leave a host")?;
+    std::env::set_current_dir(files.working_directory).doing("enter the working directory")?;
+    Ok(new)
 }
 
 fn enter(user: Uid, group: Gid, boot: Boot) -> Result<(), Error> {
@@ -64,6 +104,9 @@ fn enter(user: Uid, group: Gid, boot: Boot) -> Result<(), Error> {
         std::fs::write("/proc/sys/kernel/ns_last_pid", (10_000 * boot.number).to_string())
             .needing("a choice of process numbers", "The kernel needs CONFIG_CHECKPOINT_RESTORE")?;
     }
+    // The tracer has two descriptors for each connection between hosts.
+    let (_, most) = getrlimit(Resource::RLIMIT_NOFILE).doing("read a limit")?;
+    setrlimit(Resource::RLIMIT_NOFILE, most, most).doing("set a limit")?;
     setsid().doing("leave the terminal")?;
     nix::sys::stat::umask(nix::sys::stat::Mode::from_bits_truncate(0o022));
     // Only one thread runs at a time, and to wake another processor takes longer than a call.

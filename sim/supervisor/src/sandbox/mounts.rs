@@ -4,14 +4,14 @@
 //! |---|---|
 //! | `/tmp`, `/var/tmp`, `/run`, `/dev`, `/sys` | new, in memory |
 //! | the working directory | the machine's files, with a layer in memory for changes |
-//! | the data directory | a file system of its own, in memory |
+//! | each data directory | a file system of its own, in memory |
 //! | all else | the machine's files, read-only |
 
 use std::fs::{self, File, OpenOptions};
 use std::io;
 use std::os::fd::AsRawFd;
 use std::os::unix::fs::{OpenOptionsExt as _, symlink};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use nix::errno::Errno;
 use nix::mount::{MsFlags, mount};
@@ -20,16 +20,24 @@ use nix::unistd::{AccessFlags, access};
 use super::ALLOW_NAMESPACES;
 use crate::error::{Context, Error};
 use crate::kernel;
-use crate::run::{Data, Run};
+use crate::tree::Tree;
 
 const NEW: [&str; 5] = ["/dev", "/run", "/sys", "/tmp", "/var/tmp"];
+const NEW_ON_EACH_HOST: [&str; 4] = ["/dev/shm", "/run", "/tmp", "/var/tmp"];
 const DEVICES: [&str; 5] = ["/dev/full", "/dev/null", "/dev/random", "/dev/urandom", "/dev/zero"];
 
-pub fn arrange(run: &Run<'_>) -> Result<(), Error> {
-    let working_directory = run.surroundings.working_directory.as_path();
+pub struct Files<'a> {
+    pub working_directory: &'a Path,
+    /// What stays visible in the directories that a run gets new.
+    pub shown: &'a [PathBuf],
+    /// The data directories.
+    pub disks: Vec<(&'a Path, &'a Tree)>,
+}
+
+pub fn arrange(files: &Files<'_>) -> Result<(), Error> {
+    let working_directory = files.working_directory;
     kernel::make_all_mounts_read_only().needing("mount_setattr", "It needs Linux 5.12 or newer")?;
-    let mut kept: Vec<&Path> =
-        DEVICES.iter().map(Path::new).chain(run.surroundings.shown.iter().map(Path::new)).collect();
+    let mut kept: Vec<&Path> = DEVICES.iter().map(Path::new).chain(files.shown.iter().map(Path::new)).collect();
     kept.push(working_directory);
     kept.retain(|path| NEW.iter().any(|new| path.starts_with(new)));
     kept.sort();
@@ -52,10 +60,25 @@ pub fn arrange(run: &Run<'_>) -> Result<(), Error> {
         Err(error) if matches!(error.raw_os_error().map(Errno::from_raw), Some(Errno::EINVAL | Errno::ENODEV)) => {}
         result => result.doing("make the working directory writable in memory")?,
     }
-    if let Some(data) = &run.data {
-        add_data(data).doing(format_args!("put {} into memory (if it is missing, create it)", data.path.display()))?;
+    for (number, (path, contents)) in files.disks.iter().enumerate() {
+        add_data(number, path, contents)
+            .doing(format_args!("put {} into memory (if it is missing, create it)", path.display()))?;
     }
     std::env::set_current_dir(working_directory).doing("enter the working directory")
+}
+
+/// Covers the temporary directories of a run once more.
+pub fn arrange_host(files: &Files<'_>) -> io::Result<()> {
+    let disks = files.disks.iter().map(|(path, _)| *path);
+    let mut kept: Vec<&Path> =
+        files.shown.iter().map(Path::new).chain(disks).chain([files.working_directory]).collect();
+    kept.retain(|path| NEW_ON_EACH_HOST.iter().any(|new| path.starts_with(new)));
+    kept.sort();
+    let handles = kept.iter().map(|path| handle(path)).collect::<io::Result<Vec<_>>>()?;
+    for path in NEW_ON_EACH_HOST.map(Path::new).into_iter().filter(|path| path.is_dir()) {
+        memory(path, "0777")?;
+    }
+    kept.iter().zip(handles).try_for_each(|(path, handle)| show(&handle, path))
 }
 
 /// Keeps the way to a path that a mount will cover.
@@ -85,7 +108,7 @@ fn furnish() -> io::Result<()> {
 fn show(handle: &File, path: &Path) -> io::Result<()> {
     if handle.metadata()?.is_dir() {
         fs::create_dir_all(path)?;
-    } else {
+    } else if !path.exists() {
         path.parent().map_or(Ok(()), fs::create_dir_all)?;
         File::create(path)?;
     }
@@ -103,10 +126,10 @@ fn add_layer(path: &Path, name: &str) -> io::Result<()> {
     Ok(mount(Some("overlay"), path, Some("overlay"), MsFlags::empty(), Some(&*options))?)
 }
 
-fn add_data(Data { path, contents, .. }: &Data<'_>) -> io::Result<()> {
+fn add_data(number: usize, path: &Path, contents: &Tree) -> io::Result<()> {
     let existing = path.ancestors().find(|path| path.exists()).expect("the root exists");
-    if existing != *path && access(existing, AccessFlags::W_OK).is_err() {
-        add_layer(existing, "data")?;
+    if existing != path && access(existing, AccessFlags::W_OK).is_err() {
+        add_layer(existing, &format!("data{number}"))?;
     }
     fs::create_dir_all(path)?;
     memory(path, "0700")?;

@@ -26,7 +26,7 @@ pub struct Call {
     pub process: Pid,
     pub number: Sysno,
     pub args: [u64; 6],
-    /// Timeouts count from here.
+    /// Timeouts count from here, in the steady time of its host.
     pub began: Duration,
     /// The arguments for the film.
     pub detail: String,
@@ -99,12 +99,17 @@ impl Call {
 
     /// Like [`Call::run`], with a pointer to a time of zero as one argument.
     pub fn run_with_zero_time(&mut self, position: usize) -> Result<i64> {
+        self.with_scratch([0; 16], |call, address| call.run_with(position, address))
+    }
+
+    /// Does something while the thread's memory has these bytes. `run` gets their address.
+    pub fn with_scratch(&mut self, bytes: [u8; 16], run: impl FnOnce(&mut Self, u64) -> Result<i64>) -> Result<i64> {
         // The top of the stack exists for certain, but may hold what another argument points to. Below it is free memory.
         let address = self.registers.rsp.wrapping_sub(256);
         let before = [address, address.wrapping_add(8)].map(|at| ptrace::read(self.tracee.0, at as _));
         let before = [before[0].doing("use the stack")? as u64, before[1].doing("use the stack")? as u64];
-        self.tracee.write_words(address, [0, 0])?;
-        let result = self.run_with(position, address)?;
+        self.tracee.write(address, &bytes)?;
+        let result = run(self, address)?;
         self.tracee.write_words(address, before)?;
         Ok(result)
     }

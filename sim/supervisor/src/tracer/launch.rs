@@ -1,41 +1,65 @@
-//! Starts the first process, and prepares each program that a process runs.
+//! Starts the first process of a job, and prepares each program that a process runs.
 
+use std::collections::BTreeSet;
 use std::convert::Infallible;
-use std::ffi::{CString, OsString};
+use std::ffi::{CString, OsStr, OsString};
 use std::fs::File;
 use std::io::{PipeWriter, Read as _, Write as _};
 use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::fs::FileExt as _;
 
+use nix::errno::Errno;
 use nix::libc;
-use nix::sched::CloneFlags;
+use nix::sched::{CloneFlags, setns};
 use nix::sys::memfd::{MFdFlags, memfd_create};
 use nix::sys::personality::{self, Persona};
 use nix::sys::ptrace::{self, Options};
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::{Pid, dup2_stderr, dup2_stdin, dup2_stdout, execvpe, setpgid};
+use syscalls::Sysno;
 
 use super::calls::UNSEEN;
-use super::{Tracer, unsupported};
+use super::{Call, HostId, Job, JobId, Keep, Output, Thread, Tracer, unsupported};
 use crate::error::{Context, Error};
-use crate::kernel::{self, Descriptors, Status, Tracee, vdso};
-use crate::run::Run;
+use crate::kernel::{self, Descriptors, Status, Tracee, clock_page, vdso};
 
 const ALLOW_PTRACE: &str =
     "See the setting kernel.yama.ptrace_scope of sysctl, and run the supervisor under no debugger";
 const ALLOW_CALL: &str = "In a container, see its seccomp profile";
 
+pub struct Launch<'a> {
+    pub host: HostId,
+    /// It names the random choices of the job.
+    pub key: u64,
+    /// Without a slash, it is searched in the `PATH` of the supervisor.
+    pub program: &'a OsStr,
+    pub command: &'a [OsString],
+    /// Each is `NAME=VALUE`.
+    pub environment: &'a [OsString],
+    pub input: &'a [u8],
+    /// Those in which the job differs from the tracer.
+    pub namespaces: &'a [File],
+    pub keep: Keep,
+    /// What the user can do if the program does not start.
+    pub hint: &'a str,
+}
+
 /// Returns the process when it has loaded the program. The calls until then are the supervisor's, and not in the film.
-pub fn start(run: &Run<'_>, output: &[PipeWriter; 2]) -> Result<Tracee, Error> {
+fn load(launch: &Launch<'_>, output: &[PipeWriter; 2]) -> Result<Tracee, Error> {
     let (mut reader, mut writer) = std::io::pipe().doing("create a pipe")?;
     let child = kernel::fork(CloneFlags::empty(), move || {
-        let Err(error) = become_program(run, output);
+        let Err(error) = become_program(launch, output);
         writer.write_all(&postcard::to_stdvec(&error).expect("an error is plain data")).expect("the tracer reads it");
     });
     let tracee = Tracee(child.doing("start a process")?);
     loop {
-        match tracee.wait().doing("wait for the program")? {
+        let status = match tracee.wait() {
+            // That was the timer of the watchdog.
+            Err(Errno::EINTR) => continue,
+            status => status.doing("wait for the program")?,
+        };
+        match status {
             Status::Signal(libc::SIGSTOP) => {
                 let children =
                     Options::PTRACE_O_TRACECLONE | Options::PTRACE_O_TRACEFORK | Options::PTRACE_O_TRACEVFORK;
@@ -63,14 +87,20 @@ pub fn start(run: &Run<'_>, output: &[PipeWriter; 2]) -> Result<Tracee, Error> {
     Ok(tracee)
 }
 
-fn become_program(run: &Run<'_>, [output, errors]: &[PipeWriter; 2]) -> Result<Infallible, Error> {
+fn become_program(launch: &Launch<'_>, [output, errors]: &[PipeWriter; 2]) -> Result<Infallible, Error> {
     let strings =
         |texts: &[OsString]| texts.iter().map(|text| CString::new(text.as_bytes())).collect::<Result<Vec<_>, _>>();
-    let command = strings(run.command).doing("pass the arguments")?;
-    let environment = strings(&run.surroundings.environment).doing("pass the environment")?;
-    let action = format!("run {} (if it is below /tmp, name its directory with --read)", run.command[0].display());
+    let command = strings(launch.command).doing("pass the arguments")?;
+    let environment = strings(launch.environment).doing("pass the environment")?;
+    let program = CString::new(launch.program.as_bytes()).doing("pass the arguments")?;
+    let action = format!("run {} ({})", launch.program.display(), launch.hint);
+    let directory = std::env::current_dir().doing("find the working directory")?;
+    for namespace in launch.namespaces {
+        setns(namespace, CloneFlags::empty()).doing("enter a host")?;
+    }
+    std::env::set_current_dir(directory).doing("enter the working directory")?;
     let input = File::from(memfd_create("input", MFdFlags::empty()).doing("create the input")?);
-    input.write_all_at(run.input, 0).doing("write the input")?;
+    input.write_all_at(launch.input, 0).doing("write the input")?;
     dup2_stdin(&input).and(dup2_stdout(output)).and(dup2_stderr(errors)).doing("connect the program")?;
     setpgid(Pid::this(), Pid::this()).and(kernel::inherit_nothing()).doing("detach the program")?;
     // The limit of the stack decides the addresses of mappings. A limit of 1 also keeps a core from the machine's collector.
@@ -85,12 +115,44 @@ fn become_program(run: &Run<'_>, [output, errors]: &[PipeWriter; 2]) -> Result<I
     ptrace::traceme().and_then(|()| kill(Pid::this(), Signal::SIGSTOP)).needing("ptrace", ALLOW_PTRACE)?;
     kernel::stop_at_calls_except(UNSEEN).needing("seccomp filters", ALLOW_CALL)?;
     kernel::trap_time_stamps().needing("a trap for rdtsc", ALLOW_CALL)?;
-    execvpe(&command[0], &command, &environment).doing(action)
+    execvpe(&program, &command, &environment).doing(action)
+}
+
+fn patch(tracee: Tracee, start: u64, patches: &[vdso::Patch]) -> Result<(), Error> {
+    patches.iter().try_for_each(|(offset, code)| {
+        ptrace::write(tracee.0, (start + offset) as _, i64::from_ne_bytes(*code)).doing("patch the vDSO")
+    })
 }
 
 impl Tracer {
+    pub fn start(&mut self, launch: &Launch<'_>) -> super::Result<JobId> {
+        let (output, ends) = Output::new(launch.keep).doing("create the pipes for the output")?;
+        let first = load(launch, &ends)?;
+        let job = JobId(first.0);
+        self.jobs.insert(job, Job { output, ports: BTreeSet::new() });
+        self.add_thread(first, Thread::new(first.0, job, launch.host, launch.key), None)?;
+        self.prepare_program(first).map(|()| job)
+    }
+
+    /// Lets a program map the clock page, in place of its first call for the time. If it cannot, it keeps making calls.
+    pub(super) fn share_clock(&mut self, call: &mut Call) -> super::Result<()> {
+        let Some(start) = self.process(call.process).slow_vdso.take() else { return Ok(()) };
+        let mut path = [0; 16];
+        path[..clock_page::PATH.len()].copy_from_slice(clock_page::PATH.as_bytes());
+        let open = |call: &mut Call, path| call.run_as(Sysno::open, [path, libc::O_RDWR as u64, 0, 0, 0, 0]);
+        let Ok(fd) = u64::try_from(call.with_scratch(path, open)?) else { return Ok(()) };
+        let address = start + vdso::CLOCK_PAGE_OFFSET;
+        let rights = (libc::PROT_READ | libc::PROT_WRITE | libc::PROT_EXEC) as u64;
+        let flags = (libc::MAP_SHARED | libc::MAP_FIXED_NOREPLACE) as u64;
+        if call.run_as(Sysno::mmap, [address, clock_page::LEN as u64, rights, flags, fd, 0])? == address as i64 {
+            patch(call.tracee, start, &vdso::jumps())?;
+        }
+        call.run_as(Sysno::close, [fd, 0, 0, 0, 0, 0]).map(drop)
+    }
+
     /// The kernel gives each new program 16 random bytes, and a way to the real clock.
-    pub(super) fn prepare_program(&self, tracee: Tracee) -> super::Result<()> {
+    pub(super) fn prepare_program(&mut self, tracee: Tracee) -> super::Result<()> {
+        self.programs.insert(std::fs::read_link(tracee.proc("exe")).doing("look at a new program")?);
         let vector = std::fs::read(tracee.proc("auxv")).doing("look at a new program")?;
         for entry in vector.as_chunks::<8>().0.as_chunks::<2>().0 {
             match entry.map(u64::from_ne_bytes) {
@@ -98,13 +160,18 @@ impl Tracer {
                     tracee.write(address, &self.random_bytes(tracee, 16)).doing("seed a new program")?;
                 }
                 [libc::AT_SYSINFO_EHDR, start] => {
-                    let patches = vdso::patches();
+                    let patches = vdso::real_calls();
                     if patches.is_empty() {
                         return unsupported("a vDSO in which it finds no functions");
                     }
-                    for (offset, code) in patches {
-                        ptrace::write(tracee.0, (start + offset) as _, i64::from_ne_bytes(code))
-                            .doing("patch the vDSO")?;
+                    patch(tracee, start, &patches)?;
+                    self.process(tracee.0).slow_vdso = Some(start);
+                }
+                // For a script, this is not the program. A script that only its own host has is no input of the run.
+                [libc::AT_EXECFN, address] => {
+                    let path = tracee.read_path(address).doing("look at a new program")?;
+                    if !path.starts_with("/proc") {
+                        self.programs.extend(tracee.proc("cwd").join(path).canonicalize().ok());
                     }
                 }
                 _ => {}

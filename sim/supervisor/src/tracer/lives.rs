@@ -6,24 +6,64 @@
 use nix::errno::Errno;
 use nix::libc;
 use nix::sys::ptrace;
+use nix::sys::signal::{Signal, kill};
 use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
 use nix::unistd::Pid;
+use sim_hardware::draw::{Dice, Draw as _};
 use syscalls::Sysno;
 
 use super::call::Call;
 use super::schedule::{Until, Wait};
-use super::{Halt, Result, Step, Thread, Tracer, unsupported};
+use super::{HostId, JobId, Notice, Process, Result, Step, Thread, Tracer, unsupported};
 use crate::error::Context;
 use crate::kernel::{Descriptors, Status, Tracee};
-use crate::run::Ending;
+use crate::run::{Exit, Printed};
+
+impl Thread {
+    pub(super) fn new(process: Pid, job: JobId, host: HostId, key: u64) -> Self {
+        Self {
+            process,
+            job,
+            host,
+            key,
+            children: 0,
+            held_until: None,
+            call: None,
+            wait: None,
+            turns: 0,
+            may_have_signal: false,
+        }
+    }
+
+    fn child(&mut self, process: Pid) -> Self {
+        self.children += 1;
+        Self::new(process, self.job, self.host, Dice::of([self.key, self.children, 0, 0]).draw())
+    }
+}
 
 impl Tracer {
-    pub(super) fn add_thread(&mut self, tracee: Tracee, process: Pid) -> Result<()> {
-        if tracee.0 == process {
-            self.processes.insert(process, Descriptors::of(process).doing("reach the files of a process")?);
+    pub(super) fn add_thread(&mut self, tracee: Tracee, thread: Thread, slow_vdso: Option<u64>) -> Result<()> {
+        if tracee.0 == thread.process {
+            let descriptors = Descriptors::of(tracee.0).doing("reach the files of a process")?;
+            self.processes.insert(tracee.0, Process { descriptors, slow_vdso });
         }
-        self.threads.insert(tracee, Thread { process, call: None, wait: None, turns: 0, may_have_signal: false });
+        self.threads.insert(tracee, thread);
         Ok(())
+    }
+
+    /// Kills what is left of a job. That gives no notice.
+    pub fn kill_job(&mut self, job: JobId) -> Result<()> {
+        while let Some(&Thread { process, .. }) = self.threads.values().find(|thread| thread.job == job) {
+            kill(process, Signal::SIGKILL).doing("kill a process")?;
+            self.reap(process)?;
+        }
+        self.notices.retain(|notice| !matches!(notice, Notice::Exited { job: own, .. } if *own == job));
+        Ok(())
+    }
+
+    /// Returns the lines of a job that will not run again.
+    pub fn remove_job(&mut self, job: JobId) -> Printed {
+        self.jobs.remove(&job).expect("a job is removed once").output.into_lines(self.time)
     }
 
     /// The threads of a process besides its first one.
@@ -42,7 +82,9 @@ impl Tracer {
         };
         let child = Tracee(Pid::from_raw(ptrace::getevent(call.tracee.0).doing("find a new thread")? as i32));
         self.watchdog.wait(child, Some(call.number))?;
-        self.add_thread(child, if flags & libc::CLONE_THREAD == 0 { child.0 } else { call.process })?;
+        let thread =
+            self.thread(call.tracee).child(if flags & libc::CLONE_THREAD == 0 { child.0 } else { call.process });
+        self.add_thread(child, thread, self.processes[&call.process].slow_vdso)?;
         self.thread(call.tracee).wait = is_vfork.then_some(Wait { until: Until::Detached(child), deadline: None });
         Ok(Step::Continued(child.0.as_raw().into()))
     }
@@ -83,26 +125,27 @@ impl Tracer {
         });
     }
 
-    fn reap_thread(&mut self, tracee: Tracee) -> Result<Ending> {
-        let ending = match self.watchdog.wait(tracee, None)? {
-            Status::Exited(code) => Ending::Exited(code),
-            Status::Killed(signal) => Ending::Killed(signal),
+    fn reap_thread(&mut self, tracee: Tracee) -> Result<Exit> {
+        let exit = match self.watchdog.wait(tracee, None)? {
+            Status::Exited(code) => Exit::Code(code),
+            Status::Killed(signal) => Exit::Signal(signal),
             status => return unsupported(format!("a thread that outlives its end: {status:?}")),
         };
         self.threads.remove(&tracee);
-        self.film.add(self.now, format_args!("thread {} ends: {ending}", tracee.0));
-        Ok(ending)
+        self.film.add(self.time, format_args!("thread {} ends: it {exit}", tracee.0));
+        Ok(exit)
     }
 
     /// Waits for a process that is dying.
     pub(super) fn reap(&mut self, process: Pid) -> Result<()> {
+        let Thread { job, host, .. } = *self.thread(Tracee(process));
         // The kernel reports the first thread last.
         for tracee in self.further_threads(process) {
             self.reap_thread(tracee)?;
         }
-        let ending = self.reap_thread(Tracee(process))?;
-        if process == self.first {
-            return Err(Halt::End(ending));
+        let exit = self.reap_thread(Tracee(process))?;
+        if process == job.0 {
+            self.notices.push_back(Notice::Exited { job, exit });
         }
         self.processes.remove(&process);
         self.timers.forget(process);
@@ -111,7 +154,7 @@ impl Tracer {
         while !matches!(waitpid(None, Some(WaitPidFlag::WNOHANG)), Ok(WaitStatus::StillAlive) | Err(Errno::ECHILD)) {}
         self.wake_changed_futexes();
         self.release(Tracee(process));
-        self.announce_signal(None);
+        self.announce_signal(|thread| thread.host == host);
         Ok(())
     }
 

@@ -1,8 +1,8 @@
-//! Records the changes of the data directory, and decides which of its calls fail.
+//! Records the changes of the data directory, and undoes some of them at a power loss.
 //!
 //! The real directory is in memory, and plays the page cache. A write through a mapping makes no call, so the mirror compares
-//! such a file with a copy at each sync and each printed line. In the end it compares the whole directory with its recording,
-//! so a change that it has missed cannot pass for a bug of the program.
+//! such a file with a copy at each sync and each printed line. In the end, and before a power loss, it compares the whole
+//! directory with its recording, so a change that it has missed cannot pass for a bug of the program.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -11,13 +11,13 @@ use std::os::fd::{AsRawFd as _, OwnedFd};
 use std::os::unix::fs::{FileExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
 
-use nix::errno::Errno;
 use sim_hardware::disk::SECTOR;
+use sim_hardware::draw::Dice;
 
 use crate::error::{Context, Error};
 use crate::recording::{Boot, Change, Disk, Event, Fault, Inode, Names, Node, Pieces, Recording, Slot};
-use crate::run::{Data, Injection};
-use crate::tree::{self, Tree};
+use crate::run::Injection;
+use crate::tree::{self, Contents, Tree};
 
 pub struct Mirror {
     path: PathBuf,
@@ -51,26 +51,18 @@ fn contents(file: &File) -> io::Result<Vec<u8>> {
 }
 
 impl Mirror {
-    pub fn new(data: &Data<'_>) -> Result<Self, Error> {
-        let root = data.path.metadata().doing("look at the data directory")?;
+    pub fn new(directory: &Path, injection: Option<Injection>) -> Result<Self, Error> {
+        let root = directory.metadata().doing("look at the data directory")?;
         let (names, lengths, mapped, line) = Default::default();
-        let (path, recording) = (data.path.into(), Recording { root: root.ino(), ..Recording::default() });
-        let mut mirror = Self {
-            path,
-            device: root.dev(),
-            call: 0,
-            recording,
-            injection: data.injection,
-            names,
-            lengths,
-            mapped,
-            line,
-        };
-        for (path, metadata) in tree::walk(data.path).doing("list the data directory")? {
-            let path = data.path.join(path);
+        let (path, recording) = (directory.into(), Recording { root: root.ino(), ..Recording::default() });
+        let mut mirror = Self { path, device: root.dev(), call: 0, recording, injection, names, lengths, mapped, line };
+        for (path, metadata) in tree::walk(directory).doing("list the data directory")? {
+            let path = directory.join(path);
             mirror.rename(vec![(mirror.slot(&path).expect("it is in the directory"), node(&path))]);
             if metadata.is_file() {
-                mirror.write(metadata.ino(), 0, fs::read(path).doing("read the data directory")?, false);
+                let Contents { head, len } = Contents::read(&path).doing("read the data directory")?;
+                mirror.write(metadata.ino(), 0, head, false);
+                mirror.set_len(metadata.ino(), len);
             }
         }
         mirror.sync(None)?;
@@ -149,17 +141,36 @@ impl Mirror {
         Ok(())
     }
 
-    /// Fails if one of these faults is due.
-    pub fn inject(&mut self, faults: &[Fault], inode: Inode) -> super::Result<()> {
-        let Some(Injection { fault, after, count: count @ 1.. }) = &mut self.injection else { return Ok(()) };
+    /// One of these faults, if it is due.
+    pub fn take_injection(&mut self, faults: &[Fault]) -> Option<Fault> {
+        let Some(Injection { fault, after, count: count @ 1.. }) = &mut self.injection else { return None };
         if self.recording.events.len() < *after || !faults.contains(fault) {
-            return Ok(());
+            return None;
         }
         *count -= 1;
-        let fault = *fault;
+        Some(*fault)
+    }
+
+    /// Returns the failed call in words.
+    pub fn fail(&mut self, fault: Fault, inode: Inode) -> Result<String, Error> {
         self.compare_mapped()?;
         self.add(Some(inode), Change::Failed(fault, inode));
-        Err(if fault == Fault::Full { Errno::ENOSPC } else { Errno::EIO }.into())
+        Ok(self.recording.events.last().expect("it was just added").to_string())
+    }
+
+    /// Replaces the directory with an image of its recording, and begins a new one. Returns what is lost, in words.
+    pub fn lose_power(&mut self, names: Names, dice: &mut Dice) -> Result<Vec<String>, Error> {
+        let disk = Disk::at(&self.recording, names, self.recording.events.len());
+        let lost = disk.draw_lost(dice);
+        let destroyed = disk.describe(&lost);
+        for (path, metadata) in tree::walk(&self.path).doing("list the data directory")?.iter().rev() {
+            let remove = if metadata.is_dir() { fs::remove_dir } else { fs::remove_file };
+            remove(self.path.join(path)).doing("empty the data directory")?;
+        }
+        disk.image(&lost).write(&self.path).doing("write what a power loss has left")?;
+        drop(disk);
+        *self = Self::new(&self.path, None)?;
+        Ok(destroyed)
     }
 
     pub fn map(&mut self, inode: Inode, fd: &OwnedFd) -> Result<(), Error> {

@@ -1,31 +1,42 @@
-//! Runs the threads of a program one at a time, in virtual time.
+//! Runs the threads of all programs one at a time, in virtual time.
 //!
 //! All threads but one stand before a system call. In a *turn*, the tracer attempts the call of one thread. If the call would
 //! have to wait, the thread is *parked* until something has changed. Otherwise it runs up to its next call. So no thread ever
 //! sleeps in the kernel, and the order of all calls depends on the seed alone.
 //!
+//! A *job* is a command with all its descendants, on one *host*. The owner of the tracer starts jobs, sets the conditions of the
+//! hosts, and lets the tracer run until a deadline or a [`Notice`].
+//!
 //! | module | what it does |
 //! |---|---|
-//! | `launch` | starts the program, and takes the real clock and randomness away from each new one |
+//! | `launch` | starts a job, and takes the real clock and randomness away from each new program |
 //! | `call` | one call of a stopped thread: its arguments, its way through the kernel, and its answer |
 //! | `calls` | how each kind of call is imitated |
 //! | `schedule` | chooses the next thread, and moves the clock |
 //! | `lives`, `signals` | the starts and ends of threads, and their signals |
-//! | `mirror` | records the changes of the data directory |
+//! | `host` | the address, the clock and the faults of one machine |
+//! | `network` | carries the connections between hosts |
+//! | `mirror`, `disk` | record the changes of a data directory, and make its calls slow or fail |
+//! | `single` | the owner for `sim exec` and `sim crash` |
 //! | `watchdog` | notices a thread that does not come back |
 
 mod call;
 mod calls;
+mod disk;
+mod host;
 mod launch;
 mod lives;
 mod maps;
 mod mirror;
+mod network;
 mod output;
 mod schedule;
 mod signals;
+mod single;
 mod watchdog;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::path::PathBuf;
 use std::time::Duration;
 
 use nix::errno::Errno;
@@ -34,45 +45,114 @@ use sim_hardware::draw::{Dice, Draw as _};
 
 use self::call::Call;
 pub use self::calls::treatments;
-use self::calls::{Inodes, Sockets, Timers};
-use self::mirror::Mirror;
+use self::calls::{Inodes, Sockets, Timers, UPTIME};
+pub use self::host::{Conditions, Delay, Host, HostId, MAX_DRIFT_PPM};
+pub use self::launch::Launch;
+pub use self::mirror::Mirror;
+use self::network::Network;
+pub use self::output::Keep;
 use self::output::Output;
 use self::schedule::{Schedule, Wait};
+pub use self::single::{DOWNTIME, trace};
 use self::watchdog::Watchdog;
 use crate::error::{Context, Error};
 use crate::film::Film;
+use crate::kernel::clock_page::ClockPage;
 use crate::kernel::{Descriptors, Status, Tracee};
-use crate::recording::Boot;
-use crate::run::{Ending, Outcome, Run};
+use crate::run::{Counts, DiskCall, Ending, Exit};
 
-/// The time between the end of a run and the next boot.
-const DOWNTIME: Duration = Duration::from_secs(10);
+pub struct Settings {
+    pub seed: u64,
+    pub time: Duration,
+    /// The run does not last beyond this time.
+    pub limit: Duration,
+    pub spin_limit: Duration,
+    pub is_filmed: bool,
+    /// How long the seed may stall writes and syncs in all, without any fault.
+    pub stall_budget: Duration,
+    pub sync_time: Duration,
+    pub latency: Duration,
+}
 
-struct Tracer {
-    seed: u64,
-    /// The virtual time since the first boot.
-    now: Duration,
+pub struct Tracer {
+    pub seed: u64,
+    /// The true virtual time since the first boot. Programs see [`Tracer::now`].
+    pub time: Duration,
+    pub film: Film,
+    pub counts: Counts,
+    /// Those that were executed.
+    pub programs: BTreeSet<PathBuf>,
     limit: Duration,
-    /// The run ends with this process.
-    first: Pid,
+    sync_time: Duration,
+    hosts: Vec<Host>,
+    /// That of the thread whose turn it is.
+    host: HostId,
+    jobs: BTreeMap<JobId, Job>,
     threads: BTreeMap<Tracee, Thread>,
-    processes: BTreeMap<Pid, Descriptors>,
+    processes: BTreeMap<Pid, Process>,
+    notices: VecDeque<Notice>,
     schedule: Schedule,
     timers: Timers,
     sockets: Sockets,
+    network: Network,
     inodes: Inodes,
-    output: Output,
-    mirror: Option<Mirror>,
-    film: Film,
+    clock_page: &'static ClockPage,
     watchdog: Watchdog,
+}
+
+/// Why the tracer has returned to its owner.
+pub enum Stop {
+    Notice(Notice),
+    Deadline,
+    /// All threads wait, and none has a deadline.
+    Idle,
+}
+
+pub enum Notice {
+    /// The first process of a job has ended.
+    Exited {
+        job: JobId,
+        exit: Exit,
+    },
+    DiskFailed {
+        host: HostId,
+        call: String,
+    },
+    Breakpoint {
+        host: HostId,
+        kind: DiskCall,
+    },
+}
+
+/// The first process of the job.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct JobId(Pid);
+
+struct Job {
+    output: Output,
+    /// The TCP ports on which it has listened.
+    ports: BTreeSet<u16>,
+}
+
+struct Process {
+    descriptors: Descriptors,
+    /// The address of its vDSO, until the program first reads the clock.
+    slow_vdso: Option<u64>,
 }
 
 struct Thread {
     process: Pid,
+    job: JobId,
+    host: HostId,
+    /// It stands for the thread's descent within its job. Unlike the thread's number, it does not depend on other jobs.
+    key: u64,
+    children: u64,
+    /// It does not get the processor before this time, whatever it waits for.
+    held_until: Option<Duration>,
     /// The call before which it stands. `None` if it is new, or has just started another one.
     call: Option<Box<Call>>,
     wait: Option<Wait>,
-    /// How many turns it has had. That names its random choices.
+    /// How many turns it has had. With the key, that names its random choices.
     turns: u64,
     /// Whether a signal may have arrived since its last turn.
     may_have_signal: bool,
@@ -89,14 +169,28 @@ enum Step {
 }
 
 /// Why an attempt has ended early.
-enum Halt {
+pub enum Halt {
     /// Only the call fails, for example because of a wrong pointer.
     Errno(Errno),
+    /// Only the call waits.
+    Park(Wait),
     End(Ending),
     Error(Error),
 }
 
-type Result<T> = std::result::Result<T, Halt>;
+pub type Result<T> = std::result::Result<T, Halt>;
+
+impl Halt {
+    /// For a halt that has reached the owner of the tracer.
+    pub fn into_ending(self) -> std::result::Result<Ending, Error> {
+        match self {
+            Self::End(ending) => Ok(ending),
+            Self::Error(error) => Err(error),
+            Self::Errno(errno) => Err(errno).doing("trace the program"),
+            Self::Park(_) => unreachable!("a turn parks its thread"),
+        }
+    }
+}
 
 impl From<Errno> for Halt {
     fn from(errno: Errno) -> Self {
@@ -126,52 +220,70 @@ enum Topic {
     Switch,
     Bytes,
     Stall,
-}
-
-pub fn trace(run: &Run<'_>) -> std::result::Result<Outcome, Error> {
-    let mirror = run.data.filter(|data| data.is_recorded).map(|data| Mirror::new(&data)).transpose()?;
-    let (output, ends) = Output::new(run.is_heard).doing("create the pipes for the output")?;
-    let first = launch::start(run, &ends)?;
-    let mut tracer = Tracer {
-        seed: run.seed,
-        now: run.boot.time,
-        limit: run.boot.time + run.limit,
-        first: first.0,
-        threads: BTreeMap::new(),
-        processes: BTreeMap::new(),
-        schedule: Schedule::new(run.seed, first),
-        timers: Timers::default(),
-        sockets: Sockets::default(),
-        inodes: Inodes::new()?,
-        output,
-        mirror,
-        film: Film::new(run.is_filmed),
-        watchdog: Watchdog::start(run.surroundings.spin_limit)?,
-    };
-    let mut ending = match tracer.play(first) {
-        Err(Halt::End(ending)) => ending,
-        Err(Halt::Error(error)) => return Err(error),
-        Err(Halt::Errno(errno)) => return Err(errno).doing("trace the program"),
-    };
-    if let Some(mirror) = tracer.mirror.as_mut().filter(|_| !ending.is_undecided())
-        && let Some(path) = mirror.first_unseen_change()?
-    {
-        ending = Ending::Unsupported(format!("the way in which the program has changed {}", path.display()));
-    }
-    let Film { calls, digest, text: film, .. } = tracer.film;
-    let next_boot = Boot { number: run.boot.number + 1, time: tracer.now + DOWNTIME };
-    let (last_output, recording) = (tracer.output.last(), tracer.mirror.map(|mirror| mirror.into_recording(next_boot)));
-    Ok(Outcome { ending, digest, calls, time: tracer.now, last_output, film, recording })
+    Starve,
+    SlowDisk,
+    FailingDisk,
+    Network,
 }
 
 impl Tracer {
-    fn play(&mut self, first: Tracee) -> Result<std::convert::Infallible> {
-        self.add_thread(first, first.0)?;
-        self.prepare_program(first)?;
+    pub fn new(settings: &Settings, hosts: Vec<Host>) -> std::result::Result<Self, Error> {
+        Ok(Self {
+            seed: settings.seed,
+            time: settings.time,
+            film: Film::new(settings.is_filmed),
+            counts: Counts::default(),
+            programs: BTreeSet::new(),
+            limit: settings.limit,
+            sync_time: settings.sync_time,
+            hosts,
+            host: 0,
+            jobs: BTreeMap::new(),
+            threads: BTreeMap::new(),
+            processes: BTreeMap::new(),
+            notices: VecDeque::new(),
+            schedule: Schedule::new(settings.seed, settings.stall_budget),
+            timers: Timers::default(),
+            sockets: Sockets::default(),
+            network: Network::new(settings.latency)?,
+            inodes: Inodes::new()?,
+            clock_page: ClockPage::create().doing("share the clock")?,
+            watchdog: Watchdog::start(settings.spin_limit)?,
+        })
+    }
+
+    pub fn run_until(&mut self, deadline: Duration) -> Result<Stop> {
         loop {
-            let tracee = self.next_thread()?;
-            self.turn(tracee)?;
+            if let Some(notice) = self.notices.pop_front() {
+                return Ok(Stop::Notice(notice));
+            }
+            match self.next_thread(deadline)? {
+                Some(tracee) => self.turn(tracee)?,
+                None => return Ok(if self.time < deadline { Stop::Idle } else { Stop::Deadline }),
+            }
         }
+    }
+
+    pub fn has_listened(&self, job: JobId, port: u16) -> bool {
+        self.jobs[&job].ports.contains(&port)
+    }
+
+    /// The steady time of the host whose turn it is. Calls compute their deadlines in it.
+    fn now(&self) -> Duration {
+        self.hosts[self.host].clock.steady(self.time)
+    }
+
+    /// What the wall clock of that host shows.
+    fn date(&self) -> Duration {
+        self.hosts[self.host].clock.epoch() + self.now()
+    }
+
+    fn job(&mut self, tracee: Tracee) -> &mut Job {
+        self.jobs.get_mut(&self.threads[&tracee].job).expect("a job outlives its threads")
+    }
+
+    fn process(&mut self, process: Pid) -> &mut Process {
+        self.processes.get_mut(&process).expect("the process lives")
     }
 
     fn thread(&mut self, tracee: Tracee) -> &mut Thread {
@@ -180,8 +292,8 @@ impl Tracer {
 
     /// Each choice has a name of its own, so a change in one thread leaves the choices of the others as they are.
     fn dice(&self, topic: Topic, tracee: Tracee) -> Dice {
-        let turns = self.threads.get(&tracee).map_or(0, |thread| thread.turns);
-        Dice::of([self.seed, topic as u64, tracee.0.as_raw() as u64, turns])
+        let thread = &self.threads[&tracee];
+        Dice::of([self.seed, topic as u64, thread.key, thread.turns])
     }
 
     fn random_bytes(&self, tracee: Tracee, len: usize) -> Vec<u8> {
@@ -190,28 +302,34 @@ impl Tracer {
     }
 
     fn turn(&mut self, tracee: Tracee) -> Result<()> {
+        self.host = self.thread(tracee).host;
+        if self.starve(tracee) {
+            return Ok(());
+        }
         let thread = self.thread(tracee);
         thread.turns += 1;
         thread.wait = None;
         let Some(mut call) = thread.call.take() else { return self.run_to_call(tracee) };
         call.may_have_signal = std::mem::take(&mut thread.may_have_signal);
-        self.now += self.schedule.time_of(call.number);
+        self.time += self.schedule.time_of(call.number);
         let step = match self.attempt(&mut call) {
             Err(Halt::Errno(errno)) => Step::Answer(failure(errno)),
+            Err(Halt::Park(wait)) => Step::Park(wait),
             step => step?,
         };
         let result = match step {
             Step::Answer(result) => call.answer(result).map(|()| result)?,
             Step::Continued(result) => result,
             Step::Ended => return Ok(()),
-            Step::Park(wait) => {
+            Step::Park(mut wait) => {
+                wait.deadline = wait.deadline.map(|steady| self.hosts[self.host].clock.when(steady));
                 call.has_waited = true;
                 let thread = self.thread(tracee);
                 (thread.call, thread.wait) = (Some(call), Some(wait));
                 return Ok(());
             }
         };
-        self.film.add(self.now, format_args!("{call} = {}", call::Shown(result)));
+        self.film.add(self.time, format_args!("{call} = {}", call::Shown(result)));
         if self.thread(tracee).wait.is_none() { self.run_to_call(tracee) } else { Ok(()) }
     }
 
@@ -219,10 +337,15 @@ impl Tracer {
     fn run_to_call(&mut self, tracee: Tracee) -> Result<()> {
         let (process, mut signal) = (self.thread(tracee).process, 0);
         loop {
+            self.clock_page.set(UPTIME + self.now(), self.date());
             tracee.resume(signal).doing("resume a thread")?;
-            signal = match self.watchdog.wait(tracee, None)? {
+            let status = self.watchdog.wait(tracee, None)?;
+            let reads = self.clock_page.reads();
+            self.counts.clock_reads += reads;
+            self.time += Duration::from_micros(reads);
+            signal = match status {
                 Status::BeforeCall => {
-                    self.thread(tracee).call = Some(Box::new(Call::of(tracee, process, self.now, self.watchdog)?));
+                    self.thread(tracee).call = Some(Box::new(Call::of(tracee, process, self.now(), self.watchdog)?));
                     return Ok(());
                 }
                 Status::Signal(signal) if let Some(signal) = self.before_signal(tracee, signal)? => signal,

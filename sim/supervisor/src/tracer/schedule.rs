@@ -3,6 +3,7 @@
 //! A thread keeps running until it is parked, or until the seed takes the processor away. If no thread can run, the clock jumps
 //! to the next deadline. Each seed also has a *temper*: how often threads switch, and whether the disk stalls.
 
+use std::collections::BTreeSet;
 use std::os::fd::{AsFd as _, OwnedFd};
 use std::time::Duration;
 
@@ -13,14 +14,14 @@ use syscalls::Sysno;
 
 use super::call::Call;
 use super::calls::Futex;
-use super::{Halt, Result, Thread, Topic, Tracer};
+use super::{Result, Thread, Topic, Tracer};
 use crate::error::Context;
 use crate::kernel::Tracee;
-use crate::run::Ending;
 
 /// What a parked thread waits for. It then attempts its call again, and may be parked again.
 pub struct Wait {
     pub until: Until,
+    /// A call gives it in the steady time of its host, and a parked thread has it in true time.
     pub deadline: Option<Duration>,
 }
 
@@ -38,7 +39,11 @@ pub enum Until {
 }
 
 pub struct Schedule {
-    last: Tracee,
+    last: Option<Tracee>,
+    /// The choices after the last turn.
+    dice: Dice,
+    /// The first threads of the processes that may have a signal.
+    signalled: BTreeSet<Tracee>,
     has_yielded: bool,
     switch_ppm: u32,
     stall_ppm: u32,
@@ -49,16 +54,18 @@ pub struct Schedule {
 }
 
 impl Schedule {
-    pub fn new(seed: u64, first: Tracee) -> Self {
+    pub fn new(seed: u64, stall_budget: Duration) -> Self {
         let mut dice = Dice::of([seed, Topic::Temper as u64, 0, 0]);
         let switch_ppm = [10_000, 50_000, 300_000][below(&mut dice, 3) as usize];
         let stall_ppm = [0, 20_000, 250_000][below(&mut dice, 3) as usize];
         Self {
-            last: first,
+            last: None,
+            dice,
+            signalled: BTreeSet::new(),
             has_yielded: false,
             switch_ppm,
             stall_ppm,
-            stall_budget: Duration::from_secs(30),
+            stall_budget,
             idle_calls: 0,
         }
     }
@@ -73,47 +80,90 @@ impl Schedule {
 }
 
 impl Thread {
-    fn can_run(&self, now: Duration) -> bool {
-        self.wait.as_ref().is_none_or(|Wait { until, deadline }| {
-            deadline.is_some_and(|deadline| deadline <= now)
-                || self.may_have_signal && !matches!(until, Until::Stalled | Until::Detached(_))
-        })
+    /// From when on it can run, if nothing else wakes it.
+    fn due(&self) -> Option<Duration> {
+        let due = match &self.wait {
+            None => Duration::ZERO,
+            Some(Wait { until: Until::Stalled | Until::Detached(_), deadline }) => (*deadline)?,
+            Some(_) if self.may_have_signal => Duration::ZERO,
+            Some(Wait { deadline, .. }) => (*deadline)?,
+        };
+        Some(self.held_until.map_or(due, |held| held.max(due)))
+    }
+
+    fn can_run(&self, time: Duration) -> bool {
+        self.due().is_some_and(|due| due <= time)
     }
 }
 
 impl Tracer {
-    pub(super) fn next_thread(&mut self) -> Result<Tracee> {
-        let mut dice = self.dice(Topic::Switch, self.schedule.last);
-        loop {
-            if self.now >= self.limit {
-                return Err(Halt::End(Ending::TimeIsUp));
-            }
+    /// `None` at the deadline, or if nothing will ever happen.
+    pub(super) fn next_thread(&mut self, deadline: Duration) -> Result<Option<Tracee>> {
+        let last = self.schedule.last.filter(|last| self.threads.contains_key(last));
+        if let Some(last) = last {
+            self.schedule.dice = self.dice(Topic::Switch, last);
+        }
+        while self.time < deadline {
             self.fire_timers()?;
-            // Linux gives a signal to the first thread of a process if it can, and programs rely on that.
-            let is_urgent = |(tracee, thread): &(&Tracee, &Thread)| {
-                thread.may_have_signal && thread.process == tracee.0 && thread.can_run(self.now)
-            };
-            if let Some((tracee, _)) = self.threads.iter().find(is_urgent) {
-                return Ok(*tracee);
+            if let Some(tracee) = self.first_with_signal() {
+                return Ok(Some(tracee));
             }
-            let Schedule { last, has_yielded, switch_ppm, .. } = self.schedule;
-            let goes_on = self.threads.get(&last).is_some_and(|thread| thread.wait.is_none());
-            if goes_on && !has_yielded && !chance(&mut dice, switch_ppm) {
+            let Schedule { has_yielded, switch_ppm, .. } = self.schedule;
+            let goes_on =
+                last.is_some_and(|last| matches!(self.threads[&last], Thread { wait: None, held_until: None, .. }));
+            if goes_on && !has_yielded && !chance(&mut self.schedule.dice, switch_ppm) {
                 return Ok(last);
             }
+            self.pump_network()?;
             self.wake_ready()?;
-            let ready: Vec<_> = self.threads.iter().filter(|(_, thread)| thread.can_run(self.now)).collect();
-            if let Some((tracee, _)) = ready.get(below(&mut dice, ready.len() as u64) as usize) {
-                self.schedule.last = **tracee;
-                return Ok(**tracee);
+            let (mut ready, mut next) = (Vec::new(), None);
+            for (tracee, thread) in &self.threads {
+                match thread.due() {
+                    Some(due) if due <= self.time => ready.push(*tracee),
+                    Some(due) if next.is_none_or(|next| due < next) => next = Some(due),
+                    _ => {}
+                }
             }
-            let deadlines = self.threads.values().filter_map(|thread| thread.wait.as_ref()?.deadline);
-            let Some(next) = deadlines.chain(self.timers.next()).min() else {
-                let calls = self.threads.values().filter_map(|thread| thread.call.as_ref());
-                return Err(Halt::End(Ending::Stuck(calls.map(ToString::to_string).collect())));
+            if let Some(tracee) = ready.get(below(&mut self.schedule.dice, ready.len() as u64) as usize) {
+                self.schedule.last = Some(*tracee);
+                return Ok(self.schedule.last);
+            }
+            let Some(next) = [next, self.timers.next(&self.hosts), self.network.next()].into_iter().flatten().min()
+            else {
+                break;
             };
-            self.now = next.min(self.limit);
+            self.time = next.min(deadline);
         }
+        Ok(None)
+    }
+
+    /// Linux gives a signal to the first thread of a process if it can, and programs rely on that.
+    fn first_with_signal(&mut self) -> Option<Tracee> {
+        let threads = &self.threads;
+        self.schedule.signalled.retain(|first| threads.get(first).is_some_and(|thread| thread.may_have_signal));
+        self.schedule.signalled.iter().copied().find(|first| threads[first].can_run(self.time))
+    }
+
+    /// Lets these threads look for a signal.
+    pub(super) fn announce_signal(&mut self, is_meant: impl Fn(&Thread) -> bool) {
+        for (tracee, thread) in self.threads.iter_mut().filter(|(_, thread)| is_meant(thread)) {
+            thread.may_have_signal = true;
+            self.schedule.signalled.extend((thread.process == tracee.0).then_some(*tracee));
+        }
+    }
+
+    /// Returns whether the thread has to wait for the processor before its turn. It does so at most once for each turn.
+    pub(super) fn starve(&mut self, tracee: Tracee) -> bool {
+        let was_held = self.thread(tracee).held_until.take().is_some();
+        let starvation = &self.hosts[self.host].conditions.starvation;
+        if was_held || starvation.is_empty() {
+            return false;
+        }
+        let (key, mut dice) = (self.threads[&tracee].key, self.dice(Topic::Starve, tracee));
+        let own = starvation.iter().filter(|(salt, _)| below(&mut Dice::of([*salt, key, 0, 0]), 2) == 0);
+        let delay: Duration = own.map(|(_, delay)| delay.draw(&mut dice)).sum();
+        self.thread(tracee).held_until = (!delay.is_zero()).then_some(self.time + delay);
+        !delay.is_zero()
     }
 
     /// Asks the kernel about the descriptors of all parked threads at once.
@@ -151,9 +201,10 @@ impl Tracer {
     /// Delays some calls of the disk *before* they take effect, so that other threads can overtake them.
     pub(super) fn stall(&mut self, call: &Call) -> Option<Wait> {
         let mut dice = self.dice(Topic::Stall, call.tracee);
-        let stalls = !call.has_waited && chance(&mut dice, self.schedule.stall_ppm);
+        let stalls =
+            !call.has_waited && !self.schedule.stall_budget.is_zero() && chance(&mut dice, self.schedule.stall_ppm);
         let time = stalls.then(|| Duration::from_micros(below(&mut dice, 20_000)))?;
         self.schedule.stall_budget = self.schedule.stall_budget.checked_sub(time)?;
-        Some(Wait { until: Until::Stalled, deadline: Some(self.now + time) })
+        Some(Wait { until: Until::Stalled, deadline: Some(self.now() + time) })
     }
 }

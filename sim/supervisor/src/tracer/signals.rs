@@ -53,17 +53,9 @@ impl Sets {
 }
 
 impl Tracer {
-    /// Lets the threads of a process, or of all, look for a signal.
-    pub(super) fn announce_signal(&mut self, process: Option<Pid>) {
-        for thread in self.threads.values_mut().filter(|thread| process.is_none_or(|process| process == thread.process))
-        {
-            thread.may_have_signal = true;
-        }
-    }
-
     /// For a call that cannot end yet. It ends all the same if a signal has come, or with `late` if its time is over.
     pub(super) fn park(&self, call: &mut Call, wait: Wait, interruption: Interruption, late: i64) -> Result<Step> {
-        if wait.deadline.is_some_and(|deadline| deadline <= self.now) {
+        if wait.deadline.is_some_and(|deadline| deadline <= self.now()) {
             return Ok(Step::Answer(late));
         }
         let mask = if let Interruption::FailsUnder(address @ 1..) = interruption { Some(address) } else { None };
@@ -120,11 +112,14 @@ impl Tracer {
             0 => {}
             SIGKILL => self.reap_killed()?,
             _ if call.number == Sysno::tgkill && result == 0 => {
-                self.threads
-                    .entry(Tracee(Pid::from_raw(call.int(1))))
-                    .and_modify(|thread| thread.may_have_signal = true);
+                let key = self.threads.get(&Tracee(Pid::from_raw(call.int(1)))).map(|thread| thread.key);
+                self.announce_signal(|thread| Some(thread.key) == key);
             }
-            _ => self.announce_signal(process),
+            _ if let Some(process) = process => self.announce_signal(|thread| thread.process == process),
+            _ => {
+                let host = self.host;
+                self.announce_signal(|thread| thread.host == host);
+            }
         }
         // The end of a parent can take the caller along.
         Ok(if self.threads.contains_key(&call.tracee) { Step::Answer(result) } else { Step::Ended })
@@ -138,7 +133,7 @@ impl Tracer {
         {
             return Ok(Some(0));
         }
-        self.film.add(self.now, format_args!("thread {} gets signal {signal}", tracee.0));
+        self.film.add(self.time, format_args!("thread {} gets signal {signal}", tracee.0));
         let Sets { caught, ignored, .. } = Sets::of(tracee)?;
         if (caught | ignored) & bit(signal) != 0 {
             return Ok(Some(signal));

@@ -41,17 +41,6 @@ impl Unit {
     }
 }
 
-/// What a clock shows at the start of a run.
-pub fn origin(clock: i32) -> Result<Duration> {
-    match clock {
-        libc::CLOCK_REALTIME | libc::CLOCK_REALTIME_COARSE | libc::CLOCK_TAI => Ok(BEGINNING),
-        libc::CLOCK_MONOTONIC | libc::CLOCK_MONOTONIC_RAW | libc::CLOCK_MONOTONIC_COARSE | libc::CLOCK_BOOTTIME => {
-            Ok(UPTIME)
-        }
-        _ => Err(Errno::EINVAL.into()),
-    }
-}
-
 impl Call {
     /// An argument that points to a `timespec`, or is null.
     pub fn timespec(&self, position: usize) -> Result<Option<Duration>> {
@@ -61,6 +50,19 @@ impl Call {
 }
 
 impl Tracer {
+    /// What a clock shows at the steady time 0.
+    pub(super) fn origin(&self, clock: i32) -> Result<Duration> {
+        match clock {
+            libc::CLOCK_REALTIME | libc::CLOCK_REALTIME_COARSE | libc::CLOCK_TAI => {
+                Ok(self.hosts[self.host].clock.epoch())
+            }
+            libc::CLOCK_MONOTONIC | libc::CLOCK_MONOTONIC_RAW | libc::CLOCK_MONOTONIC_COARSE | libc::CLOCK_BOOTTIME => {
+                Ok(UPTIME)
+            }
+            _ => Err(Errno::EINVAL.into()),
+        }
+    }
+
     /// All threads and processes seem to have used a microsecond for each call of the run.
     pub(super) fn cpu_time(&self) -> Duration {
         Duration::from_micros(self.film.calls)
@@ -69,12 +71,13 @@ impl Tracer {
     fn time_of(&self, clock: i32) -> Result<Duration> {
         match clock {
             ..0 | libc::CLOCK_PROCESS_CPUTIME_ID | libc::CLOCK_THREAD_CPUTIME_ID => Ok(self.cpu_time()),
-            _ => Ok(origin(clock)? + self.now),
+            _ => Ok(self.origin(clock)? + self.now()),
         }
     }
 
     pub(super) fn read_clock(&mut self, call: &mut Call) -> Result<Step> {
-        let (tracee, [first, second, ..], date) = (call.tracee, call.args, BEGINNING + self.now);
+        self.share_clock(call)?;
+        let (tracee, [first, second, ..], date) = (call.tracee, call.args, self.date());
         match call.number {
             Sysno::clock_gettime => tracee.write_words(second, Unit::Nanos.encode(self.time_of(call.int(0))?))?,
             Sysno::clock_getres => tracee.write_words(second, self.time_of(call.int(0)).map(|_| [0, 1])?)?,
@@ -96,11 +99,14 @@ impl Tracer {
         let time = call.timespec(position)?.ok_or(Errno::EFAULT)?;
         // Linux wakes a sleeper up to 50 µs late. Without that, short sleeps in a loop would cost many more calls.
         let slack = Duration::from_micros(50);
-        let deadline = slack + if is_absolute { time.saturating_sub(origin(call.int(0))?) } else { call.began + time };
+        let deadline =
+            slack + if is_absolute { time.saturating_sub(self.origin(call.int(0))?) } else { call.began + time };
         let step = self.park(call, Wait { until: Until::Signal, deadline: Some(deadline) }, Interruption::Fails, 0)?;
         if matches!(step, Step::Answer(..0)) && !is_absolute {
-            call.tracee
-                .write_words(call.args[position + 1], Unit::Nanos.encode(deadline.saturating_sub(self.now + slack)))?;
+            call.tracee.write_words(
+                call.args[position + 1],
+                Unit::Nanos.encode(deadline.saturating_sub(self.now() + slack)),
+            )?;
         }
         Ok(step)
     }
@@ -113,11 +119,11 @@ impl Tracer {
             Ok([0x0f, 0x01, 0xf9]) => (registers.rip, registers.rcx) = (registers.rip + 3, 0),
             _ => return Ok(false),
         }
-        self.now += self.schedule.time_of(Sysno::clock_gettime);
-        if self.now >= self.limit {
+        self.time += self.schedule.time_of(Sysno::clock_gettime);
+        if self.time >= self.limit {
             return Err(Halt::End(Ending::Spins(format!("thread {}", tracee.0))));
         }
-        let ticks = (UPTIME + self.now).as_nanos() as u64;
+        let ticks = (UPTIME + self.now()).as_nanos() as u64;
         (registers.rdx, registers.rax) = (ticks >> 32, ticks & 0xffff_ffff);
         ptrace::setregs(tracee.0, registers).doing("set the registers of a thread")?;
         Ok(true)

@@ -8,8 +8,9 @@ use sim_hardware::disk::MAX_FILE_LEN;
 use syscalls::Sysno;
 
 use crate::recording::Fault;
+use crate::run::DiskCall;
 use crate::tracer::maps::shared_place;
-use crate::tracer::mirror::{Mirror, node};
+use crate::tracer::mirror::node;
 use crate::tracer::{Call, Result, Step, Tracer, unsupported};
 
 /// The positions of a path among the arguments, and of the directory from which it starts.
@@ -18,10 +19,10 @@ type Place = (Option<usize>, usize);
 /// The way from the tracer to a path of the program.
 fn reach(call: &mut Call, (directory, path): Place) -> Result<PathBuf> {
     let start = match directory.map_or(libc::AT_FDCWD, |position| call.int(position)) {
-        libc::AT_FDCWD => call.tracee.proc("cwd"),
-        fd => call.tracee.proc(format_args!("fd/{fd}")),
+        libc::AT_FDCWD => "cwd".into(),
+        fd => format!("fd/{fd}"),
     };
-    Ok(start.join(call.path(path)?))
+    Ok(call.tracee.reach(&start, &call.path(path)?))
 }
 
 pub(super) fn check_len(len: u64) -> Result<u64> {
@@ -29,17 +30,14 @@ pub(super) fn check_len(len: u64) -> Result<u64> {
 }
 
 impl Tracer {
-    pub(super) fn mirror_of(&mut self, device: u64) -> Option<&mut Mirror> {
-        self.mirror.as_mut().filter(|mirror| mirror.device == device)
-    }
-
     /// Runs a call, and compares what these paths name before and after it.
     fn run_on_names(&mut self, call: &mut Call, places: &[Place]) -> Result<i64> {
         let paths = places.iter().map(|place| reach(call, *place)).collect::<Result<Vec<_>>>()?;
         for directory in paths.iter().filter_map(|path| stat(path.parent()?).ok()) {
-            self.inodes.touch(&directory, self.now);
+            self.await_disk(call, directory.st_dev, &[DiskCall::Name])?;
+            self.inodes.touch(&directory, self.date());
         }
-        let Some(mirror) = &mut self.mirror else { return call.run() };
+        let Some(mirror) = self.mirror() else { return call.run() };
         let before: Vec<_> = paths.iter().filter_map(|path| Some((path, mirror.slot(path)?, node(path)))).collect();
         let result = call.run()?;
         let changed =
@@ -85,13 +83,13 @@ impl Tracer {
             if call.args[1] == 0 { Ok(self.first_descriptor(call)?.status) } else { stat(&reach(call, (Some(0), 1))?) };
         let result = call.run()?;
         if let (0, Ok(file)) = (result, file) {
-            self.inodes.touch(&file, self.now);
+            self.inodes.touch(&file, self.date());
         }
         Ok(Step::Answer(result))
     }
 
     fn resized(&mut self, file: &FileStat) {
-        self.inodes.touch(file, self.now);
+        self.inodes.touch(file, self.date());
         if let Some(mirror) = self.mirror_of(file.st_dev) {
             mirror.set_len(file.st_ino, file.st_size as usize);
         }
@@ -105,11 +103,16 @@ impl Tracer {
         let (before, allocates) = (look(self, call)?, call.number == Sysno::fallocate);
         let (start, end) =
             if allocates { (call.args[2], call.args[2].saturating_add(call.args[3])) } else { (0, call.args[1]) };
-        if let Some(mirror) = self.mirror_of(before.st_dev) {
-            let takes_space = check_len(end)? > before.st_size as u64 && allocates;
-            mirror.inject(if takes_space { &[Fault::Write, Fault::Full] } else { &[Fault::Write] }, before.st_ino)?;
+        let mut args = call.args;
+        if self.mirror_of(before.st_dev).is_some() {
+            self.await_disk(call, before.st_dev, &[DiskCall::Write])?;
+            self.inject_write(call, &before, check_len(end)? > before.st_size as u64 && allocates)?;
+            // The last byte gives the file the same length and contents, and leaves a hole that takes no memory.
+            if allocates && call.int(1) == 0 && start < end {
+                (args[2], args[3]) = (end - 1, 1);
+            }
         }
-        let result = call.run()?;
+        let result = call.run_as(call.number, args)?;
         if result == 0 {
             self.resized(&look(self, call)?);
             let hole = end.min(before.st_size as u64).saturating_sub(start);
@@ -125,24 +128,27 @@ impl Tracer {
         if let Some(wait) = self.stall(call) {
             return Ok(Step::Park(wait));
         }
-        // The first two would write to the disks of the machine, so the kernel does not get them.
-        let (result, synced) = match call.number {
-            Sysno::sync => (0, self.mirror.as_ref().map(|mirror| (mirror.device, None))),
-            Sysno::syncfs => (0, Some((self.first_descriptor(call)?.status.st_dev, None))),
+        let synced = match call.number {
+            Sysno::sync => self.mirror().map(|mirror| (mirror.device, None)),
+            Sysno::syncfs => Some((self.first_descriptor(call)?.status.st_dev, None)),
             Sysno::msync => {
                 let place = shared_place(call.tracee, call.args[0])?.filter(|_| call.int(2) & libc::MS_SYNC != 0);
-                (call.run()?, place.map(|place| (place.device, Some(place.inode))))
+                place.map(|place| (place.device, Some(place.inode)))
             }
             _ => {
                 let file = self.first_descriptor(call)?.status;
-                (call.run()?, Some((file.st_dev, Some(file.st_ino))))
+                Some((file.st_dev, Some(file.st_ino)))
             }
         };
-        if let (0, Some((device, inode))) = (result, synced)
-            && let Some(mirror) = self.mirror_of(device)
-        {
-            inode.map_or(Ok(()), |inode| mirror.inject(&[Fault::Sync, Fault::Drop], inode))?;
-            mirror.sync(inode)?;
+        let synced = synced.filter(|(device, _)| self.mirror_of(*device).is_some());
+        if let Some((device, _)) = synced {
+            self.await_disk(call, device, &[DiskCall::Sync])?;
+        }
+        // These two would write to the disks of the machine, so the kernel does not get them.
+        let result = if matches!(call.number, Sysno::sync | Sysno::syncfs) { 0 } else { call.run()? };
+        if let (0, Some((_, inode))) = (result, synced) {
+            inode.map_or(Ok(()), |inode| self.inject(call, &[Fault::Sync, Fault::Drop], inode))?;
+            self.mirror().expect("it has the file").sync(inode)?;
         }
         Ok(Step::Answer(result))
     }

@@ -4,7 +4,7 @@ use nix::errno::Errno;
 use nix::libc::{self, FUTEX_CLOCK_REALTIME, FUTEX_PRIVATE_FLAG};
 use nix::unistd::Pid;
 
-use super::clock::{BEGINNING, UPTIME};
+use super::clock::UPTIME;
 use crate::tracer::maps::{SharedPlace, shared_place};
 use crate::tracer::schedule::{Until, Wait};
 use crate::tracer::signals::Interruption;
@@ -46,7 +46,8 @@ impl Tracer {
         let futex = Futex { place: shared.map_or(Place::Private(call.process, address), Place::Shared), bits };
         match operation {
             libc::FUTEX_WAIT | libc::FUTEX_WAIT_BITSET => {
-                let origin = if flags & FUTEX_CLOCK_REALTIME == 0 { UPTIME } else { BEGINNING };
+                let origin =
+                    if flags & FUTEX_CLOCK_REALTIME == 0 { UPTIME } else { self.origin(libc::CLOCK_REALTIME)? };
                 let deadline = call
                     .timespec(3)?
                     .map(|time| if has_bits { time.saturating_sub(origin) } else { call.began + time });

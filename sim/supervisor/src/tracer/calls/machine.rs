@@ -28,7 +28,7 @@ impl Tracer {
     }
 
     pub(super) fn machine(&mut self, call: &mut Call) -> Result<Step> {
-        let (tracee, [first, second, third, ..], uptime) = (call.tracee, call.args, UPTIME + self.now);
+        let (tracee, [first, second, third, ..], uptime) = (call.tracee, call.args, UPTIME + self.now());
         let (written, result) = match call.number {
             Sysno::getcpu => {
                 ([first, second].iter().filter(|to| **to != 0).try_for_each(|to| tracee.write(*to, &[0; 4])), 0)

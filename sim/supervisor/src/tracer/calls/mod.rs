@@ -19,6 +19,7 @@ use syscalls::Sysno;
 #[cfg_attr(not(test), expect(clippy::enum_glob_use, reason = "this file is a table of these names"))]
 use syscalls::Sysno::*;
 
+pub(super) use self::clock::{BEGINNING, UPTIME};
 pub(super) use self::futex::Futex;
 pub(super) use self::sockets::Sockets;
 pub(super) use self::status::Inodes;
@@ -198,7 +199,7 @@ impl Descriptor {
 
 impl Tracer {
     pub(super) fn attempt(&mut self, call: &mut Call) -> Result<Step> {
-        if let Some(mirror) = &mut self.mirror {
+        if let Some(mirror) = &mut self.hosts[self.host].mirror {
             mirror.call = self.film.calls + 1;
         }
         match treatment(call.number) {
@@ -211,7 +212,7 @@ impl Tracer {
     }
 
     fn copy(&self, call: &Call, fd: i32) -> Result<OwnedFd> {
-        match self.processes[&call.process].copy(fd) {
+        match self.processes[&call.process].descriptors.copy(fd) {
             Err(Errno::EBADF) => Err(Errno::EBADF.into()),
             copy => Ok(copy.doing("copy a descriptor of the program")?),
         }

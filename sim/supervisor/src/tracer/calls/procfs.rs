@@ -29,7 +29,7 @@ impl Tracer {
         let (name, pages, kilobytes) = (path.to_string_lossy(), RESIDENT / 4096, MEMORY >> 10);
         Ok(Some(match name.split('/').skip(2).collect::<Vec<_>>()[..] {
             ["sys", "kernel", "random", name @ ("uuid" | "boot_id")] => {
-                let time = if name == "uuid" { self.now.as_nanos() } else { 0 };
+                let time = if name == "uuid" { self.now().as_nanos() } else { 0 };
                 let id = format!("{:032x}", xxh3_128_with_seed(&time.to_le_bytes(), self.seed));
                 format!("{}-{}-4{}-8{}-{}\n", &id[..8], &id[8..12], &id[13..16], &id[17..20], &id[20..])
             }
@@ -44,7 +44,7 @@ impl Tracer {
             }
             ["meminfo"] => format!("MemTotal: {kilobytes} kB\nMemFree: {0} kB\nMemAvailable: {0} kB\n", kilobytes / 2),
             ["loadavg"] => "0.00 0.00 0.00 1/1 1\n".into(),
-            ["uptime"] => format!("{:.2} 0.00\n", (UPTIME + self.now).as_secs_f64()),
+            ["uptime"] => format!("{:.2} 0.00\n", (UPTIME + self.now()).as_secs_f64()),
             ["stat"] => {
                 format!("cpu {0}\ncpu0{0}\nbtime {1}\n", " 0".repeat(10), BEGINNING.as_secs() - UPTIME.as_secs())
             }

@@ -39,8 +39,8 @@ impl Inodes {
         Ok(Self { devices, numbers, changed, began: [first.st_atime as u64, first.st_atime_nsec as u64], proc })
     }
 
-    pub fn touch(&mut self, file: &FileStat, now: Duration) {
-        self.changed.insert((file.st_dev, file.st_ino), now);
+    pub fn touch(&mut self, file: &FileStat, date: Duration) {
+        self.changed.insert((file.st_dev, file.st_ino), date);
     }
 
     /// The device, the inode and the time of the last change, as the program sees them.
@@ -49,13 +49,13 @@ impl Inodes {
         (device, inode): (u64, u64),
         mode: u32,
         time: [u64; 2],
-        now: Duration,
+        date: Duration,
     ) -> (u64, u64, [u64; 2]) {
         let time = match mode & libc::S_IFMT {
             // Only the program itself can have set a time in the far future.
             libc::S_IFREG if time < self.began || time[0] > self.began[0] + 24 * 3600 => time,
-            libc::S_IFREG => Unit::Nanos.encode(BEGINNING + *self.changed.entry((device, inode)).or_insert(now)),
-            _ => Unit::Nanos.encode(BEGINNING + self.changed.get(&(device, inode)).copied().unwrap_or_default()),
+            libc::S_IFREG => Unit::Nanos.encode(*self.changed.entry((device, inode)).or_insert(date)),
+            _ => Unit::Nanos.encode(self.changed.get(&(device, inode)).copied().unwrap_or(BEGINNING)),
         };
         (number_of(&mut self.devices, device), self.number(device, inode), time)
     }
@@ -77,7 +77,8 @@ impl Tracer {
             let mut words: [u64; 15] = call.tracee.read_words(address)?;
             let [device, inode, _, mode, .., seconds, nanos, _, _] = words;
             let time;
-            (words[0], words[1], time) = self.inodes.disguise((device, inode), mode as u32, [seconds, nanos], self.now);
+            (words[0], words[1], time) =
+                self.inodes.disguise((device, inode), mode as u32, [seconds, nanos], self.date());
             words[9..].copy_from_slice([time; 3].as_flattened());
             call.tracee.write_words(address, words)?;
         }
@@ -93,7 +94,7 @@ impl Tracer {
             let mut words: [u64; 19] = call.tracee.read_words(call.args[4])?;
             let [_, _, _, group_and_mode, inode, .., seconds, nanos, _, device, _mount] = words;
             let (file, mode) = ((makedev(device & 0xffff_ffff, device >> 32), inode), (group_and_mode >> 32) as u32);
-            let (device, inode, time) = self.inodes.disguise(file, mode, [seconds, nanos], self.now);
+            let (device, inode, time) = self.inodes.disguise(file, mode, [seconds, nanos], self.date());
             (words[4], words[17], words[18]) = (inode, device << 32, device);
             words[8..16].copy_from_slice([time; 4].as_flattened());
             call.tracee.write_words(call.args[4], words)?;

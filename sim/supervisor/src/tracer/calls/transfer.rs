@@ -19,12 +19,13 @@ use xxhash_rust::xxh3::xxh3_64;
 use super::Descriptor;
 use super::files::check_len;
 use crate::error::Context;
-use crate::recording::Fault;
+use crate::run::DiskCall;
 use crate::tracer::schedule::{Until, Wait};
 use crate::tracer::signals::Interruption;
 use crate::tracer::{Call, Result, Step, Tracer, failure};
 
 const AGAIN: i64 = failure(Errno::EAGAIN);
+const RESET: i64 = failure(Errno::ECONNRESET);
 const RANDOM_DEVICES: [u64; 2] = [makedev(1, 8), makedev(1, 9)];
 
 /// How many written bytes the film shows.
@@ -102,7 +103,7 @@ impl Call {
 }
 
 impl Descriptor {
-    fn flags(&self) -> Result<OFlag> {
+    pub(super) fn flags(&self) -> Result<OFlag> {
         Ok(OFlag::from_bits_retain(fcntl(&self.fd, FcntlArg::F_GETFL)?))
     }
 
@@ -178,12 +179,17 @@ impl Tracer {
             return Ok(Step::Answer(count));
         }
         if file.is(S_IFREG) {
+            self.await_disk(call, file.status.st_dev, &[DiskCall::Read])?;
             return call.run().map(Step::Answer);
         }
         let wants_all = call.message_flags() & (libc::MSG_WAITALL | libc::MSG_PEEK) == libc::MSG_WAITALL
             && getsockopt(&file.fd, sockopt::SockType)? == SockType::Stream;
         let (whole, is_tcp) = (wants_all.then(|| Buffers::of(call)).transpose()?, self.sockets.is_tcp(&file));
+        let end = self.sockets.end(&file);
         let step = self.stream(call, file, PollFlags::POLLIN, whole.as_ref())?;
+        if let (Some(end), Step::Answer(0 | RESET)) = (end, &step) {
+            self.check_connection(end)?;
+        }
         // TCP tells no sender, so the length of its address is 0.
         match call.number {
             Sysno::recvfrom if is_tcp && call.args[4] != 0 => call.tracee.write(call.args[5], &[0; 4])?,
@@ -202,11 +208,19 @@ impl Tracer {
         if call.moved == 0 && self.sockets.swallows_write(&file) {
             return Ok(Step::Answer(buffers.len() as i64));
         }
-        let status = file.status;
+        let (status, end, time) = (file.status, self.sockets.end(&file), self.time);
+        match end {
+            Some(end) if call.moved == 0 => self.check_connection(end)?,
+            // The next write reports the error. Now the kernel would raise SIGPIPE.
+            Some(end) if !self.network.is_open(end) => return Ok(Step::Answer(call.moved as i64)),
+            _ => {}
+        }
         let step = self.stream(call, file, PollFlags::POLLOUT, Some(&buffers))?;
-        if let (Some(printed), Some(mirror)) =
-            (self.output.drain(&status).doing("pass the output on")?, &mut self.mirror)
-        {
+        if let Some(end) = end {
+            self.collect(end)?;
+        }
+        let printed = self.job(call.tracee).output.drain(&status, time).doing("pass the output on")?;
+        if let (Some(printed), Some(mirror)) = (printed, self.mirror()) {
             mirror.print(&printed)?;
         }
         if let Step::Answer(count @ 1..) = step {
@@ -219,20 +233,21 @@ impl Tracer {
         if let Some(wait) = self.stall(call) {
             return Ok(Step::Park(wait));
         }
-        self.inodes.touch(&file.status, self.now);
         let (inode, len, flags) = (file.status.st_ino, file.status.st_size as u64, file.flags()?);
         let offset =
             if flags.contains(OFlag::O_APPEND) { len } else { call.offset().map_or_else(|| file.position(), Ok)? };
-        let mut mirror = self.mirror_of(file.status.st_dev);
-        if let Some(mirror) = &mut mirror {
-            let end = check_len(offset.saturating_add(buffers.len()))?;
-            mirror.inject(if end > len { &[Fault::Write, Fault::Full] } else { &[Fault::Write] }, inode)?;
+        if self.mirror_of(file.status.st_dev).is_some() {
+            let kinds: &[_] =
+                if flags.contains(OFlag::O_DSYNC) { &[DiskCall::Write, DiskCall::Sync] } else { &[DiskCall::Write] };
+            self.await_disk(call, file.status.st_dev, kinds)?;
+            self.inject_write(call, &file.status, check_len(offset.saturating_add(buffers.len()))? > len)?;
         }
+        self.inodes.touch(&file.status, self.date());
         let count = call.run()?;
         if count > 0 {
             let data = buffers.read(call, count as usize)?;
             call.show(&data);
-            if let Some(mirror) = mirror {
+            if let Some(mirror) = self.mirror_of(file.status.st_dev) {
                 mirror.write(inode, offset as usize, data, flags.contains(OFlag::O_DSYNC));
             }
         }

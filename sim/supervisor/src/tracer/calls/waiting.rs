@@ -42,7 +42,7 @@ impl Tracer {
     fn tell_time_left(&self, call: &Call, step: &Step, timeout: Option<Duration>, (position, unit): (usize, Unit)) {
         if let (Step::Answer(_), Some(timeout)) = (step, timeout) {
             call.tracee
-                .write_words(call.args[position], unit.encode((call.began + timeout).saturating_sub(self.now)))
+                .write_words(call.args[position], unit.encode((call.began + timeout).saturating_sub(self.now())))
                 .ok();
         }
     }

@@ -1,0 +1,173 @@
+//! Begins and ends the faults of a plan.
+//!
+//! No fault undoes anything. At each change, the conditions of all hosts are computed anew from the faults that are under way.
+//! So faults may overlap in any way, and each can be removed alone.
+
+use std::time::Duration;
+
+use sim_hardware::draw::{Dice, Draw as _};
+
+use super::phases::Cluster;
+use super::{DiskCall, EventKind, FaultKind};
+use crate::tracer::{Conditions, Delay, Result};
+
+/// How long a fault waits for its call.
+const TRIGGER_TIMEOUT: Duration = Duration::from_secs(1);
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Stage {
+    Ahead,
+    /// It begins at the next such call of this node.
+    Armed(usize, DiskCall),
+    Active {
+        until: Duration,
+    },
+    Over,
+}
+
+impl Cluster<'_> {
+    fn kinds(&self) -> impl Iterator<Item = (&FaultKind, Stage)> {
+        self.plan.faults.iter().map(|fault| &fault.kind).zip(self.stages.iter().copied())
+    }
+
+    pub fn is_lost(&self, own: usize) -> bool {
+        self.kinds()
+            .any(|(kind, stage)| stage != Stage::Ahead && matches!(kind, FaultKind::Loss { node, .. } if *node == own))
+    }
+
+    /// Whether a command can start on a node.
+    pub fn can_run(&self, own: usize) -> bool {
+        use FaultKind::{Kill, Pause, PowerLoss};
+        let mut active = self.kinds().filter(|(_, stage)| matches!(stage, Stage::Active { .. }));
+        let is_stopped = active.any(
+            |(kind, _)| matches!(kind, Kill { node, .. } | PowerLoss { node, .. } | Pause { node } if *node == own),
+        );
+        !is_stopped && !self.is_lost(own)
+    }
+
+    /// A fault is named by its node and its time, because its position changes when another one is removed.
+    fn dice(&self, fault: usize, node: usize) -> Dice {
+        Dice::of([self.hosts.tracer.seed, u64::MAX, node as u64, self.plan.faults[fault].at.as_nanos() as u64])
+    }
+
+    /// When a fault enters its next stage.
+    fn due(&self, fault: usize) -> Option<Duration> {
+        let at = self.origin + self.plan.faults[fault].at;
+        let due = match self.stages[fault] {
+            Stage::Ahead => at,
+            Stage::Armed(..) => at + TRIGGER_TIMEOUT,
+            Stage::Active { until } => until,
+            Stage::Over => return None,
+        };
+        Some(due.min(self.limit))
+    }
+
+    pub fn advance_faults(&mut self) -> Result<()> {
+        use FaultKind::{Kill, PowerLoss};
+        while let Some((due, fault)) = (0..self.stages.len()).filter_map(|fault| Some((self.due(fault)?, fault))).min()
+            && self.poll_time(due)
+        {
+            match (self.stages[fault], &self.plan.faults[fault].kind) {
+                (Stage::Ahead, Kill { node, before: Some(call) } | PowerLoss { node, before: Some(call) }) => {
+                    self.enter(fault, Stage::Armed(*node, *call));
+                }
+                (Stage::Ahead | Stage::Armed(..), _) => self.begin(fault)?,
+                (_, kind) => {
+                    self.record(EventKind::FaultEnded { fault });
+                    self.enter(fault, Stage::Over);
+                    if let FaultKind::Loss { then: Some(action), .. } = kind {
+                        self.actions.insert(fault, (action, self.time()));
+                    }
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// A node stands before a call for which a fault has waited.
+    pub fn trigger(&mut self, node: usize, call: DiskCall) -> Result<()> {
+        let armed = self.stages.iter().position(|stage| *stage == Stage::Armed(node, call));
+        self.begin(armed.expect("only an armed fault sets a breakpoint"))
+    }
+
+    fn begin(&mut self, fault: usize) -> Result<()> {
+        let own = &self.plan.faults[fault];
+        self.record(EventKind::FaultBegan { fault });
+        self.enter(fault, Stage::Active { until: self.time().saturating_add(own.duration) });
+        match own.kind {
+            FaultKind::Kill { node, .. } => self.kill(node)?,
+            FaultKind::Loss { node, .. } => self.power_off(node)?,
+            FaultKind::PowerLoss { node, .. } => {
+                self.power_off(node)?;
+                let mut dice = self.dice(fault, node);
+                let changes = self.hosts.tracer.lose_unsynced(node, self.plan.names, &mut dice)?;
+                self.record(EventKind::Destroyed { node, changes });
+                self.hosts.reboot(node)?;
+            }
+            FaultKind::Reset { node, ppm } => {
+                let salt = self.dice(fault, node).draw();
+                self.hosts.tracer.reset_connections(node, ppm, salt);
+            }
+            FaultKind::Action(ref action) => drop(self.actions.insert(fault, (action, self.time()))),
+            // The others are only conditions.
+            _ => {}
+        }
+        Ok(())
+    }
+
+    fn kill(&mut self, node: usize) -> Result<()> {
+        while let Some(&role) = self.hosts.jobs.keys().find(|role| role.node() == Some(node)) {
+            self.stop(role)?;
+        }
+        Ok(())
+    }
+
+    fn power_off(&mut self, node: usize) -> Result<()> {
+        self.kill(node).map(|()| self.hosts.tracer.forget_connections(node))
+    }
+
+    fn enter(&mut self, fault: usize, stage: Stage) {
+        self.stages[fault] = stage;
+        let hosts = 0..self.hosts.addresses.len();
+        let mut all: Vec<_> =
+            hosts.map(|host| Conditions { is_off: self.is_lost(host), ..Conditions::default() }).collect();
+        for (fault, stage) in self.stages.iter().enumerate() {
+            match *stage {
+                Stage::Armed(node, call) => all[node].breakpoints.push(call),
+                Stage::Active { .. } => self.add_conditions(fault, &mut all),
+                Stage::Ahead | Stage::Over => {}
+            }
+        }
+        for (host, conditions) in all.into_iter().enumerate() {
+            self.hosts.tracer.set_conditions(host, conditions);
+        }
+    }
+
+    fn add_conditions(&self, fault: usize, all: &mut [Conditions]) {
+        match self.plan.faults[fault].kind {
+            FaultKind::PowerLoss { node, .. } => all[node].is_off = true,
+            FaultKind::Pause { node } => all[node].is_paused = true,
+            FaultKind::Partition { ref cuts } => {
+                let hosts =
+                    |side| side..if side < self.plan.nodes.len() { side + 1 } else { self.hosts.addresses.len() };
+                for &(from, to) in cuts {
+                    hosts(from).for_each(|host| all[host].cut_from.extend(hosts(to)));
+                }
+            }
+            FaultKind::SlowNetwork { node, longest, split_ppm } => {
+                all[node].extra_latency += longest;
+                all[node].split_ppm = all[node].split_ppm.max(split_ppm);
+            }
+            FaultKind::SlowDisk { node, ref calls, ppm, longest } => {
+                all[node].slow_calls.extend(calls.iter().map(|call| (*call, Delay { ppm, longest })));
+            }
+            FaultKind::FailingDisk { node, failure, ppm } => all[node].failing_calls.push((failure, ppm)),
+            FaultKind::ClockJump { node, millis } => all[node].jump_millis += millis,
+            FaultKind::ClockDrift { node, ppm } => all[node].drift_ppm = all[node].drift_ppm.saturating_add(ppm),
+            FaultKind::Starve { node, ppm, longest } => {
+                all[node].starvation.push((self.dice(fault, node).draw(), Delay { ppm, longest }));
+            }
+            FaultKind::Kill { .. } | FaultKind::Loss { .. } | FaultKind::Reset { .. } | FaultKind::Action(_) => {}
+        }
+    }
+}

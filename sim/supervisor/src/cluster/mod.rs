@@ -1,0 +1,33 @@
+//! Plays a cluster of unmodified servers under the faults of an explicit [`Plan`].
+//!
+//! [`prepare`] runs the setups of the nodes once. Each [`play`] begins with the disks that they have left:
+//!
+//! ```text
+//! nodes start | all ready | first client | clients and faults | healing | all ready, clients done | final client
+//! <------------ start_limit ------------> <---- duration ----> <---------------- recovery_limit ---------------->
+//! ```
+//!
+//! | module | what it does |
+//! |---|---|
+//! | `plan`, `validate`, `outcome` | what a run gets and gives |
+//! | `hosts` | the tracer with a host for each address, and the commands that run on them |
+//! | `setup` | fills the disks |
+//! | `phases` | leads a run through the phases above |
+//! | `services` | starts, probes and restarts the servers, and runs the actions |
+//! | `faults` | begins and ends the faults |
+
+mod faults;
+mod hosts;
+mod outcome;
+mod phases;
+mod plan;
+mod services;
+mod setup;
+mod validate;
+
+pub use self::outcome::{Ending, Event, EventKind, Outcome};
+pub use self::phases::play;
+pub use self::plan::{Action, Branch, Client, CommandLine, Fault, FaultKind, Node, Plan, Readiness};
+pub use self::setup::{Prepared, prepare};
+pub use crate::recording::{Fault as DiskFailure, Names};
+pub use crate::run::{Counts, DiskCall, Exit, Line, Printed};

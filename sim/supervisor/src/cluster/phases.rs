@@ -1,0 +1,225 @@
+//! Leads a run from the start of the nodes to the final client.
+//!
+//! Each round compares what runs with what should run now, and then lets the tracer go on until something else is due.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use super::faults::Stage;
+use super::hosts::{Hosts, Role};
+use super::services::Service;
+use super::{Action, Counts, Ending, Event, EventKind, Exit, Outcome, Plan, Prepared, Printed};
+use crate::error::Error;
+use crate::recording::Boot;
+use crate::sandbox;
+use crate::tracer::{self, Notice};
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Phase {
+    Start,
+    FirstClient,
+    Faults,
+    Recovery,
+    FinalClient,
+}
+
+pub struct Cluster<'a> {
+    pub plan: &'a Plan,
+    pub hosts: Hosts<'a>,
+    pub phase: Phase,
+    /// When the phase must be over.
+    pub limit: Duration,
+    /// The time from which the faults count.
+    pub origin: Duration,
+    pub services: Vec<Service>,
+    pub stages: Vec<Stage>,
+    /// The actions that are due and have not succeeded, by their faults, each with the time of its next attempt.
+    pub actions: BTreeMap<usize, (&'a Action, Duration)>,
+    clients: Vec<Printed>,
+    events: Vec<Event>,
+    next_round: Duration,
+}
+
+/// Equal plans give equal outcomes with the same programs, files, kernel and model of processor.
+///
+/// # Panics
+/// If the process has several threads, because this forks it.
+pub fn play(plan: &Plan, prepared: &Prepared) -> Result<Outcome, Error> {
+    plan.validate()?;
+    if !prepared.fits(plan) {
+        return Err(Error::Usage("the disks were prepared for other nodes; prepare them with this plan".into()));
+    }
+    let files = plan.files(&prepared.disks);
+    let mut outcome = sandbox::isolate(&files, Boot::default(), || {
+        let mut cluster = Cluster {
+            plan,
+            hosts: Hosts::new(plan, &files, &plan.settings(), Some(prepared.age))?,
+            phase: Phase::Start,
+            limit: plan.start_limit,
+            origin: Duration::ZERO,
+            services: plan.nodes.iter().map(|_| Service::default()).collect(),
+            stages: vec![Stage::Ahead; plan.faults.len()],
+            actions: BTreeMap::new(),
+            clients: plan.all_clients().map(|_| Printed::default()).collect(),
+            events: Vec::new(),
+            next_round: Duration::ZERO,
+        };
+        let ending = match cluster.run() {
+            Ok(ending) => ending,
+            Err(halt) => Ending::GaveUp(halt.into_ending()?.to_string()),
+        };
+        Ok(cluster.into_outcome(ending))
+    })?;
+    outcome.programs.extend(prepared.programs.iter().cloned());
+    // The others were made by the run.
+    outcome.programs.retain(|program| program.is_file());
+    Ok(outcome)
+}
+
+impl Cluster<'_> {
+    pub fn time(&self) -> Duration {
+        self.hosts.tracer.time
+    }
+
+    /// Returns whether a time has come. If not, there will be a round at that time.
+    pub fn poll_time(&mut self, time: Duration) -> bool {
+        if time > self.time() {
+            self.next_round = self.next_round.min(time);
+        }
+        time <= self.time()
+    }
+
+    pub fn record(&mut self, kind: EventKind) {
+        self.events.push(Event { time: self.time(), kind });
+    }
+
+    fn run(&mut self) -> tracer::Result<Ending> {
+        loop {
+            self.next_round = self.limit;
+            if let Some(branch) = self.plan.branch.filter(|_| self.phase >= Phase::Faults)
+                && self.poll_time(self.origin + branch.at)
+            {
+                self.hosts.tracer.seed = branch.seed;
+            }
+            if self.phase == Phase::Faults {
+                self.advance_faults()?;
+            }
+            self.tend_services()?;
+            let obstacle = if self.phase == Phase::Faults { None } else { self.obstacle() };
+            let is_late = self.time() >= self.limit;
+            let ending = match obstacle {
+                Some(ending) if is_late => Some(ending),
+                None if is_late || self.phase != Phase::Faults => self.next_phase()?,
+                _ => self.run_programs()?,
+            };
+            if let Some(ending) = ending {
+                return Ok(ending);
+            }
+        }
+    }
+
+    /// What the phase still waits for, as the ending that it leads to at the limit.
+    fn obstacle(&self) -> Option<Ending> {
+        let mut nodes = (0..self.plan.nodes.len()).filter(|node| !self.is_lost(*node));
+        if let Some(node) = nodes.find(|node| !self.services[*node].is_ready) {
+            return Some(self.not_ready(node));
+        }
+        if let Some((action, _)) = self.actions.values().find(|(action, _)| !self.is_lost(action.node)) {
+            let node = self.plan.nodes[action.node].name.clone();
+            return Some(Ending::ActionFailed { node, command: action.command.join(" ") });
+        }
+        let client = (0..self.clients.len()).find(|client| self.hosts.runs(Role::Client(*client)))?;
+        Some(Ending::NoAnswer { client: self.plan.client(client).name.clone() })
+    }
+
+    fn next_phase(&mut self) -> tracer::Result<Option<Ending>> {
+        let first = usize::from(self.plan.first_client.is_some());
+        let last = first + self.plan.clients.len();
+        let (phase, clients) = match self.phase {
+            Phase::Start => (Phase::FirstClient, 0..first),
+            Phase::FirstClient => {
+                self.record(EventKind::ClientsStarted);
+                self.origin = self.time();
+                self.limit = self.time() + self.plan.duration;
+                (Phase::Faults, first..last)
+            }
+            Phase::Faults => {
+                assert!(self.stages.iter().all(|stage| *stage == Stage::Over), "all faults end with their phase");
+                self.record(EventKind::Healed);
+                self.services.iter_mut().for_each(Service::doubt);
+                self.limit = self.time() + self.plan.recovery_limit;
+                (Phase::Recovery, 0..0)
+            }
+            Phase::Recovery if self.plan.final_client.is_some() => {
+                self.record(EventKind::FinalClientStarted);
+                (Phase::FinalClient, last..self.clients.len())
+            }
+            Phase::Recovery | Phase::FinalClient => return Ok(Some(Ending::Completed)),
+        };
+        self.phase = phase;
+        for client in clients {
+            self.hosts.start(Role::Client(client), &self.plan.client(client).command)?;
+        }
+        Ok(None)
+    }
+
+    fn run_programs(&mut self) -> tracer::Result<Option<Ending>> {
+        match self.hosts.run_until(self.next_round)? {
+            None => {}
+            Some(Notice::DiskFailed { host, call }) => self.record(EventKind::DiskFailed { node: host, call }),
+            Some(Notice::Breakpoint { host, kind }) => self.trigger(host, kind)?,
+            Some(Notice::Exited { job, exit }) => {
+                let (&role, _) = self.hosts.jobs.iter().find(|(_, own)| **own == job).expect("each job has a role");
+                self.stop(role)?;
+                match role {
+                    Role::Server(node) => return self.server_exited(node, exit),
+                    Role::Probe(node) => self.probe_ended(node, exit == Exit::Code(0)),
+                    Role::Action { fault, .. } => self.action_exited(fault, exit),
+                    Role::Client(client) => {
+                        self.record(EventKind::ClientExited { client, exit });
+                        let client = self.plan.client(client).name.clone();
+                        return Ok((exit != Exit::Code(0)).then_some(Ending::ClientFailed { client, exit }));
+                    }
+                    Role::Setup(_) => unreachable!("the setups have a run of their own"),
+                }
+            }
+        }
+        Ok(None)
+    }
+
+    pub fn stop(&mut self, role: Role) -> tracer::Result<()> {
+        self.hosts.stop(role).map(|printed| self.keep(role, printed))
+    }
+
+    fn keep(&mut self, role: Role, printed: Printed) {
+        match role {
+            Role::Client(client) => self.clients[client] = printed,
+            Role::Probe(node) => self.services[node].last_probe = printed.merged(),
+            Role::Setup(node) | Role::Server(node) | Role::Action { node, .. } => {
+                self.services[node].log.extend(printed.merged());
+            }
+        }
+    }
+
+    fn into_outcome(mut self, ending: Ending) -> Outcome {
+        for (role, job) in std::mem::take(&mut self.hosts.jobs) {
+            let printed = self.hosts.tracer.remove_job(job);
+            self.keep(role, printed);
+        }
+        for service in &mut self.services {
+            service.log.sort_by_key(|line| line.time);
+        }
+        let tracer = self.hosts.tracer;
+        Outcome {
+            ending,
+            digest: tracer.film.digest,
+            time: tracer.time,
+            clients: self.clients,
+            logs: self.services.into_iter().map(|service| service.log).collect(),
+            events: self.events,
+            counts: Counts { calls: tracer.film.calls, ..tracer.counts },
+            programs: tracer.programs,
+            film: tracer.film.text,
+        }
+    }
+}

@@ -1,0 +1,194 @@
+//! All that decides a run of a cluster, besides the files of the machine.
+
+use std::collections::BTreeMap;
+use std::net::Ipv4Addr;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use crate::recording::{Fault as DiskFailure, Names};
+use crate::run::DiskCall;
+
+/// A program and its arguments. No shell reads them.
+pub type CommandLine = Vec<String>;
+
+/// All times are virtual, except for `spin_limit`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Plan {
+    pub seed: u64,
+    pub branch: Option<Branch>,
+    /// Of all commands. Changes go to memory, and all hosts see them.
+    pub working_directory: PathBuf,
+    /// What stays visible below `/tmp`, `/var/tmp` and `/run`, which each host gets new.
+    pub shown: Vec<PathBuf>,
+    /// The variables of all commands. Programs are searched in this `PATH`.
+    pub environment: BTreeMap<String, String>,
+    pub nodes: Vec<Node>,
+    /// It starts when all nodes are ready, for example to create tables.
+    pub first_client: Option<Client>,
+    /// They start after that, together with the faults, and must exit by themselves.
+    pub clients: Vec<Client>,
+    /// It starts when the nodes are ready again and the other clients have exited.
+    pub final_client: Option<Client>,
+    /// In any order. They may overlap, and each can be removed alone.
+    pub faults: Vec<Fault>,
+    /// From the start of the clients to the end of all faults.
+    pub duration: Duration,
+    /// For each setup, and from the start of the nodes to that of the faults.
+    pub start_limit: Duration,
+    /// From the end of the faults to the exit of the final client.
+    pub recovery_limit: Duration,
+    /// Without faults, bytes take between half of this and all of it from host to host.
+    pub latency: Duration,
+    /// Without faults, a sync takes up to this long.
+    pub sync_time: Duration,
+    pub names: Names,
+    /// The CPU time after which a thread without a system call ends the run.
+    pub spin_limit: Duration,
+    /// Whether the outcome gets a line for each call.
+    pub is_filmed: bool,
+}
+
+impl Plan {
+    /// Ten seconds without clients or faults.
+    pub fn new(working_directory: PathBuf, nodes: Vec<Node>) -> Self {
+        let environment =
+            [("HOME", "/tmp"), ("LANG", "C.UTF-8"), ("PATH", "/usr/local/bin:/usr/bin:/bin"), ("TZ", "UTC")];
+        Self {
+            seed: 0,
+            branch: None,
+            working_directory,
+            shown: Vec::new(),
+            environment: environment.map(|(name, value)| (name.into(), value.into())).into(),
+            nodes,
+            first_client: None,
+            clients: Vec::new(),
+            final_client: None,
+            faults: Vec::new(),
+            duration: Duration::from_secs(10),
+            start_limit: Duration::from_mins(1),
+            recovery_limit: Duration::from_mins(1),
+            latency: Duration::from_micros(500),
+            sync_time: Duration::from_millis(1),
+            names: Names::Ordered,
+            spin_limit: Duration::from_secs(10),
+            is_filmed: false,
+        }
+    }
+}
+
+/// From this time after the start of the clients, all random choices come from another seed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Branch {
+    pub at: Duration,
+    pub seed: u64,
+}
+
+/// A server on a host of its own.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Node {
+    pub name: String,
+    /// Within 127.0.0.0/8, but not 127.0.0.1, by which each host means itself.
+    pub address: Ipv4Addr,
+    /// Where its disk is mounted, like `/run/data/a`. The disk is empty before the setup.
+    pub data: PathBuf,
+    /// Fills the disk, once for all seeds. Setups run in order while no node runs, and can read the earlier nodes' disks.
+    pub setup: Option<CommandLine>,
+    /// It must stay in the foreground. When it exits, its children are killed and it is started again.
+    pub start: CommandLine,
+    pub ready: Readiness,
+    /// Added to that of the plan, for all commands on this node.
+    pub environment: BTreeMap<String, String>,
+}
+
+impl Node {
+    pub fn new(name: String, address: Ipv4Addr, data: PathBuf, start: CommandLine, ready: Readiness) -> Self {
+        Self { name, address, data, setup: None, start, ready, environment: BTreeMap::new() }
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum Readiness {
+    /// The node listens on this TCP port.
+    Port(u16),
+    /// This exits with 0 on the node. It is repeated until it does.
+    Command(CommandLine),
+}
+
+/// A program on a host without faults. Clients with one address share a host, and so its `/tmp`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Client {
+    pub name: String,
+    pub address: Ipv4Addr,
+    pub command: CommandLine,
+    /// Added to that of the plan.
+    pub environment: BTreeMap<String, String>,
+    /// Its standard input.
+    pub input: String,
+}
+
+impl Client {
+    pub fn new(name: String, address: Ipv4Addr, command: CommandLine) -> Self {
+        Self { name, address, command, environment: BTreeMap::new(), input: String::new() }
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Fault {
+    /// Since the start of the clients. It must be less than [`Plan::duration`].
+    pub at: Duration,
+    /// The fault ends after this time, or at [`Plan::duration`].
+    pub duration: Duration,
+    pub kind: FaultKind,
+}
+
+/// A node is its position in [`Plan::nodes`], and `ppm` is a chance in parts per million.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case", deny_unknown_fields)]
+#[non_exhaustive]
+pub enum FaultKind {
+    /// SIGKILL for all processes of the node, which starts again at the end. With `before`, the fault waits up to a second
+    /// for such a call of the node, and begins just before that takes effect.
+    Kill { node: usize, before: Option<DiskCall> },
+    /// Like a kill, but what is not synced may be lost or torn, and peers hear nothing until the end.
+    PowerLoss { node: usize, before: Option<DiskCall> },
+    /// The node falls silent for good. `then` is due at the end of the fault, for example to promote a standby.
+    Loss { node: usize, then: Option<Action> },
+    /// No thread of the node runs. Its clocks go on, and its kernel still takes connections and bytes.
+    Pause { node: usize },
+    /// Nothing gets from the first node of a pair to the second. A new connection needs both directions. The number
+    /// after the last node stands for the hosts of all clients.
+    Partition { cuts: Vec<(usize, usize)> },
+    /// Bytes from and to the node take up to `longest` more, and arrive in pieces with a chance of `split_ppm`.
+    SlowNetwork { node: usize, longest: Duration, split_ppm: u32 },
+    /// Resets each connection between the node and another host with this chance, once.
+    Reset { node: usize, ppm: u32 },
+    /// These calls wait up to `longest` before they take effect.
+    SlowDisk { node: usize, calls: Vec<DiskCall>, ppm: u32, longest: Duration },
+    /// Calls fail. After [`DiskFailure::Drop`], a power loss destroys data that a later sync seemed to save.
+    FailingDisk { node: usize, failure: DiskFailure, ppm: u32 },
+    /// The wall clock jumps, and jumps back at the end.
+    ClockJump { node: usize, millis: i64 },
+    /// All clocks of the node run faster or slower, by at most 500,000 ppm. At the end, the wall clock is set right.
+    ClockDrift { node: usize, ppm: i32 },
+    /// About half of the node's threads wait up to `longest` for the processor, with this chance at each call.
+    Starve { node: usize, ppm: u32, longest: Duration },
+    /// It is due at the start of the fault.
+    Action(Action),
+}
+
+/// A command of an operator. It runs as soon as its node is up, and is repeated until it exits with 0. A fault can kill it
+/// after it has done its work, so it must be idempotent.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Action {
+    pub node: usize,
+    pub command: CommandLine,
+}

@@ -1,0 +1,67 @@
+//! A run of one program: one host, one job, and a disk that stalls as the seed likes.
+
+use std::net::Ipv4Addr;
+use std::time::Duration;
+
+use super::{Halt, Host, Keep, Launch, Mirror, Notice, Result, Settings, Stop, Tracer};
+use crate::error::Error;
+use crate::film::Film;
+use crate::recording::Boot;
+use crate::run::{Ending, Outcome, Run};
+
+/// The time between the end of a run and the next boot.
+pub const DOWNTIME: Duration = Duration::from_secs(10);
+
+pub fn trace(run: &Run<'_>) -> std::result::Result<Outcome, Error> {
+    let mirror =
+        run.data.filter(|data| data.is_recorded).map(|data| Mirror::new(data.path, data.injection)).transpose()?;
+    let settings = Settings {
+        seed: run.seed,
+        time: run.boot.time,
+        limit: run.boot.time + run.limit,
+        spin_limit: run.surroundings.spin_limit,
+        is_filmed: run.is_filmed,
+        stall_budget: Duration::from_secs(30),
+        sync_time: Duration::ZERO,
+        latency: Duration::ZERO,
+    };
+    let mut tracer = Tracer::new(&settings, vec![Host::new(Ipv4Addr::LOCALHOST, Duration::ZERO, mirror)])?;
+    let launch = Launch {
+        host: 0,
+        key: run.boot.number,
+        program: &run.command[0],
+        command: run.command,
+        environment: &run.surroundings.environment,
+        input: run.input,
+        namespaces: &[],
+        keep: Keep::End { is_heard: run.is_heard },
+        hint: "if it is below /tmp, name its directory with --read",
+    };
+    let mut ending = tracer.start(&launch).and_then(|_| tracer.play()).or_else(Halt::into_ending)?;
+    if !ending.is_undecided()
+        && let Err(halt) = tracer.check_mirror(0)
+    {
+        ending = halt.into_ending()?;
+    }
+    let last_output = tracer.jobs.values().map(|job| job.output.last()).collect();
+    let Film { calls, digest, text: film, .. } = tracer.film;
+    let next_boot = Boot { number: run.boot.number + 1, time: tracer.time + DOWNTIME };
+    let recording = tracer.hosts[0].mirror.take().map(|mirror| mirror.into_recording(next_boot));
+    Ok(Outcome { ending, digest, calls, time: tracer.time, last_output, film, recording })
+}
+
+impl Tracer {
+    fn play(&mut self) -> Result<Ending> {
+        loop {
+            return Ok(match self.run_until(self.limit)? {
+                Stop::Notice(Notice::Exited { exit, .. }) => exit.into(),
+                Stop::Notice(Notice::DiskFailed { .. } | Notice::Breakpoint { .. }) => continue,
+                Stop::Deadline => Ending::TimeIsUp,
+                Stop::Idle => {
+                    let calls = self.threads.values().filter_map(|thread| thread.call.as_ref());
+                    Ending::Stuck(calls.map(ToString::to_string).collect())
+                }
+            });
+        }
+    }
+}

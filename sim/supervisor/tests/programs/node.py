@@ -1,0 +1,133 @@
+"""Small servers and clients for the tests of clusters. The argument names a function. Few imports keep the start short."""
+
+import _socket as sockets
+import errno
+import posix as os
+import sys
+import time
+
+FIRST = ("127.0.1.1", 7)
+DATA = os.environ.get(b"DATA")
+
+
+def say(*words):
+    os.write(1, " ".join(map(str, words)).encode() + b"\n")
+
+
+def attempt(action, *arguments):
+    try:
+        return action(*arguments)
+    except OSError as error:
+        return errno.errorcode.get(error.errno, "timeout")
+
+
+def listen():
+    listener = sockets.socket()
+    listener.bind(("0.0.0.0", 7))
+    listener.listen()
+    return listener
+
+
+def connect(address=FIRST, timeout=None):
+    connection = sockets.socket()
+    connection.settimeout(timeout)
+    connection.connect(address)
+    return connection
+
+
+def serve(handle):
+    listener = listen()
+    while True:
+        descriptor, peer = listener._accept()
+        connection = sockets.socket(fileno=descriptor)
+        say("from", peer[0], "to", connection.getsockname()[0])
+        attempt(handle, connection)
+        connection.close()
+
+
+def echo():
+    def handle(connection):
+        while data := connection.recv(999):
+            say("got", data.decode())
+            connection.sendall(data)
+
+    serve(handle)
+
+
+def sink():
+    def handle(connection):
+        data = b"".join(iter(lambda: connection.recv(1 << 20), b""))
+        connection.sendall(str(data == bytes(range(251)) * 16_000).encode())
+
+    serve(handle)
+
+
+def flood():
+    connection = connect()
+    connection.sendall(bytes(range(251)) * 16_000)
+    say("sent")
+    connection.shutdown(sockets.SHUT_WR)
+    say(connection.recv(9), connection.recv(9))
+
+
+def ping():
+    connection = connect()
+    time.sleep(1.5)
+    say("send", attempt(connection.send, b"0123456789"))
+    say("recv", attempt(connection.recv, 10, sockets.MSG_WAITALL))
+    time.sleep(0.1)
+    say("again", attempt(connection.send, b"!"))
+
+
+def dial():
+    time.sleep(1.5)
+    for timeout in (0.2, None):
+        say("dial", attempt(lambda timeout=timeout: connect(timeout=timeout).close()))
+
+
+def neighbour():
+    _listener = listen()
+    say("bind", attempt(sockets.socket().bind, (FIRST[0], 8)))
+    say("local", connect(("127.0.0.1", 7)).getpeername()[0])
+    time.sleep(0.25)
+    ping()
+    time.sleep(99)
+
+
+def datagram():
+    sockets.socket(type=sockets.SOCK_DGRAM).sendto(b"x", FIRST)
+
+
+def journal():
+    """Appends a sector each 100 ms to one file with a sync, and to another one without."""
+    _listener = listen()
+    os.chdir(DATA)
+    say("names", *sorted(os.listdir()))
+    say("booted", attempt(os.mkdir, "/dev/shm/mark") is None)
+    synced, lazy, room = (os.open(name, os.O_RDWR | os.O_CREAT) for name in ("synced", "lazy", "room"))
+    say("found", *(os.read(file, 1 << 20).count(b"x") // 512 for file in (synced, lazy)), os.fstat(room).st_size)
+    os.posix_fallocate(room, 0, 1 << 29)
+    os.fsync(room)
+    while True:
+        time.sleep(0.1)
+        say("write", *(attempt(os.write, file, b"x" * 512) for file in (synced, lazy)))
+        say("sync", attempt(os.fsync, synced))
+
+
+def clocks():
+    _listener = listen()
+    while True:
+        reads = [time.monotonic() for _ in range(100)]
+        time.sleep(0.1)
+        assert reads == sorted(reads)
+        assert time.monotonic() >= reads[-1] + 0.1
+        say(time.monotonic(), time.time())
+
+
+def brief():
+    _listener = listen()
+    time.sleep(1)
+    sys.exit(3)
+
+
+globals()[sys.argv[1]]()
