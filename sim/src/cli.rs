@@ -18,7 +18,7 @@ use crate::logging;
 use crate::model;
 use crate::own::{self, Own};
 use crate::real;
-use crate::search::sweep::cli::{MergeArguments, SweepArguments, run_merge, run_sweep};
+use crate::search::sweep::cli::{SweepArguments, run_merge, run_sweep};
 use crate::systems::{Kind, Offered, with_system};
 use crate::travel::Travel;
 
@@ -61,7 +61,7 @@ enum Command {
     /// Play many universes in parallel
     Sweep(SweepArguments),
     /// Merge the results of several sweeps, as if one process had played all seeds
-    Merge(MergeArguments),
+    Merge(command::Merge),
     /// Check all schedules of small Raft clusters
     Model(model::Arguments),
     /// Run the workloads against real servers: a local cluster of Orrery under faults, or any PostgreSQL URL
@@ -198,7 +198,7 @@ pub fn main() -> ExitCode {
         Some(Command::Travel(command)) => command.run(),
         Some(Command::Own(command)) => command.run(),
         Some(Command::Sweep(arguments)) => run_sweep(arguments),
-        Some(Command::Merge(arguments)) => run_merge(arguments),
+        Some(Command::Merge(arguments)) => run_merge(&arguments),
         Some(Command::Model(arguments)) => model::run(&arguments),
         Some(Command::Real(arguments)) => real::run(&arguments),
         #[cfg(all(target_os = "linux", target_arch = "x86_64"))]

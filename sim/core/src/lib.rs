@@ -12,6 +12,7 @@
 //! | [`trace`] | saves a run as a file that can be replayed |
 //! | [`sweep`] | plays many seeds in parallel, and sums them up |
 //! | [`shrink`] | makes a failing scenario small |
+//! | [`odds`] | finds the moment from which a failure was certain |
 //! | [`command`] | prints all of this for a command line |
 //!
 //! This crate knows neither SQL nor Raft, and needs no compiler flag. Of Orrery it uses only `engine-base`, for the
@@ -25,6 +26,7 @@ pub mod digest;
 pub mod host;
 pub mod isolation;
 pub mod machine;
+pub mod odds;
 pub mod pace;
 pub mod program;
 pub mod report;

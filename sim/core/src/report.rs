@@ -148,6 +148,11 @@ pub fn seconds(us: u64) -> String {
     format!("{}.{:03} s", us / 1_000_000, us / 1_000 % 1_000)
 }
 
+/// Formats nanoseconds of virtual time as seconds.
+pub fn moment(ns: u64) -> String {
+    format!("{}.{:06} s", ns / 1_000_000_000, ns / 1_000 % 1_000_000)
+}
+
 /// The part of a report that describes the scenario.
 pub fn draw<S: System>(scenario: &S::Scenario) -> String {
     described(S::seed(scenario), &S::describe(scenario))

@@ -10,6 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use checkers::history::Outcome;
 use scenarios::Told;
 use serde::Serialize;
+pub use sim_core::report::moment;
 
 pub use crate::explain::blame::Decisive;
 use crate::explain::blame::{blame, blame_decisive, core, decide, event_at};
@@ -284,11 +285,6 @@ pub(crate) fn sentence(event: &Event) -> Option<String> {
         What::Mistake { text, .. } => format!("{node} {text}"),
         What::Violation { text } => format!("violation: {text}"),
     })
-}
-
-/// Formats nanoseconds of virtual time as seconds.
-pub fn moment(ns: u64) -> String {
-    format!("{}.{:06} s", ns / 1_000_000_000, ns / 1_000 % 1_000_000)
 }
 
 #[cfg(test)]

@@ -3,6 +3,7 @@
 //! A program parses its own arguments, chooses its system, and calls these functions. Each command returns its exit code.
 //! Errors are only shown to the user, so they have no types of their own.
 
+mod arguments;
 mod runs;
 mod sweeps;
 
@@ -10,7 +11,8 @@ use std::io::Write;
 
 use anyhow::Context;
 
-pub use runs::{play_seed, refuse_same, replay, shrink_trace};
+pub use arguments::{Merge, Reports, Shrink, Sweep, Why};
+pub use runs::{play_seed, refuse_same, replay, show, shrink_trace};
 pub use sweeps::{Output, merge_system, seeds};
 
 pub fn print(text: &str) -> anyhow::Result<()> {

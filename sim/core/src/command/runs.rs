@@ -116,3 +116,16 @@ pub fn shrink_trace<S: System>(file: &Saved, out: &Path, options: &shrink::Optio
     }
     Ok(0)
 }
+
+/// Plays a scenario, and tells its whole story.
+pub fn show<S: System>(scenario: &S::Scenario) -> anyhow::Result<u8> {
+    let played = S::play(scenario, Purpose::Story);
+    let mut text = report::draw::<S>(scenario) + "\nwhat happens\n";
+    for note in &played.story {
+        let us = note.at_ns / 1_000;
+        report::row(&mut text, &format!("  {:>2}.{:06} s  ", us / 1_000_000, us % 1_000_000), &note.text);
+    }
+    let run = played.report;
+    print(&format!("{text}\n{}{}\n", run.text(), run.outcome.line(run.seed)))?;
+    Ok(run.outcome.exit_code())
+}

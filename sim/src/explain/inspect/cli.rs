@@ -2,13 +2,10 @@
 
 use std::ops::Range;
 use std::path::PathBuf;
-use std::time::Duration;
 
 use clap::Subcommand;
-use sim_core::command::{refuse_same, shrink_trace};
-use sim_core::host::cores;
+use sim_core::command::{Shrink, refuse_same};
 use sim_core::saved::Saved;
-use sim_core::shrink;
 use sim_core::trace::Trace;
 
 use crate::cli::{Fixed, print, print_json};
@@ -38,25 +35,7 @@ pub(crate) enum Inspect {
         out: PathBuf,
     },
     /// Shrink a failing trace: fewer nodes, clients, operations and faults, but the same failure
-    Shrink {
-        /// The trace
-        path: PathBuf,
-        /// The file for the small trace [default: NAME.min.json beside the trace]
-        #[arg(long, short, value_name = "PATH")]
-        out: Option<PathBuf>,
-        /// Start no universe after this many seconds
-        #[arg(long, value_name = "SECONDS", default_value_t = 60)]
-        time_limit: u64,
-        /// How many universes to play in parallel [default: the number of cores]
-        #[arg(long, short, value_parser = clap::value_parser!(u16).range(1..=1024))]
-        jobs: Option<u16>,
-        /// Directory in which to save a trace of each step
-        #[arg(long, value_name = "DIR")]
-        steps: Option<PathBuf>,
-        /// Print the result as JSON
-        #[arg(long)]
-        json: bool,
-    },
+    Shrink(Shrink),
     /// Play a trace, and write every event to a film, which `diff` can compare
     Film {
         /// The trace
@@ -103,17 +82,9 @@ impl Inspect {
                 print(&format!("{}: {}\n", out.display(), outcome.signature()))?;
                 Ok(outcome.exit_code())
             }
-            Self::Shrink { path, out, time_limit, jobs, steps, json } => {
-                let options = shrink::Options {
-                    jobs: jobs.map_or_else(cores, usize::from),
-                    time_limit: Duration::from_secs(time_limit),
-                    steps,
-                    progress: true,
-                };
-                let out = out.unwrap_or_else(|| path.with_extension("min.json"));
-                refuse_same(&path, &out)?;
-                let file = Saved::read(&path)?;
-                with_system!(Kind::of(&file)?, S => shrink_trace::<S>(&file, &out, &options, json))
+            Self::Shrink(shrink) => {
+                let file = shrink.read()?;
+                with_system!(Kind::of(&file)?, S => shrink.run::<S>(&file))
             }
             Self::Film { path, out } => {
                 refuse_same(&path, &out)?;

@@ -1,0 +1,260 @@
+//! The arguments of the subcommands that several programs have, each with what it does for any system.
+
+use std::collections::BTreeSet;
+use std::ops::Range;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use anyhow::{Context, ensure};
+use clap::Args;
+use commands::files;
+
+use super::{Output, merge_system, print, print_json, refuse_same, seeds, shrink_trace};
+use crate::host::{cores, interrupt};
+use crate::odds::{self, Odds};
+use crate::saved::Saved;
+use crate::sweep::{self, Failure, Results, Shard, Summary};
+use crate::trace::Trace;
+use crate::verdict::Verdict;
+use crate::{System, program, report, shrink};
+
+#[derive(Args)]
+struct Jobs {
+    /// How many universes to play in parallel [default: the number of cores]
+    #[arg(long, short, value_parser = clap::value_parser!(u16).range(1..=1024))]
+    jobs: Option<u16>,
+}
+
+impl Jobs {
+    fn count(&self) -> usize {
+        self.jobs.map_or_else(cores, usize::from)
+    }
+}
+
+#[derive(Args)]
+#[group(skip)]
+pub struct Sweep {
+    /// The seeds, as first..end; the end itself is not played
+    #[arg(long, value_name = "A..B", value_parser = seeds)]
+    seeds: Range<u64>,
+    /// Play only shard I of N: the seeds with seed % N + 1 = I
+    #[arg(long, value_name = "I/N", default_value = "1/1", hide_default_value = true)]
+    shard: Shard,
+    #[command(flatten)]
+    jobs: Jobs,
+    /// Start no universe after this many seconds. Ctrl-C and SIGTERM end a sweep in the same way
+    #[arg(long, value_name = "SECONDS")]
+    time_limit: Option<u64>,
+    /// Directory for the traces of failures
+    #[arg(long, value_name = "DIR", default_value = "failures")]
+    failures: PathBuf,
+    /// Play this percentage of the universes twice, and fail those whose two runs differ
+    #[arg(long, value_name = "PERCENT", default_value_t = 5, value_parser = clap::value_parser!(u8).range(..=100))]
+    recheck: u8,
+    /// Play every universe twice, like `--recheck 100`
+    #[arg(long, conflicts_with = "recheck")]
+    twice: bool,
+    #[command(flatten)]
+    output: Output,
+}
+
+impl Sweep {
+    /// A process sweeps only one shard, so the others are not missing.
+    const PARTIAL: bool = true;
+
+    /// Checks the arguments, and catches Ctrl-C from now on.
+    pub fn begin<S: System>(&self, overrides: S::Overrides) -> anyhow::Result<sweep::Options<S>> {
+        let Self { seeds, shard, jobs, time_limit, failures, recheck, twice, output } = self;
+        ensure!(shard.count(seeds) > 0, "shard {shard} of {seeds:?} holds no seed: use fewer shards");
+        // A sweep can take hours, so files that cannot be written must fail before it.
+        output.check(&[])?;
+        files::check_writable(&failures.join("writable"))?;
+        interrupt::listen()?;
+        Ok(sweep::Options {
+            seeds: seeds.clone(),
+            shard: *shard,
+            jobs: jobs.count(),
+            time_limit: time_limit.map(Duration::from_secs),
+            overrides,
+            failures: failures.clone(),
+            corpus: None,
+            recheck: if *twice { 100 } else { *recheck },
+            progress: true,
+        })
+    }
+
+    /// Writes the files, lets `explain` work on the failures, and prints the summary. Returns the exit code.
+    pub fn end<S: System>(
+        &self,
+        summary: &Summary<S>,
+        explain: &dyn Fn(&[Failure]) -> anyhow::Result<()>,
+    ) -> anyhow::Result<u8> {
+        // The files come first: explanations take time, and a scheduler kills soon after its SIGTERM.
+        if self.output.wants_results() {
+            self.output.save(&Results::new(summary.clone())?)?;
+        }
+        self.output.write(summary, Self::PARTIAL)?;
+        explain(&summary.failures)?;
+        self.output.show(summary, Self::PARTIAL)
+    }
+}
+
+#[derive(Args)]
+pub struct Reports {
+    /// Shrink each failure that gets a report, and save it beside its trace as SEED.min.json
+    #[arg(long)]
+    shrink: bool,
+    /// How many kinds of failures get a report in HTML, which takes some seconds for each
+    #[arg(long, value_name = "COUNT", default_value_t = 5)]
+    reports: usize,
+}
+
+impl Reports {
+    /// The first failure of each kind. The failures are sorted by seed, so the choice does not depend on which run ended first.
+    pub fn choose<'a>(&self, failures: &'a [Failure]) -> impl Iterator<Item = &'a Failure> + use<'a> {
+        let mut kinds = BTreeSet::new();
+        failures.iter().filter(move |failure| kinds.insert(failure.outcome.signature())).take(self.reports)
+    }
+
+    /// Writes the report of a trace beside it, after a minute of shrinking if that is asked for. `page` gets the scenario and
+    /// the command that replays it.
+    pub fn write<S: System>(
+        &self,
+        seed: u64,
+        file: &Saved,
+        jobs: usize,
+        page: fn(&S::Scenario, &str) -> (String, Verdict),
+    ) -> anyhow::Result<()> {
+        let mut trace = Trace::<S>::parse(file)?;
+        let mut path = file.path().to_owned();
+        if self.shrink && !interrupt::has_come() {
+            let options = shrink::Options { jobs, time_limit: Duration::from_mins(1), steps: None, progress: true };
+            match shrink::shrink::<S>(&trace.scenario, &options) {
+                Ok(small) => {
+                    path = path.with_extension("min.json");
+                    trace = small.trace();
+                    trace.save(&path)?;
+                    eprintln!("seed {seed}: {}\n{}", path.display(), small.gain.text());
+                    if let Verdict::Rule(finding) = &trace.outcome {
+                        eprint!("{}", report::evidence(finding));
+                    }
+                }
+                // For example, a run that differs each time may pass now. Its trace stays as it is.
+                Err(error) => eprintln!("seed {seed}: cannot shrink: {error}"),
+            }
+        }
+        let out = file.path().with_extension("html");
+        let (html, _) = page(&trace.scenario, &format!("{} replay {}", program::this().command, path.display()));
+        files::write(&out, html.as_bytes())?;
+        eprintln!("seed {seed}: report: {}", out.display());
+        Ok(())
+    }
+}
+
+#[derive(Args)]
+pub struct Merge {
+    /// Results that `sweep --out` has written
+    #[arg(required = true, value_name = "FILES")]
+    pub files: Vec<PathBuf>,
+    /// Allow results of different revisions of the source
+    #[arg(long)]
+    mixed_revisions: bool,
+    /// Do not fail if shards are missing
+    #[arg(long)]
+    partial: bool,
+    /// Directory for the traces of failures
+    #[arg(long, value_name = "DIR", default_value = "failures")]
+    failures: PathBuf,
+    #[command(flatten)]
+    output: Output,
+}
+
+impl Merge {
+    pub fn read(&self) -> anyhow::Result<Vec<Saved>> {
+        self.output.check(&self.files)?;
+        Ok(self.files.iter().map(|path| Saved::read(path)).collect::<Result<_, _>>()?)
+    }
+
+    pub fn run<S: System>(&self, files: &[Saved]) -> anyhow::Result<u8> {
+        merge_system::<S>(files, self.mixed_revisions, self.partial, &self.failures, &self.output)
+    }
+}
+
+#[derive(Args)]
+pub struct Shrink {
+    /// The trace
+    pub path: PathBuf,
+    /// The file for the small trace [default: NAME.min.json beside the trace]
+    #[arg(long, short, value_name = "PATH")]
+    out: Option<PathBuf>,
+    /// Start no universe after this many seconds
+    #[arg(long, value_name = "SECONDS", default_value_t = 60)]
+    time_limit: u64,
+    #[command(flatten)]
+    jobs: Jobs,
+    /// Directory in which to save a trace of each step
+    #[arg(long, value_name = "DIR")]
+    steps: Option<PathBuf>,
+    /// Print the result as JSON
+    #[arg(long)]
+    json: bool,
+}
+
+impl Shrink {
+    fn out(&self) -> PathBuf {
+        self.out.clone().unwrap_or_else(|| self.path.with_extension("min.json"))
+    }
+
+    pub fn read(&self) -> anyhow::Result<Saved> {
+        refuse_same(&self.path, &self.out())?;
+        Ok(Saved::read(&self.path)?)
+    }
+
+    pub fn run<S: System>(&self, file: &Saved) -> anyhow::Result<u8> {
+        let time_limit = Duration::from_secs(self.time_limit);
+        let options =
+            shrink::Options { jobs: self.jobs.count(), time_limit, steps: self.steps.clone(), progress: true };
+        shrink_trace::<S>(file, &self.out(), &options, self.json)
+    }
+}
+
+#[derive(Args)]
+pub struct Why {
+    /// A trace that fails. A shrunk one is much faster
+    pub path: PathBuf,
+    /// How many branches to play at each moment
+    #[arg(long, default_value_t = 16, value_parser = clap::value_parser!(u64).range(1..=10_000))]
+    branches: u64,
+    /// Try no further moment after this many seconds
+    #[arg(long, value_name = "SECONDS", default_value_t = 120)]
+    time_limit: u64,
+    #[command(flatten)]
+    jobs: Jobs,
+    /// Print the result as JSON
+    #[arg(long)]
+    json: bool,
+}
+
+impl Why {
+    /// Prints the odds of a run with this outcome. `look` returns the command that shows an event.
+    pub fn run(
+        &self,
+        seed: u64,
+        outcome: &Verdict,
+        estimate: &dyn Fn(&odds::Options) -> Option<Odds>,
+        look: &dyn Fn(u64) -> String,
+    ) -> anyhow::Result<u8> {
+        interrupt::listen()?;
+        let time_limit = Duration::from_secs(self.time_limit);
+        let options = odds::Options { branches: self.branches, jobs: self.jobs.count(), time_limit };
+        let odds = estimate(&options).with_context(|| {
+            format!("{} has no failure to explain: its verdict is {}", self.path.display(), outcome.signature())
+        })?;
+        if self.json {
+            print_json(&odds)?;
+        } else {
+            print(&format!("{}\n\n{}", outcome.line(seed), odds.text(&look(odds.certain.event))))?;
+        }
+        Ok(0)
+    }
+}
