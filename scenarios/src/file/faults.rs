@@ -11,8 +11,8 @@ use std::ops::RangeInclusive;
 
 use toml::de::DeTable;
 
-use super::read::{Item, Table, syntax_error};
 use super::source::{Flaw, Mistake, Source};
+use super::table::{Item, Table, syntax_error};
 use crate::faults::{Aim, Fault, FaultKind, Partition, Side, Target, Us, When};
 use crate::scenario::Scenario;
 use crate::validate::{MAX_CLIENTS, MAX_NODES};
@@ -162,7 +162,7 @@ pub fn parse_fault(origin: &str, line: &str, scenario: &Scenario) -> Result<Faul
         let document = DeTable::parse(&text).map_err(|error| syntax_error(&error))?;
         let tables: Vec<_> = document.get_ref().values().filter_map(|value| value.get_ref().as_table()).collect();
         let [table] = tables[..] else { return Err(Flaw::new(0, "this is no single fault", "write it in one line")) };
-        read(&Table::new(0, table, &keys())?, &bounds)
+        read(&Table::new(0, table, &keys(), &[])?, &bounds)
     };
     let source = Source::of_file(origin, line.as_bytes());
     parse().map_err(|flaw| source.mistake(Flaw { at: flaw.at.saturating_sub(OPENING.len()), ..flaw }))

@@ -6,7 +6,7 @@
 //!
 //! | module | what it does |
 //! | --- | --- |
-//! | `read`, `faults`, `source` | read the file, and point at its mistakes |
+//! | `read`, `faults`, [`table`], `source` | read the file, and point at its mistakes |
 //! | `script` | parses and evaluates the language of pgbench |
 //! | `setup` | runs the setup once, and keeps the files with which all nodes start |
 //! | `draw` | draws the values and the pauses of the clients |
@@ -29,6 +29,7 @@ pub(crate) mod run;
 mod script;
 mod setup;
 mod source;
+pub mod table;
 pub(crate) mod transcript;
 
 use serde::{Deserialize, Serialize};

@@ -1,15 +1,14 @@
 //! Reads a scenario file. Each mistake is reported with its place.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::{Range, RangeInclusive};
 use std::sync::Arc;
 
-use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
 use super::application::{Application, Cache, Invariant, MAX_RETRIES, OF_ATTEMPT, Retry, Transaction};
 use super::script::is_name;
 use super::source::{Flaw, Mistake, Source};
+use super::table::{Item, Table, syntax_error};
 use super::{ScenarioFile, faults};
 use crate::faults::{FaultChoice, FaultClass};
 use crate::validate::{MAX_CLIENTS, MAX_NODES, MAX_STEPS_PER_CLIENT};
@@ -50,118 +49,6 @@ impl ScenarioFile {
     }
 }
 
-/// A value of TOML with its key and its place.
-#[derive(Clone, Copy)]
-pub(super) struct Item<'a> {
-    pub key: &'a str,
-    pub value: &'a Spanned<DeValue<'a>>,
-}
-
-/// A table of TOML whose keys are all known.
-pub(super) struct Table<'a> {
-    pub at: usize,
-    pub items: BTreeMap<&'a str, Item<'a>>,
-}
-
-pub(super) fn syntax_error(error: &toml::de::Error) -> Flaw {
-    let suggestion = match error.message() {
-        message if message.contains("escape") => "put a text with backslashes between ''' and '''",
-        message if message.contains("duplicate") => "give each key once, and begin each entry of a list like [[fault]]",
-        _ => "write each line as key = value, with a text in quotes",
-    };
-    Flaw::new(error.span().map_or(0, |span| span.start), error.message().trim_end(), suggestion)
-}
-
-impl<'a> Table<'a> {
-    pub fn new(at: usize, table: &'a DeTable<'a>, known: &[&str]) -> Result<Self, Flaw> {
-        let mut items = BTreeMap::new();
-        for (spanned, value) in table {
-            let key: &str = spanned.get_ref();
-            if !known.contains(&key) {
-                let mut flaw = Flaw::unknown(spanned.span().start, "key", key, known.iter().copied());
-                if KEYS.contains(&key) {
-                    "move it to the top of the file, before the first [table]".clone_into(&mut flaw.suggestion);
-                }
-                return Err(flaw);
-            }
-            items.insert(key, Item { key, value });
-        }
-        Ok(Self { at, items })
-    }
-
-    pub fn get<T>(&self, key: &str, read: impl FnOnce(Item<'a>) -> Result<T, Flaw>) -> Result<Option<T>, Flaw> {
-        self.items.get(key).copied().map(read).transpose()
-    }
-
-    /// The one item that the table has of these keys.
-    pub fn one_of(&self, what: &str, keys: &[&str]) -> Result<Item<'a>, Flaw> {
-        let mut found = keys.iter().filter_map(|key| self.items.get(key));
-        match (found.next(), found.next()) {
-            (Some(item), None) => Ok(*item),
-            (Some(first), Some(second)) => {
-                Err(second.flaw(format!("this {what} has `{}` already", first.key), "remove one of the two"))
-            }
-            (None, _) => Err(Flaw::new(
-                self.at,
-                format!("this {what} is not complete"),
-                format!("add `{}`", keys.join("` or `")),
-            )),
-        }
-    }
-}
-
-impl<'a> Item<'a> {
-    fn span(self) -> Range<usize> {
-        self.value.span()
-    }
-
-    pub fn flaw(self, message: impl Into<String>, suggestion: impl Into<String>) -> Flaw {
-        Flaw::new(self.span().start, message, suggestion)
-    }
-
-    pub fn unknown<'k>(self, what: &str, name: &str, known: impl IntoIterator<Item = &'k str>) -> Flaw {
-        Flaw::unknown(self.span().start, what, name, known)
-    }
-
-    fn needs(self, wanted: &str) -> Flaw {
-        self.flaw(format!("`{}` cannot have this value", self.key), format!("write {wanted}"))
-    }
-
-    pub fn text(self) -> Result<&'a str, Flaw> {
-        self.value.get_ref().as_str().ok_or_else(|| self.needs("a text in quotes"))
-    }
-
-    fn boolean(self) -> Result<bool, Flaw> {
-        self.value.get_ref().as_bool().ok_or_else(|| self.needs("true or false"))
-    }
-
-    pub fn number(self, range: RangeInclusive<u32>) -> Result<u32, Flaw> {
-        let number = self.value.get_ref().as_integer().and_then(|it| u32::from_str_radix(it.as_str(), it.radix()).ok());
-        let wanted = || self.needs(&format!("a whole number from {} to {}", range.start(), range.end()));
-        number.filter(|number| range.contains(number)).ok_or_else(wanted)
-    }
-
-    /// In microseconds.
-    pub fn duration(self, range: RangeInclusive<u64>) -> Result<u64, Flaw> {
-        let text = self.text().map_err(|_| self.needs("a time in quotes, like \"2s\" or \"150ms\""))?;
-        faults::parse_duration(text, range)
-            .map_err(|wanted| self.flaw(format!("`{}` cannot be {text:?}", self.key), wanted))
-    }
-
-    /// A single value counts as a list of one.
-    pub fn list(self) -> Vec<Self> {
-        match self.value.get_ref() {
-            DeValue::Array(values) => values.iter().map(|value| Self { key: self.key, value }).collect(),
-            _ => vec![self],
-        }
-    }
-
-    fn table(self, known: &[&str]) -> Result<Table<'a>, Flaw> {
-        let wanted = || self.needs(&format!("a line [[{}]], and its keys below it", self.key));
-        Table::new(self.span().start, self.value.get_ref().as_table().ok_or_else(wanted)?, known)
-    }
-}
-
 struct Reader<'a> {
     source: &'a Source,
     open: Open<'a>,
@@ -170,7 +57,7 @@ struct Reader<'a> {
 impl Reader<'_> {
     fn file(&self) -> Result<ScenarioFile, Flaw> {
         let document = DeTable::parse(&self.source.text).map_err(|error| syntax_error(&error))?;
-        let top = Table::new(0, document.get_ref(), &KEYS)?;
+        let top = Table::new(0, document.get_ref(), &KEYS, &KEYS)?;
         let nodes = top.get("nodes", |item| item.number(1..=MAX_NODES.into()))?.map(|nodes| nodes as u8);
         let clients = top.get("clients", |item| item.number(1..=MAX_CLIENTS))?;
         let duration_us = top.get("duration", |item| item.duration(crate::Overrides::DURATIONS_US))?;
@@ -238,7 +125,7 @@ impl Reader<'_> {
         let table = item.value.get_ref().as_table().ok_or_else(|| item.needs("a table like { scale = 10 }"))?;
         let mut variables = BTreeMap::new();
         for (key, value) in table {
-            let (name, item): (&str, _) = (key.get_ref(), Item { key: key.get_ref(), value });
+            let (name, item): (&str, _) = (key.get_ref(), Item { key: key.get_ref(), value, ..item });
             if !name.chars().all(is_name)
                 || !name.starts_with(|c: char| !c.is_ascii_digit())
                 || OF_ATTEMPT.contains(&name)

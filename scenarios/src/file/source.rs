@@ -44,7 +44,8 @@ pub struct Mistake {
 
 /// A mistake at a byte of some text, which does not know its file.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Flaw {
+#[non_exhaustive]
+pub struct Flaw {
     pub at: usize,
     pub message: String,
     pub suggestion: String,
@@ -61,7 +62,7 @@ impl Flaw {
     }
 
     /// An error of the statement `sql`, which begins at the byte `at`.
-    pub fn of_sql(at: usize, sql: &str, error: &sql::Error) -> Self {
+    pub(crate) fn of_sql(at: usize, sql: &str, error: &sql::Error) -> Self {
         let within = error.position.map_or_else(|| first_word(sql), |position| offset_of(sql, position));
         let detail = error.field(sql::Field::Context).or(error.field(sql::Field::Detail));
         let detail = detail.map_or(String::new(), |detail| format!(" ({detail})"));
