@@ -41,6 +41,11 @@ pub struct SetupStatement<'a> {
 }
 
 impl ScenarioFile {
+    /// Checks the setup, the scripts and the invariants of a file that was deserialized. An error holds the reason.
+    pub fn check(&self) -> Result<(), String> {
+        self.application.validate()
+    }
+
     pub fn isolation(&self) -> Option<IsolationLevel> {
         self.isolation
     }
@@ -116,6 +121,12 @@ pub async fn judge<C: Client>(
     client: &mut C,
     recorder: &Recorder,
 ) -> Result<u64, Objection> {
+    let asserted = judge_scripts(recorder)?;
+    Ok(asserted + judge_invariants(application, client, &told(recorder)).await?)
+}
+
+/// The part of [`judge`] that needs no database. Returns how often an assertion was checked.
+pub fn judge_scripts(recorder: &Recorder) -> Result<u64, Objection> {
     let attempts = rules::attempts(recorder);
     for attempt in &attempts {
         let Some(Ending::Assertion { place, condition, values }) = &attempt.transcript.ending else { continue };
@@ -132,11 +143,24 @@ pub async fn judge<C: Client>(
     }
     match rules::check_vacuity(&attempts) {
         // Faults can take a whole round. The caller counts the commits of all rounds.
-        Err(objection) if objection.name != NOTHING_DONE => return Err(objection),
-        _ => {}
+        Err(objection) if objection.name != NOTHING_DONE => Err(objection),
+        _ => Ok(recorder.compared),
     }
+}
+
+/// The rows of `sim.told`, as a text that can go to another process.
+pub fn told(recorder: &Recorder) -> String {
+    rules::told(&rules::attempts(recorder), u64::MAX)
+}
+
+/// The part of [`judge`] that needs of the clients only what they were [`told`]. Returns the number of invariants.
+pub async fn judge_invariants<C: Client>(
+    application: &Application,
+    client: &mut C,
+    told: &str,
+) -> Result<u64, Objection> {
     if let Some(asker) = application.invariants.iter().find(|it| asks_told(it)) {
-        let told = Value::from(rules::told(&attempts, u64::MAX).as_str());
+        let told = Value::from(told);
         let mut tries = 0;
         while let Err(failure) = fill_told(client, &told).await {
             if let Failure::Failed(error) = &failure
@@ -155,7 +179,7 @@ pub async fn judge<C: Client>(
             tries += 1;
         }
     }
-    Ok(recorder.compared + application.invariants.len() as u64)
+    Ok(application.invariants.len() as u64)
 }
 
 fn asks_told(invariant: &Invariant) -> bool {
