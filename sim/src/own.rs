@@ -79,13 +79,7 @@ struct Level {
 
 /// Reads a scenario file, and the files that it names.
 pub(crate) fn load(path: &Path) -> anyhow::Result<Arc<ScenarioFile>> {
-    let open = |name: &str| {
-        let other = path.parent().unwrap_or(Path::new("")).join(name);
-        files::read(&other)
-            .map(|content| (other.display().to_string(), content))
-            .map_err(|error| format!("{:#}", anyhow::Error::from(error)))
-    };
-    Ok(Arc::new(ScenarioFile::read(&path.display().to_string(), &files::read(path)?, &open)?))
+    Ok(sim_clients::read_scenario(path)?)
 }
 
 impl Own {

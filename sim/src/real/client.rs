@@ -3,24 +3,24 @@
 //! It blocks its thread, so its futures are ready at once. The exception is a sleep after its time is over: that never ends, and
 //! [`complete`] then drops the future. So the endless retries of the workloads get their limit.
 
-use std::pin::pin;
 use std::sync::RwLock;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
-use bytes::Bytes;
 use engine::sql::types::Value;
 use engine::sql::{Error, Output, SqlState};
-use engine_postgres::message::{Backend, Bind, Frontend, Status, Target, encode_value};
+use engine_postgres::message::Status;
 use scenarios::file::IsolationLevel;
-use scenarios::{Answer, Client, Executed, Failure, Rows};
+use scenarios::{Answer, Client, Executed, Failure};
+use sim_clients::complete;
+use sim_clients::postgres::{Address, Broken, Connection, is_in_doubt, set_isolation};
 
-use super::address::Address;
-use super::connection::{Broken, Connection};
 use super::{PATIENCE, UNPOISONED};
 use crate::host::WallClock;
 use crate::orrery::postgres::Answer as Collected;
+
+/// The name under which a server lists these clients.
+pub(super) const APPLICATION: &str = "sim real";
 
 /// How long the clients that set up and read back wait for an answer. A node without a quorum says so earlier.
 pub(super) const LONG_TIMEOUT: Duration = Duration::from_secs(10);
@@ -70,14 +70,6 @@ pub(super) struct RealClient<'a> {
     is_in_block: bool,
     /// The last failure, in words.
     pub trouble: String,
-}
-
-/// Runs the future of a client. `None` if the client's time was over before.
-pub(super) fn complete<T>(future: impl Future<Output = T>) -> Option<T> {
-    match pin!(future).poll(&mut Context::from_waker(Waker::noop())) {
-        Poll::Ready(result) => Some(result),
-        Poll::Pending => None,
-    }
 }
 
 impl<'a> RealClient<'a> {
@@ -135,11 +127,10 @@ impl<'a> RealClient<'a> {
 
     fn open(&self, address: &Address) -> Result<Connection, Broken> {
         let Session { schema, isolation, timeout } = &self.session;
-        let mut connection = Connection::open(address, LOGIN_TIMEOUT)?;
-        let level = if *isolation == IsolationLevel::Snapshot { "repeatable read" } else { &isolation.to_string() };
-        let sql = format!("SET default_transaction_isolation = '{level}'; SET search_path = {schema}");
-        query(&mut connection, &sql, None)?.0.map_err(Broken::Ended)?;
-        connection.timeout = *timeout;
+        let mut connection = Connection::open(address, APPLICATION, LOGIN_TIMEOUT)?;
+        let sql = format!("{}; SET search_path = {schema}", set_isolation(*isolation));
+        connection.query(&sql, None)?.0.map_err(Broken::Ended)?;
+        connection.set_timeout(*timeout);
         Ok(connection)
     }
 
@@ -168,10 +159,7 @@ impl<'a> RealClient<'a> {
 
     /// What an error means for its statement.
     fn classify(&mut self, error: Error, may_commit: bool) -> Failure {
-        let is_in_doubt = error.state == SqlState::STATEMENT_COMPLETION_UNKNOWN
-            || [SqlState::CONNECTION_FAILURE, SqlState::IO_ERROR].into_iter().any(|it| error.state.has_class_of(it));
-        if is_in_doubt || error.state.has_class_of(SqlState::ADMIN_SHUTDOWN) && error.state != SqlState::QUERY_CANCELED
-        {
+        if is_in_doubt(&error) {
             return self.lose(&Broken::Ended(error), may_commit);
         }
         self.trouble = error.to_string();
@@ -208,7 +196,7 @@ impl<'a> RealClient<'a> {
         }
         let Some(connection) = &mut self.connection else { return Answer::new(Err(self.no_effect())) };
         // Any text of a script may commit.
-        let (result, status) = match query(connection, sql, data) {
+        let (result, status) = match connection.query(sql, data) {
             Ok((result, status)) => (result.map_err(|error| self.classify(error, true)), status),
             Err(broken) => (Err(self.lose(&broken, true)), Status::Idle),
         };
@@ -220,55 +208,12 @@ impl<'a> RealClient<'a> {
 
 /// Runs a statement as the unnamed one, with its values as texts.
 fn extended(connection: &mut Connection, sql: &str, params: &[Value]) -> Result<Collected, Broken> {
-    connection.send(&[
-        Frontend::Parse { name: String::new(), sql: Bytes::copy_from_slice(sql.as_bytes()), oids: Vec::new() },
-        Frontend::Bind(Bind {
-            portal: String::new(),
-            statement: String::new(),
-            param_formats: Vec::new(),
-            params: params.iter().map(|value| encode_value(value, false)).collect(),
-            result_formats: Vec::new(),
-        }),
-        Frontend::Describe(Target::Portal(String::new())),
-        Frontend::Execute { portal: String::new(), max_rows: 0 },
-        Frontend::Sync,
-    ])?;
+    connection.send_statement(sql, params)?;
     let mut answer = Collected::default();
     while answer.status.is_none() {
         answer.take(connection.read()?).map_err(Broken::Violation)?;
     }
     Ok(answer)
-}
-
-/// Sends a simple query. Returns its results, and the state of the transaction after it.
-fn query(
-    connection: &mut Connection,
-    sql: &str,
-    data: Option<&str>,
-) -> Result<(Result<Vec<Rows>, Error>, Status), Broken> {
-    connection.send(&[Frontend::Query(Bytes::copy_from_slice(sql.as_bytes()))])?;
-    let (mut results, mut rows, mut error) = (Vec::new(), Rows::default(), None);
-    loop {
-        match connection.read()? {
-            Backend::RowDescription(columns) => rows.columns = columns.into_iter().map(|column| column.name).collect(),
-            Backend::DataRow(row) => {
-                let values = row.into_values().map_err(|error| Broken::Violation(error.to_string()))?.into_iter();
-                rows.rows.push(values.map(|value| Some(String::from_utf8_lossy(&value?).into_owned())).collect());
-            }
-            Backend::CommandComplete(tag) => {
-                rows.tag = tag;
-                results.push(std::mem::take(&mut rows));
-            }
-            Backend::CopyIn { .. } => connection.send(&match data {
-                Some(data) => vec![Frontend::CopyData(Bytes::copy_from_slice(data.as_bytes())), Frontend::CopyDone],
-                None => vec![Frontend::CopyFail("a script has no data for COPY".to_owned())],
-            })?,
-            Backend::Error(fields) => error = Some(fields.to_error().ok_or_else(Broken::without_state)?),
-            Backend::ReadyForQuery(status) => return Ok((error.map_or(Ok(results), Err), status)),
-            // Notices, settings and the data of COPY TO mean nothing to a script.
-            _ => {}
-        }
-    }
 }
 
 impl Client for RealClient<'_> {
@@ -367,7 +312,7 @@ mod tests {
     /// Begins a transaction and sends a statement, which gets this answer. An empty one closes the connection, and `None` is silence.
     fn outcome(sql: &str, answer: Option<Vec<u8>>) -> String {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
-        let addresses = RwLock::new(vec![Address::of_node(listener.local_addr().unwrap())]);
+        let addresses = RwLock::new(vec![Address::new(listener.local_addr().unwrap(), "orrery", "orrery")]);
         let database = Database { addresses, is_orrery: true, clock: WallClock::start() };
         let is_silent = answer.is_none();
         let serve = move || {
@@ -385,7 +330,7 @@ mod tests {
             let mut client = RealClient::new(&database, 1, session);
             complete(client.execute("BEGIN", &[])).unwrap().unwrap();
             if is_silent {
-                client.connection.as_mut().unwrap().timeout = Duration::from_millis(1);
+                client.connection.as_mut().unwrap().set_timeout(Duration::from_millis(1));
             }
             match complete(client.execute(sql, &[])).unwrap() {
                 Ok(_) => "ok".to_owned(),

@@ -12,10 +12,8 @@
 
 #![expect(clippy::disallowed_types, clippy::disallowed_methods, reason = "real clocks, threads and processes")]
 
-mod address;
 mod client;
 mod cluster;
-mod connection;
 mod counter;
 mod faults;
 mod pace;
@@ -33,12 +31,11 @@ use checkers::transactions::Level;
 use clap::Args;
 use commands::Progress;
 use scenarios::file::{IsolationLevel, parse_duration};
+use sim_clients::postgres::{Address, Connection};
 use sim_core::verdict::{Finding, Verdict};
 
-use self::address::Address;
 use self::client::Database;
 use self::cluster::Cluster;
-use self::connection::Connection;
 use self::counter::Counter;
 use self::faults::{Class, Deck, Faults};
 use self::plan::Plan;
@@ -196,7 +193,7 @@ fn reach(urls: &[String]) -> anyhow::Result<(Database, String)> {
     for url in urls {
         let mut address: Address = url.parse().map_err(|why| anyhow!("--url: {why}"))?;
         address.password = address.password.or_else(|| std::env::var("PGPASSWORD").ok());
-        let connection = Connection::open(&address, client::LONG_TIMEOUT);
+        let connection = Connection::open(&address, client::APPLICATION, client::LONG_TIMEOUT);
         let version = connection.map_err(|why| anyhow!("cannot connect to {address}: {why}"))?.version;
         versions.push(format!("{address}, version {version}"));
         addresses.push(address);

@@ -8,9 +8,10 @@ use checkers::history::Outcome;
 use checkers::transactions::Level;
 use scenarios::file::{self, Application, Objection, ObjectionKind};
 use scenarios::{CheckResult, Client as _, ClientProgram, FinalRead, Recorder, Scenario, SetupError, real};
+use sim_clients::complete;
 use sim_core::verdict::{Finding, Verdict};
 
-use super::client::{Database, LONG_TIMEOUT, RealClient, Session, complete};
+use super::client::{Database, LONG_TIMEOUT, RealClient, Session};
 use super::counter::Counter;
 use super::faults::Faults;
 use super::pace::Pace;

@@ -19,12 +19,12 @@ use anyhow::{Context as _, anyhow};
 use commands::files;
 use rustix::process::Signal;
 use serde::Deserialize;
+use sim_clients::postgres::Address;
 use sim_core::verdict::{Finding, Verdict};
 
 use self::process::{Group, Port, Process};
 pub(super) use self::proxy::Cut;
 use self::proxy::{Network, Proxy};
-use super::address::Address;
 use super::client::Database;
 use super::{Halt, PATIENCE, UNPOISONED, finding};
 use crate::host::WallClock;
@@ -107,7 +107,7 @@ impl Cluster {
     }
 
     fn publish_addresses(&self) {
-        let addresses = self.nodes.values().map(|node| Address::of_node(node.sql.address)).collect();
+        let addresses = self.nodes.values().map(|node| Address::new(node.sql.address, "orrery", "orrery")).collect();
         *self.database.addresses.write().expect(UNPOISONED) = addresses;
     }
 

@@ -10,7 +10,8 @@ const DEFAULT_PORT: u16 = 5432;
 
 /// It has no `Debug`, so that its password reaches no log.
 #[derive(Clone)]
-pub(super) struct Address {
+#[non_exhaustive]
+pub struct Address {
     pub host: String,
     pub port: u16,
     pub user: String,
@@ -19,8 +20,8 @@ pub(super) struct Address {
 }
 
 impl Address {
-    pub fn of_node(address: SocketAddr) -> Self {
-        let (user, database) = ("orrery".to_owned(), "orrery".to_owned());
+    pub fn new(address: SocketAddr, user: &str, database: &str) -> Self {
+        let (user, database) = (user.to_owned(), database.to_owned());
         Self { host: address.ip().to_string(), port: address.port(), user, password: None, database }
     }
 }

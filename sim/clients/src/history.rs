@@ -1,0 +1,84 @@
+//! Prints a history as Jepsen's events in JSON: one line before a call is sent, and one after it has ended.
+//!
+//! The order of the lines is the order of time, so the checkers depend on no clock. And the history is right wherever it is cut
+//! off, because a call without a second line has an unknown outcome.
+
+use std::io::Write as _;
+
+use checkers::history::Outcome;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+/// What the two lines of a call have in common.
+#[derive(Serialize)]
+pub(crate) struct Event<'a> {
+    pub process: u32,
+    /// From 1.
+    pub node: usize,
+    #[serde(rename = "f")]
+    pub function: &'a str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub key: Option<u64>,
+    #[serde(rename = "final?", skip_serializing_if = "std::ops::Not::not")]
+    pub is_final: bool,
+}
+
+#[derive(Serialize)]
+struct Line<'a> {
+    r#type: &'a str,
+    #[serde(flatten)]
+    event: &'a Event<'a>,
+    value: &'a Value,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    error: Option<&'a str>,
+}
+
+impl Event<'_> {
+    pub fn invoke(&self, value: &Value) {
+        print(&Line { r#type: "invoke", event: self, value, error: None });
+    }
+
+    pub fn complete(&self, outcome: Outcome, value: &Value, error: Option<&str>) {
+        let r#type = match outcome {
+            Outcome::Ok => "ok",
+            Outcome::Failed => "fail",
+            Outcome::Unknown => "info",
+        };
+        print(&Line { r#type, event: self, value, error });
+    }
+}
+
+/// What the client has found out about the rules of a scenario file. They are queries, so only it can evaluate them.
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Ruling {
+    /// So many scripts have run to their end.
+    Completed(usize),
+    /// Rules have held so often.
+    Held(u64),
+    Vacuous(String),
+    /// `process` has evaluated the invariant, and is `None` for an assertion.
+    Broken {
+        process: Option<u32>,
+        name: String,
+        message: String,
+        evidence: Vec<String>,
+    },
+}
+
+impl Ruling {
+    pub fn print(&self) {
+        print(&serde_json::json!({ "ruling": self }));
+    }
+}
+
+/// Prints a line with one system call.
+fn print(line: &impl Serialize) {
+    let mut bytes = serde_json::to_vec(line).expect("a line is plain data");
+    bytes.push(b'\n');
+    if let Err(error) = std::io::stdout().write_all(&bytes) {
+        // No session may go on: a write that is missing from the history would look like a bug of the database.
+        eprintln!("cannot print the history: {error}");
+        std::process::exit(2);
+    }
+}

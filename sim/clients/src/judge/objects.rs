@@ -1,0 +1,34 @@
+//! Linearizability of registers and other single objects.
+
+use checkers::evidence::operation_text;
+use checkers::formats::{self, Decided, ModelName, Reading, Recorded};
+use checkers::linearizability::Options;
+
+use super::{Checked, Lines, Symptom, Verdict, misfit};
+
+pub(super) const NAME: &str = "linearizability";
+
+const MAX_CONFIGURATIONS: u64 = 2_000_000;
+const MAX_BYTES: usize = 256 << 20;
+
+/// How many of the possible answers the evidence shows.
+const SHOWN_ANSWERS: usize = 5;
+
+pub(super) fn check(reading: Reading, model: Option<ModelName>, lines: &Lines) -> Checked {
+    let Reading::Recorded(Recorded::Objects(objects), _) = reading else { return Err(misfit(&reading)) };
+    let options = Options { configurations: MAX_CONFIGURATIONS, bytes: MAX_BYTES, ..Options::default() };
+    let stuck = match formats::judge(&objects, model, None, &options, true)?.decided {
+        Decided::Linearizable { order } => return Ok((Verdict::Pass, order.len() as u64)),
+        Decided::Unknown { why } => return Ok((Verdict::Undecided(why), 0)),
+        Decided::Illegal(stuck) => stuck,
+    };
+    let call = &objects.calls[stuck.call];
+    let key = call.key.map_or_else(String::new, |key| format!(" of key {}", objects.names.key(key)));
+    let message = format!("no order of the calls{key} explains `{}` in line {}", operation_text(call), call.line);
+    let core: Vec<usize> = stuck.core.iter().map(|index| objects.calls[*index].line).chain([call.line]).collect();
+    let operations = lines.at(&core);
+    let answers = stuck.frontier.iter().take(SHOWN_ANSWERS).map(|(_, answer)| format!("a possible answer: {answer}"));
+    let evidence = operations.iter().map(|index| lines.operations[*index].cite()).chain(answers).collect();
+    let symptom = Symptom { checker: NAME, kind: "not-linearizable".to_owned(), message, evidence, operations };
+    Ok((Verdict::Violated(symptom), stuck.prefix.len() as u64 + 1))
+}
