@@ -37,7 +37,7 @@ struct Cli {
 }
 
 const AFTER_HELP: &str = "Exit codes: 0 pass, 1 safety or a rule of your scenario file, 2 usage or machine, 3 liveness, 4 determinism, 5 vacuous (nothing was tested), \
-6 a checker gave up, 7 panic.\n\nExamples:\n  sim --seed 1\n  sim --seed 1 --scenario bank --faults none\n  sim new shop.toml\n  sim levels shop.toml\n  \
+6 a checker gave up, 7 panic.\n\nExamples:\n  sim --seed 1\n  sim --seed 1 --scenario bank --faults none\n  sim --seed 1 --scenario etcd.toml\n  sim new shop.toml\n  sim levels shop.toml\n  \
 sim sweep --seeds 0..1000\n  sim sweep --seeds 0..1000 --shard 1/4 --out 1.json\n  sim merge *.json\n  sim replay failures/7291.json";
 
 #[derive(Subcommand)]
@@ -97,7 +97,7 @@ pub(crate) struct Fixed {
     /// What to simulate [default: the seed decides, and mostly draws the cluster]
     #[arg(long, value_enum)]
     pub(crate) system: Option<Kind>,
-    #[arg(long, value_name = "NAME|FILE", value_parser = chosen, help = format!("Play a scenario file, or this workload: {}", WorkloadKind::ALL.map(WorkloadKind::name).join(", ")))]
+    #[arg(long, value_name = "NAME|FILE", value_parser = chosen, help = format!("Play a scenario file of SQL or of other servers, or this workload: {}", WorkloadKind::ALL.map(WorkloadKind::name).join(", ")))]
     scenario: Option<Chosen>,
     /// The isolation level of a scenario file: read-committed, snapshot or serializable
     #[arg(long, value_name = "LEVEL")]
@@ -191,6 +191,10 @@ impl Fixed {
 }
 
 pub fn main() -> ExitCode {
+    #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+    if sim_clusters::is_meant() {
+        return sim_clusters::main();
+    }
     let cli = Cli::parse();
     let result = match cli.command {
         Some(Command::Replay { path, json, log }) => replay(&path, json, &log),

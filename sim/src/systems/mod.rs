@@ -92,6 +92,14 @@ impl Kind {
     /// The system that a trace or the results of a sweep name.
     pub(crate) fn of(file: &Saved) -> anyhow::Result<Self> {
         let name = file.system();
+        #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+        if name == sim_clusters::NAME {
+            bail!(
+                "{} is of a cluster of other programs. Only replay, show, report, shrink, why and merge take it, without \
+                 --verbose, and not from a pipe",
+                file.path().display()
+            );
+        }
         Self::from_str(&name, false).map_err(|_| {
             anyhow!(
                 "{} is of the system `{name}`, which this version does not have: use a newer version",

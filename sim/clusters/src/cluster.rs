@@ -1,0 +1,91 @@
+//! The content of a scenario file. Each trace has a copy, so a change here needs a new format of traces.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
+use std::path::PathBuf;
+
+use serde::{Deserialize, Serialize};
+use sim_clients::{Judge, Promise};
+use sim_supervisor::cluster::Names;
+
+use crate::faults::Kind;
+
+pub(crate) const MAX_NODES: u32 = 9;
+pub(crate) const MAX_CLIENTS: u32 = 32;
+pub(crate) const DURATIONS_US: RangeInclusive<u64> = 100_000..=3_600_000_000;
+
+/// All commands are texts for the shell.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Cluster {
+    /// As the user has named it. The file is never read again.
+    pub file: String,
+    /// That of the file, in which the commands run.
+    pub folder: PathBuf,
+    /// Names to search for, or paths of files.
+    pub programs: Vec<String>,
+    /// The directories that are searched after the user's `PATH`.
+    pub path: Vec<String>,
+    /// What to tell a user who lacks a program.
+    pub install: Option<String>,
+    pub environment: BTreeMap<String, String>,
+    pub nodes: Vec<Node>,
+    pub client: Client,
+    pub promise: Promise,
+    pub faults: BTreeSet<Kind>,
+    pub failover: Option<Failover>,
+    pub names: Names,
+    pub duration_us: u64,
+    /// For the start, and for the recovery.
+    pub patience_us: u64,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Node {
+    pub data: Option<String>,
+    pub setup: Option<String>,
+    pub start: String,
+    pub ready: Ready,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Ready {
+    Port(u16),
+    Command(String),
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case", deny_unknown_fields)]
+pub(crate) enum Client {
+    BuiltIn(Box<sim_clients::Client>),
+    Own { before: Option<String>, command: String, count: u32, after: Option<String>, model: Option<String> },
+}
+
+/// One node is lost for good, and then a command runs on another. Nodes count from 0.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Failover {
+    pub lose: usize,
+    pub on: usize,
+    pub command: String,
+}
+
+impl Cluster {
+    pub fn judge(&self) -> Result<Judge, sim_clients::Error> {
+        match &self.client {
+            Client::BuiltIn(client) => client.check().map(|()| client.judge()),
+            Client::Own { model, .. } => Judge::new(self.promise, model.as_deref()),
+        }
+    }
+}
+
+/// The name of the node at a position, like `n1` for 0.
+pub(crate) fn name(node: usize) -> String {
+    format!("n{}", node + 1)
+}
+
+pub(crate) fn shell(text: &str) -> Vec<String> {
+    ["/bin/sh", "-euc", text].map(String::from).into()
+}

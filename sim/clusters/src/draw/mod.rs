@@ -1,0 +1,185 @@
+//! Draws the scenario of a seed.
+//!
+//! Each seed turns about half of the kinds of faults off, because faults hide each other: a node that is down cannot be slow
+//! (Groce et al., "Swarm Testing", 2012). Each kind has a random stream of its own, so `--faults` leaves the others as they are.
+//! The first fifth of a run has no outage, so that there is something to lose.
+
+mod partition;
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use sim_core::hardware::draw::{Dice, Draw as _, MILLION, below, chance};
+use sim_core::hardware::streams::stream;
+use sim_supervisor::cluster::{Action, DiskCall, DiskFailure, Fault, FaultKind};
+
+use crate::cluster::{Cluster, Failover, shell};
+use crate::faults::Kind;
+use crate::scenario::Scenario;
+use crate::site::Hashes;
+
+/// Each kind that is on strikes once, and at most once more for each such span of the run.
+const SPAN_US: u64 = 2_500_000;
+
+pub(crate) fn draw(seed: u64, cluster: &Arc<Cluster>, hashes: &Hashes) -> Scenario {
+    let draft = |name| Draft::new(seed, name, cluster);
+    let is_on = |kind: &Kind| chance(&mut stream(seed, kind.name(), 1), MILLION / 2);
+    let kinds: BTreeSet<Kind> = cluster.faults.iter().copied().filter(is_on).collect();
+    let kinds = if kinds.is_empty() { &cluster.faults } else { &kinds };
+    let mut faults: Vec<Fault> = kinds.iter().flat_map(|kind| draft(kind.name()).faults(*kind)).collect();
+    faults.sort_by_key(|fault| fault.at);
+    let mut hardware = draft("hardware");
+    Scenario {
+        seed,
+        cluster: Arc::clone(cluster),
+        hashes: hashes.clone(),
+        duration_us: cluster.duration_us,
+        latency_us: hardware.choose(&[100, 500, 3_000]),
+        sync_us: hardware.choose(&[200, 1_000, 5_000]),
+        faults,
+    }
+}
+
+/// The random choices of one kind of fault.
+struct Draft<'a> {
+    dice: Dice,
+    cluster: &'a Cluster,
+}
+
+/// When a fault begins, and how long it lasts.
+#[derive(Clone, Copy)]
+struct Span {
+    at_us: u64,
+    for_us: u64,
+}
+
+impl Span {
+    fn of(self, kind: FaultKind) -> Fault {
+        Fault { at: Duration::from_micros(self.at_us), duration: Duration::from_micros(self.for_us), kind }
+    }
+}
+
+impl<'a> Draft<'a> {
+    fn new(seed: u64, name: &str, cluster: &'a Cluster) -> Self {
+        Self { dice: Dice::of([stream(seed, name, 0).draw(), 0, 0, 0]), cluster }
+    }
+
+    fn faults(mut self, kind: Kind) -> Vec<Fault> {
+        let count = match kind {
+            Kind::SlowDisk | Kind::SlowNetwork | Kind::Starve | Kind::Failover => 1,
+            _ => 1 + self.below(1 + self.cluster.duration_us / SPAN_US),
+        };
+        (0..count).flat_map(|_| self.episode(kind)).collect()
+    }
+
+    /// Draws what happens at one moment, to one node or to several.
+    fn episode(&mut self, kind: Kind) -> Vec<Fault> {
+        let brief = self.span();
+        // Slowness alone breaks little. It widens the windows that other faults must hit, so it lasts.
+        let lasting = Span { at_us: 0, for_us: self.cluster.duration_us };
+        let all: Vec<usize> = (0..self.cluster.nodes.len()).collect();
+        let (one, some) = (vec![self.choose(&all)], self.subset(&all));
+        let few = self.choose(&[&one, &one, &some, &all]);
+        let on = |nodes: &[usize], span: Span, fault: &dyn Fn(usize) -> FaultKind| {
+            nodes.iter().map(|&node| span.of(fault(node))).collect()
+        };
+        let before = self.choose(&[None, None, Some(DiskCall::Write), Some(DiskCall::Sync), Some(DiskCall::Name)]);
+        let ppm = self.choose(&[50_000, 250_000, MILLION]);
+        let longest = Duration::from_millis(self.choose(&[5, 20, 80]));
+        let failing = |failure, ppm| on(&one, brief, &|node| FaultKind::FailingDisk { node, failure, ppm });
+        match kind {
+            Kind::Kill => on(few, brief, &|node| FaultKind::Kill { node, before }),
+            Kind::PowerLoss => on(few, brief, &|node| FaultKind::PowerLoss { node, before }),
+            Kind::Pause => on(&one, brief, &|node| FaultKind::Pause { node }),
+            Kind::Partition => self.partition(brief),
+            Kind::SlowNetwork => {
+                on(&some, lasting, &|node| FaultKind::SlowNetwork { node, longest, split_ppm: ppm / 4 })
+            }
+            Kind::Reset => {
+                on(&one, Span { for_us: 0, ..brief }, &|node| FaultKind::Reset { node, ppm: ppm.max(MILLION / 2) })
+            }
+            Kind::SlowDisk => {
+                let calls = self.subset(&[DiskCall::Read, DiskCall::Write, DiskCall::Sync, DiskCall::Name]);
+                on(&some, lasting, &|node| FaultKind::SlowDisk { node, calls: calls.clone(), ppm, longest })
+            }
+            Kind::DiskErrors => failing(self.choose(&[DiskFailure::Write, DiskFailure::Sync]), ppm),
+            Kind::FullDisk => failing(DiskFailure::Full, MILLION),
+            Kind::DroppedPages => failing(DiskFailure::Drop, ppm),
+            Kind::Clock => {
+                let (node, sign) = (one[0], self.choose(&[-1, 1]));
+                let jump = FaultKind::ClockJump { node, millis: (sign * self.choose(&[100, 5_000, 3_600_000])).into() };
+                let drift = FaultKind::ClockDrift { node, ppm: sign * self.choose(&[10_000, 100_000, 400_000]) };
+                vec![brief.of(self.choose(&[jump, drift]))]
+            }
+            Kind::Starve => on(&some, lasting, &|node| FaultKind::Starve { node, ppm: ppm / 20, longest }),
+            Kind::Failover => {
+                let Failover { lose, on, command } = self.cluster.failover.as_ref().expect("the file was checked");
+                vec![
+                    brief
+                        .of(FaultKind::Loss { node: *lose, then: Some(Action { node: *on, command: shell(command) }) }),
+                ]
+            }
+        }
+    }
+
+    /// From far less than an election timeout to several of them.
+    fn span(&mut self) -> Span {
+        let whole_us = self.cluster.duration_us;
+        let at_us = whole_us / 5 + self.below(whole_us * 3 / 4);
+        let longest_us = self.choose(&[100_000, 1_000_000, 4_000_000]);
+        Span { at_us, for_us: (1_000 + self.below(longest_us)).min(whole_us - at_us) }
+    }
+
+    fn below(&mut self, bound: u64) -> u64 {
+        below(&mut self.dice, bound)
+    }
+
+    fn choose<T: Clone>(&mut self, items: &[T]) -> T {
+        items[self.below(items.len() as u64) as usize].clone()
+    }
+
+    /// At least one of the items.
+    fn subset<T: Copy>(&mut self, items: &[T]) -> Vec<T> {
+        let mask = 1 + self.below((1 << items.len()) - 1);
+        (0..items.len()).filter(|place| mask >> place & 1 == 1).map(|place| items[place]).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::file::tests::changed;
+
+    /// How many of 100 seeds have each kind of fault.
+    fn seeds_by_kind(old: &str, new: &str) -> Vec<(Kind, usize)> {
+        let cluster = Arc::new(changed(old, new).unwrap());
+        let kinds = |seed| {
+            let scenario = draw(seed, &cluster, &Hashes::new());
+            scenario.validate().unwrap();
+            scenario.faults.iter().map(|fault| scenario.about(fault).kind).collect()
+        };
+        let seeds: Vec<BTreeSet<Kind>> = (0..100).map(kinds).collect();
+        Kind::all().map(|kind| (kind, seeds.iter().filter(|kinds| kinds.contains(&kind)).count())).collect()
+    }
+
+    #[test]
+    fn each_harmless_kind_is_on_in_about_half_of_the_seeds() {
+        for nodes in ["count = 1", "count = 2", "count = 9"] {
+            for (kind, seeds) in seeds_by_kind("count = 5", nodes) {
+                assert!(
+                    if kind.is_destructive() { seeds == 0 } else { (30..70).contains(&seeds) },
+                    "{kind:?}: {seeds}"
+                );
+            }
+        }
+    }
+
+    #[test]
+    fn a_file_can_allow_only_the_destructive_kinds() {
+        let allowed = "faults = ['failover', 'dropped-pages']\nfailover = { lose = 1, on = 2, command = 'promote' }";
+        for (kind, seeds) in seeds_by_kind("#top", allowed) {
+            assert_eq!(seeds > 0, kind.is_destructive(), "{kind:?}");
+        }
+    }
+}

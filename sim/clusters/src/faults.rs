@@ -1,0 +1,137 @@
+//! The kinds of faults among which a file and a seed choose, and each fault in words.
+
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
+use sim_supervisor::cluster::{Action, DiskCall, DiskFailure, FaultKind};
+
+use crate::cluster::name;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Kind {
+    Kill,
+    PowerLoss,
+    Pause,
+    Partition,
+    SlowNetwork,
+    Reset,
+    SlowDisk,
+    DiskErrors,
+    FullDisk,
+    Clock,
+    Starve,
+    DroppedPages,
+    Failover,
+}
+
+/// In the order of the declaration.
+const NAMES: [(Kind, &str); 13] = [
+    (Kind::Kill, "kill"),
+    (Kind::PowerLoss, "power-loss"),
+    (Kind::Pause, "pause"),
+    (Kind::Partition, "partition"),
+    (Kind::SlowNetwork, "slow-network"),
+    (Kind::Reset, "reset"),
+    (Kind::SlowDisk, "slow-disk"),
+    (Kind::DiskErrors, "disk-errors"),
+    (Kind::FullDisk, "full-disk"),
+    (Kind::Clock, "clock"),
+    (Kind::Starve, "starve"),
+    (Kind::DroppedPages, "dropped-pages"),
+    (Kind::Failover, "failover"),
+];
+
+impl Kind {
+    pub fn all() -> impl Iterator<Item = Self> {
+        NAMES.into_iter().map(|(kind, _)| kind)
+    }
+
+    pub fn name(self) -> &'static str {
+        NAMES[self as usize].1
+    }
+
+    pub fn named(name: &str) -> Option<Self> {
+        Self::all().find(|kind| kind.name() == name)
+    }
+
+    /// Whether it can destroy data that a sync has saved, or seemed to save.
+    pub fn is_destructive(self) -> bool {
+        matches!(self, Self::DroppedPages | Self::Failover)
+    }
+
+    pub fn list(kinds: &BTreeSet<Self>) -> String {
+        if kinds.is_empty() {
+            "none".into()
+        } else {
+            kinds.iter().map(|kind| kind.name()).collect::<Vec<_>>().join(",")
+        }
+    }
+}
+
+pub(crate) struct About {
+    pub kind: Kind,
+    /// `None` for a partition.
+    pub node: Option<usize>,
+    pub text: String,
+}
+
+/// Describes a fault in a cluster of so many nodes.
+pub(crate) fn about(fault: &FaultKind, nodes: usize) -> About {
+    let percent = |ppm: &u32| format!("{} %", f64::from(*ppm) / 1e4);
+    let when = |before: &Option<DiskCall>| before.map_or(String::new(), |it| format!(" just before a {}", call(it)));
+    let runs = |action: &Action| format!("runs `{}`", action.command.last().map_or("", String::as_str));
+    let (kind, node, text) = match fault {
+        FaultKind::Partition { cuts } => return About { kind: Kind::Partition, node: None, text: links(cuts, nodes) },
+        FaultKind::Kill { node, before } => (Kind::Kill, node, format!("is killed{}", when(before))),
+        FaultKind::PowerLoss { node, before } => (Kind::PowerLoss, node, format!("loses power{}", when(before))),
+        FaultKind::Loss { node, then } => {
+            let then = then.as_ref().map_or(String::new(), |it| format!(", and then {} {}", name(it.node), runs(it)));
+            (Kind::Failover, node, format!("is lost for good{then}"))
+        }
+        FaultKind::Action(action) => (Kind::Failover, &action.node, runs(action)),
+        FaultKind::Pause { node } => (Kind::Pause, node, "is paused".into()),
+        FaultKind::SlowNetwork { node, longest, split_ppm } => (
+            Kind::SlowNetwork,
+            node,
+            format!("has its traffic delayed by up to {longest:?}, and {} of it split", percent(split_ppm)),
+        ),
+        FaultKind::Reset { node, ppm } => (Kind::Reset, node, format!("has {} of its connections reset", percent(ppm))),
+        FaultKind::SlowDisk { node, calls, ppm, longest } => {
+            let calls = calls.iter().map(|it| format!("{}s", call(*it))).collect::<Vec<_>>().join(", ");
+            (Kind::SlowDisk, node, format!("waits up to {longest:?} for {} of its {calls}", percent(ppm)))
+        }
+        FaultKind::FailingDisk { node, failure, ppm } => {
+            let (kind, error, calls) = match failure {
+                DiskFailure::Write => (Kind::DiskErrors, "EIO", "writes"),
+                DiskFailure::Sync => (Kind::DiskErrors, "EIO", "syncs"),
+                DiskFailure::Drop => (Kind::DroppedPages, "EIO", "syncs, which drop their pages"),
+                DiskFailure::Full => (Kind::FullDisk, "ENOSPC", "writes that need space"),
+            };
+            (kind, node, format!("gets {error} for {} of its {calls}", percent(ppm)))
+        }
+        FaultKind::ClockJump { node, millis } => (Kind::Clock, node, format!("has its clock moved by {millis:+}ms")),
+        FaultKind::ClockDrift { node, ppm } => (Kind::Clock, node, format!("has clocks that drift by {ppm:+} ppm")),
+        FaultKind::Starve { node, ppm, longest } => {
+            (Kind::Starve, node, format!("has threads that wait up to {longest:?} at {} of their calls", percent(ppm)))
+        }
+        other => unreachable!("each fault of the supervisor needs a kind: {other:?}"),
+    };
+    About { kind, node: Some(*node), text: format!("{} {text}", name(*node)) }
+}
+
+fn call(call: DiskCall) -> String {
+    if call == DiskCall::Name { "directory change".into() } else { format!("{call:?}").to_lowercase() }
+}
+
+fn links(cuts: &[(usize, usize)], nodes: usize) -> String {
+    let host = |host| if host == nodes { "clients".into() } else { name(host) };
+    let link = |&(from, to): &(usize, usize)| {
+        if cuts.contains(&(to, from)) {
+            (from < to).then(|| format!("{}↔{}", host(from), host(to)))
+        } else {
+            Some(format!("{}→{}", host(from), host(to)))
+        }
+    };
+    format!("a partition cuts {}", cuts.iter().filter_map(link).collect::<Vec<_>>().join(", "))
+}

@@ -1,0 +1,270 @@
+//! Reads the scenario file of a cluster. Each mistake is reported with its place.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::error::Error as _;
+use std::path::Path;
+use std::str::FromStr;
+use std::time::Duration;
+
+use scenarios::file::Mistake;
+use scenarios::file::table::{self, Flaw, Item, Table};
+use sim_clients::{Judge, Options};
+use sim_supervisor::cluster::Names;
+
+use crate::cluster::{Client, Cluster, DURATIONS_US, Failover, MAX_CLIENTS, MAX_NODES, Node, Ready};
+use crate::faults::Kind;
+use crate::plan;
+
+const REQUIRED: [&str; 4] = ["programs", "promise", "node", "client"];
+const OPTIONAL: [&str; 8] = ["install", "path", "environment", "duration", "patience", "faults", "names", "failover"];
+
+/// The keys of the two kinds of clients.
+const OF_BUILT_IN: [&str; 12] = [
+    "protocol",
+    "workload",
+    "port",
+    "sessions",
+    "rate",
+    "timeout",
+    "reads",
+    "isolation",
+    "user",
+    "password",
+    "database",
+    "scenario",
+];
+const OF_OWN: [&str; 5] = ["command", "count", "before", "after", "model"];
+
+/// Whether a scenario file describes a cluster of programs. One key is not enough: `node` may be a misspelt `nodes`.
+pub(crate) fn is_cluster(content: &[u8]) -> bool {
+    table::top_keys(content).iter().filter(|key| REQUIRED.contains(&key.as_str())).count() > 1
+}
+
+pub(crate) fn read(file: &str, folder: &Path, content: &[u8]) -> Result<Cluster, Mistake> {
+    table::read(file, content, &[&REQUIRED[..], &OPTIONAL].concat(), |top| {
+        let promise = top.one_of("file", &["promise"])?;
+        let client = client(top.one_of("file", &["client"])?, promise, folder)?;
+        let nodes = nodes(top.one_of("file", &["node"])?, &client)?;
+        let failover = top.get("failover", |item| failover(item, nodes.len()))?;
+        let by_default = |kind: &Kind| !kind.is_destructive() || *kind == Kind::Failover && failover.is_some();
+        let faults = top.get("faults", |item| faults(item, failover.is_some()))?;
+        Ok(Cluster {
+            file: file.to_owned(),
+            folder: folder.to_owned(),
+            programs: texts(top.one_of("file", &["programs"])?)?,
+            path: top.get("path", texts)?.unwrap_or_default(),
+            install: top.get("install", text)?,
+            environment: top.get("environment", environment)?.unwrap_or_default(),
+            faults: faults.unwrap_or_else(|| Kind::all().filter(by_default).collect()),
+            names: top.get("names", names)?.unwrap_or(Names::Ordered),
+            duration_us: top.get("duration", |item| item.duration(DURATIONS_US))?.unwrap_or(5_000_000),
+            patience_us: top.get("patience", |item| item.duration(DURATIONS_US))?.unwrap_or(60_000_000),
+            promise: word(promise)?,
+            nodes,
+            client,
+            failover,
+        })
+    })
+}
+
+fn text(item: Item<'_>) -> Result<String, Flaw> {
+    match item.text()?.trim() {
+        "" => Err(item.needs("a text that is not empty")),
+        text if text.contains('\0') => Err(item.needs("a text without the character 0")),
+        text => Ok(text.to_owned()),
+    }
+}
+
+fn texts(item: Item<'_>) -> Result<Vec<String>, Flaw> {
+    item.list().into_iter().map(text).collect()
+}
+
+/// The table of a line like `[client]`.
+fn section<'a>(item: Item<'a>, known: &[&str]) -> Result<Table<'a>, Flaw> {
+    item.entries().and_then(|_| item.table(known))
+}
+
+/// Points at the key that is wrong, or at the client that lacks it.
+fn refused(table: &Table<'_>, promise: Item<'_>, error: &sim_clients::Error) -> Flaw {
+    let (key, reason) = match error {
+        sim_clients::Error::Option { key, reason } => (*key, reason.clone()),
+        _ => ("scenario", error.source().map_or_else(|| error.to_string(), |cause| format!("{error}: {cause}"))),
+    };
+    let at = if key == "promise" { Some(&promise) } else { table.items.get(key) };
+    let message = format!("`{key}` does not fit");
+    at.map_or_else(|| Flaw::new(table.at, &message, &reason), |item| item.flaw(&message, &reason))
+}
+
+fn word<T: FromStr<Err = String>>(item: Item<'_>) -> Result<T, Flaw> {
+    let word = item.text()?;
+    word.parse().map_err(|suggestion| item.flaw(format!("`{}` cannot be {word:?}", item.key), suggestion))
+}
+
+fn names(item: Item<'_>) -> Result<Names, Flaw> {
+    clap::ValueEnum::from_str(item.text()?, false).map_err(|_| item.needs("\"ordered\" or \"strict\""))
+}
+
+fn environment(item: Item<'_>) -> Result<BTreeMap<String, String>, Flaw> {
+    let variable = |item: Item<'_>| {
+        if item.key.is_empty() || item.key.contains(['=', '\0']) || plan::sets(item.key) {
+            let remedy = if item.key == "PATH" { "use the keys `programs` and `path`" } else { "choose another name" };
+            return Err(item.flaw(format!("a file cannot set the variable {:?}", item.key), remedy));
+        }
+        Ok((item.key.to_owned(), item.text()?.to_owned()))
+    };
+    item.entries()?.into_iter().map(variable).collect()
+}
+
+fn nodes(list: Item<'_>, client: &Client) -> Result<Vec<Node>, Flaw> {
+    let mut nodes = Vec::new();
+    for item in list.list() {
+        let table = item.table(&["count", "data", "setup", "start", "ready"])?;
+        let count = table.get("count", |item| item.number(1..=MAX_NODES))?.unwrap_or(1);
+        let data = |item: Item<'_>| match count {
+            1 => text(item),
+            _ => Err(item.flaw("several nodes cannot have one directory", "leave `data` out, and use $DATA")),
+        };
+        let node = Node {
+            data: table.get("data", data)?,
+            setup: table.get("setup", text)?,
+            start: text(table.one_of("node", &["start"])?)?,
+            ready: match client {
+                Client::BuiltIn(client) => table.get("ready", ready)?.unwrap_or(Ready::Port(client.port())),
+                Client::Own { .. } => ready(table.one_of("node", &["ready"])?)?,
+            },
+        };
+        nodes.extend(std::iter::repeat_n(node, count as usize));
+    }
+    if !(1..=MAX_NODES as usize).contains(&nodes.len()) {
+        return Err(list.flaw(format!("the cluster has {} nodes", nodes.len()), format!("give it 1 to {MAX_NODES}")));
+    }
+    Ok(nodes)
+}
+
+fn ready(item: Item<'_>) -> Result<Ready, Flaw> {
+    let port = port(item).map(Ready::Port);
+    port.or_else(|_| text(item).map(Ready::Command)).map_err(|_| item.needs("a port, or a command in quotes"))
+}
+
+fn client(item: Item<'_>, promise: Item<'_>, folder: &Path) -> Result<Client, Flaw> {
+    let table = section(item, &[&OF_BUILT_IN[..], &OF_OWN].concat())?;
+    if table.one_of("client", &["protocol", "command"])?.key == "protocol" {
+        let client = sim_clients::Client::new(options(&section(item, &OF_BUILT_IN)?)?, word(promise)?, folder);
+        return Ok(Client::BuiltIn(Box::new(client.map_err(|why| refused(&table, promise, &why))?)));
+    }
+    let table = section(item, &OF_OWN)?;
+    let model = table.get("model", text)?;
+    Judge::new(word(promise)?, model.as_deref()).map_err(|why| refused(&table, promise, &why))?;
+    Ok(Client::Own {
+        before: table.get("before", text)?,
+        command: text(table.one_of("client", &["command"])?)?,
+        count: table.get("count", |item| item.number(1..=MAX_CLIENTS))?.unwrap_or(1),
+        after: table.get("after", text)?,
+        model,
+    })
+}
+
+/// The client checks the ranges.
+fn options(table: &Table<'_>) -> Result<Options, Flaw> {
+    let required = |key| table.one_of("client", &[key]);
+    let exact = |key| table.get(key, |item| item.text().map(String::from));
+    let number = |key| table.get(key, |item| item.number(0..=u32::MAX).map_err(|_| item.needs("a whole number")));
+    let mut options = Options::new(word(required("protocol")?)?, word(required("workload")?)?);
+    options.port = table.get("port", port)?;
+    options.sessions = number("sessions")?;
+    options.rate = number("rate")?;
+    options.timeout = table.get("timeout", |item| item.duration(1..=*DURATIONS_US.end()))?.map(Duration::from_micros);
+    options.reads = table.get("reads", word)?;
+    options.isolation = table.get("isolation", word)?;
+    options.user = exact("user")?;
+    options.password = exact("password")?;
+    options.database = exact("database")?;
+    options.scenario = exact("scenario")?.map(Into::into);
+    Ok(options)
+}
+
+fn port(item: Item<'_>) -> Result<u16, Flaw> {
+    Ok(item.number(1..=u16::MAX.into())? as u16)
+}
+
+fn failover(item: Item<'_>, nodes: usize) -> Result<Failover, Flaw> {
+    let table = section(item, &["lose", "on", "command"])?;
+    let node = |key| Ok::<_, Flaw>(table.one_of("failover", &[key])?.number(1..=nodes as u32)? as usize - 1);
+    let (lose, on) = (node("lose")?, node("on")?);
+    if lose == on {
+        return Err(table.items["on"].flaw("a lost node cannot run the command", "name the node that takes over"));
+    }
+    Ok(Failover { lose, on, command: text(table.one_of("failover", &["command"])?)? })
+}
+
+fn faults(list: Item<'_>, has_failover: bool) -> Result<BTreeSet<Kind>, Flaw> {
+    let kind = |item: Item<'_>| {
+        let name = item.text()?;
+        Kind::named(name).ok_or_else(|| item.unknown("kind of fault", name, Kind::all().map(Kind::name)))
+    };
+    let kinds: BTreeSet<Kind> = list.list().into_iter().map(kind).collect::<Result<_, _>>()?;
+    match (kinds.contains(&Kind::Failover), has_failover) {
+        (true, false) => Err(list.flaw("the fault `failover` has no command", "add a table [failover]")),
+        (false, true) => Err(list.flaw("the [failover] would never happen", "add \"failover\" to this list")),
+        _ => Ok(kinds),
+    }
+}
+
+#[cfg(test)]
+pub(crate) mod tests {
+    use super::*;
+
+    const FILE: &str = "programs = 'db'\npromise = 'linearizable'\n#top\n[[node]]\ncount = 5\nstart = 'db'\n\
+                        [client]\nprotocol = 'etcd'\nworkload = 'register'\n";
+
+    pub fn changed(old: &str, new: &str) -> Result<Cluster, Mistake> {
+        read("db.toml", Path::new("/"), FILE.replace(old, new).as_bytes())
+    }
+
+    #[test]
+    fn a_mistake_has_its_line_and_a_remedy() {
+        for (old, new, line, part) in [
+            ("#top", "duraton = '1s'", 3, "did you mean `duration`?"),
+            ("#top", "faults = ['kil']", 3, "did you mean `kill`?"),
+            ("#top", "faults = ['failover']", 3, "add a table [failover]"),
+            ("#top", "faults = []\nfailover = { lose = 1, on = 2, command = 'x' }", 3, "never happen"),
+            ("#top", "failover = { lose = 1, on = 6, command = 'x' }", 3, "from 1 to 5"),
+            ("#top", "failover = { lose = 1, on = 1, command = 'x' }", 3, "takes over"),
+            ("#top", "environment = { N2 = 'x' }", 3, "another name"),
+            ("#top", "[[node]]\ncount = 5\nstart = 'x'", 3, "10 nodes"),
+            ("count = 5", "duration = '1s'", 5, "move it to the top"),
+            ("count = 5", "ready = 70000", 5, "a port, or a command"),
+            ("count = 5", "count = 2\ndata = 'db'", 6, "use $DATA"),
+            ("start = 'db'", "", 4, "add `start`"),
+            ("'register'", "'register'\nsesions = 2", 10, "`sesions`"),
+            ("'register'", "'register'\ncommand = 'x'", 10, "remove one of the two"),
+            ("'register'", "'register'\nrate = 0", 10, "from 1 to"),
+            ("'register'", "'bank'", 2, "cannot test linearizable"),
+            ("'linearizable'", "'fast'", 2, "fast"),
+        ] {
+            let mistake = changed(old, new).unwrap_err();
+            assert!(mistake.line == line && mistake.to_string().contains(part), "{mistake}");
+        }
+    }
+
+    #[test]
+    fn the_examples_are_short_and_say_how_to_install() {
+        let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../scenarios/examples");
+        let all = commands::files::list(&folder).unwrap().into_iter().map(|path| commands::files::read(&path).unwrap());
+        let examples: Vec<_> = all.filter(|content| is_cluster(content)).collect();
+        assert!(examples.len() >= 4);
+        for content in examples {
+            let (cluster, text) = (read("example", &folder, &content).unwrap(), String::from_utf8(content).unwrap());
+            assert!(cluster.install.is_some() && text.lines().count() < 40, "{text}");
+        }
+    }
+
+    #[test]
+    fn a_cluster_is_recognised_in_any_encoding_and_with_mistakes() {
+        let windows = format!("\u{feff}{}", FILE.replace('\n', "\r\n"));
+        let utf16: Vec<u8> = windows.encode_utf16().flat_map(u16::to_le_bytes).collect();
+        assert_eq!(read("db.toml", Path::new("/"), &utf16).unwrap(), changed("#top", "").unwrap());
+        assert!(is_cluster(&utf16) && is_cluster(FILE.replace("#top", "broken").as_bytes()));
+        assert!(!is_cluster(scenarios::file::EXAMPLE.as_bytes()) && !is_cluster(b"node = 3"));
+    }
+}

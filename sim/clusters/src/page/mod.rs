@@ -1,0 +1,34 @@
+//! The report of a run as one HTML file: lanes over virtual time, and below them a column for each node's own log.
+//!
+//! The script draws the [time line](crate::timeline), and puts all texts of the run into the page as text only.
+
+use checkers::evidence::frame::{self, Parts};
+use sim_core::report::Undone as _;
+use sim_core::verdict::Verdict;
+
+use crate::run::Run;
+use crate::scenario::Scenario;
+
+/// Plays a scenario, and returns its page. `replay` is the command that plays it again.
+pub(crate) fn of(scenario: &Scenario, replay: &str) -> (String, Verdict) {
+    let Run { report, timeline } = Run::confirmed(scenario);
+    let title = format!("{}, seed {}", scenario.cluster.file, scenario.seed);
+    let data = serde_json::json!({
+        "title": title,
+        "signature": report.outcome.signature(),
+        "finding": report.outcome.finding(),
+        "replay": replay,
+        "drawn": scenario.rows(),
+        "remarks": report.remarks.lines(&report.counts),
+        "nodes": scenario.cluster.nodes.len(),
+        "timeline": timeline,
+    });
+    let parts = Parts {
+        title: &title,
+        style: include_str!("page.css"),
+        body: include_str!("page.html"),
+        data: &data.to_string(),
+        scripts: &[include_str!("page.js")],
+    };
+    (frame::page(&parts), report.outcome)
+}

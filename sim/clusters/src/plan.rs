@@ -1,0 +1,97 @@
+//! Turns a scenario into a plan of the supervisor: gives each host its address, and each command its variables.
+
+use std::collections::BTreeMap;
+use std::net::Ipv4Addr;
+use std::time::Duration;
+
+use sim_clients::Phase;
+use sim_supervisor::cluster::{self as supervised, Plan, Readiness};
+
+use crate::cli::CLIENT_COMMAND;
+use crate::cluster::{Client, Cluster, Node, Ready, name, shell};
+use crate::scenario::Scenario;
+use crate::site::Paths;
+
+/// The names of the clients that run before and after the faults.
+pub(crate) const FIRST_CLIENT: &str = "the first client";
+pub(crate) const FINAL_CLIENT: &str = "the final client";
+
+/// All clients share a host, so they can hand over files in its `/tmp`.
+const CLIENT_ADDRESS: Ipv4Addr = Ipv4Addr::new(127, 0, 2, 1);
+
+/// Whether a plan sets this variable for some command.
+pub(crate) fn sets(variable: &str) -> bool {
+    matches!(variable.as_bytes(), [b'N', b'1'..=b'9'])
+        || ["PATH", "ADDRESSES", "NODE", "ADDRESS", "DATA", "CLIENT", "SEED", "DURATION_MS"].contains(&variable)
+}
+
+/// The part of a plan that is the same for all seeds.
+pub(crate) fn of_nodes(cluster: &Cluster, paths: &Paths) -> Plan {
+    let nodes = cluster.nodes.iter().enumerate().map(|(place, it)| node(place, it, paths));
+    let mut plan = Plan::new(paths.folder.clone(), nodes.collect());
+    let addresses: Vec<String> = plan.nodes.iter().map(|node| node.address.to_string()).collect();
+    let search: Vec<_> = paths.search.iter().map(|directory| directory.to_string_lossy()).collect();
+    plan.environment.extend(cluster.environment.clone());
+    plan.environment.extend(variables([("PATH", search.join(":")), ("ADDRESSES", addresses.join(" "))]));
+    plan.environment.extend((1..).zip(addresses).map(|(number, address)| (format!("N{number}"), address)));
+    plan.shown.clone_from(&paths.shown);
+    plan.names = cluster.names;
+    plan.start_limit = Duration::from_micros(cluster.patience_us);
+    plan.recovery_limit = plan.start_limit;
+    plan
+}
+
+pub(crate) fn of(scenario: &Scenario, paths: &Paths) -> Plan {
+    let mut plan = of_nodes(&scenario.cluster, paths);
+    plan.seed = scenario.seed;
+    plan.duration = scenario.duration();
+    plan.latency = Duration::from_micros(scenario.latency_us);
+    plan.sync_time = Duration::from_micros(scenario.sync_us);
+    plan.faults.clone_from(&scenario.faults);
+    let (first, working, last) = match &scenario.cluster.client {
+        Client::BuiltIn(client) => {
+            let addresses: Vec<Ipv4Addr> = plan.nodes.iter().map(|node| node.address).collect();
+            let command = |phase| {
+                let arguments = client.arguments(phase, plan.seed, &addresses, plan.duration);
+                [vec![paths.own.display().to_string(), CLIENT_COMMAND.into()], arguments].concat()
+            };
+            (Some(command(Phase::Prepare)), vec![command(Phase::Work)], Some(command(Phase::Final)))
+        }
+        Client::Own { before, command, count, after, .. } => {
+            (before.as_deref().map(shell), vec![shell(command); *count as usize], after.as_deref().map(shell))
+        }
+    };
+    let client = |name: String, number: usize, command| {
+        let mut client = supervised::Client::new(name, CLIENT_ADDRESS, command);
+        client.environment = variables([
+            ("CLIENT", number.to_string()),
+            ("SEED", scenario.seed.to_string()),
+            ("DURATION_MS", (scenario.duration_us / 1_000).to_string()),
+        ]);
+        client
+    };
+    plan.first_client = first.map(|command| client(FIRST_CLIENT.into(), 0, command));
+    plan.final_client = last.map(|command| client(FINAL_CLIENT.into(), working.len() + 1, command));
+    plan.clients = (1..).zip(working).map(|(number, it)| client(format!("client {number}"), number, it)).collect();
+    plan
+}
+
+fn node(place: usize, Node { data, setup, start, ready }: &Node, paths: &Paths) -> supervised::Node {
+    let (name, address) = (name(place), Ipv4Addr::new(127, 0, 1, place as u8 + 1));
+    let data = paths.folder.join(data.clone().unwrap_or_else(|| format!("/run/data/{name}")));
+    let ready = match ready {
+        Ready::Port(port) => Readiness::Port(*port),
+        Ready::Command(command) => Readiness::Command(shell(command)),
+    };
+    let environment =
+        variables([("NODE", name.clone()), ("ADDRESS", address.to_string()), ("DATA", data.display().to_string())]);
+    let mut node = supervised::Node::new(name, address, data, shell(start), ready);
+    node.setup = setup.as_deref().map(shell);
+    node.environment = environment;
+    node
+}
+
+fn variables<const N: usize>(pairs: [(&str, String); N]) -> BTreeMap<String, String> {
+    assert!(pairs.iter().all(|(name, _)| sets(name)), "a file must not be able to set these variables");
+    pairs.map(|(name, value)| (name.to_owned(), value)).into()
+}

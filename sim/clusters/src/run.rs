@@ -1,0 +1,122 @@
+//! Plays a scenario, and sums it up.
+
+use std::cell::RefCell;
+
+use checkers::history::Outcome as Answer;
+use serde::Serialize;
+use sim_core::host::thread_cpu_us;
+use sim_core::isolation;
+use sim_core::report::{Counts, Report, Undone};
+use sim_core::verdict::Verdict;
+use sim_supervisor::cluster::{Branch, Line, Outcome};
+
+use crate::error::Error;
+use crate::scenario::Scenario;
+use crate::site::Site;
+use crate::timeline::{Timeline, What};
+use crate::{NAME, plan, verdict, worker};
+
+pub(crate) struct Run {
+    pub report: Report<Remarks>,
+    pub timeline: Timeline,
+}
+
+#[derive(Clone, Debug, Default, Serialize)]
+pub(crate) struct Remarks {
+    /// Those whose hashes differ from the scenario's.
+    changed_programs: Vec<String>,
+    /// What the judge could not check.
+    left_out: Vec<String>,
+}
+
+impl Undone for Remarks {
+    fn lines(&self, _: &Counts) -> Vec<(&'static str, String)> {
+        let changed = self.changed_programs.iter().map(|name| ("exact replay", format!("{name} has changed")));
+        changed.chain(self.left_out.iter().map(|check| ("check", check.clone()))).collect()
+    }
+}
+
+impl Run {
+    /// Plays a failure a second time. A program can escape the supervisor, for example by `rdrand`.
+    pub fn confirmed(scenario: &Scenario) -> Self {
+        let Self { mut report, timeline } = Self::once(scenario, None);
+        if !report.outcome.is_pass() {
+            let first = RefCell::new(Some(report));
+            report = isolation::twice(|| first.take().unwrap_or_else(|| Self::once(scenario, None).report));
+        }
+        Self { report, timeline }
+    }
+
+    pub fn once(scenario: &Scenario, branch: Option<Branch>) -> Self {
+        Self::try_once(scenario, branch).unwrap_or_else(|error| {
+            let timeline = Timeline::default();
+            let outcome = Verdict::GaveUp(verdict::finding("supervisor", "error", &error.to_string(), &timeline));
+            Self { report: Report { outcome, ..Report::new(scenario.seed, NAME) }, timeline }
+        })
+    }
+
+    fn try_once(scenario: &Scenario, branch: Option<Branch>) -> Result<Self, Error> {
+        let site = Site::of(&scenario.cluster)?;
+        let start_us = thread_cpu_us();
+        let mut plan = plan::of(scenario, &site.paths);
+        plan.branch = branch;
+        let (outcome, worker_us) = worker::play(&plan, &site.disks)?;
+
+        let mut history: Vec<&Line> = outcome.clients.iter().flat_map(|client| &client.output).collect();
+        history.sort_by_key(|line| line.time);
+        let text: String = history.iter().flat_map(|line| [&line.text, "\n"]).collect();
+        let judgement = scenario.cluster.judge()?.check(text.as_bytes());
+        let timeline = Timeline::of(scenario, &outcome, &history, judgement.as_ref().ok());
+        let report = Report {
+            outcome: verdict::of(&outcome.ending, &judgement, &timeline),
+            digest: format!("{:016x}", outcome.digest),
+            counts: count(scenario, &outcome, &timeline),
+            checks: judgement.iter().map(|it| (it.checker.to_owned(), it.comparisons)).collect(),
+            remarks: Remarks {
+                changed_programs: site.changed(&scenario.hashes),
+                left_out: judgement.map(|it| it.left_out).unwrap_or_default(),
+            },
+            cpu_us: worker_us + thread_cpu_us() - start_us,
+            ..Report::new(scenario.seed, NAME)
+        };
+        Ok(Self { report, timeline })
+    }
+}
+
+fn count(scenario: &Scenario, outcome: &Outcome, timeline: &Timeline) -> Counts {
+    let mut counts = Counts {
+        events: outcome.counts.calls,
+        virtual_us: timeline.end_us,
+        syncs: outcome.counts.syncs,
+        faults_not_fired: scenario.faults.len() as u64,
+        ..Counts::default()
+    };
+    let mut faults = vec![
+        ("slow disk call", outcome.counts.slow_disk_calls),
+        ("failed disk call", outcome.counts.failed_disk_calls),
+        ("reset connection", outcome.counts.resets),
+    ];
+    let mut faulty_until_us = 0;
+    for entry in &timeline.entries {
+        match entry.what {
+            What::Fault { kind, until_us } => {
+                faults.push((kind.name(), 1));
+                counts.faults_not_fired -= 1;
+                faulty_until_us = faulty_until_us.max(until_us);
+            }
+            What::Exit => faults.push(("exit of a server", 1)),
+            What::Operation { answer: Answer::Ok, writes, .. } => {
+                counts.ok += 1;
+                counts.committed += u64::from(writes);
+                counts.committed_under_fault += u64::from(writes && entry.at_us < faulty_until_us);
+            }
+            What::Operation { answer: Answer::Failed, .. } => counts.failed += 1,
+            What::Operation { answer: Answer::Unknown, .. } => counts.unknown += 1,
+            What::Phase | What::Event | What::Log => {}
+        }
+    }
+    for (name, count) in faults.into_iter().filter(|(_, count)| *count > 0) {
+        *counts.faults.entry(name.into()).or_default() += count;
+    }
+    counts
+}

@@ -1,0 +1,70 @@
+//! All that decides one run, as a trace stores it.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use sim_core::machine::Invalid;
+use sim_core::report::seconds;
+use sim_supervisor::cluster::Fault;
+
+use crate::cluster::{Client, Cluster, DURATIONS_US, MAX_CLIENTS, MAX_NODES};
+use crate::faults::{self, About};
+use crate::site::{Hashes, Paths};
+use crate::timeline::{micros, printable};
+use crate::{plan, worker};
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Scenario {
+    /// Of the workload, the order of threads, and all other choices during the run.
+    pub seed: u64,
+    pub cluster: Arc<Cluster>,
+    pub hashes: Hashes,
+    /// For how long the clients work and the faults come.
+    pub duration_us: u64,
+    pub latency_us: u64,
+    pub sync_us: u64,
+    pub faults: Vec<Fault>,
+}
+
+impl Scenario {
+    pub fn duration(&self) -> Duration {
+        Duration::from_micros(self.duration_us)
+    }
+
+    pub fn about(&self, fault: &Fault) -> About {
+        faults::about(&fault.kind, self.cluster.nodes.len())
+    }
+
+    pub fn validate(&self) -> Result<(), Invalid> {
+        let cluster = &self.cluster;
+        Invalid::unless_within("cluster.nodes", cluster.nodes.len() as u64, 1, MAX_NODES.into())?;
+        if let Client::Own { count, .. } = cluster.client {
+            Invalid::unless_within("cluster.client.count", count.into(), 1, MAX_CLIENTS.into())?;
+        }
+        for (field, us) in [("duration_us", self.duration_us), ("cluster.patience_us", cluster.patience_us)] {
+            Invalid::unless_within(field, us, *DURATIONS_US.start(), *DURATIONS_US.end())?;
+        }
+        cluster.judge().map_err(|why| Invalid { field: "cluster.client".into(), reason: why.to_string() })?;
+        let paths = Paths { folder: cluster.folder.clone(), own: worker::OWN.into(), ..Paths::default() };
+        plan::of(self, &paths).validate().map_err(|why| Invalid { field: "scenario".into(), reason: why.to_string() })
+    }
+
+    pub fn rows(&self) -> Vec<(String, String)> {
+        let Self { cluster, latency_us, sync_us, .. } = self;
+        let mut rows = vec![
+            ("file".into(), format!("{}, which promises: {}", cluster.file, cluster.promise)),
+            (
+                "nodes".into(),
+                format!("{}; latency up to {latency_us} µs, syncs up to {sync_us} µs", cluster.nodes.len()),
+            ),
+            ("clients".into(), format!("work for {}; the faults count from their start", seconds(self.duration_us))),
+        ];
+        rows.extend(self.faults.iter().map(|fault| {
+            let [at, duration] = [fault.at, fault.duration].map(|time| seconds(micros(time)));
+            (format!("at {at} for {duration}"), self.about(fault).text)
+        }));
+        rows.into_iter().map(|(label, text)| (label, printable(&text))).collect()
+    }
+}

@@ -1,0 +1,123 @@
+//! A cluster on this machine: where its programs are, their hashes, and the disks that its setups leave.
+//!
+//! A trace has only the names of its programs, which are searched again at each replay. So another `PATH` tries a failure on
+//! another release.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::File;
+use std::io::{self, Read as _};
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex};
+
+use commands::Progress;
+use xxhash_rust::xxh3::Xxh3;
+
+use crate::cluster::{Client, Cluster};
+use crate::error::Error;
+use crate::timeline::printable;
+use crate::{plan, worker};
+
+/// By the name of the program.
+pub(crate) type Hashes = BTreeMap<String, String>;
+
+const SYSTEM_PATH: [&str; 3] = ["/usr/local/bin", "/usr/bin", "/bin"];
+
+pub(crate) struct Site {
+    pub paths: Paths,
+    pub hashes: Hashes,
+    pub disks: worker::Disks,
+}
+
+#[derive(Default)]
+pub(crate) struct Paths {
+    pub folder: PathBuf,
+    /// The `PATH` of a run. It has only what the programs need, because the rest of the user's would change the digest.
+    pub search: Vec<PathBuf>,
+    /// What a run must see, even below `/tmp`.
+    pub shown: Vec<PathBuf>,
+    /// This program, which is also the built-in client.
+    pub own: PathBuf,
+}
+
+impl Site {
+    /// Only the first call for a cluster does the work.
+    pub fn of(cluster: &Cluster) -> Result<Arc<Self>, Error> {
+        static KNOWN: Mutex<Vec<(Cluster, Arc<Site>)>> = Mutex::new(Vec::new());
+        let mut known = KNOWN.lock().expect("a panic ends the program");
+        if let Some((_, site)) = known.iter().find(|(other, _)| other == cluster) {
+            return Ok(Arc::clone(site));
+        }
+        let _progress = Progress::new(1, "clusters set up", None);
+        let (paths, hashes) = find(cluster)?;
+        let site = Arc::new(Self { disks: worker::prepare(&plan::of_nodes(cluster, &paths))?, paths, hashes });
+        known.push((cluster.clone(), Arc::clone(&site)));
+        Ok(site)
+    }
+
+    /// The names of the programs that have other hashes here.
+    pub fn changed(&self, hashes: &Hashes) -> Vec<String> {
+        let changed = self.hashes.iter().filter(|(name, hash)| hashes.get(*name) != Some(hash));
+        changed.map(|(name, _)| printable(name)).collect()
+    }
+}
+
+fn find(cluster: &Cluster) -> Result<(Paths, Hashes), Error> {
+    // A trace may come from another machine.
+    let folder = real(if cluster.folder.is_dir() { &cluster.folder } else { Path::new(".") })?;
+    let mut search: Vec<PathBuf> = std::env::var_os("PATH").iter().flat_map(std::env::split_paths).collect();
+    search.extend(cluster.path.iter().map(|directory| folder.join(directory)).chain(SYSTEM_PATH.map(PathBuf::from)));
+    let mut search: Vec<PathBuf> = search.iter().filter_map(|directory| directory.canonicalize().ok()).collect();
+    let (mut hashes, mut used, mut shown) = (Hashes::new(), BTreeSet::new(), BTreeSet::new());
+    for name in &cluster.programs {
+        let file = if name.contains('/') {
+            folder.join(name)
+        } else {
+            let directory = search.iter().find(|directory| is_executable(&directory.join(name)));
+            let hint = cluster.install.as_ref().map_or(String::new(), |how| format!("\n  {}", printable(how)));
+            let directory = directory.ok_or(Error::Missing { name: name.clone(), hint })?;
+            used.insert(directory.clone());
+            shown.insert(directory.clone());
+            directory.join(name)
+        };
+        shown.insert(installation(&real(&file)?).to_owned());
+        hashes.insert(name.clone(), hash(&file).map_err(unreadable(&file))?);
+    }
+    search.retain(|directory| used.remove(directory));
+    search.extend(SYSTEM_PATH.map(PathBuf::from));
+    let own = real(Path::new(worker::OWN))?;
+    if let Client::BuiltIn(_) = cluster.client {
+        hashes.insert("the built-in client".into(), hash(&own).map_err(unreadable(&own))?);
+        shown.insert(own.clone());
+    }
+    Ok((Paths { folder, search, shown: shown.into_iter().collect(), own }, hashes))
+}
+
+/// A program in `PREFIX/bin` may need the libraries and data in `PREFIX`.
+fn installation(program: &Path) -> &Path {
+    let prefix = program.parent().filter(|directory| directory.ends_with("bin")).and_then(Path::parent);
+    prefix.filter(|prefix| prefix.join("lib").is_dir()).unwrap_or(program)
+}
+
+fn is_executable(path: &Path) -> bool {
+    path.metadata().is_ok_and(|file| file.is_file() && file.permissions().mode() & 0o111 != 0)
+}
+
+pub(crate) fn real(path: &Path) -> Result<PathBuf, Error> {
+    path.canonicalize().map_err(unreadable(path))
+}
+
+fn unreadable(path: &Path) -> impl FnOnce(io::Error) -> Error {
+    move |cause| Error::Unreadable { path: path.to_owned(), cause }
+}
+
+fn hash(path: &Path) -> io::Result<String> {
+    if !path.is_file() {
+        return Err(io::Error::other("it is no regular file"));
+    }
+    let (mut file, mut hasher, mut buffer) = (File::open(path)?, Xxh3::new(), vec![0; 1 << 16]);
+    while let length @ 1.. = file.read(&mut buffer)? {
+        hasher.update(&buffer[..length]);
+    }
+    Ok(format!("{:016x}", hasher.digest()))
+}

@@ -1,0 +1,100 @@
+//! Clusters of programs as a system of the core.
+
+use std::fmt;
+use std::sync::Arc;
+
+use engine_base::probe::Probe;
+use serde::{Deserialize, Serialize};
+use sim_core::machine::Invalid;
+use sim_core::report::Report;
+use sim_core::shrink::{Dimension, Shrinker, Size};
+use sim_core::{Description, Note, Played, Purpose, System};
+
+use crate::cluster::Cluster;
+use crate::run::{Remarks, Run};
+use crate::scenario::Scenario;
+use crate::site::Hashes;
+use crate::{draw, shrink};
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Programs;
+
+/// What all seeds of a sweep have in common. Only shards that agree on it can be merged.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Overrides {
+    /// As the options have changed it. Only an empty summary has none.
+    pub cluster: Option<Arc<Cluster>>,
+    pub hashes: Hashes,
+    /// The options of the command line, each after a space.
+    pub options: String,
+}
+
+impl fmt::Display for Overrides {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.options)
+    }
+}
+
+impl System for Programs {
+    const NAME: &'static str = crate::NAME;
+
+    type Scenario = Scenario;
+    type Overrides = Overrides;
+    type Invalid = Invalid;
+    type Remarks = Remarks;
+
+    fn draw(seed: u64, overrides: &Overrides) -> Scenario {
+        draw::draw(seed, overrides.cluster.as_ref().expect("the command line names a file"), &overrides.hashes)
+    }
+
+    fn validate(scenario: &Scenario) -> Result<(), Invalid> {
+        scenario.validate()
+    }
+
+    fn seed(scenario: &Scenario) -> u64 {
+        scenario.seed
+    }
+
+    fn with_seed(scenario: Scenario, seed: u64) -> Scenario {
+        Scenario { seed, ..scenario }
+    }
+
+    fn describe(scenario: &Scenario) -> Description {
+        Description { name: Self::NAME, rows: scenario.rows() }
+    }
+
+    fn play(scenario: &Scenario, purpose: Purpose) -> Played<Remarks> {
+        let run = if purpose == Purpose::Shrinking { Run::once(scenario, None) } else { Run::confirmed(scenario) };
+        let mut played = Played::from(run.report);
+        if purpose == Purpose::Story {
+            let entries = (1..).zip(&run.timeline.entries);
+            played.story =
+                entries.map(|(event, it)| Note { at_ns: it.at_us * 1_000, event, text: it.sentence() }).collect();
+        }
+        played
+    }
+
+    fn size(scenario: &Scenario, _: &Report<Remarks>) -> Size {
+        Size(vec![
+            Dimension::new("faults", scenario.faults.len() as u64),
+            Dimension::new("duration_us", scenario.duration_us).shown_as("work", " µs of virtual time"),
+        ])
+    }
+
+    fn shrink(shrinker: &mut Shrinker<'_, Self>) {
+        shrink::propose(shrinker);
+    }
+
+    fn options(_: u64, _: &str, overrides: &Overrides) -> String {
+        overrides.to_string()
+    }
+
+    fn expected_faults(overrides: &Overrides) -> Vec<&'static str> {
+        overrides.cluster.iter().flat_map(|cluster| &cluster.faults).map(|kind| kind.name()).collect()
+    }
+
+    fn has_probe(_: &Probe) -> bool {
+        false
+    }
+}

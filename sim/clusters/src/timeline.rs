@@ -1,0 +1,183 @@
+//! One list of all that happened in a run: events of the supervisor, faults, the nodes' own logs, and operations.
+//!
+//! The number of an event, as verdicts and `why` name it, is its place in this list, counted from 1.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use checkers::history::Outcome as Answer;
+use serde::Serialize;
+use sim_clients::{Judgement, Verdict};
+use sim_core::report::moment;
+use sim_supervisor::cluster::{EventKind, Exit, Line, Outcome};
+
+use crate::cluster::name;
+use crate::faults::{About, Kind};
+use crate::scenario::Scenario;
+
+#[derive(Default, Serialize)]
+pub(crate) struct Timeline {
+    /// In order of time.
+    pub entries: Vec<Entry>,
+    /// When the clients and the faults began.
+    pub work_us: Option<u64>,
+    pub end_us: u64,
+}
+
+#[derive(Serialize)]
+pub(crate) struct Entry {
+    pub at_us: u64,
+    pub node: Option<usize>,
+    pub text: String,
+    pub what: What,
+}
+
+#[derive(PartialEq, Serialize)]
+#[serde(tag = "type", rename_all = "kebab-case")]
+pub(crate) enum What {
+    /// The run enters its next phase.
+    Phase,
+    Event,
+    /// A server has ended by itself.
+    Exit,
+    Fault {
+        kind: Kind,
+        until_us: u64,
+    },
+    /// A line that a node has printed, or else a client on standard error.
+    Log,
+    /// It stands at the time of its answer, or of its call if it got none.
+    Operation {
+        client: String,
+        since_us: u64,
+        answer: Answer,
+        writes: bool,
+        is_blamed: bool,
+    },
+}
+
+impl Entry {
+    pub fn is_blamed(&self) -> bool {
+        matches!(self.what, What::Operation { is_blamed: true, .. })
+    }
+
+    /// The text, with who has said or done it.
+    pub fn sentence(&self) -> String {
+        let Self { node, text, what, .. } = self;
+        match what {
+            What::Log => format!("{} | {text}", node.map_or_else(|| "client".into(), name)),
+            What::Operation { client, .. } => {
+                format!("client {client}{}: {text}", node.map_or(String::new(), |node| format!(" at {}", name(node))))
+            }
+            _ => text.clone(),
+        }
+    }
+
+    pub fn line(&self) -> String {
+        format!("{}  {}", moment(self.at_us * 1_000), self.sentence())
+    }
+}
+
+impl Timeline {
+    /// `history` has the lines that were judged.
+    pub fn of(scenario: &Scenario, outcome: &Outcome, history: &[&Line], judgement: Option<&Judgement>) -> Self {
+        let work_us = time_of(outcome, &EventKind::ClientsStarted);
+        let mut timeline = Self { entries: Vec::new(), work_us, end_us: micros(outcome.time) };
+        for event in &outcome.events {
+            timeline.add_event(scenario, outcome, event.time, &event.kind);
+        }
+        let of_nodes = outcome.logs.iter().enumerate().map(|(node, lines)| (Some(node), lines));
+        for (node, lines) in of_nodes.chain(outcome.clients.iter().map(|client| (None, &client.errors))) {
+            for line in lines {
+                timeline.add(line.time, node, &line.text, What::Log);
+            }
+        }
+        if let Some(judgement) = judgement {
+            timeline.add_operations(history, judgement, scenario.cluster.nodes.len());
+        }
+        timeline.entries.sort_by_key(|entry| entry.at_us);
+        timeline
+    }
+
+    /// How many entries there are up to this time.
+    pub fn count_until(&self, us: u64) -> usize {
+        self.entries.partition_point(|entry| entry.at_us <= us)
+    }
+
+    fn add(&mut self, time: Duration, node: Option<usize>, text: &str, what: What) {
+        self.entries.push(Entry { at_us: micros(time), node, text: printable(text), what });
+    }
+
+    fn add_event(&mut self, scenario: &Scenario, outcome: &Outcome, time: Duration, event: &EventKind) {
+        let on = |node: usize, text: &str| (Some(node), format!("{} {text}", name(node)), What::Event);
+        let phase = |text: &str| (None, text.to_owned(), What::Phase);
+        let (node, text, what) = match *event {
+            EventKind::ClientsStarted => phase("the clients start"),
+            EventKind::Healed => phase("the faults end"),
+            EventKind::FinalClientStarted => phase("the final client starts"),
+            EventKind::Started { node } => on(node, "starts"),
+            EventKind::Ready { node } => on(node, "is ready"),
+            EventKind::Exited { node, exit } => (Some(node), format!("{} {exit}", name(node)), What::Exit),
+            EventKind::Destroyed { ref changes, .. } if changes.is_empty() => return,
+            EventKind::Destroyed { node, ref changes } => {
+                on(node, &format!("had not synced all: {}", first_few(changes)))
+            }
+            EventKind::DiskFailed { node, ref call } => on(node, &format!("fails at {call}")),
+            EventKind::FaultBegan { fault } => {
+                let About { kind, node, text } = scenario.about(&scenario.faults[fault]);
+                let end = time_of(outcome, &EventKind::FaultEnded { fault }).filter(|_| kind != Kind::Failover);
+                (node, text, What::Fault { kind, until_us: end.unwrap_or(self.end_us) })
+            }
+            EventKind::FaultEnded { fault } => match scenario.about(&scenario.faults[fault]) {
+                // These take no time, or a start or a command tells their end.
+                About { kind: Kind::Kill | Kind::PowerLoss | Kind::Reset | Kind::Failover, .. } => return,
+                About { node, text, .. } => (node, format!("no longer: {text}"), What::Event),
+            },
+            EventKind::ActionExited { exit, .. } => (None, format!("the command of the failover {exit}"), What::Event),
+            EventKind::ClientExited { exit: Exit::Code(0), .. } => return,
+            EventKind::ClientExited { exit, .. } => (None, format!("a client {exit}"), What::Event),
+            _ => (None, format!("{event:?}"), What::Event),
+        };
+        self.add(time, node, &text, what);
+    }
+
+    fn add_operations(&mut self, history: &[&Line], Judgement { verdict, operations, .. }: &Judgement, nodes: usize) {
+        let blamed: BTreeSet<&usize> = if let Verdict::Violated(symptom) = verdict {
+            symptom.operations.iter().collect()
+        } else {
+            BTreeSet::new()
+        };
+        let time = |line: usize| history.get(line.saturating_sub(1)).map_or(Duration::ZERO, |line| line.time);
+        for (place, operation) in operations.iter().enumerate() {
+            let what = What::Operation {
+                client: printable(&operation.client),
+                since_us: micros(time(operation.first_line)),
+                answer: operation.outcome,
+                writes: operation.writes,
+                is_blamed: blamed.contains(&place),
+            };
+            let node = operation.node.filter(|number| (1..=nodes).contains(number)).map(|number| number - 1);
+            self.add(time(operation.last_line.unwrap_or(operation.first_line)), node, &operation.text, what);
+        }
+    }
+}
+
+fn time_of(outcome: &Outcome, kind: &EventKind) -> Option<u64> {
+    outcome.events.iter().find(|event| event.kind == *kind).map(|event| micros(event.time))
+}
+
+fn first_few(changes: &[String]) -> String {
+    match changes.split_at_checked(3) {
+        Some((first, rest @ [_, ..])) => format!("{}; and {} more", first.join("; "), rest.len()),
+        _ => changes.join("; "),
+    }
+}
+
+pub(crate) fn micros(time: Duration) -> u64 {
+    time.as_micros() as u64
+}
+
+/// One line that cannot control a terminal.
+pub(crate) fn printable(text: &str) -> String {
+    text.replace(['\t', '\n', '\r'], " ").replace(char::is_control, "\u{fffd}")
+}

@@ -1,0 +1,126 @@
+//! Decides whom a run blames: the database, the scenario file, or the supervisor.
+//!
+//! A limit of the supervisor comes first, because nothing in such a run can be trusted. A wrong answer comes before a cluster
+//! that does not recover. A cluster that fails before any fault has tested nothing, and most likely its file is wrong.
+
+use sim_clients::{Judgement, Symptom, Verdict as Judged};
+use sim_core::verdict::{Finding, Verdict};
+use sim_supervisor::cluster::{Ending, Exit};
+
+use crate::cluster::name;
+use crate::plan::{FINAL_CLIENT, FIRST_CLIENT};
+use crate::timeline::{Entry, Timeline, What, printable};
+
+/// About how many entries of the time line a finding quotes.
+const QUOTED: usize = 16;
+
+type Class = fn(Finding) -> Verdict;
+
+pub(crate) fn of(ending: &Ending, judgement: &Result<Judgement, sim_clients::Error>, timeline: &Timeline) -> Verdict {
+    let judged = judgement.as_ref().map(|judgement| &judgement.verdict);
+    let found = |checker, anomaly, message: &str| finding(checker, anomaly, message, timeline);
+    match (ending, judged) {
+        (Ending::GaveUp(why), _) => Verdict::GaveUp(found("supervisor", "limit", why)),
+        (_, Ok(Judged::Violated(symptom @ Symptom { checker: "invariant" | "assertion", .. }))) => {
+            Verdict::Rule(violation(symptom, timeline))
+        }
+        (_, Ok(Judged::Violated(symptom))) => Verdict::Safety(violation(symptom, timeline)),
+        (Ending::Completed, Ok(Judged::Pass)) => Verdict::Pass,
+        (Ending::Completed, Ok(Judged::Vacuous(why))) => Verdict::Vacuous(found("history", "nothing-tested", why)),
+        (Ending::Completed, Ok(Judged::Undecided(why))) => Verdict::GaveUp(found("history", "undecided", why)),
+        (Ending::Completed, Err(why)) => Verdict::GaveUp(found("history", "malformed", &why.to_string())),
+        _ => unfinished(ending, timeline),
+    }
+}
+
+/// A finding at the end of the run.
+pub(crate) fn finding(checker: &str, anomaly: &str, message: &str, timeline: &Timeline) -> Finding {
+    Finding {
+        checker: checker.into(),
+        anomaly: printable(anomaly),
+        message: printable(message),
+        event: timeline.entries.len() as u64,
+        time_us: timeline.end_us,
+        ..Finding::nothing()
+    }
+}
+
+fn unfinished(ending: &Ending, timeline: &Timeline) -> Verdict {
+    let (class, checker, anomaly, node): (Class, _, _, _) = match ending {
+        Ending::NeverReady { node, .. } => (Verdict::Vacuous, "start", "never-ready", Some(node)),
+        Ending::NoAnswer { client } | Ending::ClientFailed { client, .. } if client == FIRST_CLIENT => {
+            (Verdict::Vacuous, "start", "no-answer", None)
+        }
+        Ending::NotReadyAgain { node, .. } => (Verdict::Liveness, "recovery", "does-not-start", Some(node)),
+        Ending::ActionFailed { node, .. } => (Verdict::Liveness, "recovery", "failover-fails", Some(node)),
+        Ending::NoAnswer { client } | Ending::ClientFailed { client, exit: Exit::Code(1) }
+            if client == FINAL_CLIENT =>
+        {
+            (Verdict::Liveness, "recovery", "no-answer", None)
+        }
+        // A client without timeouts hangs after a power loss, however well the cluster recovers.
+        Ending::NoAnswer { .. } => (Verdict::GaveUp, "client", "hangs", None),
+        Ending::ClientFailed { .. } => (Verdict::GaveUp, "client", "fails", None),
+        _ => (Verdict::GaveUp, "supervisor", "limit", None),
+    };
+    let is_of_host = |entry: &&Entry| entry.node.map(name).as_ref() == node;
+    let own: Vec<&Entry> = timeline.entries.iter().filter(is_of_host).collect();
+    // A server that exits is started again and again, and the last attempt may be cut off.
+    let end = own.iter().rposition(|entry| entry.what == What::Exit).map_or(own.len(), |last| last + 1);
+    let said: Vec<_> = own[..end].iter().filter(|entry| matches!(entry.what, What::Log | What::Exit)).collect();
+    class(Finding {
+        evidence: said[said.len().saturating_sub(QUOTED)..].iter().map(|entry| entry.line()).collect(),
+        node: own.first().and_then(|entry| entry.node).map(|node| node as u8 + 1),
+        ..finding(checker, anomaly, &ending.to_string(), timeline)
+    })
+}
+
+/// Adds the operations to blame to the checker's evidence, with what happened to the nodes between them.
+fn violation(symptom: &Symptom, timeline: &Timeline) -> Finding {
+    let mut found = finding(symptom.checker, &symptom.kind, &symptom.message, timeline);
+    found.evidence = symptom.evidence.iter().map(|line| printable(line)).collect();
+    let Some(last) = timeline.entries.iter().rposition(Entry::is_blamed) else { return found };
+    let between = timeline.entries[..=last].iter().skip_while(|entry| !entry.is_blamed());
+    let matters = |entry: &&Entry| entry.is_blamed() || !matches!(entry.what, What::Log | What::Operation { .. });
+    let mut lines: Vec<String> = between.filter(matters).map(Entry::line).collect();
+    if lines.len() > QUOTED {
+        lines.splice(QUOTED / 2..lines.len() - QUOTED / 2, ["...".into()]);
+    }
+    found.evidence.push("in order of time:".into());
+    found.evidence.extend(lines.iter().map(|line| format!("  {line}")));
+    Finding { event: last as u64 + 1, time_us: timeline.entries[last].at_us, ..found }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_faults_of_the_database_count_against_it() {
+        let signature = |ending: &Ending, read: &str| {
+            let write =
+                |id| format!(r#"{{"client":{id},"kind":"write","value":3,"call_ts":0,"return_ts":1,"output":"ok"}}"#);
+            let read = format!(r#"{{"client":0,"kind":"read","call_ts":2,"return_ts":3,"output":{read}}}"#);
+            let history = [write(0), write(1), write(2), read].join("\n");
+            let judge = sim_clients::Judge::new(sim_clients::Promise::Linearizable, Some("register")).unwrap();
+            of(ending, &judge.check(history.as_bytes()), &Timeline::default()).signature()
+        };
+        let down = Ending::NotReadyAgain { node: "n1".into(), why: String::new() };
+        let failed = |client: &str, code| Ending::ClientFailed { client: client.into(), exit: Exit::Code(code) };
+        for (ending, read, expected) in [
+            (&Ending::Completed, "3", "pass"),
+            (&Ending::Completed, "null", "safety/"),
+            (&Ending::Completed, "]", "gave-up/history/malformed"),
+            (&Ending::GaveUp(String::new()), "null", "gave-up/supervisor/limit"),
+            (&down, "3", "liveness/recovery/does-not-start"),
+            (&down, "null", "safety/"),
+            (&failed(FIRST_CLIENT, 1), "3", "vacuous/start/no-answer"),
+            (&failed("client 1", 1), "3", "gave-up/client/fails"),
+            (&failed(FINAL_CLIENT, 1), "3", "liveness/recovery/no-answer"),
+            (&failed(FINAL_CLIENT, 127), "3", "gave-up/client/fails"),
+        ] {
+            let found = signature(ending, read);
+            assert!(found.starts_with(expected), "{ending:?} with {read}: {found}");
+        }
+    }
+}
