@@ -129,7 +129,7 @@ impl Tracer {
         let (output, ends) = Output::new(launch.keep).doing("create the pipes for the output")?;
         let first = load(launch, &ends)?;
         let job = JobId(first.0);
-        self.jobs.insert(job, Job { output, ports: BTreeSet::new() });
+        self.jobs.insert(job, Job { output, ports: BTreeSet::new(), has_signalfd: false });
         self.add_thread(first, Thread::new(first.0, job, launch.host, launch.key), None)?;
         self.prepare_program(first).map(|()| job)
     }

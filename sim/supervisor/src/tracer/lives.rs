@@ -132,6 +132,7 @@ impl Tracer {
             status => return unsupported(format!("a thread that outlives its end: {status:?}")),
         };
         self.threads.remove(&tracee);
+        self.schedule.is_quiet = false;
         self.film.add(self.time, format_args!("thread {} ends: it {exit}", tracee.0));
         Ok(exit)
     }

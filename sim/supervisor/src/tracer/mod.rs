@@ -132,6 +132,7 @@ struct Job {
     output: Output,
     /// The TCP ports on which it has listened.
     ports: BTreeSet<u16>,
+    has_signalfd: bool,
 }
 
 struct Process {
@@ -253,6 +254,7 @@ impl Tracer {
     }
 
     pub fn run_until(&mut self, deadline: Duration) -> Result<Stop> {
+        self.schedule.is_quiet = false;
         loop {
             if let Some(notice) = self.notices.pop_front() {
                 return Ok(Stop::Notice(notice));
@@ -309,9 +311,12 @@ impl Tracer {
         let thread = self.thread(tracee);
         thread.turns += 1;
         thread.wait = None;
-        let Some(mut call) = thread.call.take() else { return self.run_to_call(tracee) };
+        let Some(mut call) = thread.call.take() else {
+            self.schedule.is_quiet = false;
+            return self.run_to_call(tracee);
+        };
         call.may_have_signal = std::mem::take(&mut thread.may_have_signal);
-        self.time += self.schedule.time_of(call.number);
+        self.time += self.schedule.account(call.number);
         let step = match self.attempt(&mut call) {
             Err(Halt::Errno(errno)) => Step::Answer(failure(errno)),
             Err(Halt::Park(wait)) => Step::Park(wait),

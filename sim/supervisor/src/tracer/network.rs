@@ -297,8 +297,8 @@ impl Tracer {
         Ok(())
     }
 
-    /// Notices what the programs have done with their sockets, and delivers what is due.
-    pub(super) fn pump_network(&mut self) -> Result<()> {
+    /// Notices what the programs have done with their sockets.
+    pub(super) fn poll_network(&mut self) -> Result<()> {
         let (mut events, mut batch) = (Vec::new(), [EpollEvent::empty(); 16]);
         while !self.network.ends.is_empty() {
             let count = self.network.epoll.wait(&mut batch, EpollTimeout::ZERO).doing("poll the connections")?;
@@ -323,12 +323,19 @@ impl Tracer {
             // The program may have made room.
             self.network.schedule(id.peer());
         }
+        Ok(())
+    }
+
+    /// Returns whether anything was due.
+    pub(super) fn deliver_due(&mut self) -> Result<bool> {
+        let mut was_due = false;
         while self.network.next().is_some_and(|due| due <= self.time) {
             let (_, id) = self.network.agenda.pop_first().expect("something is due");
             self.end(id).is_on_agenda = false;
             self.deliver(id)?;
+            was_due = true;
         }
-        Ok(())
+        Ok(was_due)
     }
 
     /// Attempts to bring the first segment of an outbox to the peer.

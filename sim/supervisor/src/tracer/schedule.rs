@@ -44,6 +44,8 @@ pub struct Schedule {
     dice: Dice,
     /// The first threads of the processes that may have a signal.
     signalled: BTreeSet<Tracee>,
+    /// Whether no descriptor can have become ready since the tracer last asked.
+    pub is_quiet: bool,
     has_yielded: bool,
     switch_ppm: u32,
     stall_ppm: u32,
@@ -62,6 +64,7 @@ impl Schedule {
             last: None,
             dice,
             signalled: BTreeSet::new(),
+            is_quiet: false,
             has_yielded: false,
             switch_ppm,
             stall_ppm,
@@ -70,8 +73,14 @@ impl Schedule {
         }
     }
 
-    /// The virtual time that an attempt takes. A loop that waits for the clock would need a million calls for each second.
-    pub fn time_of(&mut self, call: Sysno) -> Duration {
+    /// Notes an attempt, and returns the virtual time that it takes.
+    ///
+    /// A loop that waits for the clock would need a million calls for each second.
+    pub fn account(&mut self, call: Sysno) -> Duration {
+        self.is_quiet &= matches!(
+            call,
+            Sysno::futex | Sysno::nanosleep | Sysno::clock_nanosleep | Sysno::clock_gettime | Sysno::sched_yield
+        );
         self.has_yielded = call == Sysno::sched_yield;
         let is_idle = self.has_yielded || matches!(call, Sysno::clock_gettime | Sysno::gettimeofday | Sysno::time);
         self.idle_calls = if is_idle { self.idle_calls.saturating_add(1) } else { 0 };
@@ -114,8 +123,14 @@ impl Tracer {
             if goes_on && !has_yielded && !chance(&mut self.schedule.dice, switch_ppm) {
                 return Ok(last);
             }
-            self.pump_network()?;
-            self.wake_ready()?;
+            let was_quiet = std::mem::replace(&mut self.schedule.is_quiet, true);
+            if !was_quiet {
+                self.poll_network()?;
+            }
+            let has_delivered = self.deliver_due()?;
+            if has_delivered || !was_quiet {
+                self.wake_ready()?;
+            }
             let (mut ready, mut next) = (Vec::new(), None);
             for (tracee, thread) in &self.threads {
                 match thread.due() {
@@ -188,6 +203,8 @@ impl Tracer {
         let are_ready: Vec<bool> = descriptors.iter().map(|fd| fd.any() != Some(false)).collect();
         for (tracee, _) in owners.into_iter().zip(are_ready).filter(|(_, is_ready)| *is_ready) {
             self.thread(tracee).wait = None;
+            // Its copy may have been the last descriptor of a file.
+            self.schedule.is_quiet = false;
         }
         Ok(())
     }

@@ -119,7 +119,7 @@ impl Tracer {
             Ok([0x0f, 0x01, 0xf9]) => (registers.rip, registers.rcx) = (registers.rip + 3, 0),
             _ => return Ok(false),
         }
-        self.time += self.schedule.time_of(Sysno::clock_gettime);
+        self.time += self.schedule.account(Sysno::clock_gettime);
         if self.time >= self.limit {
             return Err(Halt::End(Ending::Spins(format!("thread {}", tracee.0))));
         }

@@ -202,6 +202,9 @@ impl Tracer {
         if let Some(mirror) = &mut self.hosts[self.host].mirror {
             mirror.call = self.film.calls + 1;
         }
+        if matches!(call.number, signalfd | signalfd4) {
+            self.job(call.tracee).has_signalfd = true;
+        }
         match treatment(call.number) {
             Some(Treatment::Imitated(imitate)) => imitate(self, call),
             Some(Treatment::Real(Some(path))) => call.path(path).and_then(|_| call.run()).map(Step::Answer),

@@ -88,6 +88,7 @@ impl Tracer {
                 let expirations = 1 + late.checked_div(interval).unwrap_or(0) as u64;
                 let file = self.processes[&process].descriptors.copy(fd);
                 file.and_then(|file| nix::unistd::write(file, &expirations.to_ne_bytes())).doing("fire a timer")?;
+                self.schedule.is_quiet = false;
             } else {
                 kill(process, Signal::SIGALRM).doing("send an alarm")?;
                 self.announce_signal(|thread| thread.process == process);

@@ -4,13 +4,14 @@
 //! attempt. A blocking write must write everything, so further attempts write the rest.
 
 use std::fmt::Write as _;
+use std::os::fd::AsRawFd as _;
 use std::time::Duration;
 
 use nix::errno::Errno;
 use nix::fcntl::{FcntlArg, OFlag, fcntl};
 use nix::libc::{self, S_IFCHR, S_IFREG, S_IFSOCK};
 use nix::poll::PollFlags;
-use nix::sys::socket::{SockType, getsockopt, sockopt};
+use nix::sys::socket::{MsgFlags, SockType, getsockopt, recv, send, sockopt};
 use nix::sys::stat::makedev;
 use nix::unistd::{Whence, lseek};
 use syscalls::Sysno;
@@ -30,6 +31,9 @@ const RANDOM_DEVICES: [u64; 2] = [makedev(1, 8), makedev(1, 9)];
 
 /// How many written bytes the film shows.
 const SHOWN: usize = 40;
+
+/// The most bytes that the tracer moves for a program. For more, the copy would cost more than it saves.
+const MAX_PROXIED: u64 = 64 << 10;
 
 /// The addresses and lengths of the memory that a call reads or fills.
 struct Buffers(Vec<[u64; 2]>);
@@ -111,6 +115,28 @@ impl Descriptor {
         Ok(lseek(&self.fd, 0, Whence::SeekCur)? as u64)
     }
 
+    /// Does a plain read or write of a TCP socket for the program, which saves a stop. `None` if the kernel has to run it.
+    fn proxy(&self, call: &Call) -> Result<Option<i64>> {
+        let [_, address, len, _, peer, _] = call.args;
+        let is_plain = match call.number {
+            Sysno::read | Sysno::write => true,
+            Sysno::recvfrom | Sysno::sendto => peer == 0 && call.message_flags() & !libc::MSG_NOSIGNAL == 0,
+            _ => false,
+        };
+        if !is_plain || call.moved > 0 || !(1..=MAX_PROXIED).contains(&len) {
+            return Ok(None);
+        }
+        let (fd, flags) = (self.fd.as_raw_fd(), MsgFlags::MSG_DONTWAIT | MsgFlags::MSG_NOSIGNAL);
+        let result = if matches!(call.number, Sysno::write | Sysno::sendto) {
+            send(fd, &call.tracee.read(address, len as usize)?, flags)
+        } else {
+            let mut bytes = vec![0; len as usize];
+            recv(fd, &mut bytes, flags).and_then(|count| call.tracee.write(address, &bytes[..count]).map(|()| count))
+        };
+        // That error comes with a signal.
+        Ok((result != Err(Errno::EPIPE)).then(|| result.map_or_else(failure, |count| count as i64)))
+    }
+
     /// Does something while the descriptor does not block. Also returns whether it usually does.
     pub(super) fn at_once<T>(&self, attempt: impl FnOnce() -> Result<T>) -> Result<(T, bool)> {
         let flags = self.flags()?;
@@ -142,9 +168,18 @@ impl Tracer {
     }
 
     /// One attempt on a pipe, a socket or the like. With `whole`, a blocking call ends only when all those bytes have moved.
-    fn stream(&self, call: &mut Call, file: Descriptor, events: PollFlags, whole: Option<&Buffers>) -> Result<Step> {
+    fn stream(
+        &mut self,
+        call: &mut Call,
+        file: Descriptor,
+        events: PollFlags,
+        whole: Option<&Buffers>,
+    ) -> Result<Step> {
         let flags = call.message_flags();
-        let (result, blocks) =
+        let proxied = if self.sockets.is_tcp(&file) { file.proxy(call)? } else { None };
+        let result = if let Some(result) = proxied {
+            result
+        } else {
             file.at_once(|| match whole.filter(|_| call.moved > 0).and_then(|all| all.behind(call.moved)) {
                 None => call.run(),
                 Some([address, len]) => {
@@ -152,10 +187,12 @@ impl Tracer {
                     let number = if events == PollFlags::POLLIN { Sysno::recvfrom } else { writes };
                     call.run_as(number, [call.args[0], address, len, flags as u64, 0, 0])
                 }
-            })?;
+            })?
+            .0
+        };
         call.moved += result.max(0) as u64;
         let wants_more = result == AGAIN || result > 0 && whole.is_some_and(|all| call.moved < all.len());
-        if wants_more && blocks && flags & libc::MSG_DONTWAIT == 0 {
+        if wants_more && flags & libc::MSG_DONTWAIT == 0 && !file.flags()?.contains(OFlag::O_NONBLOCK) {
             return self.await_descriptor(call, file, events);
         }
         Ok(Step::Answer(if call.moved > 0 { call.moved as i64 } else { result }))

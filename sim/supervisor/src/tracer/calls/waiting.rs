@@ -6,12 +6,16 @@ use std::time::Duration;
 use nix::errno::Errno;
 use nix::libc;
 use nix::poll::PollFlags;
+use nix::sys::epoll::{Epoll, EpollEvent, EpollTimeout};
 use syscalls::Sysno;
 
 use super::clock::Unit;
 use crate::tracer::schedule::{Until, Wait};
 use crate::tracer::signals::Interruption;
 use crate::tracer::{Call, Result, Step, Tracer, failure};
+
+/// Further events wait for the next call.
+const MAX_EVENTS: usize = 256;
 
 /// A traced thread is interrupted even by signals that it ignores. So [`Tracer::park`] decides about interruptions.
 fn is_nothing(result: i64) -> bool {
@@ -20,6 +24,22 @@ fn is_nothing(result: i64) -> bool {
 
 fn milliseconds(call: &Call, position: usize) -> Option<Duration> {
     call.int(position).try_into().ok().map(Duration::from_millis)
+}
+
+/// Does the work of `epoll_wait` on a copy of its descriptor, which saves up to two stops.
+fn take_events(call: &Call, epoll: &Epoll) -> Result<i64> {
+    let mut events = [EpollEvent::empty(); MAX_EVENTS];
+    let room = MAX_EVENTS.min(call.int(2).max(0) as usize);
+    let count = epoll.wait(&mut events[..room], EpollTimeout::ZERO)?;
+    let mut bytes = Vec::new();
+    for event in &events[..count] {
+        bytes.extend(event.events().bits().to_ne_bytes());
+        bytes.extend(event.data().to_ne_bytes());
+    }
+    if count > 0 {
+        call.tracee.write(call.args[1], &bytes)?;
+    }
+    Ok(count as i64)
 }
 
 impl Tracer {
@@ -49,12 +69,16 @@ impl Tracer {
 
     pub(super) fn epoll(&mut self, call: &mut Call) -> Result<Step> {
         call.detail = call.int(0).to_string();
-        let result = call.run_with(3, 0)?;
+        let epoll = Epoll(self.copy(call, call.int(0))?);
+        // A `signalfd` is ready only for its own process.
+        let result = if self.job(call.tracee).has_signalfd { call.run_with(3, 0)? } else { take_events(call, &epoll)? };
         if !is_nothing(result) {
             return Ok(Step::Answer(result));
         }
         let mask = if call.number == Sysno::epoll_pwait { call.args[4] } else { 0 };
-        self.await_ready(call, &[(call.int(0), PollFlags::POLLIN)], milliseconds(call, 3), mask)
+        let deadline = milliseconds(call, 3).map(|time| call.began + time);
+        let wait = Wait { until: Until::Ready(vec![(epoll.0, PollFlags::POLLIN)]), deadline };
+        self.park(call, wait, Interruption::FailsUnder(mask), 0)
     }
 
     pub(super) fn poll(&mut self, call: &mut Call) -> Result<Step> {
