@@ -80,6 +80,10 @@ def clocks():
     show("gettimeofday", first)
     show("clock_gettime", 0, second)
     print((first[0], first[1] * 1000) <= (second[0], second[1]), abs(call("time") - first[0]) < 60)
+    # These go through the vDSO.
+    library, before = ctypes.CDLL(None), time.time_ns() // 1000
+    print(library.gettimeofday(first, None), before <= first[0] * 10**6 + first[1] <= time.time_ns() // 1000)
+    print(library.time(second) == second[0], abs(second[0] - first[0]) < 60)
     show("clock_gettime", 99, first)
     show("clock_getres", 1, first)
     waited("nanosleep", words(0, NANOS))

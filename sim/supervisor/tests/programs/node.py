@@ -1,4 +1,4 @@
-"""Small servers and clients for the tests of clusters. The argument names a function. Few imports keep the start short."""
+"""Small servers and clients for clusters. The argument names a function. Few imports keep the start short."""
 
 import _socket as sockets
 import errno
@@ -122,6 +122,19 @@ def clocks():
         assert reads == sorted(reads)
         assert time.monotonic() >= reads[-1] + 0.1
         say(time.monotonic(), time.time())
+
+
+def dates():
+    ctypes = __import__("ctypes")
+    _listener, library, date = listen(), ctypes.CDLL(None), int(time.time()) + 30
+    if os.fork():
+        library.clock_nanosleep(time.CLOCK_REALTIME, 1, (ctypes.c_long * 2)(date, 0), None)
+    else:
+        timer = library.timerfd_create(time.CLOCK_REALTIME, 0)
+        library.timerfd_settime(timer, 1, (ctypes.c_long * 4)(0, 0, date, 0), None)
+        os.read(timer, 8)
+    say("awake")
+    time.sleep(99)
 
 
 def brief():

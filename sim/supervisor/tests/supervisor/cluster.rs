@@ -121,7 +121,9 @@ fn a_reset_is_reported_once() {
 fn a_partition_holds_bytes_in_its_direction_and_connects_in_both() {
     for (cut, arrival) in [((0, 1), "1 got 0123456789"), ((1, 0), "3 got 0123456789")] {
         let partition = FaultKind::Partition { cuts: vec![cut] };
-        assert_eq!(seen("dial", partition.clone()), ["1 dial timeout", "3 dial None"]);
+        let dialled = play(&plan("echo", Some("dial"), partition.clone()));
+        assert_eq!(timed(&dialled, &dialled.clients[0].output), ["1 dial timeout", "3 dial None"]);
+        assert_eq!(timed(&dialled, &dialled.logs[0]), ["3 from 127.0.2.1 to 127.0.1.1"]);
         let mut plan = plan("echo", None, partition);
         plan.nodes.push(node(2, python("neighbour")));
         let outcome = play(&plan);
@@ -237,6 +239,13 @@ fn the_clocks_of_one_node_jump_and_drift() {
         assert_eq!(count(&outcome, &EventKind::Started { node: 0 }), 1, "{:?}", outcome.logs[0]);
         assert!(outcome.counts.clock_reads > 5 * outcome.counts.calls, "{:?}", outcome.counts);
     }
+}
+
+#[test]
+#[ignore = "needs the supervisor's rights, and Python"]
+fn a_wait_for_a_date_follows_a_jump() {
+    let outcome = play(&plan("dates", None, FaultKind::ClockJump { node: 0, millis: 60_000 }));
+    assert_eq!(timed(&outcome, &outcome.logs[0]), ["1 awake"; 2]);
 }
 
 #[test]
