@@ -55,10 +55,10 @@ fn end_earlier(shrinker: &mut Shrinker<'_, Programs>) {
     shrinker.adopt(ends.map(|end| excerpt(best, Duration::ZERO, end)).collect());
 }
 
-/// Skips the time before the first fault that does not last from the start.
+/// Skips the time before the first fault.
 fn begin_later(shrinker: &mut Shrinker<'_, Programs>) {
     let best = shrinker.best();
-    let first = best.faults.iter().map(|fault| fault.at).filter(|at| !at.is_zero()).min();
+    let first = best.faults.iter().map(|fault| fault.at).min();
     if let Some(start) = first.and_then(|first| first.checked_sub(MARGIN)).filter(|start| !start.is_zero()) {
         shrinker.adopt(with_other_seeds::<Programs>(&[excerpt(best, start, best.duration())], OTHER_SEEDS));
     }

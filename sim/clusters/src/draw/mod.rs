@@ -2,7 +2,7 @@
 //!
 //! Each seed turns about half of the kinds of faults off, because faults hide each other: a node that is down cannot be slow
 //! (Groce et al., "Swarm Testing", 2012). Each kind has a random stream of its own, so `--faults` leaves the others as they are.
-//! The first fifth of a run has no outage, so that there is something to lose.
+//! The first fifth of a run has no fault, so that there is something to lose.
 
 mod partition;
 
@@ -77,7 +77,7 @@ impl<'a> Draft<'a> {
     fn episode(&mut self, kind: Kind) -> Vec<Fault> {
         let brief = self.span();
         // Slowness alone breaks little. It widens the windows that other faults must hit, so it lasts.
-        let lasting = Span { at_us: 0, for_us: self.cluster.duration_us };
+        let lasting = Span { at_us: self.calm_us(), for_us: self.cluster.duration_us - self.calm_us() };
         let all: Vec<usize> = (0..self.cluster.nodes.len()).collect();
         let (one, some) = (vec![self.choose(&all)], self.subset(&all));
         let few = self.choose(&[&one, &one, &some, &all]);
@@ -123,10 +123,14 @@ impl<'a> Draft<'a> {
         }
     }
 
+    fn calm_us(&self) -> u64 {
+        self.cluster.duration_us / 5
+    }
+
     /// From far less than an election timeout to several of them.
     fn span(&mut self) -> Span {
         let whole_us = self.cluster.duration_us;
-        let at_us = whole_us / 5 + self.below(whole_us * 3 / 4);
+        let at_us = self.calm_us() + self.below(whole_us * 3 / 4);
         let longest_us = self.choose(&[100_000, 1_000_000, 4_000_000]);
         Span { at_us, for_us: (1_000 + self.below(longest_us)).min(whole_us - at_us) }
     }
