@@ -79,7 +79,7 @@ pub(crate) struct About {
 /// Describes a fault in a cluster of so many nodes.
 pub(crate) fn about(fault: &FaultKind, nodes: usize) -> About {
     let percent = |ppm: &u32| format!("{} %", f64::from(*ppm) / 1e4);
-    let when = |before: &Option<DiskCall>| before.map_or(String::new(), |it| format!(" just before a {}", call(it)));
+    let when = |before: &Option<DiskCall>| before.map_or(String::new(), |it| format!(" before its next {}", call(it)));
     let runs = |action: &Action| format!("runs `{}`", action.command.last().map_or("", String::as_str));
     let (kind, node, text) = match fault {
         FaultKind::Partition { cuts } => return About { kind: Kind::Partition, node: None, text: links(cuts, nodes) },

@@ -99,7 +99,7 @@ fn count(scenario: &Scenario, outcome: &Outcome, timeline: &Timeline) -> Counts 
     let mut faulty_until_us = 0;
     for entry in &timeline.entries {
         match entry.what {
-            What::Fault { kind, until_us } => {
+            What::Fault { kind, until_us, .. } => {
                 faults.push((kind.name(), 1));
                 counts.faults_not_fired -= 1;
                 faulty_until_us = faulty_until_us.max(until_us);

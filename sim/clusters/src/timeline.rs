@@ -41,6 +41,8 @@ pub(crate) enum What {
     /// A server has ended by itself.
     Exit,
     Fault {
+        /// Among those of the scenario.
+        place: usize,
         kind: Kind,
         until_us: u64,
     },
@@ -59,6 +61,10 @@ pub(crate) enum What {
 impl Entry {
     pub fn is_blamed(&self) -> bool {
         matches!(self.what, What::Operation { is_blamed: true, .. })
+    }
+
+    pub fn start_us(&self) -> u64 {
+        if let What::Operation { since_us, .. } = self.what { since_us } else { self.at_us }
     }
 
     /// The text, with who has said or done it.
@@ -126,8 +132,10 @@ impl Timeline {
             EventKind::FaultBegan { fault } => {
                 let About { kind, node, text } = scenario.about(&scenario.faults[fault]);
                 let end = time_of(outcome, &EventKind::FaultEnded { fault }).filter(|_| kind != Kind::Failover);
-                (node, text, What::Fault { kind, until_us: end.unwrap_or(self.end_us) })
+                (node, text, What::Fault { place: fault, kind, until_us: end.unwrap_or(self.end_us) })
             }
+            // One entry tells the end of all faults that last until then.
+            EventKind::FaultEnded { .. } if time_of(outcome, &EventKind::Healed) == Some(micros(time)) => return,
             EventKind::FaultEnded { fault } => match scenario.about(&scenario.faults[fault]) {
                 // These take no time, or a start or a command tells their end.
                 About { kind: Kind::Kill | Kind::PowerLoss | Kind::Reset | Kind::Failover, .. } => return,

@@ -75,12 +75,13 @@ fn unfinished(ending: &Ending, timeline: &Timeline) -> Verdict {
     })
 }
 
-/// Adds the operations to blame to the checker's evidence, with what happened to the nodes between them.
+/// Adds the operations to blame to the checker's evidence, with what happened to the nodes since the first call.
 fn violation(symptom: &Symptom, timeline: &Timeline) -> Finding {
     let mut found = finding(symptom.checker, &symptom.kind, &symptom.message, timeline);
     found.evidence = symptom.evidence.iter().map(|line| printable(line)).collect();
     let Some(last) = timeline.entries.iter().rposition(Entry::is_blamed) else { return found };
-    let between = timeline.entries[..=last].iter().skip_while(|entry| !entry.is_blamed());
+    let first_call_us = timeline.entries.iter().filter(|entry| entry.is_blamed()).map(Entry::start_us).min();
+    let between = timeline.entries[..=last].iter().skip_while(|entry| Some(entry.at_us) < first_call_us);
     let matters = |entry: &&Entry| entry.is_blamed() || !matches!(entry.what, What::Log | What::Operation { .. });
     let mut lines: Vec<String> = between.filter(matters).map(Entry::line).collect();
     if lines.len() > QUOTED {

@@ -8,7 +8,7 @@ use sim_supervisor::cluster::Branch;
 
 use crate::run::Run;
 use crate::scenario::Scenario;
-use crate::timeline::Entry;
+use crate::timeline::{Entry, What};
 
 /// In a branch, one of so many later faults does not happen, and the others come up to so much later.
 const OMITTED: u64 = 4;
@@ -22,7 +22,8 @@ pub(crate) fn estimate(scenario: &Scenario, Run { report, timeline }: &Run, opti
     let steps = timeline.entries.get(skipped..timeline.count_until(found.time_us)).filter(|it| !it.is_empty())?;
     let time_us = |step: u64| steps[step as usize - 1].at_us;
     let play = |step, seed| {
-        let (scenario, branch) = branch(scenario, Duration::from_micros(time_us(step) - work_us + 1), seed);
+        let past = &timeline.entries[..timeline.count_until(time_us(step))];
+        let (scenario, branch) = branch(scenario, past, Duration::from_micros(time_us(step) - work_us + 1), seed);
         Run::once(&scenario, Some(branch)).report.outcome
     };
     let describe = |from: u64, to: u64| {
@@ -35,18 +36,21 @@ pub(crate) fn estimate(scenario: &Scenario, Run { report, timeline }: &Run, opti
     Some(odds::estimate(steps.len() as u64, &play, &describe, options))
 }
 
-fn branch(scenario: &Scenario, at: Duration, seed: u64) -> (Scenario, Branch) {
+/// `past` has what happened before the branch. A fault that is due may still wait for a call of the disk.
+fn branch(scenario: &Scenario, past: &[Entry], at: Duration, seed: u64) -> (Scenario, Branch) {
     let mut dice = Dice::of([seed, scenario.seed, 0, 0]);
-    let branch = Branch { at, seed: dice.draw() };
-    let mut other = scenario.clone();
-    other.faults.retain_mut(|fault| {
-        // All faults draw, so that a fault has the same fate in this branch of each earlier moment.
-        let (delay_us, is_omitted) = (below(&mut dice, MAX_DELAY_US), below(&mut dice, OMITTED) == 0);
-        if fault.at < at {
-            return true;
+    let mut faults = Vec::new();
+    for (own, mut fault) in scenario.faults.iter().cloned().enumerate() {
+        let delay = Duration::from_micros(below(&mut dice, MAX_DELAY_US));
+        if fault.at >= at {
+            fault.at += delay;
         }
-        fault.at += Duration::from_micros(delay_us);
-        !is_omitted && fault.at < scenario.duration()
-    });
-    (other, branch)
+        let has_begun = past.iter().any(|entry| matches!(entry.what, What::Fault { place, .. } if place == own));
+        // The faults take turns, so that even a few branches leave out each of them.
+        let is_omitted = !has_begun && (seed + own as u64).is_multiple_of(OMITTED);
+        if !is_omitted && fault.at < scenario.duration() {
+            faults.push(fault);
+        }
+    }
+    (Scenario { faults, ..scenario.clone() }, Branch { at, seed: dice.draw() })
 }
