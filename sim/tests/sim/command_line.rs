@@ -228,6 +228,20 @@ fn a_signal_ends_a_sweep_like_a_time_limit() {
 }
 
 #[test]
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+fn the_content_of_a_file_chooses_a_cluster_of_programs() {
+    let etcd = crate::program::example("etcd");
+    refused(&["--seed", "1", "--scenario", &etcd, "--nodes", "3"], &["unexpected argument '--nodes'"]);
+    refused(&["sweep", "--seeds", "0..1", &format!("--scenario={etcd}"), "--faults", "failover"], &["does not allow"]);
+    let trace = include_str!("../../clusters/tests/format-4.json").replace("\"sleep\"", "\"no-such-server\"");
+    let trace = write("programs.json", trace);
+    for command in ["replay", "show", "shrink", "why"] {
+        refused(&[command, &trace], &["cannot find the program"]);
+    }
+    refused(&["debug", &trace], &["cluster of other programs"]);
+}
+
+#[test]
 fn help_names_everything() {
     let help = text(&sim(&["--help"]).stdout);
     for word in ["sweep", "replay", "--seed", "--scenario", "--faults", "--trace", "Exit codes"] {
