@@ -1,0 +1,8 @@
+# shellcheck shell=bash disable=SC2034,SC2154
+# A single node answers before it has written its log (etcd's issue 14370, repaired in 3.4.21).
+program=etcd failing=3.4.16 repaired=3.4.23 symptom='^safety/'
+
+fetch() { fetch_etcd "$1"; }
+
+# The example, with one node.
+play() { sed 's/^count = 3/count = 1/; s/,n2=.*//' "$root/scenarios/examples/etcd.toml" | play_cluster "$1" 4; }

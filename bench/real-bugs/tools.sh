@@ -1,0 +1,54 @@
+# shellcheck shell=bash
+# What the files in bugs/ build their two functions from:
+#
+#   fetch VERSION   installs a release, so that its programs are in $prefix/bin
+#   play SEED       plays this seed and perhaps the next ones, and prints a line for each: `pass`, or how it has failed
+
+prefix=''
+
+die() {
+  echo "error: $*" >&2
+  exit 2
+}
+
+need() { command -v "$1" >/dev/null || die "cannot find $1: install it, and add its directory to PATH"; }
+
+# from_conda PACKAGE VERSION
+from_conda() {
+  need micromamba
+  micromamba create --quiet --yes --prefix "$prefix" --channel conda-forge "$1=$2"
+}
+
+# from_debian PACKAGE VERSION. It only unpacks the package, so it needs no root and starts no service.
+from_debian() (
+  need apt-get
+  mkdir -p "$prefix"
+  cd "$prefix" || exit
+  apt-get download "$1=$2-*" || die "$1 $2 needs the package lists of Debian 12"
+  dpkg-deb --extract ./*.deb .
+  ln -s usr/bin bin
+)
+
+# Of these releases, conda-forge lacks one.
+fetch_etcd() { if [[ $1 = 3.4.23 ]]; then from_debian etcd-server "$1"; else from_conda etcd "$1"; fi; }
+
+# Runs the simulator, and keeps its output in result.json. A failed run is a result, but wrong usage or a crash is an error.
+simulate() {
+  local code=0
+  "$SIM" "$@" </dev/null >result.json 2>>log || code=$?
+  ((code != 2 && code < 8)) || die "$(tail -n 20 log)"
+}
+
+# play_cluster SEED COUNT, with the scenario file on standard input. The setups run once for these seeds.
+play_cluster() {
+  cat >cluster.toml
+  simulate sweep --scenario cluster.toml --seeds "$1..$(($1 + $2))" --jobs 1 --recheck 0 --reports 0 --json
+  jq -r --argjson first "$1" 'range($first; $first + .played) as $seed |
+    (.failures[] | select(.seed == $seed).outcome | "\(.verdict)/\(.checker)/\(.anomaly)") // "pass"' result.json
+}
+
+# play_crash SEED ARGUMENTS...: 25 images of `sim crash`, which may take some later seeds for further runs.
+play_crash() {
+  simulate crash --json --data db --read "$prefix" --images 25 --seed $(($1 * 1000)) "${@:2}"
+  jq -r 'if .report.findings == [] then .verdict else .report.findings | map("\(.kind): \(.symptom)") | sort | join("; ") end' result.json
+}
