@@ -47,6 +47,20 @@ fn the_optimizer_uses_what_the_advisor_recommends() {
     }
 }
 
+#[test]
+fn a_deletion_asks_for_an_index_on_each_foreign_key_that_it_checks() {
+    let database = shop();
+    let session = &mut database.session();
+    let sql = "CREATE TABLE notes (id INT PRIMARY KEY REFERENCES orders, answers INT REFERENCES orders);
+        INSERT INTO notes SELECT i, i FROM generate_series(100, 600) AS g(i);
+        ANALYZE";
+    run(session, sql);
+    repeat(session, 3, "DELETE FROM orders WHERE id = ?");
+    assert_eq!(ask(session, ADVICE), "notes {answers} 3");
+    run(session, "CREATE INDEX ON notes (answers)");
+    assert_eq!(ask(session, ADVICE), "");
+}
+
 fn repeat(session: &mut Session<Memory>, times: u32, sql: &str) {
     (0..times).for_each(|n| run(session, &sql.replace('?', &n.to_string())));
 }

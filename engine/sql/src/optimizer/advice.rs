@@ -13,7 +13,7 @@ use super::facts::Facts;
 use crate::algebra::{Access, Binary, Expr, JoinKind, JoinMethod, Node, Scan};
 use crate::cache::workload::Advice;
 use crate::names::TEMPORARY;
-use crate::schema::{Index, IndexColumn, Table};
+use crate::schema::{ForeignKey, Index, IndexColumn, Table};
 use engine_base::mix::splitmix64;
 
 /// An index must make a scan so many times cheaper.
@@ -170,6 +170,14 @@ impl Facts<'_> {
         };
         Requests { rows: &|node| self.estimate(node).rows.max(1.0), take: &mut take }.visit(node, Demand::of(1.0));
         found
+    }
+
+    /// The index for a foreign key of `child`. Each of the `deleted` rows makes a search for the rows that refer to it.
+    pub fn advice_for_foreign_key(&self, child: &Arc<Table>, key: &ForeignKey, deleted: &Node) -> Option<Advice> {
+        let demand = Demand { runs: self.estimate(deleted).rows.max(1.0), joined: key.columns.clone(), lookups: 1.0 };
+        let advice = self.best_advice(&Scan::all(Arc::clone(child), child.bare_name().into()), &demand, child)?;
+        // The search uses only an index that has all columns of the key.
+        Some(Advice { columns: key.columns.clone(), ..advice })
     }
 
     fn best_advice(&self, planned: &Scan, demand: &Demand, table: &Arc<Table>) -> Option<Advice> {

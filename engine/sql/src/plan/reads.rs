@@ -6,8 +6,10 @@ use super::{Body, Plan, Result};
 use crate::algebra::{Expr, Node};
 use crate::cache::workload::{Advice, Advisable, Pattern};
 use crate::catalog::Catalog;
+use crate::names::TEMPORARY;
 use crate::optimizer::{Facts, advice};
 use crate::schema::Table;
+use engine_base::mix::splitmix64;
 use engine_mvcc::Transaction;
 
 /// The memory of an expression with its part of an operator, and that of a byte of the catalog once it is decoded, roughly.
@@ -26,12 +28,20 @@ impl Plan {
     /// `None` if no index could serve the plan better.
     pub(crate) fn pattern(&self) -> Option<Pattern> {
         let node = self.searching().filter(|_| self.optimized && !self.momentary)?;
-        let hash = advice::pattern(node)?;
+        let of_parent = self.deletes_from_parent().map(|parent| splitmix64(!u64::from(parent.id)));
+        let hash = advice::pattern(node).into_iter().chain(of_parent).reduce(|a, b| a ^ b)?;
         let mut bytes = self.seen.iter().flat_map(|(_, value)| value).map(|value| value.len() * CATALOG_BYTES).sum();
         node.walk(0, &mut |_, expr| {
             bytes += EXPRESSION_BYTES + if let Expr::Constant(value) = expr { value.heap_size() } else { 0 };
         });
         Some(Pattern { hash, bytes })
+    }
+
+    /// The table of a DELETE, if foreign keys refer to it.
+    fn deletes_from_parent(&self) -> Option<&Table> {
+        let Body::Delete(delete) = &self.body else { return None };
+        Some(&*delete.target.table)
+            .filter(|table| !table.referenced_by.is_empty() && !table.schema_name().starts_with(TEMPORARY))
     }
 
     /// The query that finds the rows of the statement.
@@ -59,7 +69,14 @@ impl Advisable for Plan {
             }
         }
         let facts = Facts::new(&catalog);
-        let advice = facts.advice(node, &present);
+        let mut advice = facts.advice(node, &present);
+        if let Some(parent) = self.deletes_from_parent() {
+            for name in parent.children() {
+                let Some(child) = catalog.table(&name)? else { continue };
+                let keys = child.foreign_keys.iter().filter(|key| key.table == parent.name);
+                advice.extend(keys.filter_map(|key| facts.advice_for_foreign_key(&child, key, node)));
+            }
+        }
         facts.into_failure().map_or(Ok(advice), Err)
     }
 }
