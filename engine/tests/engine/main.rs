@@ -1,6 +1,7 @@
 //! Tests of the engine from outside: SQL scripts on an embedded database, its released paths, and rules for its source.
 
 mod advisor;
+mod bytecode;
 mod consistency;
 mod constants;
 mod learning;

@@ -8,7 +8,7 @@
 
 use super::accumulate::{NO_GROUP, States};
 use super::batch::{Batch, WANTED};
-use super::bytecode::Compiled;
+use super::bytecode::Evaluator;
 use super::context::Memory;
 use super::evaluate::{Env, Tuple};
 use super::gather::{Gather, Part, suits_worker};
@@ -17,7 +17,7 @@ use super::key_table::KeyTable;
 use super::sort::{Sorted, Sorter};
 use super::sort_keys::key_into;
 use super::{Boxed, Context, Operator, Outer};
-use crate::algebra::{Aggregate, Expr};
+use crate::algebra::{Aggregate, AggregateCall, Expr};
 use crate::error::Failure;
 use crate::functions::operators::same;
 use crate::types::Value;
@@ -38,8 +38,8 @@ struct Groups<'a> {
     seen: Vec<Option<Seen<'a>>>,
     memory: Memory<'a>,
     scratch: Vec<Value>,
-    /// The argument of each call.
-    compiled: Vec<Compiled<'a>>,
+    /// The first argument of each call.
+    arguments: Vec<Evaluator<'a>>,
 }
 
 impl<'a> Groups<'a> {
@@ -49,8 +49,9 @@ impl<'a> Groups<'a> {
             call.distinct.then(|| Seen { table: KeyTable::new(width), columns: (0..width).collect(), rest: None })
         });
         let states = aggregate.calls.iter().map(|call| States::new(call.function)).collect();
-        let compiled = aggregate.calls.iter().map(|_| Compiled::NotYet).collect();
-        Self { ctx, aggregate, states, compiled, seen: seen.collect(), memory: Memory::new(ctx), scratch: Vec::new() }
+        let arguments =
+            aggregate.calls.iter().map(|call| Evaluator::of_aggregate(&call.args, call.filter.as_ref())).collect();
+        Self { ctx, aggregate, states, arguments, seen: seen.collect(), memory: Memory::new(ctx), scratch: Vec::new() }
     }
 
     /// Adds a group, with the states of an empty input.
@@ -77,10 +78,9 @@ impl<'a> Groups<'a> {
                     let rows = members.map(|(_, group)| (group, &Value::Null));
                     self.states[nth].add_all(call.function, rows, &mut self.memory)?;
                 }
-                [arg]
-                    if plain
-                        && gains_from_vector(arg, &self.states[nth])
-                        && let Some(vector) = self.compiled[nth].evaluate(arg, rows, env)? =>
+                [] | [_]
+                    if gains_from_vector(call, &self.states[nth])
+                        && let Some(vector) = self.arguments[nth].vector(rows, 0, rows.len(), env)? =>
                 {
                     self.states[nth].add_vector(call.function, vector, groups, &mut self.memory)?;
                 }
@@ -91,8 +91,9 @@ impl<'a> Groups<'a> {
                     self.states[nth].add_all(call.function, values, &mut self.memory)?;
                 }
                 _ => {
-                    for (row, group) in members {
-                        self.add_value(nth, group, row, env)?;
+                    self.arguments[nth].reset();
+                    for (position, &group) in groups.iter().enumerate().filter(|(_, group)| **group != NO_GROUP) {
+                        self.add_value(nth, group as usize, rows, position, env)?;
                     }
                 }
             }
@@ -100,26 +101,26 @@ impl<'a> Groups<'a> {
         Ok(())
     }
 
-    fn add_row(&mut self, group: usize, row: &[Value], env: Env<'_>) -> Result<(), Failure> {
-        (0..self.aggregate.calls.len()).try_for_each(|nth| self.add_value(nth, group, row, env))
+    fn add_row(&mut self, group: usize, rows: &Batch, position: usize, env: Env<'_>) -> Result<(), Failure> {
+        (0..self.aggregate.calls.len()).try_for_each(|nth| self.add_value(nth, group, rows, position, env))
     }
 
     /// Adds a row to the `nth` aggregate of a group.
-    fn add_value(&mut self, nth: usize, group: usize, row: &[Value], env: Env<'_>) -> Result<(), Failure> {
-        let (row, call) = (Tuple::of(row), &self.aggregate.calls[nth]);
-        if call.filter.is_some() && !env.holds(call.filter.as_ref(), row)? {
-            return Ok(());
-        }
-        let states = &mut self.states[nth];
-        let Some(first) = call.args.first() else {
-            return states.add(group, call.function, (&Value::Null, None), &mut self.memory);
-        };
-        let first = env.value(first, row)?;
+    fn add_value(
+        &mut self,
+        nth: usize,
+        group: usize,
+        rows: &Batch,
+        position: usize,
+        env: Env<'_>,
+    ) -> Result<(), Failure> {
+        let (call, states) = (&self.aggregate.calls[nth], &mut self.states[nth]);
+        let first = self.arguments[nth].get(rows, position, env)?;
         if matches!(*first, Value::Null) {
             return Ok(());
         }
         let second = match call.args.get(1) {
-            Some(second) => Some(env.value(second, row)?),
+            Some(second) => Some(env.value(second, Tuple::of(rows.row(position)))?),
             None => None,
         };
         if let Some(seen) = &mut self.seen[nth] {
@@ -141,8 +142,8 @@ impl<'a> Groups<'a> {
                 let rest = seen.rest.get_or_insert_with(|| Sorter::new(self.ctx, width));
                 let mut one = Batch::with_capacity(width, 1);
                 one.push(&self.scratch);
-                return rest.add(one, |row, bytes| {
-                    for value in row {
+                return rest.add(one, |rows, position, bytes| {
+                    for value in rows.row(position) {
                         key_into(bytes, value, false, false);
                     }
                     Ok(())
@@ -195,8 +196,9 @@ impl<'a> Groups<'a> {
 }
 
 /// Only sums of decimals take a column faster as a vector than from the rows.
-fn gains_from_vector(arg: &Expr, states: &States) -> bool {
-    !matches!(arg, Expr::Column(_)) || states.are_decimals()
+fn gains_from_vector(call: &AggregateCall, states: &States) -> bool {
+    let is_column = call.filter.is_none() && matches!(call.args[..], [Expr::Column(_)]);
+    !call.distinct && (!is_column || states.are_decimals())
 }
 
 /// The groups of a part of the input, and the states of each call for them.
@@ -323,8 +325,8 @@ impl<'a> HashAggregate<'a> {
                 }
                 let rest = rest.get_or_insert_with(|| Sorter::new(self.ctx, batch.width()));
                 let keys = &mut self.keys;
-                rest.add(left, |row, bytes| {
-                    keys.of(row, env)?.iter().for_each(|value| key_into(bytes, value, false, false));
+                rest.add(left, |rows, position, bytes| {
+                    keys.of(rows, position, env)?.iter().for_each(|value| key_into(bytes, value, false, false));
                     Ok(())
                 })?;
             }
@@ -443,9 +445,9 @@ impl Operator for SortedAggregate<'_> {
                 };
                 self.ctx.step(input.len())?;
                 (self.rows, self.next) = (input, 0);
+                self.groups.arguments.iter_mut().for_each(Evaluator::reset);
             }
-            let row = self.rows.row(self.next);
-            let key = self.keys.of(row, env)?;
+            let key = self.keys.of(&self.rows, self.next, env)?;
             match &mut self.current {
                 Some(current) if current.iter().zip(key.iter()).all(|(a, b)| same(a, b)) => {}
                 Some(current) => {
@@ -458,7 +460,7 @@ impl Operator for SortedAggregate<'_> {
                     self.groups.add_group();
                 }
             }
-            self.groups.add_row(0, row, env)?;
+            self.groups.add_row(0, &self.rows, self.next, env)?;
             self.next += 1;
         }
         Ok((!batch.is_empty()).then_some(batch))

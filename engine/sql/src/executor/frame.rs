@@ -5,10 +5,10 @@ use std::cmp::Ordering;
 use std::ops::Range;
 
 use super::batch::Batch;
+use super::boundaries::Boundaries;
 use super::evaluate::{Env, Tuple};
 use crate::algebra::Expr;
 use crate::error::{Error, Failure, SqlState};
-use crate::functions::operators::same;
 use crate::functions::window::{Edge, Exclude, Operands, Unit, Window};
 use crate::types::{Interval, Value};
 
@@ -29,21 +29,11 @@ pub(super) struct Place {
     pub group: usize,
 }
 
-/// Whether two rows are equal in some expressions.
-pub(super) fn are_same(keys: &[Expr], a: &[Value], b: &[Value], env: Env<'_>) -> Result<bool> {
-    for key in keys {
-        if !same(&*env.value(key, Tuple::of(a))?, &*env.value(key, Tuple::of(b))?) {
-            return Ok(false);
-        }
-    }
-    Ok(true)
-}
-
 impl<'p> Partition<'p> {
-    pub fn new(rows: &'p Batch, order: &[Expr], env: Env<'p>) -> Result<Self> {
+    pub fn new(rows: &'p Batch, peers: &mut Boundaries<'_>, env: Env<'p>) -> Result<Self> {
         let mut starts = vec![0];
-        for row in 1..rows.len() {
-            if !are_same(order, rows.row(row - 1), rows.row(row), env)? {
+        for row in 0..rows.len() {
+            if peers.key_changes(rows, row, env)? && row > 0 {
                 starts.push(row);
             }
         }

@@ -79,9 +79,9 @@ impl<'a> Partitions<'a> {
 
     pub fn add_right(&mut self, batch: &Batch, condition: &mut Condition<'_>, env: Env<'_>) -> Result<(), Failure> {
         self.ctx.step(batch.len())?;
-        for row in batch.iter() {
+        for (position, row) in batch.iter().enumerate() {
             let keeps = condition.keeps_right();
-            let Some(key) = condition.right.of_any(row, env)? else {
+            let Some(key) = condition.right.of_any(batch, position, env)? else {
                 self.memory.must_take(size_of_val(row))?;
                 // Partition 0 gets the row as well: an outer join still has to return it.
                 self.unknown.1.push(row);
@@ -98,11 +98,11 @@ impl<'a> Partitions<'a> {
     /// Adds left rows. All right rows must have been added.
     pub fn add_left(&mut self, batch: &Batch, condition: &mut Condition<'_>, env: Env<'_>) -> Result<(), Failure> {
         self.ctx.step(batch.len())?;
-        for row in batch.iter() {
+        for (position, row) in batch.iter().enumerate() {
             for right in self.unknown.1.iter() {
                 condition.fail(row, right, env)?;
             }
-            let Some(key) = condition.left.of_any(row, env)? else {
+            let Some(key) = condition.left.of_any(batch, position, env)? else {
                 self.memory.must_take(size_of_val(row))?;
                 self.unknown.0.push(row);
                 self.writers[0].0.write_row(row)?;

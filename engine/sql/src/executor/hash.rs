@@ -119,34 +119,43 @@ pub(super) struct Keys<'a> {
     columns: Vec<usize>,
     computed: Option<Batch>,
     compiled: Vec<Compiled<'a>>,
+    /// The keys of the batch that [`Keys::of`] goes through, unless they are interpreted.
+    of_batch: Option<Batch>,
 }
 
 impl<'a> Keys<'a> {
     pub fn new(exprs: Vec<&'a Expr>) -> Self {
         let columns: Option<Vec<usize>> =
             exprs.iter().map(|expr| if let Expr::Column(column) = expr { Some(*column) } else { None }).collect();
-        match columns {
-            Some(columns) => Self { exprs, columns, computed: None, compiled: Vec::new() },
-            None => Self {
-                columns: (0..exprs.len()).collect(),
-                computed: Some(Batch::new(exprs.len())),
-                exprs,
-                compiled: Vec::new(),
-            },
-        }
+        let computed = columns.is_none().then(|| Batch::new(exprs.len()));
+        let columns = columns.unwrap_or_else(|| (0..exprs.len()).collect());
+        Self { exprs, columns, computed, compiled: Vec::new(), of_batch: None }
     }
 
+    /// The key of one row. The caller goes through each batch from position 0, where bytecode computes the keys of all its rows.
     #[inline]
-    pub fn of<'r>(&'r mut self, row: &'r [Value], env: Env<'_>) -> Result<Key<'r>, Failure> {
-        let Some(computed) = &mut self.computed else { return Ok(Key { values: row, columns: &self.columns }) };
+    pub fn of<'r>(&'r mut self, rows: &'r Batch, position: usize, env: Env<'_>) -> Result<Key<'r>, Failure> {
+        let (row, columns) = (rows.row(position), &self.columns);
+        let Some(computed) = &mut self.computed else { return Ok(Key { values: row, columns }) };
+        if position == 0 {
+            self.of_batch = project(&mut self.compiled, self.exprs.iter().copied(), rows, env)?;
+        }
+        if let Some(keys) = &self.of_batch {
+            return Ok(Key { values: keys.row(position), columns });
+        }
         computed.truncate(0);
         compute(&self.exprs, row, computed, env)?;
-        Ok(Key { values: computed.row(0), columns: &self.columns })
+        Ok(Key { values: computed.row(0), columns })
     }
 
     /// Like [`Keys::of`], but `None` if the key's evaluation fails, as when a sum is out of range.
-    pub fn of_any<'r>(&'r mut self, row: &'r [Value], env: Env<'_>) -> Result<Option<Key<'r>>, Failure> {
-        match self.of(row, env) {
+    pub fn of_any<'r>(
+        &'r mut self,
+        rows: &'r Batch,
+        position: usize,
+        env: Env<'_>,
+    ) -> Result<Option<Key<'r>>, Failure> {
+        match self.of(rows, position, env) {
             Ok(key) => Ok(Some(key)),
             Err(failure) if is_of_values(&failure) => Ok(None),
             Err(failure) => Err(failure),

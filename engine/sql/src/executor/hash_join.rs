@@ -13,6 +13,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 use super::batch::{Batch, WANTED};
+use super::bytecode::Predicate;
 use super::context::Memory;
 use super::evaluate::{Env, Tuple};
 use super::grace::Partitions;
@@ -38,7 +39,7 @@ pub(super) struct Condition<'a> {
     pub left: Keys<'a>,
     pub right: Keys<'a>,
     /// The part of the condition beyond equal keys.
-    pub residual: Option<&'a Expr>,
+    pub residual: Predicate<'a>,
     /// The whole condition, for rows whose keys fail to evaluate.
     pub on: Option<&'a Expr>,
 }
@@ -214,7 +215,7 @@ impl Table {
     /// exclude it.
     fn has_single_partners(&self, condition: &Condition<'_>) -> bool {
         matches!(condition.shape.kind, JoinKind::Inner | JoinKind::Left)
-            && condition.residual.is_none()
+            && condition.residual.is_absent()
             && !condition.left.are_computed()
             && self.chains.is_none()
             && self.unknown.is_empty()
@@ -261,6 +262,19 @@ impl Probe {
 
     pub fn is_through(&self) -> bool {
         self.next == self.rows.len()
+    }
+
+    /// The pairs with equal keys that follow the one of the current left row and the right row `at`.
+    fn pairs_after<'r>(&'r self, table: &'r Table, at: u32) -> impl Iterator<Item = Tuple<'r>> {
+        let (mut left, mut right) = (self.next, at);
+        std::iter::from_fn(move || {
+            right = table.following(right);
+            while matches!(right, NONE | UNKNOWN) {
+                left += 1;
+                right = *self.firsts.get(left)?;
+            }
+            Some(Tuple::pair(self.rows.row(left), table.rows.row(right as usize)))
+        })
     }
 
     /// Like [`Probe::run`], for [`Table::has_single_partners`].
@@ -319,6 +333,7 @@ impl Probe {
             } else {
                 let before = known.as_ref().is_some_and(|known| known[self.next]);
                 if before && shape.is_decided_by_first() {
+                    condition.residual.skip();
                     self.next += 1;
                     continue;
                 }
@@ -344,13 +359,14 @@ impl Probe {
                 }
                 looked += 1;
                 let right = table.rows.row(at as usize);
-                if env.holds(condition.residual, Tuple::pair(left, right))? {
+                if condition.residual.holds(Tuple::pair(left, right), || self.pairs_after(table, at), env)? {
                     partnered = true;
                     shape.push_pair(out, left, right);
                     if let Some(partnered) = table.partnered.get(at as usize) {
                         partnered.store(true, Relaxed);
                     }
-                    if shape.is_decided_by_first() {
+                    if shape.is_decided_by_first() && table.following(at) != NONE {
+                        condition.residual.skip();
                         break;
                     }
                 }
@@ -402,7 +418,7 @@ impl<'a> HashJoin<'a> {
             shape: Shape::new(join),
             left: Keys::new(keys.iter().map(|(left, _)| left).collect()),
             right: Keys::new(keys.iter().map(|(_, right)| right).collect()),
-            residual,
+            residual: Predicate::new(residual),
             on: join.on.as_ref(),
         };
         Self { condition, left, keys: keys.len(), memory: Memory::new(ctx), state: State::Waiting(right) }

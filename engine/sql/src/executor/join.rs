@@ -7,6 +7,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use super::batch::{Batch, WANTED};
+use super::bytecode::Predicate;
 use super::context::Memory;
 use super::evaluate::{Env, Tuple};
 use super::sieve::{Sieve, may_precede};
@@ -85,11 +86,17 @@ impl Shape {
     }
 }
 
+/// A left row with each right row behind a position.
+pub(super) fn pairs_after<'r>(left: &'r [Value], right: &'r Batch, position: usize) -> impl Iterator<Item = Tuple<'r>> {
+    (position + 1..right.len()).map(move |position| Tuple::pair(left, right.row(position)))
+}
+
 /// Compares all pairs of rows.
 pub(super) struct NestedLoop<'a> {
     ctx: &'a Context<'a>,
     shape: Shape,
     join: &'a algebra::Join,
+    predicate: Predicate<'a>,
     left: Boxed<'a>,
     /// Takes over if the right side is not kept.
     rereading: Option<Lateral<'a>>,
@@ -127,6 +134,7 @@ impl<'a> NestedLoop<'a> {
             ctx,
             shape: Shape::new(join),
             join,
+            predicate: Predicate::new(join.on.as_ref()),
             left,
             rereading: None,
             right: Some(right),
@@ -186,10 +194,11 @@ impl<'a> NestedLoop<'a> {
                     return Ok(false);
                 }
                 let right = chunk.row(place.row);
-                if env.holds(self.join.on.as_ref(), Tuple::pair(left, right))? {
+                if self.predicate.holds(Tuple::pair(left, right), || pairs_after(left, chunk, place.row), env)? {
                     place.partnered = true;
                     self.shape.push_pair(out, left, right);
                     if self.shape.is_decided_by_first() {
+                        self.predicate.skip();
                         return Ok(true);
                     }
                     if let Some(partnered) = self.partnered.get_mut(place.base + place.row) {
@@ -269,6 +278,7 @@ pub(super) struct Lateral<'a> {
     ctx: &'a Context<'a>,
     shape: Shape,
     on: Option<&'a Expr>,
+    predicate: Predicate<'a>,
     node: &'a Node,
     /// Whether the left row becomes the innermost outer row of the right side.
     is_correlated: bool,
@@ -296,6 +306,7 @@ impl<'a> Lateral<'a> {
             ctx,
             shape,
             on,
+            predicate: Predicate::new(on),
             node,
             is_correlated: join.method == algebra::JoinMethod::Lateral,
             depth,
@@ -355,11 +366,13 @@ impl Operator for Lateral<'_> {
             // The left row costs a step of its own, or an empty right side would run for free.
             self.ctx.step(1 + batch.as_ref().map_or(0, Batch::len))?;
             let mut decided = batch.is_none();
-            for row in batch.iter().flat_map(Batch::iter) {
-                if env.holds(self.on, Tuple::pair(left, row))? {
+            let batch = batch.unwrap_or_default();
+            for (position, row) in batch.iter().enumerate() {
+                if self.predicate.holds(Tuple::pair(left, row), || pairs_after(left, &batch, position), env)? {
                     partnered = true;
                     self.shape.push_pair(&mut out, left, row);
                     if self.shape.is_decided_by_first() {
+                        self.predicate.skip();
                         decided = true;
                         break;
                     }

@@ -12,6 +12,7 @@ use crate::schema::row::Decoder;
 use crate::types::Value;
 
 use super::batch::Batch;
+use super::bytecode::Predicate;
 use super::evaluate::{Env, Tuple};
 use super::sieve::{Sieve, may_precede};
 use super::{Boxed, Context, Operator, Outer};
@@ -21,6 +22,7 @@ pub(super) struct LookupJoin<'a> {
     ctx: &'a Context<'a>,
     left: Boxed<'a>,
     right: &'a algebra::Scan,
+    filter: Predicate<'a>,
     /// The columns of the result, as positions in the joined row.
     columns: Vec<usize>,
     /// Writes the right row to its places in the result.
@@ -64,6 +66,12 @@ fn is_lookup(scan: &algebra::Scan) -> bool {
     range.prefix.iter().all(is_known)
 }
 
+fn reads_left_row(filter: &Expr) -> bool {
+    let mut reads = false;
+    filter.walk(0, &mut |depth, expr| reads |= matches!(expr, Expr::Outer { level, .. } if *level == depth + 1));
+    reads
+}
+
 impl<'a> LookupJoin<'a> {
     /// `columns` are all of the joined row in order, or a [`projection`].
     pub fn new(ctx: &'a Context<'a>, join: &'a algebra::Join, left: Boxed<'a>, columns: Vec<usize>) -> Self {
@@ -73,7 +81,20 @@ impl<'a> LookupJoin<'a> {
         let places = columns.iter().enumerate().filter_map(of_right);
         let row_key = places.clone().find(|(column, _)| *column == right.table.columns.len()).map(|(_, slot)| slot);
         let decoder = Decoder::new(&right.table, places);
-        Self { ctx, left, right, columns, decoder, row_key, gives_lone: join.kind == JoinKind::Left, left_width: width }
+        let filter = right.filter.as_ref();
+        let filter =
+            if filter.is_some_and(reads_left_row) { Predicate::interpreted(filter) } else { Predicate::new(filter) };
+        Self {
+            ctx,
+            left,
+            right,
+            filter,
+            columns,
+            decoder,
+            row_key,
+            gives_lone: join.kind == JoinKind::Left,
+            left_width: width,
+        }
     }
 
     /// The keys of the partners that can exist, and the positions of their left rows.
@@ -119,6 +140,22 @@ impl<'a> LookupJoin<'a> {
         self.ctx.touch(bytes)?;
         failure.map_or(Ok((rows, found)), |error| Err(error.into()))
     }
+
+    /// Replaces the partners that the filter rejects with NULLs.
+    fn apply_filter(&mut self, rows: &mut Batch, found: &mut [bool], outer: Option<&Outer<'_>>) -> Result<(), Failure> {
+        let left = self.left_width;
+        let candidates: Vec<usize> = (0..rows.len()).filter(|&position| found[position]).collect();
+        for (nth, &position) in candidates.iter().enumerate() {
+            let partner = |position: &usize| Tuple::of(&rows.row(*position)[left..]);
+            let inner = Outer { row: Tuple::of(&rows.row(position)[..left]), around: outer };
+            let following = || candidates[nth + 1..].iter().map(partner);
+            if !self.filter.holds(partner(&position), following, Env::new(self.ctx, Some(&inner)))? {
+                found[position] = false;
+                rows.row_mut(position)[left..].fill(Value::Null);
+            }
+        }
+        Ok(())
+    }
 }
 
 impl Operator for LookupJoin<'_> {
@@ -135,17 +172,9 @@ impl Operator for LookupJoin<'_> {
     fn next(&mut self, outer: Option<&Outer<'_>>, want: usize) -> Result<Option<Batch>, Failure> {
         // No left row has more than one partner, so none of these is looked up in vain.
         while let Some(rows) = self.left.next(outer, want)? {
-            let left = rows.width();
             let (mut out, mut found) = self.look_up(rows)?;
-            if let Some(filter) = &self.right.filter {
-                for (position, found) in found.iter_mut().enumerate().filter(|(_, found)| **found) {
-                    let (row, partner) = out.row_mut(position).split_at_mut(left);
-                    let inner = Outer { row: Tuple::of(row), around: outer };
-                    *found = Env::new(self.ctx, Some(&inner)).holds(Some(filter), Tuple::of(partner))?;
-                    if !*found {
-                        partner.fill(Value::Null);
-                    }
-                }
+            if !self.filter.is_absent() {
+                self.apply_filter(&mut out, &mut found, outer)?;
             }
             let partners = found.iter().filter(|found| **found).count();
             // Like a lateral join: one for each left row, one for its lookup, and one for its partner.

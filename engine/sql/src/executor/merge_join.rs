@@ -6,10 +6,11 @@
 use std::rc::Rc;
 
 use super::batch::{Batch, WANTED};
+use super::bytecode::Predicate;
 use super::context::Memory;
 use super::evaluate::{Env, Tuple};
 use super::hash::Keys;
-use super::join::{Place, Shape};
+use super::join::{Place, Shape, pairs_after};
 use super::sort_keys::key_into;
 use super::store::{Store, StoreReader, StoreWriter};
 use super::{Boxed, Context, Operator, Outer};
@@ -45,7 +46,7 @@ impl<'a> Side<'a> {
             env.ctx.step(rows.len())?;
             (self.rows, self.next) = (rows, 0);
         }
-        let key = self.keys.of(self.rows.row(self.next), env)?;
+        let key = self.keys.of(&self.rows, self.next, env)?;
         let mut bytes = Vec::with_capacity(self.key.len());
         key.iter().for_each(|value| key_into(&mut bytes, value, false, false));
         if bytes < self.key {
@@ -73,7 +74,7 @@ struct Group {
 pub(super) struct MergeJoin<'a> {
     ctx: &'a Context<'a>,
     shape: Shape,
-    residual: Option<&'a Expr>,
+    residual: Predicate<'a>,
     left: Side<'a>,
     right: Side<'a>,
     group: Option<Group>,
@@ -101,7 +102,7 @@ impl<'a> MergeJoin<'a> {
         Self {
             ctx,
             shape: Shape::new(join),
-            residual,
+            residual: Predicate::new(residual),
             left: Side::new(left, keys.iter().map(|(left, _)| left).collect()),
             right: Side::new(right, keys.iter().map(|(_, right)| right).collect()),
             group: None,
@@ -218,10 +219,11 @@ impl<'a> MergeJoin<'a> {
                 }
                 let right = chunk.row(place.row);
                 self.ctx.step(1)?;
-                if env.holds(self.residual, Tuple::pair(left, right))? {
+                if self.residual.holds(Tuple::pair(left, right), || pairs_after(left, chunk, place.row), env)? {
                     place.partnered = true;
                     self.shape.push_pair(out, left, right);
                     if self.shape.is_decided_by_first() {
+                        self.residual.skip();
                         return Ok(true);
                     }
                     let partnered =

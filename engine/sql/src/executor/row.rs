@@ -1,10 +1,10 @@
 //! Operators that process one row at a time: VALUES, filters, projections, LIMIT.
 
-use std::cmp::Ordering;
 use std::sync::Arc;
 
 use super::batch::{Batch, WANTED};
-use super::bytecode::{Compiled, Selected, project};
+use super::boundaries::Boundaries;
+use super::bytecode::{Compiled, project};
 use super::evaluate::{Env, Tuple};
 use super::sieve::{Sieve, may_precede};
 use super::{Boxed, Context, Operator, Outer};
@@ -113,15 +113,7 @@ impl Operator for Filter<'_> {
         let env = Env::new(self.ctx, outer);
         while let Some(mut batch) = self.input.next(outer, want)? {
             self.ctx.step(batch.len())?;
-            let mut is_filtered = false;
-            if batch.len() >= self.ctx.compiles_from() {
-                let Selected { positions, is_final } = self.compiled.select(self.predicate, &batch, env)?;
-                batch.retain_positions(&positions);
-                is_filtered = is_final;
-            }
-            if !is_filtered {
-                batch.try_retain(|row| env.holds(Some(self.predicate), Tuple::of(row)))?;
-            }
+            self.compiled.retain(self.predicate, &mut batch, env)?;
             if !batch.is_empty() {
                 return Ok(Some(batch));
             }
@@ -224,15 +216,15 @@ impl Operator for Project<'_> {
 pub(super) struct Number<'a> {
     ctx: &'a Context<'a>,
     input: Boxed<'a>,
-    partition: &'a [Expr],
+    partitions: Boundaries<'a>,
     width: usize,
-    /// The keys of the partition that the last row was in, and the number of that row.
-    last: Option<(Vec<Value>, i64)>,
+    /// The number of the last row.
+    last: i64,
 }
 
 impl<'a> Number<'a> {
     pub fn new(ctx: &'a Context<'a>, input: Boxed<'a>, partition: &'a [Expr], width: usize) -> Self {
-        Self { ctx, input, partition, width, last: None }
+        Self { ctx, input, partitions: Boundaries::new(partition), width, last: 0 }
     }
 }
 
@@ -243,29 +235,15 @@ impl Operator for Number<'_> {
         let env = Env::new(self.ctx, outer);
         let mut batch = Batch::with_capacity(self.width, input.len());
         for position in 0..input.len() {
-            let row = Tuple::of(input.row(position));
-            let keys = self.partition.iter().map(|expr| env.evaluate(expr, row)).collect::<Result<Vec<_>, _>>()?;
-            let number = match self.last.take() {
-                Some((before, number)) if is_same(&before, &keys) => number + 1,
-                _ => 1,
-            };
-            self.last = Some((keys, number));
+            self.last = if self.partitions.key_changes(&input, position, env)? { 1 } else { self.last + 1 };
             batch.try_push_with(|values| {
                 values.extend(input.row_mut(position).iter_mut().map(Value::take));
-                values.push(Value::Integer(number));
+                values.push(Value::Integer(self.last));
                 Ok::<_, Failure>(())
             })?;
         }
         Ok(Some(batch))
     }
-}
-
-/// Whether two keys are equal, where NULLs count as equal.
-fn is_same(a: &[Value], b: &[Value]) -> bool {
-    a.iter().zip(b).all(|(a, b)| match (a, b) {
-        (Value::Null, Value::Null) => true,
-        (a, b) => a.compare(b).is_some_and(Ordering::is_eq),
-    })
 }
 
 pub(super) struct Limit<'a> {

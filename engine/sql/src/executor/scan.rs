@@ -2,6 +2,7 @@
 
 mod long;
 
+use std::borrow::Cow;
 use std::ops::{ControlFlow, RangeInclusive};
 use std::sync::Arc;
 
@@ -120,11 +121,7 @@ impl<'a> Scan<'a> {
             // Through the primary key, the pair is the row itself.
             (Source::Row(stored), None) => self.decode(stored, value, || table.parse_row_key(key), row, env)?,
             (Source::Row(stored), Some(index)) => {
-                let row_key = table.index_row_key(index, key, value)?;
-                let Some(value) = self.txn.read(&table.row_key(&row_key), self.ctx.read())? else {
-                    let message = format!("index {:?} has an entry for a row that is not there", index.name);
-                    return Err(Error::new(SqlState::INTERNAL_ERROR, message).into());
-                };
+                let (row_key, value) = self.look_up(index, (key, value))?;
                 self.decode(stored, &value, || Ok(row_key), row, env)?
             }
             (Source::Keys { values, row: by_key }, Some(index)) => {
@@ -137,6 +134,16 @@ impl<'a> Scan<'a> {
             batch.keep();
         }
         Ok(())
+    }
+
+    /// The key and the stored row that an index entry leads to.
+    fn look_up(&self, index: &Index, (key, value): Lent<'_>) -> Result<(RowKey, Cow<'a, [u8]>), Failure> {
+        let row_key = self.way.table.index_row_key(index, key, value)?;
+        let Some(row) = self.txn.read(&self.way.table.row_key(&row_key), self.ctx.read())? else {
+            let message = format!("index {:?} has an entry for a row that is not there", index.name);
+            return Err(Error::new(SqlState::INTERNAL_ERROR, message).into());
+        };
+        Ok((row_key, row))
     }
 
     #[inline]
@@ -205,14 +212,19 @@ impl<'a> Scan<'a> {
 
     /// Reads on in the current range until the batch has `size` rows, but for no more than a batch of stored rows.
     fn read_on(&mut self, batch: &mut Batch, size: usize, env: Env<'_>) -> Result<(), Failure> {
+        self.read_while(|scan, (key, value)| scan.add(key, value, batch, env).map(|()| batch.len() < size))
+    }
+
+    /// Passes the next pairs of the current range to `take` until that returns false, but no more than a batch of them.
+    fn read_while(&mut self, mut take: impl FnMut(&Self, Lent<'_>) -> Result<bool, Failure>) -> Result<(), Failure> {
         let Some(mut cursor) = self.cursor.take() else { return Ok(()) };
         let (most, mut looked, mut result) = (WANTED.get().min(self.long_from - self.looked), 0, Ok::<_, Failure>(()));
-        let flow = cursor.each(self.with_key, &mut |(key, value)| {
+        let flow = cursor.each(self.with_key, &mut |pair| {
             looked += 1;
-            match self.add(key, value, batch, env) {
+            match take(self, pair) {
                 // The filter may reject any number of rows, so steps cannot wait until the batch is full.
-                Ok(()) if batch.len() < size && looked < most => ControlFlow::Continue(()),
-                Ok(()) => ControlFlow::Break(()),
+                Ok(true) if looked < most => ControlFlow::Continue(()),
+                Ok(_) => ControlFlow::Break(()),
                 Err(failure) => {
                     result = Err(failure);
                     ControlFlow::Break(())

@@ -92,8 +92,8 @@ impl Operator for Distinct<'_> {
                     return Err(self.ctx.out_of_memory());
                 }
                 let rest = self.rest.get_or_insert_with(|| Sorter::new(self.ctx, self.columns.len()));
-                rest.add(unseen, |row, bytes| {
-                    whole_row(row, bytes);
+                rest.add(unseen, |rows, position, bytes| {
+                    whole_row(rows.row(position), bytes);
                     Ok(())
                 })?;
             }
@@ -197,8 +197,8 @@ impl<'a> Match<'a> {
         let width = self.columns.len();
         let (mut rows, mut counts) = (KeyTable::new(width), Vec::<u64>::new());
         let mut sorter: Option<Sorter<'a>> = None;
-        let order = |row: &[Value], bytes: &mut Vec<u8>| {
-            whole_row(row, bytes);
+        let order = |rows: &Batch, position: usize, bytes: &mut Vec<u8>| {
+            whole_row(rows.row(position), bytes);
             Ok(())
         };
         while let Some(batch) = self.right.next(outer, WANTED.get())? {

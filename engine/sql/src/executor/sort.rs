@@ -8,8 +8,9 @@ use std::ops::RangeInclusive;
 use std::rc::Rc;
 
 use super::batch::{BATCH, Batch, WANTED};
+use super::bytecode::Evaluator;
 use super::context::Memory;
-use super::evaluate::{Env, Tuple};
+use super::evaluate::Env;
 use super::gather::{Gather, Part, drain, suits_worker};
 use super::pile::Pile;
 use super::row::count;
@@ -79,16 +80,16 @@ impl<'a> Sorter<'a> {
         }
     }
 
-    /// Adds rows. `key` appends the key of a row to the bytes it is given.
+    /// Adds rows. `key` appends the key of the row at a position to the bytes it is given.
     pub fn add(
         &mut self,
         batch: Batch,
-        mut key: impl FnMut(&[Value], &mut Vec<u8>) -> Result<(), Failure>,
+        mut key: impl FnMut(&Batch, usize, &mut Vec<u8>) -> Result<(), Failure>,
     ) -> Result<(), Failure> {
         self.ctx.step(batch.len())?;
         let first = self.entries.len();
-        for row in batch.iter() {
-            key(row, self.keys.next())?;
+        for position in 0..batch.len() {
+            key(&batch, position, self.keys.next())?;
             self.entries.push(Entry { prefix: 0, key: self.keys.end(), row: 0 });
         }
         for (entry, position) in self.entries[first..].iter_mut().zip(self.rows.push(batch)) {
@@ -404,33 +405,33 @@ impl<'a> Sort<'a> {
         let has_parts =
             self.input.is_parallel() && first <= BATCH && of_keys.chain(self.first).all(|expr| suits_worker(0, expr));
         let mut candidates = Candidates { batches: VecDeque::new(), has_parts };
-        while let Some(mut batch) = self.next_input(&mut candidates, outer)? {
-            let order = |row: &[Value], bytes: &mut Vec<u8>| {
-                for key in self.keys {
-                    env.with_value(&key.expr, Tuple::of(row), |value| {
-                        key_into(bytes, value, key.descending, key.nulls_first);
-                        Ok(())
-                    })?;
+        let mut keys: Vec<_> = self.keys.iter().map(|key| (key, Evaluator::new(&key.expr))).collect();
+        let mut order = |rows: &Batch, position: usize, bytes: &mut Vec<u8>| {
+            for (key, evaluator) in &mut keys {
+                if position == 0 {
+                    evaluator.reset();
                 }
-                Ok(())
-            };
+                key_into(bytes, &*evaluator.get(rows, position, env)?, key.descending, key.nulls_first);
+            }
+            Ok::<_, Failure>(())
+        };
+        while let Some(mut batch) = self.next_input(&mut candidates, outer)? {
             if let Some(last) = &last {
-                let mut bytes = Vec::new();
                 self.ctx.step(batch.len())?;
-                batch.try_retain(|row| {
-                    if last.is_before(row, self.keys) {
-                        return Ok(false);
-                    }
+                batch.try_retain(|row| Ok::<_, Failure>(!last.is_before(row, self.keys)))?;
+                let (mut bytes, mut earlier) = (Vec::new(), Vec::new());
+                for position in 0..batch.len() {
                     bytes.clear();
-                    order(row, &mut bytes)?;
+                    order(&batch, position, &mut bytes)?;
                     // A later row with an equal key would sort after it, so equal keys are dropped as well.
-                    Ok::<_, Failure>(bytes < last.key)
-                })?;
+                    earlier.extend((bytes < last.key).then_some(position as u32));
+                }
+                batch.retain_positions(&earlier);
                 if batch.is_empty() {
                     continue;
                 }
             }
-            sorter.add(batch, order)?;
+            sorter.add(batch, &mut order)?;
             if sorter.entries.len() > most && sorter.runs.is_empty() {
                 sorter.keep_first(first);
                 last = Last::of(&sorter, self.keys);

@@ -7,9 +7,11 @@ use std::ops::Range;
 
 use super::accumulate::States;
 use super::batch::{Batch, WANTED};
+use super::boundaries::Boundaries;
+use super::bytecode::Evaluator;
 use super::context::Memory;
-use super::evaluate::{Env, Tuple};
-use super::frame::{Partition, Place, are_same};
+use super::evaluate::Env;
+use super::frame::{Partition, Place};
 use super::{Boxed, Context, Operator, Outer};
 use crate::algebra::Expr;
 use crate::error::{Error, Failure, SqlState};
@@ -24,6 +26,8 @@ pub(super) struct Windows<'a> {
     /// `None` after its end.
     input: Option<Boxed<'a>>,
     calls: Vec<Call<'a>>,
+    partitions: Boundaries<'a>,
+    peers: Boundaries<'a>,
     width: usize,
     /// The current input batch, and the position of its next row.
     rows: Batch,
@@ -34,18 +38,27 @@ pub(super) struct Windows<'a> {
 struct Call<'a> {
     window: &'a Window,
     operands: Operands<'a, Expr>,
+    first_argument: Evaluator<'a>,
+}
+
+/// The condition of FILTER, which is TRUE in a call without one.
+pub(crate) fn window_filter<'a>(operands: &Operands<'a, Expr>) -> Option<&'a Expr> {
+    Some(operands.filter).filter(|filter| !matches!(filter, Expr::Constant(Value::Boolean(true))))
 }
 
 impl<'a> Windows<'a> {
     pub fn new(ctx: &'a Context<'a>, input: Boxed<'a>, calls: &'a [Expr], width: usize) -> Self {
         let calls = calls.iter().map(|call| match call {
-            Expr::Call(Function::Window(window), operands) => Call { window, operands: window.operands(operands) },
+            Expr::Call(Function::Window(window), operands) => Call::new(window, window.operands(operands)),
             other => unreachable!("{other:?} is no window function"),
         });
+        let calls: Vec<Call<'a>> = calls.collect();
         Self {
             ctx,
             input: Some(input),
-            calls: calls.collect(),
+            partitions: Boundaries::new(calls[0].operands.partition),
+            peers: Boundaries::new(calls[0].operands.order),
+            calls,
             width,
             rows: Batch::default(),
             next: 0,
@@ -64,10 +77,10 @@ impl<'a> Windows<'a> {
                 }
                 continue;
             }
-            let row = self.rows.row_mut(self.next);
-            if !partition.is_empty() && !are_same(self.calls[0].operands.partition, partition.row(0), row, env)? {
+            if self.partitions.key_changes(&self.rows, self.next, env)? && !partition.is_empty() {
                 break;
             }
+            let row = self.rows.row_mut(self.next);
             self.memory.must_take(Batch::size_of(row))?;
             partition.extend(row.iter_mut().map(Value::take).chain(Value::nulls(self.calls.len())));
             self.next += 1;
@@ -84,9 +97,10 @@ impl Operator for Windows<'_> {
         if rows.is_empty() {
             return Ok(None);
         }
-        let partition = Partition::new(&rows, self.calls[0].operands.order, env)?;
+        let partition = Partition::new(&rows, &mut self.peers, env)?;
         let mut results = Vec::with_capacity(rows.len() * self.calls.len());
-        for call in &self.calls {
+        for call in &mut self.calls {
+            call.first_argument.reset();
             self.ctx.step(rows.len())?;
             if let WindowFunction::Aggregate(function) = call.window.function {
                 call.aggregate(function, &partition, &mut results, &mut self.memory)?;
@@ -105,13 +119,18 @@ impl Operator for Windows<'_> {
     }
 }
 
-impl<'p> Call<'p> {
+impl<'a> Call<'a> {
+    fn new(window: &'a Window, operands: Operands<'a, Expr>) -> Self {
+        Self { window, first_argument: Evaluator::of_aggregate(operands.args, window_filter(&operands)), operands }
+    }
+
     /// The result of a function that is no aggregate.
-    fn result(&self, partition: &Partition<'p>, place: Place) -> Result<Value> {
+    fn result(&mut self, partition: &Partition<'_>, place: Place) -> Result<Value> {
         let (function, args) = (self.window.function, self.operands.args);
         let (count, peers) = (partition.rows.len(), partition.peers(place.group));
         let frame = || partition.frame(self.window, &self.operands, place).map(|parts| parts.into_iter().flatten());
-        let of_row = |arg: usize, row: Option<usize>| match args.get(arg).zip(row) {
+        let mut of_row = |arg: usize, row: Option<usize>| match args.get(arg).zip(row) {
+            Some((_, row)) if arg == 0 => Ok(self.first_argument.get(partition.rows, row, partition.env)?.into_owned()),
             Some((arg, row)) => Ok(partition.value(arg, row)?.into_owned()),
             None => Ok(Value::Null),
         };
@@ -158,9 +177,9 @@ impl<'p> Call<'p> {
 
     /// Appends the result of an aggregate for each row. `kept` is the memory of the results.
     fn aggregate(
-        &self,
+        &mut self,
         function: AggregateFunction,
-        partition: &Partition<'p>,
+        partition: &Partition<'_>,
         results: &mut Vec<Value>,
         kept: &mut Memory<'_>,
     ) -> Result<()> {
@@ -205,25 +224,16 @@ impl<'p> Call<'p> {
 
     /// Passes the arguments of the rows that count to `take`. Returns false as soon as that does.
     fn each(
-        &self,
-        partition: &Partition<'p>,
+        &mut self,
+        partition: &Partition<'_>,
         rows: Range<usize>,
         mut take: impl FnMut(&Value, Option<&Value>) -> Result<bool>,
     ) -> Result<bool> {
         partition.env.ctx.step(rows.len())?;
-        let filter =
-            Some(self.operands.filter).filter(|filter| !matches!(filter, Expr::Constant(Value::Boolean(true))));
         for row in rows {
-            if !partition.env.holds(filter, Tuple::of(partition.rows.row(row)))? {
-                continue;
-            }
-            let argument = |nth: usize| self.operands.args.get(nth).map(|arg| partition.value(arg, row)).transpose();
-            let goes_on = match argument(0)?.as_deref() {
-                None => take(&Value::Null, None)?,
-                Some(Value::Null) => true,
-                Some(first) => take(first, argument(1)?.as_deref())?,
-            };
-            if !goes_on {
+            let first = self.first_argument.get(partition.rows, row, partition.env)?;
+            let second = || self.operands.args.get(1).map(|arg| partition.value(arg, row)).transpose();
+            if !matches!(*first, Value::Null) && !take(&first, second()?.as_deref())? {
                 return Ok(false);
             }
         }

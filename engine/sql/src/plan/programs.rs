@@ -1,35 +1,32 @@
 //! EXPLAIN (BYTECODE): the programs that the operators of a plan run once they have enough rows.
 
 use super::explain::{describe, names, show};
-use crate::algebra::{AggregateMethod, Expr, JoinMethod, Node};
-use crate::executor::{Program, has_screen_only};
+use crate::algebra::{Expr, Join, JoinMethod, Node};
+use crate::executor::{Program, first_argument, has_screen_only, window_filter};
+use crate::functions::Function;
 
 /// Appends the programs of an operator, of its inputs, and of its subqueries.
 pub(super) fn list(node: &Node, lines: &mut Vec<String>) {
     let start = lines.len();
     match node {
+        Node::Scan(scan) if has_screen_only(scan) => {
+            lines.push("   filter: a range of integers, tested on the stored row".into());
+        }
         Node::Scan(scan) if let Some(filter) = &scan.filter => {
-            if has_screen_only(scan) {
-                lines.push("   filter: a range of integers, tested on the stored row".into());
-            } else {
-                let program = Program::of_filter(filter).filter(|_| scan.access.index.is_none());
-                add("filter", program, &names(node), lines);
-            }
+            add("filter", Program::of_filter(filter), &names(node), lines);
         }
         Node::Filter { input, predicate } => add("filter", Program::of_filter(predicate), &names(input), lines),
         Node::Project { input, exprs } => add_together(exprs, input, lines),
-        Node::Aggregate(aggregate) if aggregate.method == AggregateMethod::Hash => {
+        Node::Sort { input, keys, .. } => keys.iter().for_each(|key| add_value(&key.expr, None, input, lines)),
+        Node::Number { input, partition } => partition.iter().for_each(|key| add_value(key, None, input, lines)),
+        Node::Window { input, calls } => add_windows(calls, input, lines),
+        Node::Aggregate(aggregate) => {
             add_together(&aggregate.groups, &aggregate.input, lines);
-            for call in
-                aggregate.calls.iter().filter(|call| call.filter.is_none() && !call.distinct && call.args.len() == 1)
-            {
-                add_together(&call.args, &aggregate.input, lines);
+            for call in &aggregate.calls {
+                add_value(first_argument(&call.args), call.filter.as_ref(), &aggregate.input, lines);
             }
         }
-        Node::Join(join) if let JoinMethod::Hash { keys, .. } = &join.method => {
-            add_together(keys.iter().map(|(left, _)| left), &join.left, lines);
-            add_together(keys.iter().map(|(_, right)| right), &join.right, lines);
-        }
+        Node::Join(join) => add_join(join, lines),
         _ => {}
     }
     if lines.len() > start {
@@ -43,6 +40,45 @@ pub(super) fn list(node: &Node, lines: &mut Vec<String>) {
             }
         });
     });
+}
+
+fn add_join(join: &Join, lines: &mut Vec<String>) {
+    let condition = match &join.method {
+        JoinMethod::Hash { keys, residual } | JoinMethod::Merge { keys, residual } => {
+            add_together(keys.iter().map(|(left, _)| left), &join.left, lines);
+            add_together(keys.iter().map(|(_, right)| right), &join.right, lines);
+            residual
+        }
+        JoinMethod::NestedLoop | JoinMethod::Lateral => &join.on,
+    };
+    if let Some(condition) = condition {
+        add("condition", Program::of_filter(condition), &[names(&join.left), names(&join.right)].concat(), lines);
+    }
+}
+
+fn add_windows(calls: &[Expr], input: &Node, lines: &mut Vec<String>) {
+    for (nth, call) in calls.iter().enumerate() {
+        let Expr::Call(Function::Window(window), operands) = call else {
+            unreachable!("{call:?} is no window function")
+        };
+        let operands = window.operands(operands);
+        // All calls of an operator have the same keys.
+        if nth == 0 {
+            operands.partition.iter().chain(operands.order).for_each(|key| add_value(key, None, input, lines));
+        }
+        add_value(first_argument(operands.args), window_filter(&operands), input, lines);
+    }
+}
+
+/// An expression that is compiled alone, with the FILTER of its aggregate.
+fn add_value(expr: &Expr, filter: Option<&Expr>, input: &Node, lines: &mut Vec<String>) {
+    let names = names(input);
+    let title = match (expr, filter) {
+        (Expr::Column(_) | Expr::Constant(_) | Expr::Parameter(_), None) => return,
+        (_, None) => show(expr, &names),
+        (_, Some(filter)) => format!("{} where {}", show(expr, &names), show(filter, &names)),
+    };
+    add(&title, Program::of_filtered(expr, filter), &names, lines);
 }
 
 /// Expressions that are all compiled, or none. A bare column needs no program.

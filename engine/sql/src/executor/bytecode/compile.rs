@@ -9,6 +9,8 @@ use crate::types::{DataType, SmolStr, Value};
 /// A longer program is not made. CASE with an operand repeats that for each branch, so nested ones grow exponentially.
 const MAX_INSTRUCTIONS: usize = 1024;
 
+const NULL: &Expr = &Expr::Constant(Value::Null);
+
 pub(crate) struct Program<'a> {
     pub(super) instructions: Vec<Instruction<'a>>,
     /// Whether it has all conditions of its filter.
@@ -92,6 +94,17 @@ impl<'a> Program<'a> {
     pub fn of_value(expr: &'a Expr) -> Option<Self> {
         let mut program = Self { instructions: Vec::new(), is_whole: true };
         (is_pure(expr) && program.add(expr).is_some()).then_some(program)
+    }
+
+    /// Like [`Program::of_value`], for `CASE WHEN filter THEN expr END`.
+    pub fn of_filtered(expr: &'a Expr, filter: Option<&'a Expr>) -> Option<Self> {
+        let value = Self::of_value(expr)?;
+        let Some(filter) = filter else { return Some(value) };
+        let mut program = Self::of_value(filter)?;
+        program.instructions.push(Instruction::Branch(Test::True));
+        program.instructions.extend(value.instructions);
+        program.instructions.extend([Instruction::Else, Instruction::Scalar(NULL), Instruction::Merge(Test::True)]);
+        Some(program)
     }
 
     /// A program that selects rows by the conditions of a filter, up to the first that cannot be compiled.
@@ -182,7 +195,7 @@ impl<'a> Program<'a> {
             self.push(Instruction::Branch(Test::True))?;
             self.apply(&[result], Instruction::Else)?;
         }
-        self.add(otherwise.unwrap_or(const { &Expr::Constant(Value::Null) }))?;
+        self.add(otherwise.unwrap_or(NULL))?;
         branches.iter().try_for_each(|_| self.push(Instruction::Merge(Test::True)))
     }
 

@@ -1,5 +1,7 @@
 //! The stack machine that runs a program on a batch.
 
+use std::ops::Range;
+
 use super::compile::{Instruction, Program, Test};
 use super::pattern::Pattern;
 use super::vector::{Source, Truth, Vector};
@@ -30,17 +32,22 @@ struct Branch {
     taken: Vec<bool>,
 }
 
-pub(super) fn evaluate<'r>(program: &Program<'_>, source: &'r dyn Source, env: Env<'_>) -> Result<Vector<'r>> {
-    Ok(Machine::run(program, source, env)?.pop())
+pub(super) fn evaluate<'r>(
+    program: &Program<'_>,
+    source: &'r dyn Source,
+    rows: Range<usize>,
+    env: Env<'_>,
+) -> Result<Vector<'r>> {
+    Ok(Machine::run(program, source, rows, env)?.pop())
 }
 
 pub(super) fn select(program: &Program<'_>, source: &dyn Source, env: Env<'_>) -> Result<Vec<u32>> {
-    Ok(Machine::run(program, source, env)?.selection)
+    Ok(Machine::run(program, source, 0..source.len(), env)?.selection)
 }
 
 impl<'r, 'e> Machine<'r, 'e> {
-    fn run(program: &Program<'_>, source: &'r dyn Source, env: Env<'e>) -> Result<Self> {
-        let selection = (0..source.len() as u32).collect();
+    fn run(program: &Program<'_>, source: &'r dyn Source, rows: Range<usize>, env: Env<'e>) -> Result<Self> {
+        let selection = (rows.start as u32..rows.end as u32).collect();
         let mut machine = Self { source, env, selection, stack: Vec::new(), branches: Vec::new() };
         program.instructions.iter().try_for_each(|instruction| machine.execute(instruction))?;
         assert!(machine.branches.is_empty() && machine.stack.len() <= 1, "a program leaves only its result");

@@ -22,18 +22,23 @@
 //!   fails at the same row as without bytecode, or not at all if it ends before that row.
 //!
 //! A few rows are not worth a program, and are interpreted too.
+//!
+//! An operator that takes whole batches holds a [`Compiled`] expression. One that goes row by row holds an [`Evaluator`], and a
+//! join holds a [`Predicate`].
 
 mod compile;
+mod evaluator;
 mod kernels;
 mod machine;
 mod operations;
 mod pattern;
+mod predicate;
 mod stored;
 mod vector;
 
 use super::Context;
 use super::batch::Batch;
-use super::evaluate::Env;
+use super::evaluate::{Env, Tuple};
 use super::hash::is_of_values;
 use crate::algebra::Expr;
 use crate::error::Failure;
@@ -41,13 +46,16 @@ use crate::settings::Variables;
 
 pub(crate) use compile::Program;
 pub(super) use compile::{is_pure, member_of_column};
+pub(super) use evaluator::Evaluator;
+pub(crate) use evaluator::first_argument;
 pub(super) use kernels::sum;
+pub(super) use predicate::Predicate;
 pub(super) use stored::StoredRows;
 pub(super) use vector::{Source, Vector, WordVector};
 
 knob! {
     /// Fewer rows are interpreted.
-    MIN_ROWS = "bytecode.min_rows", 32, at least 1
+    pub(super) MIN_ROWS = "bytecode.min_rows", 32, at least 1
 }
 
 impl Context<'_> {
@@ -84,7 +92,7 @@ impl<'a> Compiled<'a> {
         if rows.len() < env.ctx.compiles_from() {
             return Ok(None);
         }
-        self.run(|| Program::of_value(expr), |program| machine::evaluate(program, rows, env))
+        self.run(|| Program::of_value(expr), |program| machine::evaluate(program, rows, 0..rows.len(), env))
     }
 
     /// Applies a filter as far as it can be compiled.
@@ -94,6 +102,18 @@ impl<'a> Compiled<'a> {
         };
         let selected = self.run(|| Program::of_filter(filter), select)?;
         Ok(selected.unwrap_or_else(|| Selected { positions: (0..rows.len() as u32).collect(), is_final: false }))
+    }
+
+    /// Keeps the rows for which a filter is true.
+    pub fn retain(&mut self, filter: &'a Expr, rows: &mut Batch, env: Env<'_>) -> Result<(), Failure> {
+        if rows.len() >= env.ctx.compiles_from() {
+            let Selected { positions, is_final } = self.select(filter, rows, env)?;
+            rows.retain_positions(&positions);
+            if is_final {
+                return Ok(());
+            }
+        }
+        rows.try_retain(|row| env.holds(Some(filter), Tuple::of(row)))
     }
 
     fn run<T>(

@@ -100,8 +100,7 @@ impl Source for Batch {
     }
 
     fn load(&self, column: usize, _: Option<&SmolStr>, selection: &[u32]) -> Result<Vector<'_>, Failure> {
-        let values = selection.iter().map(|&position| &self.row(position as usize)[column]);
-        Ok(Vector::compact(values.clone()).unwrap_or_else(|| Vector::Values(values.cloned().collect())))
+        Ok(Vector::of_borrowed(selection.iter().map(|&position| &self.row(position as usize)[column])))
     }
 }
 
@@ -141,6 +140,10 @@ impl<'r> Vector<'r> {
             texts.push(if field.is_null() { None } else { Some(field.text()?) });
         }
         Some(Self::Texts(texts))
+    }
+
+    pub(super) fn of_borrowed(values: impl ExactSizeIterator<Item = &'r Value> + Clone) -> Self {
+        Self::compact(values.clone()).unwrap_or_else(|| Self::Values(values.cloned().collect()))
     }
 
     pub(super) fn of_values(values: Vec<Value>) -> Self {

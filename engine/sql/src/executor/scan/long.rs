@@ -12,6 +12,7 @@ use crate::error::Failure;
 use crate::executor::batch::{Batch, WANTED};
 use crate::executor::bytecode::{Compiled, Program, Selected, StoredRows, member_of_column};
 use crate::executor::evaluate::Env;
+use crate::schema::Index;
 use crate::schema::row::Decoder;
 use crate::types::SmolStr;
 use engine_storage::Packed;
@@ -92,12 +93,11 @@ impl Buffer<'_> {
 impl<'a> Scan<'a> {
     pub(super) fn become_long(&mut self) {
         self.long_from = usize::MAX;
-        let Source::Row(stored) = &mut self.source else { return };
         let mut needs = needs(self.plan, self.consumer);
         if let Some(filter) = &self.plan.filter {
-            // A screen needs no copy of the row, and the lookups behind an index take longer than any filter.
-            let gains = self.way.index.is_none() && !matches!(stored.screen, Some((_, true)));
-            if gains && let Some(program) = Program::of_filter(filter) {
+            // A screen needs no copy of the row.
+            let is_screened = matches!(&self.source, Source::Row(stored) if matches!(stored.screen, Some((_, true))));
+            if !is_screened && let Some(program) = Program::of_filter(filter) {
                 self.buffer = Some(Box::new(Buffer {
                     filter,
                     compiled: Compiled::Program(program),
@@ -110,7 +110,9 @@ impl<'a> Scan<'a> {
             }
             filter.for_each_column(&mut |slot| needs[slot] = Need::Nothing);
         }
-        stored.others = decoder(self.plan, &needs);
+        if let Source::Row(stored) = &mut self.source {
+            stored.others = decoder(self.plan, &needs);
+        }
     }
 
     fn stored(&self) -> &Stored {
@@ -127,26 +129,71 @@ impl<'a> Scan<'a> {
         env: Env<'_>,
     ) -> Result<(), Failure> {
         if !buffer.has_rows() {
-            self.fill(buffer)?;
+            let room = size - batch.len();
+            match (self.way.index, &self.source) {
+                (None, _) => self.fill(buffer)?,
+                (Some(_), _) if room < self.ctx.compiles_from() => return self.read_on(batch, size, env),
+                (Some(index), Source::Row(_)) => self.fill_through(index, buffer, room)?,
+                (Some(index), Source::Keys { .. }) => {
+                    let mut rows = self.read_entries(index, room)?;
+                    buffer.compiled.retain(buffer.filter, &mut rows, env)?;
+                    batch.drop_spares();
+                    batch.append(rows);
+                    return Ok(());
+                }
+            }
             buffer.selected = buffer.compiled.select(buffer.filter, &buffer.rows, env)?;
         }
         while batch.len() < size && buffer.has_rows() {
             let position = buffer.selected.positions[buffer.given] as usize;
             buffer.given += 1;
-            let key = if self.with_key { buffer.keys.get(position) } else { &[] };
+            let key = || self.way.table.parse_row_key(buffer.keys.get(position));
             let value = buffer.rows.get(position);
             if !buffer.selected.is_final {
-                self.add(key, value, batch, env)?;
+                if self.decode(self.stored(), value, key, batch.spare(), env)? {
+                    batch.keep();
+                }
             } else if !self.stored().is_dropped_later(value) {
                 let row = batch.spare();
                 buffer.decoder.decode(value, row)?;
                 if let Some(slot) = self.row_key {
-                    row[slot] = self.way.table.parse_row_key(key)?.to_value();
+                    row[slot] = key()?.to_value();
                 }
                 batch.keep();
             }
         }
         Ok(())
+    }
+
+    /// Up to `most` rows of an index-only scan, before its filter.
+    fn read_entries(&mut self, index: &Index, most: usize) -> Result<Batch, Failure> {
+        let mut rows = Batch::with_capacity(self.plan.columns.len(), most);
+        self.read_while(|scan, entry| {
+            let Source::Keys { values, row } = &scan.source else { unreachable!("the scan reads only the index") };
+            scan.decode_entry(index, values, row, entry, rows.spare())?;
+            rows.keep();
+            Ok(rows.len() < most)
+        })?;
+        rows.drop_spares();
+        Ok(rows)
+    }
+
+    /// Fills the buffer with the rows behind an index. Each costs a lookup, so it takes no more than the batch has `room` for.
+    fn fill_through(&mut self, index: &Index, buffer: &mut Buffer<'a>, mut room: usize) -> Result<(), Failure> {
+        buffer.clear();
+        let mut bytes = 0;
+        self.read_while(|scan, entry| {
+            let (key, row) = scan.look_up(index, entry)?;
+            scan.ctx.touch_row(row.len())?;
+            if scan.stored().screen(&row) != Some(false) {
+                buffer.rows.push(&row);
+                if scan.row_key.is_some() {
+                    buffer.keys.push_with(|keys| keys.extend(scan.way.table.row_key(&key)));
+                }
+                (room, bytes) = (room - 1, bytes + row.len());
+            }
+            Ok(room > 0 && bytes < BUFFER.get())
+        })
     }
 
     fn fill(&mut self, buffer: &mut Buffer<'a>) -> Result<(), Failure> {

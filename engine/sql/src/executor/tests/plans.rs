@@ -6,8 +6,9 @@ use super::{Dice, collect, column, compare, integer, model, rows};
 use crate::algebra::{
     Aggregate, AggregateCall, AggregateMethod, Binary, Expr, Join, JoinKind, JoinMethod, Node, SetOperator, SortKey,
 };
+use crate::executor::bytecode::MIN_ROWS;
 use crate::executor::{Context, DiskSpill};
-use crate::functions::AggregateFunction;
+use crate::functions::{AggregateFunction, Function};
 use crate::schema::Row;
 use crate::settings::Settings;
 use crate::types::Value;
@@ -51,6 +52,15 @@ fn plan(dice: &mut Dice<'_>, depth: usize, choice: Choice) -> Node {
     }
 }
 
+/// A column, or an expression with the same value.
+fn computed(position: usize, dice: &mut Dice<'_>) -> Expr {
+    if dice.flip() { Expr::Call(Function::Coalesce, vec![column(position)]) } else { column(position) }
+}
+
+fn operand(dice: &mut Dice<'_>) -> Expr {
+    computed(dice.below(2), dice)
+}
+
 fn condition(dice: &mut Dice<'_>, width: usize) -> Expr {
     let ops = [Binary::Equal, Binary::NotEqual, Binary::Less, Binary::GreaterOrEqual, Binary::Same];
     let other = if dice.flip() { column(dice.below(width)) } else { Expr::Constant(dice.value()) };
@@ -58,11 +68,7 @@ fn condition(dice: &mut Dice<'_>, width: usize) -> Expr {
 }
 
 fn sort(input: Node, dice: &mut Dice<'_>, choice: Choice) -> Node {
-    let key = |dice: &mut Dice<'_>| SortKey {
-        expr: column(dice.below(2)),
-        descending: dice.flip(),
-        nulls_first: dice.flip(),
-    };
+    let key = |dice: &mut Dice<'_>| SortKey { expr: operand(dice), descending: dice.flip(), nulls_first: dice.flip() };
     let keys = (0..=dice.below(2)).map(|_| key(dice)).collect();
     let first = (choice.order && dice.flip()).then(|| integer(dice.below(8) as i64));
     Node::Sort { input: Box::new(input), keys, first }
@@ -81,12 +87,13 @@ fn aggregate(input: Node, dice: &mut Dice<'_>) -> Node {
     let by = dice.below(2);
     let call = AggregateCall {
         function,
-        args: if function == CountRows { Vec::new() } else { vec![column(dice.below(2))] },
+        args: if function == CountRows { Vec::new() } else { vec![operand(dice)] },
         distinct: function != CountRows && dice.flip(),
         filter: (dice.below(3) == 0).then(|| condition(dice, 2)),
     };
     let grouped = dice.below(4) > 0;
-    let (groups, calls) = if grouped { (vec![column(by)], vec![call]) } else { (vec![], vec![call.clone(), call]) };
+    let (groups, calls) =
+        if grouped { (vec![computed(by, dice)], vec![call]) } else { (vec![], vec![call.clone(), call]) };
     let (input, method) =
         if sorted { (in_order(input, by), AggregateMethod::Sorted) } else { (input, AggregateMethod::Hash) };
     Node::Aggregate(Box::new(Aggregate { input, groups, calls, method }))
@@ -104,7 +111,7 @@ fn join(left: Node, right: Node, dice: &mut Dice<'_>) -> Node {
         Some(residual) => compare(Binary::And, equal.clone(), residual.clone()),
         None => equal.clone(),
     };
-    let keys = vec![(column(a), column(b))];
+    let keys = vec![(computed(a, dice), computed(b, dice))];
     let lateral = !matches!(kind, JoinKind::Right | JoinKind::Full);
     let (left, right, on, method) = match dice.below(4) {
         0 => (left, right, residual, JoinMethod::NestedLoop),
@@ -149,10 +156,16 @@ fn bag(rows: &[Row]) -> Vec<String> {
     bag
 }
 
+/// Most of these inputs are too small for the default.
+fn draw_bytecode(dice: &mut Dice<'_>) {
+    MIN_ROWS.set([1, 2, 5, 32][dice.below(4)]);
+}
+
 #[test]
 fn plans_give_what_they_mean() {
     check!().with_type::<Vec<u8>>().with_iterations(effort::scaled(30_000)).with_max_len(400).for_each(|bytes| {
         let mut dice = Dice::new(bytes);
+        draw_bytecode(&mut dice);
         let depth = 1 + dice.below(3);
         let node = plan(&mut dice, depth, Choice { rows: 12, order: true });
         let merges = merges(&node);
@@ -185,6 +198,7 @@ fn plans_give_the_same_with_next_to_no_memory() {
     check!().with_type::<(Vec<u8>, u16)>().with_iterations(effort::scaled(6_000)).with_max_len(3000).for_each(
         |(bytes, limit)| {
             let mut dice = Dice::new(bytes);
+            draw_bytecode(&mut dice);
             let depth = 1 + dice.below(3);
             let node = plan(&mut dice, depth, Choice { rows: 100, order: false });
             let disk = MemDisk::new();
@@ -204,6 +218,7 @@ fn plans_give_the_same_with_next_to_no_memory() {
 fn each_method_of_a_join_gives_the_same() {
     check!().with_type::<Vec<u8>>().with_iterations(effort::scaled(10_000)).with_max_len(400).for_each(|bytes| {
         let mut dice = Dice::new(bytes);
+        draw_bytecode(&mut dice);
         let (left, right) = (rows(dice.rows(40)), rows(dice.rows(40)));
         let kind = KINDS[dice.below(6)];
         let residual = dice.flip().then(|| condition(&mut dice, 4));
