@@ -213,9 +213,15 @@ impl Script<'_> {
         let (one, two) = (self.table(), self.table());
         let condition = self.condition("p");
         match self.bytes.below(7) {
-            0 => format!("SELECT k, n, s, x FROM {one} AS p WHERE {condition} ORDER BY 1, 2, 3, 4"),
+            0 => format!(
+                "SELECT k, n, s, x, sum(n + 1) OVER (PARTITION BY s ORDER BY -k) FROM {one} AS p WHERE {condition} \
+                 ORDER BY 1, 2, 3, 4"
+            ),
             // No sum of floats, since its last digits depend on the order of the rows.
-            1 => format!("SELECT count(*), sum(n), min(s), max(x), avg(k) FROM {one} AS p WHERE {condition}"),
+            1 => format!(
+                "SELECT count(*), sum(n), min(s), max(x), avg(k), sum(k) FILTER (WHERE n > 2), count(DISTINCT k / 2) \
+                 FROM {one} AS p WHERE {condition}"
+            ),
             2 => {
                 let kind = self.one(&["JOIN", "LEFT JOIN", "RIGHT JOIN", "FULL JOIN"]);
                 format!(
