@@ -51,13 +51,16 @@ fn the_optimizer_uses_what_the_advisor_recommends() {
 fn a_deletion_asks_for_an_index_on_each_foreign_key_that_it_checks() {
     let database = shop();
     let session = &mut database.session();
-    let sql = "CREATE TABLE notes (id INT PRIMARY KEY REFERENCES orders, answers INT REFERENCES orders);
-        INSERT INTO notes SELECT i, i FROM generate_series(100, 600) AS g(i);
+    let sql = "ALTER TABLE orders ADD UNIQUE (id, shop);
+        CREATE TABLE notes (id INT PRIMARY KEY REFERENCES orders, a INT, b INT,
+            FOREIGN KEY (a, b) REFERENCES orders (id, shop));
+        CREATE INDEX ON notes (a);
+        INSERT INTO notes SELECT i, i, i % 11 FROM generate_series(100, 600) AS g(i);
         ANALYZE";
     run(session, sql);
     repeat(session, 3, "DELETE FROM orders WHERE id = ?");
-    assert_eq!(ask(session, ADVICE), "notes {answers} 3");
-    run(session, "CREATE INDEX ON notes (answers)");
+    assert_eq!(ask(session, ADVICE), "notes {a,b} 3");
+    run(session, "CREATE INDEX ON notes (b, a)");
     assert_eq!(ask(session, ADVICE), "");
 }
 

@@ -174,10 +174,19 @@ impl Facts<'_> {
 
     /// The index for a foreign key of `child`. Each of the `deleted` rows makes a search for the rows that refer to it.
     pub fn advice_for_foreign_key(&self, child: &Arc<Table>, key: &ForeignKey, deleted: &Node) -> Option<Advice> {
-        let demand = Demand { runs: self.estimate(deleted).rows.max(1.0), joined: key.columns.clone(), lookups: 1.0 };
-        let advice = self.best_advice(&Scan::all(Arc::clone(child), child.bare_name().into()), &demand, child)?;
-        // The search uses only an index that has all columns of the key.
-        Some(Advice { columns: key.columns.clone(), ..advice })
+        // The search uses only an index that begins with all columns of the key.
+        let serves =
+            |by: &[usize]| by.iter().take_while(|column| key.columns.contains(column)).count() >= key.columns.len();
+        let columns_of = |index: &Index| index.columns.iter().map(|by| by.column).collect::<Vec<_>>();
+        if serves(&child.primary_key)
+            || child.indexes.iter().any(|index| child.can_read(index) && serves(&columns_of(index)))
+        {
+            return None;
+        }
+        let search = unplanned(&Scan::all(Arc::clone(child), child.bare_name().into()), &key.columns);
+        let with = self.cost_with(&search, vec![hypothetical(&key.columns)]);
+        let without = self.estimate(&Node::Scan(Box::new(search))).cost;
+        self.if_worthwhile(child, key.columns.clone(), (without, with), self.estimate(deleted).rows.max(1.0))
     }
 
     fn best_advice(&self, planned: &Scan, demand: &Demand, table: &Arc<Table>) -> Option<Advice> {
@@ -194,13 +203,24 @@ impl Facts<'_> {
             (columns, cost * times)
         });
         let (columns, with) = best.min_by(|a, b| a.1.total_cmp(&b.1))?;
+        self.if_worthwhile(table, columns, (without, with), demand.runs)
+    }
+
+    /// The advice for a scan with these costs, which runs so many times.
+    fn if_worthwhile(
+        &self,
+        table: &Arc<Table>,
+        columns: Vec<usize>,
+        (without, with): (f64, f64),
+        runs: f64,
+    ) -> Option<Advice> {
         (with * LEAST_SPEEDUP < without).then(|| Advice {
             table: Arc::clone(table),
             rows: self.rows(table),
             columns,
             scans: 1,
-            cost_without: without * demand.runs,
-            cost_with: with * demand.runs,
+            cost_without: without * runs,
+            cost_with: with * runs,
         })
     }
 
