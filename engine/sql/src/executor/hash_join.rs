@@ -458,10 +458,13 @@ impl<'a> HashJoin<'a> {
         }
         // The right side does not fit. Partition the rows read so far, the rest of them, and the whole left side.
         let mut partitions = Partitions::new(ctx, self.keys, self.condition.shape)?;
-        let rows = std::mem::take(&mut table.rows);
+        let mut rows = std::mem::take(&mut table.rows);
         drop(table);
         self.memory.clear();
-        partitions.add_right(&rows, &mut self.condition, env)?;
+        // Batch by batch, because computed keys take further memory.
+        for start in (0..rows.len()).step_by(WANTED.get()) {
+            partitions.add_right(&rows.take(start, WANTED.get()), &mut self.condition, env)?;
+        }
         drop(rows);
         while let Some(batch) = right.next(outer, WANTED.get())? {
             partitions.add_right(&batch, &mut self.condition, env)?;
