@@ -66,7 +66,8 @@ fn is_lookup(scan: &algebra::Scan) -> bool {
     range.prefix.iter().all(is_known)
 }
 
-fn reads_left_row(filter: &Expr) -> bool {
+/// Whether the filter of a lookup reads the left row of its join. Bytecode takes an outer row for a constant, so it cannot run that.
+pub(crate) fn reads_left_row(filter: &Expr) -> bool {
     let mut reads = false;
     filter.walk(0, &mut |depth, expr| reads |= matches!(expr, Expr::Outer { level, .. } if *level == depth + 1));
     reads

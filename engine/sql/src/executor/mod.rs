@@ -76,6 +76,7 @@ pub use batch::Batch;
 use batch::WANTED;
 pub(crate) use bytecode::{Program, first_argument};
 pub use context::{Context, Profile, Tally};
+pub(crate) use lookup_join::reads_left_row;
 pub(crate) use pair_sort::{PairSorter, SortedPairs};
 pub(crate) use point::is_point;
 pub(crate) use screen::has_screen_only;

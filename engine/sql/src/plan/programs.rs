@@ -2,7 +2,7 @@
 
 use super::explain::{describe, names, show};
 use crate::algebra::{Expr, Join, JoinMethod, Node};
-use crate::executor::{Program, first_argument, has_screen_only, window_filter};
+use crate::executor::{Program, first_argument, has_screen_only, is_point, reads_left_row, window_filter};
 use crate::functions::Function;
 
 /// Appends the programs of an operator, of its inputs, and of its subqueries.
@@ -13,7 +13,8 @@ pub(super) fn list(node: &Node, lines: &mut Vec<String>) {
             lines.push("   filter: a range of integers, tested on the stored row".into());
         }
         Node::Scan(scan) if let Some(filter) = &scan.filter => {
-            add("filter", Program::of_filter(filter), &names(node), lines);
+            let is_interpreted = is_point(node) && reads_left_row(filter);
+            add("filter", Program::of_filter(filter).filter(|_| !is_interpreted), &names(node), lines);
         }
         Node::Filter { input, predicate } => add("filter", Program::of_filter(predicate), &names(input), lines),
         Node::Project { input, exprs } => add_together(exprs, input, lines),

@@ -52,8 +52,11 @@ impl<'a> Predicate<'a> {
             && !matches!(self.compiled, Compiled::Interpreted)
             && self.streak >= env.ctx.compiles_from()
         {
-            let pairs = std::iter::once(pair).chain(following()).take(self.streak.min(WANTED.get()));
-            self.decide(condition, &Pairs(pairs.collect()), env)?;
+            let most = self.streak.min(WANTED.get());
+            let mut pairs = Vec::with_capacity(most);
+            pairs.push(pair);
+            pairs.extend(following().take(most - 1));
+            self.decide(condition, &Pairs(pairs), env)?;
         }
         self.verdicts.pop_front().flatten().map_or_else(|| env.holds(Some(condition), pair), Ok)
     }
