@@ -125,7 +125,7 @@ impl<'a> Groups<'a> {
         };
         if let Some(seen) = &mut self.seen[nth] {
             self.scratch.clear();
-            self.scratch.extend([Value::Integer(group as i64), first.clone().into_owned()]);
+            self.scratch.extend([Value::Integer(group as i64), first.clone()]);
             self.scratch.extend(second.iter().map(|second| second.clone().into_owned()));
             let key = Key { values: &self.scratch, columns: &seen.columns };
             let image = key.image();
@@ -151,7 +151,7 @@ impl<'a> Groups<'a> {
             }
             seen.table.insert(image, key);
         }
-        states.add(group, call.function, (&first, second.as_deref()), &mut self.memory)
+        states.add(group, call.function, (first, second.as_deref()), &mut self.memory)
     }
 
     /// Counts the deferred DISTINCT arguments. Must run after the last row and before the first result.

@@ -24,8 +24,8 @@ impl<'a> Boundaries<'a> {
                 evaluator.reset();
             }
             let value = evaluator.get(rows, position, env)?;
-            if !same(&value, last) {
-                (*last, changes) = (value.into_owned(), true);
+            if !same(value, last) {
+                (*last, changes) = (value.clone(), true);
             }
         }
         Ok(changes)

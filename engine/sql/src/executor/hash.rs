@@ -135,8 +135,15 @@ impl<'a> Keys<'a> {
     /// The key of one row. The caller goes through each batch from position 0, where bytecode computes the keys of all its rows.
     #[inline]
     pub fn of<'r>(&'r mut self, rows: &'r Batch, position: usize, env: Env<'_>) -> Result<Key<'r>, Failure> {
-        let (row, columns) = (rows.row(position), &self.columns);
-        let Some(computed) = &mut self.computed else { return Ok(Key { values: row, columns }) };
+        if self.computed.is_some() {
+            return self.compute_one(rows, position, env);
+        }
+        Ok(Key { values: rows.row(position), columns: &self.columns })
+    }
+
+    #[inline(never)]
+    fn compute_one(&mut self, rows: &Batch, position: usize, env: Env<'_>) -> Result<Key<'_>, Failure> {
+        let (computed, columns) = (self.computed.as_mut().expect("the key is no bare column"), &self.columns);
         if position == 0 {
             self.of_batch = project(&mut self.compiled, self.exprs.iter().copied(), rows, env)?;
         }
@@ -144,7 +151,7 @@ impl<'a> Keys<'a> {
             return Ok(Key { values: keys.row(position), columns });
         }
         computed.truncate(0);
-        compute(&self.exprs, row, computed, env)?;
+        compute(&self.exprs, rows.row(position), computed, env)?;
         Ok(Key { values: computed.row(0), columns })
     }
 

@@ -212,7 +212,7 @@ impl<'a> Scan<'a> {
 
     /// Reads on in the current range until the batch has `size` rows, but for no more than a batch of stored rows.
     fn read_on(&mut self, batch: &mut Batch, size: usize, env: Env<'_>) -> Result<(), Failure> {
-        self.read_while(|scan, (key, value)| scan.add(key, value, batch, env).map(|()| batch.len() < size))
+        self.read_while(move |scan, (key, value)| scan.add(key, value, batch, env).map(|()| batch.len() < size))
     }
 
     /// Passes the next pairs of the current range to `take` until that returns false, but no more than a batch of them.

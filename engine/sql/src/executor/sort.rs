@@ -411,7 +411,7 @@ impl<'a> Sort<'a> {
                 if position == 0 {
                     evaluator.reset();
                 }
-                key_into(bytes, &*evaluator.get(rows, position, env)?, key.descending, key.nulls_first);
+                key_into(bytes, evaluator.get(rows, position, env)?, key.descending, key.nulls_first);
             }
             Ok::<_, Failure>(())
         };

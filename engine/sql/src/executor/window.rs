@@ -130,7 +130,7 @@ impl<'a> Call<'a> {
         let (count, peers) = (partition.rows.len(), partition.peers(place.group));
         let frame = || partition.frame(self.window, &self.operands, place).map(|parts| parts.into_iter().flatten());
         let mut of_row = |arg: usize, row: Option<usize>| match args.get(arg).zip(row) {
-            Some((_, row)) if arg == 0 => Ok(self.first_argument.get(partition.rows, row, partition.env)?.into_owned()),
+            Some((_, row)) if arg == 0 => Ok(self.first_argument.get(partition.rows, row, partition.env)?.clone()),
             Some((arg, row)) => Ok(partition.value(arg, row)?.into_owned()),
             None => Ok(Value::Null),
         };
@@ -233,7 +233,7 @@ impl<'a> Call<'a> {
         for row in rows {
             let first = self.first_argument.get(partition.rows, row, partition.env)?;
             let second = || self.operands.args.get(1).map(|arg| partition.value(arg, row)).transpose();
-            if !matches!(*first, Value::Null) && !take(&first, second()?.as_deref())? {
+            if !matches!(*first, Value::Null) && !take(first, second()?.as_deref())? {
                 return Ok(false);
             }
         }

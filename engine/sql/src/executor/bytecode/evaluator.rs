@@ -3,8 +3,6 @@
 //! The first request runs the program for that row and for those behind it, and the next requests find their values ready.
 //! A request for an earlier row is interpreted. So no row goes through the program twice, however a window's frame moves.
 
-use std::borrow::Cow;
-
 use super::{Compiled, Program, Vector, machine};
 use crate::algebra::Expr;
 use crate::error::Failure;
@@ -20,11 +18,13 @@ pub(in crate::executor) struct Evaluator<'a> {
     /// The values of the rows from `start` on.
     values: Vec<Value>,
     start: usize,
+    /// The last value from the interpreter, which the caller borrows.
+    interpreted: Value,
 }
 
 impl<'a> Evaluator<'a> {
     pub fn new(expr: &'a Expr) -> Self {
-        Self { expr, filter: None, compiled: Compiled::NotYet, values: Vec::new(), start: 0 }
+        Self { expr, filter: None, compiled: Compiled::NotYet, values: Vec::new(), start: 0, interpreted: Value::Null }
     }
 
     /// The first argument of an aggregate, or NULL for a row that does not count.
@@ -38,27 +38,30 @@ impl<'a> Evaluator<'a> {
         self.start = 0;
     }
 
-    #[inline]
-    pub fn get<'v>(&'v mut self, rows: &'v Batch, position: usize, env: Env<'v>) -> Result<Cow<'v, Value>, Failure> {
-        match env.standing(self.expr, Tuple::of(rows.row(position))) {
-            Some(value) if self.filter.is_none() => Ok(Cow::Borrowed(value)),
+    #[expect(clippy::inline_always, reason = "for a bare column, a call takes longer than the work")]
+    #[inline(always)]
+    pub fn get<'v>(&'v mut self, rows: &'v Batch, position: usize, env: Env<'v>) -> Result<&'v Value, Failure> {
+        match (self.expr, self.filter) {
+            (Expr::Column(column), None) => Ok(&rows.row(position)[*column]),
+            (Expr::Constant(value), None) => Ok(value),
             _ => self.compute(rows, position, env),
         }
     }
 
-    fn compute<'v>(&'v mut self, rows: &'v Batch, position: usize, env: Env<'v>) -> Result<Cow<'v, Value>, Failure> {
+    #[inline(never)]
+    fn compute(&mut self, rows: &Batch, position: usize, env: Env<'_>) -> Result<&Value, Failure> {
         if position >= self.start + self.values.len() {
             let count = WANTED.get().min(rows.len() - position);
             if let Some(vector) = self.vector(rows, position, count, env)? {
                 (self.start, self.values) = (position, vector.into_values(count)?);
             }
         }
-        let row = Tuple::of(rows.row(position));
-        match position.checked_sub(self.start).and_then(|offset| self.values.get(offset)) {
-            Some(value) => Ok(Cow::Borrowed(value)),
-            None if env.holds(self.filter, row)? => env.value(self.expr, row),
-            None => Ok(Cow::Owned(Value::Null)),
+        if let Some(value) = position.checked_sub(self.start).and_then(|offset| self.values.get(offset)) {
+            return Ok(value);
         }
+        let row = Tuple::of(rows.row(position));
+        self.interpreted = if env.holds(self.filter, row)? { env.evaluate(self.expr, row)? } else { Value::Null };
+        Ok(&self.interpreted)
     }
 
     /// The values of `count` rows from `start` on. `None` if the caller has to ask for each one.
