@@ -113,9 +113,17 @@ impl Client {
         Ok(())
     }
 
-    /// The arguments of [`main`](crate::main). All phases of a run need the same seed and duration.
-    pub fn arguments(&self, phase: Phase, seed: u64, nodes: &[Ipv4Addr], duration: Duration) -> Vec<String> {
-        Job { client: self.clone(), phase, seed, nodes: nodes.to_vec(), duration }.arguments()
+    /// The arguments of [`main`](crate::main). All phases of a run need the same seed and duration. The phases without faults
+    /// try each operation for `patience`.
+    pub fn arguments(
+        &self,
+        phase: Phase,
+        seed: u64,
+        nodes: &[Ipv4Addr],
+        duration: Duration,
+        patience: Duration,
+    ) -> Vec<String> {
+        Job { client: self.clone(), phase, seed, nodes: nodes.to_vec(), duration, patience }.arguments()
     }
 
     pub fn judge(&self) -> Judge {

@@ -33,5 +33,4 @@ pub use judge::{Judge, Judgement, Operation, Symptom, Verdict};
 pub use options::{Options, Promise, Protocol, Reads, Workload};
 pub use phases::{Phase, main};
 pub use protocols::postgres;
-pub use session::PATIENCE;
 pub use sql::{complete, read_scenario};

@@ -49,6 +49,8 @@ pub(crate) struct Job {
     pub seed: u64,
     pub nodes: Vec<Ipv4Addr>,
     pub duration: Duration,
+    /// How long the phases without faults try to get one operation through.
+    pub patience: Duration,
 }
 
 /// Why a phase fails.
@@ -86,8 +88,8 @@ impl Job {
         let job: Self = serde_json::from_str(&arguments.concat())
             .map_err(|error| Stop::Mistake(format!("these are not the arguments of a client: {error}")))?;
         job.client.check().map_err(|error| Stop::Mistake(error.to_string()))?;
-        if job.nodes.is_empty() || job.duration > MAX_DURATION {
-            return Err(Stop::Mistake("a client needs a node, and works for at most a day".to_owned()));
+        if job.nodes.is_empty() || job.duration.max(job.patience) > MAX_DURATION {
+            return Err(Stop::Mistake("a client needs a node, and works or waits for at most a day".to_owned()));
         }
         Ok(job)
     }
@@ -138,8 +140,14 @@ impl Job {
             session.roam();
         }
         // Each try writes another value, because an earlier one may still take effect.
-        session.insist("a write after the faults", |session| perform(session, &generator.write(&shared, dice)))?;
+        let written =
+            session.insist("a write after the faults", |session| perform(session, &generator.write(&shared, dice)));
         let reads = generator.read_all(&shared);
+        if written.is_err() {
+            // A bank that has lost its accounts refuses each transfer, and only a read shows that loss. The history has the answers.
+            _ = reads.iter().try_for_each(|read| perform(&mut session, read));
+            return written;
+        }
         reads.iter().try_for_each(|read| session.insist("a read after the faults", |session| perform(session, read)))
     }
 }

@@ -7,10 +7,7 @@ use crate::history::Event;
 use crate::phases::{Job, Phase, Stop};
 use crate::protocols::{Failure, Target};
 
-/// How long the phases without faults try to get one operation through.
-pub const PATIENCE: Duration = Duration::from_secs(30);
-
-/// These phases wait at least so long for an answer. Otherwise a short timeout would make a sound cluster look dead.
+/// The phases without faults wait at least so long for an answer. Otherwise a short timeout would make a sound cluster look dead.
 const PATIENT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The pause between tries doubles, because a new connection costs a server hundreds of system calls.
@@ -96,9 +93,9 @@ impl<'a, C> Session<'a, C> {
         })
     }
 
-    /// Repeats some work until it succeeds, for at most [`PATIENCE`].
+    /// Repeats some work until it succeeds, for at most [`Job::patience`].
     pub fn insist(&mut self, what: &str, mut work: impl FnMut(&mut Self) -> Result<(), Failure>) -> Result<(), Stop> {
-        let (deadline, mut pause) = (Instant::now() + PATIENCE, FIRST_PAUSE);
+        let (deadline, mut pause) = (Instant::now() + self.job.patience, FIRST_PAUSE);
         while Instant::now() < deadline && self.connect(deadline) {
             if work(self).is_ok() {
                 return Ok(());
@@ -112,7 +109,7 @@ impl<'a, C> Session<'a, C> {
         let troubles = self.troubles.iter().zip(1..);
         let troubles: String =
             troubles.filter_map(|(why, node)| Some(format!("; node {node}: {}", why.as_ref()?))).collect();
-        Stop::NoAnswer(format!("{what} has not succeeded within {PATIENCE:?}{troubles}"))
+        Stop::NoAnswer(format!("{what} has not succeeded within {:?}{troubles}", self.job.patience))
     }
 
     pub fn event(&self, function: &'static str, key: Option<u64>) -> Event<'static> {

@@ -23,7 +23,7 @@ use crate::pace::Pace;
 use crate::phases::{Job, Phase, Stop, in_threads};
 use crate::protocols::postgres::{Broken, Connection, Postgres, Reply};
 use crate::protocols::{Failure, Store as _};
-use crate::session::{PATIENCE, Session};
+use crate::session::Session;
 
 /// The scripts of a run are drawn at its start, and their records stay in memory.
 const MAX_SCRIPTS: u64 = 100_000;
@@ -119,7 +119,7 @@ fn judge(job: &Job, application: &Application) -> Result<(), Stop> {
     let mut session = Session::new(job, id, Postgres::open);
     session.insist("a write after the faults", |session| session.attempt(|server| server.put(0, "final")))?;
     let began = Instant::now();
-    let mut driver = Driver { session, began, deadline: began + PATIENCE };
+    let mut driver = Driver { session, began, deadline: began + job.patience };
     let judged = complete(real::judge_invariants(application, &mut driver, &String::from_utf8_lossy(&told)));
     report(judged.ok_or_else(|| driver.session.give_up("the query of an invariant"))?, Some(id));
     Ok(())

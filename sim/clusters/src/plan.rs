@@ -52,7 +52,8 @@ pub(crate) fn of(scenario: &Scenario, paths: &Paths) -> Plan {
         Client::BuiltIn(client) => {
             let addresses: Vec<Ipv4Addr> = plan.nodes.iter().map(|node| node.address).collect();
             let command = |phase| {
-                let arguments = client.arguments(phase, plan.seed, &addresses, plan.duration);
+                // The client should give up before the supervisor does, because it can say why.
+                let arguments = client.arguments(phase, plan.seed, &addresses, plan.duration, plan.recovery_limit / 2);
                 [vec![paths.own.display().to_string(), CLIENT_COMMAND.into()], arguments].concat()
             };
             (Some(command(Phase::Prepare)), vec![command(Phase::Work)], Some(command(Phase::Final)))

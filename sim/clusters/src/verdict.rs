@@ -3,6 +3,7 @@
 //! A limit of the supervisor comes first, because nothing in such a run can be trusted. A wrong answer comes before a cluster
 //! that does not recover. A cluster that fails before any fault has tested nothing, and most likely its file is wrong.
 
+use checkers::history::Outcome as Answer;
 use sim_clients::{Judgement, Symptom, Verdict as Judged};
 use sim_core::verdict::{Finding, Verdict};
 use sim_supervisor::cluster::{Ending, Exit};
@@ -13,6 +14,9 @@ use crate::timeline::{Entry, Timeline, What, printable};
 
 /// About how many entries of the time line a finding quotes.
 const QUOTED: usize = 16;
+
+/// A client that got an answer so shortly before the end of the run was still making progress.
+const RECENT_US: u64 = 100_000;
 
 type Class = fn(Finding) -> Verdict;
 
@@ -53,6 +57,9 @@ fn unfinished(ending: &Ending, timeline: &Timeline) -> Verdict {
         }
         Ending::NotReadyAgain { node, .. } => (Verdict::Liveness, "recovery", "does-not-start", Some(node)),
         Ending::ActionFailed { node, .. } => (Verdict::Liveness, "recovery", "failover-fails", Some(node)),
+        Ending::NoAnswer { client } if client == FINAL_CLIENT && is_still_answered(timeline) => {
+            (Verdict::GaveUp, "client", "needs-more-patience", None)
+        }
         Ending::NoAnswer { client } | Ending::ClientFailed { client, exit: Exit::Code(1) }
             if client == FINAL_CLIENT =>
         {
@@ -73,6 +80,11 @@ fn unfinished(ending: &Ending, timeline: &Timeline) -> Verdict {
         node: own.first().and_then(|entry| entry.node).map(|node| node as u8 + 1),
         ..finding(checker, anomaly, &ending.to_string(), timeline)
     })
+}
+
+fn is_still_answered(timeline: &Timeline) -> bool {
+    let mut recent = timeline.entries.iter().rev().take_while(|entry| entry.at_us + RECENT_US >= timeline.end_us);
+    recent.any(|entry| matches!(entry.what, What::Operation { answer: Answer::Ok, .. }))
 }
 
 /// Adds the operations to blame to the checker's evidence, with what happened to the nodes since the first call.

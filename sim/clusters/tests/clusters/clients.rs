@@ -34,6 +34,21 @@ fn redis_passes_each_workload_although_it_is_killed() {
 }
 
 #[test]
+#[ignore = "needs redis-server, user namespaces and ptrace"]
+fn a_server_that_answers_is_not_blamed_for_silence() {
+    let redis = |settings: &str, client: &str| {
+        Place::with(&format!(
+            "programs = 'redis-server'\nduration = '2s'\n{settings}\nclient = {{ protocol = 'redis', {client} }}\n\
+             [[node]]\nstart = 'redis-server --dir $DATA --protected-mode no'"
+        ))
+    };
+    let lost_accounts = redis("promise = 'invariants'\npatience = '4s'", "workload = 'bank', rate = 20");
+    lost_accounts.expect(1, &format!("--scenario db.toml --seed {SEED} --faults kill"), "nil-balance");
+    let many_keys = redis("promise = 'linearizable'\npatience = '600ms'", "workload = 'register', rate = 1500");
+    many_keys.expect(6, "--scenario db.toml --seed 1 --faults none", "needs-more-patience");
+}
+
+#[test]
 #[ignore = "needs PostgreSQL 15, user namespaces and ptrace"]
 fn postgres_shows_the_anomalies_that_its_levels_allow() {
     let examples = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../scenarios/examples");
@@ -81,7 +96,7 @@ fn on_postgres<'a>(clients: impl Iterator<Item = &'a Client>) -> Vec<String> {
     let mut script = Vec::new();
     for client in clients {
         for phase in [Phase::Prepare, Phase::Work, Phase::Final] {
-            let arguments = client.arguments(phase, SEED, &[SERVER], Duration::from_secs(1));
+            let arguments = client.arguments(phase, SEED, &[SERVER], Duration::from_secs(1), Duration::from_secs(30));
             let words = [PROGRAM, "cluster-client"].into_iter().chain(arguments.iter().map(String::as_str));
             script.push(shlex::try_join(words).unwrap());
         }
