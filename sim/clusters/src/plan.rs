@@ -47,6 +47,7 @@ pub(crate) fn of(scenario: &Scenario, paths: &Paths) -> Plan {
     plan.duration = scenario.duration();
     plan.latency = Duration::from_micros(scenario.latency_us);
     plan.sync_time = Duration::from_micros(scenario.sync_us);
+    plan.timer_slack = Duration::from_micros(scenario.timer_slack_us);
     plan.faults.clone_from(&scenario.faults);
     let (first, working, last) = match &scenario.cluster.client {
         Client::BuiltIn(client) => {

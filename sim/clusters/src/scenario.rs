@@ -25,7 +25,14 @@ pub(crate) struct Scenario {
     pub duration_us: u64,
     pub latency_us: u64,
     pub sync_us: u64,
+    #[serde(default = "fine_timer_slack_us")]
+    pub timer_slack_us: u64,
     pub faults: Vec<Fault>,
+}
+
+/// That of Linux with high-resolution timers.
+pub(crate) const fn fine_timer_slack_us() -> u64 {
+    50
 }
 
 impl Scenario {
@@ -52,12 +59,15 @@ impl Scenario {
     }
 
     pub fn rows(&self) -> Vec<(String, String)> {
-        let Self { cluster, latency_us, sync_us, .. } = self;
+        let Self { cluster, latency_us, sync_us, timer_slack_us, .. } = self;
         let mut rows = vec![
             ("file".into(), format!("{}, which promises: {}", cluster.file, cluster.promise)),
             (
                 "nodes".into(),
-                format!("{}; latency up to {latency_us} µs, syncs up to {sync_us} µs", cluster.nodes.len()),
+                format!(
+                    "{}; latency up to {latency_us} µs, syncs up to {sync_us} µs, sleeps {timer_slack_us} µs late",
+                    cluster.nodes.len()
+                ),
             ),
             ("clients".into(), format!("work for {}; the faults count from their start", seconds(self.duration_us))),
         ];

@@ -16,7 +16,7 @@ use sim_supervisor::cluster::{Action, DiskCall, DiskFailure, Fault, FaultKind};
 
 use crate::cluster::{Cluster, Failover, shell};
 use crate::faults::Kind;
-use crate::scenario::Scenario;
+use crate::scenario::{Scenario, fine_timer_slack_us};
 use crate::site::Hashes;
 
 /// Each kind that is on strikes once, and at most once more for each such span of the run.
@@ -37,6 +37,8 @@ pub(crate) fn draw(seed: u64, cluster: &Arc<Cluster>, hashes: &Hashes) -> Scenar
         duration_us: cluster.duration_us,
         latency_us: hardware.choose(&[100, 500, 3_000]),
         sync_us: hardware.choose(&[200, 1_000, 5_000]),
+        // The coarse timers are those of a kernel that ticks at 250 or 100 Hz.
+        timer_slack_us: hardware.choose(&[fine_timer_slack_us(), 4_000, 10_000]),
         faults,
     }
 }

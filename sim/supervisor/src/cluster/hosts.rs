@@ -83,6 +83,7 @@ impl Plan {
             is_filmed: self.is_filmed,
             stall_budget: Duration::ZERO,
             sync_time: self.sync_time,
+            timer_slack: self.timer_slack,
             latency: self.latency,
         }
     }

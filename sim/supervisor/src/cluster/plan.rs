@@ -44,6 +44,8 @@ pub struct Plan {
     pub latency: Duration,
     /// Without faults, a sync takes up to this long.
     pub sync_time: Duration,
+    /// Each sleep takes so much longer. Timeouts of other calls are exact.
+    pub timer_slack: Duration,
     pub names: Names,
     /// The CPU time after which a thread without a system call ends the run.
     pub spin_limit: Duration,
@@ -72,6 +74,7 @@ impl Plan {
             recovery_limit: Duration::from_mins(1),
             latency: Duration::from_micros(500),
             sync_time: Duration::from_millis(1),
+            timer_slack: crate::tracer::TIMER_SLACK,
             names: Names::Ordered,
             spin_limit: Duration::from_secs(10),
             is_filmed: false,

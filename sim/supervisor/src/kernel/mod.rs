@@ -9,6 +9,7 @@ pub mod clock_page;
 mod tracee;
 pub mod vdso;
 
+use std::mem::offset_of;
 use std::os::fd::{AsRawFd, FromRawFd, OwnedFd};
 
 use nix::errno::Errno;
@@ -86,18 +87,31 @@ pub fn trap_time_stamps() -> nix::Result<()> {
     done(unsafe { libc::prctl(libc::PR_SET_TSC, libc::PR_TSC_SIGSEGV as u64) })
 }
 
-/// Installs a seccomp filter that stops this process and its children for the tracer at all calls but these.
-pub fn stop_at_calls_except(unseen: &[Sysno]) -> nix::Result<()> {
-    use libc::{BPF_ABS, BPF_JEQ, BPF_JMP, BPF_LD, BPF_RET};
-    let instruction = |code: u32, k, skip: usize| libc::sock_filter { code: code as u16, jt: skip as u8, jf: 0, k };
-    let mut filter = vec![instruction(BPF_LD | BPF_ABS, 0, 0)];
-    for (position, call) in unseen.iter().enumerate() {
-        filter.push(instruction(BPF_JMP | BPF_JEQ, call.id() as u32, unseen.len() - position));
+/// Installs a seccomp filter that stops this process and its children for the tracer at all calls but these. The calls of `polls`
+/// pass only if their fourth argument, a timeout, is zero.
+pub fn stop_at_calls_except(unseen: &[Sysno], polls: &[Sysno]) -> nix::Result<()> {
+    use libc::{BPF_ABS, BPF_JEQ, BPF_JMP, BPF_LD, BPF_RET, seccomp_data};
+    let instruction = |code: u32, k, jf| libc::sock_filter { code: code as u16, jt: 0, jf, k };
+    let load = |offset: usize| instruction(BPF_LD | BPF_ABS, offset as u32, 0);
+    let unless_equal_skip = |value: i32, count| instruction(BPF_JMP | BPF_JEQ, value as u32, count);
+    let [stop, pass] = [libc::SECCOMP_RET_TRACE, libc::SECCOMP_RET_ALLOW].map(|action| instruction(BPF_RET, action, 0));
+    let mut filter = vec![load(offset_of!(seccomp_data, nr))];
+    for call in polls {
+        let timeout = load(offset_of!(seccomp_data, args) + 3 * size_of::<u64>());
+        filter.extend([unless_equal_skip(call.id(), 4), timeout, unless_equal_skip(0, 1), pass, stop]);
     }
-    filter.extend([libc::SECCOMP_RET_TRACE, libc::SECCOMP_RET_ALLOW].map(|action| instruction(BPF_RET, action, 0)));
+    filter.extend(unseen.iter().flat_map(|call| [unless_equal_skip(call.id(), 1), pass]));
+    filter.push(stop);
     let program = libc::sock_fprog { len: filter.len() as u16, filter: filter.as_mut_ptr() };
     nix::sys::prctl::set_no_new_privs()?;
     done(unsafe { libc::syscall(libc::SYS_seccomp, libc::SECCOMP_SET_MODE_FILTER, 0, &raw const program) })
+}
+
+/// `epoll_wait` without waiting. The events stay bytes, because the tracer only passes them on.
+pub fn take_epoll_events(epoll: &OwnedFd, events: &mut [[u8; size_of::<libc::epoll_event>()]]) -> nix::Result<usize> {
+    // SAFETY: The kernel writes at most so many events, which need no alignment on x86-64.
+    let count = unsafe { libc::epoll_wait(epoll.as_raw_fd(), events.as_mut_ptr().cast(), events.len() as i32, 0) };
+    Errno::result(count).map(|count| count as usize)
 }
 
 /// The way to the open files of another process.

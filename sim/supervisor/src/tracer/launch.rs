@@ -19,7 +19,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::{Pid, dup2_stderr, dup2_stdin, dup2_stdout, execvpe, setpgid};
 use syscalls::Sysno;
 
-use super::calls::UNSEEN;
+use super::calls::{UNSEEN, UNSEEN_WITHOUT_TIMEOUT};
 use super::{Call, HostId, Job, JobId, Keep, Output, Thread, Tracer, unsupported};
 use crate::error::{Context, Error};
 use crate::kernel::{self, Descriptors, Status, Tracee, clock_page, vdso};
@@ -113,7 +113,7 @@ fn become_program(launch: &Launch<'_>, [output, errors]: &[PipeWriter; 2]) -> Re
     }
     personality::set(Persona::ADDR_NO_RANDOMIZE).needing("fixed addresses", ALLOW_CALL)?;
     ptrace::traceme().and_then(|()| kill(Pid::this(), Signal::SIGSTOP)).needing("ptrace", ALLOW_PTRACE)?;
-    kernel::stop_at_calls_except(UNSEEN).needing("seccomp filters", ALLOW_CALL)?;
+    kernel::stop_at_calls_except(UNSEEN, UNSEEN_WITHOUT_TIMEOUT).needing("seccomp filters", ALLOW_CALL)?;
     kernel::trap_time_stamps().needing("a trap for rdtsc", ALLOW_CALL)?;
     execvpe(&program, &command, &environment).doing(action)
 }

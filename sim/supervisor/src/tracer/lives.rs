@@ -13,10 +13,11 @@ use sim_hardware::draw::{Dice, Draw as _};
 use syscalls::Sysno;
 
 use super::call::Call;
+use super::descriptors::DescriptorCache;
 use super::schedule::{Until, Wait};
 use super::{HostId, JobId, Notice, Process, Result, Step, Thread, Tracer, unsupported};
 use crate::error::Context;
-use crate::kernel::{Descriptors, Status, Tracee};
+use crate::kernel::{Status, Tracee};
 use crate::run::{Exit, Printed};
 
 impl Thread {
@@ -44,7 +45,7 @@ impl Thread {
 impl Tracer {
     pub(super) fn add_thread(&mut self, tracee: Tracee, thread: Thread, slow_vdso: Option<u64>) -> Result<()> {
         if tracee.0 == thread.process {
-            let descriptors = Descriptors::of(tracee.0).doing("reach the files of a process")?;
+            let descriptors = DescriptorCache::of(tracee.0).doing("reach the files of a process")?;
             self.processes.insert(tracee.0, Process { descriptors, slow_vdso });
         }
         self.threads.insert(tracee, thread);
@@ -77,6 +78,9 @@ impl Tracer {
         if flags & (libc::CLONE_UNTRACED | libc::CLONE_NEWUSER) != 0 {
             return unsupported("a child that is not traced, or that has namespaces of its own");
         }
+        if (flags & libc::CLONE_FILES == 0) != (flags & libc::CLONE_THREAD == 0) {
+            return unsupported("processes that share their descriptors, or threads that do not");
+        }
         let Status::Cloned { is_vfork } = call.start(call.number, call.args)? else {
             return call.result().map(Step::Answer);
         };
@@ -98,6 +102,7 @@ impl Tracer {
             return call.result().map(Step::Answer);
         }
         self.prepare_program(call.tracee)?;
+        self.process(call.process).descriptors.clear();
         self.forget_closed_timers();
         self.release(call.tracee);
         Ok(Step::Continued(0))

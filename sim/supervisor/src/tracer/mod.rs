@@ -12,6 +12,7 @@
 //! | `launch` | starts a job, and takes the real clock and randomness away from each new program |
 //! | `call` | one call of a stopped thread: its arguments, its way through the kernel, and its answer |
 //! | `calls` | how each kind of call is imitated |
+//! | `descriptors` | the tracer's copies of the programs' descriptors |
 //! | `schedule` | chooses the next thread, and moves the clock |
 //! | `lives`, `signals` | the starts and ends of threads, and their signals |
 //! | `host` | the address, the clock and the faults of one machine |
@@ -22,6 +23,7 @@
 
 mod call;
 mod calls;
+mod descriptors;
 mod disk;
 mod host;
 mod launch;
@@ -46,6 +48,7 @@ use sim_hardware::draw::{Dice, Draw as _};
 use self::call::Call;
 pub use self::calls::treatments;
 use self::calls::{Inodes, Sockets, Timers, UPTIME};
+use self::descriptors::DescriptorCache;
 pub use self::host::{Conditions, Delay, Host, HostId, MAX_DRIFT_PPM};
 pub use self::launch::Launch;
 pub use self::mirror::Mirror;
@@ -58,8 +61,11 @@ use self::watchdog::Watchdog;
 use crate::error::{Context, Error};
 use crate::film::Film;
 use crate::kernel::clock_page::ClockPage;
-use crate::kernel::{Descriptors, Status, Tracee};
+use crate::kernel::{Status, Tracee};
 use crate::run::{Counts, DiskCall, Ending, Exit};
+
+/// By default, Linux wakes a sleeping thread up to so much too late.
+pub const TIMER_SLACK: Duration = Duration::from_micros(50);
 
 pub struct Settings {
     pub seed: u64,
@@ -71,6 +77,7 @@ pub struct Settings {
     /// How long the seed may stall writes and syncs in all, without any fault.
     pub stall_budget: Duration,
     pub sync_time: Duration,
+    pub timer_slack: Duration,
     pub latency: Duration,
 }
 
@@ -84,6 +91,7 @@ pub struct Tracer {
     pub programs: BTreeSet<PathBuf>,
     limit: Duration,
     sync_time: Duration,
+    timer_slack: Duration,
     hosts: Vec<Host>,
     /// That of the thread whose turn it is.
     host: HostId,
@@ -136,7 +144,7 @@ struct Job {
 }
 
 struct Process {
-    descriptors: Descriptors,
+    descriptors: DescriptorCache,
     /// The address of its vDSO, until the program first reads the clock.
     slow_vdso: Option<u64>,
 }
@@ -237,6 +245,7 @@ impl Tracer {
             programs: BTreeSet::new(),
             limit: settings.limit,
             sync_time: settings.sync_time,
+            timer_slack: settings.timer_slack,
             hosts,
             host: 0,
             jobs: BTreeMap::new(),

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeSet;
 use std::os::fd::{AsFd as _, OwnedFd};
+use std::rc::Rc;
 use std::time::Duration;
 
 use nix::errno::Errno;
@@ -28,7 +29,7 @@ pub struct Wait {
 pub enum Until {
     Signal,
     /// One of these copies of its descriptors is ready.
-    Ready(Vec<(OwnedFd, PollFlags)>),
+    Ready(Vec<(Rc<OwnedFd>, PollFlags)>),
     Woken(Futex),
     /// A process has ended, or may have given up a lock.
     Released,

@@ -23,6 +23,7 @@ pub fn trace(run: &Run<'_>) -> std::result::Result<Outcome, Error> {
         is_filmed: run.is_filmed,
         stall_budget: Duration::from_secs(30),
         sync_time: Duration::ZERO,
+        timer_slack: super::TIMER_SLACK,
         latency: Duration::ZERO,
     };
     let mut tracer = Tracer::new(&settings, vec![Host::new(Ipv4Addr::LOCALHOST, Duration::ZERO, mirror)])?;

@@ -97,8 +97,8 @@ impl Tracer {
         let (position, is_absolute) =
             if call.number == Sysno::nanosleep { (0, false) } else { (2, call.int(1) & libc::TIMER_ABSTIME != 0) };
         let time = call.timespec(position)?.ok_or(Errno::EFAULT)?;
-        // Linux wakes a sleeper up to 50 µs late. Without that, short sleeps in a loop would cost many more calls.
-        let slack = Duration::from_micros(50);
+        // Without slack, short sleeps in a loop would cost many more calls.
+        let slack = self.timer_slack;
         let deadline =
             slack + if is_absolute { time.saturating_sub(self.origin(call.int(0))?) } else { call.began + time };
         let step = self.park(call, Wait { until: Until::Signal, deadline: Some(deadline) }, Interruption::Fails, 0)?;

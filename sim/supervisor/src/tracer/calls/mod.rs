@@ -11,10 +11,7 @@ mod timers;
 mod transfer;
 mod waiting;
 
-use std::os::fd::OwnedFd;
-
 use nix::errno::Errno;
-use nix::sys::stat::{FileStat, fstat};
 use syscalls::Sysno;
 #[cfg_attr(not(test), expect(clippy::enum_glob_use, reason = "this file is a table of these names"))]
 use syscalls::Sysno::*;
@@ -25,6 +22,7 @@ pub(super) use self::sockets::Sockets;
 pub(super) use self::status::Inodes;
 pub(super) use self::timers::Timers;
 use super::call::Call;
+use super::descriptors::Descriptor;
 use super::{Result, Step, Tracer, unsupported};
 use crate::error::Context;
 
@@ -34,6 +32,9 @@ pub(super) const UNSEEN: &[Sysno] = &[
     brk, madvise, mprotect, mremap, munmap, arch_prctl, set_robust_list, set_tid_address,
     rt_sigaction, rt_sigprocmask, rt_sigreturn, sigaltstack, getpid, gettid, getuid, geteuid, getgid, getegid,
 ];
+
+/// With a timeout of zero, these are unseen too. Go makes such a call before each one that waits.
+pub(super) const UNSEEN_WITHOUT_TIMEOUT: &[Sysno] = &[epoll_wait, epoll_pwait];
 
 enum Treatment {
     Unseen,
@@ -83,7 +84,7 @@ fn treatment(number: Sysno) -> Option<Treatment> {
         fsync | fdatasync | msync | sync | syncfs => Tracer::sync,
         mmap => Tracer::map,
         utimensat => Tracer::set_times,
-        stat | lstat | Sysno::fstat | newfstatat => Tracer::stat,
+        stat | lstat | fstat | newfstatat => Tracer::stat,
         statx => Tracer::statx,
         statfs | fstatfs => Tracer::statfs,
         getdents64 => Tracer::list,
@@ -184,19 +185,6 @@ pub fn treatments() -> impl Iterator<Item = (&'static str, &'static str)> {
     })
 }
 
-/// A copy of a descriptor of the program.
-struct Descriptor {
-    fd: OwnedFd,
-    status: FileStat,
-}
-
-impl Descriptor {
-    /// `kind` is one of the constants `S_IF…`.
-    fn is(&self, kind: u32) -> bool {
-        self.status.st_mode & nix::libc::S_IFMT == kind
-    }
-}
-
 impl Tracer {
     pub(super) fn attempt(&mut self, call: &mut Call) -> Result<Step> {
         if let Some(mirror) = &mut self.hosts[self.host].mirror {
@@ -214,16 +202,11 @@ impl Tracer {
         }
     }
 
-    fn copy(&self, call: &Call, fd: i32) -> Result<OwnedFd> {
-        match self.processes[&call.process].descriptors.copy(fd) {
+    fn descriptor(&self, call: &Call, fd: i32) -> Result<Descriptor> {
+        match self.processes[&call.process].descriptors.get(fd) {
             Err(Errno::EBADF) => Err(Errno::EBADF.into()),
             copy => Ok(copy.doing("copy a descriptor of the program")?),
         }
-    }
-
-    fn descriptor(&self, call: &Call, fd: i32) -> Result<Descriptor> {
-        let fd = self.copy(call, fd)?;
-        Ok(Descriptor { status: fstat(&fd).doing("look at a file of the program")?, fd })
     }
 
     /// The descriptor that is the first argument. The film gets its number.

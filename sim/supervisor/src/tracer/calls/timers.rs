@@ -86,8 +86,8 @@ impl Tracer {
             timer.deadline = late.checked_rem(interval).map(|rest| now + Duration::from_nanos_u128(interval - rest));
             if let Some(fd) = fd {
                 let expirations = 1 + late.checked_div(interval).unwrap_or(0) as u64;
-                let file = self.processes[&process].descriptors.copy(fd);
-                file.and_then(|file| nix::unistd::write(file, &expirations.to_ne_bytes())).doing("fire a timer")?;
+                let file = self.processes[&process].descriptors.get(fd);
+                file.and_then(|file| nix::unistd::write(file.fd, &expirations.to_ne_bytes())).doing("fire a timer")?;
                 self.schedule.is_quiet = false;
             } else {
                 kill(process, Signal::SIGALRM).doing("send an alarm")?;
@@ -152,12 +152,13 @@ impl Tracer {
     pub(in crate::tracer) fn forget_closed_timers(&mut self) {
         self.timers
             .0
-            .retain(|(process, fd), _| fd.is_none_or(|fd| self.processes[process].descriptors.copy(fd).is_ok()));
+            .retain(|(process, fd), _| fd.is_none_or(|fd| self.processes[process].descriptors.get(fd).is_ok()));
     }
 
     /// The end of a descriptor can be that of a timer or of a lock.
     pub(super) fn close(&mut self, call: &mut Call) -> Result<Step> {
         call.detail = call.int(0).to_string();
+        self.process(call.process).descriptors.clear();
         let result = call.run()?;
         match call.number {
             Sysno::close => drop(self.timers.0.remove(&(call.process, Some(call.int(0))))),

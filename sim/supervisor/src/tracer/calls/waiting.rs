@@ -1,15 +1,16 @@
 //! Calls that wait for descriptors, children or locks. The kernel runs each without waiting, and if nothing comes, the thread is
 //! parked.
 
+use std::os::fd::OwnedFd;
 use std::time::Duration;
 
 use nix::errno::Errno;
 use nix::libc;
 use nix::poll::PollFlags;
-use nix::sys::epoll::{Epoll, EpollEvent, EpollTimeout};
 use syscalls::Sysno;
 
 use super::clock::Unit;
+use crate::kernel;
 use crate::tracer::schedule::{Until, Wait};
 use crate::tracer::signals::Interruption;
 use crate::tracer::{Call, Result, Step, Tracer, failure};
@@ -27,17 +28,12 @@ fn milliseconds(call: &Call, position: usize) -> Option<Duration> {
 }
 
 /// Does the work of `epoll_wait` on a copy of its descriptor, which saves up to two stops.
-fn take_events(call: &Call, epoll: &Epoll) -> Result<i64> {
-    let mut events = [EpollEvent::empty(); MAX_EVENTS];
+fn take_events(call: &Call, epoll: &OwnedFd) -> Result<i64> {
+    let mut events = [[0; _]; MAX_EVENTS];
     let room = MAX_EVENTS.min(call.int(2).max(0) as usize);
-    let count = epoll.wait(&mut events[..room], EpollTimeout::ZERO)?;
-    let mut bytes = Vec::new();
-    for event in &events[..count] {
-        bytes.extend(event.events().bits().to_ne_bytes());
-        bytes.extend(event.data().to_ne_bytes());
-    }
+    let count = kernel::take_epoll_events(epoll, &mut events[..room])?;
     if count > 0 {
-        call.tracee.write(call.args[1], &bytes)?;
+        call.tracee.write(call.args[1], events[..count].as_flattened())?;
     }
     Ok(count as i64)
 }
@@ -50,7 +46,8 @@ impl Tracer {
         timeout: Option<Duration>,
         mask: u64,
     ) -> Result<Step> {
-        let copies = watched.iter().filter(|(fd, _)| *fd >= 0).map(|(fd, events)| Ok((self.copy(call, *fd)?, *events)));
+        let copies =
+            watched.iter().filter(|(fd, _)| *fd >= 0).map(|(fd, events)| Ok((self.descriptor(call, *fd)?.fd, *events)));
         let wait = Wait {
             until: Until::Ready(copies.collect::<Result<_>>()?),
             deadline: timeout.map(|time| call.began + time),
@@ -68,8 +65,7 @@ impl Tracer {
     }
 
     pub(super) fn epoll(&mut self, call: &mut Call) -> Result<Step> {
-        call.detail = call.int(0).to_string();
-        let epoll = Epoll(self.copy(call, call.int(0))?);
+        let epoll = self.first_descriptor(call)?.fd;
         // A `signalfd` is ready only for its own process.
         let result = if self.job(call.tracee).has_signalfd { call.run_with(3, 0)? } else { take_events(call, &epoll)? };
         if !is_nothing(result) {
@@ -77,7 +73,7 @@ impl Tracer {
         }
         let mask = if call.number == Sysno::epoll_pwait { call.args[4] } else { 0 };
         let deadline = milliseconds(call, 3).map(|time| call.began + time);
-        let wait = Wait { until: Until::Ready(vec![(epoll.0, PollFlags::POLLIN)]), deadline };
+        let wait = Wait { until: Until::Ready(vec![(epoll, PollFlags::POLLIN)]), deadline };
         self.park(call, wait, Interruption::FailsUnder(mask), 0)
     }
 
