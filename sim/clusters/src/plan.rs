@@ -65,6 +65,7 @@ pub(crate) fn of(scenario: &Scenario, paths: &Paths) -> Plan {
     };
     let client = |name: String, number: usize, command| {
         let mut client = supervised::Client::new(name, CLIENT_ADDRESS, command);
+        client.hides_housekeeping = matches!(scenario.cluster.client, Client::BuiltIn(_));
         client.environment = variables([
             ("CLIENT", number.to_string()),
             ("SEED", scenario.seed.to_string()),

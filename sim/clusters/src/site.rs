@@ -87,7 +87,6 @@ fn find(cluster: &Cluster) -> Result<(Paths, Hashes), Error> {
     search.extend(SYSTEM_PATH.map(PathBuf::from));
     let own = real(Path::new(worker::OWN))?;
     if let Client::BuiltIn(_) = cluster.client {
-        hashes.insert("the built-in client".into(), hash(&own).map_err(unreadable(&own))?);
         shown.insert(own.clone());
     }
     Ok((Paths { folder, search, shown: shown.into_iter().collect(), own }, hashes))

@@ -170,6 +170,7 @@ impl<'a> Hosts<'a> {
             input,
             namespaces: self.namespaces[host].last().expect("the host has booted"),
             keep: Keep::Lines,
+            hides_housekeeping: matches!(role, Role::Client(client) if self.plan.client(client).hides_housekeeping),
             hint: HINT,
         })?;
         let earlier = self.jobs.insert(role, job);

@@ -44,7 +44,7 @@ pub struct Plan {
     pub latency: Duration,
     /// Without faults, a sync takes up to this long.
     pub sync_time: Duration,
-    /// Each sleep takes so much longer. Timeouts of other calls are exact.
+    /// Each sleep on a node takes so much longer. Timeouts of other calls are exact.
     pub timer_slack: Duration,
     pub names: Names,
     /// The CPU time after which a thread without a system call ends the run.
@@ -134,11 +134,14 @@ pub struct Client {
     pub environment: BTreeMap<String, String>,
     /// Its standard input.
     pub input: String,
+    /// Whether calls such as `mmap` and `open` take no time and stay out of the digest, so that another build of the client plays
+    /// the same run. It must be one process that waits only in sleeps, `poll`, futexes and the calls of sockets.
+    pub hides_housekeeping: bool,
 }
 
 impl Client {
     pub fn new(name: String, address: Ipv4Addr, command: CommandLine) -> Self {
-        Self { name, address, command, environment: BTreeMap::new(), input: String::new() }
+        Self { name, address, command, environment: BTreeMap::new(), input: String::new(), hides_housekeeping: false }
     }
 }
 

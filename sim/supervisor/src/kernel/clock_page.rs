@@ -46,8 +46,9 @@ std::arch::global_asm!(
         cmp qword ptr [r8], 0
         je .Lclock_trap
         dec qword ptr [r8]
-        add qword ptr [r8 + 8], {step}
-        add qword ptr [r8 + 16], {step}
+        mov rdx, [r8 + 24]
+        add [r8 + 8], rdx
+        add [r8 + 16], rdx
         mov rax, [r8 + rcx]
         xor edx, edx
         mov ecx, 1000000000
@@ -104,7 +105,6 @@ std::arch::global_asm!(
     .popsection
     ",
     page = const PAGE,
-    step = const STEP_NANOS,
     steady = const STEADY_CLOCKS,
     wall = const WALL_CLOCKS,
     second = const FUNCTIONS[1].1,
@@ -125,6 +125,7 @@ pub struct ClockPage {
     reads_left: AtomicU64,
     monotonic: AtomicU64,
     wall: AtomicU64,
+    step: AtomicU64,
 }
 
 impl ClockPage {
@@ -142,6 +143,12 @@ impl ClockPage {
         self.reads_left.store(READS, Relaxed);
         self.monotonic.store(monotonic.as_nanos() as u64, Relaxed);
         self.wall.store(wall.as_nanos() as u64, Relaxed);
+        self.step.store(STEP_NANOS, Relaxed);
+    }
+
+    /// Until it is set again, all reads find the same time.
+    pub fn freeze(&self) {
+        self.step.store(0, Relaxed);
     }
 
     /// Since it was set.

@@ -41,6 +41,7 @@ pub struct Launch<'a> {
     /// Those in which the job differs from the tracer.
     pub namespaces: &'a [File],
     pub keep: Keep,
+    pub hides_housekeeping: bool,
     /// What the user can do if the program does not start.
     pub hint: &'a str,
 }
@@ -129,7 +130,10 @@ impl Tracer {
         let (output, ends) = Output::new(launch.keep).doing("create the pipes for the output")?;
         let first = load(launch, &ends)?;
         let job = JobId(first.0);
-        self.jobs.insert(job, Job { output, ports: BTreeSet::new(), has_signalfd: false });
+        self.jobs.insert(
+            job,
+            Job { output, ports: BTreeSet::new(), has_signalfd: false, hides_housekeeping: launch.hides_housekeeping },
+        );
         self.add_thread(first, Thread::new(first.0, job, launch.host, launch.key), None)?;
         self.prepare_program(first).map(|()| job)
     }

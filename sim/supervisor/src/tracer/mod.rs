@@ -16,6 +16,7 @@
 //! | `schedule` | chooses the next thread, and moves the clock |
 //! | `lives`, `signals` | the starts and ends of threads, and their signals |
 //! | `host` | the address, the clock and the faults of one machine |
+//! | `housekeeping` | hides the calls in which two builds of a client differ |
 //! | `network` | carries the connections between hosts |
 //! | `mirror`, `disk` | record the changes of a data directory, and make its calls slow or fail |
 //! | `single` | the owner for `sim exec` and `sim crash` |
@@ -26,6 +27,7 @@ mod calls;
 mod descriptors;
 mod disk;
 mod host;
+mod housekeeping;
 mod launch;
 mod lives;
 mod maps;
@@ -141,6 +143,7 @@ struct Job {
     /// The TCP ports on which it has listened.
     ports: BTreeSet<u16>,
     has_signalfd: bool,
+    hides_housekeeping: bool,
 }
 
 struct Process {
@@ -350,17 +353,26 @@ impl Tracer {
     /// Lets a thread run its own code.
     fn run_to_call(&mut self, tracee: Tracee) -> Result<()> {
         let (process, mut signal) = (self.thread(tracee).process, 0);
+        let hides_housekeeping = self.hides_housekeeping(tracee);
         loop {
             self.clock_page.set(UPTIME + self.now(), self.date());
+            if hides_housekeeping {
+                self.clock_page.freeze();
+            }
             tracee.resume(signal).doing("resume a thread")?;
             let status = self.watchdog.wait(tracee, None)?;
-            let reads = self.clock_page.reads();
+            let reads = if hides_housekeeping { 0 } else { self.clock_page.reads() };
             self.counts.clock_reads += reads;
             self.time += Duration::from_micros(reads);
             signal = match status {
                 Status::BeforeCall => {
-                    self.thread(tracee).call = Some(Box::new(Call::of(tracee, process, self.now(), self.watchdog)?));
-                    return Ok(());
+                    let call = Call::of(tracee, process, self.now(), self.watchdog)?;
+                    if !(hides_housekeeping && call.is_housekeeping()) {
+                        self.thread(tracee).call = Some(Box::new(call));
+                        return Ok(());
+                    }
+                    self.do_housekeeping(call)?;
+                    0
                 }
                 Status::Signal(signal) if let Some(signal) = self.before_signal(tracee, signal)? => signal,
                 Status::Signal(_) => return Ok(()),

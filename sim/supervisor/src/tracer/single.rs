@@ -35,6 +35,7 @@ pub fn trace(run: &Run<'_>) -> std::result::Result<Outcome, Error> {
         environment: &run.surroundings.environment,
         input: run.input,
         namespaces: &[],
+        hides_housekeeping: false,
         keep: Keep::End { is_heard: run.is_heard },
         hint: "if it is below /tmp, name its directory with --read",
     };

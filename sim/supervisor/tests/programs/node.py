@@ -114,6 +114,16 @@ def journal():
         say("sync", attempt(os.fsync, synced))
 
 
+def wasteful() -> None:
+    """Makes as many needless calls before each line as the variable WASTE says."""
+    for _ in range(3):
+        for _ in range(int(os.environ["WASTE"])):
+            os.close(os.open("/dev/null", os.O_RDONLY))
+            time.monotonic()
+        say("time", time.monotonic())
+        time.sleep(0.1)
+
+
 def clocks():
     _listener = listen()
     while True:

@@ -387,3 +387,24 @@ fn redis_with_a_replica_repeats_under_all_faults() {
     plan.seed += 1;
     assert_ne!(first.digest, play(&plan).digest);
 }
+
+#[test]
+#[ignore = "needs the supervisor's rights, and Python"]
+fn hidden_housekeeping_does_not_change_a_run() {
+    let digest = |is_hidden, waste: &str| {
+        let mut plan = plan("journal", Some("wasteful"), KILL);
+        plan.clients[0].hides_housekeeping = is_hidden;
+        plan.clients[0].environment.insert("WASTE".into(), waste.into());
+        play(&plan).digest
+    };
+    assert_eq!(digest(true, "10"), digest(true, "99"));
+    assert_ne!(digest(false, "10"), digest(false, "99"));
+}
+
+#[test]
+#[ignore = "needs the supervisor's rights, and Python"]
+fn a_coarse_timer_delays_each_sleep_of_a_node() {
+    let mut plan = plan("journal", None, KILL);
+    plan.timer_slack = Duration::from_millis(100);
+    assert_eq!(&texts(&play(&plan).logs[0], "found ")[1][..2], "6 ");
+}

@@ -12,7 +12,7 @@ use crate::kernel::Tracee;
 use crate::run::Ending;
 use crate::tracer::schedule::{Until, Wait};
 use crate::tracer::signals::Interruption;
-use crate::tracer::{Call, Halt, Result, Step, Tracer};
+use crate::tracer::{Call, Halt, Result, Step, TIMER_SLACK, Tracer};
 
 /// Each run begins on 1 January 2025, on a machine that has been up for a while.
 pub const BEGINNING: Duration = Duration::from_hours(482_136);
@@ -97,8 +97,8 @@ impl Tracer {
         let (position, is_absolute) =
             if call.number == Sysno::nanosleep { (0, false) } else { (2, call.int(1) & libc::TIMER_ABSTIME != 0) };
         let time = call.timespec(position)?.ok_or(Errno::EFAULT)?;
-        // Without slack, short sleeps in a loop would cost many more calls.
-        let slack = self.timer_slack;
+        // Without slack, short sleeps in a loop would cost many more calls. Clients have no disk, and must keep their pace.
+        let slack = if self.hosts[self.host].mirror.is_some() { self.timer_slack } else { TIMER_SLACK };
         let deadline =
             slack + if is_absolute { time.saturating_sub(self.origin(call.int(0))?) } else { call.began + time };
         let step = self.park(call, Wait { until: Until::Signal, deadline: Some(deadline) }, Interruption::Fails, 0)?;
@@ -119,7 +119,9 @@ impl Tracer {
             Ok([0x0f, 0x01, 0xf9]) => (registers.rip, registers.rcx) = (registers.rip + 3, 0),
             _ => return Ok(false),
         }
-        self.time += self.schedule.account(Sysno::clock_gettime);
+        if !self.hides_housekeeping(tracee) {
+            self.time += self.schedule.account(Sysno::clock_gettime);
+        }
         if self.time >= self.limit {
             return Err(Halt::End(Ending::Spins(format!("thread {}", tracee.0))));
         }

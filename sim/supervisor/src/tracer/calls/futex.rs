@@ -36,7 +36,9 @@ impl Tracer {
         }
         let (address, flags) = (call.args[0], call.int(1));
         let operation = flags & !(FUTEX_PRIVATE_FLAG | FUTEX_CLOCK_REALTIME);
-        call.detail = format!("{address:#x}, {operation}");
+        if !self.hides_housekeeping(call.tracee) {
+            call.detail = format!("{address:#x}, {operation}");
+        }
         let has_bits = matches!(operation, libc::FUTEX_WAIT_BITSET | libc::FUTEX_WAKE_BITSET);
         let bits = if has_bits { call.args[5] as u32 } else { u32::MAX };
         if bits == 0 || !address.is_multiple_of(4) {
