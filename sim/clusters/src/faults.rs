@@ -79,12 +79,18 @@ pub(crate) struct About {
 /// Describes a fault in a cluster of so many nodes.
 pub(crate) fn about(fault: &FaultKind, nodes: usize) -> About {
     let percent = |ppm: &u32| format!("{} %", f64::from(*ppm) / 1e4);
-    let when = |before: &Option<DiskCall>| before.map_or(String::new(), |it| format!(" before its next {}", call(it)));
+    let when = |before: &Option<DiskCall>, skip: &u32| match (before.map(call), skip) {
+        (None, _) => String::new(),
+        (Some(call), 0) => format!(" before its next {call}"),
+        (Some(call), _) => format!(" before a {call}, when {skip} more have passed"),
+    };
     let runs = |action: &Action| format!("runs `{}`", action.command.last().map_or("", String::as_str));
     let (kind, node, text) = match fault {
         FaultKind::Partition { cuts } => return About { kind: Kind::Partition, node: None, text: links(cuts, nodes) },
-        FaultKind::Kill { node, before } => (Kind::Kill, node, format!("is killed{}", when(before))),
-        FaultKind::PowerLoss { node, before } => (Kind::PowerLoss, node, format!("loses power{}", when(before))),
+        FaultKind::Kill { node, before, skip } => (Kind::Kill, node, format!("is killed{}", when(before, skip))),
+        FaultKind::PowerLoss { node, before, skip } => {
+            (Kind::PowerLoss, node, format!("loses power{}", when(before, skip)))
+        }
         FaultKind::Loss { node, then } => {
             let then = then.as_ref().map_or(String::new(), |it| format!(", and then {} {}", name(it.node), runs(it)));
             (Kind::Failover, node, format!("is lost for good{then}"))

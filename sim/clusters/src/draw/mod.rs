@@ -43,6 +43,9 @@ pub(crate) fn draw(seed: u64, cluster: &Arc<Cluster>, hashes: &Hashes) -> Scenar
     }
 }
 
+/// Makes a kill or a power loss from its node, the call for which it waits, and how many of those it lets pass.
+type Crash = fn(usize, Option<DiskCall>, u32) -> FaultKind;
+
 /// The random choices of one kind of fault.
 struct Draft<'a> {
     dice: Dice,
@@ -91,8 +94,10 @@ impl<'a> Draft<'a> {
         let longest = Duration::from_millis(self.choose(&[5, 20, 80]));
         let failing = |failure, ppm| on(&one, brief, &|node| FaultKind::FailingDisk { node, failure, ppm });
         match kind {
-            Kind::Kill => on(few, brief, &|node| FaultKind::Kill { node, before }),
-            Kind::PowerLoss => on(few, brief, &|node| FaultKind::PowerLoss { node, before }),
+            Kind::Kill => self.crashes(few, brief, before, |node, before, skip| FaultKind::Kill { node, before, skip }),
+            Kind::PowerLoss => {
+                self.crashes(few, brief, before, |node, before, skip| FaultKind::PowerLoss { node, before, skip })
+            }
             Kind::Pause => on(&one, brief, &|node| FaultKind::Pause { node }),
             Kind::Partition => self.partition(brief),
             Kind::SlowNetwork => {
@@ -123,6 +128,20 @@ impl<'a> Draft<'a> {
                 ]
             }
         }
+    }
+
+    /// A third of the nodes crash again while they recover. That takes only milliseconds, so a random time would miss it.
+    fn crashes(&mut self, nodes: &[usize], span: Span, before: Option<DiskCall>, crash: Crash) -> Vec<Fault> {
+        let mut faults: Vec<Fault> = nodes.iter().map(|&node| span.of(crash(node, before, 0))).collect();
+        let restart = Span { at_us: span.at_us + span.for_us, for_us: 1_000 };
+        for &node in nodes {
+            if restart.at_us + restart.for_us < self.cluster.duration_us && self.below(3) == 0 {
+                let call = self.choose(&[DiskCall::Write, DiskCall::Sync, DiskCall::Name]);
+                let bound = self.choose(&[8, 16, 64]);
+                faults.push(restart.of(crash(node, Some(call), self.below(bound) as u32)));
+            }
+        }
+        faults
     }
 
     fn calm_us(&self) -> u64 {

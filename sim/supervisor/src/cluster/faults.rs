@@ -17,8 +17,12 @@ const TRIGGER_TIMEOUT: Duration = Duration::from_secs(1);
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Stage {
     Ahead,
-    /// It begins at the next such call of this node.
-    Armed(usize, DiskCall),
+    /// It begins at such a call of this node, once `skip` more have passed.
+    Armed {
+        node: usize,
+        call: DiskCall,
+        skip: u32,
+    },
     Active {
         until: Duration,
     },
@@ -55,7 +59,7 @@ impl Cluster<'_> {
         let at = self.origin + self.plan.faults[fault].at;
         let due = match self.stages[fault] {
             Stage::Ahead => at,
-            Stage::Armed(..) => at + TRIGGER_TIMEOUT,
+            Stage::Armed { .. } => at + TRIGGER_TIMEOUT,
             Stage::Active { until } => until,
             Stage::Over => return None,
         };
@@ -68,10 +72,13 @@ impl Cluster<'_> {
             && self.poll_time(due)
         {
             match (self.stages[fault], &self.plan.faults[fault].kind) {
-                (Stage::Ahead, Kill { node, before: Some(call) } | PowerLoss { node, before: Some(call) }) => {
-                    self.enter(fault, Stage::Armed(*node, *call));
+                (
+                    Stage::Ahead,
+                    &(Kill { node, before: Some(call), skip } | PowerLoss { node, before: Some(call), skip }),
+                ) => {
+                    self.enter(fault, Stage::Armed { node, call, skip });
                 }
-                (Stage::Ahead | Stage::Armed(..), _) => self.begin(fault)?,
+                (Stage::Ahead | Stage::Armed { .. }, _) => self.begin(fault)?,
                 (_, kind) => {
                     self.record(EventKind::FaultEnded { fault });
                     self.enter(fault, Stage::Over);
@@ -85,9 +92,16 @@ impl Cluster<'_> {
     }
 
     /// A node stands before a call for which a fault has waited.
-    pub fn trigger(&mut self, node: usize, call: DiskCall) -> Result<()> {
-        let armed = self.stages.iter().position(|stage| *stage == Stage::Armed(node, call));
-        self.begin(armed.expect("only an armed fault sets a breakpoint"))
+    pub fn trigger(&mut self, caller: usize, kind: DiskCall) -> Result<()> {
+        for fault in 0..self.stages.len() {
+            if let Stage::Armed { node, call, skip } = &mut self.stages[fault]
+                && (*node, *call) == (caller, kind)
+            {
+                let Some(rest) = skip.checked_sub(1) else { return self.begin(fault) };
+                *skip = rest;
+            }
+        }
+        Ok(())
     }
 
     fn begin(&mut self, fault: usize) -> Result<()> {
@@ -133,7 +147,7 @@ impl Cluster<'_> {
             hosts.map(|host| Conditions { is_off: self.is_lost(host), ..Conditions::default() }).collect();
         for (fault, stage) in self.stages.iter().enumerate() {
             match *stage {
-                Stage::Armed(node, call) => all[node].breakpoints.push(call),
+                Stage::Armed { node, call, .. } => all[node].breakpoints.push(call),
                 Stage::Active { .. } => self.add_conditions(fault, &mut all),
                 Stage::Ahead | Stage::Over => {}
             }

@@ -161,10 +161,20 @@ pub struct Fault {
 #[non_exhaustive]
 pub enum FaultKind {
     /// SIGKILL for all processes of the node, which starts again at the end. With `before`, the fault waits up to a second
-    /// for such a call of the node, and begins just before that takes effect.
-    Kill { node: usize, before: Option<DiskCall> },
+    /// for such a call of the node, and begins just before that takes effect. It first lets `skip` such calls pass.
+    Kill {
+        node: usize,
+        before: Option<DiskCall>,
+        #[serde(default)]
+        skip: u32,
+    },
     /// Like a kill, but what is not synced may be lost or torn, and peers hear nothing until the end.
-    PowerLoss { node: usize, before: Option<DiskCall> },
+    PowerLoss {
+        node: usize,
+        before: Option<DiskCall>,
+        #[serde(default)]
+        skip: u32,
+    },
     /// The node falls silent for good. `then` is due at the end of the fault, for example to promote a standby.
     Loss { node: usize, then: Option<Action> },
     /// No thread of the node runs. Its clocks go on, and its kernel still takes connections and bytes.

@@ -21,6 +21,7 @@ use crate::kernel::{Status, Tracee};
 /// The code segment of programs with 64 bits.
 const LONG_MODE: u64 = 0x33;
 
+#[expect(clippy::struct_excessive_bools, reason = "they are independent of each other")]
 pub struct Call {
     pub tracee: Tracee,
     pub process: Pid,
@@ -31,6 +32,7 @@ pub struct Call {
     /// The arguments for the film.
     pub detail: String,
     pub has_waited: bool,
+    pub has_hit_breakpoint: bool,
     /// Whether a futex has woken it.
     pub is_woken: bool,
     pub may_have_signal: bool,
@@ -62,6 +64,7 @@ impl Call {
             began,
             detail: String::new(),
             has_waited: false,
+            has_hit_breakpoint: false,
             is_woken: false,
             may_have_signal: false,
             moved: 0,

@@ -39,7 +39,9 @@ impl Tracer {
             }
         }
         if delay.is_zero() {
-            let Some(&kind) = conditions.breakpoints.iter().find(|kind| kinds.contains(kind)) else { return Ok(()) };
+            let breakpoint = conditions.breakpoints.iter().find(|kind| kinds.contains(kind));
+            let Some(&kind) = breakpoint.filter(|_| !call.has_hit_breakpoint) else { return Ok(()) };
+            call.has_hit_breakpoint = true;
             self.notices.push_back(Notice::Breakpoint { host: self.host, kind });
         }
         call.detail.clear();

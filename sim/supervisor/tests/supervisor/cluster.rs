@@ -11,8 +11,8 @@ use sim_supervisor::cluster::{
 use crate::Place;
 
 const ALWAYS: u32 = 1_000_000;
-const KILL: FaultKind = FaultKind::Kill { node: 0, before: None };
-const POWER_LOSS: FaultKind = FaultKind::PowerLoss { node: 0, before: None };
+const KILL: FaultKind = FaultKind::Kill { node: 0, before: None, skip: 0 };
+const POWER_LOSS: FaultKind = FaultKind::PowerLoss { node: 0, before: None, skip: 0 };
 
 fn python(function: &str) -> CommandLine {
     ["/usr/bin/python3", "-SI", "node.py", function].map(String::from).into()
@@ -180,8 +180,10 @@ fn a_power_loss_takes_only_what_is_not_synced_and_a_kill_nothing() {
 #[test]
 #[ignore = "needs the supervisor's rights, and Python"]
 fn a_crash_can_wait_for_a_call() {
-    for (call, sectors) in [(DiskCall::Write, "12"), (DiskCall::Sync, "13"), (DiskCall::Name, "22")] {
-        let outcome = play(&plan("journal", None, FaultKind::Kill { node: 0, before: Some(call) }));
+    for (call, skip, sectors) in
+        [(DiskCall::Write, 0, "12"), (DiskCall::Sync, 0, "13"), (DiskCall::Sync, 3, "16"), (DiskCall::Name, 0, "22")]
+    {
+        let outcome = play(&plan("journal", None, FaultKind::Kill { node: 0, before: Some(call), skip }));
         assert_eq!(&texts(&outcome.logs[0], "found ")[1][..2], sectors);
     }
 }
@@ -375,7 +377,7 @@ fn redis_with_a_replica_repeats_under_all_faults() {
         FaultKind::Pause { node: 1 },
         FaultKind::Reset { node: 0, ppm: ALWAYS },
         KILL,
-        FaultKind::PowerLoss { node: 1, before: Some(DiskCall::Write) },
+        FaultKind::PowerLoss { node: 1, before: Some(DiskCall::Write), skip: 0 },
     ];
     plan.faults = kinds
         .into_iter()
