@@ -29,7 +29,7 @@ pub(crate) const WORKER_COMMAND: &str = "cluster-worker";
 pub(crate) const CLIENT_COMMAND: &str = "cluster-client";
 
 const EXIT_CODES: &str = "Exit codes: 0 pass, 1 the promise is broken, 2 usage or machine, 3 the cluster does not recover, \
-4 two runs differ, 5 nothing was tested, 6 the supervisor, a client or the checker gave up.";
+4 two runs differ, 5 nothing was tested, 6 the supervisor, a client or the checker gave up, 7 a server has crashed.";
 
 /// Plays a cluster of unmodified servers under faults, and judges what its clients saw. The same seed plays the same run.
 #[derive(Parser)]

@@ -104,7 +104,7 @@ fn count(scenario: &Scenario, outcome: &Outcome, timeline: &Timeline) -> Counts 
                 counts.faults_not_fired -= 1;
                 faulty_until_us = faulty_until_us.max(until_us);
             }
-            What::Exit => faults.push(("exit of a server", 1)),
+            What::Exit { .. } => faults.push(("exit of a server", 1)),
             What::Operation { answer: Answer::Ok, writes, .. } => {
                 counts.ok += 1;
                 counts.committed += u64::from(writes);

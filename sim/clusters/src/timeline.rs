@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use checkers::history::Outcome as Answer;
+use nix::sys::signal::Signal::{SIGABRT, SIGBUS, SIGFPE, SIGILL, SIGSEGV};
 use serde::Serialize;
 use sim_clients::{Judgement, Verdict};
 use sim_core::report::moment;
@@ -39,7 +40,10 @@ pub(crate) enum What {
     Phase,
     Event,
     /// A server has ended by itself.
-    Exit,
+    Exit {
+        /// Whether it has crashed, although no call of its disk had failed since its start.
+        is_crash: bool,
+    },
     Fault {
         /// Among those of the scenario.
         place: usize,
@@ -123,7 +127,10 @@ impl Timeline {
             EventKind::FinalClientStarted => phase("the final client starts"),
             EventKind::Started { node } => on(node, "starts"),
             EventKind::Ready { node } => on(node, "is ready"),
-            EventKind::Exited { node, exit } => (Some(node), format!("{} {exit}", name(node)), What::Exit),
+            EventKind::Exited { node, exit } => {
+                let is_crash = is_crash(exit) && !has_disk_failed(outcome, node, time);
+                (Some(node), format!("{} {exit}", name(node)), What::Exit { is_crash })
+            }
             EventKind::Destroyed { ref changes, .. } if changes.is_empty() => return,
             EventKind::Destroyed { node, ref changes } => {
                 on(node, &format!("had not synced all: {}", first_few(changes)))
@@ -172,6 +179,19 @@ impl Timeline {
 
 fn time_of(outcome: &Outcome, kind: &EventKind) -> Option<u64> {
     outcome.events.iter().find(|event| event.kind == *kind).map(|event| micros(event.time))
+}
+
+/// A panic exits with 2 in Go, and with 101 in Rust. A shell reports a signal as a code above 128.
+fn is_crash(exit: Exit) -> bool {
+    let is_signal = |signal| exit == Exit::Signal(signal as i32) || exit == Exit::Code(128 + signal as i32);
+    matches!(exit, Exit::Code(2 | 101)) || [SIGILL, SIGABRT, SIGBUS, SIGFPE, SIGSEGV].into_iter().any(is_signal)
+}
+
+/// Whether a call of a node's disk has failed between its last start and this time. Many databases then abort on purpose.
+fn has_disk_failed(outcome: &Outcome, own: usize, time: Duration) -> bool {
+    let earlier = outcome.events.iter().rev().filter(|event| event.time <= time).map(|event| &event.kind);
+    let mut life = earlier.take_while(|kind| **kind != EventKind::Started { node: own });
+    life.any(|kind| matches!(kind, EventKind::DiskFailed { node, .. } if *node == own))
 }
 
 fn first_few(changes: &[String]) -> String {

@@ -1,7 +1,8 @@
 //! Decides whom a run blames: the database, the scenario file, or the supervisor.
 //!
 //! A limit of the supervisor comes first, because nothing in such a run can be trusted. A wrong answer comes before a cluster
-//! that does not recover. A cluster that fails before any fault has tested nothing, and most likely its file is wrong.
+//! that does not recover, and that before a server that has crashed and come back. A
+//! cluster that fails before any fault has tested nothing, and most likely its file is wrong.
 
 use checkers::history::Outcome as Answer;
 use sim_clients::{Judgement, Symptom, Verdict as Judged};
@@ -29,6 +30,7 @@ pub(crate) fn of(ending: &Ending, judgement: &Result<Judgement, sim_clients::Err
             Verdict::Rule(violation(symptom, timeline))
         }
         (_, Ok(Judged::Violated(symptom))) => Verdict::Safety(violation(symptom, timeline)),
+        (Ending::Completed, _) if let Some(crash) = first_crash(timeline) => Verdict::Panic(crash),
         (Ending::Completed, Ok(Judged::Pass)) => Verdict::Pass,
         (Ending::Completed, Ok(Judged::Vacuous(why))) => Verdict::Vacuous(found("history", "nothing-tested", why)),
         (Ending::Completed, Ok(Judged::Undecided(why))) => Verdict::GaveUp(found("history", "undecided", why)),
@@ -70,16 +72,40 @@ fn unfinished(ending: &Ending, timeline: &Timeline) -> Verdict {
         Ending::ClientFailed { .. } => (Verdict::GaveUp, "client", "fails", None),
         _ => (Verdict::GaveUp, "supervisor", "limit", None),
     };
-    let is_of_host = |entry: &&Entry| entry.node.map(name).as_ref() == node;
-    let own: Vec<&Entry> = timeline.entries.iter().filter(is_of_host).collect();
+    let is_of_host = |entry: &Entry| entry.node.map(name).as_ref() == node;
+    let entries = &timeline.entries;
+    let host = entries.iter().find(|entry| is_of_host(entry)).and_then(|entry| entry.node);
     // A server that exits is started again and again, and the last attempt may be cut off.
-    let end = own.iter().rposition(|entry| entry.what == What::Exit).map_or(own.len(), |last| last + 1);
-    let said: Vec<_> = own[..end].iter().filter(|entry| matches!(entry.what, What::Log | What::Exit)).collect();
+    let last_exit = entries.iter().rposition(|entry| is_of_host(entry) && matches!(entry.what, What::Exit { .. }));
     class(Finding {
-        evidence: said[said.len().saturating_sub(QUOTED)..].iter().map(|entry| entry.line()).collect(),
-        node: own.first().and_then(|entry| entry.node).map(|node| node as u8 + 1),
+        evidence: last_words(&entries[..last_exit.map_or(entries.len(), |last| last + 1)], host),
+        node: host.map(|node| node as u8 + 1),
         ..finding(checker, anomaly, &ending.to_string(), timeline)
     })
+}
+
+fn first_crash(timeline: &Timeline) -> Option<Finding> {
+    let place = timeline.entries.iter().position(|entry| entry.what == What::Exit { is_crash: true })?;
+    let Entry { at_us, node, text, .. } = &timeline.entries[place];
+    Some(Finding {
+        evidence: last_words(&timeline.entries[..=place], *node),
+        node: node.map(|node| node as u8 + 1),
+        event: place as u64 + 1,
+        time_us: *at_us,
+        ..finding("server", "crash", &format!("{text}, although its disk had reported no error"), timeline)
+    })
+}
+
+/// The end of what a node has printed, or else the clients.
+fn last_words(entries: &[Entry], node: Option<usize>) -> Vec<String> {
+    let is_said = |entry: &&Entry| entry.node == node && matches!(entry.what, What::Log | What::Exit { .. });
+    let said: Vec<&Entry> = entries.iter().filter(is_said).collect();
+    let (earlier, last) = said.split_at(said.len().saturating_sub(QUOTED));
+    // A stack trace often pushes the reason out of the last lines.
+    let life = earlier.iter().rev().take_while(|entry| entry.what == What::Log);
+    let reason = life.filter(|entry| entry.text.starts_with("panic: ") || entry.text.contains(" panicked at ")).last();
+    let reason = reason.into_iter().flat_map(|entry| [entry.line(), "...".into()]);
+    reason.chain(last.iter().map(|entry| entry.line())).collect()
 }
 
 fn is_still_answered(timeline: &Timeline) -> bool {

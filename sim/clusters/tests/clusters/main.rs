@@ -168,3 +168,18 @@ fn a_server_that_does_not_start_is_quoted() {
     first("echo $TYPO").expect(5, run, "TYPO");
     first("mkdir $DATA/lock").expect(3, run, "File exists");
 }
+
+#[test]
+#[ignore = "needs redis-server, user namespaces and ptrace"]
+fn a_crash_fails_the_run_unless_the_disk_has_failed() {
+    let once = |command: &str| {
+        Place::with(&REDIS.replace("printf", &format!("if mkdir /tmp/once; then {command}; fi; printf")))
+    };
+    let run = "--scenario db.toml --seed 3 --faults none";
+    once("echo panic: the reason; seq 100; exit 2").expect(7, run, "panic: the reason");
+    once("kill -SEGV $$").expect(7, run, "FAIL panic/server/crash");
+    once("exit 1").expect(0, run, "exit of a server 1");
+
+    let aborts = Place::with(&REDIS.replace("always'", "always || kill -ABRT $$'").replace("pause", "full-disk"));
+    aborts.expect(0, "sweep --scenario db.toml --seeds 0..4 --faults full-disk", "exit of a server");
+}
