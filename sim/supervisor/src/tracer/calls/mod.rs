@@ -29,7 +29,7 @@ use crate::error::Context;
 /// These concern only the caller, and repeat by themselves. They make no stop, and are not in the film.
 #[rustfmt::skip]
 pub(super) const UNSEEN: &[Sysno] = &[
-    brk, madvise, mprotect, mremap, munmap, arch_prctl, set_robust_list, set_tid_address,
+    brk, madvise, mprotect, mremap, arch_prctl, set_robust_list, set_tid_address,
     rt_sigaction, rt_sigprocmask, rt_sigreturn, sigaltstack, getpid, gettid, getuid, geteuid, getgid, getegid,
 ];
 
@@ -132,6 +132,7 @@ fn treatment(number: Sysno) -> Option<Treatment> {
         | shmat
         | shmdt
         | shmctl
+        | munmap
         | mlock
         | munlock
         | mlockall
