@@ -34,7 +34,11 @@ pub fn read_scenario(path: &Path) -> Result<Arc<ScenarioFile>, Error> {
         let other = path.parent().unwrap_or(Path::new("")).join(name);
         files::read(&other).map(|content| (other.display().to_string(), content)).map_err(|error| with_cause(&error))
     };
-    Ok(Arc::new(ScenarioFile::read(&path.display().to_string(), &files::read(path)?, &open)?))
+    let (name, content) = (path.display().to_string(), files::read(path)?);
+    if scenarios::file::table::top_keys(&content).iter().any(|key| key == "programs") {
+        return Err(Error::Cluster(name));
+    }
+    Ok(Arc::new(ScenarioFile::read(&name, &content, &open)?))
 }
 
 fn with_cause(error: &dyn std::error::Error) -> String {

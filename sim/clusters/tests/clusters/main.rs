@@ -77,6 +77,12 @@ fn wrong_options_and_missing_programs_are_explained() {
 }
 
 #[test]
+fn a_cluster_is_not_taken_for_a_sql_scenario() {
+    let error = sim_clients::read_scenario(&Place::with(REDIS).0.path().join("db.toml")).unwrap_err();
+    assert!(error.to_string().contains("describes a cluster of programs"), "{error}");
+}
+
+#[test]
 fn a_trace_is_read_and_checked() {
     let place = Place::with("");
     for (pointer, value, part) in [
