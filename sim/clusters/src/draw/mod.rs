@@ -130,12 +130,13 @@ impl<'a> Draft<'a> {
         }
     }
 
-    /// A third of the nodes crash again while they recover. That takes only milliseconds, so a random time would miss it.
+    /// Nodes may crash again while they recover. That takes only milliseconds, so a random time would miss it. The time of the
+    /// restart is known only if the first crash waits for no call.
     fn crashes(&mut self, nodes: &[usize], span: Span, before: Option<DiskCall>, crash: Crash) -> Vec<Fault> {
         let mut faults: Vec<Fault> = nodes.iter().map(|&node| span.of(crash(node, before, 0))).collect();
         let restart = Span { at_us: span.at_us + span.for_us, for_us: 1_000 };
         for &node in nodes {
-            if restart.at_us + restart.for_us < self.cluster.duration_us && self.below(3) == 0 {
+            if before.is_none() && restart.at_us + restart.for_us < self.cluster.duration_us && self.below(3) > 0 {
                 let call = self.choose(&[DiskCall::Write, DiskCall::Sync, DiskCall::Name]);
                 let bound = self.choose(&[8, 16, 64]);
                 faults.push(restart.of(crash(node, Some(call), self.below(bound) as u32)));

@@ -21,7 +21,6 @@ use crate::kernel::{Status, Tracee};
 /// The code segment of programs with 64 bits.
 const LONG_MODE: u64 = 0x33;
 
-#[expect(clippy::struct_excessive_bools, reason = "they are independent of each other")]
 pub struct Call {
     pub tracee: Tracee,
     pub process: Pid,
