@@ -6,13 +6,13 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use checkers::history::Outcome as Answer;
-use nix::sys::signal::Signal::{SIGABRT, SIGBUS, SIGFPE, SIGILL, SIGSEGV};
 use serde::Serialize;
 use sim_clients::{Judgement, Verdict};
 use sim_core::report::moment;
 use sim_supervisor::cluster::{EventKind, Exit, Line, Outcome};
 
 use crate::cluster::name;
+use crate::crash;
 use crate::faults::{About, Kind};
 use crate::scenario::Scenario;
 
@@ -41,7 +41,7 @@ pub(crate) enum What {
     Event,
     /// A server has ended by itself.
     Exit {
-        /// Whether it has crashed, although no call of its disk had failed since its start.
+        /// Whether it has crashed, although its disk was sound.
         is_crash: bool,
     },
     Fault {
@@ -128,7 +128,7 @@ impl Timeline {
             EventKind::Started { node } => on(node, "starts"),
             EventKind::Ready { node } => on(node, "is ready"),
             EventKind::Exited { node, exit } => {
-                let is_crash = is_crash(exit) && !has_disk_failed(outcome, node, time);
+                let is_crash = crash::is_unprovoked(scenario, outcome, node, time, exit);
                 (Some(node), format!("{} {exit}", name(node)), What::Exit { is_crash })
             }
             EventKind::Destroyed { ref changes, .. } if changes.is_empty() => return,
@@ -179,19 +179,6 @@ impl Timeline {
 
 fn time_of(outcome: &Outcome, kind: &EventKind) -> Option<u64> {
     outcome.events.iter().find(|event| event.kind == *kind).map(|event| micros(event.time))
-}
-
-/// A panic exits with 2 in Go, and with 101 in Rust. A shell reports a signal as a code above 128.
-fn is_crash(exit: Exit) -> bool {
-    let is_signal = |signal| exit == Exit::Signal(signal as i32) || exit == Exit::Code(128 + signal as i32);
-    matches!(exit, Exit::Code(2 | 101)) || [SIGILL, SIGABRT, SIGBUS, SIGFPE, SIGSEGV].into_iter().any(is_signal)
-}
-
-/// Whether a call of a node's disk has failed between its last start and this time. Many databases then abort on purpose.
-fn has_disk_failed(outcome: &Outcome, own: usize, time: Duration) -> bool {
-    let earlier = outcome.events.iter().rev().filter(|event| event.time <= time).map(|event| &event.kind);
-    let mut life = earlier.take_while(|kind| **kind != EventKind::Started { node: own });
-    life.any(|kind| matches!(kind, EventKind::DiskFailed { node, .. } if *node == own))
 }
 
 fn first_few(changes: &[String]) -> String {

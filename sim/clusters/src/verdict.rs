@@ -10,6 +10,7 @@ use sim_core::verdict::{Finding, Verdict};
 use sim_supervisor::cluster::{Ending, Exit};
 
 use crate::cluster::name;
+use crate::crash::begins_panic;
 use crate::plan::{FINAL_CLIENT, FIRST_CLIENT};
 use crate::timeline::{Entry, Timeline, What, printable};
 
@@ -103,7 +104,7 @@ fn last_words(entries: &[Entry], node: Option<usize>) -> Vec<String> {
     let (earlier, last) = said.split_at(said.len().saturating_sub(QUOTED));
     // A stack trace often pushes the reason out of the last lines.
     let life = earlier.iter().rev().take_while(|entry| entry.what == What::Log);
-    let reason = life.filter(|entry| entry.text.starts_with("panic: ") || entry.text.contains(" panicked at ")).last();
+    let reason = life.filter(|entry| begins_panic(&entry.text)).last();
     let reason = reason.into_iter().flat_map(|entry| [entry.line(), "...".into()]);
     reason.chain(last.iter().map(|entry| entry.line())).collect()
 }

@@ -184,7 +184,7 @@ fn a_crash_fails_the_run_unless_the_disk_has_failed() {
     let run = "--scenario db.toml --seed 3 --faults none";
     once("echo panic: the reason; seq 100; exit 2").expect(7, run, "panic: the reason");
     once("kill -SEGV $$").expect(7, run, "FAIL panic/server/crash");
-    once("exit 1").expect(0, run, "exit of a server 1");
+    once("exit 2").expect(0, run, "exit of a server 1");
 
     let aborts = Place::with(&REDIS.replace("always'", "always || kill -ABRT $$'").replace("pause", "full-disk"));
     aborts.expect(0, "sweep --scenario db.toml --seeds 0..4 --faults full-disk", "exit of a server");
