@@ -32,7 +32,11 @@ impl Tracer {
 
     pub(super) fn do_housekeeping(&mut self, mut call: Call) -> Result<()> {
         self.schedule.is_quiet = false;
-        match self.attempt(&mut call) {
+        // The files that the client sees must not use up the inode numbers of the servers.
+        std::mem::swap(&mut self.inodes, &mut self.hidden_inodes);
+        let step = self.attempt(&mut call);
+        std::mem::swap(&mut self.inodes, &mut self.hidden_inodes);
+        match step {
             Ok(Step::Answer(result)) => call.answer(result),
             Err(Halt::Errno(errno)) => call.answer(failure(errno)),
             Ok(_) | Err(Halt::Park(_)) => {

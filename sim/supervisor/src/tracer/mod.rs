@@ -69,6 +69,9 @@ use crate::run::{Counts, DiskCall, Ending, Exit};
 /// By default, Linux wakes a sleeping thread up to so much too late.
 pub const TIMER_SLACK: Duration = Duration::from_micros(50);
 
+/// Signals and hidden housekeeping take no virtual time, and each of their stops satisfies the watchdog.
+const MAX_STOPS_IN_A_TURN: u32 = 1_000_000;
+
 pub struct Settings {
     pub seed: u64,
     pub time: Duration,
@@ -106,6 +109,8 @@ pub struct Tracer {
     sockets: Sockets,
     network: Network,
     inodes: Inodes,
+    /// Those that hidden housekeeping sees.
+    hidden_inodes: Inodes,
     clock_page: &'static ClockPage,
     watchdog: Watchdog,
 }
@@ -260,6 +265,7 @@ impl Tracer {
             sockets: Sockets::default(),
             network: Network::new(settings.latency)?,
             inodes: Inodes::new()?,
+            hidden_inodes: Inodes::new()?,
             clock_page: ClockPage::create().doing("share the clock")?,
             watchdog: Watchdog::start(settings.spin_limit)?,
         })
@@ -354,7 +360,7 @@ impl Tracer {
     fn run_to_call(&mut self, tracee: Tracee) -> Result<()> {
         let (process, mut signal) = (self.thread(tracee).process, 0);
         let hides_housekeeping = self.hides_housekeeping(tracee);
-        loop {
+        for _ in 0..MAX_STOPS_IN_A_TURN {
             self.clock_page.set(UPTIME + self.now(), self.date());
             if hides_housekeeping {
                 self.clock_page.freeze();
@@ -379,5 +385,6 @@ impl Tracer {
                 status => return unsupported(format!("a thread that was stopped from outside: {status:?}")),
             };
         }
+        Err(Halt::End(Ending::Spins(format!("thread {}", tracee.0))))
     }
 }

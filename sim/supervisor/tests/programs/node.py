@@ -117,7 +117,7 @@ def journal():
 def wasteful() -> None:
     """Makes as many needless calls before each line as the variable WASTE says."""
     for _ in range(3):
-        for _ in range(int(os.environ["WASTE"])):
+        for _ in range(int(os.environ[b"WASTE"])):
             os.close(os.open("/dev/null", os.O_RDONLY))
             time.monotonic()
         say("time", time.monotonic())

@@ -33,8 +33,9 @@ pub(super) const UNSEEN: &[Sysno] = &[
     rt_sigaction, rt_sigprocmask, rt_sigreturn, sigaltstack, getpid, gettid, getuid, geteuid, getgid, getegid,
 ];
 
-/// With a timeout of zero, these are unseen too. Go makes such a call before each one that waits.
-pub(super) const UNSEEN_WITHOUT_TIMEOUT: &[Sysno] = &[epoll_wait, epoll_pwait];
+/// With a timeout of zero, these are unseen too. Go makes such a call before each one that waits. Programs that spin on
+/// `epoll_wait` must keep their stops.
+pub(super) const UNSEEN_WITHOUT_TIMEOUT: &[Sysno] = &[epoll_pwait];
 
 enum Treatment {
     Unseen,
