@@ -14,11 +14,12 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::{Ipv4Addr, SocketAddrV4};
-use std::os::fd::{AsRawFd as _, OwnedFd};
+use std::os::fd::{AsFd as _, AsRawFd as _, OwnedFd};
 use std::os::unix::net::UnixListener;
 use std::time::Duration;
 
 use nix::errno::Errno;
+use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollEvent, EpollFlags, EpollTimeout};
 use nix::sys::socket::{self, AddressFamily, Backlog, MsgFlags, Shutdown, SockFlag, SockType, UnixAddr, sockopt};
 use sim_hardware::draw::{Dice, Draw as _, below, chance};
@@ -132,6 +133,16 @@ impl End {
 
     fn has_socket(&self) -> bool {
         matches!(self.state, State::Connecting(_) | State::Open(_))
+    }
+
+    /// For a program that reads no more. Its socket hangs up when it writes no more either.
+    fn can_send(&self) -> bool {
+        let State::Open(socket) = &self.state else { return false };
+        // The timer of the watchdog interrupts only a poll that has found nothing.
+        matches!(
+            poll(&mut [PollFd::new(socket.as_fd(), PollFlags::empty())], PollTimeout::ZERO),
+            Ok(0) | Err(Errno::EINTR)
+        )
     }
 
     fn discard(&mut self) {
@@ -387,6 +398,8 @@ impl Tracer {
                 bytes.len()
             }
             Err(Errno::EAGAIN) => 0,
+            // The program has shut down only its reading, and may still answer.
+            Err(Errno::EPIPE) if self.end(id.peer()).can_send() => bytes.len(),
             Err(Errno::EPIPE | Errno::ECONNRESET) => {
                 self.abort(id.peer());
                 bytes.len()

@@ -94,6 +94,26 @@ def neighbour():
     time.sleep(99)
 
 
+def impatient():
+    listener = listen()
+    listener.setsockopt(sockets.SOL_SOCKET, sockets.SO_RCVTIMEO, (1).to_bytes(16, "little"))
+    connection = sockets.socket(fileno=listener._accept()[0])
+    result = attempt(connection.recv, 1)
+    connection.shutdown(sockets.SHUT_RD)
+    time.sleep(1)
+    connection.send(str(result).encode())
+    time.sleep(99)
+
+
+def hasty():
+    connection = sockets.socket()
+    connection.setblocking(False)
+    say(attempt(connection.connect, FIRST), attempt(connection.send, b"early"))
+    connection.setblocking(True)
+    time.sleep(1.5)
+    say(connection.send(b"late"), attempt(connection.recv, 9))
+
+
 def datagram():
     sockets.socket(type=sockets.SOCK_DGRAM).sendto(b"x", FIRST)
 
@@ -114,7 +134,7 @@ def journal():
         say("sync", attempt(os.fsync, synced))
 
 
-def wasteful() -> None:
+def wasteful():
     """Makes as many needless calls before each line as the variable WASTE says."""
     for _ in range(3):
         for _ in range(int(os.environ[b"WASTE"])):

@@ -410,3 +410,11 @@ fn a_coarse_timer_delays_each_sleep_of_a_node() {
     plan.timer_slack = Duration::from_millis(100);
     assert_eq!(&texts(&play(&plan).logs[0], "found ")[1][..2], "6 ");
 }
+
+#[test]
+#[ignore = "needs the supervisor's rights, and Python"]
+fn early_writes_inherited_timeouts_and_half_closed_sockets_are_those_of_tcp() {
+    let mut plan = plan("impatient", Some("hasty"), KILL);
+    plan.faults.clear();
+    assert_eq!(texts(&play(&plan).clients[0].output, ""), ["EINPROGRESS EAGAIN", "4 b'EAGAIN'"]);
+}

@@ -316,6 +316,17 @@ impl Tracer {
         }
         if let Some(listener) = listener.filter(|_| fd >= 0) {
             let accepted = self.descriptor(call, fd as i32)?;
+            // A Unix socket would not inherit the timeouts of its listener.
+            socket::setsockopt(
+                &accepted.fd,
+                sockopt::ReceiveTimeout,
+                &socket::getsockopt(&file.fd, sockopt::ReceiveTimeout)?,
+            )?;
+            socket::setsockopt(
+                &accepted.fd,
+                sockopt::SendTimeout,
+                &socket::getsockopt(&file.fd, sockopt::SendTimeout)?,
+            )?;
             let name: UnixAddr = socket::getpeername(accepted.fd.as_raw_fd())?;
             let dialled = name.as_abstract().and_then(|name| self.sockets.dialled.remove(name));
             let Socket { local, peer, end, .. } = dialled.ok_or(Errno::ECONNABORTED)?;

@@ -111,6 +111,10 @@ impl Descriptor {
         Ok(OFlag::from_bits_retain(fcntl(&self.fd, FcntlArg::F_GETFL)?))
     }
 
+    fn blocks(&self, call: &Call) -> Result<bool> {
+        Ok(call.message_flags() & libc::MSG_DONTWAIT == 0 && !self.flags()?.contains(OFlag::O_NONBLOCK))
+    }
+
     fn position(&self) -> Result<u64> {
         Ok(lseek(&self.fd, 0, Whence::SeekCur)? as u64)
     }
@@ -192,7 +196,7 @@ impl Tracer {
         };
         call.moved += result.max(0) as u64;
         let wants_more = result == AGAIN || result > 0 && whole.is_some_and(|all| call.moved < all.len());
-        if wants_more && flags & libc::MSG_DONTWAIT == 0 && !file.flags()?.contains(OFlag::O_NONBLOCK) {
+        if wants_more && file.blocks(call)? {
             return self.await_descriptor(call, file, events);
         }
         Ok(Step::Answer(if call.moved > 0 { call.moved as i64 } else { result }))
@@ -247,6 +251,13 @@ impl Tracer {
         }
         let (status, end, time) = (file.status, self.sockets.end(&file), self.time);
         match end {
+            Some(end) if self.network.is_connecting(end) => {
+                return if file.blocks(call)? {
+                    self.await_descriptor(call, file, PollFlags::POLLOUT)
+                } else {
+                    Ok(Step::Answer(AGAIN))
+                };
+            }
             Some(end) if call.moved == 0 => self.check_connection(end)?,
             // The next write reports the error. Now the kernel would raise SIGPIPE.
             Some(end) if !self.network.is_open(end) => return Ok(Step::Answer(call.moved as i64)),
