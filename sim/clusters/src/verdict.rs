@@ -78,11 +78,10 @@ fn unfinished(ending: &Ending, timeline: &Timeline) -> Verdict {
     let host = entries.iter().find(|entry| is_of_host(entry)).and_then(|entry| entry.node);
     // A server that exits is started again and again, and the last attempt may be cut off.
     let last_exit = entries.iter().rposition(|entry| is_of_host(entry) && matches!(entry.what, What::Exit { .. }));
-    class(Finding {
-        evidence: last_words(&entries[..last_exit.map_or(entries.len(), |last| last + 1)], host),
-        node: host.map(|node| node as u8 + 1),
-        ..finding(checker, anomaly, &ending.to_string(), timeline)
-    })
+    let evidence = last_words(&entries[..last_exit.map_or(entries.len(), |last| last + 1)], host);
+    let is_news = |line: &&str| !evidence.iter().any(|quoted| quoted.ends_with(&printable(line.trim_start())));
+    let message = ending.to_string().lines().filter(is_news).collect::<Vec<_>>().join(" ");
+    class(Finding { evidence, node: host.map(|node| node as u8 + 1), ..finding(checker, anomaly, &message, timeline) })
 }
 
 fn first_crash(timeline: &Timeline) -> Option<Finding> {
