@@ -72,7 +72,7 @@ impl<'a> Draft<'a> {
 
     fn faults(mut self, kind: Kind) -> Vec<Fault> {
         let count = match kind {
-            Kind::SlowDisk | Kind::SlowNetwork | Kind::Starve | Kind::Failover => 1,
+            Kind::SlowDisk | Kind::SlowNetwork | Kind::Starve | Kind::DroppedPages | Kind::Failover => 1,
             _ => 1 + self.below(1 + self.cluster.duration_us / SPAN_US),
         };
         (0..count).flat_map(|_| self.episode(kind)).collect()
@@ -112,7 +112,7 @@ impl<'a> Draft<'a> {
             }
             Kind::DiskErrors => failing(self.choose(&[DiskFailure::Write, DiskFailure::Sync]), ppm),
             Kind::FullDisk => failing(DiskFailure::Full, MILLION),
-            Kind::DroppedPages => failing(DiskFailure::Drop, ppm),
+            Kind::DroppedPages => self.dropped_pages(one[0], lasting, ppm / 4),
             Kind::Clock => {
                 let (node, sign) = (one[0], self.choose(&[-1, 1]));
                 let jump = FaultKind::ClockJump { node, millis: (sign * self.choose(&[100, 5_000, 3_600_000])).into() };
@@ -143,6 +143,17 @@ impl<'a> Draft<'a> {
             }
         }
         faults
+    }
+
+    /// The fault lasts, because most files are rarely synced. The page cache hides its damage, so it ends with a power loss.
+    fn dropped_pages(&self, node: usize, span: Span, ppm: u32) -> Vec<Fault> {
+        let failing = span.of(FaultKind::FailingDisk { node, failure: DiskFailure::Drop, ppm });
+        let end = Span { at_us: self.cluster.duration_us - 1, for_us: 1 }.of(FaultKind::PowerLoss {
+            node,
+            before: None,
+            skip: 0,
+        });
+        if self.cluster.faults.contains(&Kind::PowerLoss) { vec![failing, end] } else { vec![failing] }
     }
 
     fn calm_us(&self) -> u64 {
@@ -199,6 +210,27 @@ mod tests {
                 );
             }
         }
+    }
+
+    #[test]
+    fn a_power_loss_follows_dropped_pages() {
+        let seeds = seeds_by_kind("#top", "faults = ['power-loss', 'dropped-pages']");
+        assert!(seeds.contains(&(Kind::PowerLoss, 100)), "{seeds:?}");
+    }
+
+    #[test]
+    fn some_crashes_wait_for_a_recovery() {
+        let cluster = Arc::new(changed("#top", "faults = ['kill']").unwrap());
+        let mut seconds = 0;
+        for faults in (0..20).map(|seed| draw(seed, &cluster, &Hashes::new()).faults) {
+            for second in &faults {
+                let FaultKind::Kill { node, skip: 1.., .. } = second.kind else { continue };
+                let kind = FaultKind::Kill { node, before: None, skip: 0 };
+                assert!(faults.iter().any(|first| first.kind == kind && first.at + first.duration == second.at));
+                seconds += 1;
+            }
+        }
+        assert!(seconds >= 5, "{seconds}");
     }
 
     #[test]
