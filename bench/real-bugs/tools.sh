@@ -47,6 +47,20 @@ play_cluster() {
     (.failures[] | select(.seed == $seed).outcome | "\(.verdict)/\(.checker)/\(.anomaly)") // "pass"' result.json
 }
 
+# postgres_node [COMMAND]: the table of one server for a scenario file, whose variable OPTIONS has further settings. The command
+# runs beside the server. A crash during the start can leave an empty lock file, and PostgreSQL then refuses to start.
+postgres_node() {
+  cat <<END
+[[node]]
+setup = 'initdb --no-sync --auth trust --username postgres -D \$DATA; echo host all all all trust >>\$DATA/pg_hba.conf'
+start = '''
+${1:+$1 &}
+rm -f \$DATA/postmaster.pid
+postgres -D \$DATA -h \$ADDRESS -k /tmp -c shared_buffers=8MB -c max_connections=40 \${OPTIONS-}
+'''
+END
+}
+
 # play_crash SEED ARGUMENTS...: 25 images of `sim crash`, which may take some later seeds for further runs.
 play_crash() {
   simulate crash --json --data db --read "$prefix" --images 25 --seed $(($1 * 1000)) "${@:2}"

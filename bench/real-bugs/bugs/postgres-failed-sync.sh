@@ -4,18 +4,15 @@ program=postgresql failing=10.6 repaired=11.3 symptom='^safety/'
 
 fetch() { from_conda postgresql "$1"; }
 
-# Checkpoints cannot be more frequent than this, so a run needs a minute to have some.
+# An operator asks for three checkpoints a second. The log needs no syncs, so dropped pages hit only the other files. With
+# few rows in a page, most pages are written by one checkpoint, and never again.
 play() {
-  play_cluster "$1" 8 <<'END'
-programs = ["postgres", "initdb"]
+  play_cluster "$1" 8 <<END
+programs = ["postgres", "initdb", "psql"]
 promise = "durable"
-duration = "70s"
-faults = ["kill", "power-loss", "slow-disk", "disk-errors", "full-disk", "dropped-pages"]
-client = { protocol = "postgres", workload = "set", sessions = 2, rate = 3 }
-
-[[node]]
-setup = "initdb --no-sync --auth trust --username postgres -D $DATA; echo host all all all trust >>$DATA/pg_hba.conf"
-# A crash during the start can leave this file empty, and PostgreSQL then refuses to start.
-start = "rm -f $DATA/postmaster.pid; postgres -D $DATA -h $ADDRESS -k /tmp -c shared_buffers=8MB -c max_connections=40 -c checkpoint_timeout=30s"
+faults = ["power-loss", "dropped-pages"]
+environment = { OPTIONS = "-c wal_sync_method=open_datasync" }
+client = { protocol = "postgres", workload = "set" }
+$(postgres_node 'while sleep 0.3; do psql -qX -h /tmp -U postgres -c "ALTER TABLE sim_set SET (fillfactor = 10)" -c CHECKPOINT || true; done')
 END
 }

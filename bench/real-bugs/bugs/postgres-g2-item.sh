@@ -5,14 +5,10 @@ program=postgresql failing=12.3 repaired=15 symptom='^safety/.*G2-item'
 fetch() { from_conda postgresql "$1"; }
 
 play() {
-  play_cluster "$1" 8 <<'END'
+  play_cluster "$1" 8 <<END
 programs = ["postgres", "initdb"]
 promise = "serializable"
 client = { protocol = "postgres", workload = "list", sessions = 10, rate = 200 }
-
-[[node]]
-setup = "initdb --no-sync --wal-segsize 1 --auth trust --username postgres -D $DATA; echo host all all all trust >>$DATA/pg_hba.conf"
-# A crash during the start can leave this file empty, and PostgreSQL then refuses to start.
-start = "rm -f $DATA/postmaster.pid; postgres -D $DATA -h $ADDRESS -k /tmp -c shared_buffers=8MB -c max_connections=40"
+$(postgres_node)
 END
 }

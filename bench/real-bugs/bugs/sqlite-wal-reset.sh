@@ -4,16 +4,16 @@ program=sqlite failing=3.51.2 repaired=3.53 symptom='^fail$'
 
 fetch() { from_conda sqlite "$1"; }
 
-# Three processes insert rows, with frequent checkpoints. Then all rows must be there.
+# One process inserts rows and another one reads, and both make checkpoints. Then all rows must be there. The database is mapped,
+# because threads switch only at system calls, and the only one within the race is a munmap.
 play() {
   cat >writers.sh <<'END'
-sql() { sqlite3 -cmd '.timeout 100000' -cmd 'PRAGMA wal_autocheckpoint = 4' db/db "$@"; }
+sql() { sqlite3 -cmd '.timeout 100000' -cmd 'PRAGMA mmap_size = 100000000' db/db "$@"; }
 sql 'PRAGMA journal_mode = WAL; CREATE TABLE items (id PRIMARY KEY, body)'
-for writer in 1 2 3; do
-  seq -f "INSERT INTO items VALUES ('$writer-%g', randomblob(abs(random() %% 9000))); SELECT 'done';" 50 | sql >/tmp/$writer &
-done
+seq -f "INSERT INTO items VALUES (%g, randomblob(abs(random() %% 9000))); SELECT 'done'; PRAGMA wal_checkpoint;" 300 | sql >/tmp/writer &
+yes 'SELECT max(id) FROM items; PRAGMA wal_checkpoint;' | head -n 1000 | sql >/dev/null
 wait
-acknowledged=$(cat /tmp/[123] | grep -c done)
+acknowledged=$(grep -c done /tmp/writer)
 [ "$acknowledged" -gt 0 ] &&
   [ "$(sql 'SELECT *, (SELECT count(*) FROM items) FROM pragma_integrity_check' | tail -n 1)" = "ok|$acknowledged" ]
 END
