@@ -26,6 +26,23 @@ async fn connect(server: &Served) -> Client {
 }
 
 #[tokio::test]
+async fn a_server_exits_when_its_disk_fails() {
+    let place = tempfile::tempdir().unwrap();
+    let short_log = [("ORRERY_RAFT_LOG_SIZE", "64kB"), ("ORRERY_FLUSH_ENTRIES", "5")];
+    let mut server = Served::start_with(orrery().envs(short_log), &place.path().join("data"));
+    let client = connect(&server).await;
+    client.batch_execute("CREATE TABLE t (a text)").await.unwrap();
+    // The open files still work, but the node cannot create the next file of its log.
+    fs::rename(place.path().join("data"), place.path().join("gone")).unwrap();
+    let mut inserted = 0;
+    while client.batch_execute("INSERT INTO t VALUES (repeat('x', 100000))").await.is_ok() {
+        inserted += 1;
+        assert!(inserted < 1000, "the log has never needed another file");
+    }
+    assert_eq!(server.process.wait().unwrap().code(), Some(1));
+}
+
+#[tokio::test]
 async fn committed_rows_survive_a_kill() {
     let place = tempfile::tempdir().unwrap();
     let mut server = Served::start(place.path());

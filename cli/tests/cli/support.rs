@@ -31,7 +31,10 @@ pub struct Served {
 
 impl Served {
     pub fn start(data: &Path) -> Self {
-        let mut command = orrery();
+        Self::start_with(&mut orrery(), data)
+    }
+
+    pub fn start_with(command: &mut Command, data: &Path) -> Self {
         command.arg("serve").arg("--data").arg(data).args(["--listen", "127.0.0.1:0"]).stdout(Stdio::piped());
         let mut process = command.spawn().unwrap();
         let mut ready = String::new();
