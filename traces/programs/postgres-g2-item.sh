@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Shows the cycle of postgres-g2-item.json without the supervisor: gdb stops one backend in the middle of its commit.
+# Shows a cycle under SERIALIZABLE without the supervisor: gdb stops one backend in the middle of its commit.
 #
 #   postgres-g2-item.sh [FUNCTION]   where the backend stops [default: ReleasePredicateLocks]
 #

@@ -1,8 +1,8 @@
 //! Decides whom a run blames: the database, the scenario file, or the supervisor.
 //!
 //! A limit of the supervisor comes first, because nothing in such a run can be trusted. A wrong answer comes before a cluster
-//! that does not recover, and that before a server that has crashed and come back. A
-//! cluster that fails before any fault has tested nothing, and most likely its file is wrong.
+//! that does not recover, and that before a server that has crashed and come back. A cluster that fails before any fault has
+//! tested nothing, and most likely its file is wrong.
 
 use checkers::history::Outcome as Answer;
 use sim_clients::{Judgement, Symptom, Verdict as Judged};
