@@ -243,9 +243,10 @@ impl<'a> Writing<'a> {
 
     fn is_stored(&self, table: &Table, key: &RowKey, old: Option<&Row>) -> Result<bool> {
         let Some(old) = old.filter(|_| self.is_interleaved()) else { return Ok(true) };
-        let stored =
-            self.txn.read(&table.row_key(key), Read::Data)?.map(|bytes| table.decode_row(&bytes)).transpose()?;
-        Ok(stored.as_ref() == Some(old))
+        let Some(bytes) = self.txn.read(&table.row_key(key), Read::Data)? else { return Ok(false) };
+        let stored = table.decode_row(&bytes)?;
+        // A row that is older than an index lacks its computed columns, but an index-only scan takes them from the entry.
+        Ok(stored.iter().zip(old).enumerate().all(|(column, (stored, old))| stored == old || table.is_computed(column)))
     }
 
     /// Applies and checks the foreign keys, and fires the AFTER triggers.
