@@ -117,8 +117,13 @@ impl<'h> Replay<'h> {
     fn check_snapshots(&self, transaction: &Transaction) -> Result<(), Violation> {
         let Transaction { record, body } = transaction;
         let moves = body.isolation == Isolation::ReadCommitted;
-        for statement in &body.statements {
-            if !moves && statement.snapshot != body.statements[0].snapshot {
+        // As in PostgreSQL, a transaction may take its snapshot only with its first query, after some savepoints.
+        let takes_no_snapshot = |statement: &&Statement| {
+            matches!(statement.action, Action::Savepoint { .. } | Action::RollbackTo { .. } | Action::Release { .. })
+        };
+        let mut first = None;
+        for statement in body.statements.iter().skip_while(takes_no_snapshot) {
+            if !moves && statement.snapshot != *first.get_or_insert(statement.snapshot) {
                 let message = format!("T{} has several snapshots: {}", record.id, statement.text);
                 return Err(self.violation("moving-snapshot", message, transaction, []));
             }

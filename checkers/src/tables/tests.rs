@@ -155,6 +155,21 @@ fn a_refusal_fails_the_transaction_until_it_goes_back() {
 }
 
 #[test]
+fn a_snapshot_is_fixed_by_the_first_query_and_not_by_a_savepoint() {
+    let history = |snapshots: [u64; 3]| {
+        let read = (select(id(1)), Rows(vec![row(1, 30, 1)]));
+        let statements = vec![(Action::Savepoint { name: 0 }, Done), read.clone(), read];
+        let mut reader = transaction(2, Isolation::Snapshot, 5, None, statements);
+        for (statement, snapshot) in reader.body.statements.iter_mut().zip(snapshots) {
+            statement.snapshot = snapshot;
+        }
+        [writer(1, 1, 5, vec![(set(Team, 30, id(1)), Count(1))]), reader]
+    };
+    legal(&history([2, 5, 5]));
+    illegal(&history([2, 5, 6]), "moving-snapshot");
+}
+
+#[test]
 fn each_statement_under_read_committed_sees_what_was_acknowledged() {
     let change = writer(1, 1, 5, vec![(set(Team, 30, id(1)), Count(1))]);
     let read = |level, second: u64, row: Row| {
