@@ -176,8 +176,12 @@ impl SimClient {
 
     /// Sends a request and waits for the answer. Returns `None` after the client's timeout.
     async fn ask(&mut self, connection: u64, body: Body) -> Option<ReplyBody> {
+        let timeout_ms = match body {
+            Body::Execute { .. } => self.universe.answer_timeout_ms(self.state.id),
+            _ => self.universe.scenario.client_timeout_ms,
+        };
         self.send(connection, body);
-        let deadline = now_ns() + u64::from(self.universe.scenario.client_timeout_ms) * 1_000_000;
+        let deadline = now_ns() + u64::from(timeout_ms) * 1_000_000;
         // A reply to an earlier request can arrive late.
         let answers = |packet| match packet {
             Packet::Reply(reply) if reply.request == self.state.request => Some(reply.body.clone()),

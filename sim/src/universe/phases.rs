@@ -33,11 +33,18 @@ const SETUP_CLIENT: u32 = 0;
 /// The client that reads the tables at the end.
 pub(crate) const FINAL_CLIENT: u32 = 9_999;
 
+/// Once the faults have ended, the setup waits at least so long for the answer to a statement.
+const LATE_SETUP_TIMEOUT_MS: u32 = 3_000;
+
 /// How many rows are shown of each of two replicas that differ.
 const SHOWN: usize = 5;
 
 /// The time between two checks for convergence, without the ticks that each check waits for.
 const LOOK_NS: u64 = 20_000_000;
+/// For each check, a node reads its whole store from its simulated disk. That can keep the nodes too busy to elect a leader. So after
+/// this time, each check waits [`LATE_LOOK_NS`] more.
+const EAGER_LOOKS_NS: u64 = 5_000_000_000;
+const LATE_LOOK_NS: u64 = 1_000_000_000;
 
 /// The result of a run.
 pub struct Played {
@@ -301,6 +308,15 @@ impl<S: System> Universe<S> {
         core
     }
 
+    /// How long a client waits for the answer to a statement before it tries another node.
+    ///
+    /// The setup writes far more rows at once than other clients. Even without faults, such a commit can take longer than the usual
+    /// timeout, and would then be abandoned and begun again for ever. The deadline for the whole setup stays the same.
+    pub(crate) fn answer_timeout_ms(&self, client: u32) -> u32 {
+        let is_late_setup = client == SETUP_CLIENT && self.peace.get().is_some() && self.filled.get().is_none();
+        self.scenario.client_timeout_ms.max(if is_late_setup { LATE_SETUP_TIMEOUT_MS } else { 0 })
+    }
+
     pub(super) fn liveness_end(&self) -> u64 {
         tasks::now_ns() + self.scenario.liveness_us * 1_000
     }
@@ -318,7 +334,7 @@ impl<S: System> Universe<S> {
     /// Waits until all remaining nodes have applied the log up to the same index, and compares their data there.
     /// Returns false if that does not happen in time.
     async fn converge(&self) -> bool {
-        let end = self.liveness_end();
+        let (end, eager_end) = (self.liveness_end(), tasks::now_ns() + EAGER_LOOKS_NS);
         while tasks::now_ns() < end {
             let core = self.remaining();
             for &id in &core {
@@ -326,6 +342,9 @@ impl<S: System> Universe<S> {
                 self.node(id).wanted.set(true);
             }
             self.one_turn().await;
+            if tasks::now_ns() > eager_end {
+                tasks::sleep_ns(LATE_LOOK_NS).await;
+            }
             let states: Vec<_> = core.iter().filter_map(|&id| self.node(id).state.get()).collect();
             if states.len() == core.len() && states.iter().all(|state| state.0 == states[0].0) {
                 let first = core[0];

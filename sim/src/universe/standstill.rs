@@ -23,7 +23,7 @@ pub fn describe(nodes: &[Standing]) -> (String, Vec<String>) {
         let majority = nodes.len() / 2 + 1;
         format!("no node leads; {} of {} nodes can vote, and a majority is {majority}", voters.len(), nodes.len())
     } else {
-        format!("{} leads", leaders.join(" and "))
+        format!("{} {}", leaders.join(" and "), if leaders.len() == 1 { "leads" } else { "lead" })
     };
     let line = |Standing { id, status, text }: &Standing| {
         let Some(status) = status else { return format!("node {id}: {text}") };
