@@ -385,6 +385,9 @@ impl Variables {
                 return Ok(("transaction_isolation", level_name(isolation).to_string()));
             }
             "transaction_read_only" => {
+                // A query outside a transaction gets a read-only one, which is cheaper. Drivers would take the server for a standby.
+                let is_alone = self.inputs().is_some_and(|inputs| !inputs.is_in_transaction());
+                let read_only = if is_alone { self.values.read_only } else { read_only };
                 return Ok(("transaction_read_only", if read_only { "on" } else { "off" }.to_string()));
             }
             _ => {}

@@ -50,6 +50,7 @@ enum Statement {
     ResetAll,
     DiscardAll,
     Show(&'static str),
+    ShowIsReadOnly,
     /// `reader` may not insert.
     SetRole {
         is_reader: bool,
@@ -175,6 +176,7 @@ fn draw(scene: &mut Scene, kinds: &[usize], is_latin: bool) -> Statement {
         10 => Statement::Reset(name),
         11 => Statement::ResetAll,
         12 | 13 => Statement::DiscardAll,
+        14 if name == READ_ONLY => Statement::ShowIsReadOnly,
         14 | 15 => Statement::Show(name),
         16 | 17 => Statement::SetRole { is_reader: !scene.one_in(3), is_local },
         18 | 19 => Statement::SelectIsReader,
@@ -207,6 +209,7 @@ impl Statement {
             Self::ResetAll => "RESET ALL".into(),
             Self::DiscardAll => "DISCARD ALL".into(),
             Self::Show(name) => format!("SHOW {name}"),
+            Self::ShowIsReadOnly => "SHOW transaction_read_only".into(),
             Self::SetRole { is_reader: true, is_local } => format!("SET {} ROLE reader{id}", scope(is_local)),
             Self::SetRole { is_local, .. } => format!("SET {} ROLE NONE", scope(is_local)),
             Self::SetReadOnly => "SET TRANSACTION READ ONLY".into(),
@@ -342,6 +345,7 @@ impl Model {
             Statement::SelectIsReader => {
                 return Ok(one_row(if self.now.settings.is_reader { "t" } else { "f" }, "SELECT 1"));
             }
+            Statement::ShowIsReadOnly => return Ok(one_row(if self.now.is_read_only { "on" } else { "off" }, "SHOW")),
             Statement::Show(name) => return Ok(one_row(self.now.settings.values[name], "SHOW")),
             Statement::Set { name, value, is_local, by_function } => {
                 self.set(is_local, |settings| _ = settings.values.insert(name, value));
