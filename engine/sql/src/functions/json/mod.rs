@@ -17,7 +17,7 @@ use crate::error::{Error, SqlState};
 use crate::types::{Jsonb, Value};
 use build::Output;
 use edit::Edit;
-use query::{plain_query, query};
+use query::{path_exists, plain_query, query};
 
 /// How many steps a path or a containment test can take.
 const MAX_STEPS: usize = 10_000_000;
@@ -124,13 +124,14 @@ pub(super) static FUNCTIONS: &[Scalar] = functions! {
 };
 
 pub(super) static PATH_FUNCTIONS: &[Scalar] = functions! {
-    "@?"(json: Jsonb, path: Text) -> Boolean = query(json, path, None, true)?.exists()?;
+    "@?"(json: Jsonb, path: Text) -> Boolean = path_exists(json, path, None, true)?;
     "@@"(json: Jsonb, path: Text) -> Boolean = query(json, path, None, true)?.truth()?;
-    "jsonb_path_exists"(json: Jsonb, path: Text) -> Boolean = plain_query(json, path)?.exists()?;
+    "jsonb_path_exists"(json: Jsonb, path: Text) -> Boolean =
+        path_exists(json, path, Some(&Jsonb::Object([].into())), false)?;
     "jsonb_path_exists"(json: Jsonb, path: Text, variables: Jsonb) -> Boolean =
-        query(json, path, Some(variables), false)?.exists()?;
+        path_exists(json, path, Some(variables), false)?;
     "jsonb_path_exists"(json: Jsonb, path: Text, variables: Jsonb, silent: Boolean) -> Boolean =
-        query(json, path, Some(variables), silent)?.exists()?;
+        path_exists(json, path, Some(variables), silent)?;
     "jsonb_path_match"(json: Jsonb, path: Text) -> Boolean = plain_query(json, path)?.truth()?;
     "jsonb_path_match"(json: Jsonb, path: Text, variables: Jsonb) -> Boolean =
         query(json, path, Some(variables), false)?.truth()?;

@@ -20,23 +20,37 @@ type Truth = Option<bool>;
 
 /// Without `variables`, each variable is null. PostgreSQL's operators work that way.
 pub(super) fn query(root: &Jsonb, path: &str, variables: Option<&Jsonb>, silent: bool) -> Result<Found, Error> {
-    let path::Path { strict, expression } = path::parse(path)?;
-    if !matches!(variables, None | Some(Jsonb::Object(_))) {
-        return Err(bad_argument("the variables of a JSON path must be an object"));
-    }
-    let mut search = Search { root, variables, strict, work: Work::default() };
-    Ok(search.find(&expression, Scope { current: root, last: 0, lenient: !strict }, silent))
+    let (mut search, expression, scope) = begin(root, path, variables)?;
+    Ok(search.find(&expression, scope, silent))
 }
 
 pub(super) fn plain_query(root: &Jsonb, path: &str) -> Result<Found, Error> {
     query(root, path, Some(&Jsonb::Object([].into())), false)
 }
 
+/// Whether a path has any item. The arguments are those of [`query`].
+pub(super) fn path_exists(root: &Jsonb, path: &str, variables: Option<&Jsonb>, silent: bool) -> Result<Truth, Error> {
+    let (mut search, expression, scope) = begin(root, path, variables)?;
+    search.exists(&expression, scope, silent)
+}
+
+fn begin<'a>(
+    root: &'a Jsonb,
+    path: &str,
+    variables: Option<&'a Jsonb>,
+) -> Result<(Search<'a>, Expression, Scope<'a>), Error> {
+    let path::Path { strict, expression } = path::parse(path)?;
+    if !matches!(variables, None | Some(Jsonb::Object(_))) {
+        return Err(bad_argument("the variables of a JSON path must be an object"));
+    }
+    let search = Search { root, variables, strict, work: Work::default() };
+    Ok((search, expression, Scope { current: root, last: 0, lenient: !strict }))
+}
+
 /// The items of a path, up to its first error.
 pub(super) struct Found {
     items: Vec<Jsonb>,
     end: Result<(), Error>,
-    strict: bool,
     silent: bool,
 }
 
@@ -44,13 +58,6 @@ impl Found {
     fn is_complete(&self) -> Result<bool, Error> {
         let end = self.end.clone();
         if self.silent { Ok(silenced(end)?.is_some()) } else { end.map(|()| true) }
-    }
-
-    pub(super) fn exists(self) -> Result<Truth, Error> {
-        if !self.strict && !self.items.is_empty() {
-            return Ok(Some(true));
-        }
-        Ok(self.is_complete()?.then_some(!self.items.is_empty()))
     }
 
     pub(super) fn truth(self) -> Result<Truth, Error> {
@@ -99,7 +106,21 @@ impl Search<'_> {
     fn find(&mut self, expression: &Expression, scope: Scope, silent: bool) -> Found {
         let mut items = Vec::new();
         let end = self.evaluate(expression, scope, &mut items);
-        Found { items, end, strict: self.strict, silent }
+        Found { items, end, silent }
+    }
+
+    fn exists(&mut self, expression: &Expression, scope: Scope, silent: bool) -> Result<Truth, Error> {
+        // In lax mode, PostgreSQL does not apply an outermost sign here. It only looks for a number among the operands.
+        if let (Expression::Sign(_, operand), false) = (expression, self.strict) {
+            let has_number =
+                self.operand(operand, scope).map(|items| items.iter().any(|item| matches!(item, Jsonb::Number(_))));
+            return if silent { silenced(has_number) } else { has_number.map(Some) };
+        }
+        let found = self.find(expression, scope, silent);
+        if !self.strict && !found.items.is_empty() {
+            return Ok(Some(true));
+        }
+        Ok(found.is_complete()?.then_some(!found.items.is_empty()))
     }
 
     fn emit(&mut self, item: Jsonb, out: &mut Vec<Jsonb>) -> Result<(), Error> {
@@ -285,7 +306,7 @@ impl Search<'_> {
             Predicate::Or(operands) => combine(operands.iter().map(|one| self.test(one, scope)), false, Some(true)),
             Predicate::Not(inner) => Ok(self.test(inner, scope)?.map(|truth| !truth)),
             Predicate::IsUnknown(inner) => Ok(Some(self.test(inner, scope)?.is_none())),
-            Predicate::Exists(path) => self.find(path, scope, true).exists(),
+            Predicate::Exists(path) => self.exists(path, scope, true),
             Predicate::Compare(left, holds, right) => {
                 let (left, right) = (self.operand(left, scope)?, self.operand(right, scope)?);
                 self.any(&left, |search, a| {
