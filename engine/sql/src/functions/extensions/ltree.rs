@@ -30,9 +30,10 @@ fn join<'a>(labels: impl Iterator<Item = &'a str>) -> Result<Ltree, Error> {
     Ltree::parse(&labels.collect::<Vec<_>>().join("."))
 }
 
-/// Negative numbers count from the end.
+/// Negative numbers count from the end. As in PostgreSQL 15, a start before the first label wraps around once more.
 fn subpath(path: &Ltree, start: i64, count: i64) -> Result<Ltree, Error> {
-    let start = if start < 0 { start + levels(path) } else { start };
+    let from_end = |start: i64| if start < 0 { start + levels(path) } else { start };
+    let start = from_end(from_end(start));
     slice(path, start, count.saturating_add(if count < 0 { levels(path) } else { start }))
 }
 
