@@ -16,6 +16,7 @@ mod rates;
 mod rows;
 mod schedule;
 mod size;
+mod solo;
 mod times;
 
 use scenarios::Scenario;

@@ -7,11 +7,15 @@ use super::options::options;
 use super::rates::fates;
 use super::rows::rows;
 use super::schedule::{clients, items, statements};
+use super::solo::solo;
 use super::times::{anchors, durations};
 use super::{SEEDS, Shrinker};
 
 /// Repeats all passes as long as they make progress.
 pub(crate) fn run(shrinker: &mut Shrinker<'_>) {
+    if solo(shrinker) {
+        shrinker.repeat(&[items, statements]);
+    }
     miniature(shrinker, 320);
     leap(shrinker);
     // Other seeds cost many runs. So they are tried when the scenario is small already.
