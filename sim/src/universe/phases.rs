@@ -342,7 +342,7 @@ impl<S: System> Universe<S> {
                 self.node(id).wanted.set(true);
             }
             self.one_turn().await;
-            if tasks::now_ns() > eager_end {
+            if tasks::now_ns() > eager_end && tasks::now_ns() + LATE_LOOK_NS < end {
                 tasks::sleep_ns(LATE_LOOK_NS).await;
             }
             let states: Vec<_> = core.iter().filter_map(|&id| self.node(id).state.get()).collect();
