@@ -1,6 +1,6 @@
 //! Tries each client alone, on one node and without faults.
 //!
-//! A wrong answer of SQL often needs no more, but does need a dozen statements in their order: a table, its rows, an index and a
+//! A wrong SQL result often needs no more, but does need a dozen statements in their order: a table, its rows, an index and a
 //! trigger. The random samples of `miniature` and `leap` hardly ever keep all of those.
 
 use scenarios::Scenario;
