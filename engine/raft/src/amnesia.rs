@@ -71,12 +71,12 @@
 //! Most losses show when the log is opened ([`super::Log::open`]). An older image of a disk is a valid log, though, and
 //! nothing on it reveals its age. The leader reveals it: every append says what the node has acknowledged in this term.
 //! If the log lacks that, the log is lost ([`Forgot`]). An older image goes unnoticed if it lacks only votes, or
-//! entries that no leader counts on.
+//! entries that no leader counts on. If a commit gets lost that way, the nodes that have it notice a `contradiction`.
 
 use super::core::{Raft, State};
 use super::message::{HardState, Index, NodeId, Nonce, Payload, Term};
 
-/// The log lacks entries that the node had acknowledged.
+/// The log lacks entries that the node had acknowledged, or the leader has other ones in their place.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("this node had acknowledged entry {acknowledged}, but its log ends at {last} or has another entry there")]
 pub struct Forgot {

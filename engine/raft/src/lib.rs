@@ -30,6 +30,7 @@ extern crate engine_testing;
 mod amnesia;
 mod compaction;
 mod config;
+mod contradiction;
 mod core;
 mod election;
 mod invariants;
