@@ -55,7 +55,7 @@ impl Garbage {
         Ok(Self { watermark, retired })
     }
 
-    fn is_retired(&self, key: &[u8], committed: Version) -> bool {
+    pub fn is_retired(&self, key: &[u8], committed: Version) -> bool {
         let before = &self.retired[..self.retired.partition_point(|(start, _)| start.as_slice() <= key)];
         before.last().is_some_and(|(start, position)| key.starts_with(start) && committed <= *position)
     }

@@ -52,7 +52,7 @@ pub use spill::SpillId;
 pub use stages::{Ending, OpenStage, Stage, StageId};
 pub use store::Store;
 #[doc(hidden)]
-pub use store::{Count, Export, Head, Outgoing, Part, Written};
+pub use store::{Checksum, ChecksumScan, Count, Era, Export, Head, Outgoing, Part, Written};
 pub use txn::{Commit, Conflict, Txn};
 pub use view::View;
 

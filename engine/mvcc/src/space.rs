@@ -19,6 +19,8 @@ pub const ESTIMATES: u8 = 0x1e;
 pub(crate) const RETIRED: u8 = 0x1f;
 /// The numbers of an advisory lock follow. Nothing is stored here.
 pub const ADVISORY: u8 = 0x20;
+/// See [`Era`](crate::Era). No transaction reads or writes this.
+pub(crate) const CLOCK: u8 = 0x21;
 
 /// In the key of a row, the number 0. A greater byte says how many bytes a greater number has.
 const ZERO: u8 = 0x18;

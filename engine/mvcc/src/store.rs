@@ -5,7 +5,9 @@
 //! step (`garbage`).
 
 mod census;
+mod checksum;
 mod copy;
+mod era;
 mod head;
 mod large;
 mod outgoing;
@@ -18,7 +20,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use self::census::Tally;
 pub use self::census::{Count, Written};
+pub use self::checksum::{Checksum, ChecksumScan};
 pub use self::copy::Export;
+pub use self::era::Era;
 pub use self::head::Head;
 use self::large::Spills;
 pub use self::outgoing::Outgoing;
@@ -48,6 +52,7 @@ pub struct Store<S: Storage> {
     tally: Option<Tally>,
     /// The time of the last commit that had one; 0 before the first.
     time: Time,
+    era: Era,
     recent: Recent,
     spills: Spills,
     stages: Stages,
@@ -82,6 +87,7 @@ impl<S: Storage> Store<S> {
             swept: 0,
             tally: None,
             time: 0,
+            era: Era::default(),
             recent,
             spills,
             stages: Stages::default(),
@@ -115,6 +121,8 @@ impl<S: Storage> Store<S> {
         (self.recent, self.number) = (Recent::new(applied), OPENED.fetch_add(1, Ordering::Relaxed));
         (self.applied, self.watermark, self.schema) = (applied, watermark, applied);
         self.time = self.time_up_to(Version::MAX)?;
+        let era = if applied == 0 || self.time == 0 { None } else { self.snapshot_get(Era::KEY, applied)? };
+        self.era = Era::decode(era.as_deref())?;
         Ok(())
     }
 
@@ -411,6 +419,7 @@ impl<S: Storage> Store<S> {
         applied.copy_from_slice(&version.to_be_bytes());
         // With the time and the applied position.
         batch.operations.reserve(count + 2);
+        let mut era = self.era;
         self.recent.begin();
         for (key, value) in writes {
             if !self.recent.add(&key) {
@@ -418,6 +427,9 @@ impl<S: Storage> Store<S> {
             }
             if key.first() != Some(&ROWS) {
                 self.schema = version;
+                if key == Era::KEY {
+                    era = Era::decode(value.as_deref())?;
+                }
             }
             if let Some(tally) = &mut self.tally {
                 tally.note(None, &key, value.as_deref());
@@ -438,6 +450,7 @@ impl<S: Storage> Store<S> {
             batch.operations.drain(..batch.operations.len().saturating_sub(1));
             self.spare = batch;
         }
+        self.era = era;
         self.recent.commit(version);
         self.stages.apply(stages);
         self.applied = version;

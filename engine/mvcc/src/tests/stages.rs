@@ -6,7 +6,8 @@ use std::ops::Bound;
 use bolero::{TypeGenerator, check};
 
 use crate::{
-    Change, Commit, Ending, Isolation, Outgoing, Part, ROWS, Stage, StageId, Store, Transaction, Txn, View, space,
+    Change, Checksum, ChecksumScan, Commit, Ending, Isolation, Outgoing, Part, ROWS, Stage, StageId, Store,
+    Transaction, Txn, View, space,
 };
 use engine_base::latch::Latch;
 use engine_storage::{KeyRange, Memory, Pair, Storage};
@@ -50,6 +51,15 @@ fn key(number: u8) -> Vec<u8> {
 
 fn pairs(store: &Store<Memory>, at: u64) -> Vec<Pair> {
     store.snapshot_scan(ALL, at).unwrap().map(Result::unwrap).collect()
+}
+
+/// The checksums of all slices, in steps of one key.
+fn checksums(store: &Store<Memory>, at: u64) -> Vec<Checksum> {
+    let slice = |after| {
+        let mut scan = ChecksumScan::new(at, after, 40);
+        std::iter::repeat_with(|| store.continue_checksum(&mut scan, 1).unwrap()).flatten().next()
+    };
+    std::iter::successors(slice(None), |before| slice(Some(before.last_key.clone()?))).collect()
 }
 
 fn copy(store: &Store<Memory>) -> Store<Memory> {
@@ -152,6 +162,7 @@ impl World {
         assert_eq!(replicas[0].digest().unwrap(), replicas[1].digest().unwrap());
         for store in replicas {
             for at in store.watermark()..=store.applied() {
+                assert_eq!(checksums(store, at), checksums(&replicas[0], at));
                 let expected = pairs(model, at);
                 assert_eq!(pairs(store, at), expected);
                 assert!(store.snapshot_scan(ALL, at).unwrap().rev().map(Result::unwrap).eq(expected.into_iter().rev()));
@@ -203,10 +214,12 @@ fn a_retired_prefix_stays_readable_until_the_watermark_passes_it() {
     assert_eq!(pairs(&store, 1).len(), 30);
     store.move_watermark(5, 3).unwrap();
     let digest = store.digest().unwrap();
+    let before = checksums(&store, 3);
     // A crash after each step must neither keep a row for ever nor change the digest.
     while store.maintain().unwrap() {
         let mut reopened = Store::new(store.storage().clone()).unwrap();
         assert_eq!(reopened.digest().unwrap(), digest);
+        assert_eq!(checksums(&reopened, 3), before);
         while reopened.maintain().unwrap() {}
         assert_eq!(reopened.storage().status().keys, 20 + 3);
     }
@@ -272,4 +285,12 @@ fn a_stage_of_format_1_can_still_commit() {
     store.commit_stage(StageId(9), None, 2, []).unwrap();
     assert_eq!([1, 2].map(|at| store.snapshot_get(b"k", at).unwrap()), [None, Some(b"value".to_vec())]);
     assert_eq!(store.storage().get(&stage).unwrap(), Some(vec![1, 1, 2, 0]));
+}
+
+/// Nodes of different releases compare their checksums.
+#[test]
+fn the_checksum_of_a_row_never_changes() {
+    let mut store = Store::new(Memory::new()).unwrap();
+    store.commit(1, [(vec![ROWS, 7], Some(b"row".to_vec()))], []).unwrap();
+    assert_eq!(checksums(&store, 1), [Checksum { crc: 0x3575_1be2, bytes: 17, last_key: None }]);
 }

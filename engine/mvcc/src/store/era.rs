@@ -1,0 +1,91 @@
+//! Lets the times of commits go on after a clock was set back.
+//!
+//! The times in a store never decrease. Say that a clock shows 2031 for one commit, and is then set back to 2030. For a year,
+//! all commits would get that one time, and a read as of 2030 would miss them. So the caller begins a new *era*, in which the
+//! *store's time* is the clock's time plus a year. The clock's times from before the era have lost their meaning.
+//!
+//! The era is an ordinary key. So it reaches replicas and backups like a row, and an earlier release ignores it.
+
+use serde::{Deserialize, Serialize};
+
+use super::Store;
+use crate::{Error, Time, space};
+use engine_storage::encoding::value::Format;
+use engine_storage::{self as storage, Storage};
+
+const FORMAT: Format = Format { what: "the era of the clock", number: 1 };
+
+/// How the store's time follows from the clock's. By default they are equal.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Era {
+    /// How far the store's time is ahead of the clock's.
+    offset: u64,
+    /// The clock's time at which the era has begun.
+    start: Time,
+    /// The latest time that the clock has shown in an earlier era.
+    repeats_until: Time,
+}
+
+impl Era {
+    pub const KEY: &[u8] = &[space::CLOCK, b'e', b'r', b'a'];
+
+    /// A clock can be so many milliseconds behind the last commit without a new era. Times stand still until it has caught up.
+    pub const TOLERANCE_MS: u64 = 1_000;
+
+    pub fn store_time(self, clock_time: Time) -> Time {
+        clock_time.saturating_add(self.offset)
+    }
+
+    pub fn clock_time(self, store_time: Time) -> Time {
+        store_time.saturating_sub(self.offset)
+    }
+
+    /// The era that has to begin, if the clock shows `now` although the store's time has `reached` a much later one.
+    pub fn successor(self, reached: Time, now: Time) -> Option<Self> {
+        (reached.saturating_sub(self.store_time(now)) > Self::TOLERANCE_MS).then(|| Self {
+            offset: reached - now,
+            start: now,
+            repeats_until: self.repeats_until.max(self.clock_time(reached)),
+        })
+    }
+
+    /// The value of [`Era::KEY`].
+    pub fn encode(self) -> Vec<u8> {
+        FORMAT.serialize(&self).expect("numbers encode")
+    }
+
+    pub(super) fn decode(value: Option<&[u8]>) -> Result<Self, storage::Error> {
+        Ok(value.map(|bytes| FORMAT.deserialize(bytes)).transpose()?.unwrap_or_default())
+    }
+}
+
+impl<S: Storage> Store<S> {
+    #[doc(hidden)]
+    pub fn era(&self) -> Era {
+        self.era
+    }
+
+    /// Whether the clock, which shows `now`, has passed a time of the store in the present era.
+    #[doc(hidden)]
+    pub fn is_in_era(&self, time: Time, now: Time) -> Result<bool, Error> {
+        let (start, repeats_until) = (self.era.store_time(self.era.start), self.era.store_time(self.era.repeats_until));
+        if !(start..repeats_until).contains(&time) {
+            return Ok(time >= start);
+        }
+        // If the clock was set back by mistake, and forward again, then this time belongs to an earlier era.
+        let next =
+            if time < self.time { self.time_up_to(self.position_at(time)? + 1)? } else { self.era.store_time(now) };
+        Ok(next < repeats_until)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_era_of_format_1_stays_readable() {
+        let era = Era::default().successor(2_000, 5).unwrap();
+        assert_eq!(Era::decode(Some(&[1, 0xcb, 0x0f, 5, 0xd0, 0x0f])), Ok(era));
+    }
+}
