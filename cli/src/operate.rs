@@ -6,7 +6,7 @@ use std::process::ExitCode;
 
 use clap::Args;
 use engine::raft::NodeId;
-use server::{Member, Operator, Status};
+use server::{Checks, Member, Operator, ReplicaState, Status};
 
 /// The node that takes an order.
 #[derive(Args)]
@@ -105,7 +105,24 @@ fn describe(status: &Status) -> String {
     };
     let heading = ["id", "state", "connected", "log", "peers", "clients"].map(String::from);
     let members: Vec<_> = [heading].into_iter().chain(status.members.iter().map(row)).collect();
-    format!("{}\n\n{}", aligned(&facts.map(|(name, value)| [name.into(), value])), aligned(&members))
+    let mut tables = vec![aligned(&facts.map(|(name, value)| [name.into(), value])), aligned(&members)];
+    tables.extend(status.checks.as_ref().filter(|_| status.members.len() > 1 || status.differs()).map(describe_checks));
+    tables.join("\n\n")
+}
+
+fn describe_checks(checks: &Checks) -> String {
+    let data = match (checks.replica, checks.compared_index) {
+        (ReplicaState::Sound, Some(index)) => format!("compared at {index}"),
+        (ReplicaState::Sound, None) => "not compared yet".into(),
+        (ReplicaState::Outvoted, _) => "differ from a majority's: restart this node to replace them".into(),
+        _ => "differ from the leader's: start the missing nodes, or remove the wrong one".into(),
+    };
+    let mut facts = vec![("data", data)];
+    facts.extend(checks.differing_peers.iter().map(|id| ("warning", format!("the data of node {id} differ"))));
+    if checks.clock_error_ms != 0 {
+        facts.push(("warning", format!("the clock differs from the others by {:+} ms", checks.clock_error_ms)));
+    }
+    aligned(&facts.into_iter().map(|(name, value)| [name.into(), value]).collect::<Vec<_>>())
 }
 
 fn aligned<const N: usize>(rows: &[[String; N]]) -> String {

@@ -89,6 +89,10 @@ fn hint(error: &node::Error) -> &'static str {
         node::Error::Storage(storage::Error::Disk(error)) if error.kind == ErrorKind::NoSpace => {
             "; make room, and start it again: no committed transaction is lost"
         }
+        node::Error::Forgot(_) => {
+            "; with three voters or more, start it again, and it recovers from its peers. With fewer, restore a backup, or save \
+             the data with `orrery rescue DIRECTORY NEW-DIRECTORY`"
+        }
         error if error.is_loss_of_log() => directory::RESCUE,
         _ => "",
     }

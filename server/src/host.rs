@@ -55,8 +55,6 @@ pub struct Host<D: Disk> {
     ready: Ready,
     runtime: Arc<dyn Runtime>,
     settings: SharedSettings,
-    /// The time that the node was told last, in milliseconds since 1970. It never goes back.
-    time: u64,
     messages: UnboundedReceiver<Message>,
     inbox: WeakUnboundedSender<Message>,
     /// A client waits for one reply at a time.
@@ -110,7 +108,6 @@ impl<D: Disk> Host<D> {
             ready: Ready::default(),
             runtime: Arc::clone(&hub.runtime),
             settings: hub.settings.clone(),
-            time: 0,
             messages,
             inbox: hub.weak_inbox(),
             waiting: BTreeMap::new(),
@@ -198,6 +195,7 @@ impl<D: Disk> Host<D> {
             Message::Done(done) => self.node.step(Input::Done(done))?,
             Message::Cancel(client) => self.node.cancel(client),
             Message::Peer(event) => {
+                self.tell_time();
                 let cluster = self.cluster.as_mut().expect("only a node with a cluster has peers");
                 cluster.take(event, &mut self.node)?;
             }
@@ -217,8 +215,7 @@ impl<D: Disk> Host<D> {
     }
 
     fn tell_time(&mut self) {
-        self.time = self.time.max(self.runtime.time());
-        self.node.tell_time(self.time);
+        self.node.tell_clocks(self.runtime.time(), self.runtime.now().as_millis() as u64);
     }
 
     /// Ends a turn: makes everything durable in one sync, and then passes the messages, the replies and the jobs on. Returns
@@ -228,7 +225,7 @@ impl<D: Disk> Host<D> {
         released.into_iter().flatten().try_for_each(|call| self.submit(call))?;
         let has_work = self.node.ready(&mut self.ready)?;
         if let Some(cluster) = &mut self.cluster {
-            cluster.send(&self.ready.messages)?;
+            cluster.send(self.node.take_signals(), &self.ready.messages)?;
         }
         for reply in self.ready.replies.drain(..) {
             let response = Response::collect(&mut self.node, reply);

@@ -33,7 +33,8 @@ mod tls;
 mod unix;
 mod worker;
 
-pub use cluster::{Member, MemberState, Operator, OperatorError, Role, Status, backup_of_stopped};
+pub use cluster::{Checks, Member, MemberState, Operator, OperatorError, Role, Status, backup_of_stopped};
+pub use engine::node::ReplicaState;
 pub use failure::Error;
 pub use hub::STACK;
 pub use local::{Diagnostic, Event, Local};

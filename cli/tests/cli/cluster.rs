@@ -53,6 +53,7 @@ fn a_released_directory_grows_into_a_cluster_that_can_do_without_it() {
     assert_eq!(rows[1], ["node", "3,", "leader,", "ready"], "{table}");
     assert_eq!(rows[7], ["id", "state", "connected", "log", "peers", "clients"], "{table}");
     assert_eq!((&rows[9][..3], rows[9][4]), (&["2", "voter", "yes"][..], &second.peers[..]), "{table}");
+    assert!(matches!(rows[12][..], ["data", "compared", "at", _] | ["data", "not", "compared", "yet"]), "{table}");
     assert_ne!(succeeds(&["transfer", &third.peers]), "node 3 leads\n");
     fails(&["transfer", &third.peers, "9"], "node 9 is no voter");
     fails(&["remove", &third.peers, "9"], "the cluster has no node 9");

@@ -81,6 +81,7 @@ async fn metrics_count_what_clients_do() {
         ("orrery_logins_total", 1),
         ("orrery_raft_is_leader", 1),
         ("orrery_ready", 1),
+        ("orrery_replica_differs", 0),
     ] {
         assert_eq!(value(name), f64::from(expected), "{name}");
     }

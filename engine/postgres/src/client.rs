@@ -205,10 +205,11 @@ impl Client {
 /// Ends a connection whose node no longer serves it. The session's settings and locks are gone, so it cannot go on.
 fn refusal(reply: &ReplyBody) -> Failure {
     Failure::End(match reply {
-        ReplyBody::Redirected(_) => {
-            Report::error(SqlState::CANNOT_CONNECT_NOW, "this node is no voter of its cluster, or lacks its data")
-                .with_hint("connect to another node")
-        }
+        ReplyBody::Redirected(_) => Report::error(
+            SqlState::CANNOT_CONNECT_NOW,
+            "this node is no voter of its cluster, or lacks its data, or its data differ",
+        )
+        .with_hint("connect to another node"),
         // A commit that was under way may still take effect.
         _ => Report::error(SqlState::CONNECTION_FAILURE, "the node has ended the session"),
     })

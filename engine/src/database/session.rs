@@ -382,7 +382,7 @@ impl<S: Storage> Session<S> {
         let at = match as_of {
             None => None,
             Some(AsOf::Position(position)) => Some(position),
-            Some(past) => Some(self.shared.position_at(past.time(self.shared.now())?)?),
+            Some(past) => Some(self.shared.position_at(past)?),
         };
         let at = self.shared.snapshots.begin(&self.hold, at)?;
         self.transactions += 1;

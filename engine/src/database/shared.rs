@@ -17,15 +17,16 @@ use super::locks::Locks;
 use super::notify::Listeners;
 use super::snapshots::{Hold, Snapshots};
 use crate::disk;
-use crate::mvcc::{self, Head, SpillId, Store, Time, Txn, Version, View};
+use crate::mvcc::{self, Era, Head, SpillId, Store, Time, Txn, Version, View};
 use crate::node::Abort;
+use crate::node::past::require_in_era;
 use crate::plugin::Plugins;
 use crate::sql::executor::{Spill, SpillFile};
 use crate::sql::functions::{Registry, Scalar};
 use crate::sql::sequence::{Blocks, State, Wanted};
 use crate::sql::types::Value;
 use crate::sql::{
-    AutomaticIndexes, Environment, Error, Failure, Output, Prepared, QueryCaches, Variables, catch_panic,
+    AsOf, AutomaticIndexes, Environment, Error, Failure, Output, Prepared, QueryCaches, Variables, catch_panic,
 };
 use crate::storage::Storage;
 use engine_base::latch::Latch;
@@ -105,6 +106,8 @@ impl<S: Storage> Drop for Shared<S> {
 /// What only the thread that commits uses.
 #[derive(Default)]
 pub(super) struct Committing {
+    /// Set if the last commit has found that the clock was set back.
+    next_era: Option<Era>,
     /// Versions written since the last garbage collection.
     written: u64,
     /// Up to this many, the store need not be asked for its size.
@@ -216,12 +219,15 @@ impl<S: Storage> Shared<S> {
         if self.has_functions.load(Ordering::Acquire) { self.functions.read().clone() } else { Registry::default() }
     }
 
-    /// The last position whose time is at most `time`, which must not be in the future. Afterwards no commit gets this
+    /// The last position up to a time, which must not be in the future. Afterwards no commit gets this
     /// time or an earlier one, so the result stays right.
-    pub fn position_at(&self, time: Time) -> Result<Version> {
+    pub fn position_at(&self, as_of: AsOf) -> Result<Version> {
         let position = {
             // A commit chooses its time while nobody else reads the store.
             let store = self.store.read();
+            let now = self.now();
+            let time = store.era().store_time(as_of.time(now)?);
+            require_in_era(&store, time, self.reached_time(&store), now.expect("a time was resolved"))?;
             if time < store.time() {
                 store.position_at(time)?
             } else {
@@ -290,6 +296,9 @@ impl<S: Storage> Shared<S> {
         } else {
             self.commit_small(committing, txn)?
         };
+        if let Some(era) = committing.next_era.take() {
+            return self.begin_era(era).map(|()| position);
+        }
         // Collect once as many versions were written as about half of the keys there are. So the work stays in
         // proportion to the writes.
         if committing.written > committing.not_before.max(COLLECT_AFTER.get() as u64) {
@@ -310,12 +319,27 @@ impl<S: Storage> Shared<S> {
         self.in_steps(|store| store.continue_large(&mut commit))?;
         committing.written += commit.written;
         let now = self.now();
-        Ok(self.advance(|store| store.finish_large(&commit, self.commit_time(now)))?)
+        Ok(self.advance(|store| store.finish_large(&commit, self.commit_time(store, committing, now)))?)
     }
 
     /// The time of a commit. The caller must have locked the store, see [`Shared::position_at`].
-    fn commit_time(&self, now: Option<Time>) -> Option<Time> {
-        now.map(|now| now.max(self.passed.load(Ordering::Relaxed)))
+    fn commit_time(&self, store: &Store<S>, committing: &mut Committing, now: Option<Time>) -> Option<Time> {
+        let (now, reached) = (now?, self.reached_time(store));
+        committing.next_era = store.era().successor(reached, now);
+        Some(store.era().store_time(now).max(reached))
+    }
+
+    /// No commit can get an earlier time any more.
+    fn reached_time(&self, store: &Store<S>) -> Time {
+        store.time().max(self.passed.load(Ordering::Relaxed))
+    }
+
+    fn begin_era(&self, era: Era) -> Result<()> {
+        match self.advance(|store| store.commit(store.applied() + 1, [(Era::KEY.to_vec(), Some(era.encode()))], [])) {
+            // The commit before has succeeded. A later one tries this again.
+            Err(mvcc::Error::Storage(error)) if error.is_full() => Ok(()),
+            result => Ok(result?),
+        }
     }
 
     fn commit_small(&self, committing: &mut Committing, txn: Txn) -> Result<Version> {
@@ -339,7 +363,7 @@ impl<S: Storage> Shared<S> {
     ) -> Result<Version> {
         committing.written += writes.len() as u64;
         let (position, now) = (self.head.applied() + 1, self.now());
-        self.advance(|store| store.commit_at(self.commit_time(now), position, writes, []))?;
+        self.advance(|store| store.commit_at(self.commit_time(store, committing, now), position, writes, []))?;
         Ok(position)
     }
 

@@ -92,7 +92,7 @@ pub enum Command {
     Stage(Part),
     /// Aborts a stage whose commit will not come.
     Abandon { stage: StageId },
-    /// Sets or removes the statistics that a node has collected for a table.
+    /// Sets or removes the statistics that a node has collected for a table, or the era of the clock.
     Estimate { key: Vec<u8>, value: Option<Vec<u8>> },
     /// A commit that more with the same number follow, as in CREATE INDEX CONCURRENTLY. It leaves no record. A copy of it has no
     /// effect all the same, because it conflicts with the writes of the first one.

@@ -137,7 +137,7 @@ impl Gateway {
         let Request { client, transaction, output, variables, again, existing, notifications, is_step, .. } = request;
         let (takes_locks, existing, is_attempt) = (existing.is_some(), existing.unwrap_or_default(), again.is_some());
         let keys = commit.writes.len();
-        let command = match self.time {
+        let command = match self.commit_time {
             time if is_step => Command::CommitStep { time, client, transaction, commit, existing, stage },
             time if !notifications.is_empty() || stage.is_some() => Command::CommitExtended {
                 time,

@@ -158,12 +158,17 @@ impl<D: Disk, S: Storage> Node<D, S> {
 
     /// Sends the chunks of snapshots, asks for the next one, or installs the next part. To be called when the log is durable.
     pub(super) fn continue_snapshot(&mut self) -> Result<(), Error> {
+        let is_quarantined = self.is_quarantined();
         let state = &mut self.compaction;
         state.is_due |=
             state.margin.is_some_and(|margin| self.log.plain_size().saturating_sub(state.checked) / 2 > margin);
         state.reported = self.machine.applied().min(self.raft.commit_index());
         while let Some(request) = state.uploads.next_request() {
-            let answer = state.uploads.answer(&request, &self.raft, &self.machine)?;
+            let answer = if is_quarantined {
+                Some(Uploads::refusal(&request))
+            } else {
+                state.uploads.answer(&request, &self.raft, &self.machine)?
+            };
             self.out.messages.extend(answer.map(|answer| Message::Snapshot(Box::new(answer))));
         }
         if let Some(download) = &mut state.download

@@ -19,7 +19,7 @@ use super::journal::{GatewayEvent, Journal};
 use super::leaderless::Patience;
 use super::locks::{Call, Link};
 use super::machine::Machine;
-use super::past::{Past, Times, past};
+use super::past::{Past, Times, Trust, past};
 use super::proposals::Proposals;
 use super::protocol::{Body, ClientId, Reply, ReplyBody, Request};
 use super::reads::{Reads, Waiter};
@@ -60,6 +60,9 @@ pub(super) struct Gateway {
     pub(super) stages: Stages,
     /// The host's latest report of its clock; `None` if it never reported.
     pub(super) time: Option<Time>,
+    /// The time that commits carry. It is in the store's [era](crate::mvcc::Era).
+    pub(super) commit_time: Option<Time>,
+    trust: Trust,
     pub(super) space: Space,
     /// Reads of a past that is not final yet.
     times: Times,
@@ -108,6 +111,8 @@ impl Gateway {
             reads: Reads::default(),
             proposals: Proposals::default(),
             time: None,
+            commit_time: None,
+            trust: Trust::Unchecked,
             space: Space::default(),
             times: Times::default(),
             leader: None,
@@ -180,9 +185,9 @@ impl Gateway {
         self.idle_check = oldest.saturating_add(self.options.idle_ticks);
     }
 
-    /// Sets the time that commits carry and that AS OF resolves against.
-    pub fn tell_time(&mut self, time: Time) {
-        self.time = Some(time);
+    /// Sets the time that statements see, and the one that commits carry.
+    pub fn tell_time(&mut self, time: Time, commit_time: Time, trust: Trust) {
+        (self.time, self.commit_time, self.trust) = (Some(time), Some(commit_time), trust);
     }
 
     /// Releases the requests that wait for a time which the log has now passed.
@@ -443,7 +448,7 @@ impl Gateway {
             Kind::Begin { as_of, .. } => *as_of,
             _ => execution.statement.statement().as_of(),
         };
-        let past = match as_of.map(|as_of| past(as_of, execution.time, self.time, machine)) {
+        let past = match as_of.map(|as_of| past(as_of, execution.time, self.time, self.trust, machine)) {
             None => None,
             Some(Ok(Past::At(version))) => Some(version),
             // A commit with an earlier time may still be on its way. The past is final once a commit or an Advance

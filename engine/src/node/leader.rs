@@ -41,12 +41,12 @@ impl Leader {
         }
     }
 
-    /// Whether a command that moves the watermark is not applied yet.
+    /// Whether a command that moves the watermark or begins an era is not applied yet.
     pub fn is_collecting(&self, applied: Index, term: Term) -> bool {
         term == self.term && applied < self.collecting
     }
 
-    /// Proposes a command that moves the watermark, unless the previous one is not applied yet.
+    /// Proposes a command that moves the watermark or begins an era, unless the previous one is not applied yet.
     pub fn propose_collection(&mut self, command: &Command, applied: Index, raft: &mut Raft) {
         self.enter(raft.term());
         if applied < self.collecting {

@@ -7,6 +7,7 @@
 //!
 //! A disk is prepared once with [`format()`], before the node's first start. Data that the disk loses later is noticed
 //! when the node opens, or by its leader, and repaired from the node's own log or from its peers (`repair`).
+//! Nodes also check each other's data (`comparison`) and clocks (`clocks`), if their host carries `signals`.
 //!
 //! A transaction runs on the node that its client is connected to (`session`), at a snapshot that the leader has
 //! confirmed with ReadIndex. It commits as one Raft command (`command`), which every replica validates alike when it
@@ -17,9 +18,12 @@ mod analysis;
 mod answers;
 mod backup;
 mod census;
+mod clocks;
 mod command;
 mod commits;
 mod compaction;
+mod comparison;
+mod contradiction;
 mod execution;
 mod expiry;
 mod facts;
@@ -36,9 +40,10 @@ mod notify;
 mod observe;
 mod options;
 mod parsed;
-mod past;
+pub(crate) mod past;
 mod proposals;
 pub mod protocol;
+mod quarantine;
 mod readers;
 mod reads;
 mod repair;
@@ -49,6 +54,7 @@ mod routes;
 mod sequences;
 mod session;
 mod shutdown;
+mod signals;
 mod snapshot;
 mod space;
 mod staging;
@@ -75,10 +81,12 @@ pub use options::GatewayOptions;
 #[doc(hidden)]
 pub use parsed::Parsed;
 use protocol::{Body, Message, Reply, ReplyBody, Request};
+pub use quarantine::ReplicaState;
 pub use repair::{Freshness, Repair, format, format_joining};
 pub use rescue::{Rescued, rescue};
 pub use retention::Retention;
 pub use roster::{Roster, RosterChange};
+pub use signals::Signal;
 pub use temporary::TemporaryFiles;
 pub use vacuum::Vacuum;
 pub use version::{NEXT_VERSION, VERSION};
@@ -166,8 +174,9 @@ impl Ready {
 pub enum Error {
     #[error(transparent)]
     Storage(#[from] storage::Error),
-    /// The log lacks entries that the node had acknowledged, because its disk came back as an older image. If the peers
-    /// are a quorum without this node, its log was set aside, and the node recovers from them when it opens again.
+    /// The log lacks entries that the node had acknowledged, or its leader contradicts them, because a disk came back as
+    /// an older image. If the peers are a quorum without this node, its log was set aside, and the node recovers from them
+    /// when it opens again.
     #[error(transparent)]
     Forgot(#[from] raft::Forgot),
     /// The store has applied entries that the log lacks, so the log has lost them.
@@ -225,6 +234,12 @@ pub struct Node<D: Disk, S: Storage> {
     collector: Option<Box<Collector>>,
     analysis: Analysis,
     indexing: indexing::Indexing,
+    signals: signals::Signals,
+    clocks: clocks::Clocks,
+    comparison: comparison::Comparison,
+    replica_state: ReplicaState,
+    /// Whether the peers of the next start are a quorum without this node.
+    can_be_spared: bool,
 
     /// The tick at which a shutdown stops waiting for a successor.
     shutdown: Option<u64>,
@@ -276,6 +291,11 @@ impl<D: Disk, S: Storage> Node<D, S> {
             collector: None,
             analysis: Analysis::default(),
             indexing: indexing::Indexing::new(config.id, seed),
+            signals: signals::Signals::default(),
+            clocks: clocks::Clocks::default(),
+            comparison: comparison::Comparison::default(),
+            replica_state: ReplicaState::load(&disk)?,
+            can_be_spared: Raft::can_spare_one(config.id, &config.peers),
 
             shutdown: None,
             config,
@@ -306,9 +326,9 @@ impl<D: Disk, S: Storage> Node<D, S> {
 
     /// Sets the time of the host's clock, in milliseconds since 1970, UTC. It should not go backwards. Only AS OF
     /// SYSTEM TIME depends on it, with the precision of the host's reports; on a node without them it works with log
-    /// positions only.
+    /// positions only. The node believes this time, unlike that of [`Node::tell_clocks`].
     pub fn tell_time(&mut self, time: mvcc::Time) {
-        self.gateway.tell_time(time);
+        self.gateway.tell_time(time, self.machine.store().era().store_time(time), past::Trust::Unchecked);
     }
 
     /// Takes one input. Nothing leaves the node before [`Node::ready`].
@@ -340,19 +360,12 @@ impl<D: Disk, S: Storage> Node<D, S> {
                 self.tick_compaction()?;
                 self.tick_version()?;
                 self.tick_indexing()?;
+                self.tick_signals();
+                self.tick_clocks();
+                self.tick_comparison()?;
+                self.tick_quarantine()?;
             }
-            Input::Peer(Message::Raft(envelope)) => {
-                if let Err(forgot) = self.raft.step(envelope) {
-                    tracing::warn!(%forgot, "the log has lost entries");
-                    // Without its log the node opens as one that recovers. If its peers could not reinstate it, keep
-                    // the log for an operator to decide.
-                    if Raft::can_spare_one(self.config.id, &self.config.peers) {
-                        self.log.set_aside()?;
-                    }
-                    return Err(forgot.into());
-                }
-            }
-
+            Input::Peer(Message::Raft(envelope)) => self.step_raft(envelope)?,
             Input::Peer(Message::Propose { from, command, .. }) => match Command::check_proposal(&command) {
                 Ok(()) => self.leader.propose(command, &mut self.raft),
                 Err(error) => tracing::warn!(from, %error, "dropped an invalid proposal"),
@@ -449,7 +462,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
             self.gateway.close(&mut self.out);
         }
         let (applied, commit) = (self.machine.applied(), self.raft.commit_index());
-        if commit > applied && !self.raft.lacks_state() {
+        if commit > applied && self.raft.may_apply() {
             for entry in self.raft.entries(applied + 1, commit) {
                 self.versions.require(self.machine.version())?;
                 self.leader.applied(entry);
@@ -566,9 +579,9 @@ impl<D: Disk, S: Storage> Node<D, S> {
         self.raft.transfer_leadership(to)
     }
 
-    /// Whether the node is a member and has its data.
+    /// Whether the node is a member and has its data, and these are not known to differ from those of its peers.
     pub fn serves_clients(&self) -> bool {
-        !self.raft.lacks_state() && self.raft.members().contains(self.config.id)
+        !self.raft.lacks_state() && !self.is_quarantined() && self.raft.members().contains(self.config.id)
     }
 
     pub fn id(&self) -> NodeId {

@@ -1,6 +1,6 @@
 //! Reads of the past: AS OF SYSTEM TIME.
 //!
-//! Each commit carries the time of its gateway's clock. Applying it raises that to the previous commit's time if need
+//! Each commit carries its gateway's [time](super::clocks). Applying it raises that to the previous commit's time if need
 //! be, so times never decrease along the log, whatever the clocks do. The state as of a time before the last commit's
 //! is therefore final, and the same on every replica.
 //!
@@ -16,7 +16,7 @@ use super::command::Command;
 use super::machine::Machine;
 use super::proposals::Proposals;
 use super::reads::Waiter;
-use crate::mvcc::{Time, Version};
+use crate::mvcc::{Store, Time, Version};
 use crate::sql::{self, AsOf, Failure, SqlState};
 use crate::storage::Storage;
 
@@ -65,6 +65,16 @@ impl Times {
     }
 }
 
+/// What a gateway knows about its time.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Trust {
+    /// The host answers for it.
+    Unchecked,
+    Checked,
+    /// Half of the clocks show another time.
+    Disputed,
+}
+
 /// The log position that an AS OF clause names.
 pub(super) enum Past {
     At(Version),
@@ -78,6 +88,7 @@ pub(super) fn past<S: Storage>(
     as_of: AsOf,
     waited: Option<Time>,
     now: Option<Time>,
+    trust: Trust,
     machine: &Machine<S>,
 ) -> Result<Past, Failure> {
     let store = machine.store();
@@ -91,8 +102,36 @@ pub(super) fn past<S: Storage>(
     }
     let time = match waited {
         Some(time) => time,
-        None => as_of.time(now)?,
+        None => store.era().store_time(as_of.time(now)?),
     };
+    match (trust, now) {
+        (Trust::Checked, Some(now)) => require_in_era(&store, time, store.time(), now)?,
+        (Trust::Disputed, _) => {
+            return Err(wrong_clock("the clocks of the nodes disagree, and no majority says which are right"));
+        }
+        _ => {}
+    }
     // Commits at exactly the store's time may still follow, so only earlier times are final.
     Ok(if time < store.time() { Past::At(store.position_at(time)?) } else { Past::After(time) })
+}
+
+/// Refuses a time of the store that may not mean what the client means, because a clock was set back. The store's time has
+/// `reached` some value, and the clock shows `now`.
+pub(crate) fn require_in_era<S: Storage>(
+    store: &Store<S>,
+    time: Time,
+    reached: Time,
+    now: Time,
+) -> Result<(), Failure> {
+    if store.era().successor(reached, now).is_some() {
+        let last = AsOf::Time(store.era().clock_time(reached));
+        return Err(wrong_clock(&format!("the clock shows {}, but the database has reached {last}", AsOf::Time(now))));
+    }
+    if store.is_in_era(time, now)? { Ok(()) } else { Err(wrong_clock("the clock was set back since then")) }
+}
+
+fn wrong_clock(reason: &str) -> Failure {
+    let error =
+        sql::Error::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, format!("cannot read as of this time: {reason}"));
+    error.with_hint("use a position instead, and check the clocks").into()
 }

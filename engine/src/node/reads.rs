@@ -29,6 +29,8 @@ impl<D: Disk, S: Storage> Node<D, S> {
 pub(super) struct Reads {
     /// Whether BEGIN may do without a read index.
     pub are_deferred: bool,
+    /// What the node had applied when it last knew no leader. No leader can answer a later question with less.
+    pub least_index: Index,
     /// Requests for the next ReadIndex request.
     waiting: Vec<Waiter>,
     next_token: u64,
@@ -43,6 +45,7 @@ struct Group {
     waiting: Vec<Waiter>,
     /// The tick at which the leader was asked.
     asked: u64,
+    least_index: Index,
 }
 
 impl Reads {
@@ -66,7 +69,10 @@ impl Reads {
         }
         let token = self.next_token;
         self.next_token += 1;
-        self.asked.insert(token, Group { waiting: std::mem::take(&mut self.waiting), asked: now });
+        self.asked.insert(
+            token,
+            Group { waiting: std::mem::take(&mut self.waiting), asked: now, least_index: self.least_index },
+        );
         raft.read(token);
         Some(token)
     }
@@ -88,6 +94,11 @@ impl Reads {
     /// The requests that wait for the answer under `token`.
     pub fn waiting_for(&self, token: u64) -> &[Waiter] {
         self.asked.get(&token).map_or(&[], |group| &group.waiting)
+    }
+
+    /// The lowest read index that can answer `token`, if that is still asked for.
+    pub fn least_index_for(&self, token: u64) -> Option<Index> {
+        self.asked.get(&token).map(|group| group.least_index)
     }
 
     /// What a request waits for, if it is here.

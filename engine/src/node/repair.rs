@@ -5,6 +5,7 @@
 //! The log holds the node's promises to its peers. A node that has lost it must not vote until its peers have given it
 //! back what it needs (`raft::amnesia`). So log and store are both set aside, and the node recovers with empty ones.
 //! The same happens if the store has applied more than the log holds, because then the log has lost entries.
+//! It also happens to a node whose data were [outvoted](ReplicaState::Outvoted), because its log may be the cause.
 //!
 //! A crash at any point of this leaves a disk without a log, which the next start treats as the same loss. A node whose
 //! peers are no quorum without it is not repaired: they could never reinstate it, so an operator has to decide.
@@ -12,7 +13,7 @@
 use std::collections::BTreeSet;
 
 use super::machine::Machine;
-use super::{Config, Error};
+use super::{Config, Error, ReplicaState};
 use crate::disk::Disk;
 use crate::mvcc::{self, Store};
 use crate::raft::{Log, Lost, NodeId, Nonce, Opened, Raft, Recovered};
@@ -72,8 +73,13 @@ pub(super) fn open<D: Disk, S: Storage>(
         let mut machine = Machine::new(Store::new(open_store(freshness)?)?, config.flush_every);
         machine.load().map(|()| machine)
     };
+    let is_outvoted = ReplicaState::load(disk)? == ReplicaState::Outvoted;
     let (lost, reason) = match Log::open(disk.clone(), DIR)? {
         Opened::Lost(lost, error) => (lost, error.into()),
+        Opened::Whole(log, _) if is_outvoted && Raft::can_spare_one(config.id, &config.peers) => {
+            let reason = "its checksum differs from that of a majority of the nodes".to_owned();
+            (log.into_lost(), storage::Error::Corrupt { path: "store".to_owned(), offset: 0, reason }.into())
+        }
         Opened::Whole(log, recovered) => {
             let base = recovered.base_index();
             let is_alone = recovered
@@ -109,6 +115,7 @@ pub(super) fn open<D: Disk, S: Storage>(
         }
     };
     let (log, recovered, machine) = begin_again(config.id, &config.peers, lost, &reason, seed, open)?;
+    ReplicaState::Sound.store(disk)?;
     Ok(Parts { log, recovered, machine, repair: Repair::LogLost(Some(reason)) })
 }
 

@@ -52,6 +52,7 @@ pub fn rescue<D: Disk>(
     let payload = Payload::Base(Arc::new(Base { members: None, reinstated: [].into() }));
     let base = (applied > 0).then_some(Entry { index: applied, term, payload });
     Log::format_from(to.clone(), DIR, HardState { term, ..HardState::default() }, base.as_ref())?;
-    let time = machine.store().time();
+    let store = machine.store();
+    let time = store.era().clock_time(store.time());
     Ok(Rescued { stored, applied, logged: salvaged.last_index, time })
 }

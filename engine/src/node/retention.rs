@@ -175,7 +175,8 @@ impl<D: Disk, S: Storage> Node<D, S> {
     fn targets(&self, Collector { limits, census, .. }: &Collector, readers: Version) -> Result<Vec<Target>, Error> {
         let by_positions = self.by_positions(readers);
         let store = self.machine.store();
-        let by_time = limits.time_ms.zip(self.gateway.time).map(|(limit, now)| by_time(&store, limit, now, readers));
+        let by_time =
+            limits.time_ms.zip(self.gateway.commit_time).map(|(limit, now)| by_time(&store, limit, now, readers));
         Ok([by_positions, by_time.transpose()?, by_bytes(&store, census, limits, readers)]
             .into_iter()
             .flatten()

@@ -1,7 +1,7 @@
 //! What travels on a peer port, and its bytes.
 //!
 //! Whoever dials sends [`PREFACE`], one byte with its id (0 if it has none), and a [`Greeting`]. A node is answered with a
-//! [`Hello`], and then both send frames. An operator gets one [`Answer`](super::Answer).
+//! [`Hello`], and then both send frames. An operator gets one [`Answer`].
 //!
 //! Everything after the id is a *record*: its length in four bytes, big-endian, and that many bytes. A frame's record begins with
 //! its kind. A node skips frames that it cannot decode, so that a later version can add kinds.
@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use super::membership::{ClusterId, Contact, Starts};
-use super::orders::Order;
+use super::orders::{Answer, Order};
 use crate::runtime::Socket;
 
 /// Names the protocol and its version.
@@ -73,6 +73,8 @@ pub enum Signal {
     HoldTransactions,
     /// The leader should hand over, to this node or to any.
     Transfer(Option<NodeId>),
+    /// For the receiver's node: the reading of a clock, or a checksum.
+    Node(engine::node::Signal),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -147,9 +149,20 @@ pub async fn write(socket: &mut Socket, content: &impl Serialize) -> io::Result<
 
 /// Reads one record, and no byte beyond it.
 pub async fn read<T: DeserializeOwned>(socket: &mut Socket) -> io::Result<T> {
+    postcard::from_bytes(&read_record(socket).await?).map_err(|_| malformed())
+}
+
+/// Reads the answer to an order. The status of an earlier release ends before its last field, which a zero makes `None`.
+pub async fn read_answer(socket: &mut Socket) -> io::Result<Answer> {
+    let mut content = read_record(socket).await?;
+    content.push(0);
+    postcard::from_bytes(&content).map_err(|_| malformed())
+}
+
+async fn read_record(socket: &mut Socket) -> io::Result<Vec<u8>> {
     let mut content = vec![0; checked(socket.read_u32().await?, MAX_GREETING)?];
     socket.read_exact(&mut content).await?;
-    postcard::from_bytes(&content).map_err(|_| malformed())
+    Ok(content)
 }
 
 fn encode(content: &impl Serialize) -> Vec<u8> {

@@ -30,7 +30,7 @@ use std::collections::BTreeSet;
 
 use engine::disk::Disk;
 use engine::node::protocol::Message;
-use engine::node::{Input, Roster};
+use engine::node::{self, Input, Roster};
 use engine::raft::{NodeId, Raft};
 use tokio::sync::mpsc::UnboundedSender;
 
@@ -43,7 +43,7 @@ pub use network::{Addresses, Network, Reception};
 pub use operator::{ControlSocket, Operator, OperatorError, Remote};
 pub use orders::{Answer, Order, Orders};
 use peers::Peers;
-pub use status::{Member, MemberState, Role, Status};
+pub use status::{Checks, Member, MemberState, Role, Status};
 
 use crate::directory::{Description, Place};
 use crate::failure::Error;
@@ -137,6 +137,9 @@ impl<D: Disk> Cluster<D> {
         node.follow_roster(&self.roster, self.peers.connections.keys().copied());
         self.is_removed |= node.has_left(&self.roster, self.id);
         self.forget_departed(node);
+        if !self.is_dirty {
+            node.tell_voters(&self.membership.voters);
+        }
         let raft = node.raft();
         if raft.has_changed_members() && raft.are_members_final() && raft.members().voters != self.membership.voters {
             self.membership.voters = raft.members().voters.clone();
@@ -168,18 +171,19 @@ impl<D: Disk> Cluster<D> {
 
     pub fn take(&mut self, event: Event, node: &mut HostNode<D>) -> Result<(), Error> {
         match event {
-            Event::Accepted { hello, socket } => self.meet(&hello, socket, None),
-            Event::Dialled { address, result } => self.dialled(&address, result),
+            Event::Accepted { hello, socket } => self.meet(&hello, socket, None)?,
+            Event::Dialled { address, result } => self.dialled(&address, result)?,
             Event::Frame(connection, frame) if self.peers.is_current(connection) => {
-                self.take_frame(connection.peer, frame, node)
+                self.take_frame(connection.peer, frame, node)?;
             }
             // It was dropped, or another connection has replaced it.
-            Event::Frame(..) => Ok(()),
-            Event::Closed(connection) => {
-                self.peers.closed(connection);
-                Ok(())
-            }
+            Event::Frame(..) => {}
+            Event::Closed(connection) => self.peers.closed(connection),
         }
+        if let Some(peer) = self.peers.to_greet.take() {
+            node.greet(peer);
+        }
+        Ok(())
     }
 
     fn take_frame(&mut self, from: NodeId, frame: Frame, node: &mut HostNode<D>) -> Result<(), Error> {
@@ -193,6 +197,7 @@ impl<D: Disk> Cluster<D> {
             Frame::Signal(Signal::Refused(refusal)) => self.refused(from, refusal)?,
             Frame::Signal(Signal::HoldTransactions) => self.handover.begin_to_hold(node.raft()),
             Frame::Signal(Signal::Transfer(to)) => self.hand_over(to, node.raft()),
+            Frame::Signal(Signal::Node(signal)) => node.step_signal(from, signal)?,
         }
         Ok(())
     }
@@ -211,9 +216,12 @@ impl<D: Disk> Cluster<D> {
     }
 
     /// Sends the messages of a turn, and the signals since the last one.
-    pub fn send(&mut self, messages: &[Message]) -> Result<(), Error> {
+    pub fn send(&mut self, signals: Vec<(NodeId, node::Signal)>, messages: &[Message]) -> Result<(), Error> {
         if std::mem::take(&mut self.is_dirty) {
             self.store()?;
+        }
+        for (to, signal) in signals {
+            self.signal(to, &Signal::Node(signal));
         }
         for message in messages {
             if let Some(connection) = self.peers.connections.get_mut(&message.to()) {

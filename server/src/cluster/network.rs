@@ -89,7 +89,7 @@ impl Network {
     pub async fn order(&self, socket: &mut Socket, order: Order) -> io::Result<Answer> {
         let ask = async {
             frame::greet(socket, &Greeting::Operator(order)).await?;
-            frame::read(socket).await
+            frame::read_answer(socket).await
         };
         self.in_time(ANSWER, ask).await
     }

@@ -35,6 +35,8 @@ pub struct Peers {
     dialling: BTreeSet<String>,
     /// The ticks at which a peer has first and last refused this node for a rival.
     rivals: BTreeMap<NodeId, (u64, u64)>,
+    /// The peer of a new connection, until the node has greeted it.
+    pub to_greet: Option<NodeId>,
     opened: u64,
     now: u64,
     next_warning: u64,
@@ -49,6 +51,7 @@ impl Peers {
             join,
             dialling: BTreeSet::new(),
             rivals: BTreeMap::new(),
+            to_greet: None,
             opened: 0,
             now: 0,
             next_warning: 0,
@@ -173,6 +176,7 @@ impl<D: Disk> Cluster<D> {
         self.is_dirty |= self.membership.met.insert(peer, start) != Some(start);
         connection.signal(&Signal::Contacts(self.membership.contacts.clone()));
         self.peers.connections.insert(peer, connection);
+        self.peers.to_greet = Some(peer);
         Ok(())
     }
 

@@ -1,6 +1,7 @@
 //! What a node knows of itself and of its cluster.
 
 use engine::disk::Disk;
+use engine::node::ReplicaState;
 use engine::raft::{self, Index, NodeId, Term};
 use serde::{Deserialize, Serialize};
 
@@ -28,6 +29,21 @@ pub struct Status {
     /// Whether the node has a vote and its data, and knows a leader.
     pub is_ready: bool,
     pub members: Vec<Member>,
+    /// `None` if the node runs a release without these checks.
+    pub checks: Option<Checks>,
+}
+
+/// What a node has found by comparing its data and its clock with those of its peers.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Checks {
+    pub replica: ReplicaState,
+    /// The position at which the process has last finished a comparison of all its data, without a difference.
+    pub compared_index: Option<Index>,
+    /// The peers that serve no clients, because their data differ.
+    pub differing_peers: Vec<NodeId>,
+    /// How far the node's clock is ahead of the others; 0 for up to half a second.
+    pub clock_error_ms: i64,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -84,6 +100,11 @@ impl MemberState {
 }
 
 impl Status {
+    /// Whether the node serves no clients, because its data differ from those of its peers.
+    pub fn differs(&self) -> bool {
+        self.checks.as_ref().is_some_and(|checks| checks.replica != ReplicaState::Sound)
+    }
+
     pub(crate) fn of<D: Disk>(node: &HostNode<D>, cluster: Option<&Cluster<D>>) -> Self {
         let (raft, id) = (node.raft(), node.id());
         let members = raft.members();
@@ -120,6 +141,15 @@ impl Status {
             is_ready: has_vote(node) && raft.leader().is_some(),
             // No node has the id 0.
             members: members.others(0).map(member).collect(),
+            checks: Some(Checks {
+                replica: node.replica_state(),
+                compared_index: node.compared_index(),
+                differing_peers: node
+                    .peer_states()
+                    .filter_map(|(id, state)| (state != ReplicaState::Sound).then_some(id))
+                    .collect(),
+                clock_error_ms: node.clock_error_ms(),
+            }),
         }
     }
 }

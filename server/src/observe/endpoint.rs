@@ -92,6 +92,9 @@ fn answer(request: &Request, hub: &Hub) -> (u16, &'static str, String) {
             None => plain(503, "the node does not answer"),
             Some(_) if path == "/health" => plain(200, "ok"),
             Some(Figures { node, .. }) if node.is_ready => plain(200, "ready"),
+            Some(Figures { node, .. }) if node.differs() => {
+                plain(503, "not ready: the data of the node differ from those of its peers")
+            }
             Some(Figures { node, .. }) if node.leader.is_none() => plain(503, "not ready: the node knows no leader"),
             Some(_) => plain(503, "not ready: the node joins, leaves or catches up"),
         },

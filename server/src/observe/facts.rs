@@ -41,6 +41,8 @@ pub(crate) fn node_facts(status: Status) -> NodeFacts {
         sessions,
         is_ready,
         members,
+        // A node whose data differ runs no SQL.
+        checks: _,
     } = status;
     NodeFacts {
         cluster,

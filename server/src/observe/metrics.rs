@@ -143,8 +143,16 @@ fn register_node(registry: &mut Registry, node: &Status) {
         ("raft_commit_index", "The last entry that this node knows to be committed", node.commit_index),
         ("raft_applied_index", "The last entry that this node has applied", node.applied_index),
         ("mvcc_watermark", "The oldest position that can be read", node.watermark),
+        ("replica_differs", "Whether the data of this node differ from those of its peers", node.differs().into()),
     ] {
         gauge(registry, name, help, value);
+    }
+    if let Some(checks) = &node.checks {
+        let help = "The position of the last complete comparison of the data without a difference";
+        gauge(registry, "replica_compared_index", help, checks.compared_index.unwrap_or(0));
+        gauge(registry, "replica_differing_peers", "The peers whose data differ", checks.differing_peers.len() as u64);
+        let help = "How far the clock of this node is ahead of those of its peers";
+        registry.register("clock_error_seconds", help, ConstGauge::new(checks.clock_error_ms as f64 / 1e3));
     }
     let (connected, lag) = (ByLabel::<Gauge>::default(), ByLabel::<Gauge>::default());
     for member in &node.members {

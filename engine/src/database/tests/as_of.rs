@@ -100,3 +100,21 @@ fn a_transaction_in_the_past_stays_there_at_every_level() {
         session.execute("COMMIT").unwrap();
     }
 }
+
+#[test]
+fn times_go_on_when_a_wrong_clock_is_mended() {
+    let refused = Err(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE);
+    let (write, query) = ("UPDATE t SET a = 10", "SELECT a FROM t AS OF SYSTEM TIME '-0s'");
+    for (wrong, sql) in [(1 << 40, write), (1 << 40, query), (5, write)] {
+        let mut session = database();
+        set(wrong);
+        session.execute(sql).unwrap();
+        for second in [20, 22] {
+            set(second * 1_000);
+            assert_eq!(read(&mut session, "1970-01-01 00:00:05"), refused);
+            session.execute(&format!("UPDATE t SET a = {second}")).unwrap();
+        }
+        set(23_000);
+        assert_eq!(["-2s", "-1s"].map(|past| read(&mut session, past)), [Ok(20.into()), Ok(22.into())]);
+    }
+}

@@ -73,6 +73,8 @@ pub enum BackupError {
     Interrupted,
     #[error("the node cannot read its store: {0}")]
     Store(#[from] mvcc::Error),
+    #[error("the data of the node differ from those of its peers: take the backup from another node")]
+    Differs,
 }
 
 /// What a node keeps for all its backups.
@@ -116,13 +118,17 @@ impl<D: Disk, S: Storage> Node<D, S> {
         if backup.store.strong_count() == 0 {
             return Err(BackupError::Interrupted);
         }
+        if self.is_quarantined() {
+            return Err(BackupError::Differs);
+        }
         let mut bytes = Vec::new();
         match &mut backup.state {
             State::Confirming(confirming) => {
                 let Some(is_current) = self.confirm_backup(confirming)? else { return Ok(BackupStep::Waiting) };
                 let store = self.machine.store();
                 let keys = store.storage().status().keys;
-                let header = BackupHeader { position: store.applied(), time: store.time(), keys, is_current };
+                let time = store.era().clock_time(store.time());
+                let header = BackupHeader { position: store.applied(), time, keys, is_current };
                 let writer = Writer::begin(header, &mut bytes).map_err(unencodable)?;
                 backup.state = State::Exporting { export: store.export()?, writer };
             }

@@ -62,6 +62,10 @@ impl Uploads {
         self.requests.pop_first().map(|(_, request)| request)
     }
 
+    pub fn refusal(&SnapshotMessage { from, to, transfer, number, .. }: &SnapshotMessage) -> SnapshotMessage {
+        SnapshotMessage { from: to, to: from, transfer, number, content: Content::Refused }
+    }
+
     pub fn answer<S: Storage>(
         &mut self,
         request: &SnapshotMessage,
@@ -79,7 +83,7 @@ impl Uploads {
             let is_fit = !raft.lacks_state() && (least.max(1)..=known).contains(&machine.applied());
             if number > 0 || !is_fit {
                 probe!("a peer has no snapshot to give");
-                return Ok(answer(Content::Refused));
+                return Ok(Some(Self::refusal(request)));
             }
             let base = raft.base_at(machine.applied());
             let chunk = Chunk { base, term: raft.term(), bytes: Vec::new(), digest: 0, is_last: false };

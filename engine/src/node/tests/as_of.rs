@@ -12,6 +12,9 @@ use crate::sql::{Output, SqlState};
 /// Added to all times in these tests, in milliseconds since 1970.
 const BEGINNING: u64 = 1_700_000_000_000;
 
+const YEAR: i64 = 365 * 86_400_000;
+const REFUSED: Result<Value, SqlState> = Err(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE);
+
 /// One client on each node of a cluster.
 struct Clients {
     cluster: Cluster,
@@ -22,11 +25,15 @@ struct Clients {
 
 impl Clients {
     fn new() -> Self {
-        let mut cluster = Cluster::new(3);
-        (1..=3).for_each(|id| cluster.start(id));
+        Self::of(3)
+    }
+
+    fn of(size: u8) -> Self {
+        let mut cluster = Cluster::new(size);
+        (1..=size).for_each(|id| cluster.start(id));
         cluster.elect();
         let mut clients = Self { cluster, connections: BTreeMap::new(), requests: 0, transactions: 0 };
-        for id in 1..=3 {
+        for id in 1..=size {
             let ReplyBody::Connected(connection) = clients.ask(id, Body::Connect) else { panic!("not connected") };
             clients.connections.insert(id, connection);
         }
@@ -36,6 +43,27 @@ impl Clients {
     /// Sets the clock of a client's node.
     fn tell(&mut self, id: NodeId, time: u64) {
         self.cluster.tell_time(id, BEGINNING + time);
+    }
+
+    /// Sets all clocks, one of them with an error, and lets the nodes compare them.
+    fn pass_to(&mut self, time: u64, odd: NodeId, error: i64) {
+        for id in self.cluster.ids() {
+            let shown = (BEGINNING + time).saturating_add_signed(if id == odd { error } else { 0 });
+            self.cluster.node_mut(id).unwrap().tell_clocks(shown, time);
+        }
+        super::snapshots::pass(&mut self.cluster, 20);
+    }
+
+    /// The row is 0 from second 1 on. At second 5, a node with a wrong clock makes it 10.
+    fn with_wrong_clock(size: u8, odd: NodeId, error: i64) -> Self {
+        let mut clients = Self::of(size);
+        clients.cluster.connect(&clients.cluster.ids());
+        clients.pass_to(1_000, odd, 0);
+        clients.execute(1, "CREATE TABLE t AS SELECT 1 AS id, 0 AS a");
+        clients.pass_to(5_000, odd, error);
+        clients.write(odd, 10);
+        clients.pass_to(7_000, odd, error);
+        clients
     }
 
     fn ask(&mut self, id: NodeId, body: Body) -> ReplyBody {
@@ -194,4 +222,48 @@ fn a_transaction_in_the_past_stays_there_under_read_committed() {
     });
     let [_, ReplyBody::Executed { output: Output::Select { rows, .. }, .. }] = replies else { panic!("{replies:?}") };
     assert_eq!(rows, [[0.into()]]);
+}
+
+#[test]
+fn a_majority_overrules_a_wrong_clock() {
+    for odd in 1..=3 {
+        for error in [YEAR, -YEAR, 2_000, -2_000] {
+            let mut clients = Clients::with_wrong_clock(3, odd, error);
+            for id in 1..=3 {
+                assert_eq!([4_999, 5_000].map(|time| clients.read(id, time)), [Ok(0.into()), Ok(10.into())]);
+                assert_eq!(clients.cluster.node(id).unwrap().clock_error_ms(), if id == odd { error } else { 0 });
+            }
+        }
+    }
+}
+
+#[test]
+fn two_clocks_that_disagree_do_not_spoil_the_past() {
+    for odd in 1..=2 {
+        for (error, meanwhile) in [(YEAR, REFUSED), (-YEAR, Ok(10.into()))] {
+            let mut clients = Clients::with_wrong_clock(2, odd, error);
+            (1..=2).for_each(|id| assert_eq!(clients.read(id, 6_000), meanwhile));
+            clients.pass_to(9_000, odd, 0);
+            assert_eq!([4_999, 5_000].map(|time| clients.read(odd, time)), [Ok(0.into()), Ok(10.into())]);
+        }
+    }
+}
+
+#[test]
+fn times_go_on_when_the_clock_of_a_single_node_is_mended() {
+    for error in [YEAR, 10_000] {
+        let mut clients = Clients::with_wrong_clock(1, 1, error);
+        clients.cluster.node_mut(1).unwrap().tell_clocks(BEGINNING + 8_000, 8_000);
+        assert_eq!(clients.read(1, 6_000), REFUSED);
+        clients.pass_to(8_000, 1, 0);
+        clients.pass_to(10_000, 1, 0);
+        clients.write(1, 20);
+        clients.pass_to(30_000, 1, 0);
+        assert_eq!([6_000, 9_999, 29_000].map(|time| clients.read(1, time)), [REFUSED, Ok(10.into()), Ok(20.into())]);
+        let era = clients.cluster.node(1).unwrap().machine().store().era();
+        clients.cluster.kill(1);
+        clients.cluster.start(1);
+        clients.cluster.elect();
+        assert_eq!(clients.cluster.node(1).unwrap().machine().store().era(), era);
+    }
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use crate::disk::{Disk, MemDisk};
 use crate::node::protocol::{Message, Reply, Request};
-use crate::node::{self, Config, Error, Freshness, GatewayOptions, Input, Job, Node, Ready, Retention};
+use crate::node::{self, Config, Error, Freshness, GatewayOptions, Input, Job, Node, Ready, Retention, Signal};
 use crate::raft::{self, NodeId, Role};
 use crate::storage::{self, BitCask, BitCaskOptions, Compression};
 
@@ -28,6 +28,9 @@ struct Host {
 pub(super) struct Cluster {
     hosts: BTreeMap<NodeId, Host>,
     network: Vec<Message>,
+    /// The nodes whose hosts carry signals, and the signals with their senders and receivers.
+    signalling: BTreeSet<NodeId>,
+    signals: Vec<(NodeId, NodeId, Signal)>,
     isolated: BTreeSet<NodeId>,
     /// Whether the network loses proposals.
     pub lose_proposals: bool,
@@ -57,6 +60,8 @@ impl Cluster {
         Self {
             hosts: (1..=size).map(host).collect(),
             network: Vec::new(),
+            signalling: BTreeSet::new(),
+            signals: Vec::new(),
             isolated: BTreeSet::new(),
             lose_proposals: false,
             replies: Vec::new(),
@@ -137,11 +142,23 @@ impl Cluster {
         self.isolated.clear();
     }
 
+    /// Lets these nodes exchange signals, as on new connections.
+    pub fn connect(&mut self, ids: &[NodeId]) {
+        self.signalling.extend(ids);
+        for &id in ids {
+            ids.iter().filter(|peer| **peer != id).for_each(|peer| self.node_mut(id).unwrap().greet(*peer));
+        }
+    }
+
     /// Gives a node an input, and ends its turn.
     pub fn input(&mut self, id: NodeId, input: Input) {
+        self.turn(id, |node| node.step(input));
+    }
+
+    fn turn(&mut self, id: NodeId, step: impl FnOnce(&mut Replica) -> Result<(), Error>) {
         let host = self.hosts.get_mut(&id).unwrap();
         let Some(node) = &mut host.node else { return };
-        if let Err(error) = node.step(input) {
+        if let Err(error) = step(node) {
             host.node = None;
             return self.stopped.as_mut().unwrap_or_else(|| panic!("node {id} stops: {error}")).push((id, error));
         }
@@ -149,6 +166,9 @@ impl Cluster {
         let mut more = true;
         while more {
             more = node.ready(&mut ready).unwrap();
+            if self.signalling.contains(&id) {
+                self.signals.extend(node.take_signals().into_iter().map(|(to, signal)| (id, to, signal)));
+            }
             let lost = |message: &Message| match message {
                 Message::Raft(_) | Message::Snapshot(_) | Message::Version { .. } | Message::Readers { .. } => false,
                 Message::Propose { .. } => self.lose_proposals,
@@ -163,10 +183,15 @@ impl Cluster {
     /// Delivers messages until there are none left.
     pub fn settle(&mut self) {
         for _ in 0..10_000 {
-            if self.network.is_empty() {
+            if self.network.is_empty() && self.signals.is_empty() {
                 return;
             }
             self.delays += usize::from(self.replies.is_empty());
+            for (from, to, signal) in std::mem::take(&mut self.signals) {
+                if self.signalling.contains(&to) && !self.isolated.contains(&from) && !self.isolated.contains(&to) {
+                    self.turn(to, |node| node.step_signal(from, signal));
+                }
+            }
             for message in std::mem::take(&mut self.network) {
                 if !self.isolated.contains(&message.from()) && !self.isolated.contains(&message.to()) {
                     self.input(message.to(), Input::Peer(message));

@@ -6,6 +6,7 @@ mod backups;
 mod budget;
 mod clients;
 mod cluster;
+mod divergence;
 mod facts;
 mod full;
 mod golden;

@@ -12,8 +12,8 @@ use crate::raft::{self, Entry, HardState, Log, NodeId, Opened, Payload};
 use crate::storage::{self, BitCask, BitCaskOptions, Memory, Storage};
 use engine_testing::faulty::{Fault, FaultyDisk, Random};
 
-const LOG: &str = "raft/log";
-const DATA: &str = "store/data";
+pub(super) const LOG: &str = "raft/log";
+pub(super) const DATA: &str = "store/data";
 
 /// Runs statements on a node, each as a new client.
 pub(super) fn execute(cluster: &mut Cluster, node: NodeId, statements: &[&str]) {
@@ -68,7 +68,7 @@ pub(super) fn damage(disk: &MemDisk, path: &str) {
 }
 
 /// A new disk with copies of some files.
-fn copy(disk: &MemDisk, paths: &[&str]) -> MemDisk {
+pub(super) fn copy(disk: &MemDisk, paths: &[&str]) -> MemDisk {
     let copy = MemDisk::new();
     for path in paths {
         copy.create_dir(path.split('/').next().unwrap()).unwrap();
