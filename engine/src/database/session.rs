@@ -438,7 +438,7 @@ fn lock<S: Storage, T>(
                 if is_explicit {
                     shared.publish_all()?;
                 }
-                locker.answered(answer, txn, &shared.store.read())?
+                locker.answered(answer, txn, &shared.store.read(), variables)?
             }
         };
     }

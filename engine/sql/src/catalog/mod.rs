@@ -31,6 +31,7 @@ pub(crate) mod referrers;
 mod resolve;
 pub(crate) mod statistics;
 mod verifier;
+mod viewer;
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
@@ -63,6 +64,7 @@ pub(crate) use referrers::Referent;
 pub(crate) use resolve::Mention;
 pub use statistics::{ColumnStatistics, Statistics};
 pub use verifier::Verifier;
+pub(crate) use viewer::Viewer;
 
 const NEXT_TABLE: &[u8] = &[SCHEMA];
 

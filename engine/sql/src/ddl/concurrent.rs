@@ -18,11 +18,9 @@
 
 use std::ops::Bound;
 
-use super::rows::columns;
 use super::{Change, Result};
 use crate::catalog::Progress;
 use crate::dml::deferred::Note;
-use crate::dml::duplicate;
 use crate::dml::hidden::{Generated, complete_for};
 use crate::error::notice::Severity;
 use crate::locking::{Writers, claim_table, unclaimed};
@@ -192,7 +190,7 @@ impl Change<'_> {
             match self.txn.read(&entry, Read::Data)? {
                 None => writes.push((entry, value)),
                 Some(found) if *found == *value => {}
-                Some(_) => return Err(duplicate(table, &columns(index), &row, &index.name)),
+                Some(_) => return Err(self.duplicate_in(table, index, &row)?),
             }
         }
         Ok(writes)

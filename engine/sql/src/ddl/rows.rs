@@ -14,6 +14,7 @@ use std::ops::Bound;
 
 use super::concurrent::stores_values;
 use super::{Change, PART, Result};
+use crate::catalog::Viewer;
 use crate::dml::hidden::{Generated, complete_for};
 use crate::dml::{check_row, constraint_key, duplicate, put_row, refers, violation};
 use crate::error::{Error, Failure, SqlState};
@@ -81,7 +82,7 @@ impl Change<'_> {
                 Some(wanted) => self.txn.read(&wanted, Read::Data)?.is_some(),
             };
             if !has_parent {
-                return Err(violation(table, key, &values, parent));
+                return Err(violation(table, key, &values, parent, self.session().shows_values_of(table)?));
             }
         }
         Ok(())
@@ -100,12 +101,17 @@ impl Change<'_> {
             if entry == last {
                 let row = self.row_at(table, &key)?;
                 if index.columns.iter().all(|by| row[by.column] != Value::Null) {
-                    return Err(duplicate(table, &columns(index), &row, &index.name));
+                    return Err(self.duplicate_in(table, index, &row)?);
                 }
             }
             last = entry;
         }
         Ok(())
+    }
+
+    /// The error for a row that has the same key in an index as another one.
+    pub(super) fn duplicate_in(&self, table: &Table, index: &Index, row: &Row) -> Result<Failure> {
+        Ok(duplicate(table, &columns(index), row, &index.name, self.session().shows_values_of(table)?))
     }
 
     fn row_at(&self, table: &Table, key: &RowKey) -> Result<Row> {
@@ -137,7 +143,7 @@ impl Change<'_> {
                 if key == last {
                     let mut row = change.row_at(table, &RowKey::number(&value))?;
                     complete_for(table, index, &generated, &mut row, &change.context())?;
-                    return Err(duplicate(table, &columns(index), &row, &index.name));
+                    return Err(change.duplicate_in(table, index, &row)?);
                 }
                 last.clone_from(&key);
                 change.txn.set(key, value)?;
@@ -199,7 +205,7 @@ impl Change<'_> {
 
     pub(super) fn insert(&mut self, table: &Table, row: &Row) -> Result<()> {
         self.context().count_row(row.iter().map(Value::heap_size).sum())?;
-        put_row(table, row, self.txn).map(drop)
+        put_row(table, row, self.txn, Viewer::User(self.environment.variables)).map(drop)
     }
 
     /// Gets rid of all rows and index entries. Returns whether their prefix is retired: a table that stays then needs its

@@ -6,7 +6,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::{Result, foreign, write};
-use crate::catalog::Catalog;
+use crate::catalog::{Catalog, Viewer};
 use crate::error::{Error, Failure};
 use crate::names::QualifiedName;
 use crate::schema::{Deferral, Index, Table};
@@ -18,14 +18,13 @@ use engine_storage::encoding::value;
 #[derive(Serialize, Deserialize)]
 pub(crate) enum Note {
     /// SET CONSTRAINTS. It is the first variant, so that its first byte is 0.
-    Mode {
-        names: Vec<String>,
-        defers: bool,
-    },
+    Mode { names: Vec<String>, defers: bool },
     Violation {
         table: QualifiedName,
         constraint: String,
         values: Vec<Value>,
+        /// Whether the user of the statement may read the table, and so the values in the error.
+        may_read: bool,
     },
     /// The number of a table with ON COMMIT DROP.
     Drop(u32),
@@ -67,11 +66,14 @@ pub(super) fn postpone(
     values: &[Value],
     error: Failure,
     txn: &mut dyn Transaction,
+    viewer: Viewer<'_>,
 ) -> Result<()> {
     if !is_deferred(table, constraint, txn)? {
         return Err(error);
     }
-    Note::Violation { table: table.qualified_name(), constraint: constraint.into(), values: values.to_vec() }.add(txn)
+    let may_read = viewer.may_read(table, txn)?;
+    Note::Violation { table: table.qualified_name(), constraint: constraint.into(), values: values.to_vec(), may_read }
+        .add(txn)
 }
 
 /// The error if several rows have these values in the index of a deferrable UNIQUE constraint.
@@ -80,24 +82,26 @@ pub(super) fn duplicate(
     index: &Index,
     values: &[Value],
     txn: &dyn Transaction,
+    viewer: Viewer<'_>,
 ) -> Result<Option<Failure>> {
     if values.contains(&Value::Null) {
         return Ok(None);
     }
     let columns: Vec<usize> = index.columns.iter().map(|by| by.column).collect();
-    Ok(foreign::matching(table, &columns, values, txn)?
-        .get(1)
-        .map(|(_, row)| write::duplicate(table, &columns, row, &index.name)))
+    let rows = foreign::matching(table, &columns, values, txn)?;
+    let Some((_, row)) = rows.get(1) else { return Ok(None) };
+    Ok(Some(write::duplicate(table, &columns, row, &index.name, viewer.may_read(table, txn)?)))
 }
 
 /// Fails if a noted violation of these constraints still holds. An empty list means all.
 pub(crate) fn check(names: &[String], txn: &dyn Transaction) -> Result<()> {
     let catalog = Catalog::new(txn);
     for note in &*txn.notes() {
-        let Some(Note::Violation { table, constraint, values }) = Note::read(note)? else { continue };
+        let Some(Note::Violation { table, constraint, values, may_read }) = Note::read(note)? else { continue };
         let Some(table) = catalog.table(&table)?.filter(|_| names.is_empty() || names.contains(&constraint)) else {
             continue;
         };
+        let viewer = Viewer::Noted { may_read };
         // The name may belong to a new constraint by now.
         let fits = |columns: Vec<usize>| {
             columns.len() == values.len()
@@ -106,12 +110,12 @@ pub(crate) fn check(names: &[String], txn: &dyn Transaction) -> Result<()> {
                 })
         };
         for key in table.foreign_keys.iter().filter(|key| key.name == constraint && fits(key.columns.clone())) {
-            foreign::dangling(&table, key, &values, false, txn)?.map_or(Ok(()), Err)?;
+            foreign::dangling(&table, key, &values, false, txn, viewer)?.map_or(Ok(()), Err)?;
         }
         for index in table.indexes.iter().filter(|index| {
             index.constraint && index.name == constraint && fits(index.columns.iter().map(|by| by.column).collect())
         }) {
-            duplicate(&table, index, &values, txn)?.map_or(Ok(()), Err)?;
+            duplicate(&table, index, &values, txn, viewer)?.map_or(Ok(()), Err)?;
         }
     }
     Ok(())

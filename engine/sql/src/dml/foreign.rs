@@ -12,7 +12,7 @@ use super::write::{Change, key_detail, shown_values};
 use super::{Writing, deferred};
 use crate::algebra::{Access, Binary, Expr, KeyRange, Node, Scan};
 use crate::binder::{Binder, Target};
-use crate::catalog::Catalog;
+use crate::catalog::{Catalog, Viewer};
 use crate::error::{Error, Failure, Field, SqlState};
 use crate::executor;
 use crate::locking::claim_table;
@@ -128,8 +128,8 @@ impl References {
         }
         for (table, index, values) in &writing.references.unique {
             let index = &table.indexes[*index];
-            if let Some(error) = deferred::duplicate(table, index, values, writing.txn)? {
-                deferred::postpone(table, &index.name, values, error, writing.txn)?;
+            if let Some(error) = deferred::duplicate(table, index, values, writing.txn, writing.viewer)? {
+                deferred::postpone(table, &index.name, values, error, writing.txn, writing.viewer)?;
             }
         }
         for Refused { parent, child, key, values, is_strict } in &writing.references.refused {
@@ -138,18 +138,18 @@ impl References {
             if (*is_strict || !has_key(parent, &key.referenced, values, writing.txn)?)
                 && !matching(child, &key.columns, values, writing.txn)?.is_empty()
             {
-                let error = still_referred_to(parent, child, key, values);
+                let error =
+                    still_referred_to(parent, child, key, values, writing.viewer.may_read(parent, writing.txn)?);
                 if *is_strict {
                     return Err(error);
                 }
-                deferred::postpone(child, &key.name, values, error, writing.txn)?;
+                deferred::postpone(child, &key.name, values, error, writing.txn, writing.viewer)?;
             }
         }
         for (table, key, values) in writing.references.wanted.values() {
-            if let Some(error) =
-                dangling(table, key, values, deferred::is_deferred(table, &key.name, writing.txn)?, writing.txn)?
-            {
-                deferred::postpone(table, &key.name, values, error, writing.txn)?;
+            let is_deferred = deferred::is_deferred(table, &key.name, writing.txn)?;
+            if let Some(error) = dangling(table, key, values, is_deferred, writing.txn, writing.viewer)? {
+                deferred::postpone(table, &key.name, values, error, writing.txn, writing.viewer)?;
             }
         }
         Ok(())
@@ -343,20 +343,21 @@ pub(super) fn dangling(
     values: &[Value],
     is_deferred: bool,
     txn: &dyn Transaction,
+    viewer: Viewer<'_>,
 ) -> Result<Option<Failure>> {
     let parent = Catalog::new(txn).table(&key.parent())?.ok_or_else(|| missing_table(&key.parent()))?;
     // The row that made this reference may itself have been changed or deleted since.
     let dangles = !has_key(&parent, &key.referenced, values, txn)?
         && (is_deferred || !matching(table, &key.columns, values, txn)?.is_empty());
-    Ok(dangles.then(|| violation(table, key, values, &parent)))
+    dangles.then(|| Ok(violation(table, key, values, &parent, viewer.may_read(table, txn)?))).transpose()
 }
 
 fn missing_table(name: &QualifiedName) -> Failure {
     Error::new(SqlState::INTERNAL_ERROR, format!("a foreign key refers to table {name:?}, which does not exist")).into()
 }
 
-fn still_referred_to(parent: &Table, child: &Table, key: &ForeignKey, values: &[Value]) -> Failure {
-    let values = shown_values(parent, values);
+fn still_referred_to(parent: &Table, child: &Table, key: &ForeignKey, values: &[Value], may_read: bool) -> Failure {
+    let values = shown_values(may_read, values);
     let message = format!(
         "the row ({}) of table {:?} is still referenced by foreign key constraint {:?} of table {:?}",
         values.join(", "),
@@ -372,9 +373,9 @@ fn still_referred_to(parent: &Table, child: &Table, key: &ForeignKey, values: &[
 }
 
 /// The error for a reference to a row that does not exist.
-pub(crate) fn violation(table: &Table, key: &ForeignKey, values: &[Value], parent: &Table) -> Failure {
+pub(crate) fn violation(table: &Table, key: &ForeignKey, values: &[Value], parent: &Table, may_read: bool) -> Failure {
     let names: Vec<&str> = key.columns.iter().map(|&column| table.columns[column].name.as_str()).collect();
-    let values = shown_values(table, values);
+    let values = shown_values(may_read, values);
     let message = format!(
         "table {:?} violates foreign key constraint {:?}: ({}) = ({}) is not present in table {:?}",
         table.qualified_name(),

@@ -200,7 +200,7 @@ fn insert_rows(insert: &Insert, rows: impl Iterator<Item = Result<Row>>, writing
             }
             continue;
         }
-        let key = put_row(&target.table, &row, writing.txn)?;
+        let key = put_row(&target.table, &row, writing.txn, writing.viewer)?;
         writing.references.inserted(&target.table, &row);
         if target.triggers.is_some() {
             writing.after_row(&target.table, &[None, Some(row.clone())])?;
@@ -283,7 +283,7 @@ pub(crate) fn update(update: &Update, writing: &mut Writing<'_>) -> Result<Writt
         if !has_two_passes {
             remove_old(&target.table, &changes, writing.txn)?;
         }
-        add_new(&target.table, changes, writing.txn, &mut writing.references)?;
+        add_new(&target.table, changes, writing.txn, &mut writing.references, writing.viewer)?;
     }
     returned.finish(count, writing)
 }
@@ -348,7 +348,7 @@ pub(crate) fn delete(delete: &Delete, writing: &mut Writing<'_>) -> Result<Writt
             changes.push(Change { key, old: Some(row), new: None });
         }
         count += changes.len();
-        apply(&target.table, changes, writing.txn, &mut writing.references)?;
+        apply(&target.table, changes, writing.txn, &mut writing.references, writing.viewer)?;
     }
     returned.finish(count, writing)
 }

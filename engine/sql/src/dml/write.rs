@@ -3,11 +3,12 @@
 use super::References;
 use super::hidden::is_to_remove;
 use crate::binder::{Check, Target};
+use crate::catalog::Viewer;
 use crate::error::{Error, Failure, Field, SqlState};
 use crate::executor;
 use crate::names::quote;
 use crate::schema::keys::{RowKey, encode_into};
-use crate::schema::{Column, Index, Privilege, Row, Table, row};
+use crate::schema::{Column, Index, Row, Table, row};
 use crate::types::Value;
 use engine_mvcc::locks::Mode;
 use engine_mvcc::{Read, Transaction};
@@ -53,7 +54,7 @@ fn with_failing_row(error: Error, table: &Table, row: &Row, context: &executor::
     /// PostgreSQL shows as many characters of each value.
     const SHOWN_CHARACTERS: usize = 64;
     let (catalog, zone) = (context.caller().catalog()?, context.caller().zone()?);
-    if table.has_row_security() || !catalog.permits(&catalog.user()?, Privilege::Select, table.id)? {
+    if !catalog.shows_values_of(table)? {
         return Ok(error);
     }
     let show = |value: &Value| {
@@ -167,40 +168,47 @@ fn new_key(table: &Table, row: &Row, txn: &mut dyn Transaction) -> RowKey {
 }
 
 /// Inserts a row with its index entries. Fails if its primary key or a unique key exists.
-pub(crate) fn put_row(table: &Table, row: &Row, txn: &mut dyn Transaction) -> Result<RowKey> {
+pub(crate) fn put_row(table: &Table, row: &Row, txn: &mut dyn Transaction, viewer: Viewer<'_>) -> Result<RowKey> {
     let key = new_key(table, row, txn);
     let row_key = table.row_key(&key);
     // A fresh row number cannot exist, so that case needs no read, which would also be validated at commit.
     if !table.primary_key.is_empty() && txn.exists(&row_key)? {
-        return Err(duplicate(table, &table.primary_key, row, &table.primary_key_name()));
+        return Err(duplicate(table, &table.primary_key, row, &table.primary_key_name(), viewer.may_read(table, txn)?));
     }
     for index in &table.indexes {
-        put_entry(table, index, row, &key, txn)?;
+        put_entry(table, index, row, &key, txn, viewer)?;
     }
     txn.set(row_key, row::encode(row))?;
     Ok(key)
 }
 
 /// Inserts an index entry. Fails if it must be unique and exists.
-fn put_entry(table: &Table, index: &Index, row: &Row, key: &RowKey, txn: &mut dyn Transaction) -> Result<()> {
+fn put_entry(
+    table: &Table,
+    index: &Index,
+    row: &Row,
+    key: &RowKey,
+    txn: &mut dyn Transaction,
+    viewer: Viewer<'_>,
+) -> Result<()> {
     if !table.belongs_into(index, row) {
         return Ok(());
     }
     let (entry, value) = table.index_entry(index, row, key);
     if is_alone(index, row) && txn.exists(&entry)? {
         let columns: Vec<usize> = index.columns.iter().map(|by| by.column).collect();
-        return Err(duplicate(table, &columns, row, &index.name));
+        return Err(duplicate(table, &columns, row, &index.name, viewer.may_read(table, txn)?));
     }
     Ok(txn.set(entry, value)?)
 }
 
 /// The error for a duplicate key.
-pub(crate) fn duplicate(table: &Table, columns: &[usize], row: &Row, name: &str) -> Failure {
+pub(crate) fn duplicate(table: &Table, columns: &[usize], row: &Row, name: &str, may_read: bool) -> Failure {
     let columns = &columns[..columns.len() - usize::from(table.options(name).is_partial)];
     let hidden = |column: usize| table.extras.generated.get(&column).filter(|_| table.columns[column].dropped);
     let names: Vec<&str> =
         columns.iter().map(|&column| hidden(column).unwrap_or(&table.columns[column].name).as_str()).collect();
-    let values = shown_values(table, columns.iter().map(|&column| &row[column]));
+    let values = shown_values(may_read, columns.iter().map(|&column| &row[column]));
     let detail = format!("{} already exists.", key_detail(table, columns, &values));
     let (names, values) = (names.join(", "), values.join(", "));
     let message = format!(
@@ -211,9 +219,9 @@ pub(crate) fn duplicate(table: &Table, columns: &[usize], row: &Row, name: &str)
     error.with_field(Field::Detail, detail).into()
 }
 
-/// The values of a key for an error. Under row-level security they may come from a row that the user cannot see.
-pub(super) fn shown_values<'v>(table: &Table, values: impl IntoIterator<Item = &'v Value>) -> Vec<String> {
-    values.into_iter().map(|value| if table.has_row_security() { "hidden".into() } else { value.to_string() }).collect()
+/// The values of a key for an error, if its [`Viewer`] may read their table.
+pub(super) fn shown_values<'v>(may_read: bool, values: impl IntoIterator<Item = &'v Value>) -> Vec<String> {
+    values.into_iter().map(|value| if may_read { value.to_string() } else { "hidden".into() }).collect()
 }
 
 /// How the detail of an error about a key begins: `Key (a, b)=(1, 2)`. Frameworks take the columns from it.
@@ -234,9 +242,10 @@ pub(super) fn apply(
     changes: Vec<Change>,
     txn: &mut dyn Transaction,
     references: &mut References,
+    viewer: Viewer<'_>,
 ) -> Result<Option<RowKey>> {
     remove_old(table, &changes, txn)?;
-    add_new(table, changes, txn, references)
+    add_new(table, changes, txn, references, viewer)
 }
 
 /// Whether an update leaves a row at its key. Without a primary key, the row number stays whatever changes.
@@ -281,6 +290,7 @@ pub(super) fn add_new(
     changes: Vec<Change>,
     txn: &mut dyn Transaction,
     references: &mut References,
+    viewer: Viewer<'_>,
 ) -> Result<Option<RowKey>> {
     let mut last = None;
     for Change { key, old, new } in changes {
@@ -295,13 +305,13 @@ pub(super) fn add_new(
             (Some(old), true) => {
                 for index in &table.indexes {
                     if table.index_entry(index, old, &key) != table.index_entry(index, &new, &key) {
-                        put_entry(table, index, &new, &key, txn)?;
+                        put_entry(table, index, &new, &key, txn, viewer)?;
                     }
                 }
                 txn.set(table.row_key(&key), row::encode(&new))?;
                 last = Some(key);
             }
-            _ => last = Some(put_row(table, &new, txn)?),
+            _ => last = Some(put_row(table, &new, txn, viewer)?),
         }
         match old {
             None => references.inserted(table, &new),

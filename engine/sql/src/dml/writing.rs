@@ -14,7 +14,7 @@ use super::trigger::Queue;
 use super::{Change, References, Result, apply, check_row};
 use crate::algebra::{Expr, Node};
 use crate::binder::{Returning, Target};
-use crate::catalog::Catalog;
+use crate::catalog::{Catalog, Viewer};
 use crate::error::{Error, SqlState, fail};
 use crate::executor::{self, Spool};
 use crate::functions::Function;
@@ -31,6 +31,7 @@ pub(crate) struct Writing<'a> {
     reader: Option<&'a dyn Transaction>,
     pub params: std::borrow::Cow<'a, [Value]>,
     pub environment: Environment<'a>,
+    pub(super) viewer: Viewer<'a>,
     /// Whether it belongs to a routine.
     pub is_nested: bool,
     /// Whether it has writes within WITH.
@@ -52,6 +53,7 @@ impl<'a> Writing<'a> {
             reader: None,
             params: params.into(),
             environment,
+            viewer: Viewer::User(environment.variables),
             is_nested: false,
             is_staged: false,
             start: None,
@@ -221,7 +223,7 @@ impl<'a> Writing<'a> {
         let mut old = if self.is_interleaved() { rows[0].clone() } else { rows[0].take() };
         self.complete(target, old.as_mut())?;
         let change = Change { key: key.clone(), old, new: rows[1].clone() };
-        let key = apply(table, vec![change], self.txn, &mut self.references)?.unwrap_or(key);
+        let key = apply(table, vec![change], self.txn, &mut self.references, self.viewer)?.unwrap_or(key);
         self.after_row(table, &rows)?;
         let [old, new] = rows;
         Ok(Some(Change { key, old, new }))
@@ -238,7 +240,7 @@ impl<'a> Writing<'a> {
             *new = new.take().map(|new| self.check_row(target, event, new)).transpose()?;
         }
         let count = changes.len() as u64;
-        apply(&target.table, changes, self.txn, &mut self.references).map(|_| count)
+        apply(&target.table, changes, self.txn, &mut self.references, self.viewer).map(|_| count)
     }
 
     fn is_stored(&self, table: &Table, key: &RowKey, old: Option<&Row>) -> Result<bool> {

@@ -33,7 +33,14 @@ impl<'a> Lock<'a> {
         for (key, lock) in self.keys.iter().zip(self.locks) {
             let key = env.evaluate(key, Tuple::of(row))?;
             if key != Value::Null
-                && !lock_row(self.ctx.txn()?, &lock.table, &RowKey::from_value(&key)?, lock.mode, lock.wait)?
+                && !lock_row(
+                    self.ctx.txn()?,
+                    &lock.table,
+                    &RowKey::from_value(&key)?,
+                    lock.mode,
+                    lock.wait,
+                    self.ctx.caller(),
+                )?
             {
                 return Ok(false);
             }

@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 use super::describe;
 use crate::error::{Error, Failure, SqlState};
-use crate::settings::Locking;
+use crate::settings::{Locking, Variables};
 use crate::syntax::ast::Statement;
 use engine_mvcc::locks::{Answer, Began, Lock, Mode, Request, Wanted};
 use engine_mvcc::{Conflict, Isolation, Known, Savepoint, Store, Txn, Version, space};
@@ -187,7 +187,13 @@ impl Locker {
 
     /// Takes the table's answer. The store must have all commits of those who had the locks before. An error replaces the
     /// result of the statement.
-    pub fn answered<S: Storage>(&mut self, answer: Answer, txn: &mut Txn, store: &Store<S>) -> Result<Next, Failure> {
+    pub fn answered<S: Storage>(
+        &mut self,
+        answer: Answer,
+        txn: &mut Txn,
+        store: &Store<S>,
+        variables: &Variables,
+    ) -> Result<Next, Failure> {
         let progress = self.progress.as_mut().expect("a statement has asked");
         let asked = progress.asked.take().expect("a statement has asked");
         let is_alone = txn.claims().is_some_and(|claims| claims.attempt.known.is_alone);
@@ -209,7 +215,7 @@ impl Locker {
                 }
             }
             Answer::Listed(entries) => progress.known.listing = Some(entries.into()),
-            Answer::Deadlock(cycle) => return Err(describe::deadlock(&cycle, store)?.into()),
+            Answer::Deadlock(cycle) => return Err(describe::deadlock(&cycle, store, variables)?.into()),
         }
         probe!("a statement runs again after its request for locks");
         txn.rollback_to(progress.start.expect("the run was prepared"));

@@ -18,7 +18,7 @@ use std::cell::RefMut;
 pub use locker::{Locker, Next, lost};
 pub(crate) use writers::{Writers, unclaimed};
 
-use crate::catalog::{Catalog, object_key};
+use crate::catalog::{Caller, Catalog, object_key};
 use crate::error::{Error, Failure, SqlState};
 use crate::schema::keys::RowKey;
 use crate::schema::{Privilege, Table};
@@ -91,13 +91,18 @@ pub(crate) fn lock_row(
     key: &RowKey,
     mode: Mode,
     wait: Wait,
-) -> Result<bool, Error> {
+    caller: Caller<'_>,
+) -> Result<bool, Failure> {
     let (mut claims, key) = (claims(txn)?, table.row_key(key));
     match wait {
         Wait::Block => claims.claim(&key, mode),
         _ if claims.try_claim(&key, mode) => {}
         Wait::Skip => return Ok(false),
-        Wait::Fail => return Err(not_available(&describe::row(table, &key))),
+        Wait::Fail => {
+            // Reads of the catalog make claims too.
+            drop(claims);
+            return Err(not_available(&describe::row(table, &key, &caller.catalog()?)?).into());
+        }
     }
     claims.validate(&key, mode);
     Ok(true)

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::tables::Known;
-use super::{Listing, oid};
+use super::{Listing, Reader, Result, oid};
 use crate::locking::describe;
 use crate::settings::monitor;
 use crate::types::Value;
@@ -11,9 +11,9 @@ use engine_mvcc::locks::{Entry, Mode, Owner};
 use engine_mvcc::space;
 
 /// A statement waits for all its locks at once. Only those that are in use have a row.
-pub fn rows(listing: &Listing) -> Vec<Known> {
-    let shown = listing.locks.iter().filter(|entry| entry.waited_ms.is_none() || !entry.blockers.is_empty());
-    shown.filter(|entry| !is_second_half(entry)).map(|entry| row(listing, entry)).collect()
+pub(super) fn rows(reader: Reader<'_>) -> Result<Vec<Known>> {
+    let shown = reader.listing.locks.iter().filter(|entry| entry.waited_ms.is_none() || !entry.blockers.is_empty());
+    shown.filter(|entry| !is_second_half(entry)).map(|entry| row(reader, entry)).collect()
 }
 
 /// Whether a lock only completes one on a table or on the schema, as for the second group of writers.
@@ -21,8 +21,8 @@ fn is_second_half(Entry { lock, waited_ms, .. }: &Entry) -> bool {
     lock.key.first() == Some(&space::WRITERS) && lock.mode != Mode::RowExclusive && waited_ms.is_none()
 }
 
-fn row(listing: &Listing, Entry { owner, lock, waited_ms, blockers }: &Entry) -> Known {
-    let (table, numbers) = (describe::table_of(lock, listing.tables()), describe::advisory_numbers(&lock.key));
+fn row(reader: Reader<'_>, Entry { owner, lock, waited_ms, blockers }: &Entry) -> Result<Known> {
+    let (table, numbers) = (describe::table_of(lock, reader.listing.tables()), describe::advisory_numbers(&lock.key));
     let kind = match lock.key.first() {
         _ if describe::relation_of(lock).is_some() => "relation",
         Some(&space::ADVISORY) => "advisory",
@@ -44,11 +44,11 @@ fn row(listing: &Listing, Entry { owner, lock, waited_ms, blockers }: &Entry) ->
         ("pid", pid(owner.session)),
         ("mode", format!("{:?}Lock", lock.mode).into()),
         ("granted", waited_ms.is_none().into()),
-        ("target", describe::target(lock, table).into()),
+        ("target", describe::target(lock, table, &reader.caller.catalog()?)?.into()),
         ("blocked_by", sessions(blockers.iter())),
     ]);
     row.extend(waited_ms.map(|ms| ("waited_ms", Value::Integer(ms as i64))));
-    row
+    Ok(row)
 }
 
 /// The sessions that a session waits for.

@@ -160,7 +160,7 @@ impl SystemTable {
             "pg_index" => keys::indexes(listing),
             "pg_indexes" => keys::definitions(reader)?,
             "pg_language" => routines::languages(),
-            "pg_locks" => locks::rows(listing),
+            "pg_locks" => locks::rows(reader)?,
             "pg_matviews" => relations::materialized_views(reader)?,
             "pg_opclass" => methods::classes(),
             "pg_opfamily" => methods::families(),

@@ -5,6 +5,7 @@ mod as_of;
 mod files;
 mod full;
 mod hash;
+mod hidden_values;
 mod keys;
 mod large;
 mod locks;

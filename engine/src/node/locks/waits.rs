@@ -143,7 +143,8 @@ impl Gateway {
         let answered = link.answers.pop_front_if(|answered| answered.index <= machine.applied());
         let Some(Answered { client, call, answer, .. }) = answered else { return Ok(false) };
         if let Some(mut done) = self.take_wait(client, |wait| wait.call == call) {
-            let next = self.session(client).locker.answered(answer, done.place.txn(), &machine.store());
+            let next =
+                self.session(client).locker.answered(answer, done.place.txn(), &machine.store(), &done.variables);
             self.go_on(done, next, out)?;
         }
         Ok(true)
