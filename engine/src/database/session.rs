@@ -48,6 +48,7 @@ impl<S: Storage> Session<S> {
         let mut inputs = Inputs::new(seed, Arc::clone(&shared.blocks));
         inputs.learned = Arc::clone(&shared.learned);
         inputs.can_vacuum = true;
+        inputs.can_checkpoint = true;
         inputs.caches = Arc::clone(&shared.caches);
         let inputs = Arc::new(inputs);
         Self {
@@ -225,14 +226,25 @@ impl<S: Storage> Session<S> {
                 }
                 Ok(None) => {}
                 Err(failure) if failure.is(SqlState::SEQUENCE_FIRST) => self.reserve()?,
-                Err(failure) if failure.is(SqlState::VACUUM_FIRST) => {
-                    self.shared.vacuum(self.inputs.wants_full_vacuum())?;
-                    self.inputs.grant_vacuum();
-                }
+                Err(failure) if failure.is(SqlState::VACUUM_FIRST) => self.maintain()?,
                 Err(failure) => return Err(failure),
             }
             self.inputs.rewind();
         }
+    }
+
+    /// Does the VACUUM or CHECKPOINT that a statement has stopped for.
+    fn maintain(&mut self) -> Result<()> {
+        if self.inputs.wants_checkpoint() {
+            self.shared.checkpoint()?;
+        } else {
+            self.shared.vacuum(self.inputs.wants_full_vacuum())?;
+        }
+        self.inputs.grant_vacuum();
+        if let Some(mut claims) = self.state.txn().and_then(Txn::claims) {
+            claims.begin_again();
+        }
+        Ok(())
     }
 
     /// Prepares the next run of a statement that has stopped for a sequence.

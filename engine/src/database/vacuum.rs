@@ -1,10 +1,10 @@
-//! VACUUM in an embedded database. The thread of the statement does the work, and other threads get the store between its steps.
+//! VACUUM and CHECKPOINT in an embedded database. The thread of the statement does the work, and other threads get the store between its steps.
 
 use super::shared::Shared;
 use crate::mvcc::{self, Store};
 use crate::node::vacuum::no_space;
 use crate::sql::Failure;
-use crate::storage::{Progress, Storage};
+use crate::storage::{Checkpoint, Progress, Storage};
 
 impl<S: Storage> Shared<S> {
     /// Collects what neither an open transaction nor the promised history reads. A full one keeps no history, and shrinks the files.
@@ -31,7 +31,12 @@ impl<S: Storage> Shared<S> {
         if is_full { self.until_done(|store| Ok(store.storage_mut().shrink_step()?)) } else { Ok(()) }
     }
 
-    fn until_done(&self, step: impl Fn(&mut Store<S>) -> Result<Progress, mvcc::Error>) -> Result<(), Failure> {
+    pub fn checkpoint(&self) -> Result<(), Failure> {
+        let mut checkpoint = Checkpoint::default();
+        self.until_done(|store| Ok(store.storage_mut().checkpoint_step(&mut checkpoint)?))
+    }
+
+    fn until_done(&self, mut step: impl FnMut(&mut Store<S>) -> Result<Progress, mvcc::Error>) -> Result<(), Failure> {
         loop {
             let progress = step(&mut self.store.write()).map_err(failure)?;
             match progress {

@@ -269,6 +269,7 @@ impl Gateway {
         inputs.learned = Arc::clone(&self.learned);
         inputs.caches = Arc::clone(&self.caches);
         inputs.can_vacuum = self.vacuums.are_served;
+        inputs.can_checkpoint = true;
         let variables = self.options.variables().with_inputs(Arc::new(inputs.of_session(sql::SessionId(client))));
         let mut session = Session::new(client, connection, request, self.now, variables);
         session.reply(client, ReplyBody::Connected(connection), &mut out.replies);

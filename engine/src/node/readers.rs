@@ -106,6 +106,7 @@ impl Session {
     fn needs(&self) -> Option<Needs> {
         match (&self.waiting, self.state.txn()) {
             (_, Some(txn)) => Some(Needs { snapshot: txn.snapshot(), transaction: self.transaction }),
+            (Waiting::Vacuum(wait), None) if wait.is_checkpoint() => Some(self.last_needs),
             (Waiting::Nothing | Waiting::Read(_) | Waiting::Vacuum(_), None) => None,
             // A statement or a commit has the transaction.
             (_, None) => Some(self.last_needs),

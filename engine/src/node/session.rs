@@ -57,7 +57,7 @@ pub(super) enum Waiting {
     Sequence(Box<Done>),
     /// The host, to tell facts about the server.
     Facts(Box<Done>),
-    /// The work of its VACUUM.
+    /// The work of its VACUUM or CHECKPOINT.
     Vacuum(Box<VacuumWait>),
     /// A part of its commit to be applied here.
     Stage(Box<Staging>),

@@ -1,4 +1,4 @@
-//! VACUUM on a node, and the other work on the store that no client waits for.
+//! VACUUM and CHECKPOINT on a node, and the other work on the store that no client waits for.
 //!
 //! 1. The statement stops with `VACUUM_FIRST`, and its gateway asks for a [`Vacuum`] with each [report](super::readers).
 //! 2. The leader chooses the watermark, and proposes [`Command::Vacuum`](super::Command::Vacuum).
@@ -6,6 +6,8 @@
 //! 4. When the gateway's own replica is done, the statement runs again, and succeeds.
 //!
 //! A command that comes twice gives up no more than the first one, because it names the position of the statement.
+//!
+//! CHECKPOINT stops and waits in the same way. It concerns only the gateway's own store, so it needs no command.
 
 use serde::{Deserialize, Serialize};
 
@@ -19,7 +21,7 @@ use crate::disk::Disk;
 use crate::mvcc::{self, Store, Version};
 use crate::sql::locking::Next;
 use crate::sql::{self, SqlState};
-use crate::storage::{Progress, Storage};
+use crate::storage::{Checkpoint, Progress, Storage};
 
 /// What a VACUUM asks for. A greater one goes first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -31,7 +33,7 @@ pub struct Vacuum {
     pub position: Version,
 }
 
-/// A statement that waits for its [`Vacuum`].
+/// A statement that waits for its [`Vacuum`], or for a checkpoint.
 pub(super) struct VacuumWait {
     done: Done,
     vacuum: Vacuum,
@@ -46,9 +48,16 @@ enum Stage {
     /// Up to this watermark.
     Collecting(Version),
     Shrinking,
+    Checkpointing(Checkpoint),
+    Checkpointed,
 }
 
 impl VacuumWait {
+    /// Unlike a VACUUM, it can belong to a transaction that still needs its snapshot.
+    pub fn is_checkpoint(&self) -> bool {
+        matches!(self.stage, Stage::Checkpointing(_) | Stage::Checkpointed)
+    }
+
     pub fn cancel(&mut self) {
         self.end_with(sql::Error::new(SqlState::QUERY_CANCELED, "the statement was cancelled"));
     }
@@ -73,10 +82,12 @@ pub(super) struct Vacuums {
 impl Gateway {
     pub(super) fn wait_for_vacuum(&mut self, mut done: Done) {
         let (client, variables) = (done.client, &done.variables);
-        let is_full = variables.inputs().expect("only a session stops for a VACUUM").wants_full_vacuum();
+        let inputs = variables.inputs().expect("only a session stops for a VACUUM");
+        let is_full = inputs.wants_full_vacuum();
+        let stage = if inputs.wants_checkpoint() { Stage::Checkpointing(Checkpoint::default()) } else { Stage::Asking };
         let deadline = self.deadline(variables).map(|tick| (tick, variables.options().settings.timed_out()));
         let vacuum = Vacuum { is_full, position: done.place.txn().snapshot() };
-        let wait = VacuumWait { done, vacuum, stage: Stage::Asking, deadline };
+        let wait = VacuumWait { done, vacuum, stage, deadline };
         self.session(client).waiting = Waiting::Vacuum(Box::new(wait));
         self.vacuums.clients.push(client);
     }
@@ -105,6 +116,13 @@ impl Gateway {
                 wait.stage = Stage::Collecting(watermark);
             }
         });
+    }
+
+    fn vacuum_wait(&mut self, client: ClientId) -> Option<&mut VacuumWait> {
+        match &mut self.sessions.get_mut(&client)?.waiting {
+            Waiting::Vacuum(wait) => Some(wait),
+            _ => None,
+        }
     }
 
     fn for_vacuums(&mut self, mut change: impl FnMut(&mut VacuumWait)) {
@@ -148,6 +166,42 @@ impl Gateway {
 impl<D: Disk, S: Storage> Node<D, S> {
     /// Does a step of the work on the store. Returns whether the next turn should follow at once.
     pub(super) fn maintain(&mut self) -> Result<bool, Error> {
+        Ok(self.continue_checkpoints()? | self.continue_collection()?)
+    }
+
+    /// Does a step for each CHECKPOINT that waits.
+    fn continue_checkpoints(&mut self) -> Result<bool, Error> {
+        if self.gateway.vacuums.clients.is_empty() {
+            return Ok(false);
+        }
+        let mut has_written = false;
+        for client in self.gateway.vacuums.clients.clone() {
+            let stage = self.gateway.vacuum_wait(client).map(|wait| wait.stage);
+            let Some(Stage::Checkpointing(mut checkpoint)) = stage else { continue };
+            let progress = self.try_step(|store| Ok(store.storage_mut().checkpoint_step(&mut checkpoint)?))?;
+            has_written |= progress == Some(Progress::More);
+            let wait = self.gateway.vacuum_wait(client).expect("it was found just now");
+            match progress {
+                Some(Progress::Done) => wait.stage = Stage::Checkpointed,
+                Some(_) => wait.stage = Stage::Checkpointing(checkpoint),
+                None => wait.end_with(no_space()),
+            }
+        }
+        self.gateway.space.is_current &= !has_written;
+        // A disk that is behind has not made the last step durable yet.
+        let is_durable = !self.disk.is_behind();
+        let outcome = |wait: &VacuumWait| {
+            (wait.stage == Stage::Checkpointed).then(|| is_durable.then_some(()).ok_or_else(no_space))
+        };
+        let has_answered = self.gateway.end_vacuums(outcome, &mut self.out)?;
+        if has_answered {
+            self.advance()?;
+        }
+        Ok(has_answered || has_written)
+    }
+
+    /// Does a step of collecting garbage, and of shrinking the files.
+    fn continue_collection(&mut self) -> Result<bool, Error> {
         if self.collector.is_none() || self.raft.lacks_state() {
             if !self.disk.is_behind() {
                 self.machine.maintain()?;
@@ -180,6 +234,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
             Stage::Asking => (!has_space).then(|| Err(no_space())),
             Stage::Collecting(watermark) if watermark <= swept => (!wait.vacuum.is_full).then_some(Ok(())),
             Stage::Collecting(_) => collected.is_none().then(|| Err(no_space())),
+            Stage::Checkpointing(_) | Stage::Checkpointed => None,
             Stage::Shrinking => shrunk.map_or(Some(Err(no_space())), |it| (it == Progress::Done).then_some(Ok(()))),
         };
         let has_answered = self.gateway.end_vacuums(outcome, &mut self.out)?;
@@ -211,7 +266,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
 }
 
 pub(crate) fn no_space() -> sql::Error {
-    sql::Error::new(SqlState::DISK_FULL, "the disk is too full for VACUUM").with_hint(
+    sql::Error::new(SqlState::DISK_FULL, "the disk is too full for VACUUM or CHECKPOINT").with_hint(
         "no data is lost; free a few megabytes, or with bitcask or lsm as much as the live data takes, and try again",
     )
 }

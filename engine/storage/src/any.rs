@@ -3,9 +3,9 @@
 use std::fmt;
 
 use super::{
-    BTree, BTreeOptions, Batch, BitCask, BitCaskOptions, Block, Cost, EngineName, Entry, Error, Flushing, KeyRange,
-    Lent, Lsm, LsmLevel, LsmOptions, Memory, Packed, Pair, PluginEngine, PluginStorage, Progress, Status, Storage,
-    Survey,
+    BTree, BTreeOptions, Batch, BitCask, BitCaskOptions, Block, Checkpoint, Cost, EngineName, Entry, Error, Flushing,
+    KeyRange, Lent, Lsm, LsmLevel, LsmOptions, Memory, Packed, Pair, PluginEngine, PluginStorage, Progress, Status,
+    Storage, Survey,
 };
 use crate::lsm::is_file_of_lsm;
 use crate::plugin::marked_engine;
@@ -142,6 +142,12 @@ macro_rules! any_storage {
             fn compact_step(&mut self) -> Result<bool, Error> {
                 match self {
                     $(Self::$Engine(store) => store.compact_step(),)*
+                }
+            }
+
+            fn checkpoint_step(&mut self, checkpoint: &mut Checkpoint) -> Result<Progress, Error> {
+                match self {
+                    $(Self::$Engine(store) => store.checkpoint_step(checkpoint),)*
                 }
             }
 

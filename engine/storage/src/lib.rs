@@ -144,6 +144,11 @@ pub trait Storage {
     fn shrink_step(&mut self) -> Result<Progress, Error> {
         Ok(Progress::Done)
     }
+    /// Does a step of bounded size of a checkpoint. After [`Progress::Done`], the batches from before its first step are durable,
+    /// and a store with a write-ahead log has dropped them from that log.
+    fn checkpoint_step(&mut self, _checkpoint: &mut Checkpoint) -> Result<Progress, Error> {
+        self.flush().map(|()| Progress::Done)
+    }
     /// Makes all applied batches durable.
     fn flush(&mut self) -> Result<(), Error>;
     /// Whether nothing outlives the process, so that a flush has no effect.
@@ -176,6 +181,13 @@ pub trait Storage {
     fn room_to_spill(&self) -> Result<Option<u64>, Error> {
         Ok(None)
     }
+}
+
+/// The state of one caller of [`Storage::checkpoint_step`]. Later batches do not move its goal, so it ends beside any writer.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Checkpoint {
+    /// Where the log has to begin, in the terms of the store.
+    goal: Option<u64>,
 }
 
 /// How far work has come that is done in steps.

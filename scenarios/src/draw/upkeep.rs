@@ -1,4 +1,4 @@
-//! Lets the nodes of some seeds follow their readers, as those of a server do, and lets visitors send VACUUM.
+//! Lets the nodes of some seeds follow their readers, as those of a server do, and lets visitors send VACUUM and CHECKPOINT.
 //! Some of these nodes also cache results, and build indexes by themselves.
 
 use super::Size;
@@ -35,7 +35,8 @@ pub(super) fn add(scenario: &mut Scenario, size: &Size) {
         return;
     }
     for _ in 0..record.below(5) {
-        let (node, sql) = (record.range(1, size.nodes.into()) as u8, record.choose(&["VACUUM", "VACUUM FULL"]));
+        let (node, sql) =
+            (record.range(1, size.nodes.into()) as u8, record.choose(&["VACUUM", "VACUUM FULL", "CHECKPOINT"]));
         let when = When::Time { us: record.range(0, size.horizon_us) };
         scenario.faults.push(Fault { when, kind: FaultKind::Statement { node, sql: sql.into() } });
     }

@@ -229,6 +229,10 @@ impl Definition for Ddl {
                         return Ok(Finish::Rollback);
                     }
                     changed(session, sql, done)?;
+                    // This change leaves the table alone, so REINDEX itself has to stop the writers.
+                    if change == SchemaChange::DropView {
+                        session.execute("REINDEX TABLE registers", &[]).await?;
+                    }
                     if let Some(key) = with {
                         // The transaction must see its own write under the new schema too.
                         rows::get(session, key).await?;

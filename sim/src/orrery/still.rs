@@ -151,7 +151,7 @@ fn sessions(process @ OrreryNode { node, .. }: &OrreryNode) -> Rows {
             Wait::Entry(index) => format!("entry {index}"),
             Wait::Time(time) => format!("the time {time}"),
             Wait::Job => "its job".to_owned(),
-            Wait::Vacuum => "its VACUUM".to_owned(),
+            Wait::Vacuum => "its VACUUM or CHECKPOINT".to_owned(),
             Wait::Locks => "locks".to_owned(),
             Wait::Sequence => "values of a sequence".to_owned(),
             Wait::Commit(_) => "its commit".to_owned(),

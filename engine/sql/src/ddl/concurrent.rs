@@ -13,7 +13,7 @@
 //! A step reads rows without locks and without validation. Say that it adds the entry for `v = 1`, while a writer sets `v` to 2. That
 //! writer removes the entry for 1, even if it sees none. So both write the same key, and one of them waits or runs again.
 //!
-//! If the statement fails between two steps, the index stays unfinished until somebody drops it. If only its gateway fails, the
+//! If the statement fails between two steps, the index stays unfinished until DROP INDEX or REINDEX. If only its gateway fails, the
 //! client sends the statement to another one, which continues.
 
 use std::ops::Bound;
@@ -154,7 +154,7 @@ impl Change<'_> {
     }
 
     /// The rows for one step, and what is left after them.
-    fn some_rows(&self, table: &Table, first: &[u8]) -> Result<(Vec<(RowKey, Row)>, Progress)> {
+    pub(super) fn some_rows(&self, table: &Table, first: &[u8]) -> Result<(Vec<(RowKey, Row)>, Progress)> {
         let range = (Bound::Included(table.row_key(&RowKey::number(first))), table.range(None).1);
         let (context, mut rows, mut size) = (self.context(), Vec::new(), 0);
         for pair in self.txn.scan(range, Read::Data)? {

@@ -5,6 +5,7 @@ use super::create::push_column;
 use super::{Change, Result};
 use crate::algebra;
 use crate::catalog::{Object, Progress, put, put_indexes, put_table, remove};
+use crate::error::notice::Severity;
 use crate::error::{Error, SqlState};
 use crate::locking::{Writers, claim_schema, claim_table, unclaimed};
 use crate::names::QualifiedName;
@@ -12,6 +13,16 @@ use crate::schema::{Column, Index, IndexColumn, Options, Table, Unbuilt};
 use crate::syntax::ast::{self, Expr};
 use crate::types::DataType;
 use engine_mvcc::locks::Mode;
+
+/// Fails unless a table has an index or a primary key of this name.
+pub(super) fn must_have_index(table: &Table, name: &str) -> Result<()> {
+    let is_primary = !table.primary_key.is_empty() && table.primary_key_name() == name;
+    if is_primary || table.all_indexes().any(|index| index.name == name) {
+        return Ok(());
+    }
+    let message = format!("table {:?} has no index {name:?}", table.qualified_name());
+    Err(Error::new(SqlState::UNDEFINED_OBJECT, message).into())
+}
 
 impl Change<'_> {
     pub(super) fn create_index(&mut self, create: &ast::CreateIndex) -> Result<()> {
@@ -26,6 +37,10 @@ impl Change<'_> {
                 if create.if_not_exists
                     && matches!(self.object(&table.name_of_part(name))?, Some(Object::Index(_))) =>
             {
+                if table.indexes.iter().any(|index| index.name == *name && !table.is_finished(index)) {
+                    let text = format!("index {name:?} exists already, but is invalid: REINDEX builds it");
+                    self.environment.variables().tell(Severity::Warning, text);
+                }
                 return Ok(());
             }
             Some(name) => name.clone(),

@@ -1,6 +1,7 @@
 //! Schemas, extensions and comments, and the statements that apply to many kinds of objects.
 
 use super::constraints::must_have;
+use super::index::must_have_index;
 use super::types::missing;
 use super::{Change, Result};
 use crate::catalog::{Object, put, put_table};
@@ -92,12 +93,9 @@ impl Change<'_> {
             Managed::Vacuum { tables, is_full, analyzes, is_in_routine } => {
                 self.vacuum(tables, *is_full, *analyzes, *is_in_routine)?;
             }
-            Managed::Maintain { objects, analyzes } => {
-                if tag == "REINDEX" {
-                    objects.iter().try_for_each(|name| self.must_be_valid(name))?;
-                }
-                self.maintain(objects, *analyzes)?;
-            }
+            Managed::Reindex { kind, names, is_concurrent } => self.reindex(*kind, names, *is_concurrent)?,
+            Managed::Checkpoint => self.checkpoint()?,
+            Managed::Cluster { tables, index } => self.cluster(tables, index.as_deref())?,
         }
         Ok(if tag == "ALTER TABLE" { Output::AlterTable } else { Output::Define { tag: tag.clone() } })
     }
@@ -321,20 +319,6 @@ impl Change<'_> {
         })
     }
 
-    /// PostgreSQL's REINDEX finishes an invalid index. Orrery's does nothing, and must not seem to have done that.
-    fn must_be_valid(&self, name: &Name) -> Result<()> {
-        let found = self.must_subject(&Subject { kind: ObjectKind::Table, name: name.clone(), arguments: None })?;
-        let (table, only) = match found.object {
-            Object::Index(table) => (self.table_named(&table)?, Some(&name.name)),
-            Object::Table(table) => (table, None),
-            _ => return Ok(()),
-        };
-        let mut named = table.indexes.iter().filter(|index| only.is_none_or(|only| *only == index.name));
-        let Some(invalid) = named.find(|index| !table.is_finished(index)) else { return Ok(()) };
-        let error = Error::unsupported(format!("REINDEX of the invalid index {:?}", invalid.name));
-        Err(error.with_hint("drop the index, and create it again").into())
-    }
-
     /// The full names of the tables.
     pub(super) fn maintained(&self, objects: &[Name]) -> Result<Vec<Name>> {
         let find = |name: &Name| {
@@ -345,12 +329,12 @@ impl Change<'_> {
         objects.iter().map(find).collect()
     }
 
-    pub(super) fn maintain(&mut self, objects: &[Name], analyzes: bool) -> Result<()> {
-        let objects = self.maintained(objects)?;
-        if analyzes {
-            return self.analyze(&objects);
+    fn cluster(&self, tables: &[Name], index: Option<&str>) -> Result<()> {
+        for name in self.maintained(tables)? {
+            let table = self.table(&name)?;
+            index.map_or(Ok(()), |index| must_have_index(&table, index))?;
         }
-        self.notice("there is nothing to do: Orrery maintains its storage by itself".into());
+        self.notice("CLUSTER has no effect: rows are stored in the order of their primary key".into());
         Ok(())
     }
 }

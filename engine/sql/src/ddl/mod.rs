@@ -20,6 +20,7 @@ mod passes;
 mod password;
 mod policy;
 mod policy_texts;
+mod reindex;
 mod rename;
 mod resolve;
 mod roles;

@@ -14,7 +14,7 @@ use crate::schema::{Attributes, Declared, Language, Parameter, ParameterMode, Po
 use crate::syntax::ast::{Attribute, CreateRoutine, ObjectKind, RoutineAction, RoutineChange, Setting, Subject};
 use crate::syntax::parse_expression;
 use crate::system::Text;
-use crate::types::{DataType, Dialect, Value};
+use crate::types::{DataType, Dialect, Value, Volatility};
 use engine_mvcc::Read;
 
 /// As in PostgreSQL.
@@ -96,7 +96,11 @@ impl Change<'_> {
             None => self.new_id()?,
             Some(old) if replaces => {
                 self.session().require_owner(old.id, &name)?;
-                check_replacement(old, &routine).map(|()| old.id)?
+                check_replacement(old, &routine)?;
+                if old.attributes.volatility == Volatility::Immutable && old.body != routine.body {
+                    self.warn_of_outdated_indexes(old)?;
+                }
+                old.id
             }
             Some(_) => {
                 return fail(

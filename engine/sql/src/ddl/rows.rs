@@ -123,7 +123,7 @@ impl Change<'_> {
     }
 
     /// Writes the entries of a new index in the order of their keys. Fails if it is unique and the rows are not. They need no
-    /// locks, because nobody else knows the index.
+    /// locks, because nobody else knows the index, or can use its table.
     pub(super) fn load_index(&mut self, table: &Table, index: &Index) -> Result<()> {
         if stores_values(table, index) {
             return self.fill_at_once(table, index);
@@ -222,14 +222,20 @@ impl Change<'_> {
 
     /// Gets rid of the entries of a dropped index. The caller stores the table.
     pub(super) fn discard_index(&mut self, table: &mut Table, index: &Index) -> Result<()> {
+        let is_retired = self.discard_entries(table, index)?;
+        table.release_index(index, is_retired);
+        Ok(())
+    }
+
+    /// Empties an index. Returns whether its prefix is retired: an index that stays then has to [move](Table::move_index).
+    pub(super) fn discard_entries(&mut self, table: &Table, index: &Index) -> Result<bool> {
         let is_small = self.is_small([table.range(Some(index))])?;
         if is_small {
             self.clear(table.range(Some(index)))?;
         } else {
             self.txn.delete(space::retired(&table.prefix(Some(index))))?;
         }
-        table.release_index(index, !is_small);
-        Ok(())
+        Ok(!is_small)
     }
 
     /// Deletes each row and each index entry, however many they are.

@@ -1,7 +1,7 @@
-//! VACUUM. All tables share one store and one watermark, so the host does the work for all of them at once.
+//! VACUUM and CHECKPOINT. All tables share one store and one watermark, so the host does the work for all of them at once.
 //!
-//! The statement checks its names and its user, and stops with [`VACUUM_FIRST`](crate::SqlState::VACUUM_FIRST). When it runs again, only its ANALYZE is
-//! left.
+//! The statement checks its names and its user, and stops with [`VACUUM_FIRST`](crate::SqlState::VACUUM_FIRST). When it runs again, only the
+//! ANALYZE of a VACUUM is left.
 
 use super::{Change, Result};
 use crate::error::notice::Severity;
@@ -9,12 +9,22 @@ use crate::settings::Variables;
 use crate::syntax::ast::Name;
 
 impl Change<'_> {
+    pub(super) fn checkpoint(&self) -> Result<()> {
+        self.session().require_superuser("CHECKPOINT")?;
+        match self.environment.variables.and_then(Variables::inputs).filter(|inputs| inputs.can_checkpoint) {
+            Some(inputs) => inputs.checkpoint()?,
+            None => self.notice("CHECKPOINT has no effect here, because this host has no files".into()),
+        }
+        Ok(())
+    }
+
     pub(super) fn vacuum(&mut self, tables: &[Name], is_full: bool, analyzes: bool, is_in_routine: bool) -> Result<()> {
+        let tables = self.maintained(tables)?;
         let Some(inputs) = self.environment.variables.and_then(Variables::inputs).filter(|inputs| inputs.can_vacuum)
         else {
-            return self.maintain(tables, analyzes);
+            self.notice("VACUUM removes nothing here, because this host collects garbage by itself".into());
+            return if analyzes { self.analyze(&tables) } else { Ok(()) };
         };
-        let tables = self.maintained(tables)?;
         // PostgreSQL fails here. Released versions have accepted it, and to remove nothing changes no result.
         if is_in_routine || inputs.is_in_transaction() {
             let text = "VACUUM removes nothing inside a transaction or a routine: send it as a query of its own";

@@ -207,7 +207,7 @@ states! {
     SEQUENCE_FIRST = b"55L02";
     /// Like [`SqlState::LOCKS_FIRST`], for facts about the server.
     FACTS_FIRST = b"55L03";
-    /// Like [`SqlState::LOCKS_FIRST`], for the work of VACUUM.
+    /// Like [`SqlState::LOCKS_FIRST`], for the work of VACUUM or CHECKPOINT.
     VACUUM_FIRST = b"55L09";
     /// The statement was cancelled, or exceeded its time limit.
     QUERY_CANCELED = b"57014", "query_canceled";

@@ -58,6 +58,17 @@ impl Table {
     /// Returns the id for a new index, whose prefix has no keys.
     pub(crate) fn place_index(&mut self) -> Result<u32, Error> {
         let id = self.all_indexes().map(|index| index.id + 1).max().unwrap_or(0);
+        self.give_clean_number(id)?;
+        Ok(id)
+    }
+
+    /// Moves an index from its retired prefix to one that has no keys.
+    pub(crate) fn move_index(&mut self, index: &Index) -> Result<(), Error> {
+        self.release_index(index, true);
+        self.give_clean_number(index.id)
+    }
+
+    fn give_clean_number(&mut self, id: u32) -> Result<(), Error> {
         let number =
             self.all_indexes().map(|index| self.index_number(index) + 1).fold(self.first_clean_number(), u32::max);
         if number == u32::MAX {
@@ -66,7 +77,7 @@ impl Table {
         if number != id {
             self.extras.placement.indexes.insert(id, number);
         }
-        Ok(id)
+        Ok(())
     }
 
     /// Forgets the number of a dropped index. It can be used again unless its prefix is retired.

@@ -103,6 +103,8 @@ fn examine_rows(
     for (at, Inconsistency { kind, name, table, reason }) in disagreements.into_iter().enumerate() {
         let remedy = if at < checks {
             "replace it with a condition that the rows meet, or they cannot be updated"
+        } else if kind == "index" {
+            "compute it again with REINDEX"
         } else {
             "compute it again: UPDATE all rows of the table, setting any column to itself"
         };

@@ -42,6 +42,8 @@ pub struct Inputs {
     pub server: Option<Arc<dyn ServerSettings>>,
     /// Whether the host answers [`SqlState::VACUUM_FIRST`].
     pub can_vacuum: bool,
+    /// The same for a statement that [wants a checkpoint](Inputs::wants_checkpoint).
+    pub can_checkpoint: bool,
     /// When the transaction and the statement began; `u64::MAX` without a clock.
     times: [AtomicU64; 2],
     /// Whether the statement has changed `draws`. Most do not, and need not take the latch.
@@ -82,13 +84,21 @@ struct Draws {
     /// The instance of the last `nextval`.
     last: Option<u64>,
     wanted: Option<Wanted>,
-    wants_full_vacuum: bool,
-    has_vacuumed: bool,
+    maintenance: Option<Maintenance>,
+    is_maintained: bool,
     /// See [`Inputs::allow_steps`].
     builder: Option<Builder>,
     /// What the statement has set, for the session to adopt.
     settings: Vec<Pending>,
     notices: Vec<Notice>,
+}
+
+/// The work on the store that a statement has stopped for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Maintenance {
+    Vacuum,
+    FullVacuum,
+    Checkpoint,
 }
 
 /// The calls of one sequence.
@@ -122,6 +132,7 @@ impl Inputs {
             learned: Arc::default(),
             server: None,
             can_vacuum: false,
+            can_checkpoint: false,
             times: [u64::MAX; 2].map(AtomicU64::new),
             has_drawn: AtomicBool::new(false),
             draws: Latch::default(),
@@ -178,7 +189,7 @@ impl Inputs {
             let draws = &mut *self.draws.write();
             self.has_drawn.store(false, Relaxed);
             (draws.statements, draws.randoms, draws.wanted) = (draws.statements + 1, 0, None);
-            (draws.has_vacuumed, draws.builder) = (false, None);
+            (draws.is_maintained, draws.builder) = (false, None);
             draws
                 .sequences
                 .values_mut()
@@ -407,18 +418,36 @@ impl Inputs {
 
     /// Stops the statement, unless the host has done its VACUUM.
     pub(crate) fn vacuum(&self, is_full: bool) -> Result<(), Error> {
+        self.stop_for(if is_full { Maintenance::FullVacuum } else { Maintenance::Vacuum })
+    }
+
+    /// Stops the statement, unless the host has done its CHECKPOINT.
+    pub(crate) fn checkpoint(&self) -> Result<(), Error> {
+        self.stop_for(Maintenance::Checkpoint)
+    }
+
+    fn stop_for(&self, maintenance: Maintenance) -> Result<(), Error> {
         self.draw(|draws| {
-            draws.wants_full_vacuum = is_full;
-            if draws.has_vacuumed { Ok(()) } else { Err(Error::new(SqlState::VACUUM_FIRST, "the host has to vacuum")) }
+            draws.maintenance = Some(maintenance);
+            if draws.is_maintained {
+                Ok(())
+            } else {
+                Err(Error::new(SqlState::VACUUM_FIRST, "the host has to maintain the store"))
+            }
         })
     }
 
     pub fn wants_full_vacuum(&self) -> bool {
-        self.draws.read().wants_full_vacuum
+        self.draws.read().maintenance == Some(Maintenance::FullVacuum)
+    }
+
+    /// Whether the statement has stopped for a checkpoint instead of a VACUUM. [`Inputs::grant_vacuum`] answers both.
+    pub fn wants_checkpoint(&self) -> bool {
+        self.draws.read().maintenance == Some(Maintenance::Checkpoint)
     }
 
     pub fn grant_vacuum(&self) {
-        self.draw(|draws| draws.has_vacuumed = true);
+        self.draw(|draws| draws.is_maintained = true);
     }
 
     /// Promises to run the statement again after the commit of each of its steps. No other statement may ever have this identity.

@@ -38,7 +38,9 @@ fn category(node: &Node) -> Category {
                 statement.what,
                 Managed::SetConstraints { .. }
                     | Managed::SetUser(_)
-                    | Managed::Maintain { .. }
+                    | Managed::Reindex { .. }
+                    | Managed::Checkpoint
+                    | Managed::Cluster { .. }
                     | Managed::Listen(_)
                     | Managed::Unlisten(_)
                     | Managed::Notify { .. }

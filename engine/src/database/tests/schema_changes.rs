@@ -302,8 +302,10 @@ fn a_build_that_fails_leaves_an_invalid_index_and_rows_that_can_be_repaired() {
         let is_valid = "SELECT indisvalid FROM pg_index WHERE indexrelid = 'u'::regclass";
         assert_eq!(value(&mut session, is_valid).unwrap(), "f");
         for sql in ["REINDEX INDEX u", "REINDEX TABLE t"] {
-            assert_eq!(value(&mut session, sql), Err(SqlState::FEATURE_NOT_SUPPORTED), "{sql}");
+            assert_eq!(value(&mut session, sql), Err(state), "{sql}");
         }
+        session.execute("CREATE INDEX CONCURRENTLY IF NOT EXISTS u ON t (n)").unwrap();
+        assert!(session.take_notices().concat().contains("is invalid"));
         for sql in [
             "INSERT INTO t VALUES (0, 0) ON CONFLICT (n) DO NOTHING",
             "ALTER TABLE other ADD FOREIGN KEY (n) REFERENCES t (n)",
@@ -316,9 +318,11 @@ fn a_build_that_fails_leaves_an_invalid_index_and_rows_that_can_be_repaired() {
             // The entry belongs to the row that is left.
             assert_eq!(value(&mut session, "INSERT INTO t VALUES (0, 37)"), Err(state));
         }
-        session.execute(&format!("DROP INDEX u; {build}")).unwrap();
-        assert_eq!(value(&mut session, is_valid).unwrap(), "t");
-        assert_consistent(&database);
+        for repair in ["REINDEX INDEX u", &format!("DROP INDEX u; {build}")] {
+            session.execute(repair).unwrap();
+            assert_eq!(value(&mut session, is_valid).unwrap(), "t");
+            assert_consistent(&database);
+        }
     }
 }
 
@@ -409,4 +413,48 @@ fn a_table_is_described_without_reading_the_others() {
     }
     session.execute("DROP INDEX by_mood; DROP VIEW v").unwrap();
     assert!(session.execute("SELECT count(*) FROM pg_class").is_err());
+}
+
+fn define_f(body: &str) -> String {
+    format!("CREATE OR REPLACE FUNCTION f(n int) RETURNS int IMMUTABLE LANGUAGE sql AS 'SELECT {body}'")
+}
+
+#[test]
+fn reindex_computes_keys_and_conditions_again() {
+    for (reindex, small_bytes) in [
+        ("REINDEX INDEX u; REINDEX INDEX CONCURRENTLY p; REINDEX INDEX t_pkey", 100),
+        ("BEGIN; REINDEX TABLE t; REINDEX (VERBOSE) TABLE t; COMMIT", 100),
+        ("REINDEX t", 1 << 20),
+        ("REINDEX", 1 << 20),
+    ] {
+        let database = large(DatabaseOptions::default());
+        set_knobs(&[("ddl.small_table", small_bytes), ("ddl.index_step", 100)]);
+        let mut session = database.session();
+        session.execute(&define_f("n")).unwrap();
+        session.execute("CREATE UNIQUE INDEX u ON t (f(id)); CREATE UNIQUE INDEX p ON t (n) WHERE f(id) < 50").unwrap();
+        let oid = value(&mut session, "SELECT 'u'::regclass::oid");
+        session.execute(&define_f("n / 2")).unwrap();
+        assert_eq!(session.take_notices().concat().matches("REINDEX").count(), 2);
+        assert_eq!(value(&mut session, "REINDEX TABLE t"), Err(SqlState::UNIQUE_VIOLATION));
+        session.execute(&format!("{}; {reindex}; VACUUM FULL", define_f("abs(101 - n)"))).unwrap();
+        assert_consistent(&database);
+        assert_eq!(value(&mut session, "SELECT 'u'::regclass::oid"), oid);
+        assert_eq!(value(&mut session, "SELECT id FROM t WHERE f(id) = 1").unwrap(), "100", "{reindex}");
+        assert_eq!(value(&mut session, "INSERT INTO t VALUES (102, NULL)"), Err(SqlState::UNIQUE_VIOLATION));
+        // Row 100 has entered the partial index, and row 1 has left it.
+        assert_eq!(value(&mut session, "INSERT INTO t VALUES (101, 64)"), Err(SqlState::UNIQUE_VIOLATION));
+        session.execute("INSERT INTO t VALUES (101, 37)").unwrap();
+    }
+}
+
+#[test]
+fn reindex_conflicts_with_a_writer_without_locks() {
+    for (first, second) in [("REINDEX TABLE t", "INSERT INTO t VALUES (0, 0)"), ("DELETE FROM t", "REINDEX TABLE t")] {
+        let database = large(DatabaseOptions::default());
+        let mut session = database.session();
+        session.execute(&format!("SET implicit_locks = off; BEGIN ISOLATION LEVEL SNAPSHOT; {first}")).unwrap();
+        database.session().execute(second).unwrap();
+        assert_eq!(value(&mut session, "COMMIT"), Err(SqlState::SERIALIZATION_FAILURE), "{first}");
+        assert_consistent(&database);
+    }
 }

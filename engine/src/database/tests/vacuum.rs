@@ -1,4 +1,5 @@
 //! VACUUM keeps what the history and open transactions read. VACUUM FULL keeps only the latter, and shrinks the files.
+//! CHECKPOINT cuts the log of the store.
 
 use super::*;
 use crate::disk::{File as _, MemDisk};
@@ -67,4 +68,24 @@ fn on_a_nearly_full_disk_vacuum_works_or_says_why_not() {
         result.is_ok() && size_of_files(&disk) < 60_000
     };
     assert_eq!([0, 20_000, 2 << 20].map(works_with), [false, false, true]);
+}
+
+#[test]
+fn checkpoint_cuts_the_log() {
+    for (engine, log) in [(Engine::BTree, "log"), (Engine::Lsm, "wal")] {
+        for sql in ["CHECKPOINT", "BEGIN READ ONLY; CHECKPOINT; COMMIT", "DO $$ BEGIN CHECKPOINT; END $$"] {
+            let disk = MemDisk::new();
+            let size_of_logs = || -> u64 {
+                let logs = disk.list(DATA).unwrap().into_iter().filter(|name| name.contains(log));
+                logs.map(|name| disk.open(&format!("{DATA}/{name}")).unwrap().len().unwrap()).sum()
+            };
+            let mut session = open(&disk, engine, 100).session();
+            session.execute(&format!("CHECKPOINT; {LOAD}")).unwrap();
+            let before = size_of_logs();
+            session.execute(sql).unwrap();
+            assert!(size_of_logs() * 10 < before, "{engine:?}, {sql}: {} of {before} bytes", size_of_logs());
+            drop(session);
+            assert_eq!(count(&mut open(&disk, engine, 100).session(), ""), Ok("2000".into()));
+        }
+    }
 }

@@ -82,7 +82,9 @@ use self::scan::Scan;
 use self::search::{Cut, Search as _};
 use self::value::Placement;
 use super::bitcask::check_size;
-use super::{Batch, Block, Compression, Cost, Entry, Error, Flushing, KeyRange, Pair, Progress, Status, Storage};
+use super::{
+    Batch, Block, Checkpoint, Compression, Cost, Entry, Error, Flushing, KeyRange, Pair, Progress, Status, Storage,
+};
 use crate::health::{Health, is_full};
 use engine_base::disk::{self, Disk, ErrorKind, File as _};
 use engine_base::latch::Latch;
@@ -507,6 +509,13 @@ impl<D: Disk> Storage for BTree<D> {
             self.checkpoint(self.options.log_bytes)?;
         }
         Ok(is_filling || self.pages.read().log.has_old())
+    }
+
+    fn checkpoint_step(&mut self, checkpoint: &mut Checkpoint) -> Result<Progress, Error> {
+        self.latched(|pages| {
+            let goal = *checkpoint.goal.get_or_insert(pages.log.end());
+            if pages.log.first() < goal { pages.hasten_checkpoint() } else { Ok(Progress::Done) }
+        })
     }
 
     fn shrink_step(&mut self) -> Result<Progress, Error> {

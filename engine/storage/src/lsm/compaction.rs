@@ -21,7 +21,7 @@ use super::manifest::Manifest;
 use super::merge::{Leaves, Merge};
 use super::plan::{Plan, RUNS};
 use super::writer::Writer;
-use crate::{Error, Progress};
+use crate::{Checkpoint, Error, Progress};
 use engine_base::disk::Disk;
 
 /// While level 0 is not behind, a batch merges one byte for this many of its own.
@@ -164,6 +164,19 @@ impl<D: Disk> Lsm<D> {
         let budget = self.step_budget();
         fits(if self.flush.is_some() { self.continue_flush(budget) } else { self.compact(budget) })?;
         Ok(self.job.is_some() || self.may_be_due)
+    }
+
+    /// See [`Storage::checkpoint_step`](crate::Storage::checkpoint_step). The goal is the number of a log.
+    pub(super) fn checkpoint_some(&mut self, checkpoint: &mut Checkpoint) -> Result<Progress, Error> {
+        if self.logged == 0 || checkpoint.goal.is_some_and(|goal| self.wal.id.number >= goal) {
+            return Ok(Progress::Done);
+        }
+        // A flush that was under way before the first step lacks the latest batches, so it does not count.
+        if self.flush.is_none() {
+            checkpoint.goal = Some(self.wal.id.number + 1);
+            self.freeze();
+        }
+        self.continue_flush(self.step_budget()).map(|()| Progress::More)
     }
 
     /// See [`Storage::shrink_step`](crate::Storage::shrink_step).

@@ -48,7 +48,7 @@ use serde::Serialize;
 
 use super::bitcask::check_size;
 use super::health::Health;
-use super::{Batch, Block, Compression, Entry, Error, Flushing, KeyRange, Pair, Progress, Status, Storage};
+use super::{Batch, Block, Checkpoint, Compression, Entry, Error, Flushing, KeyRange, Pair, Progress, Status, Storage};
 use compaction::{Job, Shrink, fits};
 use count::Live;
 pub(super) use directory::is_file_of_lsm;
@@ -298,6 +298,10 @@ impl<D: Disk> Storage for Lsm<D> {
 
     fn compact_step(&mut self) -> Result<bool, Error> {
         self.change(Self::compact_some)
+    }
+
+    fn checkpoint_step(&mut self, checkpoint: &mut Checkpoint) -> Result<Progress, Error> {
+        self.change(|store| store.checkpoint_some(checkpoint))
     }
 
     /// Merges everything into one run, which needs space for a copy of the live pairs.

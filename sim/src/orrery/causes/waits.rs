@@ -31,7 +31,7 @@ impl Causes {
             Wait::Entry(index) => format!("its snapshot, which needs entry {index} to be applied there"),
             Wait::Time(time) => format!("the log to pass the time {time}"),
             Wait::Job => "its job".to_owned(),
-            Wait::Vacuum => "its VACUUM".to_owned(),
+            Wait::Vacuum => "its VACUUM or CHECKPOINT".to_owned(),
             Wait::Locks => self.awaited_lock(client),
             Wait::Sequence => "the log to reserve values of a sequence".to_owned(),
             Wait::Commit(transaction) => format!("the log to decide the commit of its transaction {transaction}"),

@@ -36,7 +36,7 @@ pub enum Action {
     Audit,
     /// Takes the next value of a sequence, and asks for the last one that was reserved.
     Number,
-    /// VACUUM FULL, beside the transactions of the other threads.
+    /// CHECKPOINT and VACUUM FULL, beside the transactions of the other threads.
     Vacuum,
 }
 

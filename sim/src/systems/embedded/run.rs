@@ -178,7 +178,7 @@ impl Run {
                     Ok(number) => (Ending::Answered, format!("gets {number}")),
                     Err(failure) => (self.explain(&failure, false), format!("fails: {failure}")),
                 },
-                Action::Vacuum => match session.execute("VACUUM FULL") {
+                Action::Vacuum => match session.execute("CHECKPOINT; VACUUM FULL") {
                     Ok(_) => (Ending::Answered, "is done".to_owned()),
                     Err(failure) => (self.explain(&failure, false), format!("fails: {failure}")),
                 },

@@ -51,7 +51,7 @@ pub enum Trial {
     Backup,
     /// An operator finds the session that holds a lock, and ends it.
     Blocker,
-    /// VACUUM FULL spares a reader on another node, and frees the disk when that has ended.
+    /// CHECKPOINT cuts the log. VACUUM FULL spares a reader on another node, and frees the disk when that has ended.
     Vacuum,
     /// A table that was loaded gets statistics, and a transaction that has planned without them commits.
     Statistics,
@@ -341,6 +341,7 @@ async fn vacuum(world: &World, machine: &Machine) -> Result<(), Broken> {
         let text = format!("string_agg(md5(({row} * 125 + k)::text), '') FROM generate_series(1, 125) k");
         operator.query(&format!("INSERT INTO dead SELECT 1, {text}")).await?;
     }
+    checkpoint(&mut operator, machine).await?;
     reader.query("BEGIN ISOLATION LEVEL REPEATABLE READ; TABLE trials").await?;
     operator.query("DELETE FROM dead").await?;
     operator.query("VACUUM FULL").await?;
@@ -351,6 +352,17 @@ async fn vacuum(world: &World, machine: &Machine) -> Result<(), Broken> {
     operator.query("VACUUM FULL").await?;
     let after = size();
     require(after + 48_000 < before, || format!("without 64 kB of rows, the store has {after} bytes; it had {before}"))
+}
+
+/// No write-ahead log that had the latest rows is left after CHECKPOINT.
+async fn checkpoint(operator: &mut Connection, machine: &Machine) -> Result<(), Broken> {
+    let is_log = |path: &str| path.strip_prefix(STORE).is_some_and(|name| name.contains("log") || name.contains("wal"));
+    let mut logs = machine.disk.files();
+    logs.retain(|(path, size)| is_log(path) && !path.ends_with(".damaged") && *size > 32_000);
+    operator.query("BEGIN; CHECKPOINT; COMMIT").await?;
+    let files = machine.disk.files();
+    logs.retain(|(log, _)| files.iter().any(|(path, _)| path == log));
+    require(logs.is_empty(), || format!("CHECKPOINT has left the logs {logs:?}"))
 }
 
 async fn statistics(world: &Rc<World>, machine: &Machine) -> Result<(), Broken> {

@@ -84,10 +84,17 @@ pub(crate) enum Managed {
     },
     /// See [`Estimates`](crate::Estimates).
     Estimate(Vec<Vec<u8>>),
-    /// CLUSTER, REINDEX and the like, for which there is nothing to do.
-    Maintain {
-        objects: Vec<Name>,
-        analyzes: bool,
+    /// An empty list means all tables.
+    Reindex {
+        kind: ObjectKind,
+        names: Vec<Name>,
+        is_concurrent: bool,
+    },
+    Checkpoint,
+    /// It only checks its names, because rows are always stored in the order of their keys.
+    Cluster {
+        tables: Vec<Name>,
+        index: Option<String>,
     },
 }
 
@@ -102,6 +109,7 @@ impl Managed {
                 | Self::Unlisten(_)
                 | Self::AlterSystem(_)
                 | Self::Estimate(_)
+                | Self::Checkpoint
         )
     }
 }

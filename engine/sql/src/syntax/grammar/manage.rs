@@ -1,8 +1,8 @@
 //! The statements for schemas and extensions, and those that apply to many kinds of objects.
 
-use super::{missing, names, roles, routine, table};
+use super::{maintenance, missing, names, roles, routine, table};
 use crate::syntax::ast::{Drop, Managed, Management, Name, Node, ObjectKind, Part, RoutineType, Subject};
-use crate::syntax::{Origin, Parser, Result};
+use crate::syntax::{Parser, Result};
 
 pub(super) fn statement(parser: &mut Parser<'_>) -> Result<Option<Node>> {
     let tags = [
@@ -68,7 +68,11 @@ pub(super) fn statement(parser: &mut Parser<'_>) -> Result<Option<Node>> {
         _ if tag.starts_with("DISCARD") => {
             Managed::DiscardTemporary { of_others: std::mem::replace(&mut tag, "DISCARD TEMP").contains("ORPHANED") }
         }
-        _ => maintain(parser, tag)?,
+        "VACUUM" => maintenance::vacuum(parser)?,
+        "CLUSTER" => maintenance::cluster(parser)?,
+        "REINDEX" => maintenance::reindex(parser)?,
+        "CHECKPOINT" => Managed::Checkpoint,
+        _ => unreachable!("{tag} is not among the tags"),
     };
     Ok(Some(node(tag, is_optional, what)))
 }
@@ -188,30 +192,4 @@ fn comment(parser: &mut Parser<'_>) -> Result<Managed> {
     parser.expect("IS")?;
     let text = if parser.eat("NULL") { None } else { Some(parser.string()?).filter(|text| !text.is_empty()) };
     Ok(Managed::Comment(subject, part, text))
-}
-
-fn maintain(parser: &mut Parser<'_>, tag: &str) -> Result<Managed> {
-    let option = |parser: &mut Parser<'_>| {
-        let name = parser.identifier()?;
-        let has_value = !parser.at_end() && !parser.at_any(&[",", ")"]);
-        if has_value { Err(parser.unsupported(format!("a value for the option {name}"))) } else { Ok(name) }
-    };
-    let mut options = parser.enclosed(option)?.unwrap_or_default();
-    while let Some(option) = parser.eat_any(&["full", "freeze", "verbose", "analyze", "table", "index", "concurrently"])
-    {
-        options.push(option.into());
-    }
-    let objects = if parser.at_end() { Vec::new() } else { parser.list(names::user_object)? };
-    if let Some(form) = parser.choose(&[("(", "VACUUM of single columns"), ("ON", "CLUSTER index ON table")]) {
-        return Err(parser.unsupported(form));
-    }
-    parser.after("USING", Parser::identifier)?;
-    let has = |wanted: &str| options.iter().any(|option| option == wanted);
-    Ok(match tag {
-        "VACUUM" => {
-            let is_in_routine = parser.origin == Origin::Routine;
-            Managed::Vacuum { tables: objects, is_full: has("full"), analyzes: has("analyze"), is_in_routine }
-        }
-        _ => Managed::Maintain { objects, analyzes: has("analyze") },
-    })
 }

@@ -7,7 +7,7 @@ use crate::error::Error;
 use crate::syntax::Parser;
 
 /// By their first words. The server runs COPY, cursors and PREPARE itself, so only the embedded database lacks them.
-const COMMANDS: [&str; 26] = [
+const COMMANDS: [&str; 23] = [
     "ALTER DEFAULT PRIVILEGES",
     "ALTER INDEX ALL IN TABLESPACE",
     "ALTER MATERIALIZED VIEW ALL IN TABLESPACE",
@@ -27,9 +27,6 @@ const COMMANDS: [&str; 26] = [
     "PREPARE TRANSACTION",
     "PREPARE",
     "REASSIGN OWNED",
-    "REINDEX DATABASE",
-    "REINDEX SCHEMA",
-    "REINDEX SYSTEM",
     "RESET TRANSACTION ISOLATION LEVEL",
     "SECURITY LABEL",
     "SET CATALOG",

@@ -12,6 +12,7 @@ pub(super) mod expression;
 mod from;
 mod grouping;
 mod index;
+mod maintenance;
 mod manage;
 pub(super) mod missing;
 mod names;
