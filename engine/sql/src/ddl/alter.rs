@@ -1,5 +1,6 @@
 //! ALTER TABLE.
 
+use super::index::must_have_index;
 use super::passes::{self, Pass};
 use super::sequence::identity_column;
 use super::{Change, Result};
@@ -34,7 +35,7 @@ impl Change<'_> {
         referrers::complete(self.txn)?;
         let before = self.meanings(&alter.table.resolved())?;
         claim_table(self.txn, &table, Mode::AccessExclusive);
-        let suits_view = |operation| matches!(operation, &Alteration::RenameColumn { .. } | &Alteration::Tune(_));
+        let suits_view = |operation| matches!(operation, &Alteration::RenameColumn { .. } | &Alteration::Tune { .. });
         if table.extras.view.is_some() && !alter.operations.iter().all(suits_view) {
             return Err(Error::unsupported("this change of a materialized view").into());
         }
@@ -125,8 +126,10 @@ impl Change<'_> {
             Alteration::SetIdentity(name, identity) => {
                 identity_column(table, name).map(|position| table.columns[position].details.identity = Some(*identity))
             }
-            Alteration::Tune(what) => {
-                self.notice(format!("{what} has no effect"));
+            Alteration::Tune { clause, column, index } => {
+                column.iter().try_for_each(|name| table.column_position(name).map(drop))?;
+                index.iter().try_for_each(|name| must_have_index(table, name))?;
+                self.notice(format!("{clause} has no effect"));
                 Ok(())
             }
             Alteration::SetDefault { column: name, .. } | Alteration::SetNullable { column: name, nullable: true }

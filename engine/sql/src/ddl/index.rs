@@ -24,6 +24,21 @@ pub(super) fn must_have_index(table: &Table, name: &str) -> Result<()> {
     Err(Error::new(SqlState::UNDEFINED_OBJECT, message).into())
 }
 
+/// An index compares as its type does. So a unique one refuses an operator class for which other values are equal.
+fn check_equality(class: &str, datatype: DataType) -> Result<()> {
+    let agrees = match &*ast::Name::parse(class).name {
+        "bpchar_ops" | "bpchar_pattern_ops" => matches!(datatype, DataType::Char(_)),
+        "citext_ops" | "citext_pattern_ops" => datatype == DataType::CiText,
+        "text_ops" | "text_pattern_ops" | "varchar_ops" | "varchar_pattern_ops" => datatype != DataType::CiText,
+        _ => true,
+    };
+    if agrees {
+        return Ok(());
+    }
+    let error = Error::unsupported(format!("the operator class {class} in a unique index on {datatype}"));
+    Err(error.with_hint("index a cast to the type whose equality you want").into())
+}
+
 impl Change<'_> {
     pub(super) fn create_index(&mut self, create: &ast::CreateIndex) -> Result<()> {
         let mut table = self.table(&create.table)?;
@@ -61,6 +76,10 @@ impl Change<'_> {
         let Options { deferral, is_unvalidated, matches_fully, restricts, .. } = *table.options(&name);
         *table.options_mut(&name) =
             Options { deferral, is_unvalidated, matches_fully, restricts, included, ..create.options.clone() };
+        // An entry of a unique index is a single key, which its writers look up in the tree to find conflicts.
+        if create.unique && table.options_mut(&name).method.take_if(|method| method == "hash").is_some() {
+            self.notice(format!("index {name:?} is a B-tree, because a hash index cannot be unique"));
+        }
         let condition = create.condition.as_ref().map(|condition| self.qualify(&table, condition)).transpose()?;
         if let Some((condition, _)) = &condition {
             self.bind(|binder| binder.check(&table, condition))?;
@@ -111,6 +130,9 @@ impl Change<'_> {
                     format!("column {:?} appears twice in the index", table.columns[column].name),
                 )
                 .into());
+            }
+            if let Some(class) = create.options.operator_classes.get(&columns.len()).filter(|_| create.unique) {
+                check_equality(class, table.columns[column].datatype)?;
             }
             columns.push(IndexColumn { column, descending: *descending });
         }
@@ -193,7 +215,7 @@ impl Change<'_> {
     ) -> Result<Index> {
         let index = Index { unique, constraint, ..self.new_index(table, name, columns)? };
         table.indexes.push(index.clone());
-        // An entry of a unique index is a single key, which its writers look up in the tree to find conflicts.
+        // LIKE can copy a unique index to which an earlier version has given this method.
         if !unique && table.options(name).method.as_deref() == Some("hash") {
             table.extras.indexing.hashed.insert(index.id);
         }

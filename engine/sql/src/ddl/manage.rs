@@ -48,6 +48,11 @@ impl Change<'_> {
             Managed::CreateSchema { name, objects, .. } if !objects.is_empty() && (*is_optional || name == PUBLIC) => {
                 return Err(Error::unsupported("CREATE SCHEMA with objects for a schema that may exist").into());
             }
+            // DROP SCHEMA only empties `public`, so the owner is all that can be new.
+            Managed::CreateSchema { name, owner: Some(owner), .. } if name == PUBLIC && !is_optional => {
+                self.session().require_owner(0, name)?;
+                self.set_owner(0, owner)?;
+            }
             Managed::CreateSchema { name, .. }
                 if name == PUBLIC || *is_optional && self.catalog().schema(name)?.is_some() =>
             {

@@ -184,6 +184,9 @@ impl Change<'_> {
                 )
                 .into());
             }
+            if !grant.grants && matches!(object, Object::Enum(_) | Object::Domain(_)) {
+                self.notice(format!("every role can still use {name:?}: USAGE on a type is recorded, but not checked"));
+            }
             let privileges = if grant.privileges.is_empty() { all } else { &grant.privileges };
             self.change_properties(id, |properties| {
                 let grants = properties

@@ -458,3 +458,46 @@ fn reindex_conflicts_with_a_writer_without_locks() {
         assert_consistent(&database);
     }
 }
+
+#[test]
+fn a_clause_without_effect_hides_no_mistake() {
+    let mut session = large(DatabaseOptions::default()).session();
+    let accepted = "CREATE ROLE guest; CREATE VIEW v AS TABLE t; CREATE TABLE words (a text, b citext);
+        CREATE UNIQUE INDEX ON words (a text_pattern_ops); CREATE INDEX ON words (b text_pattern_ops);
+        ALTER TABLE t CLUSTER ON t_pkey, REPLICA IDENTITY FULL, SET WITHOUT OIDS, SET TABLESPACE pg_default,
+            ALTER n SET STATISTICS -1, ALTER n SET STORAGE PLAIN, ALTER n SET COMPRESSION lz4;
+        CLUSTER t USING by_n; VACUUM (SKIP_LOCKED, TRUNCATE) t";
+    session.execute(accepted).unwrap();
+    for (sql, state) in [
+        ("ALTER TABLE t REPLICA IDENTITY FULL ADD UNIQUE (n)", SqlState::SYNTAX_ERROR),
+        ("ALTER TABLE t ALTER n SET STATISTICS 5 SET NOT NULL", SqlState::FEATURE_NOT_SUPPORTED),
+        ("ALTER TABLE t ALTER gone SET STATISTICS 5", SqlState::UNDEFINED_COLUMN),
+        ("ALTER TABLE t CLUSTER ON gone", SqlState::UNDEFINED_OBJECT),
+        ("CLUSTER t USING gone", SqlState::UNDEFINED_OBJECT),
+        ("VACUUM (FUL)", SqlState::SYNTAX_ERROR),
+        ("CHECKPOINT t", SqlState::SYNTAX_ERROR),
+        ("REINDEX TABLE v", SqlState::WRONG_OBJECT_TYPE),
+        ("REINDEX (VERBOSE) SCHEMA public", SqlState::FEATURE_NOT_SUPPORTED),
+        ("CREATE TEMP VIEW public.w AS TABLE t", SqlState::FEATURE_NOT_SUPPORTED),
+        ("CREATE UNIQUE INDEX ON words (a bpchar_ops)", SqlState::FEATURE_NOT_SUPPORTED),
+        ("CREATE UNIQUE INDEX ON words (b pg_catalog.text_ops)", SqlState::FEATURE_NOT_SUPPORTED),
+        ("SET ROLE guest; CHECKPOINT", SqlState::INSUFFICIENT_PRIVILEGE),
+        ("REINDEX INDEX by_n", SqlState::INSUFFICIENT_PRIVILEGE),
+        ("CREATE SCHEMA public AUTHORIZATION guest", SqlState::INSUFFICIENT_PRIVILEGE),
+    ] {
+        assert_eq!(value(&mut session, sql), Err(state), "{sql}");
+    }
+}
+
+#[test]
+fn the_catalog_shows_what_a_clause_has_done() {
+    let mut session = large(DatabaseOptions::default()).session();
+    for (change, check) in [
+        ("CREATE UNIQUE INDEX h ON t USING hash (n)", "pg_get_indexdef('h'::regclass) LIKE '%btree%'"),
+        ("CREATE ROLE a; CREATE ROLE b; CREATE ROLE c IN ROLE a IN ROLE b", "pg_has_role('c', 'a', 'member')"),
+        ("CREATE SCHEMA public AUTHORIZATION a", "has_schema_privilege('a', 'public', 'create')"),
+        ("VACUUM (ANALYSE) t", "reltuples = 100 FROM pg_class WHERE relname = 't'"),
+    ] {
+        assert_eq!(value(&mut session, &format!("{change}; SELECT {check}")).unwrap(), "t", "{change}");
+    }
+}

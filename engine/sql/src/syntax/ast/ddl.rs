@@ -174,8 +174,12 @@ pub(crate) enum Alteration {
     /// Makes a generated column an ordinary one.
     DropExpression(String),
     SetIdentity(String, Identity),
-    /// Something that only tunes PostgreSQL.
-    Tune(&'static str),
+    /// Something that only tunes PostgreSQL, with the column or index that it names.
+    Tune {
+        clause: &'static str,
+        column: Option<String>,
+        index: Option<String>,
+    },
     SetDefault {
         column: String,
         default: Option<(Expr, String)>,

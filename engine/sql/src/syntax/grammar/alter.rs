@@ -73,7 +73,7 @@ fn alteration(parser: &mut Parser<'_>) -> Result<Alteration> {
         Some("VALIDATE CONSTRAINT") => Alteration::ValidateConstraint(parser.identifier()?),
         Some("OWNER TO") => Alteration::SetOwner(parser.identifier()?),
         Some(verb) => Alteration::SetLogged(verb == "SET LOGGED"),
-        None => tuning(parser, &["CLUSTER ON", "SET WITHOUT", "SET TABLESPACE", "REPLICA IDENTITY"])?
+        None => tuning(parser, None, &["CLUSTER ON", "SET WITHOUT", "SET TABLESPACE", "REPLICA IDENTITY"])?
             .ok_or_else(|| parser.expected("ADD, ALTER, DROP or RENAME"))?,
     })
 }
@@ -131,7 +131,7 @@ fn of_column(parser: &mut Parser<'_>) -> Result<Alteration> {
     if let Some(change) = default_or_null(parser, &column)? {
         return Ok(change);
     }
-    if let Some(tuning) = tuning(parser, &["SET STATISTICS", "SET STORAGE", "SET COMPRESSION"])? {
+    if let Some(tuning) = tuning(parser, Some(&column), &["SET STATISTICS", "SET STORAGE", "SET COMPRESSION"])? {
         return Ok(tuning);
     }
     let verbs = [
@@ -186,16 +186,27 @@ fn default_or_null(parser: &mut Parser<'_>, column: &str) -> Result<Option<Alter
     }))
 }
 
-/// Skips storage parameters or one of these clauses, which only tune PostgreSQL.
-fn tuning(parser: &mut Parser<'_>, clauses: &[&'static str]) -> Result<Option<Alteration>> {
+/// Storage parameters or one of these clauses, which only tune PostgreSQL.
+fn tuning(parser: &mut Parser<'_>, column: Option<&str>, clauses: &[&'static str]) -> Result<Option<Alteration>> {
+    let tune = |clause, index| Some(Alteration::Tune { clause, column: column.map(String::from), index });
     if parser.at_nth(1, "(") && parser.eat_any(&["SET", "RESET"]).is_some() {
-        return table::parameters(parser).map(|()| Some(Alteration::Tune("a storage parameter")));
+        return table::parameters(parser).map(|()| tune("a storage parameter", None));
     }
     let Some(clause) = parser.eat_any(clauses) else { return Ok(None) };
-    while !parser.at_end() && !parser.at(",") {
-        parser.advance();
+    if clause == "CLUSTER ON" || clause == "REPLICA IDENTITY" && parser.eat("USING INDEX") {
+        return Ok(tune(clause, Some(parser.identifier()?)));
     }
-    Ok(Some(Alteration::Tune(clause)))
+    let mut one_of =
+        |words: &[&'static str]| parser.eat_any(words).map(|_| ()).ok_or_else(|| parser.expected(&words.join(" or ")));
+    match clause {
+        "REPLICA IDENTITY" => one_of(&["DEFAULT", "FULL", "NOTHING"])?,
+        "SET WITHOUT" => one_of(&["CLUSTER", "OIDS"])?,
+        "SET STORAGE" => one_of(&["DEFAULT", "EXTENDED", "EXTERNAL", "MAIN", "PLAIN"])?,
+        _ if parser.eat("DEFAULT") => {}
+        "SET STATISTICS" => _ = parser.integer()?,
+        _ => _ = parser.identifier()?,
+    }
+    Ok(tune(clause, None))
 }
 
 /// What follows the name in ALTER DOMAIN. A domain is stored as a table with the column `value`.

@@ -20,7 +20,7 @@ pub(super) fn role(
     parser.eat("WITH");
     while !parser.at_end() {
         if parser.eat("IN ROLE") {
-            groups = parser.list(Parser::identifier)?;
+            groups.extend(parser.list(Parser::identifier)?);
         } else if parser.eat("PASSWORD") || parser.eat("ENCRYPTED PASSWORD") {
             password = Some(Password(if parser.eat("NULL") { None } else { Some(parser.string()?) }));
         } else if let Some(words) = MISSING.iter().find(|words| parser.at(words)) {

@@ -149,6 +149,9 @@ pub(super) fn with_data(parser: &mut Parser<'_>) -> bool {
 fn view(parser: &mut Parser<'_>, or_replace: bool, is_temporary: bool) -> Result<CreateView> {
     let (if_not_exists, name) = (parser.eat("IF NOT EXISTS"), names::user_object(parser)?);
     let if_not_exists = if_not_exists || parser.eat("IF NOT EXISTS");
+    if is_temporary && name.schema.as_ref().is_some_and(|schema| schema != TEMPORARY) {
+        return Err(Error::unsupported("TEMPORARY in a schema").at(name.position.0));
+    }
     let name = Name { schema: is_temporary.then(|| TEMPORARY.into()).or(name.schema), ..name };
     let columns = parser.enclosed(Parser::identifier)?.unwrap_or_default();
     if parser.at("WITH (") {
