@@ -121,6 +121,10 @@ impl Binder<'_> {
         if let Some(typed) = self.own_function(call, &args)? {
             return Ok(typed);
         }
+        // These read any sequence, because FROM has checked the privilege when it calls them.
+        if matches!(&*call.name, "last value" | "is called") {
+            self.catalog.require_superuser(&format!("the function {:?}", call.name))?;
+        }
         let has_names = call.args.iter().any(|arg| named(arg).0.is_some());
         if (has_names || call.schema.as_deref().is_some_and(|schema| !is_system(schema)))
             && let Some(typed) = self.user_function(call, &args)?

@@ -86,3 +86,13 @@ fn a_deadlock() {
         assert!(failure.is(SqlState::DEADLOCK_DETECTED) && !has_secret(&failure), "{failure:?}");
     });
 }
+
+#[test]
+fn the_state_of_a_sequence() {
+    let (mut owner, mut guest) = sessions();
+    owner.execute("CREATE SEQUENCE s; CREATE VIEW v AS TABLE s; GRANT SELECT ON v TO guest").unwrap();
+    for sql in ["TABLE s", r#"SELECT "last value"('s')"#, r#"SELECT * FROM "is called"('s')"#] {
+        assert!(guest.execute(sql).unwrap_err().is(SqlState::INSUFFICIENT_PRIVILEGE), "{sql}");
+    }
+    guest.execute("TABLE v").unwrap();
+}
