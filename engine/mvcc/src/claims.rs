@@ -13,6 +13,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::space::{self, OBJECT, SCHEMA};
+use crate::UnlockedReads;
 use crate::locks::{Entry, FEW, Index, Key, Lock, Mode};
 use engine_storage::KeyRange;
 
@@ -45,6 +46,9 @@ pub struct Claims {
     #[serde(skip)]
     #[doc(hidden)]
     pub attempt: Attempt,
+    #[serde(skip, default = "UnlockedReads::unknown")]
+    #[doc(hidden)]
+    pub unlocked: UnlockedReads,
 }
 
 #[derive(Clone, Copy)]

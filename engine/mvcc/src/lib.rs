@@ -30,6 +30,7 @@ mod spill;
 mod stages;
 mod store;
 mod txn;
+mod unlocked;
 mod view;
 mod writes;
 
@@ -54,6 +55,8 @@ pub use store::Store;
 #[doc(hidden)]
 pub use store::{Checksum, ChecksumScan, Count, Era, Export, Head, Outgoing, Part, Written};
 pub use txn::{Commit, Conflict, Txn};
+#[doc(hidden)]
+pub use unlocked::UnlockedReads;
 pub use view::View;
 
 pub use engine_storage::Lent;

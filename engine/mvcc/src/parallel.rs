@@ -51,6 +51,7 @@ impl<S: Storage> Parallel for Team<'_, S> {
     fn run(&self, count: usize, work: &(dyn Fn(&dyn Transaction) + Sync)) {
         let (snapshot, isolation, read_only) = (self.txn.snapshot(), self.txn.isolation(), self.txn.is_read_only());
         let cancelled = self.reader.cancelled();
+        self.txn.record_unlocked(None, Read::Data);
         self.workers.run(self.store, count, &|store, pause| {
             // It never commits, so it need not record its reads.
             let mut txn = Txn::new(snapshot, isolation, read_only).alone();

@@ -164,6 +164,11 @@ impl<S: Storage> Store<S> {
             && (position == other.position || self.recent.last_change(table) <= position.min(other.position))
     }
 
+    /// A position after which a table has not changed.
+    pub(super) fn last_change(&self, table: &[u8]) -> Version {
+        self.recent.last_change(table)
+    }
+
     pub fn snapshot_get(&self, key: &[u8], at: Version) -> Result<Option<Vec<u8>>, Error> {
         Ok(self.snapshot_read(key, at)?.map(Cow::into_owned))
     }

@@ -7,6 +7,7 @@ mod locking;
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, btree_map};
+use std::ops::Bound;
 
 use serde::{Deserialize, Serialize};
 
@@ -260,6 +261,7 @@ impl Txn {
     }
 
     pub(super) fn record_key(&self, key: &[u8], read: Read) {
+        self.record_unlocked(Some(key), read);
         let is_estimate = key.first() == Some(&super::space::ESTIMATES);
         if !is_estimate && !self.claims_key(key, read) && self.validates(read) {
             self.reads.borrow_mut().add_key(key);
@@ -267,6 +269,10 @@ impl Txn {
     }
 
     pub(super) fn record_range(&self, range: &KeyRange, read: Read) {
+        match &range.0 {
+            Bound::Included(start) | Bound::Excluded(start) => self.record_unlocked(Some(start), read),
+            Bound::Unbounded => self.record_unlocked(None, read),
+        }
         if self.validates(read) && !self.claims_range(range, read) {
             self.reads.borrow_mut().add_range(range);
         }

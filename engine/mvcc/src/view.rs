@@ -128,6 +128,7 @@ impl<S: Storage> Transaction for View<'_, S> {
         if self.txn.has_writes() || self.txn.validates(read) || !self.reader.lend_all(keys, take)? {
             return read_each(self, keys, read, take);
         }
+        (0..keys.len()).for_each(|number| self.txn.record_unlocked(Some(keys.get(number)), read));
         Ok(())
     }
 
@@ -161,6 +162,7 @@ impl<S: Storage> Transaction for View<'_, S> {
     }
 
     fn may_reuse(&self, table: &[u8], read_at: &Snapshot) -> bool {
+        self.txn.record_unlocked(Some(table), Read::Data);
         let has_written = self.txn.spilled().is_some() || self.txn.own_in(&prefix_range(table)).next().is_some();
         !has_written
             && !self.txn.validates(Read::Data)

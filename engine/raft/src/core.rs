@@ -106,6 +106,8 @@ pub struct Raft {
     pub(super) elapsed: u32,
     /// When `elapsed` reaches this, a node that does not lead campaigns.
     pub(super) timeout: u32,
+    /// The ticks that are left of a [grace period](Raft::expect_silence).
+    pub(super) grace: u32,
     pub(super) seed: u64,
     /// The number of timeouts drawn so far, which makes each draw different.
     pub(super) draws: u64,
@@ -149,6 +151,7 @@ impl Raft {
             state: State::Follower { leader: None },
             elapsed: 0,
             timeout: 0,
+            grace: 0,
             seed,
             draws: 0,
             messages: Vec::new(),
@@ -162,11 +165,21 @@ impl Raft {
         raft
     }
 
+    /// Begins a grace period of so many ticks, because the nodes have work to do during which they send nothing. Until its end, a
+    /// follower keeps a silent leader, and a leader keeps its lead without answers. Only liveness depends on that.
+    pub fn expect_silence(&mut self, ticks: u32) {
+        self.grace = self.grace.max(ticks);
+    }
+
     /// Advances time by one tick.
     pub fn tick(&mut self) {
+        self.grace = self.grace.saturating_sub(1);
         self.elapsed = self.elapsed.saturating_add(1);
         if matches!(self.state, State::Leader(_)) {
             self.tick_leader();
+        } else if self.grace > 0 && self.leader().is_some() {
+            // The random part of the timeout is left for afterwards. Otherwise all followers would campaign at once.
+            self.elapsed = self.elapsed.min(self.options.election_ticks);
         } else if self.elapsed >= self.timeout {
             if self.is_recovering() {
                 probe!("a recovering node lost its leader");

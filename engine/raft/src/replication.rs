@@ -52,7 +52,8 @@ impl Raft {
         for peer in leader.peers.values_mut() {
             peer.silent = peer.silent.saturating_add(1);
         }
-        if !self.config.is_quorum(|id| id == self.id || leader.peers[&id].counts(self.options.election_ticks)) {
+        let is_heard = |id| id == self.id || leader.peers[&id].counts(self.options.election_ticks);
+        if self.grace == 0 && !self.config.is_quorum(is_heard) {
             probe!("a leader stepped down because its quorum is silent");
             return self.become_follower(self.term(), None);
         }

@@ -128,6 +128,13 @@ impl Command {
         }
     }
 
+    /// Whether these bytes are a [`Command::Stage`]. To decode a part would copy all its writes.
+    pub(super) fn is_part(bytes: &[u8]) -> bool {
+        /// The position of the variant in the list of commands.
+        const STAGE: u8 = 12;
+        bytes.starts_with(&[FORMAT.number, STAGE])
+    }
+
     pub fn decode(bytes: &[u8]) -> Result<Self, encoding::Error> {
         FORMAT.deserialize(bytes)
     }

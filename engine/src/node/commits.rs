@@ -6,7 +6,7 @@ use super::answers::{executed, settled};
 use super::command::{Abort, Command, Outcome};
 use super::gateway::Gateway;
 use super::journal::GatewayEvent;
-use super::locks::Call;
+use super::locks::{Call, Reclaim};
 use super::machine::{Applied, Machine};
 use super::protocol::ClientId;
 use super::session::{Execution, Waiting};
@@ -28,9 +28,10 @@ pub(super) struct Request {
     /// Whether an earlier attempt may still commit.
     pub retry: bool,
     output: Output,
-    /// These two are as in [`Waiting::Commit`].
+    /// These three are as in [`Waiting::Commit`].
     variables: Option<Variables>,
     pub again: Option<Execution>,
+    pub reclaim: Option<Box<Reclaim>>,
     /// The keys that must still be there. `None` if the transaction takes no locks.
     existing: Option<Vec<Vec<u8>>>,
     notifications: Vec<Notification>,
@@ -39,8 +40,8 @@ pub(super) struct Request {
 
 impl Request {
     pub fn new(client: ClientId, transaction: u64, retry: bool, output: Output, again: Option<Execution>) -> Self {
-        let (variables, existing, notifications, is_step) = Default::default();
-        Self { client, transaction, retry, output, variables, again, existing, notifications, is_step }
+        let (variables, reclaim, existing, notifications, is_step) = Default::default();
+        Self { client, transaction, retry, output, variables, again, reclaim, existing, notifications, is_step }
     }
 }
 
@@ -107,7 +108,8 @@ impl Gateway {
             return Ok(());
         }
         probe!("a COMMIT in doubt was put to the log");
-        self.session(client).waiting = Waiting::Commit { transaction, error: None, variables: None, again: None };
+        self.session(client).waiting =
+            Waiting::Commit { transaction, error: None, variables: None, again: None, reclaim: None };
         self.resolve(client, transaction)
     }
 
@@ -121,6 +123,7 @@ impl Gateway {
         (request.existing, request.notifications) = (takes_locks.then(|| txn.existing()), notifications);
         request.is_step = sql::is_step(&txn);
         if self.needs_stage(&txn) {
+            request.reclaim = Reclaim::of(&txn);
             self.begin_stage(request, txn);
             return Ok(());
         }
@@ -161,10 +164,14 @@ impl Gateway {
             self.journal.gateway(|| GatewayEvent::CommitsWithLocks(Arc::clone(&command)));
         }
         self.admit(keys, &command)?;
-        self.session(client).waiting = Waiting::Commit { transaction, error: None, variables, again };
+        let mut reclaim = request.reclaim;
+        let awaits_locks = reclaim.as_mut().is_some_and(|reclaim| reclaim.holds_back(&command));
+        self.session(client).waiting = Waiting::Commit { transaction, error: None, variables, again, reclaim };
         if self.session(client).locker.is_involved() {
             self.proposals.expect((client, transaction), Arc::clone(&command));
-            self.call(client, Call::Propose(command));
+            if !awaits_locks {
+                self.call(client, Call::Propose(command));
+            }
         } else {
             self.proposals.add((client, transaction), command, self.now);
         }
@@ -221,7 +228,7 @@ impl Gateway {
         }
         probe!("a statement fails that may have happened before");
         self.session(client).waiting =
-            Waiting::Commit { transaction, error: Some(error), variables: None, again: None };
+            Waiting::Commit { transaction, error: Some(error), variables: None, again: None, reclaim: None };
         self.resolve(client, transaction)
     }
 
@@ -237,7 +244,7 @@ impl Gateway {
         let Applied { client, transaction: decided, outcome } = applied;
         // Every replica sees the outcome; only the gateway that proposed the transaction answers.
         let Some(session) = self.sessions.get_mut(&client) else { return Ok(()) };
-        let Waiting::Commit { transaction, error, variables, again } = &mut session.waiting else { return Ok(()) };
+        let Waiting::Commit { transaction, error, variables, again, .. } = &mut session.waiting else { return Ok(()) };
         if *transaction != decided {
             return Ok(());
         }

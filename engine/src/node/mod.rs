@@ -252,6 +252,8 @@ pub struct Node<D: Disk, S: Storage> {
     released: usize,
     repair: Repair,
     buggify: Buggify,
+    /// See [`Node::end_faults`].
+    may_end_sessions: bool,
     /// Whether no input has come since the last `ready`.
     is_new_turn: bool,
     /// Collects what the next `ready` hands out.
@@ -311,6 +313,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
             released: 0,
             repair,
             buggify,
+            may_end_sessions: true,
             is_new_turn,
             out,
         };
@@ -392,7 +395,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
             self.out.replies.push(Arc::new(Reply { client: request.client, request: request.request, body }));
             return Ok(());
         }
-        if self.buggify.seldom(Site::EndSession) {
+        if self.may_end_sessions && self.buggify.seldom(Site::EndSession) {
             probe!("a session ended for no reason");
             self.gateway.journal.gateway(|| GatewayEvent::Buggifies(request.client));
             self.gateway.drop_session(request.client);
@@ -425,6 +428,8 @@ impl<D: Disk, S: Storage> Node<D, S> {
             if let (Some(first), Some(last)) = (unpersisted.entries.first(), unpersisted.entries.last()) {
                 self.out.persisted = Some((first.index, last.index));
             }
+            let grace = staging::grace_ticks(entries, &self.config.raft);
+            self.raft.expect_silence(grace);
             if self.awaits_space() {
                 self.appended = Some((self.raft.last_index(), self.raft.last_term()));
                 (self.out.hard_state, self.out.persisted) = (None, None);
@@ -463,6 +468,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
         }
         let (applied, commit) = (self.machine.applied(), self.raft.commit_index());
         if commit > applied && self.raft.may_apply() {
+            self.raft.expect_silence(staging::grace_ticks(self.raft.entries(applied + 1, commit), &self.config.raft));
             for entry in self.raft.entries(applied + 1, commit) {
                 self.versions.require(self.machine.version())?;
                 self.leader.applied(entry);
@@ -562,6 +568,13 @@ impl<D: Disk, S: Storage> Node<D, S> {
                 None => {}
             }
         }
+    }
+
+    /// For a simulator whose faults have ended. [`Buggify`] then ends no more sessions: to a client that is a fault, and a
+    /// transaction of hundreds of requests would hardly ever get past it. The other sites go on.
+    #[doc(hidden)]
+    pub fn end_faults(&mut self) {
+        self.may_end_sessions = false;
     }
 
     /// Replaces [`GatewayOptions::max_commit_bytes`].

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::Node;
 use super::job::{Canceller, Done};
-use super::locks::LockWait;
+use super::locks::{LockWait, Reclaim};
 use super::protocol::{ClientId, Reply, ReplyBody};
 use super::readers::Needs;
 use super::staging::Staging;
@@ -71,6 +71,8 @@ pub(super) enum Waiting {
         variables: Option<Variables>,
         /// The statement to run again after a conflict, if it is a transaction of its own.
         again: Option<Execution>,
+        /// `None` unless the commit is staged, and can go on after a loss of its locks.
+        reclaim: Option<Box<Reclaim>>,
     },
 }
 

@@ -12,6 +12,10 @@
 //!
 //! Until the gateway has sent the commit, the transaction can have no effect. A stage that is left open takes space and holds
 //! the watermark back. So a gateway that gives up abandons its stage, and the leader abandons any stage that gets no more parts.
+//!
+//! A node sends nothing while it applies a part, and on a slow disk that can outlast an election timeout. So each node begins a
+//! [grace period](crate::raft::Raft::expect_silence) when it logs a part, and again when it applies it. If the leader changes all
+//! the same, the stage stays in the log, and its commit reclaims its locks (`locks/reclaim.rs`).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -25,13 +29,25 @@ use super::session::Waiting;
 use super::{Error, Node, Ready};
 use crate::disk::Disk;
 use crate::mvcc::{Outgoing, Stage, StageId, Txn};
-use crate::raft::Role;
+use crate::raft::{self, Entry, Role};
 use crate::sql::{self, Failure, SqlState};
 use crate::storage::{self, Storage};
 use engine_base::mix::splitmix64;
 
 /// A stage is abandoned when its gateway could have sent the next part so many times.
 const ATTEMPTS: u64 = 30;
+
+/// A part gets an election timeout of grace for so many bytes, which are about one row. With a small cache, each row costs syncs.
+const BYTES_PER_TIMEOUT: usize = 128;
+/// The longest grace period, in election timeouts. A leader that fails during a large commit is replaced so much later.
+const MAX_GRACE: usize = 8;
+
+/// For how many ticks a node may be silent because it applies the parts among these entries.
+pub(super) fn grace_ticks(entries: &[Entry], options: &raft::Options) -> u32 {
+    let parts = entries.iter().filter_map(|entry| entry.payload.command()).filter(|command| Command::is_part(command));
+    let bytes: usize = parts.map(|part| part.len()).sum();
+    options.election_ticks.saturating_mul((bytes / BYTES_PER_TIMEOUT).min(MAX_GRACE) as u32)
+}
 
 /// The stages of a gateway.
 pub(super) struct Stages {

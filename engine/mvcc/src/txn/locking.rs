@@ -64,11 +64,26 @@ impl Txn {
         self.isolation != Isolation::Serializable
     }
 
+    /// Notes a read in the table of `key`, if neither a lock nor validation protects it. See [`crate::UnlockedReads`].
+    #[inline]
+    pub(crate) fn record_unlocked(&self, key: Option<&[u8]>, read: Read) {
+        if self.claims.is_some()
+            && !self.read_only
+            && !self.validates(read)
+            && key.is_none_or(space::is_data)
+            && let Some(mut claims) = self.implicit_claims()
+        {
+            claims.unlocked.add(key, self.snapshot);
+        }
+    }
+
     pub(crate) fn record_existence(&self, key: &[u8], exists: bool) {
         if self.implicit_claims().is_none() {
             return self.record_key(key, Read::Constraint);
         }
-        self.record_key(key, Read::Data);
+        if self.validates(Read::Data) {
+            self.record_key(key, Read::Data);
+        }
         if let Some(mut claims) = self.claims().filter(|_| exists) {
             claims.claim(key, Mode::FOR_KEY_SHARE);
             claims.validate(key, Mode::FOR_KEY_SHARE);

@@ -261,6 +261,25 @@ impl Locker {
         differs.then(|| Request::Keep { keep, locks: locks.to_vec(), session })
     }
 
+    /// Returns the request for the lost locks of a transaction that is committing. It waits for none of them.
+    pub fn reclaim(&mut self, locks: &[Lock]) -> Request {
+        assert!(!self.is_involved(), "only lost locks are reclaimed");
+        self.progress.get_or_insert_default().asked = Some(locks.to_vec());
+        let at_once = locks.iter().cloned().collect();
+        Request::Acquire(Wanted { keep: 0, locks: locks.to_vec(), at_once, known: 0, began: self.began })
+    }
+
+    /// Takes the answer to [`Locker::reclaim`]. Returns whether the transaction has its locks again.
+    pub fn reclaimed(&mut self, answer: &Answer) -> bool {
+        let progress = self.progress.as_mut().expect("a commit has asked");
+        let asked = progress.asked.take().expect("a commit has asked");
+        let is_granted = matches!(answer, Answer::Granted(_));
+        if is_granted {
+            progress.granted = asked;
+        }
+        is_granted
+    }
+
     /// The table has lost all locks. Returns whether advisory ones of the session were among them.
     pub fn lose(&mut self) -> bool {
         self.held = 0;

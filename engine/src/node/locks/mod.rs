@@ -9,6 +9,7 @@
 
 mod link;
 mod manager;
+mod reclaim;
 mod stream;
 mod waits;
 
@@ -19,6 +20,7 @@ use serde::{Deserialize, Serialize};
 
 pub(super) use link::Link;
 pub(super) use manager::LockManager;
+pub(super) use reclaim::Reclaim;
 use stream::Segment;
 pub(super) use waits::LockWait;
 

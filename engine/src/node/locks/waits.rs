@@ -4,6 +4,7 @@
 //! | --- | --- |
 //! | has advisory locks of its own | ends, because its client would go on as if it had them |
 //! | waits for locks | asks again, unless its earlier statements had locks |
+//! | is in a staged commit | asks for its locks again (`reclaim`); the next three rows apply if that fails |
 //! | waits for the commit of a single statement | runs it again; the log lets only one attempt commit |
 //! | sends the parts of a COMMIT | fails with 40001 |
 //! | waits for COMMIT | asks the log whether the commit is there |
@@ -146,14 +147,23 @@ impl Gateway {
             let next =
                 self.session(client).locker.answered(answer, done.place.txn(), &machine.store(), &done.variables);
             self.go_on(done, next, out)?;
+        } else if self.is_reclaiming(client, call) && !self.end_reclaim(client, &answer, &machine.store()) {
+            self.go_on_without_locks(client, false, out)?;
         }
         Ok(true)
     }
 
     fn lose_locks(&mut self, client: ClientId, out: &mut Ready) -> Result<(), Error> {
         probe!("a session has lost its locks");
+        let had_advisory = self.session(client).locker.lose();
+        if !had_advisory && self.begin_reclaim(client) {
+            return Ok(());
+        }
+        self.go_on_without_locks(client, had_advisory, out)
+    }
+
+    fn go_on_without_locks(&mut self, client: ClientId, had_advisory: bool, out: &mut Ready) -> Result<(), Error> {
         let session = self.session(client);
-        let had_advisory = session.locker.lose();
         match &mut session.waiting {
             waiting if had_advisory => {
                 if !matches!(waiting, Waiting::Nothing) {
@@ -177,7 +187,8 @@ impl Gateway {
                 let execution = again.take().expect("just matched");
                 self.run_again(client, execution);
             }
-            Waiting::Commit { transaction, error, .. } => {
+            Waiting::Commit { transaction, error, reclaim, .. } => {
+                *reclaim = None;
                 let transaction = *transaction;
                 error.get_or_insert_with(locking::lost);
                 self.resolve(client, transaction)?;

@@ -192,13 +192,18 @@ impl Cluster {
                     self.turn(to, |node| node.step_signal(from, signal));
                 }
             }
-            for message in std::mem::take(&mut self.network) {
-                if !self.isolated.contains(&message.from()) && !self.isolated.contains(&message.to()) {
-                    self.input(message.to(), Input::Peer(message));
-                }
-            }
+            self.deliver();
         }
         panic!("the cluster does not come to rest");
+    }
+
+    /// Delivers the messages that are under way, but not their answers.
+    pub fn deliver(&mut self) {
+        for message in std::mem::take(&mut self.network) {
+            if !self.isolated.contains(&message.from()) && !self.isolated.contains(&message.to()) {
+                self.input(message.to(), Input::Peer(message));
+            }
+        }
     }
 
     /// Sets a node's clock, which does not move by itself.

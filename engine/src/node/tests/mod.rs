@@ -21,6 +21,7 @@ mod repair;
 mod retention;
 mod roster;
 mod snapshots;
+mod staged_elections;
 mod staging;
 mod temporary;
 mod tuning;
