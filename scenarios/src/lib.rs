@@ -48,6 +48,7 @@ pub use sim_hardware::streams;
 pub use storage::{Replacement, StorageOptions};
 pub use validate::{Error, MAX_CLIENTS, MAX_NODES, MAX_STATEMENTS, MAX_STEPS};
 pub use workloads::{
-    FinalRead, Guard, Isolation, MicroOperation, Number, OnDelete, Operation, RowOperation, SchemaChange, Setup,
-    SetupError, Start, Way, Workload, WorkloadKind, real, run_client, run_final, run_oldest, run_setup, run_write,
+    FinalRead, Guard, Isolation, MicroOperation, NextStep, Number, OnDelete, Operation, RowOperation, SchemaChange,
+    Setup, SetupError, Start, Way, Workload, WorkloadKind, real, run_client, run_final, run_oldest, run_paced_client,
+    run_setup, run_write,
 };

@@ -51,11 +51,11 @@ pub struct Scenario {
     pub client_timeout_ms: u32,
     /// How often a client retries before it treats the outcome as unknown.
     pub patience: u32,
-    /// How long the clients run after the tables are filled. Operations that are still open then have an unknown
-    /// outcome. If filling the tables takes as long as this, the faults stop early.
+    /// For how long faults happen after the tables are filled, unless the clients are done earlier. If filling the tables takes
+    /// as long as this, the faults stop early.
     pub safety_us: u64,
-    /// How long the cluster may take to answer a write and a read after the faults have stopped, and then again to
-    /// bring all replicas to the same state.
+    /// After the faults, the clients get so long for the operations that they have left. Then the cluster gets as long to
+    /// answer a write and a read, and again to bring all replicas to the same state.
     pub liveness_us: u64,
     pub workload: Workload,
     /// How often a client repeats a transaction that lost a conflict. Each attempt counts as an operation.

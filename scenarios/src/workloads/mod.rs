@@ -55,7 +55,9 @@ pub use foreign_key::OnDelete;
 pub use locks::Guard;
 pub(crate) use register::first_value;
 pub use rows::RowOperation;
-pub use run::{FinalRead, Setup, SetupError, run_client, run_final, run_oldest, run_setup, run_write};
+pub use run::{
+    FinalRead, NextStep, Setup, SetupError, run_client, run_final, run_oldest, run_paced_client, run_setup, run_write,
+};
 pub(crate) use run::{backoff_us, persist};
 pub use shared_tables::Start;
 pub use write_skew::Isolation;

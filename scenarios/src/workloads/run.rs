@@ -129,13 +129,45 @@ pub async fn run_client<C: Client>(
     client: &mut C,
     recorder: &mut Recorder,
 ) {
+    let think = async |client: &mut C, next: NextStep| client.sleep(next.think_us).await;
+    run_paced_client(scenario, program, setup, client, recorder, think).await;
+}
+
+/// Where a client is in its program.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub struct NextStep {
+    /// How many steps the client has taken.
+    pub number: usize,
+    /// How many of those have succeeded.
+    pub succeeded: usize,
+    /// Whether one of them has committed writes.
+    pub has_committed: bool,
+    /// The pause that the program has before the step.
+    pub think_us: u64,
+}
+
+/// Like [`run_client`], but `think` decides when each step begins.
+pub async fn run_paced_client<C: Client>(
+    scenario: &Scenario,
+    program: &ClientProgram,
+    setup: Setup,
+    client: &mut C,
+    recorder: &mut Recorder,
+    think: impl AsyncFn(&mut C, NextStep),
+) {
     let mut session = Session::new(client, recorder, setup.position);
-    for step in &program.steps {
-        session.client.sleep(step.think_us).await;
+    let (mut succeeded, mut has_committed) = (0, false);
+    for (number, step) in program.steps.iter().enumerate() {
+        think(session.client, NextStep { number, succeeded, has_committed, think_us: step.think_us }).await;
         session.begin_step();
         // Each attempt is a new operation with new values, so that no value is written twice.
         for attempt in 0..=scenario.conflict_retries {
             let ended = scenario.workload.perform(&mut session, &step.operation, setup.position).await;
+            if ended == Ended::Ok {
+                succeeded += 1;
+                has_committed = has_committed || session.has_committed();
+            }
             if ended != Ended::Conflict {
                 break;
             }

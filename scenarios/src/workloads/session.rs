@@ -52,6 +52,11 @@ pub(crate) enum Ended {
 }
 
 impl<'a, C: Client> Session<'a, C> {
+    /// Whether the last operation has committed writes.
+    pub(super) fn has_committed(&self) -> bool {
+        self.recorder.attempts.last().is_some_and(|attempt| attempt.transaction.commit.is_some())
+    }
+
     /// `position` is the newest log index that the client knows so far.
     pub(super) fn new(client: &'a mut C, recorder: &'a mut Recorder, position: u64) -> Self {
         Self { client, recorder, seen: BTreeMap::new(), position, values: 0, memory: Memory::default() }

@@ -228,7 +228,10 @@ impl SimClient {
                 Answer::NotConnected
             }
             Some(ReplyBody::Redirected(routes)) => Answer::Redirected { must_leave: routes.must_leave },
-            Some(ReplyBody::Connected(_)) | None => Answer::Lost,
+            Some(ReplyBody::Connected(_)) | None => {
+                self.universe.note_timeout(self.state.id);
+                Answer::Lost
+            }
         }
     }
 
@@ -238,7 +241,12 @@ impl SimClient {
         let mut sent = false;
         // Kept until there is a result, because the client can be stopped at any time.
         self.state.open = Some((Arc::clone(sql), params.to_vec()));
-        let answer = self.ask_around(sql, params, &mut sent).await;
+        let began_under_faults = !self.universe.have_faults_ended();
+        let mut answer = self.ask_around(sql, params, &mut sent).await;
+        // A statement that is open when the faults end must get an answer. The run fails if it is still open in the end.
+        while answer.is_none() && began_under_faults && self.universe.have_faults_ended() {
+            answer = self.ask_around(sql, params, &mut sent).await;
+        }
         self.state.open = None;
         match answer {
             Some(result) => result,

@@ -400,6 +400,10 @@ impl Node for OrreryNode {
         self.node.shut_down().map_err(death)
     }
 
+    fn end_faults(&mut self) {
+        self.node.end_faults();
+    }
+
     fn support_next_version(&mut self) {
         self.node.support_next_version();
         self.watch.supports_next_version();

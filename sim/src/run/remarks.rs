@@ -34,8 +34,7 @@ impl Undone for Remarks {
     fn lines(&self, counts: &Counts) -> Vec<(&'static str, String)> {
         let mut lines = Vec::new();
         if counts.operations_not_run > 0 {
-            let why =
-                if self.faults_ended_us.is_some() { "the clients' time (safety_us) was over" } else { "the run ended" };
+            let why = if self.faults_ended_us.is_some() { "the clients' time was over" } else { "the run ended" };
             lines.push(("operations", format!("{} did not run: {why} before them", number(counts.operations_not_run))));
         }
         if !self.faults_not_fired.is_empty() {

@@ -113,7 +113,8 @@ impl<S: System> Universe<S> {
         let is_good = |other| other != node && !self.node(other).is_damaged();
         // A run in which hardly anything was written would test nothing.
         let written = self.monitor.borrow().highest_committed();
-        let worth_it = self.filled.get().is_some_and(|filled| written >= filled + WRITTEN);
+        let worth_it =
+            self.filled.get().is_some_and(|filled| written >= filled + WRITTEN) && self.clients.has_commit.get();
         // One of two nodes that has lost its log refuses to start, even a joiner: it cannot know that it has never voted.
         self.scenario.mode == Mode::Unrestricted && worth_it
             || self.scenario.nodes > 2

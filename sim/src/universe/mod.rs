@@ -6,6 +6,7 @@
 
 mod account;
 mod camera;
+mod clients;
 mod committed;
 mod damage;
 mod direction;
@@ -52,6 +53,7 @@ use crate::run::film::Event;
 use crate::run::story::Moment;
 use crate::run::verdict::Finding;
 use camera::Camera;
+use clients::Clients;
 use committed::Committed;
 use episode::Episodes;
 use operator::Operator;
@@ -86,6 +88,7 @@ pub struct Universe<S: System> {
     /// By id - 1: the last process of each node, which its task owns.
     processes: Vec<RefCell<Weak<RefCell<S::Node>>>>,
     committed: Committed,
+    clients: Clients,
     visitors: Visitors,
     /// The source of the new random choices, once the run has become a branch.
     branch: RefCell<Option<Dice>>,
@@ -208,6 +211,7 @@ impl<S: System> Universe<S> {
             leaders: RefCell::default(),
             story: RefCell::default(),
             troubles: RefCell::default(),
+            clients: Clients::default(),
             peace: Cell::new(None),
             is_destroyed: Cell::new(false),
             filled: Cell::new(None),

@@ -1,6 +1,7 @@
 //! The phases of a run:
 //! - *Safety*: the clients run while faults happen.
-//! - *Liveness*: the faults have stopped. The cluster must make progress and converge before a deadline.
+//! - *Liveness*: the faults have stopped. The clients finish (`clients`), and the cluster must make progress and converge
+//!   before a deadline.
 //! - *Judgement*: the checkers examine what the clients saw.
 //! - *Rest*: if all is right so far, the nodes must come to rest (`rest`).
 
@@ -13,7 +14,7 @@ use std::rc::Rc;
 use engine::sql::SqlState;
 use madsim::runtime::Runtime;
 use scenarios::file::Logged;
-use scenarios::{Fate, FinalRead, Mode, Recorder, Scenario, Setup, SetupError, run_client, run_final, run_setup};
+use scenarios::{Fate, FinalRead, Mode, Recorder, Scenario, SetupError, run_final, run_setup};
 
 use super::operator::is_majority;
 use super::pace::Timed;
@@ -32,9 +33,6 @@ use crate::run::verdict::{Finding, Verdict};
 const SETUP_CLIENT: u32 = 0;
 /// The client that reads the tables at the end.
 pub(crate) const FINAL_CLIENT: u32 = 9_999;
-
-/// Once the faults have ended, the setup waits at least so long for the answer to a statement.
-const LATE_SETUP_TIMEOUT_MS: u32 = 3_000;
 
 /// How many rows are shown of each of two replicas that differ.
 const SHOWN: usize = 5;
@@ -169,19 +167,6 @@ impl Record {
     }
 }
 
-/// The record of a running client. It is kept when the client is dropped, because the phase can abort a client at any
-/// time.
-struct Kept {
-    recorder: Recorder,
-    all: Rc<RefCell<Vec<Recorder>>>,
-}
-
-impl Drop for Kept {
-    fn drop(&mut self) {
-        self.all.borrow_mut().push(std::mem::take(&mut self.recorder));
-    }
-}
-
 impl<S: System> Universe<S> {
     async fn play(self: &Rc<Self>, record: &mut Record) -> Verdict {
         let scenario = &self.scenario;
@@ -210,15 +195,14 @@ impl<S: System> Universe<S> {
             None => return self.no_progress("the tables could not be filled"),
         };
         record.pace.before_us = fastest_ns.get().map(|ns| ns / 1_000);
+        self.clients.has_commit.set(recorder.stats().commits > 0);
         record.clients.borrow_mut().push(recorder);
         self.filled.set(Some(setup.position));
-        // The clients get the full time from now on, even if the cluster was slow to fill the tables.
-        self.run_clients(setup, tasks::now_ns() + safety, record).await;
+        self.run_clients(setup, &record.clients).await;
         if let Some(finding) = self.violation.take() {
             return Verdict::Safety(finding);
         }
 
-        self.begin_liveness();
         let mut recorder = Recorder::new();
         let mut client = S::connect(Rc::clone(self), FINAL_CLIENT);
         let last = {
@@ -251,36 +235,8 @@ impl<S: System> Universe<S> {
         self.judgement(record, Some(&last))
     }
 
-    /// Runs the clients until all are done, a violation is found, or the time `end` comes.
-    async fn run_clients(self: &Rc<Self>, setup: Setup, end: u64, record: &mut Record) {
-        let running = Rc::new(Cell::new(self.scenario.clients.len()));
-        let mut clients = Vec::new();
-        for position in 0..self.scenario.clients.len() {
-            let (universe, running) = (Rc::clone(self), Rc::clone(&running));
-            let mut kept = Kept { recorder: Recorder::new(), all: Rc::clone(&record.clients) };
-            clients.push(tasks::spawn(tasks::UNIVERSE, async move {
-                let scenario = Rc::clone(&universe.scenario);
-                let program = &scenario.clients[position];
-                let mut client = S::connect(Rc::clone(&universe), program.id);
-                run_client(&scenario, program, setup, &mut client, &mut kept.recorder).await;
-                // The record must be kept before `running` tells that the client is done.
-                drop(kept);
-                running.set(running.get() - 1);
-                universe.found.notify();
-            }));
-        }
-        let done = || (running.get() == 0 || self.violation.borrow().is_some()).then_some(());
-        let mut done = pin!(self.found.wait(done));
-        tasks::before(end, done.as_mut()).await;
-        for client in clients {
-            tasks::kill(client);
-        }
-        // A killed task is dropped when the others wait, and only that keeps its record.
-        tasks::sleep_ns(1).await;
-    }
-
     /// Ends all faults. A slow setup can call this early, and then it is called again after the clients.
-    fn begin_liveness(&self) {
+    pub(super) fn begin_liveness(&self) {
         if self.peace.get().is_none() {
             self.peace.set(Some(tasks::now_ns()));
         }
@@ -308,13 +264,8 @@ impl<S: System> Universe<S> {
         core
     }
 
-    /// How long a client waits for the answer to a statement before it tries another node.
-    ///
-    /// The setup writes far more rows at once than other clients. Even without faults, such a commit can take longer than the usual
-    /// timeout, and would then be abandoned and begun again for ever. The deadline for the whole setup stays the same.
-    pub(crate) fn answer_timeout_ms(&self, client: u32) -> u32 {
-        let is_late_setup = client == SETUP_CLIENT && self.peace.get().is_some() && self.filled.get().is_none();
-        self.scenario.client_timeout_ms.max(if is_late_setup { LATE_SETUP_TIMEOUT_MS } else { 0 })
+    pub(crate) fn have_faults_ended(&self) -> bool {
+        self.peace.get().is_some()
     }
 
     pub(super) fn liveness_end(&self) -> u64 {

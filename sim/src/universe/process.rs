@@ -51,6 +51,9 @@ async fn run<S: System>(universe: &Rc<Universe<S>>, id: u8, life: u32) -> Result
         universe.acting.set(Some(id));
         let now_ns = tasks::now_ns();
         disk.tell_time_us(now_ns / 1_000);
+        if universe.have_faults_ended() {
+            node.borrow_mut().end_faults();
+        }
         node.borrow_mut().work(now_ns)?;
         resume_caught_panic();
         while take_input(universe, id, &mut node.borrow_mut())? {}

@@ -190,6 +190,9 @@ pub trait Node {
     /// Goes on with a clean shutdown. Returns whether the process can end.
     fn shut_down(&mut self) -> Result<bool, Death>;
 
+    /// Stops the faults that the node injects by itself. It is called in each turn after the end of the faults.
+    fn end_faults(&mut self) {}
+
     /// Makes this process one of the next version.
     fn support_next_version(&mut self);
 

@@ -57,6 +57,8 @@ fn operations_that_did_not_run_are_counted() {
     let mut scenario = calm(&["SELECT 1", "SELECT 2", "SELECT 3"]);
     assert!(!pass(&scenario).text().contains("not done"));
     scenario.clients[0].steps[3].think_us = scenario.safety_us;
+    assert_eq!(pass(&scenario).counts.operations_not_run, 0, "the clients go on after the faults");
+    scenario.clients[0].steps[3].think_us += scenario.liveness_us;
     let report = pass(&scenario);
     assert_eq!(report.counts.operations_not_run, 2);
     assert!(report.text().contains("2 did not run"), "{}", report.text());

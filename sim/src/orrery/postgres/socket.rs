@@ -166,7 +166,10 @@ impl Socket {
 
     /// The next message of the server.
     pub async fn read(&mut self) -> Result<Backend, Silence> {
-        let interval_ns = u64::from(self.universe.scenario.client_timeout_ms) * 1_000_000 / PROBES;
+        let usual_ms = u64::from(self.universe.scenario.client_timeout_ms);
+        let interval_ns = usual_ms * 1_000_000 / PROBES;
+        let is_statement = self.statement > 0;
+        let timeout_ms = if is_statement { self.universe.answer_timeout_ms(self.id.client).into() } else { usual_ms };
         let mut silences = 0;
         loop {
             if let Some(message) = Backend::decode(&mut self.endpoint.input).map_err(Silence::Malformed)? {
@@ -188,7 +191,10 @@ impl Socket {
                 continue;
             }
             silences += 1;
-            if silences == PROBES {
+            if silences * usual_ms >= PROBES * timeout_ms {
+                if is_statement {
+                    self.universe.note_timeout(self.id.client);
+                }
                 return Err(Silence::Lost);
             }
             self.send(true);
