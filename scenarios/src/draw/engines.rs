@@ -25,11 +25,6 @@ pub(super) fn add(scenario: &mut Scenario) {
     match record.weighted(&SHARES) {
         0 => engine.storage = draw(),
         1 => engine.node_storage = (1..=scenario.nodes).filter(|_| record.percent(50)).map(|id| (id, draw())).collect(),
-        _ => return,
-    }
-    // A commit of ballast fills such a memtable many times. As with a small pool in `overlap.rs`, that takes longer than an
-    // election, and a commit in parts would begin again with each leader.
-    if scenario.ballast().is_some() {
-        scenario.knobs.retain(|name, _| !["node.commit_part", "mvcc.write_buffer"].contains(&name.as_str()));
+        _ => {}
     }
 }

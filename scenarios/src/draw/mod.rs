@@ -221,26 +221,6 @@ impl Scenario {
         overlap::add(&mut scenario, &size);
         growth::add(&mut scenario, &size);
         spill::add(&mut scenario);
-        // A commit in small parts writes several times as often. If many writes lose power, few commits get through in the usual
-        // time, and the run would test nothing. With a part for each key, hardly any gets through at all.
-        let small_parts = scenario.knobs.get_mut("node.commit_part").filter(|bytes| **bytes < 1_024);
-        if let Some(bytes) = small_parts.filter(|_| scenario.disk.crash_in_flight_ppm > 2_000) {
-            *bytes = (*bytes).max(64);
-            scenario.safety_us *= 4;
-        }
-        // With a write buffer this small, a statement that is a job stages each of its rows in a round of Raft of its own. A
-        // client with the usual timeout would give up every INSERT of many rows, and never fill its tables.
-        let is_below = |knob: &str, limit| scenario.knobs.get(knob).is_some_and(|value| *value < limit);
-        if is_below("mvcc.write_buffer", 256) && is_below("node.steps_at_once", 256) {
-            scenario.client_timeout_ms *= 4;
-            // A node takes the locks of an idle session away after two such timeouts, and others wait for that.
-            scenario.liveness_us *= 4;
-        }
-        // An engine that acts up ends a session in one request of 64. With a request for each row, the final read of all
-        // generated tables, which is one transaction, would hardly ever reach its end.
-        if scenario.buggify != 0 && scenario.workload.kind() == WorkloadKind::Generated {
-            scenario.knobs.retain(|name, bytes| name != "node.result_part" || *bytes >= 256);
-        }
         if let Some(file) = file {
             file.complete(&mut scenario, overrides, size.horizon_us);
         } else {

@@ -30,13 +30,6 @@ pub(super) fn add(scenario: &mut Scenario, size: &Size) {
     if scenario.faults_mode != FaultsMode::None {
         let size = Ballast { rows: rows as u32, key_bytes: key_bytes as u32, value_bytes: value_bytes as u32 };
         scenario.start_with(FaultKind::Ballast { size });
-        // A pool that cannot hold a commit of ballast syncs for each row, which takes longer than an election. A commit in one
-        // piece survives that. One in parts begins again with each leader, so a node must be able to apply a part in time.
-        if let StorageOptions::BTree { page_size, pages, .. } = scenario.engine.storage
-            && u64::from(page_size) * u64::from(pages) < bytes.max(32 << 10)
-        {
-            scenario.knobs.retain(|name, _| !["node.commit_part", "mvcc.write_buffer"].contains(&name.as_str()));
-        }
     }
     scenario.engine.log_margin = Some(record.scale(128, 2 << 10));
     let (chunk, rate) = (record.scale(1 << 10, 4 << 10), record.scale(4 << 10, 16 << 10));
