@@ -13,7 +13,7 @@ use madsim::runtime::{Handle, NodeHandle};
 use madsim::time::sleep;
 use scenarios::streams::stream;
 use server::hosting::{Ending, Job, Listeners, Process, Remote, Runtime};
-use server::{Settings, SharedSettings, Status};
+use server::{ReplicaState, Settings, SharedSettings, Status};
 use tokio::sync::oneshot;
 
 use super::Scenario;
@@ -53,6 +53,8 @@ pub struct Machine {
     /// Set for a machine that is not meant to be in the cluster. A trial looks how its process ends.
     pub is_guest: bool,
     pub store: Cell<Store>,
+    /// Set while a trial has made its log or its data differ from those of the others.
+    pub is_odd: Cell<bool>,
 }
 
 enum State {
@@ -184,6 +186,7 @@ impl World {
             id: Cell::new(None),
             store: Cell::new(self.scenario.store_of(number)),
             is_guest,
+            is_odd: Cell::new(false),
         });
         self.machines.borrow_mut().push(Rc::clone(&machine));
         machine
@@ -196,6 +199,7 @@ impl World {
     }
 
     pub fn start_joining(self: &Rc<Self>, machine: &Rc<Machine>, join: Vec<String>) {
+        self.check_for_false_alarm(machine);
         if !matches!(*machine.state.borrow(), State::Down) {
             return;
         }
@@ -211,6 +215,17 @@ impl World {
             let result = world.serve(&machine, join, ended).await;
             world.note_end(&machine, result);
         });
+    }
+
+    /// Looks at the disk, because a restart would repair the node and so hide the alarm.
+    fn check_for_false_alarm(&self, machine: &Machine) {
+        let is_alarm = |path: &String| {
+            [ReplicaState::Disputed, ReplicaState::Outvoted].iter().any(|state| path.ends_with(state.name()))
+        };
+        if !machine.is_odd.get() && machine.disk.files().iter().any(|(path, _)| is_alarm(path)) {
+            let message = format!("m{} has found that its data differ from those of its peers", machine.number);
+            self.record.fail(self.violation(Verdict::Safety, "members", "differs", message));
+        }
     }
 
     async fn serve(
@@ -295,8 +310,10 @@ impl World {
                 if machine.is_guest {
                     return machine.end(State::Refused(error));
                 }
+                let is_contradicted =
+                    machine.is_odd.get() && matches!(error, server::Error::Node(engine::node::Error::Forgot(_)));
                 // A new node gives up if its cluster has no quorum for long.
-                if machine.disk.is_running() && !matches!(error, server::Error::Join(_)) {
+                if machine.disk.is_running() && !is_contradicted && !matches!(error, server::Error::Join(_)) {
                     let message = format!("the server on m{number} has ended without a reason: {error}");
                     self.record.fail(self.violation(Verdict::Safety, "members", "ended", message));
                 }

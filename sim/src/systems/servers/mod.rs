@@ -12,6 +12,7 @@ mod clients;
 mod faults;
 mod machines;
 mod network;
+mod odd_node;
 mod record;
 mod run;
 mod scenario;

@@ -32,6 +32,11 @@ pub fn elapsed() -> Duration {
     TimeHandle::current().elapsed()
 }
 
+/// What a perfect clock shows.
+pub fn true_time() -> u64 {
+    BEGINNING_MS + elapsed().as_millis() as u64
+}
+
 pub fn ip_of(machine: u8) -> IpAddr {
     Ipv4Addr::new(10, 0, 0, machine).into()
 }
@@ -49,6 +54,8 @@ struct State {
     connections: BTreeMap<u64, Connection>,
     opened: u64,
     reads: u64,
+    /// The machines whose time of day was set, and how far it is ahead of the true time.
+    clocks: BTreeMap<IpAddr, i64>,
     /// The connections that each listener has yet to accept, in the order of madsim's queue.
     backlogs: BTreeMap<SocketAddr, VecDeque<u64>>,
 }
@@ -99,6 +106,7 @@ impl Network {
             connections: BTreeMap::new(),
             opened: 0,
             reads: 0,
+            clocks: BTreeMap::new(),
             backlogs: BTreeMap::new(),
         })))
     }
@@ -163,6 +171,11 @@ impl Network {
         Arc::new(Madsim { network: self.clone(), ip, pace_percent })
     }
 
+    /// From now on, the time of day of a machine is so far ahead of the true time, without a drift.
+    pub fn set_clock(&self, ip: IpAddr, ahead_ms: i64) {
+        self.0.write().clocks.insert(ip, ahead_ms);
+    }
+
     /// To be called on the machine that has the address.
     pub async fn listen(&self, address: SocketAddr) -> Box<dyn Listener> {
         let listener = TcpListener::bind(address).await.expect("the last process of the machine has ended");
@@ -202,7 +215,10 @@ impl Runtime for Madsim {
     }
 
     fn time(&self) -> u64 {
-        BEGINNING_MS + self.now().as_millis() as u64
+        match self.network.0.read().clocks.get(&self.ip) {
+            Some(ahead_ms) => true_time().saturating_add_signed(*ahead_ms),
+            None => BEGINNING_MS + self.now().as_millis() as u64,
+        }
     }
 
     fn sleep(&self, duration: Duration) -> Task<'static> {

@@ -19,6 +19,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use super::faults::cut;
 use super::machines::{Machine, World};
+use super::odd_node;
 use super::run::settle;
 use super::sql::{Connection, Failure};
 use crate::hardware::disk::SimDisk;
@@ -55,10 +56,16 @@ pub enum Trial {
     Vacuum,
     /// A table that was loaded gets statistics, and a transaction that has planned without them commits.
     Statistics,
+    /// A node never serves a commit that the others have lost by returning from old images of their disks.
+    OldImage,
+    /// A node with a forged row stops serving, and a restart repairs it.
+    Divergence,
+    /// Reads of the past are right or refused while one clock is wrong, and work when it is mended.
+    WrongClock,
 }
 
 /// Each trial with its name, and its chance in parts per million. Those that take long are rare.
-const TRIALS: [(Trial, &str, u32); 13] = [
+const TRIALS: [(Trial, &str, u32); 16] = [
     (Trial::Handover, "handover", 300_000),
     (Trial::NoQuorum, "no-quorum", 150_000),
     (Trial::Copy, "copy", 150_000),
@@ -72,10 +79,13 @@ const TRIALS: [(Trial, &str, u32); 13] = [
     (Trial::Blocker, "blocker", 150_000),
     (Trial::Vacuum, "vacuum", 200_000),
     (Trial::Statistics, "statistics", 100_000),
+    (Trial::OldImage, "old-image", 100_000),
+    (Trial::Divergence, "divergence", 100_000),
+    (Trial::WrongClock, "wrong-clock", 100_000),
 ];
 
 /// What a trial has seen instead of what was promised.
-struct Broken(String);
+pub(super) struct Broken(pub String);
 
 impl From<Failure> for Broken {
     fn from(failure: Failure) -> Self {
@@ -89,7 +99,7 @@ impl From<Verdict> for Broken {
     }
 }
 
-fn require(holds: bool, otherwise: impl FnOnce() -> String) -> Result<(), Broken> {
+pub(super) fn require(holds: bool, otherwise: impl FnOnce() -> String) -> Result<(), Broken> {
     if holds { Ok(()) } else { Err(Broken(otherwise())) }
 }
 
@@ -103,10 +113,13 @@ impl Trial {
     }
 
     pub(super) async fn hold(self, world: &Rc<World>) -> Result<(), Verdict> {
-        let needs_peers =
-            matches!(self, Self::Handover | Self::NoQuorum | Self::Copy | Self::Stranger | Self::Oversized);
+        let least_members = match self {
+            Self::OldImage | Self::Divergence => 3,
+            Self::Handover | Self::NoQuorum | Self::Copy | Self::Stranger | Self::Oversized => 2,
+            _ => 1,
+        };
         // With the usual retention, records stay for millions of entries.
-        if needs_peers && world.members().len() < 2 || self == Self::Expiry && world.scenario.retention > 10 {
+        if world.members().len() < least_members || self == Self::Expiry && world.scenario.retention > 10 {
             return Ok(());
         }
         world.record.note(format!("trial: {}", self.name()));
@@ -116,7 +129,7 @@ impl Trial {
         settle(world).await?;
         let machine = world.any_member();
         let result = match self {
-            _ if needs_peers && world.members().len() < 2 => return Ok(()),
+            _ if world.members().len() < least_members => return Ok(()),
             Self::Handover => handover(world, &machine).await,
             Self::NoQuorum => no_quorum(world, &machine).await,
             Self::Copy => copy(world, &machine).await,
@@ -130,6 +143,9 @@ impl Trial {
             Self::Blocker => blocker(world, &machine).await,
             Self::Statistics => statistics(world, &machine).await,
             Self::Vacuum => vacuum(world, &machine).await,
+            Self::OldImage => odd_node::old_image(world).await,
+            Self::Divergence => odd_node::divergence(world, &machine).await,
+            Self::WrongClock => odd_node::wrong_clock(world, &machine).await,
         };
         world.record.compared("trials", 1);
         result.map_err(|Broken(message)| world.violation(Verdict::Safety, "trials", self.name(), message))
