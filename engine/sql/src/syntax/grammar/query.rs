@@ -126,7 +126,28 @@ pub(super) fn after_with(parser: &mut Parser<'_>, (recursive, with): (bool, Vec<
         query.order_by = parser.list(order)?;
     }
     limits_and_locks(parser, &mut query)?;
+    merge_clauses(&mut query);
     parser.deepen(1).map(|()| query)
+}
+
+/// As in PostgreSQL, the clauses behind a query in parentheses join those within: `(… LIMIT 5) OFFSET 3` has five rows. If a clause
+/// stands in both places, which PostgreSQL refuses, the outer ones apply to the result of the inner ones.
+fn merge_clauses(outer: &mut Query) {
+    let clauses = |query: &Query| [!query.order_by.is_empty(), query.limit.is_some(), query.offset.is_some()];
+    let (added, mut body) = (clauses(outer), &mut outer.body);
+    while let Body::Query(inner) = body {
+        if clauses(inner).into_iter().zip(added).any(|(within, behind)| within && behind) {
+            return;
+        }
+        if inner.limit.is_some() || inner.offset.is_some() {
+            inner.order_by.append(&mut outer.order_by);
+            inner.limit = inner.limit.take().or(outer.limit.take());
+            inner.offset = inner.offset.take().or(outer.offset.take());
+            inner.with_ties |= std::mem::take(&mut outer.with_ties);
+            return;
+        }
+        body = &mut inner.body;
+    }
 }
 
 /// Takes the words that begin a clause behind FROM. AS OF SYSTEM TIME can stand before each of these clauses.
