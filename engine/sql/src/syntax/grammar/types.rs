@@ -7,7 +7,7 @@ use crate::error::{Error, SqlState};
 use crate::syntax::ast::{BaseType, Expr, Name, TypeName};
 use crate::syntax::keyword::Keyword;
 use crate::syntax::rewrite::{self, function};
-use crate::syntax::{Parser, Result, TokenKind};
+use crate::syntax::{Origin, Parser, Result, TokenKind};
 use crate::types::{DataType, Value};
 
 /// Types of PostgreSQL and of other databases that are missing. Any other unknown word may be the name of an enum or a domain.
@@ -293,8 +293,19 @@ pub(super) fn is_literal(parser: &Parser<'_>) -> bool {
 }
 
 pub(super) fn literal(parser: &mut Parser<'_>) -> Result<Expr> {
-    let datatype = type_name(parser)?;
-    Ok(rewrite::cast(primary::literal(parser)?, datatype))
+    let (start, is_char) = (parser.mark(), parser.at_any(&["CHAR", "CHARACTER"]));
+    let mut datatype = type_name(parser)?;
+    let is_bare_char = is_char && parser.mark() == start + 1;
+    let value = primary::literal(parser)?;
+    // Only before a literal does CHAR mean any length. In a text of the schema it means CHAR(1), as in revision 0b5257c.
+    if is_bare_char
+        && parser.origin != Origin::Schema
+        && let Expr::Literal(Value::Text(text)) = &value
+    {
+        datatype = DataType::Char(0).into();
+        parser.respell(start, || format!("CAST({} AS bpchar)", crate::names::quote::text(text)));
+    }
+    Ok(rewrite::cast(value, datatype))
 }
 
 /// The units behind an interval. Those of the standard come first.
