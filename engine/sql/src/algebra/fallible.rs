@@ -43,6 +43,8 @@ pub(crate) fn can_fail(expr: &Expr) -> bool {
         }
         Expr::Cast(operand, DataType::Float) => !is_number(operand),
         Expr::Cast(..) => true,
+        // A volatile call must keep its rows just as well.
+        Expr::Call(function, _) if function.has_effects() => true,
         Expr::Call(function, args) => !function.is_total_with(&args.iter().map(constant).collect::<Vec<_>>()),
         Expr::Subquery(_) => true,
     };

@@ -166,6 +166,13 @@ fn shift(depth: usize, expr: &mut Expr, by: isize) {
 }
 
 impl Node {
+    /// Whether it matters how often, and for which rows, the plan runs.
+    pub(crate) fn has_effects(&self) -> bool {
+        let mut found = false;
+        self.walk(0, &mut |_, expr| found |= matches!(expr, Expr::Call(function, _) if function.has_effects()));
+        found
+    }
+
     pub fn shift_outer(&mut self, by: isize) {
         self.walk_mut(0, &mut |depth, expr| shift(depth, expr, by));
     }

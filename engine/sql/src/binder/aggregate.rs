@@ -13,7 +13,7 @@ use super::{Result, Typed};
 use crate::algebra::{AggregateCall, Binary, Expr, Is};
 use crate::error::{Error, SqlState};
 use crate::functions::window::WindowFunction;
-use crate::functions::{self, AggregateFunction, OF_PAIRS};
+use crate::functions::{self, AggregateFunction, Form, OF_PAIRS};
 use crate::syntax::ast;
 use crate::types::{DataType, Element, Value};
 
@@ -56,18 +56,47 @@ impl Scoped<'_, '_> {
         } else {
             Self { aggregates: None, aliases: &[], clause: "an aggregate", ..*self }
         };
-        let args = inner.bind_all(&call.args)?;
+        let mut args = inner.bind_all(&call.args)?;
         if let Some(function) = WindowFunction::named(name).filter(|_| !call.within_group) {
             return self.window_function(call, function, args);
         }
         let filter = call.filter.as_ref().map(|filter| inner.condition(filter, "FILTER")).transpose()?;
         let keys = call.order_by.iter().map(|key| inner.bind(&key.expr)).collect::<Result<_>>()?;
-        let aggregation = Aggregation { scoped: *self, call, filter, keys };
+        let mut aggregation = Aggregation { scoped: *self, call, filter, keys };
+        aggregation.share_volatile_inputs(if call.within_group { &mut [] } else { &mut args });
         if call.within_group { aggregation.within_group(args) } else { aggregation.compose(args) }
     }
 }
 
 impl Aggregation<'_, '_> {
+    /// Lets each volatile input run once for a row, though the call may become several aggregates, as AVG does. Their tags also
+    /// keep the call apart from an equal one.
+    #[inline(never)]
+    fn share_volatile_inputs(&mut self, args: &mut [Typed]) {
+        let binder = self.scoped.binder;
+        if let Some(filter) = self.filter.as_mut().filter(|filter| filter.has_effects()) {
+            binder.tag(Form::Shared, filter);
+        }
+        let (first_key, mut shared) = (args.len(), Vec::<(Expr, Expr)>::new());
+        let inputs = args.iter_mut().chain(&mut self.keys).map(|input| &mut input.expr);
+        for (at, input) in inputs.enumerate().filter(|(_, input)| input.has_effects()) {
+            // A key of ORDER BY means the argument that it equals.
+            if at >= first_key
+                && let Some((_, earlier)) = shared.iter().find(|(written, _)| written == input)
+            {
+                input.clone_from(earlier);
+                continue;
+            }
+            let written = input.clone();
+            if let Some(filter) = &self.filter {
+                *input =
+                    Expr::Case { operand: None, branches: vec![(filter.clone(), written.clone())], otherwise: None };
+            }
+            binder.tag(Form::Shared, input);
+            shared.push((written, input.clone()));
+        }
+    }
+
     #[inline(never)]
     fn compose(&self, mut args: Vec<Typed>) -> Result<Typed> {
         use DataType::{Float, Integer, Interval, Numeric, Text};

@@ -3,10 +3,11 @@
 use super::additions::missing_plugin;
 use super::cast::{padded, shown};
 use super::expression::Scoped;
+use super::once::{variable, with_values};
 use super::routine::named;
 use super::select::returns_rows;
 use super::{Binder, Result, Typed, records};
-use crate::algebra::Expr;
+use crate::algebra::{Binary, Expr};
 use crate::error::{Error, SqlState};
 use crate::functions::window::WindowFunction;
 use crate::functions::{self, Function, Resolved, is_any_aggregate};
@@ -19,6 +20,18 @@ use crate::types::{DataType, Value};
 
 /// The functions of integers whose result is as wide as their arguments.
 const OF_ANY_WIDTH: [&str; 9] = ["abs", "gcd", "generate_series", "int8and", "int8or", "int8xor", "lcm", "mod", "~"];
+
+/// The functions with several columns, which the parser expands in FROM.
+const ONLY_IN_FROM: [&str; 8] = [
+    "aclexplode",
+    "json_each",
+    "json_each_text",
+    "jsonb_each",
+    "jsonb_each_text",
+    "pg_get_keywords",
+    "pg_options_to_table",
+    "pg_partition_tree",
+];
 
 /// A call that the binder makes up.
 pub(super) fn built_in(name: &str, args: impl IntoIterator<Item = Typed>) -> Result<Typed> {
@@ -194,8 +207,21 @@ impl Binder<'_> {
                 let typed = self.function(name, args)?;
                 return Ok(Typed { datatype: first.filter(|_| typed.is_char()).or(typed.datatype), ..typed });
             }
+            // These types have operators between them, so the first argument keeps its own.
+            (
+                "nullif",
+                [Some(DataType::Date), Some(DataType::Timestamp)]
+                | [Some(DataType::Date | DataType::Timestamp), Some(DataType::TimestampTz)]
+                | [Some(DataType::Real), Some(DataType::Float)],
+            ) => return self.nullif_of_two_types(args),
+            ("array_to_string", [Some(DataType::Array(_)), ..]) => args[0] = padded(args[0].clone())?,
             ("octet_length", [Some(DataType::Char(_))]) => args[0].expr = shown(args[0].clone())?,
-            ("quote_literal" | "quote_nullable", [Some(_)]) => cast_first(&mut args, DataType::Text)?,
+            ("quote_literal" | "quote_nullable", [Some(of)]) => {
+                if of.is_array() {
+                    args[0] = padded(args[0].clone())?;
+                }
+                cast_first(&mut args, DataType::Text)?;
+            }
             ("to_hex", [Some(DataType::Int2 | DataType::Int4)]) => {
                 args[0] = built_in("int8and", [args[0].clone(), Typed::constant(i64::from(u32::MAX).into())])?;
             }
@@ -237,10 +263,23 @@ impl Binder<'_> {
             Err(_) => match self.user_function(call, &args)? {
                 Some(typed) => Ok(typed),
                 None if records::from_json(call).is_some() => Err(records::lacks_columns(call).into()),
+                None if ONLY_IN_FROM.contains(&name) => {
+                    let error = Error::unsupported(format!("{name} outside of FROM"));
+                    Err(error
+                        .with_hint(format!("it returns several columns, so write SELECT * FROM {name}(...)"))
+                        .into())
+                }
                 None if self.lacks_plugin(call) => Err(missing_plugin(call).into()),
                 None => self.function(name, args),
             },
         }
+    }
+
+    fn nullif_of_two_types(&self, args: Vec<Typed>) -> Result<Typed> {
+        let [a, b] = [0, 1].map(|at| Typed::new(variable(at), args[at].datatype));
+        let branches = vec![(self.binary(Binary::Equal, a.clone(), b)?.expr, Expr::Constant(Value::Null))];
+        let body = Expr::Case { operand: None, branches, otherwise: Some(Box::new(a.expr)) };
+        Ok(Typed::new(with_values(args.into_iter().map(|arg| arg.expr).collect(), body), a.datatype))
     }
 
     pub(super) fn function(&self, name: &str, args: Vec<Typed>) -> Result<Typed> {
@@ -313,7 +352,8 @@ impl Binder<'_> {
             if error.hint.is_some() || error.state != SqlState::UNDEFINED_FUNCTION {
                 return error;
             }
-            match nearest(name, self.functions.names()) {
+            // Names with a space are internal.
+            match nearest(name, self.functions.names().filter(|known| !known.contains(' '))) {
                 Some(nearest) => error.with_hint(format!("did you mean {nearest:?}?")),
                 None => error,
             }

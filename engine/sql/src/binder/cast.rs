@@ -2,14 +2,15 @@
 
 use super::call::built_in;
 use super::expression::Scoped;
-use super::{Binder, Check, MAX_DEPTH, Result, Typed};
+use super::once::{is_copyable, variable, with_values};
+use super::{Binder, Check, Result, Typed};
 use crate::algebra::{Expr, Is};
 use crate::catalog::Object;
 use crate::error::{Error, SqlState};
 use crate::schema::{Column, Modifiers, Rule, Table};
 use crate::syntax::ast::{self, BaseType, TypeName};
 use crate::syntax::parse_expression;
-use crate::types::{DataType, Value};
+use crate::types::{DataType, Element, Value};
 
 fn integer(n: impl Into<i64>) -> Typed {
     Typed::constant(Value::Integer(n.into()))
@@ -18,9 +19,8 @@ fn integer(n: impl Into<i64>) -> Typed {
 /// Prepares a value for its output as text: a CHAR gets its padding, and a timestamp the time zone of the session.
 pub(super) fn shown(typed: Typed) -> Result<Expr> {
     Ok(match typed.datatype {
-        Some(DataType::Char(length @ 1..)) => built_in("padded", [typed, integer(length)])?,
         Some(datatype) if datatype.has_zone() => built_in("in local time", [typed])?,
-        _ => typed,
+        _ => padded(typed)?,
     }
     .expr)
 }
@@ -113,6 +113,12 @@ impl Binder<'_> {
     }
 
     pub(super) fn convert(&self, written: &ast::Expr, typed: Typed, to: &Column) -> Result<Typed> {
+        // The text of an array shows the padding of its elements.
+        let typed = if typed.datatype.is_some_and(DataType::is_array) && !to.datatype.is_array() {
+            padded(typed)?
+        } else {
+            typed
+        };
         let mut typed = self.before_cast(written, typed, to.datatype)?.cast(to.datatype)?;
         if let Some((precision, scale)) = to.details.digits {
             typed = built_in("with digits", [typed, integer(precision), integer(scale)])?;
@@ -127,20 +133,18 @@ impl Binder<'_> {
         if checks.is_empty() {
             return Ok(typed);
         }
-        // The conditions repeat the value. That must neither change it, nor grow with each further cast.
-        let mut size = 0;
-        typed.expr.walk(0, &mut |_, _| size += 1);
-        if typed.expr.has_effects() || size > MAX_DEPTH {
-            return Err(Error::unsupported("a cast of a very large or random expression to a domain")
-                .with_hint("use a subquery")
-                .into());
-        }
+        // The conditions repeat the value.
+        let value = (!is_copyable(&typed.expr)).then(|| std::mem::replace(&mut typed.expr, variable(0)));
         let mut violated = first_violated(checks);
         put_value(&mut violated, &typed.expr);
         let violated = Typed::new(violated, Some(DataType::Text));
         let forbids_null = Typed::constant(self.forbids_null(to)?.into());
         let domain = Typed::constant(to.details.domain_name().map(|name| name.to_short_sql()).into());
-        built_in("check domain", [typed, violated, domain, forbids_null])
+        let checked = built_in("check domain", [typed, violated, domain, forbids_null])?;
+        Ok(match value {
+            Some(value) => Typed { expr: with_values(vec![value], checked.expr), ..checked },
+            None => checked,
+        })
     }
 }
 
@@ -172,10 +176,12 @@ fn put_value(expr: &mut Expr, value: &Expr) {
     }
 }
 
-/// A CHAR with its padding, as the text that a pattern is matched against. Other values stay as they are.
+/// A CHAR, or an array of them, with its padding. Other values stay as they are.
 pub(super) fn padded(typed: Typed) -> Result<Typed> {
     match typed.datatype {
-        Some(DataType::Char(length @ 1..)) => built_in("padded", [typed, integer(length)]),
+        Some(DataType::Char(length @ 1..) | DataType::Array(Element::Char(length @ 1..))) => {
+            built_in("padded", [typed, integer(length)])
+        }
         _ => Ok(typed),
     }
 }

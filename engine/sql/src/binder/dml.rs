@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use super::from::{From, target};
+use super::once::extend;
 use super::query::check_width;
 use super::scope::{Named, Scope};
 use super::typed::assign;
@@ -48,6 +49,20 @@ pub(crate) struct Insert {
 /// A column position and its new value.
 type Set = (usize, Expr);
 
+/// The list of SET.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Assignments {
+    /// The queries that set several columns. Each gives a row value, which `values` read as a further column of the input.
+    pub queries: Vec<Expr>,
+    pub values: Vec<Set>,
+}
+
+impl Assignments {
+    pub fn exprs(&self) -> impl Iterator<Item = &Expr> {
+        self.queries.iter().chain(self.values.iter().map(|(_, value)| value))
+    }
+}
+
 #[derive(Clone, Debug)]
 pub(crate) struct OnConflict {
     /// The unique keys whose conflicts are handled: indexes by position, `None` for the primary key. If empty, all
@@ -55,7 +70,7 @@ pub(crate) struct OnConflict {
     pub keys: Vec<Option<usize>>,
     /// DO UPDATE: the assignments and the WHERE condition. Both read the existing row, followed by the proposed row
     /// (`excluded`). `None` is DO NOTHING.
-    pub update: Option<(Vec<Set>, Option<Expr>)>,
+    pub update: Option<(Assignments, Option<Expr>)>,
 }
 
 #[derive(Clone, Debug)]
@@ -257,33 +272,52 @@ impl Binder<'_> {
         let excluded = excluded.map(|column| Named { merged: true, ..column }).collect();
         scope.append(Scope { columns: excluded, ..Scope::default() }, width);
         let scoped = self.scoped(&scope, Context::default(), "DO UPDATE");
-        let set = self.assignments(assignments, table, scoped)?;
+        let set = self.assignments(assignments, table, scoped, 2 * width)?;
         let filter = filter.as_ref().map(|filter| scoped.condition(filter, "WHERE")).transpose()?;
         Ok(OnConflict { keys, update: Some((set, filter)) })
     }
 
+    /// Binds SET over input rows with `width` columns.
     pub(super) fn assignments(
         &self,
         assignments: &[ast::Assignment],
         table: &Table,
         scoped: super::expression::Scoped<'_, '_>,
-    ) -> Result<Vec<(usize, Expr)>> {
-        let mut set: Vec<(usize, Expr)> = Vec::with_capacity(assignments.len());
-        for (name, value) in assignments {
+        width: usize,
+    ) -> Result<Assignments> {
+        let mut set = Assignments::default();
+        let position_of = |name: &str, earlier: &[Set]| -> Result<usize> {
             let position = table.column_position(name)?;
-            if set.iter().any(|(other, _)| *other == position) {
+            if earlier.iter().any(|(other, _)| *other == position) {
                 let message = format!("column {name:?} is set twice");
                 return Err(Error::new(SqlState::DUPLICATE_COLUMN, message).into());
             }
-            let expr = match value {
-                Some(value) => {
-                    check_generated(table, position, false)?;
-                    let typed = scoped.bind(value)?;
-                    assign(typed, table, position).map_err(|error| error.at(value.position()))?
+            Ok(position)
+        };
+        for assignment in assignments {
+            match assignment {
+                ast::Assignment::Value(name, None) => {
+                    let position = position_of(name, &set.values)?;
+                    set.values.push((position, self.default_of(table, position)?));
                 }
-                None => self.default_of(table, position)?,
-            };
-            set.push((position, expr));
+                ast::Assignment::Value(name, Some(value)) => {
+                    let position = position_of(name, &set.values)?;
+                    check_generated(table, position, false)?;
+                    let expr =
+                        assign(scoped.bind(value)?, table, position).map_err(|error| error.at(value.position()))?;
+                    set.values.push((position, expr));
+                }
+                ast::Assignment::Query(names, query) => {
+                    let (row, fields) =
+                        scoped.row_of_query(query, names.len(), &Expr::Column(width + set.queries.len()))?;
+                    set.queries.push(row);
+                    for (name, field) in names.iter().zip(fields) {
+                        let position = position_of(name, &set.values)?;
+                        check_generated(table, position, false)?;
+                        set.values.push((position, assign(field, table, position)?));
+                    }
+                }
+            }
         }
         Ok(set)
     }
@@ -297,12 +331,13 @@ impl Binder<'_> {
                 let others = (&update.from[..], update.filter.as_ref());
                 let From { node, scope } = self.joined(&table, alias, others, context)?;
                 let scoped = self.scoped(&scope, context, "UPDATE");
-                let (columns, values): (Vec<usize>, Vec<Expr>) =
-                    self.assignments(&update.assignments, &table, scoped)?.into_iter().unzip();
-                self.require_select(&table, &values)?;
+                let set = self.assignments(&update.assignments, &table, scoped, node.width())?;
+                self.require_select(&table, set.exprs())?;
+                let (columns, values): (Vec<usize>, Vec<Expr>) = set.values.into_iter().unzip();
                 // The old row and its key stay in front; the new values go between these and the columns of other tables.
                 let (stays, rest) = ((0..=width).map(Expr::Column), (width + 1..node.width()).map(Expr::Column));
-                let source = super::select::project(node, stays.chain(values).chain(rest).collect());
+                let source =
+                    super::select::project(extend(node, set.queries), stays.chain(values).chain(rest).collect());
                 Ok((source, (columns, scope)))
             })?;
         let returning = self.returning(update.returning.as_deref(), &table, &without_key(scope, width))?;

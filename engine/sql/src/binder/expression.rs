@@ -3,14 +3,17 @@
 use super::aggregate::Aggregates;
 use super::call::built_in;
 use super::cast::padded;
+use super::once::{check_repeated, keep_common_tables, variable, with_values};
+use super::row::{balanced, not};
 use super::scope::{Scope, resolve_outer, undefined};
 use super::typed::{adapt, adapt_all, common_type, comparable, no_operator};
 use super::{Binder, Context, Outer, Result, Typed, operator};
-use crate::algebra::{Binary, Expr, Is, Quantifier, Subquery, SubqueryKind, Unary};
+use crate::algebra::{Binary, Expr, Is, Node, Quantifier, Subquery, SubqueryKind, Unary};
 use crate::error::{Error, SqlState};
+use crate::functions::Form;
 use crate::schema::Modifiers;
 use crate::syntax::ast;
-use crate::types::DataType;
+use crate::types::{DataType, Element};
 
 /// Binds expressions in one clause of a query: what they can name, and what they may contain.
 #[derive(Clone, Copy)]
@@ -60,7 +63,7 @@ impl Scoped<'_, '_> {
                 .map_err(|error| error.at(operand.position())),
             ast::Expr::Binary(op, a, b) => self.binary(*op, a, b),
             ast::Expr::Is { expr, what, negated } => self.is(expr, *what, *negated),
-            ast::Expr::In { expr, list, negated } => self.in_list(expr, list, *negated),
+            ast::Expr::In { expr, list, is_array, negated } => self.in_list(expr, list, *is_array, *negated),
             ast::Expr::Between { expr, low, high, negated } => self.between(expr, low, high, *negated),
             ast::Expr::Like { .. } => self.like(expr),
             ast::Expr::Case { operand, branches, otherwise } => {
@@ -71,6 +74,8 @@ impl Scoped<'_, '_> {
             ast::Expr::Call(call) => self.call(call).map_err(|error| error.at(call.position.0)),
             ast::Expr::Scalar(query) => self.scalar(query),
             ast::Expr::Exists(query) => self.exists(query),
+            ast::Expr::RowOrder(op, left, right) => self.compare_by_order(*op, left, right),
+            ast::Expr::RowQuery { row, op, query } => self.compare_with_query(row, *op, query),
             ast::Expr::RowIn { row, query } => self.row_in(row, query),
             ast::Expr::Quantified { expr, op, quantifier, query } => self.quantified(expr, *op, *quantifier, query),
         }
@@ -124,7 +129,7 @@ impl Scoped<'_, '_> {
     }
 
     #[inline(never)]
-    fn in_list(&self, operand: &ast::Expr, list: &[ast::Expr], negated: bool) -> Result<Typed> {
+    fn in_list(&self, operand: &ast::Expr, list: &[ast::Expr], is_array: bool, negated: bool) -> Result<Typed> {
         let here = |error: Error| error.at(operand.position());
         if self.constructor(operand).is_some() {
             let others = list.iter().map(|other| (Binary::Equal, other));
@@ -136,7 +141,10 @@ impl Scoped<'_, '_> {
             None => expr,
         };
         let (expr, list) = adapt_all(Binary::Equal, expr, list).map_err(here)?;
-        let list = list.into_iter().map(|item| item.expr).collect();
+        let list: Vec<Expr> = list.into_iter().map(|item| item.expr).collect();
+        if list.len() > 1 && (expr.expr.has_effects() || list.iter().any(Expr::has_effects)) {
+            return Ok(Typed::boolean(not(negated, volatile_in(&expr.expr, list, is_array)?)));
+        }
         Ok(Typed::boolean(Expr::In { expr: Box::new(expr.expr), list, negated }))
     }
 
@@ -150,25 +158,43 @@ impl Scoped<'_, '_> {
         let (expr, limits) = (self.bind(operand)?, vec![self.bind(low)?, self.bind(high)?]);
         let (expr, limits) = adapt_all(Binary::GreaterOrEqual, expr, limits).map_err(here)?;
         let [low, high] = <[Typed; 2]>::try_from(limits).expect("two went in").map(|limit| Box::new(limit.expr));
+        // PostgreSQL evaluates the operand for each limit.
+        if expr.expr.has_effects() {
+            check_repeated(&expr.expr, 2)?;
+            let compare = |op, limit| Expr::Binary(op, Box::new(expr.expr.clone()), limit);
+            let both = vec![compare(Binary::GreaterOrEqual, low), compare(Binary::LessOrEqual, high)];
+            return Ok(Typed::boolean(not(negated, balanced(Binary::And, both))));
+        }
         Ok(Typed::boolean(Expr::Between { expr: Box::new(expr.expr), low, high, negated }))
     }
 
     #[inline(never)]
     fn like(&self, like: &ast::Expr) -> Result<Typed> {
-        let ast::Expr::Like { expr, pattern, escape, insensitive, negated } = like else {
+        let ast::Expr::Like { expr, pattern, is_any, escape, insensitive, negated } = like else {
             unreachable!("the caller has matched it")
         };
         let (operand, pattern) = (self.bind(expr)?, self.bind(pattern)?);
-        for side in [&operand, &pattern] {
-            if side.datatype.is_some_and(|datatype| datatype.cost_to(DataType::Text).is_none()) {
+        let of_pattern = if *is_any { DataType::Array(Element::Text) } else { DataType::Text };
+        for (side, wanted) in [(&operand, DataType::Text), (&pattern, of_pattern)] {
+            if side.argument().is_some_and(|datatype| datatype.cost_to(wanted).is_none()) {
                 return Err(no_operator("LIKE", &[&operand, &pattern]).at(expr.position()).into());
             }
         }
         let (escape, insensitive, negated) =
             (*escape, *insensitive || operand.datatype == Some(DataType::CiText), *negated);
-        let (expr, pattern) =
-            (Box::new(padded(operand)?.cast(DataType::Text)?.expr), Box::new(pattern.cast(DataType::Text)?.expr));
-        Ok(Typed::boolean(Expr::Like { expr, pattern, escape, insensitive, negated }))
+        let (text, pattern) = (padded(operand)?.cast(DataType::Text)?.expr, pattern.cast(of_pattern)?.expr);
+        let like = |text, pattern| Expr::Like {
+            expr: Box::new(text),
+            pattern: Box::new(pattern),
+            escape,
+            insensitive,
+            negated,
+        };
+        Ok(Typed::boolean(if *is_any {
+            Expr::Call(Form::Any.function(), vec![text, pattern, like(variable(0), variable(1))])
+        } else {
+            like(text, pattern)
+        }))
     }
 
     #[inline(never)]
@@ -183,18 +209,21 @@ impl Scoped<'_, '_> {
 
     #[inline(never)]
     fn exists(&self, query: &ast::Query) -> Result<Typed> {
-        let subquery = Subquery::new(SubqueryKind::Exists, self.subquery(query)?.node);
+        let mut plan = self.subquery(query)?.node;
+        // Without a computed result, the topmost projection may be that of a query in FROM.
+        let is_computed = |item: &ast::Item| matches!(item, ast::Item::Expr { expr, .. } if !matches!(expr, ast::Expr::Column { .. }));
+        if matches!(&query.body, ast::Body::Select(select) if select.having.is_none() && select.items.iter().any(is_computed))
+        {
+            drop_volatile_results(&mut plan);
+        }
+        let subquery = Subquery::new(SubqueryKind::Exists, plan);
         Ok(Typed::boolean(Expr::Subquery(Box::new(subquery))))
     }
 
     #[inline(never)]
     fn row_in(&self, row: &[ast::Expr], query: &ast::Query) -> Result<Typed> {
-        let (row, mut query) = (self.spread(row), self.subquery(query)?);
-        if query.columns.len() != row.len() {
-            let message =
-                format!("the subquery returns {} columns, but {} are expected", query.columns.len(), row.len());
-            return Err(Error::new(SqlState::SYNTAX_ERROR, message).into());
-        }
+        let row = self.spread(row);
+        let mut query = self.subquery_of_width(query, row.len())?;
         let (mut operands, mut columns) = (Vec::with_capacity(row.len()), Vec::with_capacity(row.len()));
         for (position, (expr, column)) in row.iter().zip(&query.columns).enumerate() {
             let here = |error: Error| error.at(expr.position());
@@ -244,7 +273,18 @@ impl Scoped<'_, '_> {
     fn subquery(&self, query: &ast::Query) -> Result<super::Query> {
         // Inside the subquery, this query's row is one level further out.
         let outer = Outer { scope: self.scope, outer: self.context.outer, aggregates: self.aggregates };
-        self.binder.bind_query(query, Context { outer: Some(&outer), ..self.context })
+        let mut query = self.binder.bind_query(query, Context { outer: Some(&outer), ..self.context })?;
+        keep_common_tables(&mut query.node)?;
+        Ok(query)
+    }
+
+    pub(super) fn subquery_of_width(&self, query: &ast::Query, width: usize) -> Result<super::Query> {
+        let query = self.subquery(query)?;
+        if query.columns.len() != width {
+            let message = format!("the subquery returns {} columns, but {width} are expected", query.columns.len());
+            return Err(Error::new(SqlState::SYNTAX_ERROR, message).into());
+        }
+        Ok(query)
     }
 
     #[inline(never)]
@@ -299,6 +339,48 @@ impl Scoped<'_, '_> {
         let case = Expr::Case { operand, branches, otherwise };
         self.binder.check_choice("CASE", &case)?;
         Ok(Typed { modifiers, ..Typed::new(case, datatype) })
+    }
+}
+
+/// IN with the evaluations of PostgreSQL. The items that read no column are an array, all of which is evaluated. Each other item
+/// is a comparison of its own, which evaluates the operand again.
+#[inline(never)]
+fn volatile_in(operand: &Expr, list: Vec<Expr>, is_array: bool) -> Result<Expr> {
+    let is_element = |item: &Expr| {
+        let mut reads_row = false;
+        item.for_each_column(&mut |_| reads_row = true);
+        is_array || !reads_row
+    };
+    let has_array = list.iter().filter(|item| is_element(item)).count() > 1;
+    let (mut values, others): (Vec<_>, Vec<_>) = list.into_iter().partition(|item| has_array && is_element(item));
+    check_repeated(operand, others.len())?;
+    let mut tests = Vec::new();
+    if has_array {
+        let list = (1..=values.len()).map(variable).collect();
+        values.insert(0, operand.clone());
+        tests.push(with_values(values, Expr::In { expr: Box::new(variable(0)), list, negated: false }));
+    }
+    tests.extend(others.into_iter().map(|item| Expr::Binary(Binary::Equal, Box::new(operand.clone()), Box::new(item))));
+    Ok(balanced(Binary::Or, tests))
+}
+
+/// As in PostgreSQL, EXISTS does not compute the results of a plain SELECT.
+fn drop_volatile_results(plan: &mut Node) {
+    match plan {
+        Node::Limit { input, offset: None, .. } | Node::Distinct { input } | Node::Sort { input, .. } => {
+            drop_volatile_results(input)
+        }
+        Node::Project { input, exprs }
+            if !matches!(
+                **input,
+                Node::Aggregate(_) | Node::Window { .. } | Node::Number { .. } | Node::Lock { .. }
+            ) =>
+        {
+            for expr in exprs.iter_mut().filter(|expr| expr.has_effects()) {
+                *expr = Expr::Constant(crate::types::Value::Null);
+            }
+        }
+        _ => {}
     }
 }
 

@@ -57,7 +57,10 @@ impl Binder<'_> {
             ast::From::Query { query, lateral, alias } => {
                 let context = if *lateral { surroundings.lateral } else { surroundings.plain };
                 let called = alias.as_ref().map_or("", |alias| &alias.name);
-                let bound = self.bind_query(query, Context { locks: context.locks.within(called), ..context })?;
+                let mut bound = self.bind_query(query, Context { locks: context.locks.within(called), ..context })?;
+                if context.outer.is_some() {
+                    self.keep_function(query, &mut bound.node);
+                }
                 let own = alias.as_ref().and_then(|alias| super::routine::alias_in_from(query, &bound, alias));
                 named(bound, called, own.as_ref().or(alias.as_ref()))
             }
@@ -88,6 +91,7 @@ impl Binder<'_> {
             // It does not depend on the left row, so it runs once, without the additional level.
             right.node.shift_outer(-1);
         }
+        super::once::keep_common_tables(&mut right.node)?;
         Ok((right, reads))
     }
 

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeSet;
 
+use super::once::{add_keys, add_shared};
 use super::scope::Scope;
 use super::select::project;
 use super::window::add_rows;
@@ -29,7 +30,7 @@ impl Binder<'_> {
         scope: &Scope,
         exprs: &mut [&mut Expr],
     ) -> Result<Node> {
-        let Grouping { mut keys, sets, calls } = grouping;
+        let Grouping { mut keys, sets, mut calls } = grouping;
         // Equal keys count as the first of them.
         let first = |at: usize| keys.iter().position(|key| *key == keys[at]).unwrap_or(at);
         let mut sets: Option<Vec<BTreeSet<usize>>> =
@@ -50,6 +51,10 @@ impl Binder<'_> {
             replace_grouping(expr, keys.len(), sets.as_deref(), keys.len() + calls.len())?;
         }
         let input = add_rows(input, &mut keys.iter_mut().collect::<Vec<_>>());
+        // A volatile key runs once, even if it is listed twice or its row goes to a temporary file.
+        let input = add_keys(input, keys.clone(), &mut keys.iter_mut().collect::<Vec<_>>());
+        let inputs = calls.iter_mut().flat_map(|call| call.args.iter_mut().chain(&mut call.filter));
+        let input = add_shared(input, &mut inputs.collect::<Vec<_>>());
         let all = Aggregate { input, groups: keys, calls, method: AggregateMethod::Hash };
         Ok(match sets {
             None => Node::Aggregate(Box::new(all)),

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use super::from::{From, target};
+use super::once::extend;
 use super::select::project;
 use super::{Binder, Context, Result, Target};
 use crate::algebra::{Binary, Expr, Is, JoinKind, Node};
@@ -54,7 +55,10 @@ impl Binder<'_> {
             MergeAction::Update(all) => &all[..],
             _ => &[],
         });
-        let columns = assigned.map(|(name, _)| table.column_position(name)).collect::<Result<_>>()?;
+        let columns = assigned
+            .flat_map(ast::Assignment::columns)
+            .map(|name| table.column_position(name))
+            .collect::<Result<_>>()?;
         let mut target = self.written(Arc::clone(&table))?;
         if let Some(guard) = self.guard(&table)? {
             let actions = merge.clauses.iter().filter_map(|clause| match clause.action {
@@ -79,6 +83,8 @@ impl Binder<'_> {
         let mut of_source = scope.clone();
         of_source.columns.retain(|column| column.position > key);
         let (mut choices, mut values) = (Vec::new(), vec![Vec::new(); key]);
+        let mut queries = Vec::new();
+        let column = |at| Some(Box::new(Expr::Column(at)));
         for (ast::When { is_matched, condition, action }, number) in
             clauses.iter().zip((0..).map(|n| Expr::Constant(Value::Integer(n))))
         {
@@ -87,7 +93,15 @@ impl Binder<'_> {
             if let Some(condition) = condition {
                 applies = Expr::Binary(Binary::And, Box::new(applies), Box::new(scoped.condition(condition, "WHEN")?));
             }
-            for (column, value) in self.assignments(&assignments(action, table)?, table, scoped)? {
+            let set = self.assignments(&assignments(action, table)?, table, scoped, chosen + 1 + queries.len())?;
+            for query in set.queries {
+                queries.push(Expr::Case {
+                    operand: column(chosen),
+                    branches: vec![(number.clone(), query)],
+                    otherwise: None,
+                });
+            }
+            for (column, value) in set.values {
                 values[column].push((number.clone(), value));
             }
             choices.push((applies, number));
@@ -99,7 +113,7 @@ impl Binder<'_> {
                 .chain([Expr::Case { operand: None, branches: choices, otherwise: None }])
                 .collect(),
         );
-        let column = |at| Some(Box::new(Expr::Column(at)));
+        let node = extend(node, queries);
         let new = values.into_iter().enumerate().map(|(at, branches)| Expr::Case {
             operand: column(chosen),
             branches,
@@ -123,5 +137,6 @@ fn assignments(action: &MergeAction, table: &Table) -> Result<Vec<ast::Assignmen
             Error::new(SqlState::SYNTAX_ERROR, "the INSERT of MERGE needs one value for each of its columns").into()
         );
     }
-    Ok(names.into_iter().zip(values.iter().cloned().chain(std::iter::repeat(None))).collect())
+    let values = values.iter().cloned().chain(std::iter::repeat(None));
+    Ok(names.into_iter().zip(values).map(|(name, value)| ast::Assignment::Value(name, value)).collect())
 }

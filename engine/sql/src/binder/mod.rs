@@ -20,6 +20,7 @@ mod load;
 mod locals;
 mod locks;
 mod merge;
+mod once;
 mod operator;
 mod policy;
 mod query;
@@ -54,7 +55,7 @@ use crate::system::Listing;
 use crate::types::{Column, DataType, Dialect};
 
 pub(crate) use check::Check;
-pub(crate) use dml::{Delete, Insert, OnConflict, Returning, Target, Update};
+pub(crate) use dml::{Assignments, Delete, Insert, OnConflict, Returning, Target, Update};
 pub(crate) use load::Load;
 pub(crate) use locals::Locals;
 pub(crate) use merge::{Merge, Merging};
@@ -81,6 +82,8 @@ pub(crate) struct Binder<'a> {
     /// The types of the parameters; `None` for a NULL, which has no type.
     params: &'a [Option<DataType>],
     next_common: Cell<usize>,
+    /// How many expressions have got a [tag](Binder::tag).
+    tags: Cell<usize>,
     depth: Cell<usize>,
     views: Cell<usize>,
     /// Whether the plan contains the rows of a system table. Such a plan must not be cached, since the catalog keys
@@ -194,6 +197,7 @@ impl<'a> Binder<'a> {
             functions,
             params,
             next_common: Cell::default(),
+            tags: Cell::default(),
             depth: Cell::default(),
             views: Cell::default(),
             momentary: Cell::default(),

@@ -1,6 +1,7 @@
 //! Binds queries: common tables, VALUES, set operations, and LIMIT.
 
 use super::expression::cast_all;
+use super::once::for_all_rows;
 use super::scope::Scope;
 use super::select::project;
 use super::typed::{Typed, common_of, common_type};
@@ -136,8 +137,15 @@ impl Binder<'_> {
             Ok(Some(typed.cast(DataType::Integer)?.expr))
         };
         let (mut limit, offset) = (count(&query.limit, "LIMIT")?, count(&query.offset, "OFFSET")?);
+        if query.with_ties && offset.as_ref().is_some_and(Expr::has_effects) {
+            return Err(Error::unsupported("WITH TIES after a volatile OFFSET").into());
+        }
         let ties = limit.take_if(|_| query.with_ties).map(|limit| {
-            Expr::Binary(Binary::Add, Box::new(limit), Box::new(offset.clone().unwrap_or(Expr::Constant(0.into()))))
+            Expr::Binary(
+                Binary::Add,
+                Box::new(for_all_rows(limit)),
+                Box::new(offset.clone().unwrap_or(Expr::Constant(0.into()))),
+            )
         });
         let bound = match &query.body {
             Body::Select(select) => self.select(select, &query.order_by, ties, context)?,

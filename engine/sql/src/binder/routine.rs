@@ -259,10 +259,25 @@ impl Fit {
 }
 
 impl Scoped<'_, '_> {
-    /// `(function(…)).name`
+    /// `(function(…)).name`, or the field `x` or `n` of anything.
     #[inline(never)]
     pub(super) fn field_of(&self, row: &ast::Expr, name: &str) -> Result<Typed> {
-        let row = self.bind(row)?.expr;
+        let (written, row) = (row, self.bind(row)?);
+        let is_other_call = matches!(written, ast::Expr::Call(call) if call.name != "_pg_expandarray");
+        // The results of `_pg_expandarray` are texts such as `(7,1)`.
+        if !is_other_call && row.datatype == Some(DataType::Text) && matches!(name, "x" | "n") {
+            let inside = built_in("btrim", [row, Typed::constant("()".into())])?;
+            let place = Typed::constant(Value::Integer(if name == "x" { 1 } else { 2 }));
+            return Ok(built_in("split_part", [inside, Typed::constant(",".into()), place])?.cast(DataType::Integer)?);
+        }
+        if let ast::Expr::Column { table: None, name: table, position } = written {
+            return self.bind(&ast::Expr::Column {
+                table: Some(table.clone()),
+                name: name.into(),
+                position: *position,
+            });
+        }
+        let row = row.expr;
         if let Expr::Call(Function::Routine(called), _) = &row
             && let Some(Type::Row(shape)) = called.returns.clone()
         {

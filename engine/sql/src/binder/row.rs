@@ -1,4 +1,4 @@
-//! Binds whole rows (`t`, `t.*`), and the row values that the parser cannot expand because they contain `t.*`.
+//! Binds whole rows (`t`, `t.*`), and the comparisons of row values that the parser cannot expand.
 //!
 //! SQL has two kinds of comparison. Between two row constructors it goes field by field, and a NULL makes it unknown.
 //! Between any other rows, a NULL equals a NULL.
@@ -7,9 +7,13 @@ use std::borrow::Cow;
 
 use super::call::built_in;
 use super::expression::Scoped;
+use super::once::{is_copyable, variable, with_values};
+use super::routine::field;
 use super::scope::table_columns;
+use super::select::project;
 use super::{Result, Typed};
-use crate::algebra::{Binary, Expr, Is, Unary};
+use crate::algebra::{Binary, Expr, Is, Subquery, SubqueryKind, Unary};
+use crate::error::Error;
 use crate::syntax::{ast, compare_rows};
 use crate::types::Value;
 
@@ -96,6 +100,57 @@ impl Scoped<'_, '_> {
         }
     }
 
+    /// Binds a query that returns at most one row. Returns that as a row value, and its fields as they are read from `place`, where
+    /// the caller keeps the value.
+    pub(super) fn row_of_query(&self, query: &ast::Query, width: usize, place: &Expr) -> Result<(Expr, Vec<Typed>)> {
+        let query = self.subquery_of_width(query, width)?;
+        let (mut columns, mut fields) = (Vec::with_capacity(width), Vec::with_capacity(width));
+        for (position, column) in query.columns.iter().enumerate() {
+            columns.push(column.typed(Expr::Column(position)));
+            fields.push(Typed {
+                modifiers: column.modifiers.clone(),
+                ..field(place.clone(), position, column.datatype)?
+            });
+        }
+        let plan = project(query.node, vec![built_in("row", columns)?.expr]);
+        Ok((Expr::Subquery(Box::new(Subquery::new(SubqueryKind::Scalar, plan))), fields))
+    }
+
+    #[inline(never)]
+    pub(super) fn compare_with_query(&self, row: &[ast::Expr], op: Binary, query: &ast::Query) -> Result<Typed> {
+        let (value, fields) = self.row_of_query(query, row.len(), &variable(0))?;
+        let compare = |at: usize| {
+            let operand = self.binder.as_operand(op, &row[at], self.bind(&row[at])?, &fields[at])?;
+            self.binder.binary(op, operand, fields[at].clone()).map_err(|error| error.at(row[at].position()))
+        };
+        let all = || (0..row.len()).map(|at| Ok(compare(at)?.expr)).collect::<Result<Vec<_>>>();
+        let body = match op {
+            Binary::Equal | Binary::Same => balanced(Binary::And, all()?),
+            Binary::NotEqual | Binary::NotSame => balanced(Binary::Or, all()?),
+            Binary::Less | Binary::LessOrEqual | Binary::Greater | Binary::GreaterOrEqual if !row.is_empty() => {
+                self.lexicographic(0, row.len(), &compare)?
+            }
+            _ => return Err(Error::unsupported("this operator with row values").into()),
+        };
+        Ok(Typed::boolean(with_values(vec![value], body)))
+    }
+
+    #[inline(never)]
+    pub(super) fn compare_by_order(&self, op: Binary, left: &[ast::Expr], right: &[ast::Expr]) -> Result<Typed> {
+        self.lexicographic(0, left.len(), &|at| self.binary(op, &left[at], &right[at])).map(Typed::boolean)
+    }
+
+    /// Joins the comparisons of the columns from `first` on. The first pair that is not equal decides.
+    fn lexicographic(&self, first: usize, width: usize, compare: &dyn Fn(usize) -> Result<Typed>) -> Result<Expr> {
+        let comparison = compare(first)?.expr;
+        if first + 1 == width {
+            return Ok(comparison);
+        }
+        // Each column puts the later ones two levels deeper.
+        let rest = self.binder.deeper(|| self.binder.deeper(|| self.lexicographic(first + 1, width, compare)))?;
+        Ok(unless_equal(comparison, rest))
+    }
+
     /// Binds IN or BETWEEN of a row constructor: its comparisons with other rows, joined by AND or OR.
     #[inline(never)]
     pub(super) fn compare_constructor_with_all<'e>(
@@ -107,13 +162,42 @@ impl Scoped<'_, '_> {
     ) -> Result<Typed> {
         let compare = |(op, other)| Ok(self.binary(op, row, other)?.expr);
         let comparisons = others.into_iter().map(compare).collect::<Result<Vec<_>>>()?;
-        let all = balanced(join, comparisons);
-        Ok(Typed::boolean(if negated { Expr::Unary(Unary::Not, Box::new(all)) } else { all }))
+        Ok(Typed::boolean(not(negated, balanced(join, comparisons))))
     }
 }
 
+/// The result of a comparison by order, or `rest` if its sides are equal: `a < b OR a = b AND rest`.
+#[inline(never)]
+fn unless_equal(comparison: Expr, rest: Expr) -> Expr {
+    let is_plain = is_copyable(&comparison) && !rest.has_effects();
+    let Expr::Binary(op, a, b) = comparison else { unreachable!("{comparison:?} is no comparison") };
+    let strict = if matches!(op, Binary::Less | Binary::LessOrEqual) { Binary::Less } else { Binary::Greater };
+    if is_plain {
+        let tie = balanced(Binary::And, vec![Expr::Binary(Binary::Equal, a.clone(), b.clone()), rest]);
+        return balanced(Binary::Or, vec![Expr::Binary(strict, a, b), tie]);
+    }
+    let outcomes = [
+        (Binary::Equal, rest),
+        (strict, Expr::Constant(true.into())),
+        (strict.mirrored(), Expr::Constant(false.into())),
+    ];
+    // `rest` may read the variables of an enclosing form, so it must stay outside of this one.
+    let (mut tests, mut branches) = (Vec::new(), Vec::new());
+    for ((op, result), number) in outcomes.into_iter().zip(0..) {
+        let number = Expr::Constant(Value::Integer(number));
+        tests.push((Expr::Binary(op, Box::new(variable(0)), Box::new(variable(1))), number.clone()));
+        branches.push((number, result));
+    }
+    let outcome = with_values(vec![*a, *b], Expr::Case { operand: None, branches: tests, otherwise: None });
+    Expr::Case { operand: Some(Box::new(outcome)), branches, otherwise: None }
+}
+
+pub(super) fn not(negated: bool, condition: Expr) -> Expr {
+    if negated { Expr::Unary(Unary::Not, Box::new(condition)) } else { condition }
+}
+
 /// Joins conditions by AND or OR. A long list must not make a deep tree.
-fn balanced(join: Binary, mut conditions: Vec<Expr>) -> Expr {
+pub(super) fn balanced(join: Binary, mut conditions: Vec<Expr>) -> Expr {
     if conditions.len() <= 1 {
         return conditions.pop().unwrap_or(Expr::Constant((join == Binary::And).into()));
     }

@@ -8,6 +8,7 @@ use std::cell::RefCell;
 use super::aggregate::Aggregates;
 use super::expression::Scoped;
 use super::grouping::Grouping;
+use super::once::{add_keys, read_keys, untagged};
 use super::query::ordinal;
 use super::routine::columns_in_from;
 use super::scope::{Named, table_columns};
@@ -15,8 +16,8 @@ use super::window::{add_rows, add_windows, ranking};
 use super::{Binder, Context, Output, Query, Result, Typed};
 use crate::algebra::{Binary, Expr, Node, SortKey};
 use crate::error::{Error, SqlState};
-use crate::functions::Function;
 use crate::functions::window::WindowFunction;
+use crate::functions::{Form, Function};
 use crate::syntax::ast::{self, Item};
 use crate::system::type_in_catalog;
 use crate::types::{Column, DataType, Value};
@@ -26,6 +27,8 @@ struct Selected {
     expr: Expr,
     /// Whether the user named it with AS.
     aliased: bool,
+    /// The expression as written, if it has tags, because of which no other bound expression equals it.
+    written: Option<ast::Expr>,
 }
 
 impl Binder<'_> {
@@ -54,15 +57,8 @@ impl Binder<'_> {
             .map(|Selected { output, expr, .. }| (output.name.clone(), output.typed(expr.clone())))
             .collect();
         let scoped = Scoped { aliases: &aliases, ..scoped };
-        let mut groups = Vec::with_capacity(select.group_by.len());
-        for group in &select.group_by {
-            let own = scoped.own_column(group);
-            let group = own.as_ref().unwrap_or(group);
-            groups.push(group_key(group, scoped, &items)?);
-        }
-        if select.sets.is_some() {
-            mark_constant_keys(select, &mut groups, &mut items);
-        }
+        let groups = group_keys(select, scoped, &mut items)?;
+        self.tag_volatile_repeats(&mut items);
         let mut having = select
             .having
             .as_ref()
@@ -99,12 +95,12 @@ impl Binder<'_> {
         let (early, late): (Vec<_>, Vec<_>) =
             firsts.into_iter().partition(|(function, ..)| chooses_first && *function == WindowFunction::RowNumber);
         let mut firsts = late;
-        node = keep_first_rows(node, early, &keys)?;
+        node = keep_first_rows(node, early, &mut keys, &mut items)?;
         let exprs = items.iter_mut().map(|item| &mut item.expr).chain(keys.iter_mut().map(|key| &mut key.expr));
         let mut exprs: Vec<&mut Expr> =
             exprs.chain(firsts.iter_mut().flat_map(|(_, partition, _)| partition)).collect();
         node = add_rows(node, &mut exprs);
-        node = keep_first_rows(node, firsts, &keys)?;
+        node = keep_first_rows(node, firsts, &mut keys, &mut items)?;
         let (mut outputs, mut exprs): (Vec<Output>, Vec<Expr>) =
             items.into_iter().map(|Selected { output, expr, .. }| (output, expr)).unzip();
         let width = exprs.len();
@@ -116,8 +112,8 @@ impl Binder<'_> {
             });
             key.expr = Expr::Column(position);
         }
-        let mut results = postpone_effects(&mut exprs, width, if select.distinct { &[] } else { &keys });
-        let is_postponed = results.iter().any(Expr::has_effects);
+        let mut results = postpone_effects(&node, &mut exprs, width, if select.distinct { &[] } else { &keys });
+        let is_postponed = results.iter().enumerate().any(|(at, result)| *result != Expr::Column(at));
         let first_row_key = exprs.len();
         exprs.extend(scope.locks.iter().map(|(position, _)| Expr::Column(*position)));
         let hidden = exprs.len() > width;
@@ -147,6 +143,15 @@ impl Binder<'_> {
             node = Node::Project { input: Box::new(node), exprs: results };
         }
         Ok(Query { node, columns: outputs })
+    }
+
+    /// Keeps each volatile result apart from an equal one before it.
+    fn tag_volatile_repeats(&self, items: &mut [Selected]) {
+        for at in 1..items.len() {
+            if items[at].expr.has_effects() && items[..at].iter().any(|earlier| earlier.expr == items[at].expr) {
+                self.tag(Form::Tagged, &mut items[at].expr);
+            }
+        }
     }
 }
 
@@ -178,8 +183,16 @@ fn first_rows(
 }
 
 /// Adds the windows and filters for what [`first_rows`] returned.
-fn keep_first_rows(mut node: Node, firsts: Vec<(WindowFunction, Vec<Expr>, Expr)>, keys: &[SortKey]) -> Result<Node> {
-    for (function, partition, last) in firsts {
+fn keep_first_rows(
+    mut node: Node,
+    firsts: Vec<(WindowFunction, Vec<Expr>, Expr)>,
+    keys: &mut [SortKey],
+    items: &mut [Selected],
+) -> Result<Node> {
+    for (function, mut partition, last) in firsts {
+        let sorted = partition.iter().chain(keys.iter().map(|key| &key.expr)).cloned().collect();
+        let exprs = items.iter_mut().map(|item| &mut item.expr).chain(keys.iter_mut().map(|key| &mut key.expr));
+        node = add_keys(node, sorted, &mut exprs.chain(&mut partition).collect::<Vec<_>>());
         let mut predicate =
             Expr::Binary(Binary::LessOrEqual, Box::new(ranking(function, partition, keys)), Box::new(last));
         node = Node::Filter { input: Box::new(add_windows(node, &mut [&mut predicate])?), predicate };
@@ -194,15 +207,25 @@ pub(super) fn returns_rows(expr: &Expr) -> bool {
 }
 
 /// Returns the projection above a sort. Expressions with effects move there, so that only the rows within a LIMIT have them.
-fn postpone_effects(exprs: &mut Vec<Expr>, width: usize, keys: &[SortKey]) -> Vec<Expr> {
+fn postpone_effects(input: &Node, exprs: &mut Vec<Expr>, width: usize, keys: &[SortKey]) -> Vec<Expr> {
+    if keys.is_empty() || !exprs[..width].iter().any(Expr::has_effects) {
+        return (0..width).map(Expr::Column).collect();
+    }
+    let is_key = |at: usize| keys.iter().any(|key| key.expr == Expr::Column(at));
+    // A moved expression reads columns of the input and volatile keys. Until it is renumbered, the keys follow those columns.
+    let volatile_keys = (0..exprs.len()).filter(|&at| exprs[at].has_effects() && is_key(at));
+    let volatile_keys: Vec<_> = volatile_keys.map(|at| (exprs[at].clone(), input.width() + at)).collect();
     let result = |at: usize| {
-        if keys.is_empty() || !exprs[at].has_effects() || keys.iter().any(|key| key.expr == Expr::Column(at)) {
+        if !exprs[at].has_effects() || is_key(at) {
             return Expr::Column(at);
         }
         let mut expr = std::mem::replace(&mut exprs[at], Expr::Constant(Value::Null));
+        read_keys(&mut expr, &volatile_keys);
         expr.map_columns(&mut |column| {
-            exprs.push(Expr::Column(column));
-            exprs.len() - 1
+            column.checked_sub(input.width()).unwrap_or_else(|| {
+                exprs.push(Expr::Column(column));
+                exprs.len() - 1
+            })
         });
         expr
     };
@@ -242,16 +265,18 @@ impl Scoped<'_, '_> {
                         output,
                         expr,
                         aliased: false,
+                        written: None,
                     }));
                 }
                 Item::Expr { expr, alias } => {
                     let own = self.own_column(expr);
                     let expr = own.as_ref().unwrap_or(expr);
+                    let tags = self.binder.tags.get();
                     let Typed { expr: bound, datatype, adapts, modifiers } = self.bind(expr)?;
                     if alias.as_deref() == Some(ast::IN_FROM)
                         && let Some(columns) = columns_in_from(&bound)?
                     {
-                        let select = |(output, expr)| Selected { output, expr, aliased: false };
+                        let select = |(output, expr)| Selected { output, expr, aliased: false, written: None };
                         selected.extend(columns.into_iter().map(select));
                         continue;
                     }
@@ -260,7 +285,8 @@ impl Scoped<'_, '_> {
                     let name =
                         alias.clone().unwrap_or_else(|| name_of(expr, datatype.filter(|_| self.binder.is_postgres())));
                     let output = Output { name, datatype, adapts, modifiers };
-                    selected.push(Selected { output, expr: bound, aliased: alias.is_some() });
+                    let written = (self.binder.tags.get() > tags).then(|| expr.clone());
+                    selected.push(Selected { output, expr: bound, aliased: alias.is_some(), written });
                 }
             }
         }
@@ -282,7 +308,7 @@ impl Scoped<'_, '_> {
 fn whole_column(column: &Named, expr: Expr) -> Selected {
     let Named { name, datatype, adapts, modifiers, .. } = column.clone();
     let output = Output { name, datatype, adapts, modifiers };
-    Selected { output, expr, aliased: false }
+    Selected { output, expr, aliased: false, written: None }
 }
 
 /// The name of an output column without an alias. It is PostgreSQL's. Only that dialect passes the type, and names a CAST:
@@ -343,6 +369,44 @@ fn name_of(expr: &ast::Expr, datatype: Option<DataType>) -> String {
     }
 }
 
+fn group_keys(select: &ast::Select, scoped: Scoped<'_, '_>, items: &mut [Selected]) -> Result<Vec<Expr>> {
+    let mut groups = Vec::with_capacity(select.group_by.len());
+    for group in &select.group_by {
+        let own = scoped.own_column(group);
+        groups.push(group_key(own.as_ref().unwrap_or(group), scoped, items)?);
+    }
+    if select.sets.is_some() {
+        mark_constant_keys(select, &mut groups, items);
+    }
+    if select.sets.is_some() || groups.iter().any(Expr::has_effects) {
+        tag_equal_keys(&select.group_by, &mut groups, items, scoped);
+    }
+    Ok(groups)
+}
+
+/// Keeps equal keys apart if they name different results. In `SELECT n AS a, n AS b … GROUP BY a, ROLLUP (b)`, only `b` is
+/// NULL in the totals.
+fn tag_equal_keys(written: &[ast::Expr], groups: &mut [Expr], items: &mut [Selected], scoped: Scoped<'_, '_>) {
+    let result_of = |(written, key): (&ast::Expr, &Expr)| {
+        let is_named = |item: &Selected, number: i64| match written {
+            ast::Expr::Literal(Value::Integer(n)) => *n == number,
+            ast::Expr::Column { table: None, name, .. } if matches!(scoped.scope.resolve(None, name), Ok(None)) => {
+                item.output.name == *name
+            }
+            _ => true,
+        };
+        items.iter().zip(1..).position(|(item, number)| item.expr == *key && is_named(item, number))
+    };
+    let results: Vec<Option<usize>> = written.iter().zip(&*groups).map(result_of).collect();
+    for (key, result) in groups.iter_mut().zip(&results) {
+        let Some(at) = *result else { continue };
+        if results.iter().flatten().any(|&other| other < at && items[other].expr == items[at].expr) {
+            scoped.binder.tag(Form::Tagged, &mut items[at].expr);
+        }
+        key.clone_from(&items[at].expr);
+    }
+}
+
 /// Wraps the constant results that are keys of grouping sets. They are NULL in the sets that leave them out, unlike equal
 /// constants within other expressions, so they must differ from these.
 fn mark_constant_keys(select: &ast::Select, groups: &mut [Expr], items: &mut [Selected]) {
@@ -369,6 +433,7 @@ fn mark_constant_keys(select: &ast::Select, groups: &mut [Expr], items: &mut [Se
 fn group_key(group: &ast::Expr, scoped: Scoped<'_, '_>, items: &[Selected]) -> Result<Expr> {
     let key = match group {
         ast::Expr::Literal(Value::Integer(n)) => items[ordinal(*n, items.len(), "GROUP BY")?].expr.clone(),
+        group if let Some(item) = items.iter().find(|item| item.written.as_ref() == Some(group)) => item.expr.clone(),
         group => {
             // An alias can be the whole key, but not a part of one.
             let aliases = if matches!(group, ast::Expr::Column { .. }) { scoped.aliases } else { &[] };
@@ -400,12 +465,13 @@ fn order_key(order: &ast::Order, scoped: Scoped<'_, '_>, items: &[Selected]) -> 
             // Output names take precedence over input columns, as in standard SQL.
             if let Some(first) = items.iter().find(|item| item.output.name == *name) =>
         {
-            if items.iter().any(|item| item.output.name == *name && item.expr != first.expr) {
+            if items.iter().any(|item| item.output.name == *name && untagged(&item.expr) != untagged(&first.expr)) {
                 let error = Error::new(SqlState::AMBIGUOUS_COLUMN, format!("ORDER BY {name:?} is ambiguous"));
                 return Err(error.at(expr.position()).into());
             }
             first.expr.clone()
         }
+        expr if let Some(item) = items.iter().find(|item| item.written.as_ref() == Some(expr)) => item.expr.clone(),
         expr => Scoped { clause: "ORDER BY", ..scoped }.bind(expr)?.expr,
     };
     Ok(SortKey { expr: key, descending: *descending, nulls_first: *nulls_first })

@@ -5,13 +5,15 @@
 use std::sync::Arc;
 
 use super::expression::Scoped;
+use super::once::{add_keys, add_shared, for_all_rows, untagged_mut};
 use super::scope::Scope;
+use super::select::project;
 use super::typed::common_type;
 use super::{Result, Typed};
 use crate::algebra::{Binary, Expr, Node, SortKey};
 use crate::error::{Error, SqlState};
-use crate::functions::Function;
 use crate::functions::window::{Edge, Frame, Unit, Window, WindowFunction};
+use crate::functions::{Form, Function};
 use crate::syntax::ast;
 use crate::types::{DataType, Value};
 
@@ -35,7 +37,7 @@ impl Scoped<'_, '_> {
         &self,
         call: &ast::Call,
         function: WindowFunction,
-        args: Vec<Typed>,
+        mut args: Vec<Typed>,
     ) -> Result<Typed> {
         use WindowFunction::{
             CumeDist, DenseRank, FirstValue, Lag, LastValue, Lead, NthValue, Ntile, PercentRank, Rank, RowNumber,
@@ -56,6 +58,9 @@ impl Scoped<'_, '_> {
                 .into());
             }
         };
+        for arg in args.iter_mut().filter(|arg| arg.expr.has_effects()) {
+            self.binder.tag(Form::Tagged, &mut arg.expr);
+        }
         let args = args
             .into_iter()
             .enumerate()
@@ -108,6 +113,7 @@ impl Scoped<'_, '_> {
         for (side, offset) in offsets.iter().enumerate() {
             let Some(offset) = offset else { continue };
             let offset = self.binder.scoped(&scope, self.context, "a frame").bind(offset)?;
+            let offset = Typed { expr: for_all_rows(offset.expr), ..offset };
             if frame.unit != Unit::Range {
                 operands[side] = offset.cast(DataType::Integer)?.expr;
                 continue;
@@ -172,7 +178,7 @@ pub(super) fn ranking(function: WindowFunction, partition: Vec<Expr>, keys: &[So
 }
 
 /// Replaces the innermost calls that are wanted by columns from `width` on, and returns these calls.
-fn take_calls(
+pub(super) fn take_calls(
     exprs: &mut [&mut Expr],
     width: usize,
     mut is_wanted: impl FnMut(&Function, &[Expr]) -> bool,
@@ -183,9 +189,11 @@ fn take_calls(
         calls: &mut Vec<Expr>,
         is_wanted: &mut impl FnMut(&Function, &[Expr]) -> bool,
     ) -> bool {
+        // The tag of a call stays with it until equal calls are merged.
+        let call = untagged_mut(expr);
         let mut has_inner = false;
-        expr.for_each_operand_mut(&mut |operand| has_inner |= take(operand, width, calls, is_wanted));
-        if has_inner || !matches!(expr, Expr::Call(function, args) if is_wanted(function, args)) {
+        call.for_each_operand_mut(&mut |operand| has_inner |= take(operand, width, calls, is_wanted));
+        if has_inner || !matches!(call, Expr::Call(function, args) if is_wanted(function, args)) {
             return has_inner;
         }
         let position = calls.iter().position(|call| call == expr).unwrap_or(calls.len());
@@ -197,11 +205,16 @@ fn take_calls(
     for expr in exprs {
         take(expr, width, &mut calls, &mut is_wanted);
     }
-    calls
+    calls.iter_mut().map(|call| std::mem::replace(untagged_mut(call), NULL)).collect()
 }
 
 /// Adds the operators for the window functions in some expressions. Calls with the same partitions and order share one.
 pub(super) fn add_windows(mut node: Node, exprs: &mut [&mut Expr]) -> Result<Node> {
+    let mut keys = Vec::new();
+    for expr in &*exprs {
+        find_window_keys(expr, &mut keys);
+    }
+    node = add_keys(node, keys, exprs);
     for _ in 0..=MAX_WINDOWS {
         let mut first = None;
         let calls = take_calls(exprs, node.width(), |function, operands| {
@@ -223,11 +236,26 @@ pub(super) fn add_windows(mut node: Node, exprs: &mut [&mut Expr]) -> Result<Nod
             [Expr::Call(function, operands)] if function.name() == "row_number" => {
                 Node::Number { input, partition: operands[..partition].to_vec() }
             }
-            _ => Node::Window { input, calls },
+            _ => with_calls(*input, calls),
         };
     }
     Err(Error::new(SqlState::STATEMENT_TOO_COMPLEX, format!("a query has at most {MAX_WINDOWS} different windows"))
         .into())
+}
+
+fn find_window_keys(expr: &Expr, keys: &mut Vec<Expr>) {
+    if let Expr::Call(Function::Window(window), operands) = expr {
+        keys.extend_from_slice(&operands[..window.partition + window.order.len()]);
+    }
+    expr.for_each_operand(&mut |operand| find_window_keys(operand, keys));
+}
+
+/// Adds a column for each call of a window function to sorted rows.
+fn with_calls(sorted: Node, mut calls: Vec<Expr>) -> Node {
+    let width = sorted.width();
+    let input = Box::new(add_shared(sorted, &mut calls.iter_mut().collect::<Vec<_>>()));
+    let results = input.width()..input.width() + calls.len();
+    project(Node::Window { input, calls }, (0..width).chain(results).map(Expr::Column).collect())
 }
 
 /// Adds the operators for the functions that return rows in some expressions.

@@ -21,9 +21,9 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use crate::algebra::{Expr, Node};
-use crate::binder::{Delete, Insert, OnConflict, Returning, Target, Update};
+use crate::binder::{Assignments, Delete, Insert, OnConflict, Returning, Target, Update};
 use crate::error::{Error, Failure, SqlState};
-use crate::executor;
+use crate::executor::{self, Memos};
 use crate::functions::Function;
 use crate::locking::await_removal;
 use crate::schema::keys::RowKey;
@@ -104,6 +104,7 @@ struct Returned<'r> {
     results: Vec<Row>,
     /// Whether it has a volatile function, which must see each row before the next one is written.
     is_eager: bool,
+    memos: Memos,
 }
 
 impl<'r> Returned<'r> {
@@ -111,7 +112,14 @@ impl<'r> Returned<'r> {
     fn new(returning: Option<&'r Returning>, writing: &Writing<'_>) -> Self {
         let exprs = returning.map(|returning| &returning.exprs[..]);
         let is_eager = writing.is_watched() && exprs.is_some_and(|exprs| exprs.iter().any(Expr::has_effects));
-        Self { exprs, start: writing.start_of(returning), written: Vec::new(), results: Vec::new(), is_eager }
+        Self {
+            exprs,
+            start: writing.start_of(returning),
+            written: Vec::new(),
+            results: Vec::new(),
+            is_eager,
+            memos: Memos::default(),
+        }
     }
 
     fn add(&mut self, row: impl FnOnce() -> Row, writing: &Writing<'_>) -> Result<()> {
@@ -122,11 +130,13 @@ impl<'r> Returned<'r> {
     fn evaluate(&mut self, writing: &Writing<'_>) -> Result<()> {
         let Some(exprs) = self.exprs else { return Ok(()) };
         writing.evaluate(self.start.as_mut(), |context| {
-            for row in self.written.drain(..) {
-                let result = exprs.iter().map(|expr| executor::evaluate(expr, &row, context));
-                self.results.push(result.collect::<Result<_>>()?);
-            }
-            Ok(())
+            self.memos.lend(context, || {
+                for row in self.written.drain(..) {
+                    let result = exprs.iter().map(|expr| executor::evaluate(expr, &row, context));
+                    self.results.push(result.collect::<Result<_>>()?);
+                }
+                Ok(())
+            })
         })
     }
 
@@ -141,7 +151,7 @@ pub(crate) fn insert(insert: &Insert, writing: &mut Writing<'_>) -> Result<Writt
     let update = conflict.as_ref().and_then(|conflict| conflict.update.as_ref());
     writing.begin(target, Event::Insert, &[])?;
     if let Some((set, _)) = update.filter(|_| writing.is_interleaved()) {
-        writing.begin(target, Event::Update, &set.iter().map(|(column, _)| *column).collect::<Vec<_>>())?;
+        writing.begin(target, Event::Update, &set.values.iter().map(|(column, _)| *column).collect::<Vec<_>>())?;
     }
     match writing.plain_row(&target.table, source) {
         Some(row) => insert_rows(insert, std::iter::once(Ok(row)), writing),
@@ -154,8 +164,8 @@ fn insert_rows(insert: &Insert, rows: impl Iterator<Item = Result<Row>>, writing
     let update = conflict.as_ref().and_then(|conflict| conflict.update.as_ref());
     // Nothing is written yet: this is the state that later expressions see.
     let mut returned = Returned::new(returning.as_ref(), writing);
-    let mut start_of_update =
-        writing.start(update.into_iter().flat_map(|(set, filter)| set.iter().map(|(_, value)| value).chain(filter)));
+    let mut start_of_update = writing.start(update.into_iter().flat_map(|(set, filter)| set.exprs().chain(filter)));
+    let mut memos = Memos::default();
     let mut count = 0;
     // The rows that this statement inserted or updated under ON CONFLICT DO UPDATE. It may not update one again,
     // because the result would depend on the order of the input.
@@ -175,19 +185,8 @@ fn insert_rows(insert: &Insert, rows: impl Iterator<Item = Result<Row>>, writing
             }
             // PostgreSQL evaluates WHERE first, which shows it a row that the user may not see.
             writing.admit_old(target, Event::Update, &old)?;
-            // The expressions read the existing row, then the proposed one (`excluded`).
-            let both: Row = old.iter().chain(&row).cloned().collect();
             let new = writing.evaluate(start_of_update.as_mut(), |context| {
-                if let Some(filter) = filter
-                    && executor::truth(filter, &both, context)? != Some(true)
-                {
-                    return Ok(None);
-                }
-                let mut new = old.clone();
-                for (column, value) in set {
-                    new[*column] = executor::evaluate(value, &both, context)?;
-                }
-                Ok(Some(new))
+                memos.lend(context, || updated_on_conflict(set, filter.as_ref(), &old, &row, context))
             })?;
             // One row at a time, because the next one may conflict with this one.
             if new.is_some()
@@ -212,6 +211,30 @@ fn insert_rows(insert: &Insert, rows: impl Iterator<Item = Result<Row>>, writing
         returned.add(|| row, writing)?;
     }
     returned.finish(count, writing)
+}
+
+/// The row that DO UPDATE makes of an existing one; `None` if its condition does not hold.
+fn updated_on_conflict(
+    set: &Assignments,
+    filter: Option<&Expr>,
+    old: &Row,
+    excluded: &Row,
+    context: &executor::Context<'_>,
+) -> Result<Option<Row>> {
+    let mut input: Row = old.iter().chain(excluded).cloned().collect();
+    if let Some(filter) = filter
+        && executor::truth(filter, &input, context)? != Some(true)
+    {
+        return Ok(None);
+    }
+    for query in &set.queries {
+        input.push(executor::evaluate(query, &input, context)?);
+    }
+    let mut new = old.clone();
+    for (column, value) in &set.values {
+        new[*column] = executor::evaluate(value, &input, context)?;
+    }
+    Ok(Some(new))
 }
 
 /// The existing row that a new one conflicts with, under the keys that ON CONFLICT names (or any, if it names none).

@@ -48,6 +48,8 @@ pub struct Context<'a> {
     /// How many times any common table expression was computed.
     made: Cell<u64>,
     pub(super) memos: RefCell<Memos>,
+    /// The variables of the innermost [special form](super::forms).
+    pub(super) bindings: RefCell<Vec<Value>>,
     pub(super) variables: Option<&'a Variables>,
     /// For the statements of routines.
     pub(super) functions: Option<&'a Registry>,
@@ -84,6 +86,7 @@ impl<'a> Context<'a> {
             ctes: RefCell::default(),
             made: Cell::new(0),
             memos: RefCell::default(),
+            bindings: RefCell::default(),
             variables: None,
             functions: None,
             trigger_depth: 0,

@@ -107,6 +107,7 @@ impl<'e> Env<'e> {
                 Value::Null
             }
             Expr::Call(Function::Routine(called), args) => self.routine(called, args, row)?,
+            Expr::Call(function, args) if let Some(form) = function.form() => self.form(form, args, row)?,
             Expr::Call(function, args) => {
                 let call = |args: &[&Value]| self.ctx.metered(args, || function.call_for(self.ctx.caller(), args));
                 match args.as_slice() {

@@ -321,6 +321,9 @@ impl<'a> Lateral<'a> {
 
     /// The right side, ready for the next left row.
     fn start(&mut self) -> Result<Boxed<'a>, Failure> {
+        if self.is_correlated {
+            self.ctx.memos.borrow_mut().begin_run(self.node);
+        }
         if let Some(mut right) = self.idle.take()
             && right.restart()
         {

@@ -29,6 +29,7 @@ mod context;
 mod dense;
 mod evaluate;
 mod expand;
+mod forms;
 mod frame;
 mod gather;
 mod grace;
@@ -82,6 +83,7 @@ pub(crate) use point::is_point;
 pub(crate) use screen::has_screen_only;
 pub use spill::DiskSpill;
 pub(crate) use spool::Spool;
+pub(crate) use subquery::Memos;
 pub(crate) use window::window_filter;
 
 use evaluate::{Env, Tuple};

@@ -3,6 +3,9 @@
 //! The result of a subquery depends only on the outer columns it reads and on the common table expressions around it.
 //! So each result is cached under the values of those columns until such a table is computed again, and an uncorrelated
 //! subquery runs once. The cache stops growing if it is hardly ever hit.
+//!
+//! That does not hold for a volatile subquery. As in PostgreSQL, it runs again for each outer row that it reads, even if that
+//! row has the same values as an earlier one.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -11,18 +14,33 @@ use super::batch::WANTED;
 use super::evaluate::{Env, Tuple};
 use super::hash::{AddressMap, Key};
 use super::key_table::KeyTable;
-use super::{Outer, build};
-use crate::algebra::{Binary, Quantifier, Subquery, SubqueryKind};
+use super::{Context, Outer, build};
+use crate::algebra::{Binary, Expr, Node, Quantifier, Subquery, SubqueryKind};
 use crate::error::{Error, Failure, SqlState};
 use crate::functions::operators::{and, comparison, or};
 use crate::types::Value;
 
 /// The cache of each subquery of a statement, by the address of its plan. Addresses only identify subqueries.
 #[derive(Default)]
-pub(super) struct Memos(AddressMap<Rc<RefCell<Memo>>>);
+pub(crate) struct Memos {
+    all: AddressMap<Rc<RefCell<Memo>>>,
+    /// Whether any has [`Reuse::WithinRun`]. Only then must the start of a run look for subqueries.
+    has_runs: bool,
+}
+
+/// When a result can be used again.
+enum Reuse {
+    /// Whenever the outer columns have the same values.
+    ByKey,
+    /// The subquery is volatile, and reads only rows further out. Its latest result holds until one of these rows changes.
+    WithinRun(Option<Answer>),
+    /// The subquery is volatile, and reads the row that it is evaluated for.
+    Never,
+}
 
 /// The cached results of one subquery.
 struct Memo {
+    reuse: Reuse,
     /// The common table expressions from outside that the subquery reads.
     ctes: Vec<usize>,
     /// Which computation of these the results belong to, see `Context::generation`.
@@ -82,7 +100,7 @@ impl Env<'_> {
         let memo = {
             let mut memos = self.ctx.memos.borrow_mut();
             let new = || Rc::new(RefCell::new(Memo::new(subquery)));
-            Rc::clone(memos.0.entry(address).or_insert_with(new))
+            Rc::clone(memos.all.entry(address).or_insert_with(new))
         };
         let columns: Vec<usize> = (0..subquery.outer.len()).collect();
         let mut values = Vec::with_capacity(columns.len());
@@ -99,6 +117,9 @@ impl Env<'_> {
             if memo.generation != generation {
                 memo.forget(generation);
             }
+            if let Reuse::WithinRun(Some(answer)) = &memo.reuse {
+                return Ok(answer.clone());
+            }
             memo.asked += 1;
             // The table treats equal numbers of different types as one key, but a query can tell them apart, for
             // example by casting them to text. So a hit needs equal types as well.
@@ -110,6 +131,14 @@ impl Env<'_> {
         }
         let answer = self.run(subquery, row)?;
         let mut memo = memo.borrow_mut();
+        match &mut memo.reuse {
+            Reuse::ByKey => {}
+            Reuse::WithinRun(latest) => {
+                self.ctx.memos.borrow_mut().has_runs = true;
+                return Ok(latest.insert(answer).clone());
+            }
+            Reuse::Never => return Ok(answer),
+        }
         let worthwhile = memo.asked < TRIAL.get() as u64 || memo.keys.len() as u64 <= memo.asked - memo.asked / 8;
         let is_current = memo.generation == self.ctx.generation(&memo.ctes);
         if is_current && worthwhile && memo.keys.find(image, key).is_none() {
@@ -130,6 +159,7 @@ impl Env<'_> {
     /// Runs the subquery with `row` as its innermost outer row.
     fn run(self, subquery: &Subquery, row: Tuple<'_>) -> Result<Answer, Failure> {
         let outer = Outer { row, around: self.outer };
+        self.ctx.memos.borrow_mut().begin_run(&subquery.plan);
         let mut rows = build(&subquery.plan, self.ctx, 0)?;
         Ok(match &subquery.kind {
             SubqueryKind::Exists => Answer::Value(Value::Boolean(rows.next(Some(&outer), 1)?.is_some())),
@@ -167,10 +197,42 @@ impl Env<'_> {
     }
 }
 
+impl Memos {
+    /// Notes that a plan gets a new outer row, for which the volatile subqueries that read this row must run again.
+    pub(super) fn begin_run(&mut self, plan: &Node) {
+        if !self.has_runs {
+            return;
+        }
+        plan.walk(1, &mut |depth, expr| {
+            if let Expr::Subquery(subquery) = expr
+                && subquery.outer.iter().any(|(level, _)| *level == depth + 1)
+                && let Some(memo) = self.all.get(&std::ptr::from_ref(&**subquery).addr())
+                && let Reuse::WithinRun(latest) = &mut memo.borrow_mut().reuse
+            {
+                *latest = None;
+            }
+        });
+    }
+
+    /// Carries the results of uncorrelated subqueries through a statement that has a new context for each row.
+    pub(crate) fn lend<T>(&mut self, ctx: &Context<'_>, evaluate: impl FnOnce() -> T) -> T {
+        ctx.memos.replace(std::mem::take(self));
+        let result = evaluate();
+        *self = ctx.memos.take();
+        self.all.retain(|_, memo| memo.borrow().keys.width() == 0 && memo.borrow().ctes.is_empty());
+        result
+    }
+}
+
 impl Memo {
     fn new(subquery: &Subquery) -> Self {
         let ctes = subquery.plan.outer_commons();
-        Self { ctes, generation: 0, keys: KeyTable::new(subquery.outer.len()), answers: Vec::new(), asked: 0 }
+        let reuse = match subquery.outer.first() {
+            Some((1, _)) if subquery.plan.has_effects() => Reuse::Never,
+            Some((2.., _)) if subquery.plan.has_effects() => Reuse::WithinRun(None),
+            _ => Reuse::ByKey,
+        };
+        Self { reuse, ctes, generation: 0, keys: KeyTable::new(subquery.outer.len()), answers: Vec::new(), asked: 0 }
     }
 
     /// Empties the cache, because a common table expression has changed.
@@ -178,6 +240,9 @@ impl Memo {
         (self.generation, self.asked) = (generation, 0);
         self.keys.clear();
         self.answers.clear();
+        if let Reuse::WithinRun(latest) = &mut self.reuse {
+            *latest = None;
+        }
     }
 }
 

@@ -18,6 +18,7 @@ mod effects;
 pub(crate) mod environment;
 mod extensions;
 mod format;
+mod forms;
 mod general;
 mod json;
 mod login;
@@ -57,6 +58,7 @@ pub use crate::system::PluginFacts;
 pub use aggregate::{AggregateFunction, AggregateResolved, aggregate, is_aggregate};
 pub(crate) use aggregate::{OF_PAIRS, is_any_aggregate};
 use effects::{Effect, Totality};
+pub(crate) use forms::Form;
 pub(crate) use general::INDEXED;
 pub use registry::{Registry, scalar};
 use table::functions;
@@ -79,6 +81,8 @@ enum Code {
     /// Depends on the session or its transaction.
     Caller(fn(Caller<'_>, &[&Value]) -> Result<Value, Failure>),
     Rows(fn(Caller<'_>, &[&Value]) -> Result<Values, Failure>),
+    /// The executor evaluates it.
+    Form(Form),
 }
 
 /// A scalar function with one signature. Overloads are separate values with the same name.
@@ -143,7 +147,7 @@ impl Scalar {
     ) -> Self {
         // What the code can reach tells the volatility of most functions. The others declare theirs.
         let volatility = match code {
-            Code::Plain(_) | Code::Rows(_) => Volatility::Immutable,
+            Code::Plain(_) | Code::Rows(_) | Code::Form(_) => Volatility::Immutable,
             Code::Catalog(_) | Code::Caller(_) => Volatility::Stable,
             Code::Session(_) => Volatility::Volatile,
         };
@@ -280,7 +284,7 @@ impl Scalar {
                     Failure::Storage(error) => Error::new(SqlState::INTERNAL_ERROR, error.to_string()),
                 })
             }
-            Code::Session(_) | Code::Caller(_) | Code::Rows(_) => {
+            Code::Session(_) | Code::Caller(_) | Code::Rows(_) | Code::Form(_) => {
                 Err(Error::unsupported(format!("{} in this place", self.name)))
             }
         }

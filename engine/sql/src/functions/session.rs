@@ -43,8 +43,12 @@ pub(super) static FUNCTIONS: &[Scalar] = functions! {
         value.fit((precision as u16, scale as i16))?;
     "within length"(texts: Common, length: Integer) -> Common = within_length(texts.clone(), length as u64)?;
     "cut elements"(texts: Common, length: Integer) -> Common = texts.cut(length as usize);
-    "padded"(text: Text, length: Integer) -> Text = super::check_length(length as usize)
-        .map(|()| text.to_string() + &" ".repeat((length as usize).saturating_sub(text.chars().count())))?;
+    "padded"(text: Text, length: Integer) -> Text = super::check_length(length as usize).map(|()| padded(text, length))?;
+    "padded"(texts: Texts, length: Integer) -> Texts = {
+        super::check_length(texts.len().saturating_mul(length as usize))?;
+        let pad = |text: &Value| if let Value::Text(text) = text { padded(text, length) } else { Value::Null };
+        Value::Array(texts.iter().map(pad).collect())
+    };
     "grouping"(.._keys: Any) -> Int4, with_nulls =
         Err::<Value, _>(Error::new(SqlState::GROUPING_ERROR, "GROUPING needs a query with GROUP BY"))?;
     "second value"(_first: Any, second: Common) -> Common, with_nulls = second.clone();
@@ -59,6 +63,10 @@ pub(super) static FUNCTIONS: &[Scalar] = functions! {
     "check domain"(value: Common, violated: Any, domain: Any, forbids_null: Any) -> Common, with_nulls =
         check_domain(value, violated, domain, forbids_null)?;
 };
+
+fn padded(text: &str, length: i64) -> Value {
+    (text.to_string() + &" ".repeat((length as usize).saturating_sub(text.chars().count()))).into()
+}
 
 /// Unlike a CAST to `VARCHAR(length)`, this cuts nothing but spaces.
 fn within_length(mut texts: Value, length: u64) -> Result<Value, Error> {

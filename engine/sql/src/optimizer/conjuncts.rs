@@ -99,7 +99,7 @@ pub(super) fn consistent(conditions: Vec<Expr>) -> Option<Vec<Expr>> {
         match condition {
             Expr::Constant(Value::Boolean(true)) => {}
             Expr::Constant(Value::Boolean(false) | Value::Null) => return None,
-            condition if kept.iter().take(COMPARED).any(|other| *other == condition) => {}
+            condition if kept.iter().take(COMPARED).any(|other| *other == condition) && !condition.has_effects() => {}
             condition => kept.push(condition),
         }
     }

@@ -10,7 +10,7 @@
 use super::fallible::can_fail;
 use crate::algebra::{Binary, Expr, Node, Unary};
 use crate::executor::{self, Context};
-use crate::functions::Function;
+use crate::functions::{Form, Function};
 use crate::types::Value;
 
 /// The longest text that folding may put into a plan, in bytes. `repeat('x', 1000000)` stays a call.
@@ -42,7 +42,8 @@ fn value(expr: &Expr) -> Option<Value> {
     if matches!(expr, Expr::Constant(_) | Expr::Parameter(_) | Expr::Column(_) | Expr::Outer { .. }) {
         return None;
     }
-    let mut constant = !matches!(expr, Expr::Call(function, _) if function.has_effects());
+    let mut constant =
+        !matches!(expr, Expr::Call(function, _) if function.has_effects() || function.form() == Some(Form::Variable));
     expr.for_each_operand(&mut |operand| constant &= matches!(operand, Expr::Constant(_)));
     if !constant {
         return None;
@@ -76,6 +77,12 @@ fn has_null_operand(expr: &Expr) -> bool {
     }
 }
 
+/// Whether `a AND FALSE` and `a OR TRUE` can do without `a`. It is evaluated first, so its error counts. But PostgreSQL never
+/// calls a volatile function there.
+fn can_be_dropped(a: &Expr) -> bool {
+    !can_fail(a) || a.has_effects()
+}
+
 /// One step of simplification; `None` if there is nothing left to do. It may take `expr` apart.
 fn simpler(expr: &mut Expr) -> Option<Expr> {
     if has_null_operand(expr) {
@@ -84,8 +91,7 @@ fn simpler(expr: &mut Expr) -> Option<Expr> {
     let take = |expr: &mut Expr| std::mem::replace(expr, Expr::Constant(Value::Null));
     match expr {
         Expr::Binary(Binary::And, a, b) => {
-            // AND evaluates its left side first, so `a AND FALSE` folds only if `a` cannot fail.
-            if is(a, false) || is(b, false) && !can_fail(a) {
+            if is(a, false) || is(b, false) && can_be_dropped(a) {
                 Some(Expr::Constant(Value::Boolean(false)))
             } else if is(a, true) {
                 Some(take(b))
@@ -96,7 +102,7 @@ fn simpler(expr: &mut Expr) -> Option<Expr> {
             }
         }
         Expr::Binary(Binary::Or, a, b) => {
-            if is(a, true) || is(b, true) && !can_fail(a) {
+            if is(a, true) || is(b, true) && can_be_dropped(a) {
                 Some(Expr::Constant(Value::Boolean(true)))
             } else if is(a, false) {
                 Some(take(b))

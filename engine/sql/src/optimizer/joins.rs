@@ -512,7 +512,8 @@ fn has_keys(on: &[Expr], left_width: usize, fallible: bool) -> bool {
 /// The left and the right expression of an equality between the sides. `fallible` is as in [`has_keys`].
 fn keys_of(condition: &Expr, left_width: usize, fallible: bool) -> Option<(Expr, Expr)> {
     let Expr::Binary(Binary::Equal, a, b) = condition else { return None };
-    if can_fail(condition) != fallible {
+    // A volatile condition runs for each pair.
+    if can_fail(condition) != fallible || fallible && condition.has_effects() {
         return None;
     }
     // A hash join evaluates its keys without the other side's row, which a subquery might read.

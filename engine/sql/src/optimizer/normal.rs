@@ -12,6 +12,7 @@ use super::conjuncts::{all, connected, is_known, is_order, operands, parts};
 use super::facts::{Sources, origin, origin_in_pair};
 use super::fallible::can_fail;
 use crate::algebra::{Binary, Expr, Node, Unary};
+use crate::functions::Function;
 use crate::types::{DataType, Value};
 
 /// Normalizes the conditions of all filters and joins, subqueries included.
@@ -41,8 +42,11 @@ fn in_subqueries(expr: &mut Expr) {
 
 /// Sorts the conjuncts of a filter. Those that can fail come last, so they see no more rows than before.
 pub(super) fn ordered(conditions: Vec<Expr>) -> Vec<Expr> {
-    if conditions.len() < 2 || conditions.iter().any(Expr::has_effects) {
+    if conditions.len() < 2 {
         return conditions;
+    }
+    if conditions.iter().any(Expr::has_effects) {
+        return cheap_first(conditions);
     }
     let (fallible, total): (Vec<Expr>, Vec<Expr>) = conditions.into_iter().partition(can_fail);
     let mut conditions = sorted(Binary::And, total);
@@ -50,9 +54,19 @@ pub(super) fn ordered(conditions: Vec<Expr>) -> Vec<Expr> {
     conditions
 }
 
+/// The order of conjuncts decides how often a volatile one runs. PostgreSQL begins with those that are one built-in operation.
+fn cheap_first(mut conditions: Vec<Expr>) -> Vec<Expr> {
+    let is_bare_call =
+        |condition: &Expr| matches!(condition, Expr::Call(Function::Scalar(_), _)) && condition.has_effects();
+    if !conditions.iter().any(is_bare_call) {
+        conditions.sort_by_cached_key(|condition| can_fail(condition) || rank(condition).0 == Test::Other);
+    }
+    conditions
+}
+
 /// Whether it makes no difference when, and how often, an expression is evaluated.
 pub(super) fn is_movable(expr: &Expr) -> bool {
-    !can_fail(expr) && !expr.has_effects()
+    !can_fail(expr)
 }
 
 pub(super) fn normal(condition: Expr, sources: Sources<'_, '_>) -> Expr {

@@ -223,6 +223,8 @@ fn keep(node: Node, needed: &[bool]) -> (Node, Places) {
             (Node::Limit { input: Box::new(input), offset, limit }, places)
         }
         Node::Values { rows, .. } => {
+            let is_needed = |column: usize| needed[column] || rows.iter().any(|row| row[column].has_effects());
+            let needed: &Vec<bool> = &(0..width).map(is_needed).collect();
             let kept =
                 |row: Vec<Expr>| row.into_iter().zip(needed).filter(|(_, needed)| **needed).map(|(expr, _)| expr);
             let rows = rows.into_iter().map(|row| kept(row).collect()).collect();

@@ -79,6 +79,8 @@ fn replace(node: &mut Node, id: usize, definition: &mut Option<Definition>) {
     match node {
         Node::Common { id: other, .. } if *other == id => {
             *node = match definition.take().expect("there is one reader") {
+                // No condition moves below a LIMIT, so the reader cannot change for which rows a volatile function runs.
+                (input, None) if input.has_effects() => Node::Limit { input, offset: None, limit: None },
                 (common, None) => *common,
                 (common, recursive) => Node::With { id, common, recursive, body: Box::new(node.clone()) },
             };

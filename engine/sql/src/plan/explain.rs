@@ -130,6 +130,7 @@ pub(super) fn describe(node: &Node) -> String {
                 locks.iter().map(|lock| lock.table.qualified_name().to_string()).collect::<Vec<_>>().join(", ")
             )
         }
+        Node::Limit { offset: None, limit: None, .. } => "Limit: all".into(),
         Node::Limit { offset, limit, .. } => {
             let part =
                 |name: &str, expr: &Option<Expr>| expr.as_ref().map(|expr| format!("{name}: {}", show(expr, &[])));

@@ -98,7 +98,7 @@ impl Body {
             Self::Insert(Insert { source, conflict, returning, .. }) => {
                 source.walk(0, f);
                 if let Some((assignments, filter)) = conflict.as_ref().and_then(|conflict| conflict.update.as_ref()) {
-                    assignments.iter().map(|(_, expr)| expr).chain(filter).for_each(|expr| expr.walk(0, f));
+                    assignments.exprs().chain(filter).for_each(|expr| expr.walk(0, f));
                 }
                 returning
             }

@@ -68,7 +68,9 @@ pub(in crate::executor) fn is_pure(expr: &Expr) -> bool {
     let mut is_pure = true;
     expr.walk(0, &mut |_, part| {
         is_pure &= match part {
-            Expr::Call(function @ (Function::Scalar(_) | Function::Coalesce), _) => !function.has_effects(),
+            Expr::Call(function @ (Function::Scalar(_) | Function::Coalesce), _) => {
+                !function.has_effects() && function.form().is_none()
+            }
             Expr::Call(..) | Expr::Subquery(_) => false,
             _ => true,
         };

@@ -357,8 +357,23 @@ pub(crate) enum ConflictTarget {
     Expressions(Vec<Expr>, Option<Expr>),
 }
 
-/// A column and its new value, where `None` stands for DEFAULT.
-pub(crate) type Assignment = (String, Option<Expr>);
+/// An item of SET.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) enum Assignment {
+    /// A column and its new value, where `None` stands for DEFAULT.
+    Value(String, Option<Expr>),
+    /// `(a, b) = (SELECT …)`
+    Query(Vec<String>, Box<Query>),
+}
+
+impl Assignment {
+    pub fn columns(&self) -> &[String] {
+        match self {
+            Self::Value(column, _) => std::slice::from_ref(column),
+            Self::Query(columns, _) => columns,
+        }
+    }
+}
 
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Update {
@@ -437,6 +452,8 @@ pub(crate) enum Expr {
     In {
         expr: Box<Self>,
         list: Vec<Self>,
+        /// Whether it was written as `= ANY (ARRAY[…])` or `<> ALL (ARRAY[…])`.
+        is_array: bool,
         negated: bool,
     },
     Between {
@@ -448,6 +465,8 @@ pub(crate) enum Expr {
     Like {
         expr: Box<Self>,
         pattern: Box<Self>,
+        /// LIKE ANY, whose `pattern` is an array.
+        is_any: bool,
         escape: Option<char>,
         insensitive: bool,
         negated: bool,
@@ -461,6 +480,14 @@ pub(crate) enum Expr {
     Call(Box<Call>),
     Scalar(Box<Query>),
     Exists(Box<Query>),
+    /// `(a, b) < (c, d)`, or another comparison by order. Both rows have the same number of columns, and at least one.
+    RowOrder(Binary, Vec<Self>, Vec<Self>),
+    /// `(a, b) = (SELECT ...)`, or another comparison.
+    RowQuery {
+        row: Vec<Self>,
+        op: Binary,
+        query: Box<Query>,
+    },
     /// `(a, b) IN (SELECT ...)`
     RowIn {
         row: Vec<Self>,
@@ -525,7 +552,7 @@ impl Expr {
                 | Self::Cast(expr, _)
                 | Self::Quantified { expr, .. } => expr,
                 Self::Case { operand: Some(expr), .. } => expr,
-                Self::RowIn { row, .. } => row.first()?,
+                Self::RowIn { row, .. } | Self::RowQuery { row, .. } | Self::RowOrder(_, row, _) => row.first()?,
                 Self::Case { branches, .. } => match branches.first() {
                     Some((condition, _)) => condition,
                     None => return None,

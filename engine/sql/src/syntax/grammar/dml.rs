@@ -146,28 +146,32 @@ fn assignments(parser: &mut Parser<'_>) -> Result<Vec<Assignment>> {
         if !parser.at("(") {
             let column = assigned_column(parser)?;
             parser.expect("=")?;
-            all.push((column, expression_or_default(parser)?));
+            all.push(Assignment::Value(column, expression_or_default(parser)?));
             return Ok(());
         }
         let columns = parser.parenthesized_list(assigned_column)?;
         parser.expect("=")?;
-        let values = assigned_row(parser, columns.len()).map_err(|error| error.at(position))?;
-        if values.len() != columns.len() {
-            return Err(syntax(format!("{} columns are set to {} values", columns.len(), values.len())).at(position));
-        }
-        all.extend(columns.into_iter().zip(values));
+        all.extend(assigned_row(parser, columns).map_err(|error| error.at(position))?);
         Ok(())
     })?;
     Ok(all)
 }
 
 /// The right side of `SET (a, b) = …`: a row value that can contain DEFAULT, or a query.
-fn assigned_row(parser: &mut Parser<'_>, width: usize) -> Result<Vec<Option<Expr>>> {
+fn assigned_row(parser: &mut Parser<'_>, columns: Vec<String>) -> Result<Vec<Assignment>> {
     let is_doubled = parser.at("( (") && parser.at_nth(query::behind_parentheses(parser, 1), ")");
-    if parser.eat("ROW") || parser.at("(") && !is_doubled && !query::is_enclosed(parser, 0) {
-        return parser.parenthesized_list(expression_or_default);
+    let values = if parser.eat("ROW") || parser.at("(") && !is_doubled && !query::is_enclosed(parser, 0) {
+        parser.parenthesized_list(expression_or_default)?
+    } else {
+        match expression(parser)? {
+            Expr::Scalar(query) => return Ok(vec![Assignment::Query(columns, query)]),
+            other => row::side(other, columns.len())?.into_iter().map(Some).collect(),
+        }
+    };
+    if values.len() != columns.len() {
+        return Err(syntax(format!("{} columns are set to {} values", columns.len(), values.len())));
     }
-    Ok(row::side(expression(parser)?, width)?.into_iter().map(Some).collect())
+    Ok(columns.into_iter().zip(values).map(|(column, value)| Assignment::Value(column, value)).collect())
 }
 
 /// WHERE, if it comes next.

@@ -30,12 +30,12 @@ pub(super) enum Precedence {
     And,
     Not,
     Is,
-    /// Also `~` and the other symbols that match patterns.
+    /// In a text of the schema, also [`MATCHES`].
     Equality,
     Order,
     /// Also IN, LIKE and OVERLAPS.
     Between,
-    /// Symbols such as `||`, `&` and `->`.
+    /// Symbols such as `||`, `&`, `~` and `->`.
     Other,
     Sum,
     Product,
@@ -43,7 +43,7 @@ pub(super) enum Precedence {
     TimeZone,
     Factorial,
     Sign,
-    /// Also COLLATE and `^@`.
+    /// Also COLLATE, and `^@` in a text of the schema.
     Cast,
 }
 
@@ -72,18 +72,56 @@ pub(super) fn above(parser: &mut Parser<'_>, limit: Precedence) -> Result<Expr> 
 
 pub(super) fn operand(parser: &mut Parser<'_>, limit: Precedence) -> Result<Operand> {
     parser.nested(|parser| {
-        let first = prefixed(parser)?;
-        climb(parser, first, limit)
+        let (start, first) = (parser.mark(), prefixed(parser)?);
+        climb(parser, start, first, limit)
     })
 }
 
-fn climb(parser: &mut Parser<'_>, mut left: Operand, limit: Precedence) -> Result<Operand> {
-    while let Some(precedence) = precedence(parser, 0).filter(|precedence| *precedence > limit) {
-        let position = parser.peek().position();
-        left = infix(parser, left, precedence).map_err(|error| error.at(position))?;
+/// Takes the operators behind an operand that began at `start`.
+///
+/// Revision 0b5257c gave `^@` and [`MATCHES`] other precedences than PostgreSQL, and a text in the schema keeps that meaning. So a
+/// new text is stored with parentheses wherever the two differ.
+fn climb(parser: &mut Parser<'_>, start: usize, mut left: Operand, limit: Precedence) -> Result<Operand> {
+    let first_operator = parser.mark();
+    while let Some(own) = precedence(parser, 0).filter(|own| *own > limit) {
+        let (position, symbol) = (parser.peek().position(), parser.peek().text);
+        if own == Precedence::Other && symbol == "^@" && parser.mark() > first_operator {
+            store_in_parentheses(parser, start)?;
+        }
+        left = infix(parser, left, own).map_err(|error| error.at(position))?;
         parser.deepen(1)?;
+        if own == Precedence::Other
+            && MATCHES.contains(&symbol)
+            && (limit >= Precedence::Equality || precedence(parser, 0) > Some(Precedence::Equality))
+        {
+            store_in_parentheses(parser, start)?;
+        }
     }
     Ok(left)
+}
+
+/// The parentheses count as a level, so that the stored text is not deeper than the limits.
+fn store_in_parentheses(parser: &mut Parser<'_>, start: usize) -> Result<()> {
+    parser.spell_in_parentheses(start);
+    parser.deepen(1)
+}
+
+/// The right side of an operator that binds like [`Precedence::Other`], but as tightly as `in_schema` in a text of the schema.
+fn widened_operand(parser: &mut Parser<'_>, in_schema: Precedence) -> Result<Expr> {
+    if parser.origin == Origin::Schema {
+        return above(parser, in_schema);
+    }
+    let start = parser.mark();
+    // This level stands for the parentheses.
+    let whole = parser.nested(|parser| {
+        let first = operand(parser, in_schema)?;
+        if precedence(parser, 0) <= Some(Precedence::Other) {
+            return Ok(first);
+        }
+        let whole = climb(parser, start, first, Precedence::Other)?;
+        store_in_parentheses(parser, start).map(|()| whole)
+    })?;
+    whole.into_expr()
 }
 
 /// Whether the token behind the next `skipped` ones continues an operand that ends before it.
@@ -98,15 +136,16 @@ fn precedence(parser: &Parser<'_>, skipped: usize) -> Option<Precedence> {
         return Some(match token.text {
             "," | ")" => return None,
             "=" | "==" | "<>" | "!=" | "<=>" => Precedence::Equality,
-            "~" | "~*" | "!~" | "!~*" | "~~" | "~~*" | "!~~" | "!~~*" => Precedence::Equality,
             "<" | "<=" | ">" | ">=" => Precedence::Order,
             "+" | "-" => Precedence::Sum,
             "*" | "/" | "%" => Precedence::Product,
             "^" => Precedence::Power,
             "!" | "!!" => Precedence::Factorial,
-            "::" | "^@" => Precedence::Cast,
-            "||" | "|" | "&" | "#" => Precedence::Other,
-            symbol if FUNCTIONS.contains(&symbol) => Precedence::Other,
+            "::" => Precedence::Cast,
+            "^@" if parser.origin == Origin::Schema => Precedence::Cast,
+            "||" | "|" | "&" | "#" | "^@" => Precedence::Other,
+            symbol if parser.origin == Origin::Schema && MATCHES.contains(&symbol) => Precedence::Equality,
+            symbol if FUNCTIONS.contains(&symbol) || MATCHES.contains(&symbol) => Precedence::Other,
             _ => return None,
         });
     }
@@ -128,6 +167,9 @@ fn precedence(parser: &Parser<'_>, skipped: usize) -> Option<Precedence> {
         _ => return None,
     })
 }
+
+/// The operators that match patterns.
+const MATCHES: [&str; 8] = ["~", "~*", "!~", "!~*", "~~", "~~*", "!~~", "!~~*"];
 
 /// The operators that become calls of a function whose name is their symbol.
 const FUNCTIONS: [&str; 18] =
@@ -177,21 +219,7 @@ fn signed(parser: &mut Parser<'_>) -> Result<Expr> {
 fn prefix_function(parser: &mut Parser<'_>, name: &str) -> Result<Expr> {
     parser.advance();
     parser.glue();
-    let start = parser.mark();
-    if parser.origin == Origin::Schema {
-        return Ok(function(name, vec![above(parser, Precedence::Sum)?]));
-    }
-    // This level stands for the parentheses, so that the stored text is not deeper than the limits.
-    let argument = parser.nested(|parser| {
-        let first = operand(parser, Precedence::Sum)?;
-        if precedence(parser, 0) != Some(Precedence::Sum) {
-            return Ok(first);
-        }
-        let sum = climb(parser, first, Precedence::Other)?;
-        parser.spell_in_parentheses(start);
-        parser.deepen(1).map(|()| sum)
-    })?;
-    Ok(function(name, vec![argument.into_expr()?]))
+    Ok(function(name, vec![widened_operand(parser, Precedence::Sum)?]))
 }
 
 /// The next operator, and what follows it.
@@ -310,12 +338,14 @@ fn apply(parser: &mut Parser<'_>, left: Operand, symbol: &str, precedence: Prece
     }
     // The right side of `^` takes further powers, so that they group from the right.
     let limit = if precedence == Precedence::Power { Precedence::Product } else { precedence };
-    let (left, right) = (left.into_expr()?, above(parser, limit)?);
+    let left = left.into_expr()?;
+    let right =
+        if parser.previous().text == "^@" { widened_operand(parser, Precedence::Cast) } else { above(parser, limit) }?;
     let (negated, insensitive) = (symbol.starts_with('!'), symbol.ends_with('*'));
     let name = match symbol {
         "~~" | "~~*" | "!~~" | "!~~*" => {
             let (expr, pattern) = (Box::new(left), Box::new(right));
-            return Ok(Expr::Like { expr, pattern, escape: Some('\\'), insensitive, negated });
+            return Ok(Expr::Like { expr, pattern, is_any: false, escape: Some('\\'), insensitive, negated });
         }
         "~" | "~*" | "!~" | "!~*" => {
             let flags = insensitive.then(|| Expr::Literal("i".into()));
@@ -355,9 +385,12 @@ fn quantified(parser: &mut Parser<'_>, left: Operand, op: Binary) -> Result<Expr
         (left, Operand::Query(query) | Operand::ArrayOfQuery(query)) => {
             Ok(Expr::Quantified { expr: Box::new(left.into_expr()?), op, quantifier, query })
         }
-        (left, Operand::Array(list)) if op == quantifier.of_in() => {
-            Ok(Expr::In { expr: Box::new(left.into_expr()?), list, negated: quantifier == Quantifier::All })
-        }
+        (left, Operand::Array(list)) if op == quantifier.of_in() => Ok(Expr::In {
+            expr: Box::new(left.into_expr()?),
+            list,
+            is_array: true,
+            negated: quantifier == Quantifier::All,
+        }),
         (left, right) => Ok(array::quantified(left.into_expr()?, symbols, quantifier, right.into_expr()?)),
     }
 }
@@ -439,10 +472,11 @@ fn like(parser: &mut Parser<'_>, expr: Expr, insensitive: bool, negated: bool) -
     if parser.at("ALL (") {
         return Err(parser.unsupported("LIKE ALL").with_hint("write NOT (… NOT LIKE ANY (…))"));
     }
-    if parser.eat("ANY") {
-        return Ok(array::like_any(expr, above(parser, Precedence::Between)?, insensitive, negated));
-    }
+    let is_any = parser.eat("ANY");
     let pattern = Box::new(above(parser, Precedence::Between)?);
+    if is_any {
+        return Ok(Expr::Like { expr: Box::new(expr), pattern, is_any, escape: Some('\\'), insensitive, negated });
+    }
     // The default is a backslash, and ESCAPE '' turns escaping off.
     let escape = match parser.after("ESCAPE", |parser| above(parser, Precedence::Between))? {
         None => Some('\\'),
@@ -453,5 +487,5 @@ fn like(parser: &mut Parser<'_>, expr: Expr, insensitive: bool, negated: bool) -
         Some(Expr::Literal(Value::Text(text))) => text.chars().next(),
         Some(_) => return Err(Error::unsupported("ESCAPE with an expression")),
     };
-    Ok(Expr::Like { expr: Box::new(expr), pattern, escape, insensitive, negated })
+    Ok(Expr::Like { expr: Box::new(expr), pattern, is_any, escape, insensitive, negated })
 }

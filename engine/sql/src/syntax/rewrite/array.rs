@@ -5,7 +5,7 @@ use crate::syntax::ast::{Alias, Binary, Expr, From, Quantifier, Query};
 
 /// Collects the values of a query into an array, in their order.
 pub(in crate::syntax) fn of_query(query: Box<Query>) -> Expr {
-    let alias = Some(Alias { name: "$array".to_string(), columns: vec!["$element".to_string()], whole: false });
+    let alias = Some(Alias { name: "$array".to_string(), columns: vec!["$element".to_string()], whole: true });
     let from = vec![From::Query { query, lateral: false, alias }];
     // Without rows, `array_agg` is NULL.
     let array = function("coalesce", vec![function("array_agg", vec![column("$element")]), Expr::Literal("{}".into())]);
@@ -34,17 +34,4 @@ pub(in crate::syntax) fn quantified(
 ) -> Expr {
     let is_all = quantifier == Quantifier::All;
     not(is_all, function(&format!("{} ANY", if is_all { opposite } else { own }), vec![left, array]))
-}
-
-/// `text LIKE ANY (array)`, as `TRUE = ANY (SELECT text LIKE unnest(array))`.
-pub(in crate::syntax) fn like_any(text: Expr, array: Expr, insensitive: bool, negated: bool) -> Expr {
-    let pattern = Box::new(function("unnest", vec![array]));
-    let like = Expr::Like { expr: Box::new(text), pattern, escape: Some('\\'), insensitive, negated };
-    let query = Box::new(plain(select(vec![like], Vec::new(), None)));
-    Expr::Quantified {
-        expr: Box::new(Expr::Literal(true.into())),
-        op: Binary::Equal,
-        quantifier: Quantifier::Any,
-        query,
-    }
 }

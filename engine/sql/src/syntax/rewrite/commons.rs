@@ -147,7 +147,8 @@ impl<'q> Names<'q> {
                 call.args.iter().chain(rest).for_each(|expr| self.of_expr(expr));
             }
             Expr::Scalar(query) | Expr::Exists(query) => self.of_query(query),
-            Expr::RowIn { row, query } => {
+            Expr::RowOrder(_, left, right) => left.iter().chain(right).for_each(|expr| self.of_expr(expr)),
+            Expr::RowIn { row, query } | Expr::RowQuery { row, query, .. } => {
                 for expr in row {
                     self.of_expr(expr);
                 }

@@ -1,7 +1,7 @@
 //! Functions in FROM, and the fields of rows. A function in FROM becomes a lateral query that calls one function for each
 //! of its columns.
 
-use super::{cast, check_size, column, function, plain, select};
+use super::{cast, column, function, plain, select};
 use crate::error::Error;
 use crate::names::quote;
 use crate::syntax::Result;
@@ -28,13 +28,9 @@ pub(in crate::syntax) fn field(row: Expr, name: String) -> Result<Expr> {
             Ok(field.clone())
         }
         Expr::Call(call) if call.name == "aclexplode" && ACL.contains(&&*name) => Ok(exploded(&name, call.args)),
-        Expr::Call(ref call) if call.name != "_pg_expandarray" => {
+        // Only the binder can tell a table from a column that holds a result of `_pg_expandarray`.
+        row if matches!(row, Expr::Call(_)) || name == "x" || name == "n" => {
             Ok(function(FIELD, vec![row, Expr::Literal(name.into())]))
-        }
-        row if name == "x" || name == "n" => {
-            let inside = function("btrim", vec![row, Expr::Literal("()".into())]);
-            let place = Expr::Literal(Value::Integer(if name == "x" { 1 } else { 2 }));
-            Ok(cast(function("split_part", vec![inside, Expr::Literal(",".into()), place]), DataType::Integer))
         }
         Expr::Column { table: None, name: table, position } => Ok(Expr::Column { table: Some(table), name, position }),
         _ => Err(Error::unsupported("a field of a row")),
@@ -63,8 +59,7 @@ pub(in crate::syntax) fn from(call: Call, ordinality: bool, alias: Option<Alias>
             (plain(select(columns.map(column).into(), vec![from], None)), columns.into())
         }
         "aclexplode" => {
-            check_size(&call.args, ACL.len())?;
-            (calls(ACL.map(|column| exploded(column, call.args.clone())).into()), ACL.into())
+            (with_arguments(call.args, |args| ACL.map(|column| exploded(column, args.to_vec())).into()), ACL.into())
         }
         "pg_get_keywords" => {
             let row = |word: &str| vec![Expr::Literal(word.into()), Expr::Literal("R".into())];
@@ -74,9 +69,11 @@ pub(in crate::syntax) fn from(call: Call, ordinality: bool, alias: Option<Alias>
             (calls(call.args.into_iter().map(|array| function(name, vec![array])).collect()), Vec::new())
         }
         _ if let Some((json @ ("json" | "jsonb"), "each" | "each_text")) = name.split_once('_') => {
-            check_size(&call.args, 2)?;
-            let keys = function(&format!("{json}_object_keys"), call.args.clone());
-            (calls(vec![keys, function(&format!("{name} value"), call.args)]), vec!["key", "value"])
+            let parts = [format!("{json}_object_keys"), format!("{name} value")];
+            (
+                with_arguments(call.args, |args| parts.map(|part| function(&part, args.to_vec())).into()),
+                vec!["key", "value"],
+            )
         }
         // As in PostgreSQL, the only column of other functions has the name of the function, or its alias.
         _ => {
@@ -103,6 +100,23 @@ pub(in crate::syntax) fn from(call: Call, ordinality: bool, alias: Option<Alias>
         lateral: true,
         alias: Some(Alias { name: called.into(), columns, whole: is_scalar }),
     })
+}
+
+/// A query of several calls with the same arguments. Computed arguments come from a subquery, so that they are evaluated once.
+fn with_arguments(mut args: Vec<Expr>, calls: impl FnOnce(&[Expr]) -> Vec<Expr>) -> Query {
+    let (mut computed, mut columns) = (Vec::new(), Vec::new());
+    for arg in args.iter_mut().filter(|arg| !matches!(arg, Expr::Literal(_) | Expr::Parameter(_) | Expr::Column { .. }))
+    {
+        let name = format!("$argument{}", columns.len());
+        computed.push(std::mem::replace(arg, column(&name)));
+        columns.push(name);
+    }
+    let from = (!computed.is_empty()).then(|| From::Query {
+        query: Box::new(plain(select(computed, Vec::new(), None))),
+        lateral: false,
+        alias: Some(Alias { name: "$arguments".into(), columns, whole: false }),
+    });
+    plain(select(calls(&args), from.into_iter().collect(), None))
 }
 
 /// A function whose columns are `call.defined_columns`. The binder gives them their names.

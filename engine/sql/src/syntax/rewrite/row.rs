@@ -1,12 +1,11 @@
-//! Row values, such as `(a, b) = ROW(1, 2)` and `(a, b) IN (SELECT ...)`. Comparisons are expanded into
-//! those of their columns, except for IN with a query. Elsewhere a row value is a call of `row`.
+//! Row values, such as `(a, b) = ROW(1, 2)` and `(a, b) IN (SELECT ...)`.
 //!
-//! `(a, b) < (c, d)` becomes `a < c OR a = c AND b < d`. With NULLs, it is unknown in the same cases as in
-//! PostgreSQL.
+//! An equality is expanded into those of the columns. A comparison by order or with a query needs its operands several times,
+//! so it is left to the binder, which knows what is volatile. Elsewhere a row value is a call of `row`.
 
-use super::{balanced, binary, check_size, not, paired, plain};
+use super::{balanced, binary, check_size, not, paired};
 use crate::error::{Error, SqlState};
-use crate::syntax::ast::{Alias, Binary, Body, Expr, From, Item, Position, Query, Select, Unary};
+use crate::syntax::ast::{Binary, Expr, Query, Unary};
 use crate::syntax::{Result, syntax};
 use crate::types::Value;
 
@@ -28,7 +27,7 @@ fn columns(expr: &Expr) -> Option<&[Expr]> {
         .then_some(&call.args)
 }
 
-/// Whether [`side`] can split it into columns.
+/// Whether it is a row value or a query.
 fn has_columns(expr: &Expr) -> bool {
     columns(expr).is_some() || matches!(expr, Expr::Scalar(_))
 }
@@ -42,17 +41,11 @@ fn mismatch() -> Error {
     syntax("both sides must have the same number of columns")
 }
 
-/// One side of a comparison as `width` columns: those of a row value, or of a query that returns one row.
+/// The columns of a row value, which must be `width`.
 pub(in crate::syntax) fn side(expr: Expr, width: usize) -> Result<Vec<Expr>> {
     match (columns(&expr).map(<[Expr]>::len), expr) {
         (Some(own), _) if own > MAX_WIDTH => Err(too_wide(own)),
         (Some(own), Expr::Call(row)) if own == width => Ok(row.args),
-        (_, Expr::Scalar(query)) => {
-            check_size(&query, width)?;
-            // One scalar subquery for each column; they differ only in the column that they select.
-            let column = |name: String| Expr::Scalar(Box::new(rows((*query).clone(), width, column(&name))));
-            Ok((0..width).map(|position| column(name(position))).collect())
-        }
         _ => Err(mismatch()),
     }
 }
@@ -60,9 +53,11 @@ pub(in crate::syntax) fn side(expr: Expr, width: usize) -> Result<Vec<Expr>> {
 /// An operator between two expressions. If both have columns and one is a row value, it is expanded.
 pub(in crate::syntax) fn compare(op: Binary, left: Expr, right: Expr) -> Result<Expr> {
     match columns(&left).or(columns(&right)).map(<[Expr]>::len) {
-        Some(width) if has_columns(&left) && has_columns(&right) => {
-            compared(op, side(left, width)?, side(right, width)?)
-        }
+        Some(width) if has_columns(&left) && has_columns(&right) => match (left, right) {
+            (row, Expr::Scalar(query)) => Ok(Expr::RowQuery { row: side(row, width)?, op, query }),
+            (Expr::Scalar(query), row) => Ok(Expr::RowQuery { row: side(row, width)?, op: op.mirrored(), query }),
+            (left, right) => compared(op, side(left, width)?, side(right, width)?),
+        },
         _ => Ok(binary(op, left, right)),
     }
 }
@@ -85,8 +80,11 @@ fn compared(op: Binary, left: Vec<Expr>, right: Vec<Expr>) -> Result<Expr> {
         // `IS DISTINCT FROM` and `<>` hold if they hold for any column.
         Binary::NotEqual | Binary::NotSame => (Binary::Or, op),
         _ if left.len() > MAX_WIDTH => return Err(too_wide(left.len())),
-        Binary::Less | Binary::LessOrEqual => return Ok(ordered(op, Binary::Less, left, right)),
-        Binary::Greater | Binary::GreaterOrEqual => return Ok(ordered(op, Binary::Greater, left, right)),
+        Binary::Less | Binary::Greater if left.is_empty() => return Ok(Expr::Literal(false.into())),
+        Binary::LessOrEqual | Binary::GreaterOrEqual if left.is_empty() => return Ok(Expr::Literal(true.into())),
+        Binary::Less | Binary::LessOrEqual | Binary::Greater | Binary::GreaterOrEqual => {
+            return Ok(Expr::RowOrder(op, left, right));
+        }
         _ => return Err(Error::unsupported("this operator with row values")),
     };
     let columns = left.into_iter().zip(right).map(|(left, right)| binary(each, left, right));
@@ -97,29 +95,20 @@ fn compared(op: Binary, left: Vec<Expr>, right: Vec<Expr>) -> Result<Expr> {
     Ok(balanced(columns, |a, b| binary(all, a, b)))
 }
 
-/// Compares rows lexicographically. `last` compares the last columns, and `strict` those before it.
-fn ordered(last: Binary, strict: Binary, left: Vec<Expr>, right: Vec<Expr>) -> Expr {
-    let mut result: Option<Expr> = None;
-    for (left, right) in left.into_iter().zip(right).rev() {
-        result = Some(match result {
-            None => binary(last, left, right),
-            Some(rest) => {
-                let same = binary(Binary::And, binary(Binary::Equal, left.clone(), right.clone()), rest);
-                binary(Binary::Or, binary(strict, left, right), same)
-            }
-        });
-    }
-    result.unwrap_or(Expr::Literal(Value::Boolean(last != strict)))
-}
-
-/// IN with a list. For row values, it becomes a comparison with each of them.
+/// IN with a list. For row values, it becomes a comparison with each of them, which evaluates the left side again, as in
+/// PostgreSQL.
 pub(in crate::syntax) fn in_list(expr: Expr, list: Vec<Expr>, negated: bool) -> Result<Expr> {
     let Some(width) = columns(&expr).map(<[Expr]>::len).filter(|_| list.iter().all(has_columns)) else {
-        return Ok(Expr::In { expr: Box::new(expr), list, negated });
+        return Ok(Expr::In { expr: Box::new(expr), list, is_array: false, negated });
     };
     let row = side(expr, width)?;
     check_size(&row, list.len().div_ceil(LIST_FACTOR))?;
-    let same = list.into_iter().map(|other| compared(Binary::Equal, row.clone(), side(other, width)?));
+    let same = list.into_iter().map(|other| match other {
+        Expr::Scalar(query) => {
+            check_size(&row, 2).map(|()| Expr::RowQuery { row: row.clone(), op: Binary::Equal, query })
+        }
+        other => compared(Binary::Equal, row.clone(), side(other, width)?),
+    });
     let mut same = same.collect::<Result<Vec<_>>>()?;
     // Combined in pairs, so that a long list does not make a deep tree.
     while same.len() > 1 {
@@ -130,25 +119,4 @@ pub(in crate::syntax) fn in_list(expr: Expr, list: Vec<Expr>, negated: bool) -> 
 
 pub(in crate::syntax) fn in_query(row: Vec<Expr>, query: Box<Query>) -> Result<Expr> {
     if row.len() > MAX_WIDTH { Err(too_wide(row.len())) } else { Ok(Expr::RowIn { row, query }) }
-}
-
-/// The names of a query's columns. They cannot collide, since a user's name starts with `$` only in quotes.
-fn name(position: usize) -> String {
-    format!("$row{position}")
-}
-
-fn column(name: &str) -> Expr {
-    Expr::Column { table: Some("$row".to_string()), name: name.to_string(), position: Position::default() }
-}
-
-/// Selects `expr` from a query whose columns are renamed to [`name`]. The alias must name all columns, so a query
-/// with another number of columns is an error when it is bound.
-fn rows(query: Query, width: usize, expr: Expr) -> Query {
-    let columns = (0..width).map(name).collect();
-    let alias = Some(Alias { name: "$row".to_string(), columns, whole: true });
-    let from = vec![From::Query { query: Box::new(query), lateral: false, alias }];
-    let items = vec![Item::Expr { expr, alias: None }];
-    let select = Select { items, from, ..Select::default() };
-    let body = Body::Select(Box::new(select));
-    plain(body)
 }
