@@ -14,6 +14,7 @@ const TEMPLATES: &str = concat!(
     include_str!("functions.txt"),
     include_str!("definitions.txt"),
     include_str!("routines.txt"),
+    include_str!("evaluations.txt"),
 );
 
 /// Rules that are no types, but give expressions that a query can select on their own.

@@ -2,7 +2,7 @@
 //!
 //! A round creates tables, and then alternates between a pipelined batch of queries and a write. It ends early if the
 //! tables may differ, because all later mismatches would have that cause. Its second half changes a schema step by step, and
-//! compares the tables and the catalog after each step.
+//! compares the tables and the catalog after each step. Last, it compares how often statements evaluate their expressions.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,6 +22,8 @@ pub const QUERIES_PER_ROUND: u64 = BATCHES * BATCH;
 const EXPLAINED: u64 = 8;
 /// The steps that change the schema in each round.
 const SCHEMA_STEPS: usize = 80;
+/// The statements of each round whose evaluations are counted.
+const COUNTED: usize = 40;
 const TIMEOUT: Duration = Duration::from_mins(2);
 
 type Pending = [JoinHandle<Result<Answer>>; 2];
@@ -60,7 +62,28 @@ impl Runner {
         }
         self.script("cleanup", &mut generator).await?;
         self.change_schema(&mut generator).await?;
-        self.script("schema_cleanup", &mut generator).await.map(drop)
+        self.script("schema_cleanup", &mut generator).await?;
+        if self.script("counting_setup", &mut generator).await? {
+            self.count_evaluations(&mut generator).await?;
+        }
+        self.script("counting_cleanup", &mut generator).await.map(drop)
+    }
+
+    /// Compares the rows of statements that call `nextval`, and then how far each has advanced the sequence.
+    async fn count_evaluations(&mut self, generator: &mut Generator<'_>) -> Result<()> {
+        for _ in 0..COUNTED {
+            let Fragment { sql, template } = generator.statement("counting").whole;
+            let answers = receive(self.send(&sql, Mode::default()), &sql).await?;
+            self.report.other_statements += 1;
+            self.report.others_succeeded += u64::from(answers[1].is_ok());
+            let counts = receive(self.send("SELECT nextval('dp_calls')", Mode::default()), &sql).await?;
+            let of_counts = compare(counts, Mode::default()).map(|found| Difference { what: "evaluations", ..found });
+            if let Some(difference) = compare(answers, Mode::default()).or(of_counts) {
+                self.report.mismatch(template, &sql, difference);
+                break;
+            }
+        }
+        Ok(())
     }
 
     async fn change_schema(&mut self, generator: &mut Generator<'_>) -> Result<()> {
