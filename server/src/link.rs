@@ -14,7 +14,7 @@ use tokio::sync::{Notify, mpsc, oneshot};
 use crate::gate::Pass;
 use crate::hub::Hub;
 use crate::observe;
-use crate::runtime::{Origin, Socket};
+use crate::runtime::{Origin, Socket, Task};
 
 /// For so long, the work of a client that has left goes on. It may have sent its last statements without waiting.
 const GRACE: Duration = Duration::from_millis(250);
@@ -37,6 +37,8 @@ pub struct Link {
     /// The first rows of the last call's result. Dropping this ends its job.
     parts: Option<mpsc::Receiver<Output>>,
     response: Option<oneshot::Receiver<Response>>,
+    /// The parsing that the connection waits for.
+    parsing: Option<Task<'static>>,
     /// Is notified when another session ends this one.
     termination: Arc<Notify>,
     /// `None` for a client in this process.
@@ -63,7 +65,7 @@ enum Milestone {
 
 impl Link {
     pub fn new(connection: Connection, socket: Socket, origin: Origin, hub: Hub) -> Self {
-        let (connection, termination) = observe::monitored(connection, origin, &hub);
+        let (connection, termination) = observe::monitored(connection.parsing_apart(), origin, &hub);
         let client = Client { socket, origin, input: BytesMut::new(), left_at: None };
         let (output, opened_at) = (Bytes::new(), hub.runtime.now());
         Self {
@@ -74,6 +76,7 @@ impl Link {
             output,
             parts: None,
             response: None,
+            parsing: None,
             termination,
             pass: None,
             opened_at,
@@ -149,7 +152,7 @@ impl Link {
                     let (parts, response) = self.hub.call(call);
                     (self.parts, self.response) = (parts, Some(response));
                 }
-                Effect::Await => self.await_node().await,
+                Effect::Await => self.await_parsing_or_node().await,
                 Effect::Encrypt => self.encrypt().await,
                 Effect::RefuseParts => self.parts = None,
                 Effect::Cancel => self.hub.cancel(self.session.as_ref().expect("only a session cancels").0),
@@ -237,6 +240,15 @@ impl Link {
         }
         self.connection.receive(&self.client.input);
         self.client.input.clear();
+    }
+
+    async fn await_parsing_or_node(&mut self) {
+        if let Some(parsing) = self.connection.take_parsing() {
+            self.parsing = Some(self.hub.runtime.run_apart(Box::new(|| parsing.run())));
+        }
+        let Some(parsing) = &mut self.parsing else { return self.await_node().await };
+        parsing.await;
+        self.parsing = None;
     }
 
     async fn await_node(&mut self) {

@@ -2,7 +2,7 @@
 
 use std::ops::Deref;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use engine::node::Parsed;
 use engine::node::protocol::{Body, ClientId, Reply, ReplyBody, Request, next_transaction};
@@ -11,6 +11,7 @@ use engine::sql::{self, Category, Description, Kind, Limits, Output, SqlState};
 
 use crate::failure::Failure;
 use crate::message::Status;
+use crate::parsing::is_long;
 use crate::report::Report;
 
 /// The longest statement that a session can allow with the setting `max_statement_length`.
@@ -24,6 +25,8 @@ pub const MAX_PARSED_BYTES: usize = 16 << 10;
 pub struct Statement {
     pub sql: Arc<str>,
     pub parsed: Option<Parsed>,
+    /// For a long text: whether the node has got it, and so has its tree in its cache.
+    pub was_sent: Option<Arc<AtomicBool>>,
     pub kind: Kind,
     /// Whether it is known to return no rows.
     pub only_counts_rows: bool,
@@ -68,6 +71,7 @@ impl Statement {
             category,
             id: None,
             parsed: (sql.len() <= MAX_PARSED_BYTES).then_some(parsed),
+            was_sent: is_long(&sql).then(Arc::default),
             sql,
         })
     }
@@ -76,6 +80,7 @@ impl Statement {
     pub fn unparsed(sql: Arc<str>) -> Self {
         let category = Category::Read;
         Self {
+            was_sent: is_long(&sql).then(Arc::default),
             sql,
             parsed: None,
             kind: Kind::Query,
@@ -89,6 +94,11 @@ impl Statement {
             category,
             id: None,
         }
+    }
+
+    /// Returns whether a long text goes to the node for the first time.
+    pub fn mark_sent(&self) -> bool {
+        self.was_sent.as_ref().is_some_and(|was_sent| !was_sent.swap(true, Ordering::Relaxed))
     }
 
     /// Parses a part of what the client has sent, where the place of an error would mislead.

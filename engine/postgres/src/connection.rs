@@ -21,6 +21,7 @@ use crate::guard::{self, Guard, Patience};
 use crate::login;
 use crate::message::{Backend, CancelKey};
 use crate::monitor::{Arrival, Monitor, Origin, Signal};
+use crate::parsing::Parsing;
 use crate::port::Port;
 use crate::report::Report;
 use crate::session::Session;
@@ -152,6 +153,19 @@ impl Connection {
         let origin = Origin { address, ..Origin::default() };
         self.port.mailbox().arrival = Some(Arrival { monitor, origin, wake: AssertUnwindSafe(Box::new(wake)) });
         self
+    }
+
+    /// Leaves the parsing of long texts to the host, which must then ask for [one](Connection::take_parsing) at each
+    /// [`Effect::Await`].
+    #[must_use]
+    pub fn parsing_apart(self) -> Self {
+        self.port.mailbox().parses_apart = true;
+        self
+    }
+
+    /// What the present [`Effect::Await`] waits for, if that is not the node. The host runs it, and asks for the next effect.
+    pub fn take_parsing(&mut self) -> Option<Parsing> {
+        self.port.mailbox().parsing.take()
     }
 
     /// Goes on until the host has to do something.

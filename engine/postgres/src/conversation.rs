@@ -6,6 +6,7 @@
 //! The future of each message is copied, and is as large as its largest branch. So the rare branches are in boxes.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::sync::Arc;
 
 use engine::sql::client::statements as statements_of;
@@ -168,15 +169,11 @@ impl<'w> Conversation<'w> {
     /// Runs the statements of a text, up to the first one that fails.
     async fn query(&mut self, bytes: &[u8]) -> Result<(), Failure> {
         let text = &self.wire.sql(bytes)?;
-        let statements = statements_of(text);
         // Parse all of them first, so that none runs if there is a syntax error.
-        let parse = |&statement: &&str| {
-            let command = Command::parse(statement).map_err(|error| Report::from(error).within(text, statement));
-            if text.len() > MAX_PARSED_BYTES { command.map(Command::without_tree) } else { command }
-        };
-        let commands = statements.iter().map(parse).collect::<Result<Vec<_>, _>>();
+        let commands = self.session.port.parse(text, commands_of).await?;
         let commands = commands.inspect_err(|_| self.watch(|watch, status| watch.reject(text, status)))?;
-        let is_solitary = |command: &Command| matches!(command, Command::Statement(one) if one.refuses_transaction);
+        let is_solitary =
+            |(command, _): &(Command, _)| matches!(command, Command::Statement(one) if one.refuses_transaction);
         if commands.len() > 1 && commands.iter().any(is_solitary) {
             let message = "ALTER SYSTEM cannot run inside a transaction, and the statements of one query are one";
             return Err(Report::error(SqlState::ACTIVE_TRANSACTION, message).with_hint("send it alone").into());
@@ -184,10 +181,11 @@ impl<'w> Conversation<'w> {
         if commands.is_empty() {
             self.wire.put(&Backend::EmptyQuery)?;
         }
-        for (position, (command, statement)) in commands.iter().zip(&statements).enumerate() {
-            let last = position + 1 == statements.len();
+        for (position, (command, place)) in commands.iter().enumerate() {
+            let statement = &text[place.clone()];
+            let last = position + 1 == commands.len();
             self.watch_begin(
-                || if let Command::Statement(own) = command { Arc::clone(&own.sql) } else { (*statement).into() },
+                || if let Command::Statement(own) = command { Arc::clone(&own.sql) } else { statement.into() },
                 command,
             )?;
             self.simple(statement, command, last).await.map_err(|failure| failure.within(text, statement))?;
@@ -245,4 +243,15 @@ impl<'w> Conversation<'w> {
         }
         Ok(results)
     }
+}
+
+/// The commands of a text, each with its place there.
+fn commands_of(text: &str) -> Result<Vec<(Command, Range<usize>)>, Report> {
+    let parse = |statement: &str| {
+        let command = Command::parse(statement).map_err(|error| Report::from(error).within(text, statement))?;
+        let command = if text.len() > MAX_PARSED_BYTES { command.without_tree() } else { command };
+        let start = statement.as_ptr().addr() - text.as_ptr().addr();
+        Ok((command, start..start + statement.len()))
+    };
+    statements_of(text).into_iter().map(parse).collect()
 }

@@ -96,7 +96,7 @@ pub struct Types {
 impl Conversation<'_> {
     pub async fn extended(&mut self, message: Frontend) -> Result<(), Failure> {
         match message {
-            Frontend::Parse { name, sql, oids } => self.parse(name, &sql, &oids),
+            Frontend::Parse { name, sql, oids } => self.parse(name, &sql, &oids).await,
             Frontend::Bind(bind) => self.bind(bind).await,
             Frontend::Describe(Target::Statement(name)) => Box::pin(self.describe_statement(&name)).await,
             Frontend::Describe(Target::Portal(name)) => self.describe_portal(&name).await,
@@ -112,9 +112,10 @@ impl Conversation<'_> {
         }
     }
 
-    fn parse(&mut self, name: String, sql: &[u8], oids: &[u32]) -> Result<(), Failure> {
+    async fn parse(&mut self, name: String, sql: &[u8], oids: &[u32]) -> Result<(), Failure> {
         let query = self.wire.sql(sql)?;
-        let command = Command::parse(&query).map_err(|error| Report::from(error).within(&query, &query));
+        let command = self.session.port.parse(&query, Command::parse).await?;
+        let command = command.map_err(|error| Report::from(error).within(&query, &query));
         let command = command.inspect_err(|_| self.watch(|watch, status| watch.reject(&query, status)))?;
         self.add_prepared(name, query.into(), command, oids)?;
         self.wire.put(&Backend::ParseComplete)

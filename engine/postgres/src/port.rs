@@ -21,12 +21,14 @@ use crate::connection::Effect;
 use crate::failure::Failure;
 use crate::guard::Patience;
 use crate::monitor::Arrival;
+use crate::parsing::Parsing;
 use crate::report::Report;
 
 #[derive(Clone, Default)]
 pub struct Port(Arc<Latch<Mailbox>>);
 
 #[derive(Default)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub struct Mailbox {
     /// What the host has yet to do, in this order.
     pub effects: VecDeque<Effect>,
@@ -54,6 +56,9 @@ pub struct Mailbox {
     pub new_monitor: Option<NewMonitor>,
     /// `None` before the admission.
     pub canceller: Option<Canceller>,
+    /// Whether the host runs parsings, and the one that it has yet to take.
+    pub parses_apart: bool,
+    pub parsing: Option<Parsing>,
 }
 
 impl Mailbox {
@@ -72,7 +77,7 @@ impl Port {
     }
 
     /// Asks the host with `effect`, until `take` finds the answer.
-    async fn wait<T>(
+    pub async fn wait<T>(
         &self,
         effect: fn() -> Effect,
         mut take: impl FnMut(&mut Mailbox) -> Option<T>,

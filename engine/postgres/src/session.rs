@@ -7,6 +7,7 @@
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use engine::node::Parsed;
 use engine::node::protocol::Reply;
 use engine::raft::NodeId;
 use engine::sql::types::{Style, Value};
@@ -14,7 +15,7 @@ use engine::sql::{Inbox, Kind, Notice, Output, Reported, Severity, SqlState};
 
 use crate::call::{Call, NewMonitor, Response};
 use crate::cancel::Canceller;
-use crate::client::{Answer, Client, Statement};
+use crate::client::{Answer, Client, LIMITS, Statement};
 use crate::connection::Effect;
 use crate::encoding::Encoding;
 use crate::failure::Failure;
@@ -37,7 +38,7 @@ enum Implicit {
 }
 
 pub struct Session {
-    port: Port,
+    pub port: Port,
     client: Client,
     /// `None` unless the open transaction is implicit.
     implicit: Option<Implicit>,
@@ -278,10 +279,20 @@ impl Session {
 
     /// Sends a statement to the node. With `takes_parts`, returns as soon as it has its first rows.
     async fn ask(&mut self, statement: &Statement, params: &[Value], takes_parts: bool) -> Result<Part, Failure> {
+        let mut parsed = statement.parsed.clone();
+        if parsed.is_none() && self.port.parses_apart(&statement.sql) && statement.mark_sent() {
+            // This spares the node the parsing. If the text has an error, the node reports it.
+            let sql = Arc::clone(&statement.sql);
+            parsed = Box::pin(self.port.apart(move || Parsed::new(sql, LIMITS).ok())).await?;
+            // The node has had nothing to cancel in the meantime.
+            if statement.kind == Kind::Query {
+                self.canceller.check()?;
+            }
+        }
         self.writes += u64::from(statement.writes);
         loop {
             let request = self.client.execute(statement, params.to_vec());
-            let (description, parsed) = (statement.description.clone(), statement.parsed.clone());
+            let (description, parsed) = (statement.description.clone(), parsed.take());
             self.port.call(Call { takes_parts, description, parsed, ..request.into() })?;
             if takes_parts && let Some(first) = self.port.part().await? {
                 return Ok(Part::Early(first));

@@ -46,6 +46,15 @@ pub trait Runtime: Send + Sync {
     /// Runs a task until it is done, or until the process ends.
     fn spawn(&self, task: Task<'static>);
 
+    /// Does work that takes long, while the other tasks go on. A runtime without threads lets them run first.
+    fn run_apart(&self, work: Box<dyn FnOnce() + Send>) -> Task<'static> {
+        let others = self.yield_now();
+        Box::pin(async {
+            others.await;
+            work();
+        })
+    }
+
     /// Opens a connection to `HOST:PORT`.
     fn connect(&self, address: &str) -> Task<'static, io::Result<Socket>>;
 }

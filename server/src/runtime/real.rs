@@ -77,6 +77,17 @@ impl Runtime for Tokio {
         tokio::spawn(task);
     }
 
+    fn run_apart(&self, work: Box<dyn FnOnce() + Send>) -> Task<'static> {
+        Box::pin(async {
+            match tokio::task::spawn_blocking(work).await.map_err(tokio::task::JoinError::try_into_panic) {
+                Ok(()) => {}
+                Err(Ok(panic)) => std::panic::resume_unwind(panic),
+                // The executor ends, and drops this task.
+                Err(Err(_)) => std::future::pending().await,
+            }
+        })
+    }
+
     fn connect(&self, address: &str) -> Task<'static, io::Result<Socket>> {
         let address = address.to_owned();
         Box::pin(async { TcpStream::connect(address).await.map(socket) })

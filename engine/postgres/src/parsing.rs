@@ -1,0 +1,121 @@
+//! Parses long texts apart from the node.
+//!
+//! A server runs its connections on the thread of its node, and a megabyte of SQL would hold up all of them. So a connection
+//! leaves a [`Parsing`] for its host, and waits at [`Effect::Await`] until the host has run that on another thread.
+
+use std::sync::Arc;
+
+use engine_base::latch::Latch;
+
+use crate::connection::Effect;
+use crate::failure::Failure;
+use crate::port::Port;
+
+knob! {
+    /// The longest text that a connection parses itself, in bytes. That takes a few milliseconds.
+    PARSED_AT_ONCE = "postgres.parsed_at_once", 32 << 10, at least 0
+}
+
+pub(crate) fn is_long(text: &str) -> bool {
+    text.len() > PARSED_AT_ONCE.get()
+}
+
+/// The parsing of a long text, which any thread can run.
+pub struct Parsing(Box<dyn FnOnce() + Send + Sync>);
+
+impl Parsing {
+    /// Parses the text, and leaves the result for the connection.
+    pub fn run(self) {
+        (self.0)();
+    }
+}
+
+impl Port {
+    /// Whether the host takes the parsing of this text.
+    pub fn parses_apart(&self, text: &str) -> bool {
+        is_long(text) && self.mailbox().parses_apart
+    }
+
+    /// Parses a text, at once or apart.
+    pub async fn parse<T: Send + Sync + 'static>(&self, text: &str, parse: fn(&str) -> T) -> Result<T, Failure> {
+        if !self.parses_apart(text) {
+            return Ok(parse(text));
+        }
+        let text = text.to_owned();
+        Box::pin(self.apart(move || parse(&text))).await
+    }
+
+    pub async fn apart<T: Send + Sync + 'static>(
+        &self,
+        parse: impl FnOnce() -> T + Send + Sync + 'static,
+    ) -> Result<T, Failure> {
+        let result = Arc::new(Latch::new(None));
+        let place = Arc::clone(&result);
+        self.mailbox().parsing = Some(Parsing(Box::new(move || {
+            let parsed = parse();
+            *place.write() = Some(parsed);
+        })));
+        self.wait(|| Effect::Await, |_| result.write().take()).await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use bytes::{BufMut, BytesMut};
+    use engine::database::{Database, DatabaseOptions};
+    use engine::storage::Memory;
+
+    use super::*;
+    use crate::{Admission, Connection, Embedded};
+
+    /// Runs a query, and cancels it during the parsing with that number. Returns the number of parsings, and the output.
+    fn play(sql: &str, cancelled: Option<usize>) -> (usize, String) {
+        PARSED_AT_ONCE.set(32 << 10);
+        let database = Database::on(Memory::new(), DatabaseOptions::default()).unwrap();
+        let mut node = Embedded::new(database.session()).unwrap();
+        let mut connection = Connection::local().parsing_apart();
+        let mut query = BytesMut::from("Q");
+        query.put_u32(sql.len() as u32 + 5);
+        query.extend(sql.bytes().chain([0]));
+        connection.receive(&query);
+        let (mut canceller, mut parsings, mut output) = (None, 0, String::new());
+        loop {
+            match connection.next_effect() {
+                Effect::Admit => {
+                    canceller = Some(connection.admit(Admission { client: 1, numbers: Arc::default(), secret: 7 }))
+                }
+                Effect::Call(call) => {
+                    assert!(parsings == 0 || cancelled.is_some() || call.parsed.is_some(), "the node has to parse");
+                    connection.receive_response(node.answer(call).unwrap());
+                }
+                Effect::Await => {
+                    if let Some(parsing) = connection.take_parsing() {
+                        parsings += 1;
+                        if cancelled == Some(parsings) {
+                            assert!(canceller.as_ref().unwrap().cancel(7));
+                        }
+                        parsing.run();
+                    }
+                }
+                Effect::Write(bytes) => output += &String::from_utf8_lossy(&bytes),
+                Effect::Read => return (parsings, output),
+                other => panic!("{other:?}"),
+            }
+        }
+    }
+
+    #[test]
+    fn the_host_parses_long_texts_and_no_cancellation_is_lost() {
+        let short = "SELECT 'do' || 'ne'";
+        let long = format!("{short} -- {}", "x".repeat(40_000));
+        for (sql, cancelled, wanted) in [
+            (short, None, (0, "done")),
+            (&long, None, (2, "done")),
+            (&long, Some(1), (1, "57014")),
+            (&long, Some(2), (2, "57014")),
+        ] {
+            let (parsings, output) = play(sql, cancelled);
+            assert!(parsings == wanted.0 && output.contains(wanted.1), "{parsings} parsings: {output:?}");
+        }
+    }
+}
