@@ -7,7 +7,7 @@
 //!
 //! | the session | what happens | what follows |
 //! | --- | --- | --- |
-//! | runs a statement | it needs too many steps, or temporary files | the session waits for a job, which takes its transaction along |
+//! | runs a statement | it needs too many steps to plan or to run, or temporary files | the session waits for a job, which takes its transaction along |
 //! | waits for a job | the job returns | the session takes the transaction back, and answers or commits |
 //! | waits for a job | [`Node::cancel`](super::Node::cancel), or `statement_timeout` | the statement fails at its next step, and the job returns |
 //! | waits for a job | a newer request, the end of the connection, the idle timeout | the job is cancelled, and the transaction is rolled back |

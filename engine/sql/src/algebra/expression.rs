@@ -1,12 +1,13 @@
 //! Scalar expressions over a row. Names are resolved and types are checked.
 
 use super::Node;
+use super::budget::{BYTES_PER_PART, PARTS_OF_OPERATOR, count_copies};
 use crate::functions::Function;
 use crate::syntax::ast::{Binary, Is, Quantifier, Unary};
 use crate::types::{DataType, Value};
 
 /// A bound expression. It holds no state, so one plan serves any number of executions.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Debug, PartialEq)]
 pub enum Expr {
     Constant(Value),
     /// A statement parameter, counted from 0. Each execution supplies the value; the plan has fixed its type.
@@ -62,6 +63,50 @@ pub enum Expr {
     Cast(Box<Self>, DataType),
     Call(Function, Vec<Self>),
     Subquery(Box<Subquery>),
+}
+
+/// Planning counts each copy, because copies of copies grow exponentially.
+impl Clone for Expr {
+    fn clone(&self) -> Self {
+        count_copies(1);
+        match self {
+            Self::Constant(value) => Self::Constant(value.clone()),
+            Self::Parameter(position) => Self::Parameter(*position),
+            Self::Column(column) => Self::Column(*column),
+            Self::Outer { level, column } => Self::Outer { level: *level, column: *column },
+            Self::Unary(op, operand) => Self::Unary(*op, operand.clone()),
+            Self::Binary(op, a, b) => Self::Binary(*op, a.clone(), b.clone()),
+            Self::Is { expr, what, negated } => Self::Is { expr: expr.clone(), what: *what, negated: *negated },
+            Self::In { expr, list, negated } => Self::In { expr: expr.clone(), list: list.clone(), negated: *negated },
+            Self::Between { expr, low, high, negated } => {
+                Self::Between { expr: expr.clone(), low: low.clone(), high: high.clone(), negated: *negated }
+            }
+            Self::Like { expr, pattern, escape, insensitive, negated } => Self::Like {
+                expr: expr.clone(),
+                pattern: pattern.clone(),
+                escape: *escape,
+                insensitive: *insensitive,
+                negated: *negated,
+            },
+            Self::Case { operand, branches, otherwise } => {
+                Self::Case { operand: operand.clone(), branches: branches.clone(), otherwise: otherwise.clone() }
+            }
+            Self::Cast(operand, to) => Self::Cast(operand.clone(), *to),
+            Self::Call(function, args) => Self::Call(function.clone(), args.clone()),
+            Self::Subquery(subquery) => {
+                count_operators(&subquery.plan);
+                Self::Subquery(subquery.clone())
+            }
+        }
+    }
+}
+
+/// Counts the copy of a plan, apart from its expressions.
+fn count_operators(node: &Node) {
+    count_copies(
+        PARTS_OF_OPERATOR + if let Node::Scan(scan) = node { size_of_val(&*scan.columns) / BYTES_PER_PART } else { 0 },
+    );
+    node.for_each_input(&mut |input, _| count_operators(input));
 }
 
 impl Expr {

@@ -7,12 +7,14 @@
 //! correlated subquery refers to a row of an enclosing query by level and position. So a plan holds no state, and can
 //! be cached and executed again with other parameters.
 
+mod budget;
 mod expression;
 mod fallible;
 mod indexed;
 mod node;
 mod walk;
 
+pub(crate) use budget::{BYTES_PER_PART, PARTS_OF_OPERATOR, PlanBudget, count_visits};
 pub use expression::{Expr, Subquery, SubqueryKind};
 pub(crate) use fallible::{can_fail, is_float};
 pub use node::{

@@ -6,7 +6,7 @@
 
 use std::ops::Bound;
 
-use super::{Expr, JoinMethod, KeyRange, Node, SortKey, Subquery, SubqueryKind};
+use super::{Expr, JoinMethod, KeyRange, Node, SortKey, Subquery, SubqueryKind, count_visits};
 use crate::functions::Function;
 
 impl Expr {
@@ -17,6 +17,13 @@ impl Expr {
         found
     }
 
+    /// The number of expressions in this one, itself and those of subqueries included.
+    pub(crate) fn size(&self) -> usize {
+        let mut size = 0;
+        self.walk(0, &mut |_, _| size += 1);
+        size
+    }
+
     pub(crate) fn calls_routine(&self) -> bool {
         let mut calls = false;
         self.walk(0, &mut |_, expr| calls |= matches!(expr, Self::Call(Function::Routine(_), _)));
@@ -25,6 +32,7 @@ impl Expr {
 
     /// Calls `f` with each direct operand. The plan of a subquery is not an operand, but the left side of its `IN` is.
     pub fn for_each_operand(&self, f: &mut dyn FnMut(&Self)) {
+        count_visits(1);
         match self {
             Self::Constant(_) | Self::Parameter(_) | Self::Column(_) | Self::Outer { .. } => {}
             Self::Unary(_, expr) | Self::Is { expr, .. } | Self::Cast(expr, _) => f(expr),
@@ -68,6 +76,7 @@ impl Expr {
     }
 
     pub fn for_each_operand_mut(&mut self, f: &mut dyn FnMut(&mut Self)) {
+        count_visits(1);
         match self {
             Self::Constant(_) | Self::Parameter(_) | Self::Column(_) | Self::Outer { .. } => {}
             Self::Unary(_, expr) | Self::Is { expr, .. } | Self::Cast(expr, _) => f(expr),
@@ -215,12 +224,12 @@ impl Subquery {
         self.plan.walk(0, &mut |depth, expr| {
             if let Expr::Outer { level, column } = expr
                 && *level > depth
-                && !outer.contains(&(level - depth, *column))
             {
                 outer.push((level - depth, *column));
             }
         });
         outer.sort_unstable();
+        outer.dedup();
     }
 }
 
@@ -329,6 +338,7 @@ impl Node {
     /// Calls `f` with each input and its depth relative to this operator: 1 for the right side of a lateral join, whose
     /// outer row is the left row, else 0.
     pub fn for_each_input(&self, f: &mut dyn FnMut(&Self, usize)) {
+        count_visits(1);
         match self {
             Self::Nothing { .. } | Self::Values { .. } | Self::Rows { .. } | Self::Scan(_) | Self::Common { .. } => {}
             Self::Filter { input, .. }
@@ -360,6 +370,7 @@ impl Node {
     }
 
     pub fn for_each_input_mut(&mut self, f: &mut dyn FnMut(&mut Self, usize)) {
+        count_visits(1);
         match self {
             Self::Nothing { .. } | Self::Values { .. } | Self::Rows { .. } | Self::Scan(_) | Self::Common { .. } => {}
             Self::Filter { input, .. }

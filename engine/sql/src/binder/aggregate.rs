@@ -285,6 +285,7 @@ impl Aggregation<'_, '_> {
         let aggregate = AggregateCall { function, args, distinct: call.distinct, filter };
         // Equal aggregates are computed once.
         let mut calls = aggregates.calls.borrow_mut();
+        scoped.binder.budget.spend(calls.len())?;
         let index = calls.iter().position(|other| *other == aggregate).unwrap_or_else(|| {
             calls.push(aggregate);
             calls.len() - 1

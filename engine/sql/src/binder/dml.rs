@@ -185,6 +185,7 @@ impl Binder<'_> {
                     let values = &*scoped.spread(values);
                     fits(values.len())?;
                     let mut row = defaults.clone();
+                    self.budget.grow(1)?;
                     for (&position, value) in positions.iter().zip(values) {
                         if let Some(value) = value {
                             check_generated(&table, position, insert.overrides)?;

@@ -8,12 +8,12 @@ use super::row::{balanced, not};
 use super::scope::{Scope, resolve_outer, undefined};
 use super::typed::{adapt, adapt_all, common_type, comparable, no_operator};
 use super::{Binder, Context, Outer, Result, Typed, operator};
-use crate::algebra::{Binary, Expr, Is, Node, Quantifier, Subquery, SubqueryKind, Unary};
+use crate::algebra::{BYTES_PER_PART, Binary, Expr, Is, Node, Quantifier, Subquery, SubqueryKind, Unary, count_visits};
 use crate::error::{Error, SqlState};
 use crate::functions::Form;
 use crate::schema::Modifiers;
 use crate::syntax::ast;
-use crate::types::{DataType, Element};
+use crate::types::{DataType, Element, Value};
 
 /// Binds expressions in one clause of a query: what they can name, and what they may contain.
 #[derive(Clone, Copy)]
@@ -48,7 +48,7 @@ impl Scoped<'_, '_> {
     // so that this stack frame stays small.
     fn build(&self, expr: &ast::Expr) -> Result<Typed> {
         match expr {
-            ast::Expr::Literal(value) => Ok(self.binder.literal(value)),
+            ast::Expr::Literal(value) => self.literal(value),
             ast::Expr::Parameter(number) => self.parameter(*number),
             ast::Expr::Column { table, name, position } if let Some(locals) = self.binder.locals() => {
                 self.local(locals, table.as_deref(), name).map_err(|error| error.at(position.0))
@@ -79,6 +79,12 @@ impl Scoped<'_, '_> {
             ast::Expr::RowIn { row, query } => self.row_in(row, query),
             ast::Expr::Quantified { expr, op, quantifier, query } => self.quantified(expr, *op, *quantifier, query),
         }
+    }
+
+    #[inline(never)]
+    fn literal(&self, value: &Value) -> Result<Typed> {
+        self.binder.budget.grow(value.shallow_size() / BYTES_PER_PART)?;
+        Ok(self.binder.literal(value))
     }
 
     #[inline(never)]
@@ -294,6 +300,7 @@ impl Scoped<'_, '_> {
             return Ok(typed);
         }
         if table.is_none() {
+            count_visits(self.aliases.len());
             let mut aliases = self.aliases.iter().filter(|(alias, _)| alias == name).map(|(_, typed)| typed);
             if let Some(first) = aliases.next() {
                 // The same expression under the same alias twice is not ambiguous.

@@ -1,11 +1,12 @@
 //! Binds FROM: tables, views, common tables, subqueries, and joins of them.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::scope::{Named, Scope};
 use super::typed::{Typed, adapt, comparable};
-use super::{Binder, Context, Ctes, MAX_VIEWS, Outer, Output, Query, Result};
-use crate::algebra::{Binary, Expr, Is, Join, JoinKind, JoinMethod, Node, RowLock, Scan};
+use super::{Binder, Context, Ctes, MAX_VIEWS, Outer, Output, Query, Result, check_columns};
+use crate::algebra::{Binary, Expr, Is, Join, JoinKind, JoinMethod, Node, PARTS_OF_OPERATOR, RowLock, Scan};
 use crate::catalog::{Object, Relation};
 use crate::error::{Error, SqlState};
 use crate::names::QualifiedName;
@@ -52,7 +53,7 @@ impl Binder<'_> {
     }
 
     fn one_of_from(&self, item: &ast::From, surroundings: Surroundings<'_>) -> Result<From> {
-        match item {
+        let from = match item {
             ast::From::Table { name, alias } => self.relation(name, alias.as_ref(), surroundings.plain),
             ast::From::Query { query, lateral, alias } => {
                 let context = if *lateral { surroundings.lateral } else { surroundings.plain };
@@ -68,7 +69,11 @@ impl Binder<'_> {
                 let first = self.one_of_from(first, surroundings)?;
                 self.join(first, right, *kind, condition, surroundings)
             }),
-        }
+        }?;
+        // The sides of a join have counted its columns.
+        let columns = if matches!(item, ast::From::Join { .. }) { 0 } else { from.scope.columns.len() };
+        self.budget.grow(PARTS_OF_OPERATOR + columns)?;
+        Ok(from)
     }
 
     /// Binds the right side of a join. Also returns whether it reads columns of the left side, and must run once for
@@ -121,6 +126,7 @@ impl Binder<'_> {
                 modifiers: Modifiers::default(),
             };
             let columns: Vec<Output> = table.shape().map(output).collect();
+            self.budget.grow_by_values(rows.len() * columns.len())?;
             let node = Node::Rows { rows: Arc::new(rows), width: columns.len() + 1 };
             let mut from = named(Query { node, columns }, called, alias)?;
             from.scope.columns.push(Named::table_oid(called, from.scope.columns.len()));
@@ -194,7 +200,7 @@ impl Binder<'_> {
         self.uses.joins.update(|joins| joins + 1);
         let (right, right_is_lateral) = self.right_side(right, &left.scope, surroundings)?;
         // Two tables of one name could not be told apart in `table.column`.
-        for column in &right.scope.columns {
+        for column in right.scope.columns.chunk_by(|a, b| a.table == b.table).map(|of_table| &of_table[0]) {
             if !column.table.is_empty() && left.scope.has_table(&column.table) {
                 let error = Error::new(
                     SqlState::DUPLICATE_ALIAS,
@@ -216,14 +222,15 @@ impl Binder<'_> {
                 .scope
                 .columns
                 .iter()
-                .filter(|column| !column.merged)
+                .filter(|column| !column.merged && self.budget.allows(right.scope.columns.len()))
                 .filter(|column| right.scope.columns.iter().any(|other| !other.merged && other.name == column.name))
                 .map(|column| column.name.clone())
                 .collect(),
         };
-        let mut on = None;
+        let mut equalities = Vec::with_capacity(shared.len());
         let mut merged = Vec::with_capacity(shared.len());
         for name in &shared {
+            self.budget.grow(3)?;
             let side = |scope: &Scope, side: &str| -> Result<Typed> {
                 Ok(scope.resolve(None, name)?.ok_or_else(|| {
                     let message = format!("the {side} side of the join has no column {name:?}");
@@ -238,12 +245,9 @@ impl Binder<'_> {
             merged.push((a.clone(), b.clone()));
             let (a, b) = adapt(a, b)?;
             comparable(Binary::Equal, &a, &b)?;
-            let equal = Expr::Binary(Binary::Equal, Box::new(a.expr), Box::new(b.expr));
-            on = Some(match on {
-                None => equal,
-                Some(on) => Expr::Binary(Binary::And, Box::new(on), Box::new(equal)),
-            });
+            equalities.push(Expr::Binary(Binary::Equal, Box::new(a.expr), Box::new(b.expr)));
         }
+        let mut on = (!equalities.is_empty()).then(|| super::row::balanced(Binary::And, equalities));
         let (mut scope, mut right_scope) = (left.scope, right.scope);
         if matches!(kind, JoinKind::Right | JoinKind::Full) {
             scope.make_optional();
@@ -258,6 +262,8 @@ impl Binder<'_> {
         let method = if right_is_lateral { JoinMethod::Lateral } else { JoinMethod::NestedLoop };
         let mut node = Node::Join(Box::new(Join { left: left.node, right: right.node, kind, on, method }));
         merge(&mut node, &mut scope, &shared, merged, kind)?;
+        check_columns(scope.columns.len(), "FROM")?;
+        self.budget.spend(scope.columns.len())?;
         Ok(From { node, scope })
     }
 }
@@ -311,6 +317,7 @@ fn merge(
         *node = Node::Project { input, exprs: (0..width).map(Expr::Column).chain(exprs).collect() };
     }
     // The original columns remain, but only under their table's name.
+    let names: BTreeSet<&String> = names.iter().collect();
     for column in &mut scope.columns {
         column.merged |= names.contains(&column.name);
     }

@@ -83,7 +83,8 @@ impl Binder<'_> {
         described.routines = binder.uses.routines.take();
 
         match bound {
-            Ok(()) | Err(Failure::Sql(_)) => Ok(described),
+            Ok(()) => Ok(described),
+            Err(Failure::Sql(error)) if !error.is_interruption() => Ok(described),
             Err(failure) => Err(failure),
         }
     }

@@ -42,10 +42,11 @@ use std::cell::{Cell, OnceCell, RefCell};
 
 use std::sync::Arc;
 
-use crate::algebra::{Expr, Node};
+use crate::algebra::{BYTES_PER_PART, Expr, Node, PlanBudget};
 use crate::catalog::{Catalog, View};
 use crate::error::{Error, Failure, SqlState};
 use crate::functions::Registry;
+use crate::functions::environment::Environment;
 use crate::locking::need_listing;
 use crate::names::QualifiedName;
 use crate::schema::{Modifiers, Privilege, Table};
@@ -74,6 +75,8 @@ type Result<T> = std::result::Result<T, Failure>;
 const MAX_DEPTH: usize = 700;
 /// The maximum nesting of views in views.
 const MAX_VIEWS: usize = 16;
+/// The most columns of a query or a join. PostgreSQL's protocol counts columns in 16 bits.
+const MAX_COLUMNS: usize = 65_535;
 
 /// Binds one statement.
 pub(crate) struct Binder<'a> {
@@ -111,6 +114,7 @@ pub(crate) struct Binder<'a> {
     /// The conditions of policies that are being bound, each with the numbers of its table and its user.
     open_policies: RefCell<Vec<(u32, u32, String)>>,
     pub uses: routine::Uses,
+    pub budget: PlanBudget<'a>,
 }
 
 pub(crate) struct Query {
@@ -214,7 +218,15 @@ impl<'a> Binder<'a> {
             casts_to_domain: Cell::default(),
             open_policies: RefCell::default(),
             uses: routine::Uses::default(),
+            budget: PlanBudget::new(catalog),
         }
+    }
+
+    /// For a part of a running statement, whose timeout applies.
+    pub fn within(catalog: &'a Catalog<'a>, environment: Environment<'a>, params: &'a [Option<DataType>]) -> Self {
+        let mut binder = Self::new(catalog, environment.functions, params);
+        binder.budget.follow(environment);
+        binder
     }
 
     pub fn with_variables(self, variables: &'a Variables) -> Self {
@@ -290,6 +302,7 @@ impl<'a> Binder<'a> {
 
     /// A view is stored as text, so it is parsed and bound again for each statement.
     fn locked_view(&self, view: &View, locks: Locks<'_>) -> Result<Query> {
+        self.budget.grow(view.query.len() / BYTES_PER_PART)?;
         let context = Context { shapes: Some(&view.shapes), locks, ..Context::default() };
         self.catalog
             .in_view(view, || self.in_dialect(view.dialect, || self.bind_query(&parse_query(&view.query)?, context)))
@@ -353,8 +366,10 @@ impl<'a> Binder<'a> {
         Ok(table)
     }
 
-    /// Runs `f` one nesting level deeper, and fails if that is too deep for the stack.
+    /// Runs `f` one nesting level deeper, and fails if that is too deep for the stack. All recursion passes through here, so
+    /// this is also where binding is counted.
     fn deeper<T>(&self, f: impl FnOnce() -> Result<T>) -> Result<T> {
+        self.budget.grow(1)?;
         self.depth.set(self.depth.get() + 1);
         self.uses.depth.update(|deepest| deepest.max(self.depth.get()));
         if self.depth.get() > MAX_DEPTH {
@@ -363,6 +378,10 @@ impl<'a> Binder<'a> {
         }
         let result = f();
         self.depth.set(self.depth.get() - 1);
+        // `f` may have copied its operands, and the next level may copy these copies.
+        if result.is_ok() {
+            self.budget.grow(0)?;
+        }
         result
     }
 
@@ -382,4 +401,13 @@ impl<'a> Binder<'a> {
         self.next_common.set(id + 1);
         id
     }
+}
+
+/// Fails if a clause has too many columns.
+fn check_columns(count: usize, clause: &str) -> Result<()> {
+    if count <= MAX_COLUMNS {
+        return Ok(());
+    }
+    let error = Error::new(SqlState::TOO_MANY_COLUMNS, format!("{clause} has more than {MAX_COLUMNS} columns"));
+    Err(error.with_hint("name only the columns that you need").into())
 }

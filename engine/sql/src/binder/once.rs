@@ -9,7 +9,7 @@ use super::routine::field;
 use super::select::project;
 use super::window::take_calls;
 use super::{Binder, Result, Typed};
-use crate::algebra::{Aggregate, AggregateCall, AggregateMethod, Expr, Node, Subquery, SubqueryKind};
+use crate::algebra::{Aggregate, AggregateCall, AggregateMethod, Expr, Node, PlanBudget, Subquery, SubqueryKind};
 use crate::error::{Error, SqlState};
 use crate::functions::{AggregateFunction, Form};
 use crate::syntax::ast;
@@ -21,20 +21,14 @@ const MAX_COPIED: usize = 100;
 /// The most parts of all copies of an operand that must run several times.
 const MAX_REPEATED: usize = 10_000;
 
-fn size(expr: &Expr) -> usize {
-    let mut size = 0;
-    expr.walk(0, &mut |_, _| size += 1);
-    size
-}
-
 /// Whether copies have the same value, and are small. The optimizer and the bytecode understand copies, but not variables.
 pub(super) fn is_copyable(expr: &Expr) -> bool {
-    !expr.has_effects() && size(expr) <= MAX_COPIED
+    !expr.has_effects() && expr.size() <= MAX_COPIED
 }
 
 /// Fails if an operand is too large to be written `times` times.
 pub(super) fn check_repeated(operand: &Expr, times: usize) -> Result<()> {
-    if size(operand).saturating_mul(times) <= MAX_REPEATED {
+    if operand.size().saturating_mul(times) <= MAX_REPEATED {
         return Ok(());
     }
     let error = Error::new(SqlState::STATEMENT_TOO_COMPLEX, "a volatile operand of IN or BETWEEN is too large");
@@ -149,11 +143,11 @@ pub(super) fn extend(node: Node, columns: Vec<Expr>) -> Node {
 }
 
 /// Turns each [`Form::Shared`] in some expressions into a column.
-pub(super) fn add_shared(mut node: Node, exprs: &mut [&mut Expr]) -> Node {
+pub(super) fn add_shared(mut node: Node, exprs: &mut [&mut Expr], budget: &PlanBudget<'_>) -> Result<Node> {
     loop {
-        let shared = take_calls(exprs, node.width(), |function, _| function.form() == Some(Form::Shared));
+        let shared = take_calls(exprs, node.width(), budget, |function, _| function.form() == Some(Form::Shared))?;
         if shared.is_empty() {
-            return node;
+            return Ok(node);
         }
         node = extend(node, shared);
     }
@@ -161,17 +155,19 @@ pub(super) fn add_shared(mut node: Node, exprs: &mut [&mut Expr]) -> Node {
 
 /// Turns the volatile ones among some keys into columns, and lets `exprs` read these. A sort and the operator above it must see the
 /// same keys.
-pub(super) fn add_keys(node: Node, keys: Vec<Expr>, exprs: &mut [&mut Expr]) -> Node {
+pub(super) fn add_keys(node: Node, keys: Vec<Expr>, exprs: &mut [&mut Expr], budget: &PlanBudget<'_>) -> Result<Node> {
     let mut columns: Vec<(Expr, usize)> = Vec::new();
     for key in keys.into_iter().filter(Expr::has_effects) {
+        budget.spend(columns.len())?;
         if columns.iter().all(|(other, _)| *other != key) {
             columns.push((key, node.width() + columns.len()));
         }
     }
     for expr in exprs {
+        budget.spend(columns.len())?;
         read_keys(expr, &columns);
     }
-    extend(node, columns.into_iter().map(|(key, _)| key).collect())
+    Ok(extend(node, columns.into_iter().map(|(key, _)| key).collect()))
 }
 
 /// Replaces keys by their columns. As in PostgreSQL, that includes each part of a result that looks like a key.

@@ -5,7 +5,7 @@ use super::once::for_all_rows;
 use super::scope::Scope;
 use super::select::project;
 use super::typed::{Typed, common_of, common_type};
-use super::{Binder, Context, Ctes, Locks, Output, Query, Result};
+use super::{Binder, Context, Ctes, Locks, Output, Query, Result, check_columns};
 use crate::algebra::{Binary, Expr, Node, Recursive, SetOperator, SortKey};
 use crate::error::{Error, SqlState};
 use crate::schema::Modifiers;
@@ -167,6 +167,7 @@ impl Binder<'_> {
         let scope = Scope::of_query(&bound.columns, "");
         let mut keys = Vec::with_capacity(order_by.len());
         for ast::Order { expr, descending, nulls_first } in order_by {
+            self.budget.grow(1)?;
             let expr = match expr {
                 ast::Expr::Literal(Value::Integer(n)) => Expr::Column(ordinal(*n, bound.columns.len(), "ORDER BY")?),
                 expr => self.scoped(&scope, Context { outer: None, ..context }, "ORDER BY").bind(expr)?.expr,
@@ -200,6 +201,7 @@ impl Binder<'_> {
         let scoped = self.scoped(&scope, context, "VALUES");
         let rows: Vec<_> = rows.iter().map(|row| scoped.spread(row)).collect();
         let width = rows.first().map_or(0, |row| row.len());
+        check_columns(width, "VALUES")?;
         // The values are collected by column, because each column needs a common type before any value can be cast.
         let mut columns: Vec<Vec<Typed>> = (0..width).map(|_| Vec::with_capacity(rows.len())).collect();
         for row in &rows {

@@ -56,7 +56,8 @@ impl Scoped<'_, '_> {
             Expr::Call(Function::Routine(called), args) if matches!(called.returns, Some(Type::Record(_))) => {
                 let shape = Shape::new(columns.iter().map(|column| (&*column.name, column.into())));
                 let called = Called { returns: Some(Type::Row(shape)), ..Called::clone(&called) };
-                let columns = columns_in_from(&Expr::Call(Function::Routine(Arc::new(called)), args))?;
+                let columns =
+                    columns_in_from(&Expr::Call(Function::Routine(Arc::new(called)), args), &self.binder.budget)?;
                 Ok(columns.expect("a row has columns"))
             }
             _ => {
@@ -81,6 +82,7 @@ impl Scoped<'_, '_> {
         let keys = Value::Array(columns.iter().map(|column| column.name.as_str().into()).collect());
         let rows = built_in(function, [json, Typed::new(Expr::Constant(keys), Some(DataType::Array(Element::Text)))])?;
         let convert = |(position, column): (usize, Column)| {
+            self.binder.budget.grow(1)?;
             let (name, datatype, modifiers) =
                 (column.name.clone(), Some(column.datatype), Modifiers::of_column(&column));
             let member = before_conversion(field(rows.expr.clone(), position, Some(DataType::Json))?, &column)?;

@@ -116,14 +116,17 @@ impl Binder<'_> {
     pub(super) fn with_names(&self, written: &ast::Query) -> Result<Query> {
         let mut query = self.query(written)?;
         let Body::Select(select) = &written.body else { return Ok(query) };
+        let mut exprs: Option<Vec<Expr>> = None;
         for (at, item) in select.items.iter().enumerate() {
             let Item::Expr { expr, .. } = item else { break };
             if kind_of(expr).is_some() {
                 let name = self.as_name(expr, Typed::new(Expr::Column(at), query.columns[at].datatype))?;
-                let mut exprs: Vec<Expr> = (0..query.columns.len()).map(Expr::Column).collect();
+                let exprs = exprs.get_or_insert_with(|| (0..query.columns.len()).map(Expr::Column).collect());
                 (exprs[at], query.columns[at].datatype) = (name.expr, name.datatype);
-                query.node = select::project(query.node, exprs);
             }
+        }
+        if let Some(exprs) = exprs {
+            query.node = select::project(query.node, exprs);
         }
         Ok(query)
     }

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use super::call::built_in;
 use super::expression::Scoped;
 use super::{Binder, Context, Output, Query, Result, Scope, Typed};
-use crate::algebra::Expr;
+use crate::algebra::{Expr, PlanBudget};
 use crate::catalog::Object;
 use crate::error::{Error, SqlState, fail};
 use crate::functions::Function;
@@ -289,7 +289,7 @@ impl Scoped<'_, '_> {
 }
 
 /// The columns of a routine in FROM, if it names them itself.
-pub(super) fn columns_in_from(call: &Expr) -> Result<Option<Vec<(Output, Expr)>>> {
+pub(super) fn columns_in_from(call: &Expr, budget: &PlanBudget<'_>) -> Result<Option<Vec<(Output, Expr)>>> {
     let Expr::Call(Function::Routine(called), args) = call else { return Ok(None) };
     let Some(shape) = called.columns() else { return Ok(None) };
     // As a source of rows, it runs once for all its columns.
@@ -297,6 +297,7 @@ pub(super) fn columns_in_from(call: &Expr) -> Result<Option<Vec<(Output, Expr)>>
         Expr::Call(Function::Routine(Arc::new(Called { gives_rows: true, ..Called::clone(called) })), args.clone());
     let is_row = matches!(called.returns, Some(Type::Row(_)));
     let column = |(at, column)| {
+        budget.grow(1)?;
         let output = Output { modifiers: Modifiers::of_type(&shape.types[at]), ..Output::from(column) };
         Ok((output, if is_row { field(rows.clone(), at, None)?.expr } else { rows.clone() }))
     };

@@ -29,6 +29,7 @@ impl Scoped<'_, '_> {
         };
         let scope = if level == 0 { self.scope } else { self.context.outer_at(level).expect("it has the table").scope };
         columns.extend(scope.added.iter().filter(|column| column.table == table));
+        self.binder.budget.grow(columns.len())?;
         let mut fields = columns.iter().map(|named| {
             let column = named.position;
             Typed::new(if level == 0 { Expr::Column(column) } else { Expr::Outer { level, column } }, named.datatype)
@@ -51,6 +52,8 @@ impl Scoped<'_, '_> {
     fn star(&self, row: &str) -> Option<Vec<ast::Expr>> {
         self.fields(row).or_else(|| {
             let (_, columns) = table_columns(self.scope, self.context, row).ok()?;
+            // If this fails, so does the binding of the `row.*` that stays.
+            self.binder.budget.grow(columns.len()).ok()?;
             let column = |name| ast::Expr::Column { table: Some(row.into()), name, position: ast::Position::default() };
             Some(columns.into_iter().map(|named| column(named.name.clone())).collect())
         })

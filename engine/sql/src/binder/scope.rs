@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use super::{Context, Outer, Output, Typed};
-use crate::algebra::{Expr, RowLock};
+use crate::algebra::{Expr, RowLock, count_visits};
 use crate::error::{Error, SqlState};
 use crate::names::QualifiedName;
 use crate::names::spelling::nearest;
@@ -119,6 +119,7 @@ impl Scope {
     }
 
     pub fn has_table(&self, table: &str) -> bool {
+        count_visits(self.columns.len());
         self.columns.iter().any(|column| column.table == table)
     }
 
@@ -145,6 +146,7 @@ impl Scope {
 
     /// Finds a column by name; an error if the name is ambiguous.
     pub fn find(&self, table: Option<&str>, name: &str) -> Result<Option<&Named>, Error> {
+        count_visits(self.columns.len());
         let mut found = self.columns.iter().filter(|column| {
             column.name == name
                 && match table {
@@ -190,6 +192,7 @@ pub(super) fn table_columns<'s>(
 ) -> Result<(usize, Vec<&'s Named>), Error> {
     let (mut level, mut here, mut outer) = (0, scope, context.outer);
     loop {
+        count_visits(here.columns.len());
         let columns: Vec<&Named> =
             here.columns.iter().filter(|column| column.table == table && !column.is_table_oid()).collect();
         if !columns.is_empty() {

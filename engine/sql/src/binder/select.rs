@@ -13,8 +13,8 @@ use super::query::ordinal;
 use super::routine::columns_in_from;
 use super::scope::{Named, table_columns};
 use super::window::{add_rows, add_windows, ranking};
-use super::{Binder, Context, Output, Query, Result, Typed};
-use crate::algebra::{Binary, Expr, Node, SortKey};
+use super::{Binder, Context, Output, Query, Result, Typed, check_columns};
+use crate::algebra::{Binary, Expr, Node, PARTS_OF_OPERATOR, PlanBudget, SortKey};
 use crate::error::{Error, SqlState};
 use crate::functions::window::WindowFunction;
 use crate::functions::{Form, Function};
@@ -84,7 +84,7 @@ impl Binder<'_> {
         if let Some(predicate) = having {
             node = Node::Filter { input: Box::new(node), predicate };
         }
-        node = add_windows(node, &mut exprs)?;
+        node = add_windows(node, &mut exprs, &self.budget)?;
         context.locks.check_names(&scope)?;
         if !scope.locks.is_empty() && (groups_rows || is_distinct || node.width() > aggregates.width) {
             context.locks.refuse("groups, DISTINCT or a window function")?;
@@ -95,17 +95,18 @@ impl Binder<'_> {
         let (early, late): (Vec<_>, Vec<_>) =
             firsts.into_iter().partition(|(function, ..)| chooses_first && *function == WindowFunction::RowNumber);
         let mut firsts = late;
-        node = keep_first_rows(node, early, &mut keys, &mut items)?;
+        node = keep_first_rows(node, early, &mut keys, &mut items, &self.budget)?;
         let exprs = items.iter_mut().map(|item| &mut item.expr).chain(keys.iter_mut().map(|key| &mut key.expr));
         let mut exprs: Vec<&mut Expr> =
             exprs.chain(firsts.iter_mut().flat_map(|(_, partition, _)| partition)).collect();
-        node = add_rows(node, &mut exprs);
-        node = keep_first_rows(node, firsts, &mut keys, &mut items)?;
+        node = add_rows(node, &mut exprs, &self.budget)?;
+        node = keep_first_rows(node, firsts, &mut keys, &mut items, &self.budget)?;
         let (mut outputs, mut exprs): (Vec<Output>, Vec<Expr>) =
             items.into_iter().map(|Selected { output, expr, .. }| (output, expr)).unzip();
         let width = exprs.len();
         // Sort keys that are not selected become hidden columns, which a projection removes after the sort.
         for key in &mut keys {
+            self.budget.spend(exprs.len())?;
             let position = exprs.iter().position(|expr| *expr == key.expr).unwrap_or_else(|| {
                 exprs.push(key.expr.clone());
                 exprs.len() - 1
@@ -148,7 +149,10 @@ impl Binder<'_> {
     /// Keeps each volatile result apart from an equal one before it.
     fn tag_volatile_repeats(&self, items: &mut [Selected]) {
         for at in 1..items.len() {
-            if items[at].expr.has_effects() && items[..at].iter().any(|earlier| earlier.expr == items[at].expr) {
+            if items[at].expr.has_effects()
+                && self.budget.allows(at)
+                && items[..at].iter().any(|earlier| earlier.expr == items[at].expr)
+            {
                 self.tag(Form::Tagged, &mut items[at].expr);
             }
         }
@@ -167,8 +171,12 @@ fn first_rows(
         Ok(order_key(&ast::Order { expr: expr.clone(), descending: false, nulls_first: false }, scoped, items)?.expr)
     };
     let on = select.distinct_on.iter().map(key).collect::<Result<Vec<_>>>()?;
-    let leading = keys.iter().take_while(|key| on.contains(&key.expr)).count();
-    if leading < keys.len() && !on.iter().all(|expr| keys[..leading].iter().any(|key| key.expr == *expr)) {
+    let budget = &scoped.binder.budget;
+    let leading = keys.iter().take_while(|key| budget.allows(on.len()) && on.contains(&key.expr)).count();
+    let is_leading = |expr: &Expr| budget.allows(leading) && keys[..leading].iter().any(|key| key.expr == *expr);
+    let is_ordered = leading == keys.len() || on.iter().all(is_leading);
+    budget.spend(0)?;
+    if !is_ordered {
         return Err(Error::new(
             SqlState::INVALID_COLUMN_REFERENCE,
             "ORDER BY must begin with the expressions of DISTINCT ON",
@@ -188,14 +196,15 @@ fn keep_first_rows(
     firsts: Vec<(WindowFunction, Vec<Expr>, Expr)>,
     keys: &mut [SortKey],
     items: &mut [Selected],
+    budget: &PlanBudget<'_>,
 ) -> Result<Node> {
     for (function, mut partition, last) in firsts {
         let sorted = partition.iter().chain(keys.iter().map(|key| &key.expr)).cloned().collect();
         let exprs = items.iter_mut().map(|item| &mut item.expr).chain(keys.iter_mut().map(|key| &mut key.expr));
-        node = add_keys(node, sorted, &mut exprs.chain(&mut partition).collect::<Vec<_>>());
+        node = add_keys(node, sorted, &mut exprs.chain(&mut partition).collect::<Vec<_>>(), budget)?;
         let mut predicate =
             Expr::Binary(Binary::LessOrEqual, Box::new(ranking(function, partition, keys)), Box::new(last));
-        node = Node::Filter { input: Box::new(add_windows(node, &mut [&mut predicate])?), predicate };
+        node = Node::Filter { input: Box::new(add_windows(node, &mut [&mut predicate], budget)?), predicate };
     }
     Ok(node)
 }
@@ -236,6 +245,7 @@ impl Scoped<'_, '_> {
     fn items(&self, items: &[Item], has_from: bool) -> Result<Vec<Selected>> {
         let mut selected = Vec::with_capacity(items.len());
         for item in items {
+            check_columns(selected.len(), self.clause)?;
             match item {
                 Item::All { table: None } => {
                     // USING columns occur once in `*`: the merged column stands for both originals.
@@ -274,7 +284,7 @@ impl Scoped<'_, '_> {
                     let tags = self.binder.tags.get();
                     let Typed { expr: bound, datatype, adapts, modifiers } = self.bind(expr)?;
                     if alias.as_deref() == Some(ast::IN_FROM)
-                        && let Some(columns) = columns_in_from(&bound)?
+                        && let Some(columns) = columns_in_from(&bound, &self.binder.budget)?
                     {
                         let select = |(output, expr)| Selected { output, expr, aliased: false, written: None };
                         selected.extend(columns.into_iter().map(select));
@@ -290,6 +300,8 @@ impl Scoped<'_, '_> {
                 }
             }
         }
+        check_columns(selected.len(), self.clause)?;
+        self.binder.budget.grow(PARTS_OF_OPERATOR + selected.len())?;
         Ok(selected)
     }
 
@@ -376,9 +388,11 @@ fn group_keys(select: &ast::Select, scoped: Scoped<'_, '_>, items: &mut [Selecte
         groups.push(group_key(own.as_ref().unwrap_or(group), scoped, items)?);
     }
     if select.sets.is_some() {
+        scoped.binder.budget.spend(groups.len() * items.len())?;
         mark_constant_keys(select, &mut groups, items);
     }
     if select.sets.is_some() || groups.iter().any(Expr::has_effects) {
+        scoped.binder.budget.spend(groups.len() * (groups.len() + items.len()))?;
         tag_equal_keys(&select.group_by, &mut groups, items, scoped);
     }
     Ok(groups)
@@ -431,6 +445,7 @@ fn mark_constant_keys(select: &ast::Select, groups: &mut [Expr], items: &mut [Se
 
 /// Binds a key of GROUP BY: an ordinal, a column or alias, or an expression.
 fn group_key(group: &ast::Expr, scoped: Scoped<'_, '_>, items: &[Selected]) -> Result<Expr> {
+    scoped.binder.budget.grow(1)?;
     let key = match group {
         ast::Expr::Literal(Value::Integer(n)) => items[ordinal(*n, items.len(), "GROUP BY")?].expr.clone(),
         group if let Some(item) = items.iter().find(|item| item.written.as_ref() == Some(group)) => item.expr.clone(),
@@ -452,6 +467,8 @@ fn group_key(group: &ast::Expr, scoped: Scoped<'_, '_>, items: &[Selected]) -> R
 
 /// Binds a key of ORDER BY: an ordinal, the name of an output column, or an expression over the input rows.
 fn order_key(order: &ast::Order, scoped: Scoped<'_, '_>, items: &[Selected]) -> Result<SortKey> {
+    scoped.binder.budget.spend(items.len())?;
+    scoped.binder.budget.grow(1)?;
     let ast::Order { expr, descending, nulls_first } = order;
     let own = scoped.own_column(expr);
     let expr = own.as_ref().unwrap_or(expr);

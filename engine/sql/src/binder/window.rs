@@ -10,7 +10,7 @@ use super::scope::Scope;
 use super::select::project;
 use super::typed::common_type;
 use super::{Result, Typed};
-use crate::algebra::{Binary, Expr, Node, SortKey};
+use crate::algebra::{Binary, Expr, Node, PlanBudget, SortKey, count_visits};
 use crate::error::{Error, SqlState};
 use crate::functions::window::{Edge, Frame, Unit, Window, WindowFunction};
 use crate::functions::{Form, Function};
@@ -85,7 +85,7 @@ impl Scoped<'_, '_> {
         if call.distinct || !call.order_by.is_empty() {
             return Err(Error::unsupported("DISTINCT or ORDER BY within the call of a window function").into());
         }
-        let (over, inner) = (completed(over, &query.windows)?, self.within_window());
+        let (over, inner) = (completed(over, &query.windows, &self.binder.budget)?, self.within_window());
         let (frame, offsets) = over.frame.unwrap_or_default();
         let keys = over.order_by.iter().map(|key| inner.bind(&key.expr)).collect::<Result<Vec<_>>>()?;
         let order: Vec<_> = over.order_by.iter().map(|key| (key.descending, key.nulls_first)).collect();
@@ -144,9 +144,14 @@ impl Scoped<'_, '_> {
 }
 
 /// A window with the clauses of those that it extends.
-fn completed(window: &ast::Window, mut named: &[(String, ast::Window)]) -> Result<ast::Window> {
+fn completed(
+    window: &ast::Window,
+    mut named: &[(String, ast::Window)],
+    budget: &PlanBudget<'_>,
+) -> Result<ast::Window> {
     let mut window = window.clone();
     while let Some(name) = window.base.take() {
+        budget.spend(named.len())?;
         let Some(position) = named.iter().position(|(known, _)| *known == name) else {
             return Err(Error::new(SqlState::UNDEFINED_OBJECT, format!("there is no window {name:?}")).into());
         };
@@ -181,8 +186,9 @@ pub(super) fn ranking(function: WindowFunction, partition: Vec<Expr>, keys: &[So
 pub(super) fn take_calls(
     exprs: &mut [&mut Expr],
     width: usize,
+    budget: &PlanBudget<'_>,
     mut is_wanted: impl FnMut(&Function, &[Expr]) -> bool,
-) -> Vec<Expr> {
+) -> Result<Vec<Expr>> {
     fn take(
         expr: &mut Expr,
         width: usize,
@@ -196,6 +202,7 @@ pub(super) fn take_calls(
         if has_inner || !matches!(call, Expr::Call(function, args) if is_wanted(function, args)) {
             return has_inner;
         }
+        count_visits(calls.len());
         let position = calls.iter().position(|call| call == expr).unwrap_or(calls.len());
         let call = std::mem::replace(expr, Expr::Column(width + position));
         calls.extend((position == calls.len()).then_some(call));
@@ -203,21 +210,22 @@ pub(super) fn take_calls(
     }
     let mut calls = Vec::new();
     for expr in exprs {
-        take(expr, width, &mut calls, &mut is_wanted);
+        take(expr, width, &mut calls, &mut |function, args| is_wanted(function, args) && budget.allows(0));
     }
-    calls.iter_mut().map(|call| std::mem::replace(untagged_mut(call), NULL)).collect()
+    budget.spend(0)?;
+    Ok(calls.iter_mut().map(|call| std::mem::replace(untagged_mut(call), NULL)).collect())
 }
 
 /// Adds the operators for the window functions in some expressions. Calls with the same partitions and order share one.
-pub(super) fn add_windows(mut node: Node, exprs: &mut [&mut Expr]) -> Result<Node> {
+pub(super) fn add_windows(mut node: Node, exprs: &mut [&mut Expr], budget: &PlanBudget<'_>) -> Result<Node> {
     let mut keys = Vec::new();
     for expr in &*exprs {
         find_window_keys(expr, &mut keys);
     }
-    node = add_keys(node, keys, exprs);
+    node = add_keys(node, keys, exprs, budget)?;
     for _ in 0..=MAX_WINDOWS {
         let mut first = None;
-        let calls = take_calls(exprs, node.width(), |function, operands| {
+        let calls = take_calls(exprs, node.width(), budget, |function, operands| {
             let Function::Window(window) = function else { return false };
             let directions = std::iter::repeat_n(&(false, false), window.partition).chain(&window.order);
             let keys = operands.iter().zip(directions).map(|(expr, &(descending, nulls_first))| SortKey {
@@ -227,7 +235,7 @@ pub(super) fn add_windows(mut node: Node, exprs: &mut [&mut Expr]) -> Result<Nod
             });
             let own = (window.partition, keys.collect::<Vec<_>>());
             *first.get_or_insert_with(|| own.clone()) == own
-        });
+        })?;
         let Some((partition, keys)) = first else { return Ok(node) };
         let input =
             Box::new(if keys.is_empty() { node } else { Node::Sort { input: Box::new(node), keys, first: None } });
@@ -236,7 +244,7 @@ pub(super) fn add_windows(mut node: Node, exprs: &mut [&mut Expr]) -> Result<Nod
             [Expr::Call(function, operands)] if function.name() == "row_number" => {
                 Node::Number { input, partition: operands[..partition].to_vec() }
             }
-            _ => with_calls(*input, calls),
+            _ => with_calls(*input, calls, budget)?,
         };
     }
     Err(Error::new(SqlState::STATEMENT_TOO_COMPLEX, format!("a query has at most {MAX_WINDOWS} different windows"))
@@ -251,19 +259,19 @@ fn find_window_keys(expr: &Expr, keys: &mut Vec<Expr>) {
 }
 
 /// Adds a column for each call of a window function to sorted rows.
-fn with_calls(sorted: Node, mut calls: Vec<Expr>) -> Node {
+fn with_calls(sorted: Node, mut calls: Vec<Expr>, budget: &PlanBudget<'_>) -> Result<Node> {
     let width = sorted.width();
-    let input = Box::new(add_shared(sorted, &mut calls.iter_mut().collect::<Vec<_>>()));
+    let input = Box::new(add_shared(sorted, &mut calls.iter_mut().collect::<Vec<_>>(), budget)?);
     let results = input.width()..input.width() + calls.len();
-    project(Node::Window { input, calls }, (0..width).chain(results).map(Expr::Column).collect())
+    Ok(project(Node::Window { input, calls }, (0..width).chain(results).map(Expr::Column).collect()))
 }
 
 /// Adds the operators for the functions that return rows in some expressions.
-pub(super) fn add_rows(mut node: Node, exprs: &mut [&mut Expr]) -> Node {
+pub(super) fn add_rows(mut node: Node, exprs: &mut [&mut Expr], budget: &PlanBudget<'_>) -> Result<Node> {
     loop {
-        let calls = take_calls(exprs, node.width(), |function, _| function.returns_rows());
+        let calls = take_calls(exprs, node.width(), budget, |function, _| function.returns_rows())?;
         if calls.is_empty() {
-            return node;
+            return Ok(node);
         }
         node = Node::Expand { input: Box::new(node), calls };
     }

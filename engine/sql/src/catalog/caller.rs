@@ -36,6 +36,11 @@ impl<'a> Caller<'a> {
         }
     }
 
+    /// The catalog without the search path and the user of the session. Binding with it still counts as the statement's work.
+    pub fn public_catalog(self) -> Result<Catalog<'a>, Error> {
+        Ok(Catalog { meter: self.variables.and_then(Variables::meter), ..Catalog::new(self.txn()?) })
+    }
+
     pub fn txn(self) -> Result<&'a dyn Transaction, Error> {
         self.note_asked();
         self.txn.filter(|_| !self.is_worker).ok_or_else(no_session)

@@ -44,6 +44,7 @@ use crate::names::QualifiedName;
 use crate::names::spelling::nearest;
 use crate::schema::{Options, Table};
 use crate::settings::Variables;
+use crate::settings::meter::Meter;
 use crate::syntax::ast;
 use crate::types::Dialect;
 use engine_mvcc::locks::Entry;
@@ -132,6 +133,8 @@ pub(crate) struct Catalog<'a> {
     relations: RefCell<BTreeMap<QualifiedName, Relation>>,
     /// `None` searches `public` only, and may do everything.
     variables: Option<&'a Variables>,
+    /// Counts the work of binding.
+    meter: Option<&'a Meter>,
     /// Whether names come from a stored text, where they have their schema unless that is `public`.
     is_in_stored: Cell<bool>,
     /// The role whose privileges count instead of the session's.
@@ -156,11 +159,20 @@ impl<'a> Catalog<'a> {
             seen: RefCell::default(),
             relations: RefCell::default(),
             variables,
+            meter: variables.and_then(Variables::meter),
             is_in_stored: Cell::default(),
             deputy: RefCell::default(),
             view: Cell::default(),
             mentions: RefCell::default(),
         }
+    }
+
+    pub fn metered_for(self, variables: Option<&'a Variables>) -> Self {
+        Self { meter: variables.and_then(Variables::meter), ..self }
+    }
+
+    pub fn meter(&self) -> Option<&'a Meter> {
+        self.meter
     }
 
     /// The settings of the session, if the catalog serves one.

@@ -178,7 +178,7 @@ impl Change<'_> {
 
     fn plan(&self, bind: impl FnOnce(&Binder<'_>) -> Result<Query>) -> Result<Node> {
         let (catalog, variables) = (self.session(), self.environment.variables.cloned().unwrap_or_default());
-        let facts = Facts::new(&catalog);
+        let facts = Facts::within(&catalog, self.environment);
         let node = optimize(bind(&self.binder(&catalog).with_variables(&variables))?.node, &facts);
         facts.into_failure().map_or(Ok(node), Err)
     }

@@ -24,7 +24,7 @@ impl Change<'_> {
         }
         let literals = match self.binder(&self.catalog()).literals(text, kind, column) {
             // The caller reports the error, with its place in the statement.
-            Err(Failure::Sql(_)) => return Ok(()),
+            Err(Failure::Sql(error)) if !error.is_interruption() => return Ok(()),
             other => other?,
         };
         // Old dumps write the present as `'now'::text::timestamptz`.

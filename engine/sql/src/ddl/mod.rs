@@ -184,7 +184,7 @@ impl Change<'_> {
     }
 
     fn binder<'b>(&'b self, catalog: &'b Catalog<'b>) -> Binder<'b> {
-        Binder::new(catalog, self.environment.functions, &[]).with_dialect(self.environment.dialect())
+        Binder::within(catalog, self.environment, &[]).with_dialect(self.environment.dialect())
     }
 
     fn context(&self) -> Context<'_> {

@@ -76,7 +76,7 @@ impl Change<'_> {
         }
         let table = instead.filter(|instead| instead.id == table.id).unwrap_or(table);
         let condition = match self.binder(&catalog).policy(table, text) {
-            Err(Failure::Sql(_)) => return Ok(None),
+            Err(Failure::Sql(error)) if !error.is_interruption() => return Ok(None),
             other => other?,
         };
         let mut references = Vec::new();

@@ -275,10 +275,10 @@ impl Change<'_> {
                 }
             }
             match self.bind_texts(&object) {
-                Err(Failure::Sql(_)) if cascades && View::of(&object).is_some() => {
+                Err(Failure::Sql(error)) if !error.is_interruption() && cascades && View::of(&object).is_some() => {
                     self.drop_with_dependents(&name)?;
                 }
-                Err(Failure::Sql(_)) => {
+                Err(Failure::Sql(error)) if !error.is_interruption() => {
                     return Err(dependent(format!("{} {name:?} depends on {:?}", object.kind(), gone.resolved()))
                         .with_hint("change that first")
                         .into());

@@ -25,7 +25,7 @@ impl Change<'_> {
         let (mut all, with_policies) = (Vec::new(), self.catalog().with_policies()?);
         for view in self.catalog().dependents(table)? {
             let query = match self.bind(|binder| binder.view(&view)) {
-                Err(Failure::Sql(_)) => continue,
+                Err(Failure::Sql(error)) if !error.is_interruption() => continue,
                 other => other?,
             };
             let mut outer = 0;
@@ -103,7 +103,7 @@ impl Change<'_> {
                 let bound = self.bind(|binder| binder.view(&view));
                 let broken = match bound {
                     Ok(query) => query.columns.len() < view.columns.len(),
-                    Err(Failure::Sql(_)) => true,
+                    Err(Failure::Sql(error)) if !error.is_interruption() => true,
                     Err(failure) => return Err(failure),
                 };
                 if broken && cascades {

@@ -324,7 +324,7 @@ fn check_settable(column: &Column, key: &ForeignKey) -> Result<()> {
 /// Binds a table's constraints and defaults for a cascading change.
 fn target_of(table: &Arc<Table>, writing: &Writing<'_>) -> Result<(Target, Vec<Expr>)> {
     let catalog = Catalog::new(&*writing.txn);
-    let binder = Binder::new(&catalog, writing.environment.functions, &[]);
+    let binder = Binder::within(&catalog, writing.environment, &[]);
     let defaults = (0..table.columns.len()).map(|column| binder.default_of(table, column)).collect::<Result<_>>()?;
     Ok((binder.written(Arc::clone(table))?, defaults))
 }

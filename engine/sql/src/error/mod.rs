@@ -195,6 +195,7 @@ states! {
     PROGRAM_LIMIT_EXCEEDED = b"54000", "program_limit_exceeded";
     /// The statement is nested too deeply.
     STATEMENT_TOO_COMPLEX = b"54001", "statement_too_complex";
+    TOO_MANY_COLUMNS = b"54011", "too_many_columns";
     /// The object is in use.
     OBJECT_IN_USE = b"55006", "object_in_use";
     /// The setting cannot change in this way.
@@ -333,6 +334,11 @@ pub enum Field {
 pub struct Fields(Option<Box<[Option<String>; Field::Constraint as usize + 1]>>);
 
 impl Error {
+    /// Whether the statement was stopped from outside. That says nothing about the text that was being bound.
+    pub(crate) fn is_interruption(&self) -> bool {
+        self.state == SqlState::QUERY_CANCELED
+    }
+
     pub fn new(state: SqlState, message: impl Into<String>) -> Self {
         Self { state, message: message.into(), position: None, hint: None, fields: Fields::default() }
     }

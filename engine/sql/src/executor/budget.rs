@@ -2,7 +2,7 @@
 //!
 //! Operators count rows as [steps](Context::step), and expressions count the [bytes](Context::touch) of their values.
 //! Both only add to a number and compare it. Everything else happens at a *checkpoint*, about each [`CHECKPOINT`] steps
-//! or bytes.
+//! or bytes, where the statement's [`Allowance`] decides.
 //!
 //! | limit | what counts |
 //! | --- | --- |
@@ -13,19 +13,20 @@
 //! A node keeps the time of its jobs itself: it gives them no timeout, and cancels them.
 
 use std::cell::Cell;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::AtomicBool;
 
-use super::{Clock, Context};
+use super::Context;
 use crate::error::{Error, Failure, SqlState};
-use crate::settings::meter::{BYTES_PER_STEP, Meter};
-use crate::settings::{STEPS_PER_MILLISECOND, Settings, Variables};
+use crate::settings::allowance::{Allowance, CHECKPOINT, Deadline, check_cancelled, is_checkpoint};
+use crate::settings::meter::BYTES_PER_STEP;
+use crate::settings::{Settings, Variables};
 use crate::types::Value;
-
-/// After so many steps, or so many bytes, a statement reads its clock.
-const CHECKPOINT: u64 = 1024;
 
 /// A call counts as so many bytes besides its values. So slow functions of short values reach checkpoints too.
 const CALL: usize = 16;
+
+/// A simple operation on a value counts as so many bytes.
+const OPERATION: usize = 2;
 
 /// The work of one execution context.
 pub(super) struct Budget<'a> {
@@ -37,12 +38,6 @@ pub(super) struct Budget<'a> {
     pub cancelled: Option<&'a AtomicBool>,
     /// `None` unless the statement has both a timeout and a clock.
     pub deadline: Option<Deadline>,
-}
-
-#[derive(Clone, Copy)]
-pub(super) struct Deadline {
-    pub clock: Clock,
-    last_ms: u64,
 }
 
 impl Budget<'_> {
@@ -64,17 +59,6 @@ impl Budget<'_> {
     }
 }
 
-impl Deadline {
-    /// Starts the time of the statement, unless an earlier context has.
-    pub fn new(clock: Clock, timeout_ms: u64, meter: &Meter) -> Self {
-        Self { clock, last_ms: meter.deadline_ms(timeout_ms, || milliseconds(clock)) }
-    }
-}
-
-fn milliseconds(clock: Clock) -> u64 {
-    clock().as_millis() as u64
-}
-
 impl Context<'_> {
     /// Counts steps. Fails when they exceed a limit or the statement was cancelled.
     #[inline]
@@ -84,7 +68,7 @@ impl Context<'_> {
         if steps > self.budget.unchecked_steps.get() {
             self.check_steps(count as u64)?;
         }
-        self.check_cancelled()
+        check_cancelled(self.budget.cancelled)
     }
 
     /// Counts bytes of values that are read or made. Fails like [`Context::step`].
@@ -93,6 +77,12 @@ impl Context<'_> {
         let bytes = self.budget.bytes.get() + count as u64;
         self.budget.bytes.set(bytes);
         if bytes >= CHECKPOINT { self.check_bytes() } else { Ok(()) }
+    }
+
+    /// Counts comparisons and the like. One step pays for a few of them, but a row can need thousands.
+    #[inline]
+    pub(super) fn operate(&self, count: usize) -> Result<(), Failure> {
+        self.touch(count * OPERATION)
     }
 
     /// Counts the bytes of a stored row, if it is so long that one step is too little for it.
@@ -130,17 +120,9 @@ impl Context<'_> {
         result
     }
 
-    #[inline]
-    fn check_cancelled(&self) -> Result<(), Failure> {
-        if self.budget.cancelled.is_some_and(|cancelled| cancelled.load(Ordering::Relaxed)) {
-            return Err(Error::new(SqlState::QUERY_CANCELED, "the statement was cancelled").into());
-        }
-        Ok(())
-    }
-
     #[cold]
     fn check_steps(&self, count: u64) -> Result<(), Failure> {
-        let (most, for_timeout) = (self.settings.steps, self.steps_for_timeout());
+        let (most, for_timeout) = (self.settings.steps, self.allowance().steps_for_timeout());
         let steps = if let Some(run) = self.functions.and_then(|functions| functions.run.as_ref()) {
             run.add_steps(count)
         } else {
@@ -154,40 +136,25 @@ impl Context<'_> {
             return Err(error.with_hint("raise max_steps, or process fewer rows").into());
         }
         if steps > for_timeout {
-            return Err(self.out_of_steps_for_timeout());
+            return Err(self.allowance().out_of_steps_for_timeout());
         }
         if is_checkpoint(steps - count, steps) {
             self.pause();
-            self.check_clock()?;
+            self.allowance().check_clock()?;
         }
         Ok(())
     }
 
     #[cold]
     fn check_bytes(&self) -> Result<(), Failure> {
-        let bytes = self.budget.bytes.take();
-        if let Some(meter) = self.variables.and_then(Variables::meter) {
-            let before = meter.steps();
-            meter.add(bytes);
-            if meter.is_over_limit() {
-                return Err(Error::new(SqlState::QUERY_CANCELED, "the statement has too much work for its host").into());
-            }
-            if meter.steps() > self.steps_for_timeout() {
-                return Err(self.out_of_steps_for_timeout());
-            }
-            if is_checkpoint(before, meter.steps()) {
-                self.pause();
-            }
-        }
-        self.check_clock()?;
-        self.check_cancelled()
+        self.allowance().charge(self.budget.bytes.take())
     }
 
-    fn check_clock(&self) -> Result<(), Failure> {
-        match self.budget.deadline {
-            Some(Deadline { clock, last_ms }) if milliseconds(clock) > last_ms => Err(self.settings.timed_out().into()),
-            _ => Ok(()),
-        }
+    #[inline]
+    fn allowance(&self) -> Allowance<'_> {
+        let Budget { cancelled, deadline, .. } = self.budget;
+        let meter = self.variables.and_then(Variables::meter);
+        Allowance { txn: self.txn, cancelled, meter, settings: self.settings, deadline }
     }
 
     /// Lets the host do something else, as before an access to the store.
@@ -197,23 +164,8 @@ impl Context<'_> {
         }
     }
 
-    /// The steps that stand for the timeout where there is no clock.
-    fn steps_for_timeout(&self) -> u64 {
-        if self.budget.deadline.is_some() {
-            u64::MAX
-        } else {
-            self.settings.timeout.saturating_mul(STEPS_PER_MILLISECOND)
-        }
+    /// The work of all steps so far, in bytes.
+    pub(crate) fn work(&self) -> usize {
+        (self.budget.steps.get() * BYTES_PER_STEP) as usize
     }
-
-    fn out_of_steps_for_timeout(&self) -> Failure {
-        let mut error = self.settings.timed_out();
-        error.message = format!("{} ({} steps)", error.message, self.steps_for_timeout());
-        error.into()
-    }
-}
-
-/// Whether a count has passed a checkpoint.
-fn is_checkpoint(before: u64, after: u64) -> bool {
-    before / CHECKPOINT != after / CHECKPOINT
 }

@@ -9,7 +9,7 @@ use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use super::batch::Batch;
-use super::budget::{Budget, Deadline};
+use super::budget::Budget;
 use super::hash::AddressMap;
 use super::store::Store;
 use super::subquery::Memos;
@@ -20,6 +20,7 @@ use crate::error::{Error, Failure, SqlState};
 use crate::functions::Registry;
 use crate::functions::environment::Environment;
 use crate::functions::routine::Called;
+use crate::settings::allowance::Deadline;
 use crate::settings::learned::Signature;
 use crate::settings::{Options, Settings, Variables};
 use crate::types::Value;
@@ -310,12 +311,7 @@ impl<'a> Environment<'a> {
             .with_variables(self.variables)
             .with_functions(self.functions);
         context.spill = self.spill;
-        let timeout_ms = self.options.settings.timeout;
-        if timeout_ms < u64::MAX
-            && let (Some(clock), Some(meter)) = (self.clock, self.variables.and_then(Variables::meter))
-        {
-            context.budget.deadline = Some(Deadline::new(clock, timeout_ms, meter));
-        }
+        context.budget.deadline = self.deadline();
         context
     }
 }

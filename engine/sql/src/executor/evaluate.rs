@@ -73,13 +73,17 @@ impl<'e> Env<'e> {
             Expr::Binary(op, a, b) if is_scalar(*op) => match self.integer(expr, row, NESTED) {
                 Some(n) => Value::Integer(n),
                 None if *op == Binary::Concat => self.concat(a, b, row)?,
-                None => binary(*op, &*self.value(a, row)?, &*self.value(b, row)?)?,
+                None => {
+                    self.ctx.operate(1)?;
+                    binary(*op, &*self.value(a, row)?, &*self.value(b, row)?)?
+                }
             },
             Expr::Case { operand, branches, otherwise } => {
                 let operand = match operand {
                     Some(operand) => Some(self.value(operand, row)?),
                     None => None,
                 };
+                self.ctx.operate(branches.len())?;
                 for (condition, result) in branches {
                     let holds = match &operand {
                         Some(operand) => comparison(Binary::Equal, operand, &*self.value(condition, row)?),
@@ -97,6 +101,7 @@ impl<'e> Env<'e> {
             }
             Expr::Cast(expr, to) => self.cast(expr, *to, row)?,
             Expr::Call(Function::Coalesce, args) => {
+                self.ctx.operate(args.len())?;
                 for arg in args {
                     // COALESCE evaluates its arguments only up to the first that is not NULL.
                     let value = self.evaluate(arg, row)?;
@@ -249,17 +254,18 @@ impl<'e> Env<'e> {
             // Only a definite result on the left decides; unknown still depends on the right side.
             Expr::Binary(Binary::And, a, b) => match self.truth(a, row)? {
                 Some(false) => Some(false),
-                a => and(a, self.truth(b, row)?),
+                a => and(a, self.further_truth(b, row)?),
             },
             Expr::Binary(Binary::Or, a, b) => match self.truth(a, row)? {
                 Some(true) => Some(true),
-                a => or(a, self.truth(b, row)?),
+                a => or(a, self.further_truth(b, row)?),
             },
             Expr::Binary(op, a, b) if !is_scalar(*op) => self.compare(*op, a, b, row)?,
             Expr::Is { expr, what, negated } => negate(is(*what, &*self.value(expr, row)?), *negated),
             Expr::In { expr, list, negated } => {
                 let value = self.value(expr, row)?;
                 let mut found = Some(false);
+                self.ctx.operate(list.len())?;
                 for item in list {
                     found = or(found, comparison(Binary::Equal, &value, &*self.value(item, row)?));
                     // A match decides, whatever the other items are; without one, a NULL makes the result unknown.
@@ -293,6 +299,13 @@ impl<'e> Env<'e> {
         })
     }
 
+    /// Evaluates the right side of AND or OR, of which a condition can have thousands.
+    #[inline]
+    fn further_truth(self, expr: &Expr, row: Tuple<'_>) -> Result<Option<bool>, Failure> {
+        self.ctx.operate(1)?;
+        self.truth(expr, row)
+    }
+
     /// Whether a condition is true, and not false or unknown. No condition counts as true.
     #[inline]
     pub fn holds(self, condition: Option<&Expr>, row: Tuple<'_>) -> Result<bool, Failure> {
@@ -308,6 +321,7 @@ impl<'e> Env<'e> {
     /// Skips `b` if `a` is unknown, although AND would evaluate it. The optimizer merges stacked filters into one AND,
     /// and a row that the first filter would have dropped must not raise an error in the second.
     fn both_hold(self, a: &Expr, b: &Expr, row: Tuple<'_>) -> Result<bool, Failure> {
+        self.ctx.operate(1)?;
         Ok(self.holds(Some(a), row)? && self.holds(Some(b), row)?)
     }
 }

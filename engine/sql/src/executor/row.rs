@@ -125,6 +125,9 @@ impl Operator for Filter<'_> {
 /// Bytes of text after which a projection ends its batch early. Without it, 512 rows of long texts could exceed memory.
 pub(super) const MAX_TEXTS: usize = 1 << 20;
 
+/// A projection with more columns makes smaller batches, and does not compare each column with each other one.
+const WIDE: usize = 1024;
+
 pub(super) struct Project<'a> {
     ctx: &'a Context<'a>,
     input: Boxed<'a>,
@@ -141,7 +144,8 @@ impl<'a> Project<'a> {
     pub fn new(ctx: &'a Context<'a>, input: Boxed<'a>, exprs: &'a [Expr]) -> Self {
         // Moving is safe only if nothing else reads the column: each expression is a bare column or reads none, and the
         // column occurs once.
-        let plain = exprs.iter().all(|expr| !reads_columns(expr) || matches!(expr, Expr::Column(_)));
+        let plain =
+            exprs.len() <= WIDE && exprs.iter().all(|expr| !reads_columns(expr) || matches!(expr, Expr::Column(_)));
         let uses = |column| exprs.iter().filter(|expr| matches!(expr, Expr::Column(other) if *other == column)).count();
         let moved = exprs.iter().map(|expr| match expr {
             Expr::Column(column) if plain && uses(*column) == 1 => Some(*column),
@@ -169,6 +173,7 @@ impl Operator for Project<'_> {
     }
 
     fn next(&mut self, outer: Option<&Outer<'_>>, want: usize) -> Result<Option<Batch>, Failure> {
+        let want = if self.exprs.len() > WIDE { want.saturating_mul(WIDE).div_ceil(self.exprs.len()) } else { want };
         let (mut input, start) = match self.pending.take() {
             Some(pending) => pending,
             None => match self.input.next(outer, want)? {
@@ -178,6 +183,7 @@ impl Operator for Project<'_> {
         };
         let end = input.len().min(start + want);
         self.ctx.step(end - start)?;
+        self.ctx.operate((end - start) * self.exprs.len())?;
         if end - start == input.len() && self.moved.iter().all(Option::is_some) {
             return Ok(Some(input.select(self.moved.iter().map(|column| column.expect("each one is moved")))));
         }

@@ -407,6 +407,7 @@ impl<'a> Sort<'a> {
         let mut candidates = Candidates { batches: VecDeque::new(), has_parts };
         let mut keys: Vec<_> = self.keys.iter().map(|key| (key, Evaluator::new(&key.expr))).collect();
         let mut order = |rows: &Batch, position: usize, bytes: &mut Vec<u8>| {
+            env.ctx.operate(keys.len())?;
             for (key, evaluator) in &mut keys {
                 if position == 0 {
                     evaluator.reset();

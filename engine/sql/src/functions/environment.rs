@@ -6,6 +6,7 @@ use std::time::Duration;
 use engine_base::disk;
 
 use super::Registry;
+use crate::settings::allowance::Deadline;
 use crate::settings::{Options, Settings, Variables};
 use crate::types::Dialect;
 
@@ -27,6 +28,13 @@ impl<'a> Environment<'a> {
     pub(crate) fn variables(&self) -> Cow<'a, Variables> {
         let fresh = || Variables::new(self.options, Settings::UNLIMITED);
         self.variables.map_or_else(|| Cow::Owned(fresh()), Cow::Borrowed)
+    }
+
+    /// `None` unless the statement has both a timeout and a clock. The first call starts its time.
+    #[inline]
+    pub(crate) fn deadline(&self) -> Option<Deadline> {
+        let timeout_ms = Some(self.options.settings.timeout).filter(|&ms| ms < u64::MAX)?;
+        Some(Deadline::new(self.clock?, timeout_ms, self.variables?.meter()?))
     }
 
     pub(crate) fn dialect(&self) -> Dialect {

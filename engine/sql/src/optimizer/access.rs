@@ -19,6 +19,9 @@ knob! {
     MAX_RANGES = "optimizer.ranges", 4096, at least 1
 }
 
+/// The most expressions in the prefixes of a scan's ranges.
+const MAX_SIZE: usize = 1 << 20;
+
 /// A possible access path.
 struct Way {
     access: Access,
@@ -183,6 +186,7 @@ fn ways(scan: &Scan, conditions: &[Expr]) -> Vec<Way> {
             }
             if let Some((values, condition)) = known.values
                 && prefixes.len() * values.len().max(1) <= MAX_RANGES.get()
+                && is_small(&prefixes, &values)
             {
                 implied.extend(condition);
                 // Every combination of the values so far with the new ones.
@@ -195,6 +199,11 @@ fn ways(scan: &Scan, conditions: &[Expr]) -> Vec<Way> {
             ranges = match (known.low, known.high, known.ranges) {
                 (None, None, Some(ranges)) if prefixes.len() * ranges.len() <= MAX_RANGES.get() => Some(ranges),
                 (None, None, _) => None,
+                (low, high, _)
+                    if ![&low, &high].into_iter().flatten().all(|bound| is_small_bound(&prefixes, bound)) =>
+                {
+                    None
+                }
                 (low, high, _) => {
                     Some(vec![Branch::Within((low.unwrap_or(Bound::Unbounded), high.unwrap_or(Bound::Unbounded)))])
                 }
@@ -213,6 +222,20 @@ fn ways(scan: &Scan, conditions: &[Expr]) -> Vec<Way> {
         ways.push(Way { access: Access { index, ranges, only }, implied, single });
     }
     ways
+}
+
+/// Whether all combinations of the prefixes with the values stay within [`MAX_SIZE`].
+fn is_small(prefixes: &[Vec<Expr>], values: &[Expr]) -> bool {
+    let of_prefixes: usize = prefixes.iter().flatten().map(Expr::size).sum();
+    let of_values: usize = values.iter().map(Expr::size).sum();
+    of_prefixes * values.len() + of_values * prefixes.len() <= MAX_SIZE
+}
+
+fn is_small_bound(prefixes: &[Vec<Expr>], bound: &Bound<Expr>) -> bool {
+    match bound {
+        Bound::Included(value) | Bound::Excluded(value) => is_small(prefixes, std::slice::from_ref(value)),
+        Bound::Unbounded => true,
+    }
 }
 
 fn key_range(prefix: &[Expr], branch: &Branch) -> KeyRange {

@@ -3,7 +3,7 @@
 use std::cmp::Ordering;
 
 use super::fallible::can_fail;
-use crate::algebra::{Binary, Expr, Is, Node};
+use crate::algebra::{Binary, Expr, Is, Node, count_visits};
 use crate::types::Value;
 
 /// Appends the conjuncts of a condition to `parts`.
@@ -94,6 +94,7 @@ const COMPARED: usize = 64;
 
 /// Removes redundant conditions. Returns `None` if they contradict each other, so that no row passes.
 pub(super) fn consistent(conditions: Vec<Expr>) -> Option<Vec<Expr>> {
+    count_visits(2 * conditions.len() * conditions.len().min(COMPARED));
     let mut kept: Vec<Expr> = Vec::with_capacity(conditions.len());
     for condition in conditions {
         match condition {

@@ -7,19 +7,19 @@
 use std::ops::Range;
 
 use super::normal::{is_movable, normal};
-use crate::algebra::{Binary, Expr, JoinKind, JoinMethod, Node};
+use crate::algebra::{Binary, Expr, JoinKind, JoinMethod, Node, PlanBudget};
 
 /// Adds what the ORs among the conditions imply for the tables of one side of a join. `offset` is the position of that
 /// side's first column.
-pub(super) fn derive(conditions: &mut Vec<Expr>, side: &Node, offset: usize) {
+pub(super) fn derive(conditions: &mut Vec<Expr>, side: &Node, offset: usize, budget: &PlanBudget<'_>) {
     let mut derived = Vec::new();
     for condition in conditions.iter().filter(|condition| matches!(condition, Expr::Binary(Binary::Or, ..))) {
-        for columns in inputs(side, offset) {
+        for columns in inputs(side, offset).into_iter().take_while(|_| budget.allows(0)) {
             derived.extend(implied_filter(condition, &|column| columns.contains(&column)));
         }
     }
     for filter in derived {
-        if !conditions.contains(&filter) {
+        if budget.allows(conditions.len()) && !conditions.contains(&filter) && budget.reserve(filter.size()) {
             conditions.push(filter);
         }
     }

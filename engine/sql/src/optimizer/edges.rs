@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 
 use super::facts::Facts;
 use super::graph::{Graph, Relations};
-use crate::algebra::{Binary, Expr};
+use crate::algebra::{Binary, Expr, PlanBudget};
 
 /// All equalities between two relations.
 pub(super) struct Edge {
@@ -70,15 +70,20 @@ impl Facts<'_> {
 
 impl Graph {
     /// Adds the equalities between relations that the others imply.
-    pub fn close_equalities(&mut self) {
+    pub fn close_equalities(&mut self, budget: &PlanBudget<'_>) {
         let mut classes = Classes::new(self);
         for &pair in &self.equal {
             classes.unite(pair);
         }
         let columns: Vec<usize> = self.equal.iter().flat_map(|&pair| <[usize; 2]>::from(pair)).collect();
+        let mut known = self.equal.len();
         for &a in &columns {
             let is_partner = |b: &&usize| self.owners[a] < self.owners[**b] && classes.root(a) == classes.root(**b);
             self.equal.extend(columns.iter().filter(is_partner).map(|&b| (a, b)));
+            if !budget.allows(columns.len()) || !budget.reserve(4 * (self.equal.len() - known)) {
+                return;
+            }
+            known = self.equal.len();
         }
     }
 

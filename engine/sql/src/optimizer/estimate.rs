@@ -49,6 +49,9 @@ pub(super) mod weight {
     pub const DISABLED: f64 = 1e13;
 }
 
+/// The work of one estimate, for the budget of planning.
+pub(super) const ESTIMATE: usize = 16;
+
 knob! {
     /// Up to this many rows, a table is taken to fit into the fastest cache.
     pub(super) CACHED_ROWS = "optimizer.cached_rows", 2000, at least 1
@@ -185,6 +188,9 @@ impl Facts<'_> {
 
     /// The selectivity of a single condition. Constants stand in where nothing is known.
     fn share_of(&self, condition: &Expr, origins: Origins<'_>) -> f64 {
+        if !self.budget.allows(ESTIMATE) {
+            return 1.0;
+        }
         let share = |condition: &Expr| self.share_of(condition, origins);
         let shared = match condition {
             Expr::Constant(Value::Boolean(true)) => 1.0,
@@ -323,6 +329,9 @@ impl Facts<'_> {
 
     /// Estimates the number of rows and the cost of a plan.
     pub fn estimate(&self, node: &Node) -> Estimate {
+        if !self.budget.allows(ESTIMATE) {
+            return Estimate { rows: 1.0, cost: 1.0 };
+        }
         let plain = |input: &Node, share: f64, each: f64| {
             let input = self.estimate(input);
             Estimate { rows: input.rows * share, cost: input.cost + input.rows * each }

@@ -6,42 +6,45 @@
 use super::conjuncts::{all, is_order};
 use super::fallible::can_fail;
 use super::fold::fold_expr;
-use crate::algebra::{Binary, Expr, Node};
+use crate::algebra::{Binary, Expr, Node, PlanBudget};
 
 /// Factors the conditions of all filters and joins, subqueries included.
-pub(super) fn factor(node: &mut Node) {
+pub(super) fn factor(node: &mut Node, budget: &PlanBudget<'_>) {
     match node {
-        Node::Filter { predicate, .. } => factor_condition(predicate),
-        Node::Join(join) => join.on.iter_mut().for_each(factor_condition),
+        Node::Filter { predicate, .. } => factor_condition(predicate, budget),
+        Node::Join(join) => join.on.iter_mut().for_each(|on| factor_condition(on, budget)),
         _ => {}
     }
-    node.for_each_expr_mut(&mut factor_subqueries);
-    node.for_each_input_mut(&mut |input, _| factor(input));
+    node.for_each_expr_mut(&mut |expr| factor_subqueries(expr, budget));
+    node.for_each_input_mut(&mut |input, _| factor(input, budget));
 }
 
-fn factor_subqueries(expr: &mut Expr) {
-    expr.for_each_operand_mut(&mut factor_subqueries);
+fn factor_subqueries(expr: &mut Expr, budget: &PlanBudget<'_>) {
+    expr.for_each_operand_mut(&mut |expr| factor_subqueries(expr, budget));
     if let Expr::Subquery(subquery) = expr {
-        factor(&mut subquery.plan);
+        factor(&mut subquery.plan, budget);
     }
 }
 
 /// Works from the leaves up, so a chain of ORs is factored pair by pair.
-fn factor_condition(condition: &mut Expr) {
+fn factor_condition(condition: &mut Expr, budget: &PlanBudget<'_>) {
     let Expr::Binary(op @ (Binary::And | Binary::Or), first, second) = condition else { return };
-    factor_condition(first);
-    factor_condition(second);
+    factor_condition(first, budget);
+    factor_condition(second, budget);
     if *op == Binary::Or
-        && let Some(factored) = factored(first, second)
+        && let Some(factored) = factored(first, second, budget)
     {
         *condition = factored;
     }
 }
 
 /// `first OR second` with the shared conjuncts in front; `None` if there are none that may move.
-fn factored(first: &Expr, second: &Expr) -> Option<Expr> {
+fn factored(first: &Expr, second: &Expr, budget: &PlanBudget<'_>) -> Option<Expr> {
     let (mut shared, mut own, mut others) = (Vec::new(), Vec::new(), conjuncts(second));
     for conjunct in conjuncts(first) {
+        if !budget.allows(others.len()) {
+            return None;
+        }
         let is_shared = others.iter().any(|other| is_same(conjunct, other));
         if is_shared && (own.is_empty() || !can_fail(conjunct)) {
             others.retain(|other| !is_same(conjunct, other));
@@ -58,7 +61,7 @@ fn factored(first: &Expr, second: &Expr) -> Option<Expr> {
     if let [Some(own), Some(others)] = [own, others].map(|rest| all(rest.into_iter().cloned().collect())) {
         let mut rest = Expr::Binary(Binary::Or, Box::new(own), Box::new(others));
         // Equalities of one column become a list.
-        fold_expr(&mut rest);
+        fold_expr(&mut rest, budget);
         result.push(rest);
     }
     all(result)

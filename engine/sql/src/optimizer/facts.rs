@@ -5,9 +5,10 @@ use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use crate::algebra::{Expr, Join, Node, Scan};
+use crate::algebra::{Expr, Join, Node, PlanBudget, Scan};
 use crate::catalog::{Catalog, ColumnStatistics, Statistics};
 use crate::error::Failure;
+use crate::functions::environment::Environment;
 use crate::schema::Table;
 use crate::settings::learned::Learned;
 use crate::settings::{Planner, Variables};
@@ -26,6 +27,7 @@ pub(crate) struct Facts<'a> {
     found: RefCell<BTreeMap<u32, Option<Rc<Statistics>>>>,
     /// The last failure. Estimates go on with defaults, and the caller reports it at the end.
     failure: RefCell<Option<Failure>>,
+    pub budget: PlanBudget<'a>,
     pub(super) planner: Planner,
     pub(super) learned: Option<&'a Learned>,
     /// By table id and column. The search for a join order asks for the same ones many times.
@@ -46,6 +48,7 @@ impl<'a> Facts<'a> {
             catalog,
             found: RefCell::default(),
             failure: RefCell::default(),
+            budget: PlanBudget::new(catalog),
             planner: catalog.variables().map(Variables::planner).unwrap_or_default(),
             learned: catalog.variables().and_then(Variables::learned),
             sampled: RefCell::default(),
@@ -53,13 +56,20 @@ impl<'a> Facts<'a> {
         }
     }
 
+    /// For a part of a running statement, whose timeout applies.
+    pub fn within(catalog: &'a Catalog<'a>, environment: Environment<'a>) -> Self {
+        let mut facts = Self::new(catalog);
+        facts.budget.follow(environment);
+        facts
+    }
+
     pub fn catalog(&self) -> &'a Catalog<'a> {
         self.catalog
     }
 
-    /// The failure of a lookup, if there was one. The plan must then be discarded.
+    /// The failure of a lookup or of the budget, if there was one. The plan must then be discarded.
     pub fn into_failure(self) -> Option<Failure> {
-        self.failure.into_inner()
+        self.failure.into_inner().or(self.budget.into_failure())
     }
 
     fn statistics(&self, table: &Table) -> Option<Rc<Statistics>> {

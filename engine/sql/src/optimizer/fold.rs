@@ -8,27 +8,33 @@
 //! NULL, and their other operands are never evaluated. So `NULL > a / b` does not fail where b is 0, as in PostgreSQL.
 
 use super::fallible::can_fail;
-use crate::algebra::{Binary, Expr, Node, Unary};
-use crate::executor::{self, Context};
+use crate::algebra::{BYTES_PER_PART, Binary, Expr, Node, PlanBudget, Unary};
+use crate::executor::{self, Context, Settings};
 use crate::functions::{Form, Function};
 use crate::types::Value;
 
 /// The longest text that folding may put into a plan, in bytes. `repeat('x', 1000000)` stays a call.
 const MAX_TEXT: usize = 4096;
 
+/// The most steps for one expression. A more costly one is left to the execution, which can be interrupted within it.
+const MAX_STEPS: u64 = 10_000;
+
 /// Folds every expression of a plan, subqueries included.
-pub(super) fn fold(node: &mut Node) {
-    node.for_each_expr_mut(&mut fold_expr);
-    node.for_each_input_mut(&mut |input, _| fold(input));
+pub(super) fn fold(node: &mut Node, budget: &PlanBudget<'_>) {
+    node.for_each_expr_mut(&mut |expr| fold_expr(expr, budget));
+    node.for_each_input_mut(&mut |input, _| fold(input, budget));
 }
 
-pub(super) fn fold_expr(expr: &mut Expr) {
-    expr.for_each_operand_mut(&mut fold_expr);
-    if let Expr::Subquery(subquery) = expr {
-        fold(&mut subquery.plan);
+pub(super) fn fold_expr(expr: &mut Expr, budget: &PlanBudget<'_>) {
+    if !budget.allows(0) {
         return;
     }
-    if let Some(value) = value(expr) {
+    expr.for_each_operand_mut(&mut |expr| fold_expr(expr, budget));
+    if let Expr::Subquery(subquery) = expr {
+        fold(&mut subquery.plan, budget);
+        return;
+    }
+    if let Some(value) = value(expr, budget) {
         *expr = Expr::Constant(value);
         return;
     }
@@ -38,7 +44,7 @@ pub(super) fn fold_expr(expr: &mut Expr) {
 }
 
 /// The value of an expression whose operands are all constants, unless its evaluation fails.
-fn value(expr: &Expr) -> Option<Value> {
+fn value(expr: &Expr, budget: &PlanBudget<'_>) -> Option<Value> {
     if matches!(expr, Expr::Constant(_) | Expr::Parameter(_) | Expr::Column(_) | Expr::Outer { .. }) {
         return None;
     }
@@ -48,12 +54,22 @@ fn value(expr: &Expr) -> Option<Value> {
     if !constant {
         return None;
     }
-    match executor::evaluate(expr, &[], &Context::without_data(&[])) {
-        Ok(value) if value.heap_size() > MAX_TEXT => None,
-        Ok(value) => Some(value),
-        // It must fail only if a row evaluates it.
-        Err(_) => None,
+    // The operands count first, so that a node never begins a long call itself.
+    let mut bytes = BYTES_PER_PART;
+    expr.for_each_operand(&mut |operand| {
+        if let Expr::Constant(value) = operand {
+            bytes += value.shallow_size();
+        }
+    });
+    if !budget.allows(bytes) {
+        return None;
     }
+    let context = Context::without_data(&[]).with_settings(Settings { steps: MAX_STEPS, ..Settings::default() });
+    // It must fail only if a row evaluates it.
+    let value = executor::evaluate(expr, &[], &context).ok();
+    let size = value.as_ref().map_or(0, Value::heap_size);
+    let fits = budget.allows(context.work() + size) && size <= MAX_TEXT && budget.reserve(size / BYTES_PER_PART);
+    value.filter(|_| fits)
 }
 
 fn is(expr: &Expr, truth: bool) -> bool {

@@ -9,7 +9,9 @@
 use std::collections::BTreeMap;
 
 use super::conjuncts::{all, equal_columns, filtered, parts};
-use super::estimate::{CACHED_ROWS, Estimate, has_key, hashing, looping, merging, penalty, share_with_partner, weight};
+use super::estimate::{
+    CACHED_ROWS, ESTIMATE, Estimate, has_key, hashing, looping, merging, penalty, share_with_partner, weight,
+};
 use super::facts::Facts;
 use super::fallible::{can_fail, plan_can_fail};
 use super::graph::{Condition, Graph, Method, Part, Relation, Relations};
@@ -39,15 +41,22 @@ impl Facts<'_> {
         let columns = self.flatten(Node::Join(Box::new(join)), &mut graph);
         // The implied equalities grow with the square of the relations.
         if graph.relations.len() <= EXHAUSTIVE.get() {
-            graph.close_equalities();
+            graph.close_equalities(&self.budget);
         }
         graph.edges = self.edges(&graph);
         let best = self.best(&graph);
+        if !self.budget.allows(0) {
+            return Node::Nothing { width };
+        }
         let whole = Relations::MAX >> (MAX_RELATIONS - graph.relations.len());
         let last = std::mem::take(&mut graph.last);
         // `layout` has the original number of each column of the result. Restore the order of the statement.
         let (node, layout) = self.build(&mut graph, &best, whole);
-        let place = |column: usize| layout.iter().position(|&other| other == column).expect("it is in the result");
+        let mut places = vec![None; graph.owners.len()];
+        for (place, &column) in layout.iter().enumerate() {
+            places[column] = Some(place);
+        }
+        let place = |column: usize| places[column].expect("it is in the result");
         let exprs: Vec<Expr> = columns.iter().map(|&column| Expr::Column(place(column))).collect();
         assert_eq!(exprs.len(), width, "no column of a join is lost");
         let last = last.into_iter().map(|mut condition| {
@@ -184,6 +193,10 @@ impl Facts<'_> {
             }
         };
         let relations = left.relations | right;
+        if !self.budget.allows(ESTIMATE + graph.owners.len() / 8 + graph.equal.len() + graph.conditions.len()) {
+            // Any tree ends the search.
+            return Some(Part { relations, join: None, ..*left });
+        }
         let rows = best.get(&relations).map_or_else(
             || self.learned_rows_of_part(graph, relations).unwrap_or_else(|| graph.rows(relations)),
             |known| known.rows,
@@ -300,12 +313,12 @@ impl Facts<'_> {
         let kind = if single { graph.relations[number].kind } else { JoinKind::Inner };
         let place =
             |column: usize| left_columns.iter().position(|&other| other == column).expect("a column of the left");
-        if method == Method::Lateral {
-            let conditions: Vec<&Expr> = conditions.iter().collect();
-            let relation = &mut graph.relations[number];
-            // The same scan as in `joined`, now with the final positions of the left columns.
-            let scan = self.lookup(relation, &conditions, &place).expect("the same conditions as before");
-            let columns = relation.take().1;
+        // The same scan as in `joined`, now with the final positions of the left columns. Only if the estimates have changed
+        // since, as after an interruption, may there be none.
+        if method == Method::Lateral
+            && let Some(scan) = self.lookup(&graph.relations[number], &conditions.iter().collect::<Vec<_>>(), &place)
+        {
+            let columns = graph.relations[number].take().1;
             let right = Node::Scan(Box::new(scan));
             let node =
                 Node::Join(Box::new(Join { left: left_node, right, kind, on: None, method: JoinMethod::Lateral }));

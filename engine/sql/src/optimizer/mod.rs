@@ -19,6 +19,9 @@
 //!
 //! **The policies of row-level security stay at the front of their scan's filter**, so that no expression of the user is
 //! evaluated for a hidden row. That does not depend on which expressions can fail.
+//!
+//! Each step counts its work in a [budget](crate::algebra::PlanBudget). When the statement is interrupted, the steps return
+//! early, and the caller discards the plan ([`Facts::into_failure`]).
 
 mod access;
 pub(crate) mod advice;
@@ -43,6 +46,8 @@ mod semijoin;
 mod signature;
 mod unnest;
 
+use std::collections::BTreeSet;
+
 use crate::algebra::{Binary, Expr, Node, SortKey, Subquery, SubqueryKind, Wait};
 use crate::functions;
 use crate::types::{DataType, Value};
@@ -58,18 +63,18 @@ pub(crate) fn optimize(mut node: Node, facts: &Facts<'_>) -> Node {
     if depth(&node) > MAX_DEPTH {
         return node;
     }
-    fold::fold(&mut node);
-    normal::normalize(&mut node);
-    factor::factor(&mut node);
-    let node = unnest::unnest(node);
+    fold::fold(&mut node, &facts.budget);
+    normal::normalize(&mut node, &facts.budget);
+    factor::factor(&mut node, &facts.budget);
+    let node = unnest::unnest(node, &facts.budget);
     facts.query(node, None)
 }
 
 /// Optimizes a condition that is part of no plan, with its subqueries.
 pub(crate) fn optimize_condition(condition: &mut Expr, facts: &Facts<'_>) {
     if depth_of_queries(condition) <= MAX_DEPTH {
-        fold::fold_expr(condition);
-        unnest::in_expr(condition);
+        fold::fold_expr(condition, &facts.budget);
+        unnest::in_expr(condition, &facts.budget);
         facts.in_expr(condition);
     }
 }
@@ -99,7 +104,10 @@ impl Facts<'_> {
 
     /// Optimizes a query after `fold` and `unnest`. `kind` is set for a subquery.
     fn query(&self, node: Node, kind: Option<&SubqueryKind>) -> Node {
-        let node = push::push(node, Vec::new());
+        let node = push::push(node, Vec::new(), &self.budget);
+        if !self.budget.allows(0) {
+            return node;
+        }
         // EXISTS needs no columns at all.
         let exists = matches!(kind, Some(SubqueryKind::Exists));
         let prune = |node: Node| if exists { prune::prune_all(node) } else { prune::prune(node) };
@@ -128,8 +136,11 @@ impl Facts<'_> {
     /// Makes the choices that depend on cost, bottom-up.
     fn plan(&self, node: Node) -> Node {
         match node {
+            node if !self.budget.allows(0) => node,
             Node::Scan(mut scan) => {
                 self.choose(&mut scan);
+                // Lists on several columns multiply. A plan without room for all these ranges is refused.
+                self.budget.require(scan.access.ranges.iter().map(|range| 2 + range.prefix.len()).sum());
                 Node::Scan(scan)
             }
             Node::Join(join) => self.join(*join),
@@ -162,10 +173,15 @@ impl Facts<'_> {
         }
     }
 
-    fn sort(&self, input: Node, keys: Vec<SortKey>, first: Option<f64>) -> Node {
+    fn sort(&self, input: Node, mut keys: Vec<SortKey>, first: Option<f64>) -> Node {
         let input = self.plan(input);
-        // A constant key does not affect the order.
-        let keys: Vec<SortKey> = keys.into_iter().filter(|key| !matches!(key.expr, Expr::Constant(_))).collect();
+        // A constant key does not affect the order, nor does a column that an earlier key has.
+        let mut seen = BTreeSet::new();
+        keys.retain(|key| match key.expr {
+            Expr::Constant(_) => false,
+            Expr::Column(column) => seen.insert(column),
+            _ => true,
+        });
         if keys.is_empty() { input } else { self.sorted(input, keys, first) }
     }
 

@@ -11,12 +11,15 @@
 use super::conjuncts::{all, connected, is_known, is_order, operands, parts};
 use super::facts::{Sources, origin, origin_in_pair};
 use super::fallible::can_fail;
-use crate::algebra::{Binary, Expr, Node, Unary};
+use crate::algebra::{Binary, Expr, Node, PlanBudget, Unary, count_visits};
 use crate::functions::Function;
 use crate::types::{DataType, Value};
 
 /// Normalizes the conditions of all filters and joins, subqueries included.
-pub(super) fn normalize(node: &mut Node) {
+pub(super) fn normalize(node: &mut Node, budget: &PlanBudget<'_>) {
+    if !budget.allows(0) {
+        return;
+    }
     let whole = |condition: Expr, sources: Sources<'_, '_>| match normal(condition, sources) {
         both @ Expr::Binary(Binary::And, ..) => all(ordered(parts(Some(both)))).expect("AND has operands"),
         other => other,
@@ -29,14 +32,14 @@ pub(super) fn normalize(node: &mut Node) {
         Node::Join(join) => join.on = join.on.take().map(|on| whole(on, &|column| origin_in_pair(join, column))),
         _ => {}
     }
-    node.for_each_expr_mut(&mut in_subqueries);
-    node.for_each_input_mut(&mut |input, _| normalize(input));
+    node.for_each_expr_mut(&mut |expr| in_subqueries(expr, budget));
+    node.for_each_input_mut(&mut |input, _| normalize(input, budget));
 }
 
-fn in_subqueries(expr: &mut Expr) {
-    expr.for_each_operand_mut(&mut in_subqueries);
+fn in_subqueries(expr: &mut Expr, budget: &PlanBudget<'_>) {
+    expr.for_each_operand_mut(&mut |expr| in_subqueries(expr, budget));
     if let Expr::Subquery(subquery) = expr {
-        normalize(&mut subquery.plan);
+        normalize(&mut subquery.plan, budget);
     }
 }
 
@@ -181,7 +184,11 @@ fn sorted(op: Binary, mut list: Vec<Expr>) -> Vec<Expr> {
     let negated = op == Binary::And;
     list.sort_by_cached_key(rank);
     for alike in list.chunk_by_mut(|a, b| rank(a) == rank(b)) {
-        alike.sort_by_cached_key(|operand| format!("{operand:?}"));
+        alike.sort_by_cached_key(|operand| {
+            let text = format!("{operand:?}");
+            count_visits(text.len());
+            text
+        });
     }
     list.dedup();
     let mut merged = Vec::with_capacity(list.len());

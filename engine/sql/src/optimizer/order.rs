@@ -1,5 +1,7 @@
 //! Uses orders that rows already have, to avoid sorting: for ORDER BY, GROUP BY, MIN and MAX.
 
+use std::collections::BTreeSet;
+
 use super::access::is_covered;
 use super::conjuncts::parts;
 use super::estimate::{penalty, sort_cost};
@@ -68,12 +70,8 @@ impl Order {
 
     /// Removes repeated columns, which decide nothing.
     fn name_once(&mut self) {
-        let mut seen = self.constant.clone();
-        self.keys.retain(|key| {
-            let new = !seen.contains(&key.column);
-            seen.push(key.column);
-            new
-        });
+        let mut seen: BTreeSet<usize> = self.constant.iter().copied().collect();
+        self.keys.retain(|key| seen.insert(key.column));
     }
 
     /// The order after the columns have moved. It ends at the first column that is gone (`None`).

@@ -6,14 +6,25 @@
 //! (Galindo-Legaria and Rosenthal, 1997). Adjacent inner joins pool their conditions, so `a = b AND b = 5` also gives
 //! `a = 5`.
 
+use std::collections::BTreeSet;
+
 use super::conjuncts::{all, consistent, divide, equal_columns, filtered, is_known, parts, split};
 use super::derive::derive;
 use super::fallible::can_fail;
 use super::normal::ordered;
-use crate::algebra::{Binary, Expr, Join, JoinKind, JoinMethod, Node, SetOperator, Subquery};
+use crate::algebra::{Binary, Expr, Join, JoinKind, JoinMethod, Node, PlanBudget, SetOperator, Subquery};
+
+/// The most expressions that a condition gains below a projection. `CASE WHEN a > 0 THEN a END AS a` doubles a condition on
+/// `a`, so thirty such projections would make a billion.
+const MAX_GROWTH: usize = 1000;
+/// The most levels that a condition may get in this way. It bounds the recursion.
+const MAX_HEIGHT: usize = 400;
 
 /// Pushes conditions, given in evaluation order, into a plan.
-pub(super) fn push(node: Node, conditions: Vec<Expr>) -> Node {
+pub(super) fn push(node: Node, conditions: Vec<Expr>, budget: &PlanBudget<'_>) -> Node {
+    if !budget.allows(0) {
+        return node;
+    }
     let width = node.width();
     let Some(conditions) = consistent(conditions) else { return Node::Nothing { width } };
     match node {
@@ -21,9 +32,9 @@ pub(super) fn push(node: Node, conditions: Vec<Expr>) -> Node {
             // The filter below runs first, so its conjuncts come first.
             let mut inner = parts(Some(predicate));
             inner.extend(conditions);
-            push(*input, inner)
+            push(*input, inner, budget)
         }
-        Node::Join(join) => self::join(*join, conditions),
+        Node::Join(join) => self::join(*join, conditions, budget),
         Node::Scan(mut scan) => {
             let mut filter = parts(scan.filter.take());
             filter.extend(conditions);
@@ -33,8 +44,8 @@ pub(super) fn push(node: Node, conditions: Vec<Expr>) -> Node {
             Node::Scan(scan)
         }
         Node::Project { input, exprs } => {
-            let (below, above) = divide(conditions, |condition| substituted(condition, &exprs));
-            match push(*input, below) {
+            let (below, above) = divide(conditions, |condition| substituted(condition, &exprs, budget));
+            match push(*input, below, budget) {
                 Node::Nothing { .. } => Node::Nothing { width },
                 input => filtered(Node::Project { input: Box::new(input), exprs }, above),
             }
@@ -45,37 +56,39 @@ pub(super) fn push(node: Node, conditions: Vec<Expr>) -> Node {
             let (below, above) = divide(conditions, |condition| {
                 let mut of_groups = !aggregate.groups.is_empty() && !can_fail(condition) && is_of_equals(condition);
                 condition.for_each_column(&mut |column| of_groups &= column < aggregate.groups.len());
-                if of_groups { substituted(condition, &aggregate.groups) } else { None }
+                if of_groups { substituted(condition, &aggregate.groups, budget) } else { None }
             });
             // Without GROUP BY there is a row even for an empty input, so nothing may be concluded from that.
             let grouped = !aggregate.groups.is_empty();
-            aggregate.input = push(aggregate.input, below);
+            aggregate.input = push(aggregate.input, below, budget);
             if grouped && is_nothing(&aggregate.input) {
                 return Node::Nothing { width };
             }
             filtered(Node::Aggregate(aggregate), above)
         }
-        Node::Sort { input, keys, first: None } => match push(*input, conditions) {
+        Node::Sort { input, keys, first: None } => match push(*input, conditions, budget) {
             Node::Nothing { .. } => Node::Nothing { width },
             input => Node::Sort { input: Box::new(input), keys, first: None },
         },
         // Rows that the outer query rejects need no lock.
         Node::Lock { input, keys, locks } => {
             let (below, above) = divide(conditions, |condition| (!can_fail(condition)).then(|| condition.clone()));
-            filtered(Node::Lock { input: Box::new(push(*input, below)), keys, locks }, above)
+            filtered(Node::Lock { input: Box::new(push(*input, below, budget)), keys, locks }, above)
         }
         Node::Distinct { input } => {
             let (below, above) = divide(conditions, of_equals);
-            match push(*input, below) {
+            match push(*input, below, budget) {
                 Node::Nothing { .. } => Node::Nothing { width },
                 input => filtered(Node::Distinct { input: Box::new(input) }, above),
             }
         }
         // Filtering the left side is enough for INTERSECT and EXCEPT; UNION returns rows of both.
         Node::Set { operator, all, left, right } => {
-            let (below, above) = divide(conditions, of_equals);
+            let (below, above) = divide(conditions, |condition| {
+                budget.reserve(condition.size()).then(|| of_equals(condition)).flatten()
+            });
             let also_right = if operator == SetOperator::Union { below.clone() } else { Vec::new() };
-            let (left, right) = (push(*left, below), push(*right, also_right));
+            let (left, right) = (push(*left, below, budget), push(*right, also_right, budget));
             let set = match (operator, all, is_nothing(&left), is_nothing(&right)) {
                 (SetOperator::Union, true, true, _) => right,
                 (SetOperator::Union | SetOperator::Except, true, _, true) => left,
@@ -88,17 +101,17 @@ pub(super) fn push(node: Node, conditions: Vec<Expr>) -> Node {
         }
         // Conditions on the body do not reach the common table expression: it may have other readers.
         Node::With { id, common, recursive, body } if !body.is_common(id) => {
-            let common = Box::new(push(*common, Vec::new()));
+            let common = Box::new(push(*common, Vec::new(), budget));
             let recursive = recursive.map(|mut recursive| {
-                recursive.step = push(recursive.step, Vec::new());
+                recursive.step = push(recursive.step, Vec::new(), budget);
                 recursive
             });
-            Node::With { id, common, recursive, body: Box::new(push(*body, conditions)) }
+            Node::With { id, common, recursive, body: Box::new(push(*body, conditions, budget)) }
         }
         mut other => {
             other.for_each_input_mut(&mut |input, _| {
                 let inner = std::mem::replace(input, Node::Nothing { width: 0 });
-                *input = push(inner, Vec::new());
+                *input = push(inner, Vec::new(), budget);
             });
             filtered(other, conditions)
         }
@@ -130,23 +143,41 @@ fn is_of_equals(condition: &Expr) -> bool {
 }
 
 /// Rewrites a condition over projected rows into one over the projection's input. `None` if that would evaluate an
-/// expression twice that can fail, or if a subquery reads a computed column.
-pub(super) fn substituted(condition: &Expr, exprs: &[Expr]) -> Option<Expr> {
+/// expression twice that can fail, if a subquery reads a computed column, or if the condition would grow too much.
+pub(super) fn substituted(condition: &Expr, exprs: &[Expr], budget: &PlanBudget<'_>) -> Option<Expr> {
     let mut possible = true;
     condition.walk(0, &mut |depth, expr| match expr {
         Expr::Column(column) if depth == 0 => {
-            possible &= is_known(&exprs[*column]) || !can_fail(&exprs[*column]);
+            possible = possible && budget.allows(0) && (is_known(&exprs[*column]) || !can_fail(&exprs[*column]));
         }
         Expr::Outer { level, column } if depth > 0 && *level == depth => {
             possible &= matches!(exprs[*column], Expr::Column(_));
         }
         _ => {}
     });
-    possible.then(|| {
+    (possible && may_substitute(condition, exprs, budget)).then(|| {
         let mut condition = condition.clone();
         substitute(&mut condition, exprs);
         condition
     })
+}
+
+/// Whether an expression stays small and shallow enough when [`substitute`] replaces its columns.
+pub(super) fn may_substitute(expr: &Expr, exprs: &[Expr], budget: &PlanBudget<'_>) -> bool {
+    let (mut added, mut highest) = (0, 0);
+    expr.for_each_column(&mut |column| {
+        if added <= MAX_GROWTH {
+            added += exprs[column].size() - 1;
+            highest = highest.max(height(&exprs[column]));
+        }
+    });
+    added == 0 || added <= MAX_GROWTH && height(expr) + highest <= MAX_HEIGHT && budget.reserve(added)
+}
+
+fn height(expr: &Expr) -> usize {
+    let mut highest = 0;
+    expr.for_each_operand(&mut |operand| highest = highest.max(height(operand)));
+    highest + 1
 }
 
 /// Replaces columns by expressions. A column that a subquery reads must map to a column.
@@ -198,7 +229,7 @@ fn of_right(mut condition: Expr, left_width: usize, lateral: bool) -> Expr {
 }
 
 /// Distributes the conditions above a join, and its own, over the join and its sides.
-fn join(mut join: Join, mut conditions: Vec<Expr>) -> Node {
+fn join(mut join: Join, mut conditions: Vec<Expr>, budget: &PlanBudget<'_>) -> Node {
     let left_width = join.left.width();
     let lateral = join.method == JoinMethod::Lateral;
     join.kind = strengthened(join.kind, &conditions, left_width);
@@ -209,7 +240,7 @@ fn join(mut join: Join, mut conditions: Vec<Expr>) -> Node {
         on.append(&mut conditions);
         conditions = on;
         on = parts(join.on.take());
-        transitive(&mut conditions);
+        transitive(&mut conditions, budget);
         let Some(consistent) = consistent(conditions) else { return Node::Nothing { width } };
         conditions = consistent;
     } else if let Some(condition) = join.on.take() {
@@ -224,10 +255,10 @@ fn join(mut join: Join, mut conditions: Vec<Expr>) -> Node {
         JoinKind::Full => (false, false),
     };
     if to_left {
-        derive(&mut conditions, &join.left, 0);
+        derive(&mut conditions, &join.left, 0, budget);
     }
     if to_right {
-        derive(&mut conditions, &join.right, left_width);
+        derive(&mut conditions, &join.right, left_width, budget);
     }
     // A condition that reads both sides and can fail may follow the join's own conditions: there it is evaluated for
     // the same pairs as above the join.
@@ -254,15 +285,15 @@ fn join(mut join: Join, mut conditions: Vec<Expr>) -> Node {
         JoinKind::Full => (false, false),
     };
     if from_left {
-        derive(&mut on, &join.left, 0);
+        derive(&mut on, &join.left, 0, budget);
     }
     if from_right {
-        derive(&mut on, &join.right, left_width);
-        for condition in implied(&left, &on, 0, left_width) {
+        derive(&mut on, &join.right, left_width, budget);
+        for condition in implied(&left, &on, 0, left_width, budget) {
             right.push(of_right(condition, left_width, lateral));
         }
     } else if from_left {
-        left.extend(implied(&right, &on, left_width, left_width));
+        left.extend(implied(&right, &on, left_width, left_width, budget));
     }
     let mut fallible = Vec::new();
     for condition in on {
@@ -276,8 +307,8 @@ fn join(mut join: Join, mut conditions: Vec<Expr>) -> Node {
     // Conditions that can fail come last, in their original order.
     pairs.append(&mut fallible);
     pairs.append(&mut last);
-    join.left = push(join.left, left);
-    join.right = push(join.right, right);
+    join.left = push(join.left, left, budget);
+    join.right = push(join.right, right, budget);
     let Some(on) = consistent(pairs) else { return without_pairs(join, above) };
     join.on = all(ordered(on));
     match (join.kind, is_nothing(&join.left), is_nothing(&join.right)) {
@@ -324,7 +355,7 @@ fn lift(join: &mut Join, offset: usize, out: &mut Vec<Expr>) {
 
 /// Propagates known values: if `a = b` and `b` equals a constant, `a` does too. Then drops `a = b` if both values are
 /// known. Numbers compare exactly whatever their types, so equality is transitive.
-fn transitive(conditions: &mut Vec<Expr>) {
+fn transitive(conditions: &mut Vec<Expr>, budget: &PlanBudget<'_>) {
     // Repeat until nothing changes, for chains such as `a = b AND b = c AND c = 5`.
     let pairs: Vec<(usize, usize)> = conditions.iter().filter_map(equal_columns).collect();
     let mut changed = !pairs.is_empty();
@@ -332,8 +363,18 @@ fn transitive(conditions: &mut Vec<Expr>) {
         changed = false;
         for &(a, b) in &pairs {
             for (from, to) in [(a, b), (b, a)] {
+                if !budget.allows(conditions.len()) {
+                    return;
+                }
                 for condition in known_values(conditions, from, to) {
+                    if !budget.allows(conditions.len()) {
+                        return;
+                    }
                     if !conditions.contains(&condition) {
+                        // The equalities stay then, because they may be dropped only when all values have been propagated.
+                        if !budget.reserve(3) {
+                            return;
+                        }
                         conditions.push(condition);
                         changed = true;
                     }
@@ -342,8 +383,10 @@ fn transitive(conditions: &mut Vec<Expr>) {
         }
     }
     let values = |column: usize| known_values(conditions, column, column);
-    let settled: Vec<(usize, usize)> =
-        pairs.into_iter().filter(|&(a, b)| a != b && values(a).iter().any(|_| !values(b).is_empty())).collect();
+    let settled: BTreeSet<(usize, usize)> = pairs
+        .into_iter()
+        .filter(|&(a, b)| a != b && budget.allows(conditions.len()) && !values(a).is_empty() && !values(b).is_empty())
+        .collect();
     conditions.retain(|condition| equal_columns(condition).is_none_or(|pair| !settled.contains(&pair)));
 }
 
@@ -360,13 +403,13 @@ fn known_values(conditions: &[Expr], column: usize, of: usize) -> Vec<Expr> {
 
 /// What equalities in ON imply for the other side of an outer join or semijoin: `left.a = 5` and `left.a = right.b`
 /// give `right.b = 5`. `offset` is the position of the first column that `conditions` count from.
-fn implied(conditions: &[Expr], on: &[Expr], offset: usize, left_width: usize) -> Vec<Expr> {
+fn implied(conditions: &[Expr], on: &[Expr], offset: usize, left_width: usize, budget: &PlanBudget<'_>) -> Vec<Expr> {
     let mut found = Vec::new();
     for (a, b) in on.iter().filter_map(equal_columns) {
         for (from, to) in [(a, b), (b, a)] {
             let crosses = (from < left_width) == (offset == 0) && (to < left_width) != (from < left_width);
-            if crosses {
-                found.extend(known_values(conditions, from - offset, to));
+            if crosses && budget.allows(conditions.len()) {
+                found.extend(known_values(conditions, from - offset, to).into_iter().take_while(|_| budget.reserve(3)));
             }
         }
     }

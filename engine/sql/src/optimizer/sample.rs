@@ -3,10 +3,10 @@
 //! No formula tells how many names are `LIKE '%green%'`, or in how many `substr(phone, 1, 2) = '13'` holds. But the most
 //! common values come with their counts, and the bounds of the histogram are an even sample of the other values.
 
-use super::estimate::Origins;
+use super::estimate::{ESTIMATE, Origins};
 use super::facts::{ColumnFacts, Facts};
 use super::normal::is_movable;
-use crate::algebra::Expr;
+use crate::algebra::{Expr, count_visits};
 use crate::executor::{self, Context, Settings};
 use crate::types::Value;
 
@@ -16,7 +16,7 @@ const MAX_STEPS: u64 = 1000;
 impl Facts<'_> {
     /// The selectivity of a condition, if it depends on nothing but one column with statistics.
     pub(super) fn share_in_sample(&self, condition: &Expr, origins: Origins<'_>) -> Option<f64> {
-        // Planning has no timeout. The functions that can make a value much longer, and so take long, can all fail.
+        // Nothing interrupts the trial. The functions that can make a value much longer, and so take long, can all fail.
         let (mut column, mut is_closed) = (None, is_movable(condition) && !condition.calls_routine());
         condition.walk(0, &mut |_, expr| match expr {
             Expr::Column(own) => is_closed &= column.get_or_insert(*own) == own,
@@ -28,6 +28,7 @@ impl Facts<'_> {
         test.map_columns(&mut |_| 0);
         let mut sampled = self.sampled.borrow_mut();
         let known = sampled.entry((facts.table, facts.column)).or_default();
+        count_visits(known.len());
         if let Some((_, share)) = known.iter().find(|(other, _)| *other == test) {
             return *share;
         }
@@ -46,6 +47,7 @@ fn share(test: &Expr, facts: &ColumnFacts) -> Option<f64> {
     let context = Context::without_data(&[]).with_settings(Settings { steps: MAX_STEPS, ..Settings::default() });
     // An error belongs to the execution, which may never meet this value.
     let passes = |value: &Value| {
+        count_visits(ESTIMATE + value.shallow_size());
         let truth = executor::truth(test, std::slice::from_ref(value), &context).ok()?;
         Some(f64::from(truth == Some(true)))
     };

@@ -10,20 +10,27 @@
 //! them, so a LIMIT ends the recursion.
 
 use super::conjuncts::{all, filtered, parts};
+use super::depth;
 use super::fallible::{can_fail, plan_can_fail};
-use super::push::substitute;
+use super::push::{may_substitute, substitute};
 use crate::algebra::{
-    Binary, Expr, Join, JoinKind, JoinMethod, Node, Quantifier, Recursive, Subquery, SubqueryKind, Unary,
+    Binary, Expr, Join, JoinKind, JoinMethod, Node, PlanBudget, Quantifier, Recursive, Subquery, SubqueryKind, Unary,
 };
 use crate::types::Value;
 
+/// Both rewrites stack operators that the statement has side by side. They stop at this depth, which fits the stack.
+const MAX_DEPTH: usize = 300;
+
 /// Rewrites a plan, innermost subqueries first.
-pub(super) fn unnest(node: Node) -> Node {
+pub(super) fn unnest(node: Node, budget: &PlanBudget<'_>) -> Node {
+    if !budget.allows(0) {
+        return node;
+    }
     let mut node = inlined(node);
-    node.for_each_expr_mut(&mut in_expr);
+    node.for_each_expr_mut(&mut |expr| in_expr(expr, budget));
     node.for_each_input_mut(&mut |input, _| {
         let inner = std::mem::replace(input, Node::Nothing { width: 0 });
-        *input = unnest(inner);
+        *input = unnest(inner, budget);
     });
     match node {
         Node::Filter { input, predicate } => {
@@ -31,7 +38,7 @@ pub(super) fn unnest(node: Node) -> Node {
             let mut rest = Vec::new();
             // The joins go below the other conditions, which then see fewer rows, never more.
             for condition in parts(Some(predicate)) {
-                match semijoin(condition, &input) {
+                match semijoin(condition, &input, budget) {
                     Ok((right, kind, on)) => {
                         let method = JoinMethod::NestedLoop;
                         input = Node::Join(Box::new(Join { left: input, right, kind, on, method }));
@@ -45,11 +52,11 @@ pub(super) fn unnest(node: Node) -> Node {
     }
 }
 
-pub(super) fn in_expr(expr: &mut Expr) {
-    expr.for_each_operand_mut(&mut in_expr);
+pub(super) fn in_expr(expr: &mut Expr, budget: &PlanBudget<'_>) {
+    expr.for_each_operand_mut(&mut |expr| in_expr(expr, budget));
     if let Expr::Subquery(subquery) = expr {
         let plan = std::mem::replace(&mut subquery.plan, Node::Nothing { width: 0 });
-        **subquery = Subquery::new(subquery.kind.clone(), unnest(plan));
+        **subquery = Subquery::new(subquery.kind.clone(), unnest(plan, budget));
     }
 }
 
@@ -61,8 +68,9 @@ fn inlined(node: Node) -> Node {
     let Node::With { id, common, recursive, mut body } = node else { return node };
     let mut count = 0;
     body.for_each_common(&mut |other| count += usize::from(other == id));
+    let is_inlined = count == 1 && depth(&common) + depth(&body) <= MAX_DEPTH;
     let mut definition = Some((common, recursive));
-    if count == 1 {
+    if is_inlined {
         replace(&mut body, id, &mut definition);
     }
     match definition {
@@ -103,7 +111,7 @@ fn replace(node: &mut Node, id: usize, definition: &mut Option<Definition>) {
 type Semijoin = (Node, JoinKind, Option<Expr>);
 
 /// The semijoin or antijoin that is equivalent to a condition, or the condition itself if there is none.
-fn semijoin(condition: Expr, input: &Node) -> Result<Semijoin, Box<Expr>> {
+fn semijoin(condition: Expr, input: &Node, budget: &PlanBudget<'_>) -> Result<Semijoin, Box<Expr>> {
     let (negated, subquery) = match &condition {
         Expr::Unary(Unary::Not, inner) => match &**inner {
             Expr::Subquery(subquery) => (true, subquery),
@@ -120,14 +128,17 @@ fn semijoin(condition: Expr, input: &Node) -> Result<Semijoin, Box<Expr>> {
         _ => return Err(Box::new(condition)),
     };
     let kind = if anti { JoinKind::Anti } else { JoinKind::Semi };
-    match parts_of(subquery, input, anti) {
+    if !budget.allows(0) || depth(input) >= MAX_DEPTH {
+        return Err(Box::new(condition));
+    }
+    match parts_of(subquery, input, anti, budget) {
         Some((right, on)) => Ok((right, kind, on)),
         None => Err(Box::new(condition)),
     }
 }
 
 /// The right side and the condition of the join that replaces a subquery.
-fn parts_of(subquery: &Subquery, input: &Node, anti: bool) -> Option<(Node, Option<Expr>)> {
+fn parts_of(subquery: &Subquery, input: &Node, anti: bool, budget: &PlanBudget<'_>) -> Option<(Node, Option<Expr>)> {
     if plan_can_fail(&subquery.plan) {
         return None;
     }
@@ -154,7 +165,7 @@ fn parts_of(subquery: &Subquery, input: &Node, anti: bool) -> Option<(Node, Opti
                 for value in &mut values {
                     let mut substitutes = true;
                     value.walk(0, &mut |depth, expr| substitutes &= depth == 0 && !matches!(expr, Expr::Subquery(_)));
-                    if !substitutes {
+                    if !substitutes || !may_substitute(value, &exprs, budget) {
                         return None;
                     }
                     substitute(value, &exprs);

@@ -66,7 +66,7 @@ impl Body {
             ast::Node::Query(query) => {
                 let Query { mut node, columns } = binder.result_with_placeholders(query)?;
                 if binder.is_momentary() {
-                    system_rows::fill(&mut node, &*binder.listing()?, facts.catalog(), environment)?;
+                    system_rows::fill(&mut node, &*binder.listing()?, facts.catalog(), &binder.budget, environment)?;
                 }
                 let modifiers = columns.iter().map(|column| column.modifiers.clone()).collect();
                 Self::Query { node: optimized(node), columns: columns.iter().map(Named::column).collect(), modifiers }
@@ -237,7 +237,7 @@ impl Body {
         }
         let text = {
             let catalog = Catalog::of_session(&*writing.txn, environment.variables);
-            let facts = Facts::new(&catalog);
+            let facts = Facts::within(&catalog, environment);
             let text = explain(node, title, Some(&facts), analyze.then_some(&profile));
             if let Some(failure) = facts.into_failure() {
                 return Err(failure);

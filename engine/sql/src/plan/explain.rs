@@ -4,13 +4,16 @@ use std::fmt::Write as _;
 use std::ops::Bound;
 
 use crate::algebra::{
-    Access, AggregateCall, Expr, Is, Join, JoinKind, JoinMethod, KeyRange, Node, Quantifier, Scan, SetOperator,
-    SortKey, SubqueryKind, Unary,
+    Access, AggregateCall, BYTES_PER_PART, Expr, Is, Join, JoinKind, JoinMethod, KeyRange, Node, Quantifier, Scan,
+    SetOperator, SortKey, SubqueryKind, Unary, count_visits,
 };
 use crate::executor::{Profile, Tally};
 use crate::functions::Function;
 use crate::optimizer::Facts;
 use crate::types::Value;
+
+/// The longest expression that serves as the name of a column. Each `a + a AS a` doubles the length.
+const MAX_NAME: usize = 500;
 
 /// Renders a plan below an optional title. With facts, each line has the estimated number of rows and the estimated cost,
 /// inputs included; with a profile also the measured values.
@@ -50,6 +53,10 @@ impl Explain<'_> {
     fn node(&mut self, node: &Node, depth: usize) {
         let mut line = describe(node);
         if let Some(facts) = self.facts {
+            facts.budget.require(line.len() / BYTES_PER_PART);
+            if !facts.budget.allows(line.len() + node.width()) {
+                return;
+            }
             let estimate = facts.estimate(node);
             let mark = if facts.learned_rows(node).is_some() { " learned" } else { "" };
             let _ = write!(line, " (rows≈{:.0}{mark}, cost≈{:.0})", estimate.rows, estimate.cost);
@@ -281,14 +288,14 @@ pub(super) fn names(node: &Node) -> Vec<String> {
         }
         Node::Project { input, exprs } => {
             let inner = names(input);
-            exprs.iter().map(|expr| show(expr, &inner)).collect()
+            short_names(exprs.iter().map(|expr| show(expr, &inner)))
         }
         Node::Join(join) if matches!(join.kind, JoinKind::Semi | JoinKind::Anti) => names(&join.left),
         Node::Join(join) => names(&join.left).into_iter().chain(names(&join.right)).collect(),
         Node::Aggregate(aggregate) => {
             let inner = names(&aggregate.input);
             let groups = aggregate.groups.iter().map(|expr| show(expr, &inner));
-            groups.chain(aggregate.calls.iter().map(|each| call(each, &inner))).collect()
+            short_names(groups.chain(aggregate.calls.iter().map(|each| call(each, &inner))))
         }
         Node::Set { left, .. } => names(left),
         Node::With { body, .. } => names(body),
@@ -297,6 +304,15 @@ pub(super) fn names(node: &Node) -> Vec<String> {
         | Node::Rows { width, .. }
         | Node::Common { width, .. } => (0..*width).map(|position| format!("#{}", position + 1)).collect(),
     }
+}
+
+/// Replaces the names that are too long by their positions.
+fn short_names(names: impl Iterator<Item = String>) -> Vec<String> {
+    let short = |(name, position): (String, usize)| {
+        count_visits(name.len());
+        if name.len() > MAX_NAME { format!("#{position}") } else { name }
+    };
+    names.zip(1..).map(short).collect()
 }
 
 fn call(call: &AggregateCall, names: &[String]) -> String {

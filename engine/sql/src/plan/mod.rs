@@ -90,10 +90,10 @@ impl Plan {
         let environment = Environment { functions, ..environment };
         let catalog = Catalog::of_session(txn, environment.variables);
         let variables = environment.variables();
-        let binder =
-            Binder::new(&catalog, environment.functions, params).with_variables(&variables).with_locals(locals);
-        let facts = Facts::new(&catalog);
-        // The optimizer goes on with defaults when statistics cannot be read; the failure surfaces here.
+        let binder = Binder::within(&catalog, environment, params).with_variables(&variables).with_locals(locals);
+        let facts = Facts::within(&catalog, environment);
+        // The optimizer goes on with defaults when statistics cannot be read, and stops early when it is interrupted;
+        // the failure surfaces here.
         let body = Body::new(node, &binder, &facts, environment)?;
         let source = body.source().filter(|_| environment.options.optimize);
         let lessons = source.map(|node| Lessons::of(node, &facts)).unwrap_or_default();

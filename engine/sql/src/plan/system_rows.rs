@@ -8,7 +8,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use super::{Environment, Result};
-use crate::algebra::{Binary, Expr, JoinKind, JoinMethod, Node, SubqueryKind};
+use crate::algebra::{Binary, Expr, JoinKind, JoinMethod, Node, PlanBudget, SubqueryKind};
 use crate::catalog::{Caller, Catalog};
 use crate::error::Failure;
 use crate::executor::{self, Context};
@@ -26,15 +26,17 @@ pub(super) fn fill(
     node: &mut Node,
     listing: &Listing,
     catalog: &Catalog<'_>,
+    budget: &PlanBudget<'_>,
     environment: Environment<'_>,
 ) -> Result<()> {
     let context = environment.context(catalog.txn(), &[]);
-    Filler { listing, catalog, context: &context }.node(node, &[]).map(drop)
+    Filler { listing, catalog, budget, context: &context }.node(node, &[]).map(drop)
 }
 
 struct Filler<'a> {
     listing: &'a Listing,
     catalog: &'a Catalog<'a>,
+    budget: &'a PlanBudget<'a>,
     context: &'a Context<'a>,
 }
 
@@ -145,6 +147,7 @@ impl Filler<'_> {
             None => table.rows(self.listing, self.catalog),
         };
         let (rows, width) = (Arc::new(rows?), node.width());
+        self.budget.grow_by_values(rows.len() * width)?;
         let sources = (0..width).map(|column| Some((Arc::clone(&rows), column))).collect();
         *node = Node::Rows { rows, width };
         Ok(sources)

@@ -31,7 +31,7 @@ pub(super) fn explain(
         for (param, given) in params.iter_mut().zip(given) {
             *param = given.or(*param);
         }
-        let binder = Binder::new(facts.catalog(), environment.functions, &params).with_dialect(environment.dialect());
+        let binder = Binder::within(facts.catalog(), environment, &params).with_dialect(environment.dialect());
         let options = Options { optimize: false, ..environment.options };
         let body = Body::new(statement, &binder, facts, Environment { options, ..environment })?;
         let params = body.params().into_iter().enumerate().map(|(position, wanted)| {

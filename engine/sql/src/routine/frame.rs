@@ -128,7 +128,7 @@ impl<'a> Frame<'a> {
     pub fn bind<T>(&self, bind: impl FnOnce(&Binder<'_>) -> Result<T>) -> Result<T> {
         let environment = self.environment();
         let catalog = Catalog::of_session(&*self.txn, environment.variables);
-        bind(&Binder::new(&catalog, environment.functions, &[]).with_dialect(environment.dialect()))
+        bind(&Binder::within(&catalog, environment, &[]).with_dialect(environment.dialect()))
     }
 
     /// A change of these lasts until the routine returns.

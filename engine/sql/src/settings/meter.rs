@@ -2,7 +2,7 @@
 //!
 //! Rows are a poor measure of work: `md5` of 300 long texts takes longer than a scan of a million rows. So the bytes
 //! that functions touch count too. A statement evaluates its checks, defaults and triggers in many execution contexts,
-//! and all of them add to the one [`Meter`] of the session.
+//! and all of them add to the one [`Meter`] of the session. So does planning.
 
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 

@@ -3,6 +3,7 @@
 //! A setting has an initial value, which is fixed or given by [`Options`]. The operator of the database may also give
 //! a maximum. Where there is no clock, [`STEPS_PER_MILLISECOND`] steps count as one millisecond of `statement_timeout`.
 
+pub(crate) mod allowance;
 mod definitions;
 pub(crate) mod inbox;
 pub mod inputs;

@@ -127,6 +127,7 @@ fn statements(parser: &mut Parser<'_>) -> Result<Vec<Statement>> {
 /// A statement, and the semicolons behind it.
 fn statement(parser: &mut Parser<'_>) -> Result<Statement> {
     let start = parser.mark();
+    parser.grouping_members = 0;
     let node = grammar::statement::statement(parser);
     let node = node.and_then(|node| if parser.at_end() { Ok(node) } else { Err(parser.unexpected()) });
     // Some commands begin like others. For example, a family takes CREATE USER MAPPING for CREATE USER, and then fails.

@@ -45,6 +45,8 @@ pub struct Parser<'t> {
     /// Whether the statement has FOR UPDATE or a similar clause.
     pub(super) locks_rows: bool,
     pub(super) as_of: Option<AsOf>,
+    /// The size of the statement's grouping sets so far.
+    pub(super) grouping_members: usize,
 }
 
 /// Where a text comes from. Stored texts keep the meaning that they had when they were stored.
@@ -87,6 +89,7 @@ impl<'t> Parser<'t> {
             has_numbered_parameter: false,
             locks_rows: false,
             as_of: None,
+            grouping_members: 0,
         })
     }
 

@@ -63,7 +63,7 @@ impl Reader<'_> {
 
     /// It searches `public` only, like a stored text.
     fn catalog(&self) -> Result<Catalog<'_>> {
-        Ok(Catalog::new(self.caller.txn()?))
+        Ok(self.caller.public_catalog()?)
     }
 
     pub fn describe(self, table: Option<&Table>, expression: &str) -> Result<Described> {

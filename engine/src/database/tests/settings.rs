@@ -97,6 +97,7 @@ fn with_a_clock_the_timeout_is_time() {
         "SELECT count(*) FROM generate_series(1, 50000)",
         "SELECT md5(repeat('x', 2000) || i) FROM generate_series(1, 20) AS i",
         "DO $$ BEGIN LOOP END LOOP; END $$",
+        &format!("EXPLAIN SELECT 1{}", ", 1".repeat(2_000)),
     ] {
         NOW.set(Duration::from_secs(1));
         let failure = session.execute(sql).unwrap_err();

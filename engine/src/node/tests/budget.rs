@@ -14,27 +14,27 @@ const COSTLY: &str = "SELECT count(md5(repeat('x', 100000) || i)) FROM generate_
 const ENDLESS: &str = "DO $$ BEGIN LOOP END LOOP; END $$";
 
 /// Clients of a node that is set up like the server's. A tick has 10 ms.
-fn clients() -> Clients {
+pub(super) fn clients() -> Clients {
     let mut cluster = Cluster::new(1);
     cluster.gateway = GatewayOptions { steps_at_once: 5_000, ..GatewayOptions::default() };
     Clients::of(cluster)
 }
 
 /// Sends a statement that has to become a job.
-fn start(clients: &mut Clients, sql: &str, transaction: u64) -> (u64, Job) {
+pub(super) fn start(clients: &mut Clients, sql: &str, transaction: u64) -> (u64, Job) {
     let request = clients.send(0, statement(sql, transaction, false));
     let (_, job) = clients.cluster.jobs.pop().unwrap_or_else(|| panic!("no job: {sql}"));
     (request, job)
 }
 
 /// Runs a job, and gives its node to `pause` at each pause.
-fn run(clients: &mut Clients, job: Job, pause: impl Fn(&mut Clients)) -> Done {
+pub(super) fn run(clients: &mut Clients, job: Job, pause: impl Fn(&mut Clients)) -> Done {
     let replica = clients.cluster.node(1).unwrap().replica();
     let clients = RefCell::new(clients);
     job.run(&replica, &|| pause(&mut clients.borrow_mut()))
 }
 
-fn finish(clients: &mut Clients, request: u64, done: Done) -> Result<(), Error> {
+pub(super) fn finish(clients: &mut Clients, request: u64, done: Done) -> Result<(), Error> {
     clients.cluster.input(1, Input::Done(Box::new(done)));
     match clients.answer(0, request) {
         Some(ReplyBody::Executed { .. }) => Ok(()),

@@ -15,6 +15,7 @@ mod jobs;
 mod members;
 mod notify;
 mod panics;
+mod planning;
 mod power;
 mod promises;
 mod repair;

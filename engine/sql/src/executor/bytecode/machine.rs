@@ -47,6 +47,7 @@ pub(super) fn select(program: &Program<'_>, source: &dyn Source, env: Env<'_>) -
 
 impl<'r, 'e> Machine<'r, 'e> {
     fn run(program: &Program<'_>, source: &'r dyn Source, rows: Range<usize>, env: Env<'e>) -> Result<Self> {
+        env.ctx.touch(rows.len() * program.instructions.len())?;
         let selection = (rows.start as u32..rows.end as u32).collect();
         let mut machine = Self { source, env, selection, stack: Vec::new(), branches: Vec::new() };
         program.instructions.iter().try_for_each(|instruction| machine.execute(instruction))?;
@@ -80,7 +81,10 @@ impl<'r, 'e> Machine<'r, 'e> {
                 Vector::Truths(self.pop().nulls(self.rows()).into_iter().map(Truth::from).collect())
             }
             Instruction::Is(what) => self.each_row(1, |args| Ok(is(what, args[0]).into()))?,
-            Instruction::In(list) => self.is_in(list)?,
+            Instruction::In(list) => {
+                ctx.touch(self.rows() * list.len())?;
+                self.is_in(list)?
+            }
             Instruction::Between => {
                 let (high, low, value) = (self.pop(), self.pop(), self.pop());
                 let above = self.compare(Binary::GreaterOrEqual, &value, &low)?;

@@ -11,6 +11,9 @@ use crate::syntax::{Parser, Result};
 /// The most grouping sets of a query, as in PostgreSQL.
 const MAX_SETS: usize = 4096;
 
+/// The most [`members`] that multiplying may make in a statement. The largest CUBE of single keys needs 70,000.
+const MAX_MEMBERS: usize = 1 << 20;
+
 /// Lists of positions among the keys.
 type Sets = Vec<Vec<usize>>;
 
@@ -29,20 +32,38 @@ pub(super) fn group_by(parser: &mut Parser<'_>) -> Result<(Vec<Expr>, Option<Set
 fn product(parser: &mut Parser<'_>, keys: &mut Vec<Expr>) -> Result<Sets> {
     let mut all = item(parser, keys)?;
     while parser.eat(",") {
-        all = times(all, &item(parser, keys)?)?;
+        let next = item(parser, keys)?;
+        all = times(parser, all, &next)?;
     }
     Ok(all)
 }
 
-fn times(mut a: Sets, b: &Sets) -> Result<Sets> {
+fn times(parser: &mut Parser<'_>, mut a: Sets, b: &Sets) -> Result<Sets> {
     check(a.len() * b.len())?;
     if let [only] = &b[..] {
+        count_members(parser, (a.len() - 1) * members(b))?;
         for set in &mut a {
             set.extend(only);
         }
         return Ok(a);
     }
+    count_members(parser, members(&a) * b.len() + members(b) * a.len())?;
     Ok(a.iter().flat_map(|a| b.iter().map(move |b| [&a[..], b].concat())).collect())
+}
+
+/// The number of sets, and of the keys in each.
+fn members(sets: &[Vec<usize>]) -> usize {
+    sets.iter().map(|set| 1 + set.len()).sum()
+}
+
+fn count_members(parser: &mut Parser<'_>, count: usize) -> Result<()> {
+    parser.grouping_members += count;
+    if parser.grouping_members <= MAX_MEMBERS {
+        return Ok(());
+    }
+    let message = format!("the grouping sets of a statement have at most {MAX_MEMBERS} keys together");
+    let error = Error::new(SqlState::STATEMENT_TOO_COMPLEX, message).at(parser.peek().position());
+    Err(error.with_hint("list the sets that you need with GROUPING SETS"))
 }
 
 fn check(count: usize) -> Result<()> {
@@ -64,9 +85,13 @@ fn item(parser: &mut Parser<'_>, keys: &mut Vec<Expr>) -> Result<Sets> {
     } else if parser.eat("GROUPING SETS (") {
         union(parser, keys)
     } else if parser.eat("ROLLUP (") {
-        union(parser, keys).map(|parts| (0..=parts.len()).rev().map(|count| parts[..count].concat()).collect())
+        let parts = union(parser, keys)?;
+        let prefix = |count| count_members(parser, members(&parts[..count])).map(|()| parts[..count].concat());
+        (0..=parts.len()).rev().map(prefix).collect()
     } else if parser.eat("CUBE (") {
-        union(parser, keys)?.into_iter().try_fold(vec![Vec::new()], |all, part| times(all, &vec![part, Vec::new()]))
+        union(parser, keys)?
+            .into_iter()
+            .try_fold(vec![Vec::new()], |all, part| times(parser, all, &vec![part, Vec::new()]))
     } else if is_list(parser) {
         parser.nested(|parser| parser.parenthesized(|parser| product(parser, keys)))
     } else {
