@@ -17,6 +17,9 @@
 //! mark is the index, masked with a secret. So a sector that has the mark of its place and fails its tag was a block once, and
 //! is [damaged](Found::Damaged). One that is authentic for the index in its mark is [misplaced](Found::Misplaced): a write has
 //! gone astray, and may have destroyed synced data. Any other bad sector is [missing](Found::Missing).
+//!
+//! Damage can hit the mark too. So a missing block still counts as damaged if the sector [resembles](Cipher::resembles) a
+//! block of its place more than noise could.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -42,6 +45,11 @@ const TAG: Range<usize> = DATA.end..BLOCK;
 
 /// How many subkeys are kept for reads. Deriving one again takes about as long as opening a few blocks.
 const CACHED_SUBKEYS: usize = 1024;
+
+/// How many of the 80 bits of its mark and id a damaged block can lose. Noise comes so near once in 2^45 times.
+const WRONG_BITS: u32 = 8;
+/// The same for the mark alone. Noise comes so near, and has a valid `used`, once in 2^23 times.
+const WRONG_BITS_OF_MARK: u32 = 4;
 
 pub(super) type Block = [u8; BLOCK];
 pub(super) type FileId = [u8; 6];
@@ -160,6 +168,16 @@ impl Cipher {
         }
     }
 
+    /// Whether a sector that does not open was the block with this index once. `file` is `None` while the id is unknown.
+    pub fn resembles(&self, block: &Block, index: u64, file: Option<FileId>) -> bool {
+        let in_mark = different_bits(&block[MARK], &self.mark(index));
+        let used = usize::from(u16::from_be_bytes(field(block, USED)));
+        match file {
+            Some(id) => block[ID] == id || in_mark + different_bits(&block[ID], &id) <= WRONG_BITS,
+            None => in_mark <= WRONG_BITS_OF_MARK && (1..=PAYLOAD).contains(&used),
+        }
+    }
+
     fn subkey_for(&self, salt: Salt, is_worth_keeping: bool) -> Arc<Subkey> {
         if let Some(known) = self.reading.read().get(&salt) {
             return Arc::clone(known);
@@ -178,6 +196,10 @@ impl Cipher {
 
 fn subkey(data_key: &Secret, salt: Salt) -> Arc<Subkey> {
     Arc::new(Subkey { salt, cipher: data_key.derive_cipher("blocks", &salt) })
+}
+
+fn different_bits(left: &[u8], right: &[u8]) -> u32 {
+    left.iter().zip(right).map(|(left, right)| (left ^ right).count_ones()).sum()
 }
 
 fn field<const N: usize>(block: &Block, range: Range<usize>) -> [u8; N] {

@@ -96,9 +96,13 @@ impl<F: File> Handle<'_, F> {
         Error::new(operation, self.inode.path.read().as_str(), kind)
     }
 
-    /// Reads and opens one block, until it is authentic or the tries are used up.
-    fn read_steadily(&self, block: &mut Block, index: u64) -> Result<Found, Error> {
-        let (mut recent, mut verdict, mut misplaced) = (None, Found::Missing, 0);
+    fn damaged(&self, index: u64) -> Error {
+        self.error("read", ErrorKind::Damaged { offset: index * BLOCK as u64 })
+    }
+
+    /// Reads and opens one block, until it is authentic or the tries are used up. `file` is the id, if it is known.
+    fn read_steadily(&self, block: &mut Block, index: u64, file: Option<FileId>) -> Result<Found, Error> {
+        let (mut recent, mut verdict, mut misplaced, mut similar) = (None, Found::Missing, 0, 0);
         for _ in 0..READ_TRIES {
             read_again(self.file, block, index * BLOCK as u64).map_err(|error| match error.kind {
                 ErrorKind::Io => Error { kind: ErrorKind::Unreadable, ..error },
@@ -114,23 +118,22 @@ impl<F: File> Handle<'_, F> {
                         verdict = found;
                     }
                 }
-                Found::Missing => {}
+                Found::Missing => similar += u32::from(self.inode.cipher.resembles(block, index, file)),
             }
         }
-        Ok(verdict)
+        Ok(if similar > READ_TRIES / 2 { Found::Damaged } else { verdict })
     }
 
     /// Puts the payload of a block in place, or poison. Returns how much of it is used.
     fn fetch(&self, block: &mut Block, index: u64, file: FileId) -> Result<usize, Error> {
-        let damaged = || self.error("read", ErrorKind::Damaged { offset: index * BLOCK as u64 });
-        match self.read_steadily(block, index)? {
+        match self.read_steadily(block, index, Some(file))? {
             Found::Authentic { id, used } if id == file => Ok(used),
-            Found::Misplaced { id } if id == file => Err(damaged()),
+            Found::Misplaced { id } if id == file => Err(self.damaged(index)),
             Found::Authentic { .. } | Found::Misplaced { .. } | Found::Missing => {
                 block[DATA].copy_from_slice(&self.inode.cipher.poison);
                 Ok(PAYLOAD)
             }
-            Found::Damaged => Err(damaged()),
+            Found::Damaged => Err(self.damaged(index)),
         }
     }
 
@@ -148,18 +151,18 @@ impl<F: File> Handle<'_, F> {
     }
 
     fn find_id(&self, count: u64) -> Result<FileId, Error> {
-        let mut unreadable = None;
+        let mut loss = None;
         for index in 0..count {
-            match self.read_steadily(&mut [0; BLOCK], index) {
+            match self.read_steadily(&mut [0; BLOCK], index, None) {
                 Ok(Found::Authentic { id, .. }) => return Ok(id),
-                // A read of this block will report it.
-                Ok(Found::Missing | Found::Misplaced { .. } | Found::Damaged) => {}
-                Err(error) if error.kind == ErrorKind::Unreadable => unreadable = Some(error),
+                Ok(Found::Missing | Found::Misplaced { .. }) => {}
+                Ok(Found::Damaged) => loss = Some(self.damaged(index)),
+                Err(error) if error.kind == ErrorKind::Unreadable => loss = Some(error),
                 Err(error) => return Err(error),
             }
         }
-        // A later read may succeed, and under a new id its block would be poison.
-        unreadable.map_or_else(|| Ok(self.inode.cipher.new_id()), Err)
+        // Under a new id, a damaged block could be poison, and so would one that a later read gets.
+        loss.map_or_else(|| Ok(self.inode.cipher.new_id()), Err)
     }
 
     fn look<T>(&self, look: impl FnOnce(&State) -> Result<T, Error>) -> Result<T, Error> {
@@ -208,7 +211,7 @@ impl<F: File> Handle<'_, F> {
         let _no_writes = self.inode.state.read();
         let (mut bytes, mut block) = (Vec::new(), [0; BLOCK]);
         for index in 0..self.file.len()? / BLOCK as u64 {
-            let is_authentic = matches!(self.read_steadily(&mut block, index)?, Found::Authentic { .. });
+            let is_authentic = matches!(self.read_steadily(&mut block, index, None)?, Found::Authentic { .. });
             bytes.extend_from_slice(if is_authentic { &block[DATA] } else { &self.inode.cipher.poison });
         }
         Ok(bytes)
