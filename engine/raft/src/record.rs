@@ -28,6 +28,7 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use super::message::{Entry, HardState, Nonce, Payload};
+use engine_base::disk::places_of_header;
 use engine_storage::encoding::value::Format;
 use engine_storage::{Compression, Error};
 
@@ -89,6 +90,13 @@ impl Header {
             synced,
             content_crc: u32::from_be_bytes(*content_crc),
         })
+    }
+
+    /// Like [`Header::decode`], but also for a header that a misdirected write has put before its place.
+    pub fn decode_stray(bytes: &[u8], found: u64, salt: Salt, file_length: u64) -> Option<Self> {
+        let rest = bytes.strip_prefix(&MAGIC.to_be_bytes())?;
+        let synced = take_u64(&mut rest.get(4..)?)?;
+        places_of_header(found, synced, file_length).find_map(|place| Self::decode(bytes, place, salt))
     }
 
     /// Whether the content is as it was written.

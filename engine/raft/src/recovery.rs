@@ -191,14 +191,14 @@ impl<'a, F: File> Reader<'a, F> {
     /// Finds the first header behind `bad` which says that more than the bytes before `bad` were durable. Returns its
     /// position, and the durable length that it names.
     fn find_synced_beyond(&mut self, bad: u64) -> Result<Option<(u64, u64)>, Error> {
-        let (mut position, salt) = (bad, self.salt);
+        let (mut position, salt, length) = (bad, self.salt, self.length);
         while position + HEADER as u64 <= self.length {
             // The overlap comes on top of a chunk. Otherwise a small chunk would advance by single bytes.
             let bytes = self.bytes(position, (chunk() + HEADER as u64 - 1).min(self.length - position))?;
             let starts = bytes.len() - HEADER + 1;
             for offset in (0..starts).filter(|&offset| bytes[offset] == record::FIRST_BYTE) {
                 let at = position + offset as u64;
-                if let Some(header) = Header::decode(&bytes[offset..], at, salt)
+                if let Some(header) = Header::decode_stray(&bytes[offset..], at, salt, length)
                     && header.synced > bad
                 {
                     return Ok(Some((at, header.synced)));

@@ -29,7 +29,7 @@ pub use memory::{MemCounters, MemDisk, MemFile, MemLock};
 #[cfg(unix)]
 pub use os::{OsDisk, OsFile, OsLock, SyncMode};
 #[doc(hidden)]
-pub use tail::{Content, TailCheck};
+pub use tail::{Content, TailCheck, places_of_header};
 pub use writing::{Extent, Writing};
 
 /// A handle to a file system. Clones are cheap, and share the file system.

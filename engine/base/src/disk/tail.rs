@@ -1,4 +1,4 @@
-//! Checks the tail of a log while recovery writes it again.
+//! Helps recovery with the tail of a log: says where its headers can belong, and checks it while it is written again.
 //!
 //! After a failed sync, the last records of a log can be in the page cache only, and marked clean. Recovery replays them,
 //! and then reads and writes them again, so that its sync covers them. But the kernel can evict clean pages between the two
@@ -6,6 +6,20 @@
 //! that it has replayed. So the bytes that are written again must still be whole records.
 
 use super::{Error, ErrorKind};
+
+/// The smallest unit that a device writes.
+const SECTOR: u64 = 512;
+/// How many places are tried for a header. Without a limit, a tail of old blocks would take quadratic time.
+const PLACES: u64 = 64;
+
+/// The positions for which a header may have been written that was found at `found`, and calls `synced` bytes durable.
+///
+/// A misdirected write can have put it whole sectors before its place, which is soon after those bytes. The header may then
+/// be the only witness of the records that it has destroyed.
+pub fn places_of_header(found: u64, synced: u64, file_length: u64) -> impl Iterator<Item = u64> {
+    let first = found + synced.min(file_length).saturating_sub(found).next_multiple_of(SECTOR);
+    (0..PLACES).map(move |sectors| first + sectors * SECTOR).take_while(move |&place| place < file_length)
+}
 
 /// What a valid header says about the content of its record.
 pub struct Content {

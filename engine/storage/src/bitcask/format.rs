@@ -13,6 +13,8 @@
 
 use std::fmt;
 
+use engine_base::disk::places_of_header;
+
 const FILE_MAGIC: [u8; 4] = *b"OBC1";
 pub(super) const RECORD_MAGIC: [u8; 4] = *b"OBR1";
 
@@ -88,6 +90,12 @@ impl RecordHeader {
             return Err(Flaw::RecordHeader);
         }
         Ok(Self { length: u32_at(bytes, 4), synced: u64_at(bytes, 8), content_crc: u32_at(bytes, 16) })
+    }
+
+    /// Like [`RecordHeader::decode`], but also for a header that a misdirected write has put before its place.
+    pub(super) fn decode_stray(bytes: &[u8], generation: u64, found: u64, file_length: u64) -> Option<Self> {
+        places_of_header(found, u64_at(bytes, 8), file_length)
+            .find_map(|place| Self::decode(bytes, generation, place).ok())
     }
 
     fn checksum(bytes: &[u8], generation: u64, offset: u64) -> u32 {

@@ -156,7 +156,7 @@ impl<F: File> Reader<'_, F> {
     /// its position, and that length. The header can start at any byte, because a bad record does not tell where the
     /// next one starts.
     fn claim(&mut self, generation: u64, bad: u64) -> Result<Option<(u64, u64)>, Error> {
-        let mut at = bad + 1;
+        let (mut at, len) = (bad, self.len);
         while at + RECORD_HEADER as u64 <= self.len {
             let window = self.window(at)?;
             let Some(found) = window.windows(RECORD_MAGIC.len()).position(|bytes| bytes == RECORD_MAGIC) else {
@@ -165,7 +165,8 @@ impl<F: File> Reader<'_, F> {
                 continue;
             };
             at += found as u64;
-            if let Ok(header) = self.header(generation, at)?
+            if let Some(bytes) = self.bytes(at, RECORD_HEADER as u64)?
+                && let Some(header) = RecordHeader::decode_stray(bytes, generation, at, len)
                 && header.synced > bad
             {
                 return Ok(Some((at, header.synced)));

@@ -44,11 +44,23 @@ impl Header {
 
     /// The header at an offset of a log, if there is a valid one.
     fn decode(id: FileId, log: &[u8], offset: usize) -> Option<Self> {
+        let (header, is_for) = Self::parse(id, log, offset)?;
+        is_for(offset as u64).then_some(header)
+    }
+
+    /// Like [`Header::decode`], but also for a header that a misdirected write has put before its place.
+    fn decode_stray(id: FileId, log: &[u8], offset: usize) -> Option<Self> {
+        let (header, is_for) = Self::parse(id, log, offset)?;
+        disk::places_of_header(offset as u64, header.synced, log.len() as u64).any(is_for).then_some(header)
+    }
+
+    /// What looks like a header at an offset, and a test whether its checksum is right for a place.
+    fn parse(id: FileId, log: &[u8], offset: usize) -> Option<(Self, impl Fn(u64) -> bool)> {
         let bytes = log[offset..].first_chunk::<HEADER>().filter(|bytes| bytes.starts_with(&MAGIC))?;
-        let word = |at: usize| u32::from_be_bytes([bytes[at], bytes[at + 1], bytes[at + 2], bytes[at + 3]]);
+        let word = move |at: usize| u32::from_be_bytes([bytes[at], bytes[at + 1], bytes[at + 2], bytes[at + 3]]);
         let synced = u64::from(word(8)) << 32 | u64::from(word(12));
         let header = Self { length: word(4), synced, content_crc: word(16) };
-        (word(20) == id.checksum(offset as u64, &bytes[..20])).then_some(header)
+        Some((header, move |place| word(20) == id.checksum(place, &bytes[..20])))
     }
 }
 
@@ -136,7 +148,7 @@ impl<F: File> Wal<F> {
         // An encrypted file whose first sector is another file's hides all its own records from reads.
         let remains = if end < log.len() { file.remains()? } else { None };
         let left = remains.as_ref().unwrap_or(&log);
-        let vouches = |at: &usize| Header::decode(id, left, *at).is_some_and(|header| header.synced > end as u64);
+        let vouches = |at: &usize| Header::decode_stray(id, left, *at).is_some_and(|header| header.synced > end as u64);
         if let Some(later) = (end..left.len()).find(vouches) {
             let reason = format!("a record is bad, but the one at byte {later} says that it was durable");
             return Err(corrupt(&path, end as u64, reason));
