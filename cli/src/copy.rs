@@ -71,10 +71,7 @@ pub fn create(
     fill(settings.open_store_in(&target, &unfinished, Freshness::Kept, plugins)?)?;
     fs::rename(to.join(&unfinished), to.join(store)).with_context(|| format!("cannot use {}", to.display()))?;
     target.sync_dir("")?;
-    let mut store = settings.open_store_in(&target, store, Freshness::Kept, plugins)?;
-    if let AnyStorage::BitCask(cask) = &mut store {
-        cask.vouch()?;
-    }
+    let store = settings.open_store_in(&target, store, Freshness::Kept, plugins)?;
     Ok((target, store))
 }
 

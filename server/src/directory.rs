@@ -19,7 +19,7 @@ use std::path::{Path, PathBuf};
 use engine::disk::{
     self, DeferringDisk, Disk, EncryptedDisk, EncryptionKey, Entropy, ErrorKind, File, KeyError, OsDisk,
 };
-use engine::node::{self, Rescued};
+use engine::node::{self, Repair, Rescued};
 use engine::plugin::Plugins;
 use engine::raft::NodeId;
 use engine::storage::{self, Compression, Engine, Storage};
@@ -218,9 +218,14 @@ pub(crate) fn check_engine(settings: &Settings, plugins: &Plugins) -> Result<(),
 }
 
 /// Fails as a server would that starts on the directory of a node: reads `node.json` and the whole log, opens the store, and
-/// applies the entries that the store lacks, unless it needs peers for that. Changes nothing.
+/// applies the entries that the store lacks, unless it needs peers for that. Also fails if the node has lost its log, which a
+/// member of a cluster would get back from its peers. Changes nothing.
 pub fn check_start(path: &Path, key: Option<&EncryptionKey>, plugins: &Plugins) -> Result<(), crate::Error> {
-    start_dry(path, key, plugins).map(drop)
+    let (node, _lock) = start_dry(path, key, plugins)?;
+    match node.repaired() {
+        Repair::LogLost(Some(loss)) => Err(loss.clone().into()),
+        Repair::LogLost(None) | Repair::StoreRebuilt(_) | Repair::Nothing => Ok(()),
+    }
 }
 
 /// Starts the node of a directory, with all its changes in memory. Returns it with the lock of the directory.

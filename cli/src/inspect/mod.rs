@@ -77,7 +77,7 @@ pub fn run(arguments: &Arguments, plugins: &Plugins) -> anyhow::Result<ExitCode>
     let checks = *check || svg.is_some();
     if checks && content == Content::Node {
         directory::check_start(directory, key.as_ref(), plugins)
-            .with_context(|| format!("a server cannot start on {}", directory.display()))?;
+            .with_context(|| format!("a server cannot start on {} as it is", directory.display()))?;
     }
     let engine = Engine::of(&disk, dir)?;
     let (report, findings) = match engine {

@@ -133,6 +133,41 @@ fn a_damaged_log_fails_the_check_and_is_rescued() {
 }
 
 #[test]
+fn a_missing_or_shortened_file_of_a_closed_database_fails_the_check() {
+    let place = tempfile::tempdir().unwrap();
+    let path = |name: &str| place.path().join(name).to_str().unwrap().to_owned();
+    fs::create_dir_all(path("embedded/data")).unwrap();
+    for original in ["embedded", "node"] {
+        sql(path(original).as_ref(), "CREATE TABLE t AS SELECT g FROM generate_series(1, 200) g");
+    }
+    for (original, part, engine) in [
+        ("embedded", "data", "btree"),
+        ("embedded", "data", "lsm"),
+        ("embedded", "data", "bitcask"),
+        ("node", "store", "btree"),
+        ("node", "raft", "lsm"),
+    ] {
+        let copy = path(&format!("{original}-{engine}"));
+        text(&run(orrery().args(["convert", &path(original), &copy, "--engine", engine]), ""));
+        let files: Vec<_> =
+            fs::read_dir(format!("{copy}/{part}")).unwrap().map(|entry| entry.unwrap().path()).collect();
+        for file in files {
+            let bytes = fs::read(&file).unwrap();
+            let Some(last) = bytes.len().checked_sub(1) else { continue };
+            for length in [None, Some(0), Some(last / 2), Some(last)] {
+                length.map_or_else(|| fs::remove_file(&file), |length| fs::write(&file, &bytes[..length])).unwrap();
+                let named = format!("\"{part}/");
+                assert!(refused(&["inspect", &copy, "--check"]).contains(&named), "{}", file.display());
+                // A node builds its store again from its log.
+                assert!(part == "store" || refused(&["sql", &copy, "-c", "TABLE t"]).contains(&named));
+            }
+            fs::write(&file, bytes).unwrap();
+        }
+        assert_eq!(sql(copy.as_ref(), "SELECT count(*) FROM t"), "200\n");
+    }
+}
+
+#[test]
 fn old_blocks_at_the_end_of_the_log_are_a_torn_tail() {
     let place = tempfile::tempdir().unwrap();
     let [removed, data] = ["removed", "data"].map(|name| place.path().join(name));

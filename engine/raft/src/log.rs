@@ -16,6 +16,9 @@
 //!
 //! [`Log::rewrite`] compacts the log. It replaces the file by a new one, whose first record has the base.
 //!
+//! [`Log::close`] leaves a [marker](closed) with the salt and the durable length of the file, such as `closed.81723.4096`.
+//! Recovery then knows that a shorter log is no effect of a crash.
+//!
 //! [`Log::compress`] lets the log compress its records of entries. One file can have records of both forms.
 
 use super::config::Members;
@@ -25,7 +28,7 @@ use super::record::{self, Salt};
 use super::recovery::{self, Recovery};
 use super::salvage::{self, Salvaged};
 use engine_base::disk::{self, Disk, ErrorKind, File};
-use engine_storage::{Compression, Error};
+use engine_storage::{Compression, Error, closed};
 
 const FILE: &str = "log";
 /// A new log, until it is durable and renamed.
@@ -84,10 +87,20 @@ impl<D: Disk> Place<D> {
         next.set_len(0)?;
         next.write_at(records, 0)?;
         next.sync()?;
+        closed::unmark(&self.disk, &self.dir)?;
         // Sync before rename: a file with the log's name always has its first record.
         self.disk.rename(&self.path(NEXT), &self.path(FILE))?;
         self.sync()?;
         Ok((self.disk.open(&self.path(FILE))?, records.len() as u64))
+    }
+
+    /// The salts and lengths with which a log was closed here.
+    fn closed(&self) -> Result<Vec<(Salt, u64)>, Error> {
+        let parse = |label: &String| {
+            let (salt, length) = label.split_once('.')?;
+            Some((salt.parse().ok()?, length.parse().ok()?))
+        };
+        Ok(closed::labels(&self.disk, &self.dir)?.iter().filter_map(parse).collect())
     }
 
     /// Renames the log, if there is one, durably. Replaces a log that was set aside before.
@@ -218,7 +231,7 @@ impl<D: Disk> Log<D> {
             return Ok(Opened::Lost(Lost { place }, Error::NotFormatted { path }));
         }
         let file = place.disk.open(&path)?;
-        match recovery::recover(&file, &path) {
+        match recovery::recover(&file, &path, &place.closed()?) {
             Ok(Recovery { recovered, end, plain_size, salt }) => {
                 // An earlier process may have ended before it synced the names.
                 place.sync()?;
@@ -307,6 +320,13 @@ impl<D: Disk> Log<D> {
         self.poison_on_error(synced)?;
         self.synced = self.end;
         Ok(())
+    }
+
+    /// Notes how much of the log is durable, so that no loss of these bytes can pass for a torn write. The log stays usable.
+    pub fn close(&mut self) -> Result<(), Error> {
+        self.check()?;
+        let marked = closed::mark(&self.place.disk, &self.place.dir, &format!("{}.{}", self.salt, self.synced));
+        self.poison_on_error(marked)
     }
 
     /// Replaces the whole log, atomically and durably. The entries follow the base.

@@ -9,8 +9,9 @@
 //!
 //! The holes can show old blocks of a removed log. Their records have another salt, so they count as noise.
 //!
-//! Recovery cannot see two kinds of loss: damage to the last synced records, which no later record calls durable, and a
-//! file that has become shorter. If entries are missing then, the leader that counts on them reveals it.
+//! A log that was closed must have all the bytes that it had then. Behind those, recovery cannot see two kinds of loss:
+//! damage to the last synced records, which no later record calls durable, and a file that has become shorter. If entries
+//! are missing then, the leader that counts on them reveals it.
 
 use super::log::Recovered;
 use super::message::{Entry, HardState, Payload};
@@ -38,8 +39,8 @@ pub(super) struct Recovery {
 }
 
 /// Reads a file, cuts its torn tail, and makes the rest durable. If the file has lost data ([`Error::is_loss`]), it is
-/// not changed.
-pub(super) fn recover<F: File>(file: &F, path: &str) -> Result<Recovery, Error> {
+/// not changed. `closed` has the salts and lengths with which logs were closed.
+pub(super) fn recover<F: File>(file: &F, path: &str, closed: &[(Salt, u64)]) -> Result<Recovery, Error> {
     let corrupt = |offset, reason| Error::Corrupt { path: path.to_owned(), offset, reason };
     let mut reader = Reader::new(file)?;
     let mut recovered = Recovered::default();
@@ -65,6 +66,10 @@ pub(super) fn recover<F: File>(file: &F, path: &str) -> Result<Recovery, Error> 
         let reason =
             format!("this record is damaged: a later one at byte {position} says that {synced} bytes were durable");
         return Err(corrupt(end, reason));
+    }
+    // A marker with another salt is stale: a version that knows no markers has replaced the file.
+    if let Some((_, length)) = closed.iter().find(|&&(salt, length)| salt == reader.salt && end < length) {
+        return Err(corrupt(end, format!("no valid record, but the log had {length} bytes when it was closed")));
     }
     // The last records may be in the page cache only, even marked clean if an earlier process saw its sync fail. Writing
     // them again, byte for byte, makes the sync mean them.

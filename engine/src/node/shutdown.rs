@@ -26,8 +26,10 @@ impl<D: Disk, S: Storage> Node<D, S> {
         self.close().map(|()| true)
     }
 
-    /// Prepares the store for a quick start, before the node is dropped. Nothing is lost without it.
+    /// Prepares the store for a quick start, before the node is dropped. Nothing is lost without it. The log and the store note
+    /// their lengths, so that the next start notices a file that has become shorter.
     pub fn close(&mut self) -> Result<(), Error> {
+        self.log.close()?;
         Ok(self.replica().0.write().storage_mut().close()?)
     }
 }

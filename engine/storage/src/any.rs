@@ -7,6 +7,7 @@ use super::{
     KeyRange, Lent, Lsm, LsmLevel, LsmOptions, Memory, Packed, Pair, PluginEngine, PluginStorage, Progress, Status,
     Storage, Survey,
 };
+use crate::closed;
 use crate::lsm::is_file_of_lsm;
 use crate::plugin::marked_engine;
 use engine_base::disk::Disk;
@@ -258,6 +259,10 @@ impl Engine {
         let names = disk.list(dir)?;
         if let Some(name) = marked_engine(dir, &names)? {
             return Ok(Some(Self::Plugin(name)));
+        }
+        // Without one of its files, a store can look like that of another engine.
+        if let Some(engine) = closed::engine(&names) {
+            return Ok(Some(engine));
         }
         let has = |start: &str| names.iter().any(|name| name.starts_with(start));
         // Both other engines have the file `data`, which no stray file beside it may hide.

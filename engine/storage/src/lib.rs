@@ -14,6 +14,8 @@ mod any;
 mod bitcask;
 mod block;
 mod btree;
+#[doc(hidden)]
+pub mod closed;
 mod compression;
 mod cost;
 pub mod encoding;
@@ -159,7 +161,10 @@ pub trait Storage {
     fn flushing(&self) -> Option<Flushing> {
         None
     }
-    /// Prepares the store for a quick start, before it is dropped. Nothing is lost without it.
+    /// Prepares the store for a quick start, before it is dropped. Nothing is lost without it, and the store stays usable.
+    ///
+    /// The built-in engines also flush, and note where their data ends. From then on, a missing or shortened file and damage to
+    /// the last flush are errors, and do not pass for the effects of a crash.
     fn close(&mut self) -> Result<(), Error> {
         Ok(())
     }

@@ -3,6 +3,7 @@
 //! A test program that links this crate starts with the sizes below instead of the knobs' defaults, in all its threads.
 //! So a test of any layer needs only a few keys to reach a second leaf or a second batch in the layers beneath it.
 
+pub mod damage;
 pub mod faulty;
 pub mod golden;
 

@@ -6,7 +6,7 @@ use engine::disk::is_file_of_keyring;
 use engine::mvcc;
 use engine::node::protocol::next_transaction;
 use engine::raft::Role;
-use engine::storage::{AnyStorage, Status, Storage as _, Survey};
+use engine::storage::{AnyStorage, Status, Storage as _, Survey, closed};
 use scenarios::{EngineOptions, StorageOptions};
 
 use super::node::OrreryNode;
@@ -33,7 +33,9 @@ pub fn read(
     let tables: u64 = store.storage().lsm_levels().iter().map(|level| level.tables).sum();
     let is_lsm = matches!(store.storage(), AnyStorage::Lsm(_));
     let is_aside = |path: &str| is_lsm && path.starts_with("store/") && path.ends_with(".damaged");
-    let files = disk.files().iter().filter(|(path, _)| !is_aside(path) && !is_file_of_keyring(path)).count() as u64;
+    let is_marker = |path: &str| path.rsplit('/').next().and_then(closed::label).is_some();
+    let is_counted = |path: &str| !is_aside(path) && !is_file_of_keyring(path) && !is_marker(path);
+    let files = disk.files().iter().filter(|(path, _)| is_counted(path)).count() as u64;
     let mut gauges = vec![
         gauge("sessions", node.connections() as u64, clients),
         // The gateway sends a lost proposal or read again until the log or the leader has answered it.

@@ -5,6 +5,7 @@ mod changes;
 mod cluster;
 mod codec;
 mod compressed_log;
+mod damaged_log;
 mod durable_log;
 mod lost_log;
 

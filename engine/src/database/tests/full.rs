@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::sql::{Output, SqlState};
-use engine_testing::faulty::FaultyDisk;
+use engine_testing::faulty::{Fault, FaultyDisk};
 
 fn texts<D: Disk>(session: &mut Session<BitCask<D>>) -> Vec<String> {
     match session.execute("SELECT v FROM t ORDER BY id").unwrap().pop() {
@@ -28,6 +28,8 @@ fn only_writes_fail_until_there_is_space() {
     disk.limit_space(1 << 20);
     session.execute("INSERT INTO t VALUES (2, 'two')").unwrap();
     assert_eq!(texts(&mut reader), ["one", "two"]);
+    // A clean shutdown would flush what the commit has not.
+    disk.fault_at(disk.operations(), Fault::PowerLoss);
     drop((session, reader, database));
     disk.crash(|| false);
     assert_eq!(texts(&mut open().session()), ["one", "two"]);

@@ -33,7 +33,7 @@ const REMOVAL: u32 = u32::MAX;
 pub(super) struct FileHeader {
     /// Tells this file from all others.
     pub generation: u64,
-    /// The length that was durable when the file got its name.
+    /// The length that was durable when the file got its name, or when the store was last closed.
     pub base: u64,
 }
 

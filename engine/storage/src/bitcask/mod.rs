@@ -25,11 +25,11 @@ pub(super) mod tests;
 
 use std::sync::Arc;
 
-use super::{Batch, Block, Error, Flushing, KeyRange, Pair, Progress, Status, Storage};
+use super::{Batch, Block, Engine, Error, Flushing, KeyRange, Pair, Progress, Status, Storage, closed};
 use compaction::Compaction;
 use data::Data;
 use engine_base::disk::{self, Disk, File};
-use format::{FILE_HEADER, OPERATION_HEADER, RecordBuffer};
+use format::{FILE_HEADER, FileHeader, OPERATION_HEADER, RecordBuffer};
 use generation::Generation;
 use keydir::Entry;
 use recovery::Recovered;
@@ -78,6 +78,8 @@ pub struct BitCask<D: Disk> {
     /// The generation that [`Storage::shrink_step`] replaces.
     shrinks: Option<u64>,
     record: RecordBuffer,
+    /// The header of the data file when the store was last opened or closed.
+    vouched: FileHeader,
     /// The last field, so that the store stays locked until it has closed its file. A reader may keep that longer.
     _lock: D::Lock,
 }
@@ -130,6 +132,7 @@ impl<D: Disk> BitCask<D> {
     /// older file of that name.
     pub fn open_empty(disk: D, dir: &str, options: BitCaskOptions) -> Result<Self, Error> {
         let (paths, lock) = Self::enter(&disk, dir)?;
+        closed::unmark(&disk, dir)?;
         if disk.exists(&paths.data)? {
             probe!("a store was set aside");
             disk.rename(&paths.data, &paths.damaged)?;
@@ -154,10 +157,11 @@ impl<D: Disk> BitCask<D> {
         // Before anything is written: the names that were renamed or removed above must not come back after a crash.
         paths.sync(&disk)?;
         if !disk.exists(&paths.data)? {
+            closed::require_new(&disk, &paths.dir, &paths.data)?;
             compaction::create(&disk, &paths)?;
         }
         let file = disk.open(&paths.data)?;
-        let Recovered { keydir, generation, end, len } = recovery::recover(&file, &paths.data)?;
+        let Recovered { keydir, generation, base, end, len } = recovery::recover(&file, &paths.data)?;
         if end < len {
             probe!("torn record at the tail of the store");
             tracing::info!(target: "engine::storage::bitcask", path = paths.data, end, cut = len - end, "cut the torn tail");
@@ -168,7 +172,9 @@ impl<D: Disk> BitCask<D> {
         let data = Arc::new(Data::new(file, paths.data.clone(), end));
         let current = Generation { number: generation, data, keydir, end };
         let (compaction, put_off, record) = (None, false, RecordBuffer::new());
-        let mut store = Self { disk, paths, options, current, compaction, put_off, shrinks: None, record, _lock: lock };
+        let vouched = FileHeader { generation, base };
+        let mut store =
+            Self { disk, paths, options, current, compaction, put_off, shrinks: None, record, vouched, _lock: lock };
         if options.compact_on_open && store.has_garbage(0) {
             match store.compact() {
                 Err(error) if error.is_full() => {}
@@ -189,17 +195,20 @@ impl<D: Disk> BitCask<D> {
         full.map_or(Ok(()), Err)
     }
 
-    /// Makes all batches durable, and appends an empty record which says so. Without it, damage to the last flush would look
-    /// like a torn tail. That flush is the whole database if it was just copied.
+    /// Makes all batches durable, and says so in the file's header. Without that, a shortened file or damage to the last flush
+    /// would look like a torn tail. That flush is the whole database if it was just copied.
     #[doc(hidden)]
     pub fn vouch(&mut self) -> Result<(), Error> {
         self.flush()?;
-        let result = self.append(&Batch::default());
-        if result.as_ref().is_err_and(Error::is_full) {
-            return result;
+        let Generation { number, data, end, .. } = &self.current;
+        let header = FileHeader { generation: *number, base: *end };
+        if header != self.vouched {
+            // The header lies in one sector, so a crash leaves the old or the new one.
+            let written = data.file.write_at(&header.encode(), 0).and_then(|()| data.file.sync());
+            data.or_fail(written.map_err(Error::from))?;
+            self.vouched = header;
         }
-        self.current.data.or_fail(result)?;
-        self.flush()
+        Ok(())
     }
 
     #[doc(hidden)]
@@ -341,6 +350,16 @@ impl<D: Disk> Storage for BitCask<D> {
             // Others need not wait for this here, as they would in a step of the compaction.
             next.map_or(Ok(()), |(data, end)| data.sync_if_much(end))
         }))
+    }
+
+    fn close(&mut self) -> Result<(), Error> {
+        // The call that failed has reported its error.
+        if self.current.data.check().is_err() {
+            return Ok(());
+        }
+        self.vouch()?;
+        let marked = closed::mark(&self.disk, &self.paths.dir, &Engine::BitCask.to_string());
+        self.current.data.or_fail(marked.map_err(Error::from))
     }
 
     /// The sizes on disk are those of the data file. [`BitCaskOptions`] defines garbage.

@@ -11,11 +11,12 @@
 //! byte.
 //!
 //! One kind of damage looks like a torn tail, and is cut: damage to the last synced records if no record was written
-//! after that sync.
+//! after that sync, and the store was not closed. Closing moves the base to the end of the file.
 
 use super::format::{FILE_HEADER, FileHeader, Flaw, RECORD_HEADER, RECORD_MAGIC, RecordHeader, operations};
 use super::keydir::{Entry, Keydir};
 use crate::Error;
+use crate::closed::REMEDY;
 use engine_base::disk::{self, File, TailCheck};
 
 knob! {
@@ -32,6 +33,7 @@ fn chunk() -> u64 {
 pub(super) struct Recovered {
     pub keydir: Keydir,
     pub generation: u64,
+    pub base: u64,
     /// The end of the last good record.
     pub end: u64,
     /// The length of the file, with its torn tail.
@@ -64,7 +66,10 @@ pub(super) fn recover<F: File>(file: &F, path: &str) -> Result<Recovered, Error>
     };
     // The record at `at` is bad. It is a torn tail only if nothing says that it was durable.
     if at < base {
-        return Err(corrupt(at, format!("{flaw}, but the file's header says that the first {base} bytes are durable")));
+        return Err(corrupt(
+            at,
+            format!("{flaw}, but the file's header says that the first {base} bytes are durable{REMEDY}"),
+        ));
     }
     if let Some((later, synced)) = reader.claim(generation, at)? {
         let reason = format!("{flaw}, but the record at byte {later} says that the first {synced} bytes are durable");
@@ -81,7 +86,7 @@ pub(super) fn recover<F: File>(file: &F, path: &str) -> Result<Recovered, Error>
         synced += bytes.len() as u64;
     }
     tail.finish(path)?;
-    Ok(Recovered { keydir, generation, end: at, len })
+    Ok(Recovered { keydir, generation, base, end: at, len })
 }
 
 /// Applies a record to the keydir. `start` is the position of its content in the file.

@@ -3,6 +3,7 @@
 //! A checkpoint begins a new log. Then each batch writes some of the pages that have changed before. When all of them are
 //! written, the disk writes the data file back in the background. A short sync follows, and the old log is removed.
 
+use super::file::Closed;
 use super::pages::Pages;
 use crate::{Error, Progress};
 use engine_base::disk::Disk;
@@ -85,6 +86,19 @@ impl<D: Disk> Pages<D> {
         self.end_checkpoint()?;
         self.checkpoint(log_bytes)?;
         self.end_checkpoint()
+    }
+
+    /// Makes all batches durable, and notes in the data file how long it and the log are.
+    pub fn note_closed(&mut self) -> Result<(), Error> {
+        let closed = Closed { log_end: self.log.end(), pages: self.page_counts()?.0 };
+        if closed == self.file.closed() {
+            return Ok(());
+        }
+        self.log.release()?;
+        // The failed sync of an earlier process may have dropped the zeros by which the file grew.
+        self.write(closed.pages - 1)?;
+        self.file.sync()?;
+        self.file.note_closed(closed)
     }
 
     /// Does what is left of a checkpoint, if one is under way.

@@ -37,6 +37,10 @@ impl<D: Disk> Directory<D> {
         &self.disk
     }
 
+    pub fn path(&self) -> &str {
+        &self.path
+    }
+
     pub fn file(&self, name: &str) -> String {
         if self.path.is_empty() { name.to_owned() } else { format!("{}/{name}", self.path) }
     }

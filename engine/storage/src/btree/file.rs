@@ -1,11 +1,12 @@
 //! The data file: numbered pages after a header.
 //!
 //! ```text
-//! file    magic "OPG1" | page size u32 | generation u64 | crc u32 | zeros up to the size of a page |  pages ...
+//! file    magic "OPG1" | page size u32 | generation u64 | crc u32 | closed | zeros up to the size of a page |  pages ...
+//! closed  end of the log u64 | pages in use u32 | crc u32          or zeros, if the store was never closed
 //! ```
 //!
-//! The header takes the place of page 0, and is never written again. The number of the file's first log serves as its
-//! generation, see [`super::log`].
+//! The header takes the place of page 0. The number of the file's first log serves as its generation, see [`super::log`].
+//! Only [`Closed`] is written again. It lies in one sector, so a crash leaves the old or the new one.
 //!
 //! The file grows before a new page is used. So all pages in use can be written, even if the disk is full.
 
@@ -14,10 +15,13 @@ use std::sync::atomic::{AtomicBool, AtomicU32, Ordering::Relaxed};
 
 use super::page::{Kind, Lsn, Page, PageNo, put, u32_at, u64_at, zeros};
 use crate::Error;
+use crate::closed::REMEDY;
 use engine_base::disk::{self, File, Writing};
+use engine_base::latch::Latch;
 
 const MAGIC: [u8; 4] = *b"OPG1";
 const FILE_HEADER: usize = 20;
+const CLOSED: usize = 16;
 
 /// The smallest page. Only tests and simulations need such small ones.
 pub const MIN_PAGE: usize = 512;
@@ -29,12 +33,36 @@ knob! {
     LARGE = "btree.large_file", 4096, at least 0
 }
 
+/// What was durable when the store was last closed. No crash explains less, so less is a loss.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct Closed {
+    pub log_end: Lsn,
+    pub pages: PageNo,
+}
+
+impl Closed {
+    fn encode(self) -> [u8; CLOSED] {
+        let mut bytes = [0; CLOSED];
+        put(&mut bytes, 0, self.log_end.to_be_bytes());
+        put(&mut bytes, 8, self.pages.to_be_bytes());
+        let crc = crc32fast::hash(&bytes[..12]);
+        put(&mut bytes, 12, crc.to_be_bytes());
+        bytes
+    }
+
+    fn decode(bytes: &[u8]) -> Option<Self> {
+        let closed = Self { log_end: u64_at(bytes, 0), pages: u32_at(bytes, 8) };
+        (bytes == [0; CLOSED] || bytes == closed.encode()).then_some(closed)
+    }
+}
+
 /// Readers use the file without the latch of the store. Only the writer changes its length, while there is no reader.
 pub(super) struct DataFile<F> {
     file: F,
     path: String,
     page_size: usize,
     generation: u64,
+    closed: Latch<Closed>,
     /// The number of pages that the file has space for.
     len: AtomicU32,
     /// Whether a page was written after the last sync.
@@ -57,10 +85,10 @@ impl<F: File> DataFile<F> {
     pub fn open(file: F, path: &str) -> Result<Self, Error> {
         let corrupt = |reason: &str| Error::Corrupt { path: path.to_owned(), offset: 0, reason: reason.to_owned() };
         let len = file.len()?;
-        if len < FILE_HEADER as u64 {
+        if len < (FILE_HEADER + CLOSED) as u64 {
             return Err(corrupt("the file ends before its header is complete"));
         }
-        let mut bytes = [0; FILE_HEADER];
+        let mut bytes = [0; FILE_HEADER + CLOSED];
         disk::read_steadily(&file, &mut bytes, 0).map_err(Error::from_read)?;
         if bytes[..4] != MAGIC {
             return Err(corrupt("this is not a file of pages, or one of another version"));
@@ -69,8 +97,11 @@ impl<F: File> DataFile<F> {
         if u32_at(&bytes, 16) != crc32fast::hash(&bytes[..16]) || !is_page_size(page_size) {
             return Err(corrupt("the checksum of the file's header does not match"));
         }
+        let closed = Closed::decode(&bytes[FILE_HEADER..]).map(Latch::new);
+        let closed =
+            closed.ok_or_else(|| corrupt("the checksum of the lengths in the file's header does not match"))?;
         let (len, has_unsynced_pages) = (AtomicU32::new((len / page_size as u64) as PageNo), AtomicBool::new(false));
-        Ok(Self { file, path: path.into(), page_size, generation: u64_at(&bytes, 8), len, has_unsynced_pages })
+        Ok(Self { file, path: path.into(), page_size, generation: u64_at(&bytes, 8), closed, len, has_unsynced_pages })
     }
 
     pub fn page_size(&self) -> usize {
@@ -79,6 +110,30 @@ impl<F: File> DataFile<F> {
 
     pub fn generation(&self) -> u64 {
         self.generation
+    }
+
+    pub fn closed(&self) -> Closed {
+        *self.closed.read()
+    }
+
+    /// Notes in the header what is durable already.
+    pub fn note_closed(&self, closed: Closed) -> Result<(), Error> {
+        assert!(closed.log_end >= self.closed().log_end, "the log of a store only grows");
+        assert!(closed.pages <= self.len(), "the file grows before a page is used");
+        self.file.write_at(&closed.encode(), FILE_HEADER as u64)?;
+        self.sync()?;
+        *self.closed.write() = closed;
+        Ok(())
+    }
+
+    /// Fails if the file has lost pages since the store was closed. With a longer log, the store may have given them back.
+    pub fn require_pages(&self, log_end: Lsn) -> Result<(), Error> {
+        let closed = self.closed();
+        if log_end == closed.log_end && self.len() < closed.pages {
+            let reason = format!("the file ends, but it had {} pages when the store was closed{REMEDY}", closed.pages);
+            return Err(self.corrupt(self.len(), &reason));
+        }
+        Ok(())
     }
 
     fn offset(&self, number: PageNo) -> u64 {

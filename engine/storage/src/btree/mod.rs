@@ -83,8 +83,10 @@ use self::search::{Cut, Search as _};
 use self::value::Placement;
 use super::bitcask::check_size;
 use super::{
-    Batch, Block, Checkpoint, Compression, Cost, Entry, Error, Flushing, KeyRange, Pair, Progress, Status, Storage,
+    Batch, Block, Checkpoint, Compression, Cost, Engine, Entry, Error, Flushing, KeyRange, Pair, Progress, Status,
+    Storage,
 };
+use crate::closed::{self, REMEDY};
 use crate::health::{Health, is_full};
 use engine_base::disk::{self, Disk, ErrorKind, File as _};
 use engine_base::latch::Latch;
@@ -165,6 +167,9 @@ impl<D: Disk> BTree<D> {
             );
             return Err(Error::Corrupt { path, offset: 0, reason });
         }
+        if !directory.has(DATA)? {
+            require_new(&directory)?;
+        }
         Self::recover(directory, lock, options)
     }
 
@@ -172,6 +177,7 @@ impl<D: Disk> BTree<D> {
     /// file of that name.
     pub fn open_empty(disk: D, dir: &str, options: BTreeOptions) -> Result<Self, Error> {
         let (directory, lock) = Directory::enter(disk, dir)?;
+        closed::unmark(directory.disk(), dir)?;
         if directory.has(DATA)? {
             directory.rename(DATA, DAMAGED)?;
         }
@@ -189,7 +195,7 @@ impl<D: Disk> BTree<D> {
         }
         let file = Arc::new(DataFile::open(directory.open(DATA)?, &directory.file(DATA))?);
         let health = Arc::new(Health::new(directory.file(DATA)));
-        let (log, analysis) = Log::open(directory.clone(), file.generation(), Arc::clone(&health))?;
+        let (log, analysis) = Log::open(directory.clone(), &file, Arc::clone(&health))?;
         let capacity = (options.memory / file.page_size()).max(MIN_POOL);
         let mut pages = Pages::new(Arc::clone(&file), log, Pool::new(options.replacement, capacity), capacity);
         pages.log.compression = options.compression;
@@ -355,6 +361,23 @@ impl<D: Disk> BTree<D> {
             result => result,
         }
     }
+}
+
+/// Fails if a directory without a data file has lost that file.
+fn require_new<D: Disk>(directory: &Directory<D>) -> Result<(), Error> {
+    let path = directory.file(DATA);
+    closed::require_new(directory.disk(), directory.path(), &path)?;
+    // A crash in `open_empty` leaves the logs of the file that was set aside.
+    if !directory.has(DAMAGED)?
+        && let Some(log) = Log::find_used(directory)?
+    {
+        return Err(Error::Corrupt {
+            path,
+            offset: 0,
+            reason: format!("the file is missing, but there is {log}{REMEDY}"),
+        });
+    }
+    Ok(())
 }
 
 /// Creates the files of a store. The data file comes last, so a directory with one has a log too.
@@ -541,7 +564,7 @@ impl<D: Disk> Storage for BTree<D> {
         self.latched(|pages| pages.log.sync())
     }
 
-    /// Writes all pages to the data file, so that the log is short when the store is opened again.
+    /// Writes all pages to the data file, so that the log is short when the store is opened again. Notes the lengths of both.
     fn close(&mut self) -> Result<(), Error> {
         self.health.check()?;
         let Some(pages) = self.pages.get_mut() else { return Ok(()) };
@@ -549,6 +572,11 @@ impl<D: Disk> Storage for BTree<D> {
         let mut result = pages.end_checkpoint();
         if result.is_ok() && pages.log.len() >= SHORT_LOG.get() as u64 {
             result = pages.checkpoint(0).and_then(|()| pages.end_checkpoint());
+        }
+        // The lengths need no space, so they are noted even if the checkpoint has found none.
+        if result.as_ref().err().is_none_or(is_full) {
+            let mark = |()| Ok(closed::mark(self.directory.disk(), self.directory.path(), &Engine::BTree.to_string())?);
+            result = pages.note_closed().and_then(mark).and(result);
         }
         // After a failed sync, a later read would take a dropped page for damage.
         self.health.note(result)

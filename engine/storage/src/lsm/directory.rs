@@ -4,13 +4,14 @@
 //! manifest       names the log and the tables     manifest.new   the next manifest, until it is renamed
 //! wal.N          the write-ahead log              damage         empty; a read has found damage
 //! table.N        a sorted table                   *.damaged      set aside by `open_empty`
+//! closed.lsm     empty; the store was closed once
 //! ```
 //!
 //! Each checksum in a log or table covers the file's [`FileId`] and the offset. For example, if the disk puts a block of
 //! `table.7` into `table.9`, or shows a block of a removed `table.9` there, the checksum does not match.
 
 use super::handle::Places;
-use crate::Error;
+use crate::{Engine, Error, closed};
 use engine_base::disk::{self, Disk, ErrorKind, File, READ_TRIES};
 
 pub(super) const MANIFEST: &str = "manifest";
@@ -135,9 +136,19 @@ impl<D: Disk> Directory<D> {
         Ok(self.disk.free_space()?.is_none_or(|free| free >= bytes))
     }
 
+    pub fn mark_closed(&self) -> Result<(), Error> {
+        closed::mark(&self.disk, &self.path, &Engine::Lsm.to_string()).map_err(fatal)
+    }
+
+    /// Fails if a store was closed here.
+    pub fn require_new(&self) -> Result<(), Error> {
+        closed::require_new(&self.disk, &self.path, &self.path(MANIFEST))
+    }
+
     /// Renames the files of a store, and removes those that were set aside before. The manifest goes first, so what a crash
     /// leaves of the store is refused as damaged.
     pub fn set_aside(&self) -> Result<(), Error> {
+        closed::unmark(&self.disk, &self.path)?;
         let names = self.names()?;
         // Without a manifest, this may be the second attempt, which must keep what the first has set aside.
         if self.has(MANIFEST)? {

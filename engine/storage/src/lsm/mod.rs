@@ -317,18 +317,20 @@ impl<D: Disk> Storage for Lsm<D> {
         Some(Box::new(self.wal.syncing(&self.health)))
     }
 
-    /// Writes the memtable to a table, unless replaying the log is quick anyway.
+    /// Writes the memtable to a table, whose length the manifest knows. The log is then empty, and has nothing to lose. If the
+    /// table does not fit on the disk, the log stays.
     fn close(&mut self) -> Result<(), Error> {
         if self.health.check().is_err() {
             return Ok(());
         }
         self.change(|store| {
             store.give_up().and_then(|()| store.thaw())?;
-            if store.logged > store.options.memtable_bytes / 4 {
+            if store.logged > 0 {
                 store.freeze();
                 fits(store.continue_flush(u64::MAX))?;
             }
-            fits(store.vouch_for_log()).map(drop)
+            fits(store.vouch_for_log())?;
+            store.directory.mark_closed()
         })
     }
 

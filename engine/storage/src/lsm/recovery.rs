@@ -75,6 +75,7 @@ fn create<D: Disk>(directory: &mut Directory<D>, options: LsmOptions) -> Result<
     if let Some(name) = table.or(used_log(directory, &names)?) {
         return Err(corrupt(&directory.path(MANIFEST), 0, format!("the file is missing, but there is {name}")));
     }
+    directory.require_new()?;
     remove_others(directory, &names, &BTreeSet::new())?;
     let mut wal = Wal::create(directory, options.compression)?;
     wal.begin_with(directory, &[])?;

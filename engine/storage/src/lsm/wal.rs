@@ -9,7 +9,7 @@
 //! example, let the record at byte 700 be bad. If a later record says that 900 bytes were durable, the disk has lost
 //! flushed data, and the store does not open. If none says more than 700, a crash has interrupted the write, and the log is
 //! cut there. So damage to the last flush looks like a torn tail if nothing was written after it. A store that is closed
-//! therefore ends its log with an empty record.
+//! therefore moves its batches to a table. If there is no space for that, it ends its log with an empty record.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};

@@ -1,5 +1,6 @@
 //! Rules that every store must follow, tested on each of them.
 
+mod damage;
 mod encrypted;
 pub(super) mod golden;
 pub(super) mod model;

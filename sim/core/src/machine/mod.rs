@@ -143,7 +143,9 @@ impl Machine {
     }
 
     fn destroy(&self, how: Damage, file: usize, permille: u32) {
-        let files = self.disk.files();
+        let mut files = self.disk.files();
+        // An empty file has nothing to destroy.
+        files.retain(|(_, length)| *length > 0);
         let Some((path, _)) = file.checked_rem(files.len()).map(|index| &files[index]) else { return };
         let damage = match how {
             Damage::Rot => self.disk.rot_at(path, permille),

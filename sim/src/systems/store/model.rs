@@ -24,6 +24,8 @@ pub(super) struct Model {
     versions: Vec<Version>,
     /// The position of the last version that is certainly durable.
     flushed: usize,
+    /// How many batches a clean shutdown has vouched for.
+    closed: usize,
 }
 
 #[derive(Default)]
@@ -58,6 +60,7 @@ impl Model {
             sector: sector as usize,
             versions: vec![Version::default()],
             flushed: 0,
+            closed: 0,
         }
     }
 
@@ -115,12 +118,22 @@ impl Model {
         self.flushed = position;
     }
 
-    /// Whether a store can tell damage to a batch from a torn write: a durable batch that begins at least a sector later
-    /// says that this one was durable.
+    /// Notes that all batches are durable, and that the store knows where they end.
+    pub fn close(&mut self) {
+        (self.flushed, self.closed) = (self.position(), self.position());
+    }
+
+    /// A misdirected write can be the one with which the store has noted its end.
+    pub fn forget_close(&mut self) {
+        self.closed = 0;
+    }
+
+    /// Whether a store can tell damage to a batch from a torn write: it was closed since, or a durable batch that begins at
+    /// least a sector later says that this one was durable.
     fn is_vouched_for(&self, position: usize) -> bool {
         let far_enough = self.versions[position].bytes + self.sector;
         let mut later = self.versions[position..=self.flushed].windows(2);
-        later.any(|pair| pair[0].bytes >= far_enough && pair[1].vouches_for >= position)
+        position <= self.closed || later.any(|pair| pair[0].bytes >= far_enough && pair[1].vouches_for >= position)
     }
 
     /// Compares all pairs of a store that has just started. If they are right, the model goes on from their state.

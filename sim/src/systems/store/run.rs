@@ -5,7 +5,7 @@
 
 use std::ops::Bound;
 
-use engine::storage::{Batch, Error, Pair, Storage, VERSION_BYTES};
+use engine::storage::{Batch, Error, Pair, Storage, VERSION_BYTES, closed};
 use sim_core::machine::{Damage, Ending, Life, Machine};
 use sim_core::tasks;
 
@@ -54,7 +54,8 @@ pub(super) async fn run<S: Storage>(
     let mut run = Run { machine, model };
     let last = Life { faults: Vec::new(), operations: Vec::new() };
     for (index, life) in scenario.lives.iter().chain([&last]).enumerate() {
-        let (mut store, result) = match open(&scenario.options, machine.begin_life(&life.faults)) {
+        let disk = machine.begin_life(&life.faults);
+        let (mut store, result) = match open(&scenario.options, disk.clone()) {
             Ok(mut store) => {
                 let mut result = run.live(&mut store, &life.operations).await;
                 if index == scenario.lives.len() && machine.damage().is_none() {
@@ -76,14 +77,24 @@ pub(super) async fn run<S: Storage>(
             }
         }
         let mut closed = Ok(());
-        machine.end_life(&life.faults, || {
-            if let Some(Err(error)) = store.take().map(|mut store| store.close()) {
-                closed = run.explain(&error);
+        machine.end_life(&life.faults, || match store.take().map(|mut store| store.close()) {
+            Some(Err(error)) => closed = run.explain(&error),
+            Some(Ok(())) if !machine.has_failed() && !machine.is_short_of_space() && has_marker(&disk) => {
+                run.model.close()
             }
+            Some(Ok(())) | None => {}
         });
         closed?;
+        if disk.counters().misdirected_writes > 0 {
+            run.model.forget_close();
+        }
     }
     Ok(())
+}
+
+/// Whether the engine notes a clean shutdown. Other engines promise nothing when they are closed.
+fn has_marker(disk: &SimDisk) -> bool {
+    disk.files().iter().any(|(path, _)| path.rsplit('/').next().and_then(closed::label).is_some())
 }
 
 struct Run<'a> {

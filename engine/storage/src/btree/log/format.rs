@@ -2,8 +2,8 @@
 //!
 //! A store begins in format 1, and keeps it until it first uses something of format 2. An older program must then refuse it.
 //!
-//! The number is the last byte of each log's magic. The header of the data file would have to be overwritten, which a crash
-//! could tear. A new log appears whole or not at all, and every version reads the header of the last log before any page.
+//! The number is the last byte of each log's magic. A new log appears whole or not at all, and every version reads the
+//! header of the last log before any page.
 
 use crate::btree::pages::Pages;
 use crate::{Error, encoding};

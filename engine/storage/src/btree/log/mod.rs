@@ -14,10 +14,12 @@ use std::sync::Arc;
 
 use self::segment::Segment;
 use super::directory::Directory;
+use super::file::DataFile;
 use super::page::Lsn;
+use crate::closed::REMEDY;
 use crate::health::Health;
 use crate::{Compression, Error};
-use engine_base::disk::{Disk, ErrorKind};
+use engine_base::disk::{Disk, ErrorKind, File as _};
 
 pub(super) use self::format::Format;
 pub(super) use self::record::{Builder, Change, Kind, Record};
@@ -61,9 +63,23 @@ impl<D: Disk> Log<D> {
         Ok(())
     }
 
-    /// Opens the log of the data file with this generation. It continues after the last good record.
-    pub fn open(directory: Directory<D>, generation: u64, health: Arc<Health>) -> Result<(Self, Analysis), Error> {
-        let numbers = directory.logs()?;
+    /// The name of a log that has records, if there is one.
+    pub fn find_used(directory: &Directory<D>) -> Result<Option<String>, Error> {
+        for name in directory.logs()?.into_iter().map(Directory::<D>::log) {
+            if directory.open(&name)?.len()? > record::FILE_HEADER as u64 {
+                return Ok(Some(name));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Opens the log of a data file. It continues after the last good record.
+    pub fn open(
+        directory: Directory<D>,
+        file: &DataFile<D::File>,
+        health: Arc<Health>,
+    ) -> Result<(Self, Analysis), Error> {
+        let (numbers, generation) = (directory.logs()?, file.generation());
         let missing = || Error::Corrupt {
             path: directory.file("log"),
             offset: 0,
@@ -72,6 +88,12 @@ impl<D: Disk> Log<D> {
         let number = *numbers.last().filter(|&&last| last >= generation).ok_or_else(missing)?;
         let current = Segment::open(&directory, number)?;
         let analysis = current.analyse()?;
+        if let lost @ 1.. = file.closed().log_end.saturating_sub(analysis.end) {
+            let reason =
+                format!("no valid record, but the log had {lost} more bytes when the store was closed{REMEDY}");
+            return Err(current.corrupt(analysis.end, reason));
+        }
+        file.require_pages(analysis.end)?;
         let mut old = None;
         if !analysis.is_complete && number > generation {
             let before = number - 1;
@@ -205,7 +227,7 @@ impl<D: Disk> Log<D> {
         self.debt = 0;
     }
 
-    /// Gives back the space that was reserved for a transaction which is undone now.
+    /// Gives back the space that was reserved for transactions which have ended.
     pub fn release(&mut self) -> Result<(), Error> {
         self.current.cut(self.end)?;
         (self.reserved, self.space) = (self.end, (self.directory.disk().free_space()?, self.end));

@@ -91,8 +91,8 @@ fn a_missing_file_is_noticed() {
     for name in disk.list(DIR).unwrap() {
         match open_without(&name) {
             Ok(found) if name == "lock" => assert_eq!(found, *states.last().unwrap()),
-            Ok(found) => assert!(name == DATA && found.is_empty(), "{name} is not missed"),
-            Err(error) => assert!(error.is_loss() && name.starts_with("log."), "{error}"),
+            Ok(_) => panic!("{name} is not missed"),
+            Err(error) => assert!(error.is_loss() && name != "lock", "{error}"),
         }
     }
 }

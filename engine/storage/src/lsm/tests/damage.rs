@@ -6,13 +6,13 @@ use super::*;
 use crate::{AnyStorage, Engine};
 use engine_base::disk::{self, File, READ_TRIES};
 
-/// A closed store. The last record of its log changes nothing, and vouches for the others.
+/// A store as if it was closed on a full disk. The last record of its log changes nothing, and vouches for the others.
 fn stored() -> (FaultyDisk, Map, usize) {
     let (store, map) = filled(LEVELED);
     let (disk, vouched) = (store.disk().clone(), store.wal.end as usize);
     drop(store);
     let mut store = open(&disk, LsmOptions::default()).unwrap();
-    store.close().unwrap();
+    store.vouch_for_log().unwrap();
     drop(store);
     (disk, map, vouched)
 }
@@ -155,14 +155,16 @@ fn a_wrong_read_is_repeated() {
 }
 
 #[test]
-fn damage_to_the_only_flush_of_a_closed_store_is_reported() {
+fn damage_to_the_only_flush_of_a_store_that_was_closed_on_a_full_disk_is_reported() {
     let disk = FaultyDisk::default();
     let mut store = open(&disk, LsmOptions::default()).unwrap();
     store.apply(Batch { operations: vec![(key(1), Some(vec![1; 50]))] }).unwrap();
+    disk.limit_space(50);
     store.close().unwrap();
     drop(store);
     let path = format!("{DIR}/wal.1");
     let mut bytes = disk.bytes(&path).unwrap();
+    disk.limit_space(50);
     open(&disk, LsmOptions::default()).unwrap().close().unwrap();
     assert_eq!(disk.bytes(&path).unwrap(), bytes, "one empty record is enough");
     bytes[40] ^= 1;

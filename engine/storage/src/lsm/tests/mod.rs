@@ -42,7 +42,11 @@ fn contents<D: Disk>(store: &Lsm<D>) -> Result<Map, Error> {
 /// The paths of the files that hold data.
 fn files(disk: &impl Disk) -> Vec<String> {
     let names = disk.list(DIR).expect("lists");
-    names.iter().filter(|name| *name != "lock").map(|name| format!("{DIR}/{name}")).collect()
+    names
+        .iter()
+        .filter(|name| !["lock", "closed.lsm"].contains(&name.as_str()))
+        .map(|name| format!("{DIR}/{name}"))
+        .collect()
 }
 
 /// Lets tables take several writes, and lets most of them close their files.
