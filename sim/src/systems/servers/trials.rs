@@ -371,7 +371,7 @@ async fn vacuum(world: &World, machine: &Machine) -> Result<(), Broken> {
 }
 
 /// No write-ahead log that had the latest rows is left after CHECKPOINT.
-async fn checkpoint(operator: &mut Connection, machine: &Machine) -> Result<(), Broken> {
+async fn checkpoint(operator: &mut Connection<'_>, machine: &Machine) -> Result<(), Broken> {
     let is_log = |path: &str| path.strip_prefix(STORE).is_some_and(|name| name.contains("log") || name.contains("wal"));
     let mut logs = machine.disk.files();
     logs.retain(|(path, size)| is_log(path) && !path.ends_with(".damaged") && *size > 32_000);
