@@ -54,6 +54,12 @@ impl<'a> Groups<'a> {
         Self { ctx, aggregate, states, arguments, seen: seen.collect(), memory: Memory::new(ctx), scratch: Vec::new() }
     }
 
+    /// Counts input rows, with each of their keys and calls.
+    fn count_work(&self, rows: usize) -> Result<(), Failure> {
+        self.ctx.step(rows)?;
+        self.ctx.operate(rows * (self.aggregate.groups.len() + self.aggregate.calls.len()))
+    }
+
     /// Adds a group, with the states of an empty input.
     fn add_group(&mut self) {
         for (call, states) in self.aggregate.calls.iter().zip(&mut self.states) {
@@ -284,7 +290,7 @@ impl<'a> HashAggregate<'a> {
             self.groups.add_group();
             self.run_parts(&mut input, outer)?;
             while let Some(batch) = input.next(outer, WANTED.get())? {
-                self.ctx.step(batch.len())?;
+                self.groups.count_work(batch.len())?;
                 numbers.resize(batch.len(), 0);
                 self.groups.add(&batch, &numbers, env)?;
             }
@@ -294,7 +300,7 @@ impl<'a> HashAggregate<'a> {
         let mut rest: Option<Sorter<'a>> = None;
         let mut images: Vec<Image> = Vec::new();
         while let Some(batch) = input.next(outer, WANTED.get())? {
-            self.ctx.step(batch.len())?;
+            self.groups.count_work(batch.len())?;
             // As in `Groups::add`, each stage handles the whole batch before the next begins.
             let mut left = Batch::new(batch.width());
             let keys = self.keys.of_rows(&batch, env)?;
@@ -443,7 +449,7 @@ impl Operator for SortedAggregate<'_> {
                     }
                     break;
                 };
-                self.ctx.step(input.len())?;
+                self.groups.count_work(input.len())?;
                 (self.rows, self.next) = (input, 0);
                 self.groups.arguments.iter_mut().for_each(Evaluator::reset);
             }

@@ -28,6 +28,9 @@ const CALL: usize = 16;
 /// A simple operation on a value counts as so many bytes.
 const OPERATION: usize = 2;
 
+/// A byte that is parsed counts as so many bytes.
+const PARSING: usize = 16;
+
 /// The work of one execution context.
 pub(super) struct Budget<'a> {
     pub steps: Cell<u64>,
@@ -83,6 +86,11 @@ impl Context<'_> {
     #[inline]
     pub(super) fn operate(&self, count: usize) -> Result<(), Failure> {
         self.touch(count * OPERATION)
+    }
+
+    /// Counts a text that is about to be parsed.
+    pub(crate) fn count_parsing(&self, text: &str) -> Result<(), Failure> {
+        self.touch(text.len() * PARSING)
     }
 
     /// Counts the bytes of a stored row, if it is so long that one step is too little for it.

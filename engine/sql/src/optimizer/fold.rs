@@ -68,7 +68,9 @@ fn value(expr: &Expr, budget: &PlanBudget<'_>) -> Option<Value> {
     // It must fail only if a row evaluates it.
     let value = executor::evaluate(expr, &[], &context).ok();
     let size = value.as_ref().map_or(0, Value::heap_size);
-    let fits = budget.allows(context.work() + size) && size <= MAX_TEXT && budget.reserve(size / BYTES_PER_PART);
+    // The time of arithmetic grows with the square of the digits.
+    let work = if matches!(value, Some(Value::Numeric(_))) { size * size / BYTES_PER_PART } else { size };
+    let fits = budget.allows(context.work() + work) && size <= MAX_TEXT && budget.reserve(size / BYTES_PER_PART);
     value.filter(|_| fits)
 }
 

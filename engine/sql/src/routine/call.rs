@@ -115,7 +115,7 @@ impl Called {
 
     fn run(&self, programs: &Programs, frame: &mut Frame<'_>, firing: Firing) -> Result<Vec<Value>> {
         let program;
-        (program, frame.plans) = programs.get(&self.routine, firing.table)?;
+        (program, frame.plans) = programs.get(&self.routine, firing.table, frame)?;
         match &program.body {
             Body::Sql(statements) => {
                 let mut last = statements.iter().try_fold(Outcome::default(), |_, sql| {
@@ -149,6 +149,7 @@ impl Called {
 
     fn check_body(&self, frame: &mut Frame<'_>) -> Result<()> {
         let is_generic = self.routine.signature().any(|of| matches!(of, Declared::AnyElement | Declared::AnyArray));
+        frame.count_parsing(&self.routine.body)?;
         match parse_body(&self.routine.body, self.routine.language, true)?.body {
             Body::Sql(statements) if !is_generic => self.check_sql(&statements, frame),
             _ => Ok(()),

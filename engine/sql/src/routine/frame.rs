@@ -125,6 +125,11 @@ impl<'a> Frame<'a> {
         Caller::new(&*self.txn, self.environment().variables)
     }
 
+    /// Must come before the parsing of a text, so that a node never begins a long one itself.
+    pub fn count_parsing(&self, text: &str) -> Result<()> {
+        self.environment().context(&*self.txn, &[]).count_parsing(text)
+    }
+
     pub fn bind<T>(&self, bind: impl FnOnce(&Binder<'_>) -> Result<T>) -> Result<T> {
         let environment = self.environment();
         let catalog = Catalog::of_session(&*self.txn, environment.variables);
@@ -173,6 +178,7 @@ impl<'a> Frame<'a> {
         {
             return Ok(Some(planned));
         }
+        self.count_parsing(&sql.text)?;
         let planned = self.plan(&parse_in_routine(&sql.text)?)?;
         self.plans[sql.number].write().clone_from(&planned);
         Ok(planned)
@@ -187,6 +193,7 @@ impl<'a> Frame<'a> {
         let Some((Value::Text(text), _)) = values.next() else {
             return fail(SqlState::NULL_NOT_ALLOWED, "the text of EXECUTE is NULL");
         };
+        self.count_parsing(&text)?;
         let statements = parse_all_in_routine(&text)?;
         let mut using = Stack::of_parameters(values.map(|(value, datatype)| Variable::new("", datatype, value)));
         using.tables.clone_from(&self.variables.tables);

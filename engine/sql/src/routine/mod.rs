@@ -27,7 +27,7 @@ use engine_base::latch::Latch;
 
 use crate::syntax::ast::program::Program;
 use crate::syntax::parse_body;
-use frame::Plans;
+use frame::{Frame, Plans};
 
 type Result<T> = std::result::Result<T, Failure>;
 
@@ -49,12 +49,13 @@ impl fmt::Debug for Programs {
 }
 
 impl Programs {
-    fn get(&self, routine: &Arc<Routine>, table: u32) -> Result<(Arc<Program>, Plans)> {
+    fn get(&self, routine: &Arc<Routine>, table: u32, frame: &Frame<'_>) -> Result<(Arc<Program>, Plans)> {
         if let Some((known, program, plans)) = self.0.read().get(&(routine.id, table))
             && (Arc::ptr_eq(known, routine) || known == routine)
         {
             return Ok((Arc::clone(program), Arc::clone(plans)));
         }
+        frame.count_parsing(&routine.body)?;
         let program = Arc::new(parse_body(&routine.body, routine.language, false)?);
         let plans: Plans = (0..program.queries).map(|_| Latch::default()).collect();
         self.0.write().insert((routine.id, table), (Arc::clone(routine), Arc::clone(&program), Arc::clone(&plans)));

@@ -38,6 +38,8 @@ fn long_to_plan() -> Vec<String> {
         format!("CREATE VIEW w AS {query}"),
         format!("CREATE TABLE u AS {query}"),
         format!("DO $$ BEGIN PERFORM EXISTS ({query}); EXCEPTION WHEN OTHERS THEN NULL; END $$"),
+        format!("DO $$ BEGIN /* {} */ END $$", "x".repeat(50_000)),
+        "SELECT 9::numeric ^ 20000 FROM t".into(),
         "ALTER TABLE t DROP COLUMN b CASCADE".into(),
         "SELECT count(*) FROM information_schema.columns WHERE table_schema = 'public'".into(),
         format!("SELECT a FROM t WHERE (id, a) IN ({})", list(4_000, ",", |n| format!("({n}, {n})"))),
@@ -151,6 +153,7 @@ fn a_large_expression_counts_for_each_row() {
     for (number, sql) in (2..).step_by(2).zip([
         format!("SELECT a FROM t WHERE (a, b) IN ({})", list(900, ",", |n| format!("({n}, {n})"))),
         format!("SELECT a FROM t WHERE b IN ({})", list(900, ",", |n| n.to_string())),
+        format!("SELECT 1 FROM t GROUP BY {}", list(500, ",", |_| "a".into())),
         format!("SELECT CASE b {} END FROM t", list(900, " ", |n| format!("WHEN {n} THEN 1"))),
     ]) {
         clients.execute(0, &sql, number, false).unwrap();
