@@ -131,6 +131,10 @@ pub(super) async fn wrong_clock(world: &Rc<World>, odd: &Machine) -> Result<(), 
     write(world, odd, "before").await?;
     sleep(CLOCK_PAUSE).await;
     let before = AsOf::Time(true_time().saturating_add_signed(DAY_MS - 1_000));
+    // A single node cannot know that its clock is behind, so only a time that was read is closed to its later commits.
+    if members.len() == 1 {
+        require_past(world, before, "before", false).await?;
+    }
     let error_ms = [-365 * DAY_MS, -600_000, 600_000, 365 * DAY_MS][world.below(4)];
     world.record.note(format!("the clock of m{} is off by {error_ms} ms", odd.number));
     for (error_ms, value, may_refuse) in [(error_ms, "wrong", members.len() == 2), (0, "mended", false)] {
