@@ -23,7 +23,7 @@ use engine_storage::encoding::keycode::{escape_into, prefix_range, unescape_into
 use engine_storage::{self as storage, KeyRange, Storage};
 
 knob! {
-    /// How many bytes of spilled writes are read, committed or discarded at once.
+    /// How many bytes of spilled writes are stored, read, committed or discarded at once.
     pub(super) CHUNK = "mvcc.spill_chunk", 1 << 18, at least 1
 }
 
@@ -101,6 +101,8 @@ pub(super) struct Spilled {
     pub count: usize,
     /// The sequence numbers that were rolled back, in ascending ranges that do not touch.
     undone: Vec<Range<usize>>,
+    /// The storage keys that a failed spill may have left. Their numbers are above `count`, and the next spill uses them again.
+    pub orphans: Vec<Vec<u8>>,
     /// The store watches this, to learn that the transaction is gone.
     pub lease: Arc<()>,
 }
@@ -116,7 +118,7 @@ pub(super) struct Use {
 
 impl Spilled {
     pub fn new(id: SpillId) -> Self {
-        Self { id, count: 0, undone: Vec::new(), lease: Arc::default() }
+        Self { id, count: 0, undone: Vec::new(), orphans: Vec::new(), lease: Arc::default() }
     }
 
     pub fn has_writes(&self) -> bool {
@@ -132,6 +134,7 @@ impl Spilled {
 
     /// The greatest sequence number up to this one that is not undone.
     fn last_kept(&self, sequence: usize) -> usize {
+        let sequence = sequence.min(self.count);
         let undone = self.undone.get(self.undone.partition_point(|undone| undone.end <= sequence));
         undone.map_or(sequence, |undone| sequence.min(undone.start - 1))
     }

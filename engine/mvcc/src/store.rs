@@ -24,6 +24,7 @@ pub use self::checksum::{Checksum, ChecksumScan};
 pub use self::copy::Export;
 pub use self::era::Era;
 pub use self::head::Head;
+pub(crate) use self::large::Spilling;
 use self::large::Spills;
 pub use self::outgoing::Outgoing;
 pub use self::staging::Part;

@@ -19,7 +19,7 @@ use engine_base::latch::Latch;
 use engine_storage::{Batch, KeyRange, Storage};
 
 knob! {
-    /// A transaction that can spill does so when its writes take more memory than this. Nobody else uses the store meanwhile.
+    /// A transaction that can spill does so when its writes take more memory than this.
     BUFFER = "mvcc.write_buffer", 8 << 20, at least 0
 }
 
@@ -447,14 +447,17 @@ impl Txn {
         batch
     }
 
+    /// What the transaction has in the key space `id`, which may be new.
+    pub(super) fn spilled_into(&mut self, id: SpillId) -> &mut Spilled {
+        self.overflow.spilled.get_or_insert_with(|| Box::new(Spilled::new(id)))
+    }
+
     /// Frees the memory of what [`Txn::spill_batch`] has returned.
-    pub(super) fn note_spilled(&mut self, id: SpillId) -> &Spilled {
-        let spilled = self.overflow.spilled.get_or_insert_with(|| Box::new(Spilled::new(id)));
-        spilled.count += self.undo.len();
+    pub(super) fn note_spilled(&mut self, id: SpillId) {
+        self.spilled_into(id).count += self.undo.len();
         self.overflow.buffered = 0;
         self.writes.clear();
         self.undo.clear();
         self.reads.get_mut().keys.clear();
-        spilled
     }
 }

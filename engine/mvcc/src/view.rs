@@ -9,6 +9,7 @@ use super::gap::Gap;
 use super::parallel::{Parallel, StoreWorkers, Team};
 use super::past::{Past, PastView};
 use super::reader::Reader;
+use super::store::Spilling;
 use super::{
     Change, Claims, Cursor, Error, Head, Isolation, Read, RowNumber, Savepoint, Scan, Snapshot, Store, TakePair,
     Transaction, Txn, read_each, space,
@@ -78,7 +79,12 @@ impl<'a, S: Storage> View<'a, S> {
         if let Some(store) = self.spill
             && self.txn.should_spill()
         {
-            store.write().spill(self.txn)?;
+            let mut spilling = Spilling::of(self.txn);
+            while store.write().spill_step(self.txn, &mut spilling)? {
+                store.give_way();
+                self.reader.pause();
+            }
+            self.reader.pause();
         }
         self.gap.get_mut().note_write(&key);
         self.txn.write(key, value)

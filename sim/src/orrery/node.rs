@@ -357,10 +357,11 @@ impl Node for OrreryNode {
                 &mut self.paces,
             ));
         }
+        let tick_us = u64::from(self.options.tick_ms) * 1_000;
         let mut done = Vec::new();
         loop {
             self.running.retain_mut(|running| {
-                let result = running.go_on(now_ns, watermark);
+                let result = running.go_on(now_ns, watermark, || self.disk.busy_us() > tick_us);
                 let goes_on = result.is_none();
                 done.extend(result);
                 goes_on

@@ -103,7 +103,10 @@ impl Running {
     }
 
     /// Goes on with what is over by now. Returns the result at the end.
-    pub fn go_on(&mut self, now_ns: u64, watermark: u64) -> Option<Done> {
+    ///
+    /// The node waits for the disk operations of its jobs, as it waits for their latch in a server. There it gets the latch
+    /// between any two accesses. So here the job stops after an access if `is_node_due`.
+    pub fn go_on(&mut self, now_ns: u64, watermark: u64, is_node_due: impl Fn() -> bool) -> Option<Done> {
         while self.next_ns <= now_ns || self.patient_until_ns <= now_ns {
             self.stall = match self.stall {
                 Stall::At(before) if before == watermark && now_ns < self.patient_until_ns => return None,
@@ -114,6 +117,7 @@ impl Running {
             self.next_ns += self.pace_ns;
             match self.coroutine.as_mut()?.resume(()) {
                 CoroutineResult::Return(done) => return Some(done),
+                CoroutineResult::Yield(Stop::Access) if is_node_due() => return None,
                 CoroutineResult::Yield(Stop::Access) => {}
                 CoroutineResult::Yield(Stop::Client) => return None,
             }

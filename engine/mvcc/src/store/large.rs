@@ -16,7 +16,7 @@ use crate::layout::VersionKey;
 use crate::reader::Reader;
 use crate::recent::Recent;
 use crate::spill::{CHUNK, SpillId, Spilled, Use};
-use crate::{Conflict, Error, Time, Txn, Version};
+use crate::{Change, Conflict, Error, Time, Txn, Version};
 use engine_base::disk::{self, ErrorKind};
 use engine_storage::encoding::keycode::prefix_range;
 use engine_storage::{self as storage, Batch, KeyRange, Storage};
@@ -68,24 +68,78 @@ pub struct LargeCommit {
     pub written: u64,
 }
 
+/// A spill that is under way. It takes steps of one [`CHUNK`], so that a node can use its store in between, and keeps its lead.
+pub(crate) struct Spilling {
+    /// How many more steps may discard leftovers, whose space the writes take first.
+    discards: usize,
+    /// The pairs that are not stored yet. `None` before the first of them.
+    rest: Option<std::vec::IntoIter<(Vec<u8>, Change)>>,
+}
+
+impl Spilling {
+    pub fn of(txn: &Txn) -> Self {
+        Self { discards: 1 + txn.buffered() / CHUNK.get(), rest: None }
+    }
+}
+
+/// Takes pairs of about one [`CHUNK`].
+fn next_chunk(pairs: &mut impl Iterator<Item = (Vec<u8>, Change)>) -> Batch {
+    let (mut chunk, mut size) = (Batch::default(), 0);
+    while size < CHUNK.get()
+        && let Some((key, value)) = pairs.next()
+    {
+        size += key.len() + value.as_ref().map_or(0, Vec::len);
+        chunk.operations.push((key, value));
+    }
+    chunk
+}
+
 impl<S: Storage> Store<S> {
-    /// Moves the writes that a transaction has in memory into the store. If that fails, the transaction stays as it was.
+    /// Moves the writes that a transaction has in memory into the store. If that fails, the transaction keeps them in memory.
     #[doc(hidden)]
     pub fn spill(&mut self, txn: &mut Txn) -> Result<(), Error> {
+        let mut spilling = Spilling::of(txn);
+        while self.spill_step(txn, &mut spilling)? {}
+        Ok(())
+    }
+
+    /// Takes a step of [`Store::spill`], and returns whether another one must follow. The transaction must not change in between.
+    pub(crate) fn spill_step(&mut self, txn: &mut Txn, spilling: &mut Spilling) -> Result<bool, Error> {
         txn.spilled().map_or(Ok(()), |spilled| self.check_spilled_here(spilled, txn.snapshot()))?;
-        // The writes take the space of leftovers first.
-        for _ in 0..=txn.buffered() / CHUNK.get() {
-            if !self.discard_step(None)? {
-                break;
-            }
+        if spilling.discards > 0 && self.discard_step(None)? {
+            spilling.discards -= 1;
+            return Ok(true);
         }
-        self.check_room()?;
-        let id = txn.spill_id().unwrap_or(self.spills.next);
-        self.spills.next = SpillId(self.spills.next.0.max(id.0 + 1));
-        self.storage.apply(txn.spill_batch(id))?;
-        let is_new = txn.spilled().is_none();
-        let lease = &txn.note_spilled(id).lease;
-        self.spills.running.extend(is_new.then(|| (id, Arc::downgrade(lease))));
+        spilling.discards = 0;
+        let (id, is_first) = (txn.spill_id().unwrap_or(self.spills.next), spilling.rest.is_none());
+        if is_first {
+            self.check_room()?;
+            self.spills.next = SpillId(self.spills.next.0.max(id.0 + 1));
+            self.remove_orphans(txn)?;
+        }
+        let rest = spilling.rest.get_or_insert_with(|| txn.spill_batch(id).operations.into_iter());
+        if let Err(error) = self.storage.apply(next_chunk(rest)) {
+            if !is_first {
+                txn.spilled_into(id).orphans = txn.spill_batch(id).operations.into_iter().map(|(key, _)| key).collect();
+            }
+            return Err(error.into());
+        }
+        if txn.spilled().is_none() {
+            self.spills.running.push((id, Arc::downgrade(&txn.spilled_into(id).lease)));
+        }
+        let has_more = !rest.as_slice().is_empty();
+        if !has_more {
+            txn.note_spilled(id);
+        }
+        Ok(has_more)
+    }
+
+    /// Removes what a failed spill has stored. A rollback to a savepoint may have undone those writes since.
+    fn remove_orphans(&mut self, txn: &mut Txn) -> Result<(), Error> {
+        if let Some(&Spilled { id, ref orphans, .. }) = txn.spilled().filter(|spilled| !spilled.orphans.is_empty()) {
+            self.storage.apply(Batch { operations: orphans.iter().map(|key| (key.clone(), None)).collect() })?;
+            txn.spilled_into(id).orphans = Vec::new();
+        }
         Ok(())
     }
 

@@ -250,6 +250,31 @@ fn the_parts_of_a_spilled_transaction_are_its_last_writes() {
 }
 
 #[test]
+fn a_spill_that_fails_halfway_leaves_no_write_behind() {
+    engine_base::knob::all().into_iter().find(|knob| knob.name == "mvcc.spill_chunk").unwrap().set(1);
+    let disk = engine_testing::faulty::FaultyDisk::default();
+    let storage = engine_storage::BitCask::open(disk.clone(), "store", Default::default()).unwrap();
+    let mut store = Store::new(storage).unwrap();
+    let mut txn = Txn::new(0, Isolation::Snapshot, false);
+    View::new(&store, &mut txn).set(key(0), vec![1]).unwrap();
+    let savepoint = txn.savepoint();
+    (1..4).for_each(|number| View::new(&store, &mut txn).set(key(number), vec![1]).unwrap());
+    let mut spilling = crate::store::Spilling::of(&txn);
+    (0..2).for_each(|_| assert!(store.spill_step(&mut txn, &mut spilling).unwrap()));
+    disk.limit_space(0);
+    store.spill_step(&mut txn, &mut spilling).unwrap_err();
+    disk.limit_space(1 << 30);
+
+    txn.rollback_to(savepoint);
+    View::new(&store, &mut txn).set(key(4), vec![1]).unwrap();
+    for _ in 0..2 {
+        let pairs: Vec<_> = View::new(&store, &mut txn).scan(ALL, crate::Read::Data).unwrap().collect();
+        assert_eq!(pairs.into_iter().map(|pair| pair.unwrap().0).collect::<Vec<_>>(), [key(0), key(4)]);
+        store.spill(&mut txn).unwrap();
+    }
+}
+
+#[test]
 fn spilled_writes_end_with_their_transaction_or_with_their_store() {
     let mut store = Store::new(Memory::new()).unwrap();
     let mut spill = || {

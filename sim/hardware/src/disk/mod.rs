@@ -245,6 +245,11 @@ impl SimDisk {
         std::mem::take(&mut state.busy_us)
     }
 
+    /// What [`SimDisk::take_busy_us`] would return.
+    pub fn busy_us(&self) -> u64 {
+        self.state.borrow().busy_us
+    }
+
     /// Tells the present time, so that work in the background goes on while the process is idle.
     pub fn tell_time_us(&self, now_us: u64) {
         let mut state = self.state.borrow_mut();
