@@ -5,7 +5,7 @@
 //! begins another operation, but those that are under way must still keep their promises.
 
 use std::cell::{Cell, RefCell};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::pin::pin;
 use std::rc::Rc;
 
@@ -45,6 +45,8 @@ struct Run {
     options: Options,
     ledger: RefCell<Ledger>,
     has_tables: Cell<bool>,
+    /// By thread: the operations that it has not begun, each with its id. A life that fails leaves them for the next one.
+    pending: RefCell<BTreeMap<u8, VecDeque<(u64, Action)>>>,
     /// The first violation.
     verdict: RefCell<Option<Verdict>>,
     /// The database of the present life, until its store fails.
@@ -68,6 +70,7 @@ pub(super) async fn run(machine: Rc<Machine>, Scenario { seed, options, lives, .
         options,
         ledger: RefCell::default(),
         has_tables: Cell::new(false),
+        pending: RefCell::default(),
         verdict: RefCell::default(),
         database: RefCell::default(),
         started: Cell::new(0),
@@ -82,14 +85,14 @@ pub(super) async fn run(machine: Rc<Machine>, Scenario { seed, options, lives, .
         let disk = run.machine.begin_life(&faults);
         run.spawn(move |run| run.start(&disk));
         run.join().await?;
-        let mut programs: BTreeMap<u8, Vec<(u64, Action)>> = BTreeMap::new();
+        run.pending.borrow_mut().retain(|_, program| !program.is_empty());
         for (operation, id) in operations.into_iter().zip(&mut ids) {
-            programs.entry(operation.thread).or_default().push((id, operation.action));
+            run.pending.borrow_mut().entry(operation.thread).or_default().push_back((id, operation.action));
         }
         // This handle keeps the database open until the life ends, even if its store fails.
         let database = run.database.borrow().clone();
-        for (thread, program) in programs {
-            run.spawn(move |run| run.work(thread, &program));
+        for &thread in run.pending.borrow().keys() {
+            run.spawn(move |run| run.work(thread));
         }
         run.join().await?;
         run.machine.end_life(&faults, || drop((database, run.database.take())));
@@ -160,14 +163,13 @@ impl Run {
         }
     }
 
-    /// Runs the operations of one thread, each with its id.
-    fn work(&self, thread: u8, program: &[(u64, Action)]) {
+    /// Runs the operations of one thread.
+    fn work(&self, thread: u8) {
         let Some(database) = self.database.borrow().clone() else { return };
         let mut session = database.session();
-        for &(id, action) in program {
-            if self.database.borrow().is_none() || self.verdict.borrow().is_some() {
-                return;
-            }
+        while self.database.borrow().is_some() && self.verdict.borrow().is_none() {
+            let next = self.pending.borrow_mut().get_mut(&thread).and_then(VecDeque::pop_front);
+            let Some((id, action)) = next else { return };
             self.machine.record(format!("thread {thread} begins T{id}: {action}"));
             let (ending, how) = match action {
                 Action::Audit => match self.audit(&mut session) {

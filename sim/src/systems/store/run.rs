@@ -3,6 +3,7 @@
 //! An error ends a life, as it ends a node, and needs a fault as its cause. Only a batch that finds the disk full leaves the
 //! store usable. After damage to durable data, a store may refuse to work, but must not answer wrongly.
 
+use std::collections::VecDeque;
 use std::ops::Bound;
 
 use engine::storage::{Batch, Error, Pair, Storage, VERSION_BYTES, closed};
@@ -53,11 +54,14 @@ pub(super) async fn run<S: Storage>(
     model.is_versioned = scenario.options.versioned;
     let mut run = Run { machine, model };
     let last = Life { faults: Vec::new(), operations: Vec::new() };
+    // What a life has not begun is left for the next one.
+    let mut pending = VecDeque::new();
     for (index, life) in scenario.lives.iter().chain([&last]).enumerate() {
+        pending.extend(&life.operations);
         let disk = machine.begin_life(&life.faults);
         let (mut store, result) = match open(&scenario.options, disk.clone()) {
             Ok(mut store) => {
-                let mut result = run.live(&mut store, &life.operations).await;
+                let mut result = run.live(&mut store, &mut pending).await;
                 if index == scenario.lives.len() && machine.damage().is_none() {
                     result = result.and_then(|()| Ok(check_structure(&store)?));
                 }
@@ -80,7 +84,7 @@ pub(super) async fn run<S: Storage>(
         machine.end_life(&life.faults, || match store.take().map(|mut store| store.close()) {
             Some(Err(error)) => closed = run.explain(&error),
             Some(Ok(())) if !machine.has_failed() && !machine.is_short_of_space() && has_marker(&disk) => {
-                run.model.close()
+                run.model.close();
             }
             Some(Ok(())) | None => {}
         });
@@ -113,9 +117,9 @@ impl Run<'_> {
         Err(Verdict::Safety(self.machine.finding("errors", "no-cause", message, Vec::new())))
     }
 
-    async fn live(&mut self, store: &mut impl Storage, operations: &[Operation]) -> Result<(), Stop> {
+    async fn live(&mut self, store: &mut impl Storage, pending: &mut VecDeque<&Operation>) -> Result<(), Stop> {
         self.recover(store)?;
-        for operation in operations {
+        while let Some(operation) = pending.pop_front() {
             let result = self.operate(store, operation);
             tasks::sleep_ns(self.machine.take_busy_ns()).await;
             let (ending, how) = match &result {
