@@ -384,7 +384,7 @@ fn drop_volatile_results(plan: &mut Node) {
             ) =>
         {
             for expr in exprs.iter_mut().filter(|expr| expr.has_effects()) {
-                *expr = Expr::Constant(crate::types::Value::Null);
+                *expr = Expr::Constant(Value::Null);
             }
         }
         _ => {}

@@ -167,10 +167,6 @@ impl<'a> Catalog<'a> {
         }
     }
 
-    pub fn metered_for(self, variables: Option<&'a Variables>) -> Self {
-        Self { meter: variables.and_then(Variables::meter), ..self }
-    }
-
     pub fn meter(&self) -> Option<&'a Meter> {
         self.meter
     }
