@@ -318,13 +318,12 @@ impl<S: Storage> Shared<S> {
         let mut commit = self.store.write().begin_large(txn)?;
         self.in_steps(|store| store.continue_large(&mut commit))?;
         committing.written += commit.written;
-        let now = self.now();
-        Ok(self.advance(|store| store.finish_large(&commit, self.commit_time(store, committing, now)))?)
+        Ok(self.advance(|store| store.finish_large(&commit, self.commit_time(store, committing)))?)
     }
 
     /// The time of a commit. The caller must have locked the store, see [`Shared::position_at`].
-    fn commit_time(&self, store: &Store<S>, committing: &mut Committing, now: Option<Time>) -> Option<Time> {
-        let (now, reached) = (now?, self.reached_time(store));
+    fn commit_time(&self, store: &Store<S>, committing: &mut Committing) -> Option<Time> {
+        let (now, reached) = (self.now()?, self.reached_time(store));
         committing.next_era = store.era().successor(reached, now);
         Some(store.era().store_time(now).max(reached))
     }
@@ -362,8 +361,8 @@ impl<S: Storage> Shared<S> {
         writes: impl ExactSizeIterator<Item = (Vec<u8>, Option<Vec<u8>>)>,
     ) -> Result<Version> {
         committing.written += writes.len() as u64;
-        let (position, now) = (self.head.applied() + 1, self.now());
-        self.advance(|store| store.commit_at(self.commit_time(store, committing, now), position, writes, []))?;
+        let position = self.head.applied() + 1;
+        self.advance(|store| store.commit_at(self.commit_time(store, committing), position, writes, []))?;
         Ok(position)
     }
 

@@ -72,7 +72,8 @@ impl Clocks {
         highs.sort_unstable();
         // An even number of clocks has two medians.
         let (first, second) = ((lows.len() - 1) / 2, lows.len() / 2);
-        let within = |low, high| Agreement::On(if is_near((low, high)) { own } else { own.clamp(low, high) });
+        // After a late answer, only the start of an interval is certainly not in the future.
+        let within = |low, high| Agreement::On(if is_near((low, high)) { own } else { low });
         let (earlier, later) = (highs[first], lows[second]);
         if !is_before(earlier, later) {
             within(lows[first], highs[second])
@@ -131,14 +132,15 @@ impl<D: Disk, S: Storage> Node<D, S> {
         let Clocks { own: Some(own), steady, ref mut answers, error_ms } = self.clocks else { return };
         let members = self.raft.members();
         answers.retain(|id, answer| members.contains(*id) && steady.saturating_sub(answer.received) < ANSWER_LIFE_MS);
-        let (voters, applied) = (&members.voters, self.machine.applied());
-        let known = voters.iter().filter(|id| **id == self.config.id || answers.contains_key(id)).count();
+        let applied = self.machine.applied();
         let is_current = self.raft.role() == Role::Leader && self.raft.term_at(applied) == Some(self.raft.term());
-        if !is_current || error_ms != 0 || known <= voters.len() / 2 {
+        if !is_current || error_ms != 0 {
             return;
         }
         let store = self.machine.store();
         if let Some(era) = store.era().successor(store.time(), own)
+            // A member that does not answer may run a release without eras, whose commits would get wrong times.
+            && members.others(self.config.id).all(|id| answers.contains_key(&id))
             && self.gateway.has_space(0)
             && !self.leader.is_collecting(applied, self.raft.term())
         {
