@@ -137,6 +137,9 @@ impl Binder<'_> {
             if matches!(meaning, Expr::Constant(_) | Expr::Column(_)) || !Self::is_immutable_over(table, &meaning) {
                 continue;
             }
+            if self.has_outdated_type(table, column)? {
+                continue;
+            }
             meaning.map_columns(&mut |column| offset + column);
             match guard(table, column) {
                 Some(guard) if guard == column => {}
@@ -148,6 +151,15 @@ impl Binder<'_> {
             }
         }
         Ok(())
+    }
+
+    /// Whether a hidden column has a wider type than its expression, so that a lookup would use keys of the wrong type. In
+    /// revision 0b5257c, `nullif(date, timestamp)` was a timestamp.
+    fn has_outdated_type(&self, table: &Table, column: usize) -> Result<bool> {
+        let stored = table.columns[column].datatype;
+        let may_be_wider = matches!(stored, DataType::Timestamp | DataType::TimestampTz | DataType::Float);
+        let Some(text) = table.extras.generated.get(&column).filter(|_| may_be_wider) else { return Ok(false) };
+        Ok(self.over_row(table, text)?.datatype.is_some_and(|today| today != stored))
     }
 
     /// The unique indexes that ON CONFLICT names by their keys and their condition.
