@@ -375,7 +375,7 @@ fn volatile_in(operand: &Expr, list: Vec<Expr>, is_array: bool) -> Result<Expr> 
 fn drop_volatile_results(plan: &mut Node) {
     match plan {
         Node::Limit { input, offset: None, .. } | Node::Distinct { input } | Node::Sort { input, .. } => {
-            drop_volatile_results(input)
+            drop_volatile_results(input);
         }
         Node::Project { input, exprs }
             if !matches!(

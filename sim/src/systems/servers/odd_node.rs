@@ -59,10 +59,14 @@ async fn stop(world: &World, machine: &Machine) -> Result<(), Broken> {
 pub(super) async fn old_image(world: &Rc<World>) -> Result<(), Broken> {
     let odd = world.leader().await.ok_or_else(|| Broken("a healthy cluster has no leader".into()))?;
     let (inside, others): (Vec<_>, Vec<_>) = world.members().into_iter().partition(|other| Rc::ptr_eq(other, &odd));
-    others.iter().for_each(|other| other.disk.save_image());
+    for other in &others {
+        other.disk.save_image();
+    }
     write(world, &odd, "lost").await?;
     cut(world, &inside, &others, true);
-    others.iter().for_each(|other| other.kill());
+    for other in &others {
+        other.kill();
+    }
     if world.below(2) == 0 {
         stop(world, &odd).await?;
     }
@@ -126,7 +130,9 @@ fn forge(machine: &Machine) -> Result<(), storage::Error> {
 pub(super) async fn wrong_clock(world: &Rc<World>, odd: &Machine) -> Result<(), Broken> {
     let members = world.members();
     // The clocks have drifted apart. Tomorrow is later than all of them.
-    members.iter().for_each(|machine| world.network.set_clock(ip_of(machine.number), DAY_MS));
+    for machine in &members {
+        world.network.set_clock(ip_of(machine.number), DAY_MS);
+    }
     sleep(CLOCK_PAUSE).await;
     write(world, odd, "before").await?;
     sleep(CLOCK_PAUSE).await;
