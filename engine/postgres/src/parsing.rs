@@ -82,7 +82,7 @@ mod tests {
         loop {
             match connection.next_effect() {
                 Effect::Admit => {
-                    canceller = Some(connection.admit(Admission { client: 1, numbers: Arc::default(), secret: 7 }))
+                    canceller = Some(connection.admit(Admission { client: 1, numbers: Arc::default(), secret: 7 }));
                 }
                 Effect::Call(call) => {
                     assert!(parsings == 0 || cancelled.is_some() || call.parsed.is_some(), "the node has to parse");
