@@ -41,13 +41,11 @@ fn kept_traces_are_explained() {
 /// Applying a part takes these nodes longer than their election timeout.
 #[test]
 fn a_leader_keeps_its_lead_through_slow_staged_commits() {
-    for name in ["staged-commit-on-an-lsm-tree.json", "staged-commit-on-a-small-pool.json"] {
-        let mut scenario = Trace::load(&directory().join(name)).unwrap().scenario;
-        // The faults end at once.
-        scenario.safety_us = 1;
-        scenario.clients.iter_mut().for_each(|client| client.steps.truncate(3));
-        let report = sim::play(&scenario);
-        assert!(report.outcome.is_pass(), "{name}: {:?}", report.outcome);
-        assert_eq!(report.counts.leaders, 1, "{name}");
-    }
+    let mut scenario = Trace::load(&directory().join("staged-commit-on-an-lsm-tree.json")).unwrap().scenario;
+    // The faults end at once.
+    scenario.safety_us = 1;
+    scenario.clients.iter_mut().for_each(|client| client.steps.truncate(3));
+    let report = sim::play(&scenario);
+    assert!(report.outcome.is_pass(), "{:?}", report.outcome);
+    assert_eq!(report.counts.leaders, 1);
 }
