@@ -189,15 +189,16 @@ impl<S: System> Universe<S> {
         if let Some(index) = slot.asked.take() {
             slot.contents.replace(node.contents(index).unwrap_or_else(|error| vec![error]));
         }
+        // These checks read the whole store. If that took virtual time, it could keep the nodes too busy to elect a leader.
         if slot.wanted.replace(false) {
-            match if self.scenario.checks_all_data() { node.state() } else { Ok(0) } {
+            match if self.scenario.checks_all_data() { slot.disk.unseen(|| node.state()) } else { Ok(0) } {
                 Ok(digest) => slot.state.set(Some((status.applied, digest))),
                 Err(error) => self.stop_unreadable(id, &error),
             }
         }
         // The replicas were found equal, so one of them is enough. The last measurement is that without clients.
         if slot.measured.get() == Some(0) && self.remaining().first() == Some(&id) && self.scenario.checks_all_data() {
-            match node.check_data() {
+            match slot.disk.unseen(|| node.check_data()) {
                 Ok(violation) => {
                     // A rescue can apply the whole log again, so only every fourth seed tries it.
                     let is_rescued = self.scenario.seed % 4 == 2 && !slot.is_damaged();
@@ -208,7 +209,7 @@ impl<S: System> Universe<S> {
             }
         }
         if let Some(clients) = slot.measured.take() {
-            match node.gauges(clients) {
+            match slot.disk.unseen(|| node.gauges(clients)) {
                 Ok(mut gauges) => {
                     gauges.extend(self.operator_gauges(node));
                     slot.gauges.replace(Some(gauges));

@@ -39,8 +39,7 @@ const SHOWN: usize = 5;
 
 /// The time between two checks for convergence, without the ticks that each check waits for.
 const LOOK_NS: u64 = 20_000_000;
-/// For each check, a node reads its whole store from its simulated disk. That can keep the nodes too busy to elect a leader. So after
-/// this time, each check waits [`LATE_LOOK_NS`] more.
+/// For each check, a node reads its whole store, which costs CPU time. So after this time, each check waits [`LATE_LOOK_NS`] more.
 const EAGER_LOOKS_NS: u64 = 5_000_000_000;
 const LATE_LOOK_NS: u64 = 1_000_000_000;
 
