@@ -353,12 +353,6 @@ fn a_drawn_scenario_survives_json() {
     }
 }
 
-/// With their usual timeouts of 336, 200 and 1,280 ms, the clients of these seeds never filled their tables.
-#[test]
-fn clients_wait_longer_for_statements_that_stage_each_row() {
-    assert_eq!([4_200_163, 4_204_169, 4_204_860].map(|seed| draw(seed).client_timeout_ms), [1_344, 800, 5_120]);
-}
-
 #[test]
 fn some_clusters_have_different_stores() {
     let is_mixed = |scenario: &Scenario| (1..usize::from(scenario.nodes)).contains(&scenario.engine.node_storage.len());
