@@ -181,9 +181,9 @@ fn a_log_that_cannot_be_read_is_lost() {
     disk.fail(Some(("read", ErrorKind::Io)));
     let (lost, error) = lost(&disk);
     assert!(matches!(error, Error::Unreadable(_)), "{error}");
-    // Five operations (create the directory, lock, look for the file, open it, get its length), then the first read
+    // Six operations (create the directory, lock, look for the file, open it, list the markers, get its length), then the first read
     // with all its attempts.
-    assert_eq!(disk.operations(), 5 + READ_TRIES as usize);
+    assert_eq!(disk.operations(), 6 + READ_TRIES as usize);
     lost.set_aside().unwrap();
     lost.begin(nonce(1)).unwrap();
     disk.fail(None);
