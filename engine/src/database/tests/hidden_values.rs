@@ -78,6 +78,8 @@ fn a_busy_row_behind_a_view() {
 fn a_deadlock() {
     let (mut owner, mut guest) = sessions();
     owner.execute(&format!("{BEGIN}; UPDATE logins SET a = -a")).unwrap();
+    // Without a timeout, the guest would not wait for an owner that has last run on the same thread.
+    guest.execute("SET lock_timeout = '10min'").unwrap();
     guest.execute(&format!("{BEGIN}; SELECT pg_advisory_xact_lock(1)")).unwrap();
     thread::scope(|scope| {
         scope.spawn(|| owner.execute("SELECT pg_advisory_xact_lock(1)").unwrap());
