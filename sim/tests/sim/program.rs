@@ -20,6 +20,11 @@ impl Drop for Running {
     }
 }
 
+/// Long searches set `SIM_PROGRAM` to the path of an optimised program.
+fn program() -> PathBuf {
+    std::env::var_os("SIM_PROGRAM").unwrap_or_else(|| env!("CARGO_BIN_EXE_sim").into()).into()
+}
+
 pub fn example(name: &str) -> String {
     Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("../scenarios/examples/{name}.toml")).display().to_string()
 }
@@ -43,7 +48,7 @@ impl Folder {
 
     /// `line` has the arguments as a shell splits them.
     fn command(&self, line: &str) -> Command {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_sim"));
+        let mut command = Command::new(program());
         command.args(shlex::split(line).unwrap()).current_dir(self.0.path());
         command
     }

@@ -7,6 +7,8 @@ use std::path::{Path, PathBuf};
 
 use sim::trace::Trace;
 
+use crate::program::Folder;
+
 fn directory() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../traces")
 }
@@ -20,12 +22,14 @@ fn traces() -> Vec<PathBuf> {
 
 #[test]
 fn kept_traces_pass() {
-    let traces = traces();
+    let (mut traces, folder) = (traces(), Folder::new());
     assert!(traces.len() >= 3, "only {} traces", traces.len());
-    for path in traces {
-        let trace = Trace::load(&path).unwrap();
-        let report = sim::play(&trace.scenario);
-        assert!(report.outcome.is_pass(), "{}: {:?}", path.display(), report.outcome);
+    // Most small files are short runs. CI replays all of them with an optimised program.
+    traces.sort_by_cached_key(|path| path.metadata().unwrap().len());
+    for path in traces.iter().take(effort::scaled(traces.len()).max(10)) {
+        folder.write("trace.json", std::fs::read(path).unwrap());
+        eprintln!("{}", path.display());
+        folder.sim("replay trace.json", 0);
     }
 }
 
