@@ -247,7 +247,12 @@ impl Link {
             self.parsing = Some(self.hub.runtime.run_apart(Box::new(|| parsing.run())));
         }
         let Some(parsing) = &mut self.parsing else { return self.await_node().await };
-        parsing.await;
+        let session = self.session.as_ref().expect("only a session parses");
+        tokio::select! {
+            biased;
+            () = parsing => {}
+            never = self.client.cancel_when_gone(&self.hub, session) => match never {},
+        }
         self.parsing = None;
     }
 

@@ -67,6 +67,11 @@ impl Canceller {
         self.0.busy.store(busy, Ordering::Release);
     }
 
+    /// Whether [`Canceller::check`] will fail.
+    pub(crate) fn should_stop(&self) -> bool {
+        self.0.abandoned.load(Ordering::Relaxed) || self.0.cancelled.load(Ordering::Relaxed)
+    }
+
     /// Fails if the next statement must not begin.
     pub(crate) fn check(&self) -> Result<(), Failure> {
         if self.0.abandoned.load(Ordering::Relaxed) {

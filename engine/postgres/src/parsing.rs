@@ -1,12 +1,15 @@
 //! Parses long texts apart from the node.
 //!
 //! A server runs its connections on the thread of its node, and a megabyte of SQL would hold up all of them. So a connection
-//! leaves a [`Parsing`] for its host, and waits at [`Effect::Await`] until the host has run that on another thread.
+//! leaves a [`Parsing`] for its host, and waits at [`Effect::Await`] until the host has run that on another thread. A cancellation
+//! ends the parsing there.
 
 use std::sync::Arc;
 
+use engine::sql::parse_until;
 use engine_base::latch::Latch;
 
+use crate::cancel::Canceller;
 use crate::connection::Effect;
 use crate::failure::Failure;
 use crate::port::Port;
@@ -42,17 +45,24 @@ impl Port {
             return Ok(parse(text));
         }
         let text = text.to_owned();
-        Box::pin(self.apart(move || parse(&text))).await
+        let parsed = Box::pin(self.apart(move || parse(&text))).await?;
+        parsed.ok_or_else(|| self.canceller().check().expect_err("only the session itself clears a cancellation"))
     }
 
+    fn canceller(&self) -> Canceller {
+        self.mailbox().canceller.clone().expect("only a session parses")
+    }
+
+    /// `None` if the session was cancelled meanwhile.
     pub async fn apart<T: Send + Sync + 'static>(
         &self,
         parse: impl FnOnce() -> T + Send + Sync + 'static,
-    ) -> Result<T, Failure> {
+    ) -> Result<Option<T>, Failure> {
+        let canceller = self.canceller();
         let result = Arc::new(Latch::new(None));
         let place = Arc::clone(&result);
         self.mailbox().parsing = Some(Parsing(Box::new(move || {
-            let parsed = parse();
+            let parsed = parse_until(move || canceller.should_stop(), parse);
             *place.write() = Some(parsed);
         })));
         self.wait(|| Effect::Await, |_| result.write().take()).await
@@ -108,11 +118,15 @@ mod tests {
     fn the_host_parses_long_texts_and_no_cancellation_is_lost() {
         let short = "SELECT 'do' || 'ne'";
         let long = format!("{short} -- {}", "x".repeat(40_000));
+        // Only a parser that reads it to its end finds the error.
+        let wrong = format!("SELECT 1 IN (0{}", ", 1".repeat(20_000));
         for (sql, cancelled, wanted) in [
             (short, None, (0, "done")),
             (&long, None, (2, "done")),
             (&long, Some(1), (1, "57014")),
             (&long, Some(2), (2, "57014")),
+            (&wrong, None, (1, "42601")),
+            (&wrong, Some(1), (1, "57014")),
         ] {
             let (parsings, output) = play(sql, cancelled);
             assert!(parsings == wanted.0 && output.contains(wanted.1), "{parsings} parsings: {output:?}");

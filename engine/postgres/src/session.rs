@@ -283,7 +283,7 @@ impl Session {
         if parsed.is_none() && self.port.parses_apart(&statement.sql) && statement.mark_sent() {
             // This spares the node the parsing. If the text has an error, the node reports it.
             let sql = Arc::clone(&statement.sql);
-            parsed = Box::pin(self.port.apart(move || Parsed::new(sql, LIMITS).ok())).await?;
+            parsed = Box::pin(self.port.apart(move || Parsed::new(sql, LIMITS).ok())).await?.flatten();
             // The node has had nothing to cancel in the meantime.
             if statement.kind == Kind::Query {
                 self.canceller.check()?;

@@ -127,6 +127,8 @@ pub use syntax::ast::{Kind, Setting, Statement};
 #[doc(hidden)]
 pub use syntax::client;
 #[doc(hidden)]
+pub use syntax::interrupt::parse_until;
+#[doc(hidden)]
 pub use syntax::normal::{Category, normalized, query_id};
 pub use syntax::parsed::ParsedStatements;
 pub use syntax::redact::redact_passwords;

@@ -13,6 +13,7 @@ pub(crate) mod as_of;
 pub(crate) mod ast;
 pub mod client;
 mod grammar;
+pub(crate) mod interrupt;
 mod keyword;
 mod lexer;
 mod message;

@@ -8,6 +8,7 @@
 //! counts the parser's own recursion. That misses `1 + 1 + 1 …`, which a loop parses into a tree with a level for each
 //! operator. So [`Parser::deepen`] counts the levels of the tree as it grows.
 
+use super::interrupt::count_step;
 use super::keyword::Keyword;
 use super::lexer::{Lexer, Token, TokenKind};
 use super::stored::Note;
@@ -69,7 +70,10 @@ impl<'t> Parser<'t> {
         }
         // Few statements have more than a token for every four bytes.
         let mut tokens = Vec::with_capacity(text.len().min(4096) / 4 + 2);
-        tokens.extend(Lexer::new(text));
+        for token in Lexer::new(text) {
+            count_step()?;
+            tokens.push(token);
+        }
         if let Some(last) = tokens.last().filter(|last| last.kind == TokenKind::Unterminated) {
             return Err(super::message::unterminated(last));
         }
@@ -300,14 +304,20 @@ impl<'t> Parser<'t> {
 
     /// Parses a part that can contain itself. Every cycle in the grammar must pass through here.
     pub fn nested<T>(&mut self, part: impl FnOnce(&mut Self) -> Result<T>) -> Result<T> {
+        self.descend()?;
+        let part = self.subtree(part);
+        self.recursion -= 1;
+        part
+    }
+
+    fn descend(&mut self) -> Result<()> {
+        count_step()?;
         if self.recursion == MAX_RECURSION {
             let error = Error::new(SqlState::STATEMENT_TOO_COMPLEX, "the statement is nested too deeply");
             return Err(error.at(self.peek().position()).with_hint("move inner parts to WITH, or split the statement"));
         }
         self.recursion += 1;
-        let part = self.subtree(part);
-        self.recursion -= 1;
-        part
+        Ok(())
     }
 
     /// Parses a part whose levels do not add to those of the parts before it.

@@ -5,6 +5,7 @@
 
 use std::borrow::Cow;
 
+use super::interrupt::count_step;
 use super::lexer::{Lexer, TokenKind};
 
 /// The statements of a text, without empty ones. Each but the last ends with its semicolon.
@@ -45,6 +46,7 @@ impl Scanner {
     fn scan(&mut self, unread: &str) -> Option<usize> {
         let start = self.at;
         for token in Lexer::new(unread).take_while(|token| token.kind != TokenKind::Unterminated) {
+            count_step().ok()?;
             self.at = start + token.end();
             match token.text {
                 ";" if self.parentheses + self.blocks == 0 => return Some(self.at),
