@@ -161,7 +161,7 @@ impl Pool {
     }
 
     /// The next victims of the policy, if no page is used meanwhile. Pages on probation are clean, and are left out.
-    pub fn next_victims(&self, count: usize) -> Vec<PageNo> {
+    pub fn next_victims(&mut self, count: usize) -> Vec<PageNo> {
         self.policy.next_victims(count)
     }
 

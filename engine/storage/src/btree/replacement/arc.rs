@@ -3,8 +3,7 @@
 //! It remembers as many replaced pages as the pool has. If one of them is needed again, the share that it was replaced
 //! from was too small, and grows.
 
-use std::collections::BTreeMap;
-
+use super::ranking::Ranking;
 use super::{PageMap, PageNo, Policy};
 
 /// Pages in the pool that were used once since they came, and more often. Then those replaced from each.
@@ -18,9 +17,9 @@ pub(super) struct Arc {
     /// How many pages of the pool should be among those used once.
     share: usize,
     /// The pages of each list, by the time at which they came there.
-    lists: [BTreeMap<u64, PageNo>; 4],
-    /// The list of each page, and the time.
-    places: PageMap<(usize, u64)>,
+    lists: [Ranking<u64>; 4],
+    /// The list of each page.
+    places: PageMap<usize>,
     now: u64,
 }
 
@@ -32,18 +31,18 @@ impl Arc {
     fn place(&mut self, page: PageNo, list: usize) {
         self.forget(page);
         self.now += 1;
-        self.lists[list].insert(self.now, page);
-        self.places.insert(page, (list, self.now));
+        self.lists[list].insert(page, self.now);
+        self.places.insert(page, list);
     }
 
     fn forget(&mut self, page: PageNo) {
-        if let Some((list, time)) = self.places.remove(&page) {
-            self.lists[list].remove(&time);
+        if let Some(list) = self.places.remove(&page) {
+            self.lists[list].remove(page);
         }
     }
 
     fn victim_list(&self) -> usize {
-        if self.lists[ONCE].len() > self.share || self.lists[OFTEN].is_empty() { ONCE } else { OFTEN }
+        if self.lists[ONCE].len() > self.share || self.lists[OFTEN].len() == 0 { ONCE } else { OFTEN }
     }
 
     /// How much a share grows when a page returns to it. More if few pages of this kind are remembered.
@@ -55,11 +54,11 @@ impl Arc {
 impl Policy for Arc {
     fn admit(&mut self, page: PageNo) {
         let list = match self.places.get(&page) {
-            Some((ONCE_GONE, _)) => {
+            Some(&ONCE_GONE) => {
                 self.share = (self.share + self.step(ONCE_GONE, OFTEN_GONE)).min(self.capacity);
                 OFTEN
             }
-            Some((OFTEN_GONE, _)) => {
+            Some(&OFTEN_GONE) => {
                 self.share = self.share.saturating_sub(self.step(OFTEN_GONE, ONCE_GONE));
                 OFTEN
             }
@@ -68,36 +67,37 @@ impl Policy for Arc {
         self.place(page, list);
         while self.lists[ONCE_GONE].len() + self.lists[OFTEN_GONE].len() > self.capacity {
             let list = if self.lists[ONCE_GONE].len() > self.capacity / 2 { ONCE_GONE } else { OFTEN_GONE };
-            let Some((_, &oldest)) = self.lists[list].first_key_value() else { return };
+            let Some(oldest) = self.lists[list].ascending().next() else { return };
             self.forget(oldest);
         }
     }
 
     fn touch(&mut self, page: PageNo) {
-        self.place(page, OFTEN);
+        self.now += 1;
+        if !self.lists[OFTEN].update(page, |time| *time = self.now) {
+            self.place(page, OFTEN);
+        }
     }
 
     fn victim(&mut self) -> Option<PageNo> {
-        let list = self.victim_list();
-        let other = ONCE + OFTEN - list;
-        let oldest = self.lists[list].values().next().or_else(|| self.lists[other].values().next());
-        oldest.copied()
+        self.lists[self.victim_list()].ascending().next()
     }
 
     /// The list that has the next victim can change at any miss, so every fourth page is from the other one.
-    fn next_victims(&self, count: usize) -> Vec<PageNo> {
+    fn next_victims(&mut self, count: usize) -> Vec<PageNo> {
         let first = self.victim_list();
-        let (mut first, mut second) = (self.lists[first].values(), self.lists[ONCE + OFTEN - first].values());
+        let lists = self.lists.get_disjoint_mut([first, ONCE + OFTEN - first]).expect("the two lists differ");
+        let [mut first, mut second] = lists.map(Ranking::ascending);
         let turns = (0..count).map_while(|turn| {
             if turn % 4 == 3 { second.next().or_else(|| first.next()) } else { first.next().or_else(|| second.next()) }
         });
-        turns.copied().collect()
+        turns.collect()
     }
 
     fn remove(&mut self, page: PageNo) {
         match self.places.get(&page) {
-            Some((ONCE, _)) => self.place(page, ONCE_GONE),
-            Some((OFTEN, _)) => self.place(page, OFTEN_GONE),
+            Some(&ONCE) => self.place(page, ONCE_GONE),
+            Some(&OFTEN) => self.place(page, OFTEN_GONE),
             _ => {}
         }
     }

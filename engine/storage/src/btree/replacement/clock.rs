@@ -42,7 +42,7 @@ impl Policy for Clock {
         }
     }
 
-    fn next_victims(&self, count: usize) -> Vec<PageNo> {
+    fn next_victims(&mut self, count: usize) -> Vec<PageNo> {
         let (behind, ahead) = self.circle.split_at(self.hand);
         let round = |was_used| ahead.iter().chain(behind).flatten().filter(move |(_, used)| *used == was_used);
         round(false).chain(round(true)).take(count).map(|&(page, _)| page).collect()

@@ -1,8 +1,7 @@
 //! Least recently used, by the last use or an earlier one.
 
-use std::collections::BTreeSet;
-
-use super::{PageMap, PageNo, Policy};
+use super::ranking::Ranking;
+use super::{PageNo, Policy};
 
 /// Orders pages by their last use but `K - 1`. Pages with fewer uses come first.
 #[derive(Default)]
@@ -10,8 +9,7 @@ pub(super) struct Lru<const K: usize> {
     /// The number of uses so far, which serves as the time.
     now: u64,
     /// The times of the last uses of each page, the oldest first. 0 stands for none.
-    uses: PageMap<[u64; K]>,
-    order: BTreeSet<([u64; K], PageNo)>,
+    uses: Ranking<[u64; K]>,
 }
 
 impl<const K: usize> Policy for Lru<K>
@@ -19,34 +17,32 @@ where
     [u64; K]: Ord,
 {
     fn admit(&mut self, page: PageNo) {
-        self.uses.insert(page, [0; K]);
-        self.touch(page);
+        self.now += 1;
+        let mut uses = [0; K];
+        uses[K - 1] = self.now;
+        self.uses.insert(page, uses);
     }
 
     fn touch(&mut self, page: PageNo) {
-        let Some(uses) = self.uses.get_mut(&page) else { return };
-        // An operation looks at a page several times in a row. That is one use.
-        if self.now > 0 && uses[K - 1] == self.now {
-            return;
-        }
-        self.now += 1;
-        self.order.remove(&(*uses, page));
-        uses.rotate_left(1);
-        uses[K - 1] = self.now;
-        self.order.insert((*uses, page));
+        self.uses.update(page, |uses| {
+            // An operation looks at a page several times in a row. That is one use.
+            if uses[K - 1] != self.now {
+                self.now += 1;
+                uses.copy_within(1.., 0);
+                uses[K - 1] = self.now;
+            }
+        });
     }
 
     fn victim(&mut self) -> Option<PageNo> {
-        self.order.first().map(|&(_, page)| page)
+        self.uses.ascending().next()
     }
 
-    fn next_victims(&self, count: usize) -> Vec<PageNo> {
-        self.order.iter().take(count).map(|&(_, page)| page).collect()
+    fn next_victims(&mut self, count: usize) -> Vec<PageNo> {
+        self.uses.ascending().take(count).collect()
     }
 
     fn remove(&mut self, page: PageNo) {
-        if let Some(uses) = self.uses.remove(&page) {
-            self.order.remove(&(uses, page));
-        }
+        self.uses.remove(page);
     }
 }

@@ -5,6 +5,7 @@
 mod arc;
 mod clock;
 mod lru;
+mod ranking;
 
 use super::page::{PageMap, PageNo};
 
@@ -31,7 +32,7 @@ pub(super) trait Policy: Send + Sync {
     /// The page to replace next. `None` if there is none.
     fn victim(&mut self) -> Option<PageNo>;
     /// The pages that are likely to be replaced next, each once. It changes nothing.
-    fn next_victims(&self, count: usize) -> Vec<PageNo>;
+    fn next_victims(&mut self, count: usize) -> Vec<PageNo>;
     /// A page leaves the pool.
     fn remove(&mut self, page: PageNo);
 }
