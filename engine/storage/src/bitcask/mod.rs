@@ -256,7 +256,7 @@ impl<D: Disk> BitCask<D> {
     }
 
     /// The keydir's entries in a range. If the store has failed, yields that error instead.
-    fn entries(&self, range: KeyRange) -> impl DoubleEndedIterator<Item = Result<(&[u8], Entry), Error>> + use<'_, D> {
+    fn places(&self, range: KeyRange) -> impl DoubleEndedIterator<Item = Result<(&[u8], Entry), Error>> + use<'_, D> {
         let failure = self.current.data.check().err();
         let range = failure.is_none().then(|| self.current.keydir.range(range));
         failure.into_iter().map(Err).chain(range.into_iter().flatten().map(Ok))
@@ -270,14 +270,24 @@ impl<D: Disk> Storage for BitCask<D> {
     }
 
     fn scan(&self, range: KeyRange) -> impl DoubleEndedIterator<Item = Result<Pair, Error>> + '_ {
-        self.entries(range).map(|entry| {
+        self.places(range).map(|entry| {
             let (key, entry) = entry?;
             Ok((key.to_vec(), self.current.data.read(entry)?))
         })
     }
 
     fn scan_keys(&self, range: KeyRange) -> impl DoubleEndedIterator<Item = Result<Vec<u8>, Error>> + '_ {
-        self.entries(range).map(|entry| entry.map(|(key, _)| key.to_vec()))
+        self.places(range).map(|entry| entry.map(|(key, _)| key.to_vec()))
+    }
+
+    fn entries(&self, range: KeyRange) -> impl DoubleEndedIterator<Item = Result<crate::Entry<'_>, Error>> + '_ {
+        self.places(range).map(|place| place.map(|(key, _)| crate::Entry { key: key.into(), value: None }))
+    }
+
+    fn last_up_to(&self, key: &[u8]) -> Result<Option<crate::Entry<'_>>, Error> {
+        self.current.data.check()?;
+        let found = self.current.keydir.seek(key, true);
+        Ok(found.map(|(leaf, position)| crate::Entry { key: leaf.pair(position).0.into(), value: None }))
     }
 
     fn key_after(&self, key: &[u8], bytes: usize) -> Result<Option<Vec<u8>>, Error> {
