@@ -60,10 +60,20 @@ impl Members {
         self.voters.contains(&id) || self.outgoing.contains(&id)
     }
 
-    /// All members but one, with or without a vote.
+    /// All members but one, with or without a vote, in ascending order.
     pub fn others(&self, id: NodeId) -> impl Iterator<Item = NodeId> + use<> {
         let sets = [&self.voters, &self.outgoing, &self.plan.voters, &self.plan.observers];
-        sets.into_iter().flatten().copied().filter(|&other| other != id).collect::<BTreeSet<_>>().into_iter()
+        // A bit for each id, because nodes ask at each heartbeat, and a set would allocate.
+        let mut halves = [0_u128; 2];
+        for other in sets.into_iter().flatten().filter(|&&other| other != id) {
+            halves[usize::from(other / 128)] |= 1 << (other % 128);
+        }
+        std::iter::from_fn(move || {
+            let half = halves.iter().position(|&bits| bits != 0)?;
+            let bit = halves[half].trailing_zeros();
+            halves[half] ^= 1 << bit;
+            Some(128 * half as NodeId + bit as NodeId)
+        })
     }
 
     pub(super) fn is_quorum(&self, agrees: impl Fn(NodeId) -> bool) -> bool {

@@ -115,7 +115,7 @@ impl Raft {
             return;
         }
         let acked = |id| if id == self.id { rounds.round } else { leader.peers[&id].acked_round };
-        if self.config.reached(acked) < rounds.round {
+        if !self.config.is_quorum(|id| acked(id) >= rounds.round) {
             return;
         }
         if self.asks_only_a_quorum {
