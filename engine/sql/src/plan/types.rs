@@ -3,6 +3,7 @@
 //! Clients ask for them before they send values. A parameter whose type nobody has given is bound as TEXT, and a text
 //! parameter takes on the type that its context asks for. The plan shows that type as a cast, which is read here.
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use super::{Body, Environment, Options, Result};
@@ -26,10 +27,11 @@ pub(super) fn explain(
     let mut rows = Vec::new();
     // The session handles these itself. They have neither parameters nor results.
     if !matches!(statement, ast::Node::Transaction(_)) {
-        // This copies blocks, where `vec!` would clone each element.
-        let mut params = [Some(DataType::Text)].repeat(MAX_PARAMETERS);
-        for (param, given) in params.iter_mut().zip(given) {
-            *param = given.or(*param);
+        // Most statements come without values, and need no copy of this.
+        static TEXTS: [Option<DataType>; MAX_PARAMETERS] = [Some(DataType::Text); MAX_PARAMETERS];
+        let mut params = Cow::Borrowed(&TEXTS[..]);
+        for (position, given) in given.iter().enumerate().take(MAX_PARAMETERS).filter(|(_, given)| given.is_some()) {
+            params.to_mut()[position] = *given;
         }
         let binder = Binder::within(facts.catalog(), environment, &params).with_dialect(environment.dialect());
         let options = Options { optimize: false, ..environment.options };
