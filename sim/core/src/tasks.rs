@@ -133,14 +133,15 @@ pub fn run_interrupted<T: 'static>(
     let _end = End;
     let result = Rc::new(Cell::new(None));
     let place = Rc::clone(&result);
-    spawn(UNIVERSE, async move { place.set(Some(main.await)) });
+    // In a box, because each step looks for the result, and would move all of it.
+    spawn(UNIVERSE, async move { place.set(Some(Box::new(main.await))) });
     let mut context = Context::from_waker(Waker::noop());
     loop {
         if with(|tasks| !tasks.dead.is_empty()) {
             drop(with(|tasks| mem::take(&mut tasks.dead)));
         }
         if let Some(output) = result.take() {
-            return Some(output);
+            return Some(*output);
         }
         if steps() == after_steps && interrupt.take().is_some_and(|interrupt| !interrupt()) {
             return None;

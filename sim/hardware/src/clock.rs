@@ -40,7 +40,7 @@ impl NodeClock {
     /// The time that the clock shows at `now_ns` of the universe, in nanoseconds. It never decreases while the
     /// universe's time goes on.
     pub fn local(self, now_ns: u64) -> u64 {
-        let shown = self.origin_ns() + (i128::from(now_ns) * self.rate()).div_euclid(MILLION);
+        let shown = self.origin_ns() + divide(i128::from(now_ns) * self.rate(), MILLION);
         shown.clamp(0, i128::from(u64::MAX)) as u64
     }
 
@@ -48,7 +48,7 @@ impl NodeClock {
     pub fn universe(self, local_ns: u64) -> u64 {
         let elapsed = (i128::from(local_ns) - self.origin_ns()).max(0);
         // Rounded up, because one nanosecond earlier the clock still shows less.
-        let moment = (elapsed * MILLION + self.rate() - 1) / self.rate();
+        let moment = divide(elapsed * MILLION + self.rate() - 1, self.rate());
         moment.min(i128::from(u64::MAX)) as u64
     }
 
@@ -69,6 +69,15 @@ impl NodeClock {
         let rate = MILLION + i128::from(self.drift_ppm);
         assert!(rate > 0, "a drift of {} ppm would stop the clock or turn it back", self.drift_ppm);
         rate
+    }
+}
+
+/// For the first three hours of a run, the numbers fit into 64 bits. That division is several times as fast.
+#[inline]
+fn divide(dividend: i128, divisor: i128) -> i128 {
+    match (u64::try_from(dividend), u64::try_from(divisor)) {
+        (Ok(dividend), Ok(divisor)) => (dividend / divisor).into(),
+        _ => dividend / divisor,
     }
 }
 

@@ -155,7 +155,7 @@ impl Contents {
 
     /// The number of sectors in the page cache.
     pub(super) fn cached_sectors(&self) -> usize {
-        self.cached.len().div_ceil(self.sector)
+        sectors(self.sector, 0..self.cached.len()).end
     }
 
     /// The bytes of a range in the page cache. `None` if the file is shorter.

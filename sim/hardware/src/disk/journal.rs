@@ -184,7 +184,10 @@ impl Journal {
 
 /// The sectors that a range of bytes touches.
 pub(super) fn sectors(sector: usize, bytes: Range<usize>) -> Range<usize> {
-    if bytes.is_empty() { 0..0 } else { bytes.start / sector..bytes.end.div_ceil(sector) }
+    assert!(sector.is_power_of_two());
+    // Each operation comes here several times, and a shift is much faster than a division.
+    let bits = sector.trailing_zeros();
+    if bytes.is_empty() { 0..0 } else { bytes.start >> bits..((bytes.end - 1) >> bits) + 1 }
 }
 
 pub(super) fn overwrite(image: &mut Vec<u8>, offset: usize, data: &[u8]) {
