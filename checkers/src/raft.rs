@@ -108,6 +108,7 @@ pub struct Monitor {
     questions: Questions,
     /// Counts questions and rounds, to tell which came first.
     moment: u64,
+    commit_reports: u64,
     comparisons: u64,
 }
 
@@ -127,6 +128,7 @@ impl Monitor {
             answers: Answers::new(),
             questions: Questions::new(),
             moment: 0,
+            commit_reports: 0,
             comparisons: 0,
         }
     }
@@ -233,6 +235,12 @@ impl Monitor {
         Ok(())
     }
 
+    /// How often [`Monitor::committed`] was called. While this and the log of a leader stay the same, [`Monitor::leader`] finds
+    /// nothing new.
+    pub fn commit_reports(&self) -> u64 {
+        self.commit_reports
+    }
+
     /// Records that `node` is the leader of `term`.
     ///
     /// # Errors
@@ -264,6 +272,7 @@ impl Monitor {
     /// If state machine safety is broken: another log is committed up to that index. Also if the node's log is shorter,
     /// or its commit index decreased since the last restart.
     pub fn committed(&mut self, node: usize, index: u64) -> Result<(), Violation> {
+        self.commit_reports += 1;
         self.comparisons += 1;
         let state = &mut self.nodes[node];
         if index > state.log.len() as u64 {

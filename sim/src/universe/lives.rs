@@ -97,6 +97,8 @@ pub struct Slot<P> {
     pub(super) leads: Cell<bool>,
     /// Its state after its last turn. `None` before the first one of a process.
     pub(super) status: Cell<Option<Status>>,
+    /// How many commits the monitor had heard of when it last compared the log of this leader with them.
+    pub(super) commit_reports: Cell<u64>,
     /// Whether it stays down for the rest of the run.
     pub(super) gone: Cell<bool>,
     /// Until this time, in nanoseconds, no disk operation completes.
@@ -146,6 +148,7 @@ impl<P> Slot<P> {
             sending: Cell::new(false),
             leads: Cell::new(false),
             status: Cell::new(None),
+            commit_reports: Cell::new(0),
             stalled_until: Cell::new(0),
             wanted: Cell::new(false),
             state: Cell::new(None),

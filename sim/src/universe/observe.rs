@@ -293,11 +293,13 @@ impl<S: System> Universe<S> {
     /// Tells the monitor about term, vote and role, in this order.
     fn observe_status(&self, id: u8, status: &Status) {
         let (slot, place) = (self.node(id), usize::from(id));
-        // Most turns change nothing of it. What a leader promises also depends on the logs of the others.
-        if status.role != Role::Leader && slot.status.get() == Some(*status) && !self.is_filmed() {
+        let mut monitor = self.monitor.borrow_mut();
+        // Most turns change nothing of it. What a leader must have also depends on the commits that others report.
+        let has_same_duties = status.role != Role::Leader
+            || slot.commit_reports.replace(monitor.commit_reports()) == monitor.commit_reports();
+        if has_same_duties && slot.status.get() == Some(*status) && !self.is_filmed() {
             return;
         }
-        let mut monitor = self.monitor.borrow_mut();
         let mut result = monitor.term(place, status.term);
         if let Some(candidate) = status.vote.map(u64::from) {
             result = result.and_then(|()| {
