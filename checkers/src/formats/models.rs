@@ -1,7 +1,4 @@
 //! Judges recorded calls: converts them for the model of their object, and decides whether they are linearizable.
-//!
-//! The search is generic, and is compiled for 13 models here. So all functions that lead to it are `#[inline]`: the
-//! compiler then leaves it out of programs that never call [`judge`], such as the simulator.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -86,7 +83,6 @@ impl Stuck {
 ///
 /// # Errors
 /// A call that does not belong to the model, or an initial value that the model cannot have.
-#[inline]
 pub fn judge(
     objects: &Objects,
     model: Option<ModelName>,
@@ -102,7 +98,6 @@ pub fn judge(
 ///
 /// # Errors
 /// As [`judge`].
-#[inline]
 pub fn judge_until(
     objects: &Objects,
     model: Option<ModelName>,
@@ -130,7 +125,6 @@ pub fn judge_until(
     Ok(Judged { model, decided, explored })
 }
 
-#[inline]
 fn decide(
     objects: &Objects,
     (model, initial): (ModelName, &Value),
@@ -190,7 +184,6 @@ impl Task<'_> {
         }
     }
 
-    #[inline]
     fn register(&mut self, initial: &Value) -> Found {
         use cas_register::{CasRegister, Op, Ret};
         let first = self.optional(initial).map_err(start)?;
@@ -215,7 +208,6 @@ impl Task<'_> {
         self.decide(CasRegister(first), op, ret, &shown)
     }
 
-    #[inline]
     fn set(&mut self, initial: &Value) -> Found {
         use set::{Op, Ret, Set};
         let first: BTreeSet<i64> = self.values(initial).map_err(start)?.into_iter().collect();
@@ -250,7 +242,6 @@ impl Task<'_> {
         self.decide(RecordedSet(Set(first)), op, ret, &shown)
     }
 
-    #[inline]
     fn queue(&mut self, initial: &Value) -> Found {
         use queue::{Op, Queue, Ret};
         let first: VecDeque<i64> = self.values(initial).map_err(start)?.into();
@@ -272,7 +263,6 @@ impl Task<'_> {
         self.decide(Queue(first), op, ret, &shown)
     }
 
-    #[inline]
     fn counter(&mut self, initial: &Value) -> Found {
         use counter::{Counter, Op, Ret};
         let first = match initial {
@@ -298,7 +288,6 @@ impl Task<'_> {
         self.decide(Counter(first), op, ret, &shown)
     }
 
-    #[inline]
     fn mutex(&mut self, initial: &Value) -> Found {
         use mutex::{Mutex, Op, Ret};
         let held = match initial {
@@ -317,7 +306,6 @@ impl Task<'_> {
         self.decide(Mutex { held }, op, ret, &shown)
     }
 
-    #[inline]
     fn key_value(&mut self, initial: &Value) -> Found {
         use key_value::{KeyValue, Op, Ret};
         let objects = self.objects;
@@ -356,7 +344,6 @@ impl Task<'_> {
         Ok(self.run(&KeyValue(first), &asked, |state, _, names| (shown.state)(state, names), shown.answer))
     }
 
-    #[inline]
     fn multi_register(&mut self, initial: &Value) -> Found {
         use multi_register::{MultiRegister, Step};
         let name = |key: &Value| key.as_str().map_or_else(|| key.to_string(), str::to_owned);

@@ -160,7 +160,7 @@ impl Run {
         let text = fs::read_to_string(path).with_context(|| format!("cannot read {}", path.display()))?;
         // A film begins with a header. Any other file should be a trace.
         let first = text.lines().next().unwrap_or_default();
-        let Ok(header) = serde_json::from_str::<Header>(first) else {
+        let Ok(header) = serde_json::from_slice::<Header>(first.as_bytes()) else {
             let file = Saved::read(path)?;
             let (digest, events) = with_system!(Kind::of(&file)?, S => {
                 S::film(&Trace::<S>::parse(&file).context("it is neither a film nor a trace")?.scenario)
@@ -174,7 +174,7 @@ impl Run {
         }
         // Lines count from 1, and the first one is the header.
         let events = (2..).zip(text.lines().skip(1)).map(|(line, text)| {
-            serde_json::from_str(text)
+            serde_json::from_slice(text.as_bytes())
                 .with_context(|| format!("{}, line {line}: not an event of a film", path.display()))
         });
         Ok(Self {

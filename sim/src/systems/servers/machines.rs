@@ -8,7 +8,9 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
+use engine::disk::DeferringDisk;
 use engine::plugin::Plugins;
+use engine::storage::{self, AnyStorage};
 use madsim::runtime::{Handle, NodeHandle};
 use madsim::time::sleep;
 use scenarios::streams::stream;
@@ -70,6 +72,11 @@ enum State {
 }
 
 impl Machine {
+    /// Opens the store while no server runs. It has the server's type of disk, because another one would compile all engines again.
+    pub fn open_store(&self) -> Result<AnyStorage<DeferringDisk<SimDisk>>, storage::Error> {
+        AnyStorage::open(DeferringDisk::new(self.disk.clone()), server::directory::STORE, self.store.get().engine())
+    }
+
     pub fn peer_address(&self) -> SocketAddr {
         (ip_of(self.number), self.port.get()).into()
     }

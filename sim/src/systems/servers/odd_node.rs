@@ -6,9 +6,8 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use engine::sql::{AsOf, SqlState};
-use engine::storage::{self, AnyStorage, Batch, Storage};
+use engine::storage::{self, Batch, Storage};
 use madsim::time::sleep;
-use server::directory::STORE;
 
 use super::faults::cut;
 use super::machines::{Machine, World};
@@ -112,7 +111,7 @@ pub(super) async fn divergence(world: &Rc<World>, odd: &Rc<Machine>) -> Result<(
 
 /// Changes a row through the storage engine, so that no checksum of a file notices it.
 fn forge(machine: &Machine) -> Result<(), storage::Error> {
-    let mut store = AnyStorage::open(machine.disk.clone(), STORE, machine.store.get().engine())?;
+    let mut store = machine.open_store()?;
     let mut batch = Batch::default();
     for pair in store.scan((Unbounded, Unbounded)) {
         let (key, mut value) = pair?;

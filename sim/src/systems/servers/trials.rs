@@ -10,7 +10,7 @@ use engine::disk::{Disk, File};
 use engine::mvcc::Store;
 use engine::node::BackupReader;
 use engine::node::protocol::next_transaction;
-use engine::storage::{AnyStorage, Engine};
+
 use futures_util::future::join;
 use madsim::time::sleep;
 use serde::{Deserialize, Serialize};
@@ -279,7 +279,7 @@ async fn expiry(world: &Rc<World>, machine: &Machine) -> Result<(), Broken> {
     require(world.within(10, async || !machine.is_running()).await, || "a server does not end".into())?;
     machine.disk.restart();
     let read = || {
-        let store = Store::new(AnyStorage::open(machine.disk.clone(), STORE, Engine::BTree)?)?;
+        let store = Store::new(machine.open_store()?)?;
         engine::node::Machine::new(store, 1).records(0, usize::MAX)
     };
     let records = read().map_err(|error| Broken(format!("the store of a stopped server does not open: {error}")))?;
@@ -325,9 +325,8 @@ async fn restore(world: &World, machine: &Machine) -> anyhow::Result<Rc<Machine>
         file.extend(part);
     }
     let restored = world.add_machine(true);
-    let store = || AnyStorage::open(restored.disk.clone(), STORE, restored.store.get().engine());
-    BackupReader::new(&file[..])?.load(store()?, |_| {})?;
-    server::directory::rescue_on(&restored.disk, restored.disk.clone(), "restored".as_ref(), store()?)?;
+    BackupReader::new(&file[..])?.load(restored.open_store()?, |_| {})?;
+    server::directory::rescue_on(&restored.disk, restored.disk.clone(), "restored".as_ref(), restored.open_store()?)?;
     Ok(restored)
 }
 
