@@ -1,12 +1,11 @@
-//! The program `sim`. Everything is in the library, so that tests can use it.
+//! The program `sim`. Everything but its allocator is in the library, so that tests can use it.
+
+mod allocator;
 
 use std::process::ExitCode;
 
-use mimalloc::MiMalloc;
-
-/// A universe allocates a lot of short-lived memory, which takes less time with this allocator.
 #[global_allocator]
-static ALLOCATOR: MiMalloc = MiMalloc;
+static ALLOCATOR: allocator::Allocator = allocator::Allocator;
 
 fn main() -> ExitCode {
     sim::cli::main()

@@ -1,0 +1,123 @@
+//! The allocator of the program: mimalloc, behind a stack of free blocks for each small size in each thread.
+//!
+//! A universe allocates and frees millions of small blocks. mimalloc hands out all other free blocks of a page before it reuses
+//! one, so many allocations miss the processor's first cache. A stack hands out the block that was freed last, which is still there.
+//!
+//! # Soundness
+//! Each block comes from mimalloc, with the layout of its size class. While it is on a stack, only that thread knows it, and its
+//! first word points to the next block. The smallest class has room for that word. mimalloc lets any thread free any block.
+
+#![expect(unsafe_code, reason = "an allocator, see above")]
+
+use std::alloc::{GlobalAlloc, Layout};
+use std::cell::Cell;
+use std::ptr::{self, NonNull};
+
+use mimalloc::MiMalloc;
+
+/// The sizes of the classes are multiples of this, which is also their alignment.
+const STEP: usize = 16;
+const CLASSES: usize = 64;
+/// A stack keeps at most so many blocks. That is about 2 MB for a thread.
+const MOST_BLOCKS: usize = 64;
+
+pub struct Allocator;
+
+type Link = Option<NonNull<u8>>;
+
+struct Stack {
+    top: Cell<Link>,
+    blocks: Cell<usize>,
+}
+
+struct Stacks([Stack; CLASSES]);
+
+thread_local! {
+    static STACKS: Stacks = const { Stacks([const { Stack { top: Cell::new(None), blocks: Cell::new(0) } }; CLASSES]) };
+}
+
+fn class_of(layout: Layout) -> Option<usize> {
+    let class = layout.size().wrapping_sub(1) / STEP;
+    (class < CLASSES && layout.align() <= STEP).then_some(class)
+}
+
+fn layout_of(class: usize) -> Layout {
+    // SAFETY: The alignment is a power of two, and the size is small.
+    unsafe { Layout::from_size_align_unchecked((class + 1) * STEP, STEP) }
+}
+
+impl Stack {
+    fn pop(&self) -> Link {
+        let block = self.top.get()?;
+        // SAFETY: `push` has written the link.
+        self.top.set(unsafe { block.cast::<Link>().read() });
+        self.blocks.update(|blocks| blocks - 1);
+        Some(block)
+    }
+
+    /// Returns false if the stack is full.
+    ///
+    /// # Safety
+    /// The block is of this class, and nobody uses it any more.
+    unsafe fn push(&self, block: NonNull<u8>) -> bool {
+        let has_room = self.blocks.get() < MOST_BLOCKS;
+        if has_room {
+            // SAFETY: Each class is large enough for a link, and aligned for it.
+            unsafe { block.cast::<Link>().write(self.top.replace(Some(block))) };
+            self.blocks.update(|blocks| blocks + 1);
+        }
+        has_room
+    }
+}
+
+/// Each universe has a thread of its own, so a sweep would lose memory without this.
+impl Drop for Stacks {
+    fn drop(&mut self) {
+        for (class, stack) in self.0.iter().enumerate() {
+            while let Some(block) = stack.pop() {
+                // SAFETY: mimalloc has allocated it with this layout.
+                unsafe { MiMalloc.dealloc(block.as_ptr(), layout_of(class)) };
+            }
+        }
+    }
+}
+
+// SAFETY: See the head of this file. A caller frees a block with the layout that it has asked for, and so with the same class.
+unsafe impl GlobalAlloc for Allocator {
+    #[inline(never)]
+    unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
+        let Some(class) = class_of(layout) else { return unsafe { MiMalloc.alloc(layout) } };
+        match STACKS.try_with(|stacks| stacks.0[class].pop()) {
+            Ok(Some(block)) => block.as_ptr(),
+            _ => unsafe { MiMalloc.alloc(layout_of(class)) },
+        }
+    }
+
+    unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {
+        unsafe { MiMalloc.alloc_zeroed(class_of(layout).map_or(layout, layout_of)) }
+    }
+
+    #[inline(never)]
+    unsafe fn dealloc(&self, block: *mut u8, layout: Layout) {
+        let Some(class) = class_of(layout) else { return unsafe { MiMalloc.dealloc(block, layout) } };
+        if STACKS.try_with(|stacks| unsafe { stacks.0[class].push(NonNull::new_unchecked(block)) }) != Ok(true) {
+            unsafe { MiMalloc.dealloc(block, layout_of(class)) };
+        }
+    }
+
+    unsafe fn realloc(&self, block: *mut u8, old: Layout, size: usize) -> *mut u8 {
+        let new = unsafe { Layout::from_size_align_unchecked(size, old.align()) };
+        match (class_of(old), class_of(new)) {
+            (None, None) => unsafe { MiMalloc.realloc(block, old, size) },
+            (from, to) if from == to => block,
+            _ => unsafe {
+                let moved = self.alloc(new);
+                if !moved.is_null() {
+                    ptr::copy_nonoverlapping(block, moved, old.size().min(size));
+                    self.dealloc(block, old);
+                }
+                moved
+            },
+        }
+    }
+}
