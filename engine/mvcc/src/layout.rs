@@ -40,8 +40,8 @@ pub(super) fn time_position(key: &[u8]) -> Option<Version> {
 const STAGE: &[u8] = &[META, 0, 4];
 
 pub(super) fn stage_key(id: StageId, part: Option<Version>) -> Vec<u8> {
-    let numbers = [Some(id.0), part].into_iter().flatten().flat_map(u64::to_be_bytes);
-    STAGE.iter().copied().chain(numbers).collect()
+    let part = part.map(u64::to_be_bytes);
+    [STAGE, &id.0.to_be_bytes(), part.as_slice().as_flattened()].concat()
 }
 
 /// Reverses [`stage_key`]. `None` if it is another kind of key.

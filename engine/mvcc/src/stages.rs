@@ -169,18 +169,23 @@ impl Stages {
         if stages.is_empty() {
             return;
         }
+        let has_ended = stages.values().any(|stage| matches!(stage, Stage::Ended(..)));
         for (id, stage) in stages {
             self.insert(id, stage);
         }
         let mut parts = std::mem::take(&mut self.parts);
         let changed = Arc::make_mut(&mut parts);
         changed.fates.extend(part.map(|(id, position)| (position, Fate::Open(id))));
-        for (_, fate) in &mut changed.fates {
-            if let Fate::Open(id) = *fate {
-                *fate = self.fate(id).expect("each part has its stage");
+        if has_ended {
+            for (_, fate) in &mut changed.fates {
+                if let Fate::Open(id) = *fate {
+                    *fate = self.fate(id).expect("each part has its stage");
+                }
             }
+            changed.summarize();
+        } else {
+            changed.first_uncommitted = changed.first_uncommitted.or(part.map(|(_, position)| position));
         }
-        changed.summarize();
         self.parts = parts;
     }
 

@@ -49,6 +49,8 @@ pub struct Store<S: Storage> {
     sweep_keys: usize,
     /// The watermark of the last garbage collection that has ended.
     swept: Version,
+    /// Whether the last step of compaction has left more to do.
+    is_compacting: bool,
     /// `None` unless the caller counts writes.
     tally: Option<Tally>,
     /// The time of the last commit that had one; 0 before the first.
@@ -66,6 +68,9 @@ pub struct Store<S: Storage> {
     /// The memory of the last batch. It holds only the pair with the applied position, or nothing.
     spare: Batch,
 }
+
+/// Not generic, because a commit would be compiled anew for each pair of iterators and each storage.
+type Writes<'a> = &'a mut dyn Iterator<Item = (Vec<u8>, Option<Vec<u8>>)>;
 
 /// The memory of a batch with room for more operations is not kept.
 const SPARE_OPERATIONS: usize = 64;
@@ -86,6 +91,7 @@ impl<S: Storage> Store<S> {
             sweep_steps: u64::MAX,
             sweep_keys: usize::MAX,
             swept: 0,
+            is_compacting: false,
             tally: None,
             time: 0,
             era: Era::default(),
@@ -373,20 +379,30 @@ impl<S: Storage> Store<S> {
         writes: impl IntoIterator<Item = (Vec<u8>, Option<Vec<u8>>)>,
         meta: impl IntoIterator<Item = (Vec<u8>, Option<Vec<u8>>)>,
     ) -> Result<(), Error> {
+        self.commit_beside_stages(time, version, &mut writes.into_iter(), &mut meta.into_iter())
+    }
+
+    fn commit_beside_stages(
+        &mut self,
+        time: Option<Time>,
+        version: Version,
+        writes: Writes<'_>,
+        meta: Writes<'_>,
+    ) -> Result<(), Error> {
         if self.stages.open().is_empty() {
             return self.commit_timed(time, version, writes, meta, Changes::default());
         }
-        let writes: Vec<_> = writes.into_iter().collect();
+        let writes: Vec<_> = writes.collect();
         let losers = self.stages_losing_to(version, &writes)?;
-        self.commit_timed(time, version, writes, meta, losers)
+        self.commit_timed(time, version, &mut writes.into_iter(), meta, losers)
     }
 
     fn commit_timed(
         &mut self,
         time: Option<Time>,
         version: Version,
-        writes: impl IntoIterator<Item = (Vec<u8>, Option<Vec<u8>>)>,
-        meta: impl IntoIterator<Item = (Vec<u8>, Option<Vec<u8>>)>,
+        writes: Writes<'_>,
+        meta: Writes<'_>,
         stages: Changes,
     ) -> Result<(), Error> {
         // Only a later time needs an entry: a commit without one has the time of the commit before.
@@ -410,14 +426,13 @@ impl<S: Storage> Store<S> {
     fn commit_batch(
         &mut self,
         version: Version,
-        writes: impl IntoIterator<Item = (Vec<u8>, Option<Vec<u8>>)>,
-        meta: impl IntoIterator<Item = (Vec<u8>, Option<Vec<u8>>)>,
+        writes: Writes<'_>,
+        meta: Writes<'_>,
         time: Option<(Vec<u8>, Time)>,
         stages: Changes,
     ) -> Result<(), Error> {
         assert!(version > self.applied, "position {version} is not after {}", self.applied);
         self.undo_unfinished()?;
-        let writes = writes.into_iter();
         let (count, _) = writes.size_hint();
         let mut batch = std::mem::take(&mut self.spare);
         let (applied_key, applied) = batch.operations.pop().unwrap_or_else(|| (APPLIED.to_vec(), None));
@@ -444,7 +459,7 @@ impl<S: Storage> Store<S> {
             batch.set(storage_key.into_bytes(), value.unwrap_or_default());
         }
         let written = batch.operations.len();
-        batch.operations.extend(meta.into_iter().map(|(key, value)| (layout::meta_key(&key), value)));
+        batch.operations.extend(meta.map(|(key, value)| (layout::meta_key(&key), value)));
         if let Some((key, time)) = time {
             batch.set(key, time.to_be_bytes().to_vec());
         }
@@ -512,13 +527,20 @@ impl<S: Storage> Store<S> {
     /// is more to do.
     pub fn maintain(&mut self) -> Result<bool, Error> {
         self.try_sweep()?;
-        Ok(self.storage.compact_step()? || self.sweep.is_some())
+        self.is_compacting = self.storage.compact_step()?;
+        Ok(self.is_compacting || self.sweep.is_some())
+    }
+
+    /// Whether [`Store::maintain`] has left more to do, or a transaction has spilled writes that will have to be discarded.
+    #[doc(hidden)]
+    pub fn has_chores(&self) -> bool {
+        self.is_compacting || self.sweep.is_some() || self.has_spills()
     }
 
     /// Like [`Store::maintain`], for a caller that waits for garbage collection. Fails if the disk has no space for a step of it.
     #[doc(hidden)]
     pub fn maintain_step(&mut self) -> Result<Progress, Error> {
-        self.storage.compact_step()?;
+        self.is_compacting = self.storage.compact_step()?;
         if self.sweep.is_some() && Arc::strong_count(&self.exports) > 1 {
             return Ok(Progress::Waiting);
         }
@@ -537,16 +559,20 @@ impl<S: Storage> Store<S> {
     /// them it may need.
     #[doc(hidden)]
     pub fn limit_collection(&mut self, space: Option<u64>) -> u64 {
+        let Some(space) = space else {
+            (self.sweep_keys, self.sweep_steps) = (usize::MAX, u64::MAX);
+            return 0;
+        };
         // A removal is a key of some 32 bytes.
         let cost = |keys| self.storage.cost().of(keys, 32 * keys);
         let most = SWEEP_STEP.get().min(self.storage.status().keys as usize).max(1);
         // Smaller steps go on where the disk is nearly full, which is where they are needed most.
         let mut sizes = std::iter::successors(Some(most), |keys| Some(keys / 2).filter(|&keys| keys > 0));
-        let keys = sizes.find(|&keys| space.is_none_or(|space| cost(keys) <= space)).unwrap_or(0);
+        let keys = sizes.find(|&keys| cost(keys) <= space).unwrap_or(0);
         let step = cost(keys.max(1));
         self.sweep_keys = if keys == most { usize::MAX } else { keys };
-        self.sweep_steps = space.map_or(u64::MAX, |space| space / step);
-        if self.sweep.is_some() { space.map_or(0, |_| self.sweep_steps * step) } else { 0 }
+        self.sweep_steps = space / step;
+        if self.sweep.is_some() { self.sweep_steps * step } else { 0 }
     }
 
     /// Returns false during an export, and if the disk is full: removals take space too. The same step then comes again.

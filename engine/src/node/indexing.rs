@@ -22,6 +22,8 @@ pub(super) struct Indexing {
     pause_ticks: u64,
     /// The tick at which the last round ended.
     idle_since: u64,
+    /// Whether the last round has found nothing, and no statement or entry has come since.
+    pub is_up_to_date: bool,
     indexes: AutomaticIndexes,
     task: Option<IndexTask>,
     client: ClientId,
@@ -42,6 +44,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
     /// ticks before each. The host drops the replies to [`Node::own_client`].
     pub fn build_advised_indexes(&mut self, limit: usize, pause_ticks: u64) {
         self.indexing.limit = limit;
+        self.indexing.is_up_to_date = false;
         self.indexing.pause_ticks = pause_ticks;
     }
 
@@ -55,12 +58,13 @@ impl<D: Disk, S: Storage> Node<D, S> {
         if let Some(task) = self.indexing.task.clone() {
             return self.continue_task(task);
         }
-        if limit == 0 || self.gateway.now - idle_since < pause_ticks {
+        if limit == 0 || self.indexing.is_up_to_date || self.gateway.now - idle_since < pause_ticks {
             return Ok(());
         }
         self.indexing.idle_since = self.gateway.now;
         if self.serves_clients() && self.raft.members().has_voter(self.config.id) && self.shutdown.is_none() {
             self.indexing.task = self.next_task()?;
+            self.indexing.is_up_to_date = self.indexing.task.is_none();
         }
         if self.indexing.task.is_some() { self.ask_gateway(0, Body::Connect) } else { Ok(()) }
     }

@@ -28,6 +28,7 @@ mod execution;
 mod expiry;
 mod facts;
 mod gateway;
+mod idle;
 mod indexing;
 mod job;
 #[doc(hidden)]
@@ -256,6 +257,7 @@ pub struct Node<D: Disk, S: Storage> {
     may_end_sessions: bool,
     /// Whether no input has come since the last `ready`.
     is_new_turn: bool,
+    activity: idle::Activity,
     /// Collects what the next `ready` hands out.
     out: Ready,
 }
@@ -315,6 +317,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
             buggify,
             may_end_sessions: true,
             is_new_turn,
+            activity: idle::Activity::Busy,
             out,
         };
         node.resume_install()?;
@@ -341,6 +344,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
     /// second case the log was set aside, unless the peers are no quorum without this node.
     pub fn step(&mut self, input: Input) -> Result<(), Error> {
         self.versions.require(self.machine.version())?;
+        self.note_activity(&input);
         // Within a turn, the gateway counts what it takes, because nothing is written yet.
         if std::mem::take(&mut self.is_new_turn) {
             self.measure_space()?;
@@ -449,7 +453,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
         self.advance()?;
         self.send_proposals();
         self.send_lock_messages();
-        let has_chores = self.maintain()? | self.discard_spilled()?;
+        let has_chores = self.do_chores()?;
         self.continue_snapshot()?;
         self.end_if_behind_peers()?;
         (self.is_new_turn, self.released) = (true, 0);

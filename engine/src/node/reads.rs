@@ -79,6 +79,9 @@ impl Reads {
 
     /// Lets the requests ask again for which the leader was asked too long ago. A late answer is then ignored.
     pub fn ask_again(&mut self, is_late: impl Fn(u64) -> bool) {
+        if self.asked.is_empty() {
+            return;
+        }
         for (_, group) in self.asked.extract_if(.., |_, group| is_late(group.asked)) {
             probe!("a late read was asked for again");
             self.waiting.extend(group.waiting);

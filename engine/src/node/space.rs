@@ -9,6 +9,7 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
+use super::idle::Activity;
 use super::temporary::Usage;
 use super::{Error, Node};
 use crate::disk::{self, Disk, ErrorKind};
@@ -83,6 +84,9 @@ impl<D: Disk, S: Storage> Node<D, S> {
             usage.promised.store(promised, Relaxed);
         }
         let free = self.disk.free_space()?.map(|free| free.saturating_sub(promised));
+        if self.activity == Activity::Idle && free == self.gateway.space.free {
+            return Ok(());
+        }
         // Garbage collection and commits share the space.
         let for_collection = self.machine.replace(|store| {
             self.gateway.space.cost = store.storage().cost();

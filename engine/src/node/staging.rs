@@ -28,7 +28,7 @@ use super::protocol::ClientId;
 use super::session::Waiting;
 use super::{Error, Node, Ready};
 use crate::disk::Disk;
-use crate::mvcc::{Outgoing, Stage, StageId, Txn};
+use crate::mvcc::{Outgoing, StageId, Txn};
 use crate::raft::{self, Entry, Role};
 use crate::sql::{self, Failure, SqlState};
 use crate::storage::{self, Storage};
@@ -105,6 +105,11 @@ impl Gateway {
 
     /// Sends what comes next for each stage whose last part is applied. Returns whether there was one.
     pub(super) fn continue_stages<S: Storage>(&mut self, machine: &Machine<S>, out: &mut Ready) -> Result<bool, Error> {
+        if self.stages.clients.is_empty()
+            || self.stages.clients.iter().all(|(&id, &client)| self.awaits_part(id, client, machine))
+        {
+            return Ok(false);
+        }
         let mut has_moved = false;
         for (id, client) in std::mem::take(&mut self.stages.clients) {
             let Staging { outgoing, request, is_cancelled } = match self.sessions.get(&client).map(|it| &it.waiting) {
@@ -116,11 +121,10 @@ impl Gateway {
             };
             self.stages.clients.insert(id, client);
             let is_cancelled = *is_cancelled;
-            let stage = machine.store().stage(id);
+
             let is_aborted =
-                outgoing.snapshot() < machine.store().watermark() || matches!(stage, Some(Stage::Ended(..)));
-            let applied = if let Some(Stage::Open(open)) = &stage { open.parts } else { 0 };
-            if applied < outgoing.parts() && !is_aborted && !is_cancelled {
+                outgoing.snapshot() < machine.store().watermark() || machine.store().parts_of(id).is_none();
+            if self.awaits_part(id, client, machine) {
                 continue;
             }
             let (transaction, retry) = (request.transaction, request.retry);
@@ -134,6 +138,16 @@ impl Gateway {
             has_moved = true;
         }
         Ok(has_moved)
+    }
+
+    /// Whether a stage can only wait, because its last part is not applied yet.
+    fn awaits_part<S: Storage>(&self, id: StageId, client: ClientId, machine: &Machine<S>) -> bool {
+        let Some(Waiting::Stage(staging)) = self.sessions.get(&client).map(|it| &it.waiting) else { return false };
+        let (outgoing, store) = (&staging.outgoing, machine.store());
+        outgoing.stage() == id
+            && !staging.is_cancelled
+            && outgoing.snapshot() >= store.watermark()
+            && store.parts_of(id).is_some_and(|applied| applied < outgoing.parts())
     }
 
     fn send_next<S: Storage>(

@@ -169,6 +169,13 @@ impl<D: Disk, S: Storage> Node<D, S> {
         Ok(self.continue_checkpoints()? | self.continue_collection()?)
     }
 
+    /// Whether a VACUUM, a CHECKPOINT or the count of a table is under way.
+    pub(super) fn has_upkeep(&self) -> bool {
+        let Vacuums { clients, shrink_after, is_shrinking, .. } = &self.gateway.vacuums;
+        let counts = self.collector.as_ref().is_some_and(|it| it.census.finished() < it.census.begun());
+        !clients.is_empty() || shrink_after.is_some() || *is_shrinking || counts
+    }
+
     /// Does a step for each CHECKPOINT that waits.
     fn continue_checkpoints(&mut self) -> Result<bool, Error> {
         if self.gateway.vacuums.clients.is_empty() {

@@ -264,6 +264,10 @@ impl<S: Storage> Store<S> {
         self.spills.ended.extend(dropped.map(|(id, _)| id));
     }
 
+    pub(super) fn has_spills(&self) -> bool {
+        !self.spills.running.is_empty() || self.has_leftovers()
+    }
+
     /// Whether a transaction that has ended has left something to discard.
     #[doc(hidden)]
     pub fn has_leftovers(&self) -> bool {

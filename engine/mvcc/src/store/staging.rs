@@ -12,6 +12,7 @@
 //! So the last step has no written key to look at.
 
 use std::collections::BTreeSet;
+use std::iter::empty;
 
 use super::Store;
 use crate::layout::{VersionKey, VersionRef, invalid};
@@ -49,6 +50,12 @@ impl<S: Storage> Store<S> {
         self.stages.get(id)
     }
 
+    /// How many parts of a stage have come. `None` if it has ended.
+    #[doc(hidden)]
+    pub fn parts_of(&self, id: StageId) -> Option<u64> {
+        self.stages.open().get(&id).map(|open| open.parts).or_else(|| self.stage(id).is_none().then_some(0))
+    }
+
     #[doc(hidden)]
     pub fn open_stages(&self) -> impl Iterator<Item = (StageId, &OpenStage)> {
         self.stages.open().iter().map(|(id, stage)| (*id, stage))
@@ -78,8 +85,8 @@ impl<S: Storage> Store<S> {
             probe!("a part of a commit lost against an earlier commit");
             return self.commit_batch(
                 position,
-                [],
-                [],
+                &mut empty(),
+                &mut empty(),
                 None,
                 Changes::ending([id], position, Ending::Conflict(committed)),
             );
@@ -129,7 +136,7 @@ impl<S: Storage> Store<S> {
             probe!("a staged commit has aborted another one");
         }
         changes.stages.insert(id, Stage::Ended(position, Ending::Committed));
-        self.commit_timed(time, position, [], meta, changes)?;
+        self.commit_timed(time, position, &mut empty(), &mut meta.into_iter(), changes)?;
         if !tables.iter().all(|table| is_data(table)) {
             self.schema = position;
         }
@@ -146,7 +153,13 @@ impl<S: Storage> Store<S> {
         meta: impl IntoIterator<Item = (Vec<u8>, Option<Vec<u8>>)>,
     ) -> Result<(), Error> {
         let open = Some(id).filter(|id| self.stages.open().contains_key(id));
-        self.commit_batch(position, [], meta, None, Changes::ending(open, position, Ending::Abandoned))
+        self.commit_batch(
+            position,
+            &mut empty(),
+            &mut meta.into_iter(),
+            None,
+            Changes::ending(open, position, Ending::Abandoned),
+        )
     }
 
     /// The end of the stages that have written a key which is committed at `position`.

@@ -146,6 +146,8 @@ pub struct BTree<D: Disk> {
     has_heap: bool,
     /// Whether the hash index has records. It stays when they are gone.
     has_groups: bool,
+    /// Whether the hash index may still lack older groups.
+    is_filling_hash: bool,
     /// The last field, so that the store stays locked until it has closed its files.
     _lock: D::Lock,
 }
@@ -216,6 +218,7 @@ impl<D: Disk> BTree<D> {
             page_size,
             has_heap,
             has_groups,
+            is_filling_hash: true,
             _lock: lock,
         })
     }
@@ -326,7 +329,8 @@ impl<D: Disk> BTree<D> {
 
     /// Does a step of filling the hash index, and returns whether the next one can follow. A full disk only delays it.
     fn fill_hash(&mut self, operations: usize) -> Result<bool, Error> {
-        if !self.has_hash() {
+        self.is_filling_hash = self.has_hash();
+        if !self.is_filling_hash {
             return Ok(false);
         }
         // All reads belong to the transaction: each can find the disk full when it replaces a dirty page.
@@ -339,9 +343,8 @@ impl<D: Disk> BTree<D> {
         match step {
             Err(error) if is_full(&error) => Ok(false),
             step => {
-                let is_filling;
-                (is_filling, self.status, self.has_groups) = step?;
-                Ok(is_filling)
+                (self.is_filling_hash, self.status, self.has_groups) = step?;
+                Ok(self.is_filling_hash)
             }
         }
     }
@@ -527,7 +530,7 @@ impl<D: Disk> Storage for BTree<D> {
     fn compact_step(&mut self) -> Result<bool, Error> {
         // Readers begin no round of the cleaner, because that can take a sync of the log.
         self.latched(Pages::clean_ahead)?;
-        let is_filling = self.fill_hash(0)?;
+        let is_filling = self.is_filling_hash && self.fill_hash(0)?;
         if is_filling || self.pages.read().log.has_old() {
             self.checkpoint(self.options.log_bytes)?;
         }
