@@ -28,9 +28,7 @@ fn main() {
     println!("cargo::rerun-if-changed=build.rs");
     if std::env::var_os("CARGO_CFG_MADSIM").is_none() {
         println!(
-            "cargo::error=the simulator needs the flag `--cfg madsim`. In a checkout, .cargo/config.toml sets it, unless the \
-             RUSTFLAGS variable replaces it: unset RUSTFLAGS, or add the flag to it. `cargo install --git` needs \
-             RUSTFLAGS=\"--cfg madsim\""
+            "cargo::error=set RUSTFLAGS=\"--cfg madsim\", or add that flag to your RUSTFLAGS: the simulator needs it"
         );
     }
     // Code without optimisation needs much larger stacks.

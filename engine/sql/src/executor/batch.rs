@@ -81,7 +81,7 @@ impl Batch {
     }
 
     pub fn push(&mut self, row: &[Value]) {
-        debug_assert_eq!(row.len(), self.width);
+        assert_eq!(row.len(), self.width);
         self.values.extend_from_slice(row);
         self.rows += 1;
     }

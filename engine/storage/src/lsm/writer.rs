@@ -95,7 +95,7 @@ impl<D: Disk> Writer<D> {
             let (first, index) = (key.to_vec(), Index::default());
             self.draft.insert(Draft { id, file, written: 0, entries: 0, tombstones: 0, first, index, last_stem: None })
         };
-        debug_assert!(self.block.is_empty() || self.block[self.last.clone()] < *key, "keys ascend");
+        assert!(self.block.is_empty() || self.block[self.last.clone()] < *key, "keys ascend");
         draft.entries += 1;
         draft.tombstones += u64::from(untag(tagged).is_none());
         let Hashes { stem, whole } = Hashes::of(key);
