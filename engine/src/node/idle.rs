@@ -16,7 +16,7 @@ const TICKS_PER_LOOK: u64 = 8;
 pub(super) enum Activity {
     /// The store may change in this turn.
     Busy,
-    /// It has nothing left to do, and this turn measures its size once more.
+    /// It had nothing left to do, and this turn asks once more.
     Settling,
     Idle,
 }
@@ -42,6 +42,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
         if self.activity == Activity::Idle {
             return Ok(false);
         }
+        self.gateway.space.knows_store = false;
         let has_more = self.maintain()? | self.discard_spilled()?;
         self.activity = match self.activity {
             _ if has_more || self.disk.is_behind() || self.machine.store().has_chores() => Activity::Busy,

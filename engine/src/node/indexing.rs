@@ -43,8 +43,8 @@ impl<D: Disk, S: Storage> Node<D, S> {
     /// Lets the node build the indexes that its queries would gain from, until the database has `limit` of them. It pauses for so many
     /// ticks before each. The host drops the replies to [`Node::own_client`].
     pub fn build_advised_indexes(&mut self, limit: usize, pause_ticks: u64) {
+        self.indexing.is_up_to_date &= self.indexing.limit == limit;
         self.indexing.limit = limit;
-        self.indexing.is_up_to_date = false;
         self.indexing.pause_ticks = pause_ticks;
     }
 

@@ -28,6 +28,8 @@ pub(super) struct Space {
     /// Whether `free` holds without a new measurement, which is a system call. Only a node that economizes reads relies on that,
     /// until its next tick or write.
     pub is_current: bool,
+    /// Whether `cost` and `data` were measured after the last turn that may have changed the store.
+    pub knows_store: bool,
     pub cost: Cost,
     /// See [`Node::limit_data`].
     max_data: Option<u64>,
@@ -84,7 +86,8 @@ impl<D: Disk, S: Storage> Node<D, S> {
             usage.promised.store(promised, Relaxed);
         }
         let free = self.disk.free_space()?.map(|free| free.saturating_sub(promised));
-        if self.activity == Activity::Idle && free == self.gateway.space.free {
+        let knows_store = std::mem::replace(&mut self.gateway.space.knows_store, true);
+        if knows_store && self.activity == Activity::Idle && free == self.gateway.space.free {
             return Ok(());
         }
         // Garbage collection and commits share the space.
