@@ -283,11 +283,12 @@ impl Session {
         if parsed.is_none() && self.port.parses_apart(&statement.sql) && statement.mark_sent() {
             // This spares the node the parsing. If the text has an error, the node reports it.
             let sql = Arc::clone(&statement.sql);
-            parsed = Box::pin(self.port.apart(move || Parsed::new(sql, LIMITS).ok())).await?.flatten();
+            let finished = Box::pin(self.port.apart(move || Parsed::new(sql, LIMITS).ok())).await?;
             // The node has had nothing to cancel in the meantime.
-            if statement.kind == Kind::Query {
+            if statement.kind == Kind::Query || finished.is_none() {
                 self.canceller.check()?;
             }
+            parsed = finished.flatten();
         }
         self.writes += u64::from(statement.writes);
         loop {
