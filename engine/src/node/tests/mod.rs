@@ -1,5 +1,6 @@
 //! Tests with a whole cluster and its clients.
 
+mod allocations;
 mod analysis;
 mod as_of;
 mod backups;
