@@ -2,6 +2,7 @@
 
 mod faults;
 mod nodes;
+mod released;
 mod storage;
 
 #[track_caller]
