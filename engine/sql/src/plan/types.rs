@@ -16,6 +16,9 @@ use crate::types::{Column, DataType, Value};
 /// The most parameters of a statement, as in PostgreSQL.
 const MAX_PARAMETERS: usize = 65_535;
 
+/// The types of parameters without values. Most statements come without values, and need no copy of this.
+static TEXTS: [Option<DataType>; MAX_PARAMETERS] = [Some(DataType::Text); MAX_PARAMETERS];
+
 /// Plans EXPLAIN (TYPES). Its result is computed here and stored in the plan. `given` are the types of the values that
 /// came with it, `None` for NULL; each of them is taken as it is.
 pub(super) fn explain(
@@ -27,8 +30,6 @@ pub(super) fn explain(
     let mut rows = Vec::new();
     // The session handles these itself. They have neither parameters nor results.
     if !matches!(statement, ast::Node::Transaction(_)) {
-        // Most statements come without values, and need no copy of this.
-        static TEXTS: [Option<DataType>; MAX_PARAMETERS] = [Some(DataType::Text); MAX_PARAMETERS];
         let mut params = Cow::Borrowed(&TEXTS[..]);
         for (position, given) in given.iter().enumerate().take(MAX_PARAMETERS).filter(|(_, given)| given.is_some()) {
             params.to_mut()[position] = *given;
