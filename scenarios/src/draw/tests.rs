@@ -27,16 +27,13 @@ fn what_is_drawn_is_valid() {
     }
     for nodes in 1..=15 {
         for clients in [1, 2, 40, 200] {
-            for ops in [0, 1, 1_000, 100_000] {
+            for ops in [0, 1, 1_000, effort::scaled(100_000).min(100_000)] {
                 let overrides =
                     Overrides { nodes: Some(nodes), clients: Some(clients), ops: Some(ops), ..Overrides::default() };
                 let scenario = Scenario::draw(u64::from(nodes), &overrides);
                 assert_eq!(scenario.validate(), Ok(()), "{overrides:?}");
                 assert_eq!((scenario.nodes, scenario.clients.len()), (nodes, clients as usize));
                 assert!((ops..ops + clients as usize).contains(&scenario.operations()), "{overrides:?}");
-                if ops == 100_000 && nodes > 1 {
-                    break;
-                }
             }
         }
     }

@@ -25,7 +25,7 @@ fn run_sweep(seeds: std::ops::Range<u64>, jobs: usize) -> Summary {
 
 #[test]
 fn a_seed_has_one_digest_alone_and_in_sweeps() {
-    let seeds = 0..effort::scaled(12).max(2);
+    let seeds = 4..4 + effort::scaled(12).max(2);
     let sweeps = [1, 2, 2].map(|jobs| run_sweep(seeds.clone(), jobs));
     for seed in seeds {
         let alone = play(&Scenario::draw(seed, &Overrides::default()));

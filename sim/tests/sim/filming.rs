@@ -4,18 +4,24 @@ use scenarios::{Overrides, Scenario};
 use sim::film::{Event, What};
 use sim::universe::Watch;
 
+fn draw(seed: u64) -> Scenario {
+    Scenario::draw(
+        seed,
+        &Overrides { ops: Some(effort::scaled(200).max(40)), duration_us: Some(4_000_000), ..Overrides::default() },
+    )
+}
+
 /// Plays a seed on film. Returns the digest and the film.
 fn filmed(seed: u64) -> (String, Vec<Event>) {
-    let (report, footage) =
-        sim::watch(&Scenario::draw(seed, &Overrides::default()), Watch { film: true, ..Watch::default() });
+    let (report, footage) = sim::watch(&draw(seed), Watch { film: true, ..Watch::default() });
     (report.digest, footage.film)
 }
 
 #[test]
 fn a_filmed_run_goes_as_it_does_without_a_film_and_shows_no_mistake() {
-    for seed in 0..effort::scaled(24) {
+    for seed in 0..effort::scaled(20) {
         let (digest, film) = filmed(seed);
-        assert_eq!(digest, sim::play(&Scenario::draw(seed, &Overrides::default())).digest, "seed {seed}");
+        assert_eq!(digest, sim::play(&draw(seed)).digest, "seed {seed}");
         let mistakes: Vec<&Event> = film.iter().filter(|event| matches!(event.what, What::Mistake { .. })).collect();
         assert!(mistakes.is_empty(), "seed {seed}: {:#?}", &mistakes[..mistakes.len().min(3)]);
     }
@@ -24,9 +30,7 @@ fn a_filmed_run_goes_as_it_does_without_a_film_and_shows_no_mistake() {
 #[test]
 fn a_probe_belongs_to_the_node_that_has_passed_it() {
     let (mut recoveries, mut starts) = (0, 0);
-    let wipes = |seed: &u64| {
-        Scenario::draw(*seed, &Overrides::default()).faults.iter().any(|fault| fault.kind.name() == "wipe")
-    };
+    let wipes = |seed: &u64| draw(*seed).faults.iter().any(|fault| fault.kind.name() == "wipe");
     for seed in (0..).filter(wipes).take(3) {
         let (_, film) = filmed(seed);
         for (place, event) in film.iter().enumerate() {

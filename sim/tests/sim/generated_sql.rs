@@ -64,7 +64,7 @@ fn at_once<T>(future: impl Future<Output = T>) -> T {
 #[test]
 fn the_engine_agrees_with_the_model() {
     let overrides = Overrides { scenario: Some(WorkloadKind::Generated), clients: Some(4), ..Overrides::default() };
-    for seed in 0..30 {
+    for seed in 0..effort::scaled(30) {
         let (scenario, database, mut recorder) =
             (Scenario::draw(seed, &overrides), Database::in_memory(), Recorder::new());
         let setup = at_once(run_setup(&scenario.workload, &mut Embedded::new(0, &database), &mut recorder)).unwrap();

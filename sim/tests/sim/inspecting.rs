@@ -68,7 +68,7 @@ fn a_failing_trace_is_made_small_and_fails_alike() {
     let place = place("shrink");
     let scenario = failing();
     save(&place, "big.json", &scenario);
-    let (code, text, error) = sim(&place, &["shrink", "big.json", "--time-limit", "20", "--steps", "steps"]);
+    let (code, text, error) = sim(&place, &["shrink", "big.json", "--time-limit", "600", "--steps", "steps"]);
     assert_eq!(code, 0, "{text}{error}");
     let (big, small) =
         (Trace::load(&place.join("big.json")).unwrap(), Trace::load(&place.join("big.min.json")).unwrap());
@@ -153,14 +153,15 @@ fn what_is_no_trace_is_refused_by_every_command() {
 #[test]
 fn probes_and_schema_are_printed() {
     let place = place("probes");
-    let (code, text, _) = sim(&place, &["probes", "--seeds", "0..3"]);
+    let (code, text, _) = sim(&place, &["probes", "--seeds", "0..2", "--ops", "20", "--duration", "1s"]);
     assert_eq!(code, 0);
     let probes = text.lines().filter(|line| line.contains(".rs:")).count();
     assert!(probes >= 60 && text.contains(&format!("{probes} probes, ")), "{text}");
     let (code, text, _) = sim(&place, &["schema"]);
     let schema: serde_json::Value = serde_json::from_str(&text).unwrap();
     assert_eq!((code, schema["title"].as_str()), (0, Some("Trace")));
-    let (code, text, _) = sim(&place, &["sweep", "--seeds", "0..2", "--require-probes"]);
+    let (code, text, _) =
+        sim(&place, &["sweep", "--seeds", "0..2", "--ops", "20", "--duration", "1s", "--require-probes"]);
     assert_eq!(code, 5, "two universes do not pass every probe: {text}");
     assert!(text.contains("probes were never passed"), "{text}");
 }

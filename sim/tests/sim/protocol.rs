@@ -6,7 +6,8 @@ fn scenario(seed: u64, workload: WorkloadKind, faults: FaultsMode) -> Scenario {
     let overrides = Overrides {
         scenario: Some(workload),
         nodes: Some(3),
-        ops: Some(80),
+        ops: Some(effort::scaled(80).max(30)),
+        duration_us: Some(2_000_000),
         faults: Some(faults),
         protocol: Some(ProtocolKind::Postgres),
         ..Overrides::default()

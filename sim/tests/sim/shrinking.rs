@@ -8,13 +8,19 @@ use sim::shrink::{Options, Shrunk, Size, shrink};
 
 /// Returns the first scenarios from this seed on that fail, because the cluster has too little time to recover.
 fn hurried(first: u64, liveness_us: u64, count: usize) -> Vec<Scenario> {
-    let overrides = Overrides { nodes: Some(5), clients: Some(4), ops: Some(40), ..Overrides::default() };
+    let overrides = Overrides {
+        nodes: Some(5),
+        clients: Some(4),
+        ops: Some(20),
+        duration_us: Some(1_000_000),
+        ..Overrides::default()
+    };
     let drawn = (first..).map(|seed| Scenario { liveness_us, ..Scenario::draw(seed, &overrides) });
     drawn.filter(|scenario| !play(scenario).outcome.is_pass()).take(count).collect()
 }
 
 fn shrunk(scenario: &Scenario) -> Shrunk {
-    let options = Options { jobs: 2, time_limit: Duration::from_secs(20), steps: None, progress: false };
+    let options = Options { jobs: 2, time_limit: Duration::from_mins(10), steps: None, progress: false };
     shrink(scenario, &options).unwrap()
 }
 

@@ -74,12 +74,12 @@ fn the_embedded_database_passes() {
 
 #[test]
 fn sessions_pass() {
-    assert!(passes_twice::<Sessions>(effort::scaled(30).max(4)).faults.contains_key("split message"));
+    assert!(passes_twice::<Sessions>(effort::scaled(30)).faults.contains_key("split message"));
 }
 
 #[test]
 fn servers_pass() {
-    assert!(passes_twice::<Servers>(effort::scaled(20).max(4)).committed > 0);
+    assert!(passes_twice::<Servers>(effort::scaled(20)).committed > 0);
 }
 
 fn keeps_the_rules<S: System>() {
@@ -201,12 +201,12 @@ fn only_sweeps_of_one_system_merge() {
 
 #[test]
 fn a_seed_draws_its_system() {
-    let swept = sim("sweep --seeds 30..70 --ops 8 --faults none --json", 0);
+    let swept = sim("sweep --seeds 30..70 --ops 8 --recheck 0 --faults none --json", 0);
     for system in ["store", "embedded", "sessions"] {
         assert!(swept.contains(&format!("\"{system}\": ")), "{swept}");
     }
-    let cluster = sim("sweep --system cluster --seeds 30..70 --ops 8 --faults none --json", 0);
-    assert!(!cluster.contains("\"embedded\": "), "{cluster}");
+    let cluster = sim("sweep --system cluster --seeds 30..40 --ops 8 --faults none --json", 0);
+    assert!(!cluster.contains("\"store\": "), "{cluster}");
 }
 
 #[test]

@@ -117,6 +117,7 @@ fn whatif_tells_what_a_fault_changes() {
 }
 
 #[test]
+#[ignore = "needs an optimised program in SIM_PROGRAM"]
 fn why_finds_the_moment_at_which_a_race_is_decided() {
     let folder = Folder::new();
     folder.sim(&format!("--scenario '{}' --seed 0 --trace a.json", example("double-booking")), 1);

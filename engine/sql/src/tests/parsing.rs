@@ -388,7 +388,7 @@ fn keywords_as_names_hide_no_depth() {
         " ! UNION SELECT ",
         " EXCEPT SELECT ",
     ];
-    for (place, word) in words.into_iter().enumerate() {
+    for (place, word) in words.into_iter().enumerate().take(effort::scaled(words.len())) {
         for operator in operators {
             for (start, end) in [("", ""), ("CASE WHEN ", " THEN 1 END"), ("(", ")")] {
                 // Freeing a query needs the least stack for each level, so it takes the most levels to exhaust it. That takes
@@ -415,7 +415,7 @@ fn depth_is_limited() {
             Err(error) => assert_eq!(error.state, SqlState::UNDEFINED_FUNCTION, "{error}: {sql}"),
             Ok(other) => panic!("{other:?}: {sql}"),
         }
-        for n in (works..600).step_by(29).chain([5_000, 40_000]) {
+        for n in (works..600).step_by(29).take(effort::scaled(60)).chain([5_000, 40_000]) {
             let sql = statement(n);
             attempt(&sql, &[]);
             if n >= 600 {

@@ -34,7 +34,7 @@ fn shuffled(count: u64, seed: u64) -> Vec<u64> {
 
 /// Joins all tables by conditions `a.other = b.id` for each pair, and by an additional condition.
 fn check(database: &Database<crate::storage::Memory>, pairs: &[(u64, u64)], besides: &str, count: i64) {
-    for seed in 0..3 {
+    for seed in 0..effort::scaled(3) {
         let from: Vec<String> = shuffled(TABLES, seed).iter().map(|table| format!("t{table}")).collect();
         let mut query = format!("SELECT count(*) FROM {} WHERE {besides}", from.join(", "));
         for pair in shuffled(pairs.len() as u64, seed) {

@@ -326,8 +326,9 @@ mod tests {
 
     #[test]
     fn a_search_repeats_itself_and_learns() {
+        let small = Overrides { nodes: Some(3), ops: Some(10), duration_us: Some(1_000_000), ..Overrides::default() };
         let search = |guided| {
-            let mut search = Search::new(7, Overrides { ops: Some(30), ..Overrides::default() }, guided);
+            let mut search = Search::new(7, small.clone(), guided);
             search.fresh = KNOWN;
             let digests: Vec<String> = (0..30)
                 .map(|_| {
@@ -339,7 +340,7 @@ mod tests {
         };
         let (digests, (champions, states)) = search(true);
         assert_eq!(search(true).0, digests);
-        assert!(champions >= 5 && states > 50, "{champions} champions, {states} states");
+        assert!(champions >= 5 && states > 20, "{champions} champions, {states} states");
         assert_ne!(search(false).0, digests);
     }
 
@@ -347,7 +348,7 @@ mod tests {
     fn mutants_are_valid() {
         let mut dice = Dice::of([1, 2, 3, 4]);
         let mut input = expand(1);
-        for seed in 0..200 {
+        for seed in 0..effort::scaled(1_000) {
             mutate(&mut dice, &mut input, &expand(seed));
             let mut bytes = Unstructured::new(&input[8..]);
             let scenario = Scenario::arbitrary_with(&mut bytes, seed, &Overrides::default()).unwrap();

@@ -1,19 +1,26 @@
 //! Tests the files in `deploy/` without their services. `kubectl` and `sbatch` are mocks.
 
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::process::{Command, Output};
 use std::sync::OnceLock;
 
 use serde_json::{Value, json};
 
-use super::{Place, field, some_vacuous, text};
+use super::{Place, QUIET, SMALL, field, some_vacuous, text};
+
+/// Puts a `sim` into a place whose sweeps play small universes.
+fn install(place: &Place, universes: [&str; 4]) {
+    let (program, options) = (env!("CARGO_BIN_EXE_sim"), universes.join(" "));
+    place.write("sim", format!("#!/bin/sh\n[ \"$1\" != sweep ] || set -- \"$@\" {options}\nexec '{program}' \"$@\"\n"));
+    std::fs::set_permissions(place.0.join("sim"), std::fs::Permissions::from_mode(0o755)).unwrap();
+}
 
 /// Runs a shell script of a file in `deploy/`. `variables` are those that the service sets.
 fn run_script(place: &Place, script: &str, variables: &[(&str, &str)]) -> Output {
     // Some scripts expect the program in the working directory, and others in the path.
-    let program = place.0.join("sim");
-    if !program.exists() {
-        std::fs::hard_link(env!("CARGO_BIN_EXE_sim"), &program).unwrap();
+    if !place.0.join("sim").exists() {
+        install(place, QUIET);
     }
     let mut command = Command::new("sh");
     command.args(["-e", "-c", script]).current_dir(&place.0).envs(variables.iter().copied());
@@ -28,11 +35,7 @@ fn deployed(name: &str) -> Value {
 /// Returns the digest of a sweep without shards, which the sweeps of all services must equal.
 fn digest_of_twenty() -> &'static str {
     static DIGEST: OnceLock<String> = OnceLock::new();
-    DIGEST.get_or_init(|| {
-        let output = Place::new("unsharded").sim(&["sweep", "--seeds", "0..20"]);
-        assert_eq!(output.status.code(), Some(0), "{}", text(&output.stderr));
-        field(&text(&output.stdout), "digest").to_string()
-    })
+    DIGEST.get_or_init(|| field(&Place::new("unsharded").sweep(0, QUIET, &["--seeds", "0..20"]), "digest").to_string())
 }
 
 #[test]
@@ -120,10 +123,10 @@ fn the_kubernetes_jobs_sweep_and_merge() {
     assert!(place.0.join("shard-0.json").exists());
     assert_ne!(run(container(&sweep), "0", "none").status.code(), Some(0));
     // A pod succeeds if its sweep found a failure, which the merge reports.
-    let small = container(&sweep)["args"][0].as_str().unwrap().replace("--seeds", "--ops 1 --clients 1 --seeds");
+    install(&place, SMALL);
     let index = (some_vacuous().0 % shards).to_string();
     let variables = [("SEEDS", "0..40"), ("RESULTS", "."), ("JOB_COMPLETION_INDEX", index.as_str())];
-    let output = run_script(&place, &small, &variables);
+    let output = run_script(&place, container(&sweep)["args"][0].as_str().unwrap(), &variables);
     assert_eq!(output.status.code(), Some(0), "{}", text(&output.stderr));
     assert!(text(&output.stdout).contains("FAIL sweep"));
 }

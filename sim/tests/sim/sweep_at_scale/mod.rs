@@ -13,9 +13,9 @@ use quick_junit::{Report, TestCaseStatus};
 use serde_json::{Value, json};
 
 /// Options for universes so small that some are vacuous. These are the failures of the tests.
-const SMALL: [&str; 4] = ["--ops", "1", "--clients", "1"];
+const SMALL: [&str; 4] = ["--ops=1", "--nodes=1", "--faults=none", "--duration=1s"];
 /// Options for universes that pass.
-const QUIET: [&str; 4] = ["--ops", "20", "--faults", "none"];
+const QUIET: [&str; 4] = ["--ops=20", "--nodes=1", "--faults=none", "--duration=1s"];
 
 /// Returns the seeds of 0..40 that are vacuous with [`SMALL`]. They change when scenarios are drawn in another way, so
 /// they are not written down here.
@@ -61,7 +61,7 @@ impl Place {
 
     /// Sweeps, and asserts the exit code.
     fn sweep(&self, code: i32, universes: [&str; 4], arguments: &[&str]) -> String {
-        let output = self.sim(&[&["sweep"], &universes[..], arguments].concat());
+        let output = self.sim(&[&["sweep", "--reports=0"], &universes[..], arguments].concat());
         assert_eq!(output.status.code(), Some(code), "{arguments:?}: {}", text(&output.stderr));
         text(&output.stdout)
     }
@@ -274,7 +274,7 @@ fn failures_come_as_junit_xml() {
         message,
         &format!("seed={seed} rev="),
         &format!("-- replay failures/{seed}.json"),
-        &format!("-- --seed {seed} --clients 1 --ops 1"),
+        &format!("-- --seed {seed} --nodes 1 --ops 1 --faults none"),
     ] {
         assert!(account.contains(words), "{account}");
     }

@@ -96,7 +96,9 @@ fn script() -> Vec<Step> {
 /// Runs the script once for each operation, with a fault there. Passes the disk, the possible states and the number of
 /// the operation to `examine`.
 fn with_each_fault(fault: Fault, options: BTreeOptions, examine: impl Fn(&FaultyDisk, Possible, u64)) {
-    for at in 0.. {
+    // With a heap, each batch has many more operations. So only the full effort tries them all.
+    let stride = if options.heap { 7_usize.div_ceil(effort::scaled(7)) } else { 1 };
+    for at in (0..).step_by(stride) {
         let disk = FaultyDisk::default();
         let mut possible = Possible::new();
         disk.fault_at(at, fault);
@@ -194,10 +196,10 @@ fn power_is_lost_again_during_recovery() {
     }
 }
 
-/// With a heap, of every recovery only at full effort: each batch then has many more operations.
+/// Of every recovery only at full effort.
 #[test]
 fn power_is_lost_at_every_operation_of_every_recovery() {
-    let stride = if TINY.heap { 100_u64.div_ceil(effort::scaled(100)) } else { 1 };
+    let stride = 100_u64.div_ceil(effort::scaled(100));
     crash_twice(BTreeOptions { log_bytes: 3_000, ..TINY }, stride);
 }
 
