@@ -20,9 +20,11 @@ const FIRST_SEED: u64 = 30;
 #[test]
 fn the_digests_are_those_that_were_kept() {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/kept_digests.txt");
-    let (folder, renews) = (Folder::new(), std::env::var("UPDATE_GOLDENFILES").is_ok());
+    let renews = std::env::var("UPDATE_GOLDENFILES").is_ok();
     let mut found = Vec::new();
     for (system, seeds) in SYSTEMS {
+        // A build with planted bugs gives other digests for this system, even if they are switched off.
+        let folder = if system == "embedded" { Folder::with_own_program() } else { Folder::new() };
         let seeds = if renews { seeds } else { effort::scaled(seeds).min(seeds) };
         for seed in FIRST_SEED..FIRST_SEED + seeds {
             let report = folder.json(&format!("--system {system} --seed {seed}"), 0);

@@ -8,7 +8,8 @@ use std::process::{Child, Command, Stdio};
 
 use tempfile::TempDir;
 
-pub struct Folder(TempDir);
+/// The folder, and the program.
+pub struct Folder(TempDir, PathBuf);
 
 /// A program that goes on until it is dropped.
 pub struct Running(Child);
@@ -31,7 +32,12 @@ pub fn example(name: &str) -> String {
 
 impl Folder {
     pub fn new() -> Self {
-        Self(TempDir::new_in(env!("CARGO_TARGET_TMPDIR")).unwrap())
+        Self(TempDir::new_in(env!("CARGO_TARGET_TMPDIR")).unwrap(), program())
+    }
+
+    /// Ignores `SIM_PROGRAM`.
+    pub fn with_own_program() -> Self {
+        Self(Self::new().0, env!("CARGO_BIN_EXE_sim").into())
     }
 
     pub fn path(&self, name: &str) -> PathBuf {
@@ -48,7 +54,7 @@ impl Folder {
 
     /// `line` has the arguments as a shell splits them.
     fn command(&self, line: &str) -> Command {
-        let mut command = Command::new(program());
+        let mut command = Command::new(&self.1);
         command.args(shlex::split(line).unwrap()).current_dir(self.0.path());
         command
     }
