@@ -7,6 +7,7 @@ use std::fmt::Write as _;
 use std::ops::Range;
 
 use super::ast::{Managed, Node, Statement};
+use super::interrupt::count_step;
 use super::{Lexer, Token, TokenKind};
 use engine_base::mix::splitmix64;
 
@@ -111,7 +112,7 @@ fn is_constant(token: &Token<'_>) -> bool {
 
 /// The tokens and their places, without semicolons. The sign of a negative number is a part of its place.
 fn pieces(sql: &str) -> impl Iterator<Item = (Token<'_>, Range<usize>)> {
-    let mut tokens = Lexer::new(sql).filter(|token| token.text != ";").peekable();
+    let mut tokens = Lexer::new(sql).take_while(|_| count_step().is_ok()).filter(|token| token.text != ";").peekable();
     let mut last: Option<Token<'_>> = None;
     std::iter::from_fn(move || {
         let first = tokens.next()?;
