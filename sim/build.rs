@@ -8,12 +8,13 @@ use std::path::Path;
 use std::process::Command;
 
 /// What the simulator is compiled from, as path specifications of git.
-const SOURCE: [&str; 13] = [
+const SOURCE: [&str; 14] = [
     ".",
     "../checkers",
-    "../commands",
+    "../cli/commands",
     "../engine",
     "../scenarios",
+    "../server",
     "../Cargo.lock",
     "../Cargo.toml",
     ":(top,exclude)*.md",

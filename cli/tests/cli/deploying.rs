@@ -1,4 +1,4 @@
-//! Runs what the files in `deploy/database` run, with their addresses and paths moved to this machine.
+//! Runs what the files in `tools/deploy/database` run, with their addresses and paths moved to this machine.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -13,7 +13,7 @@ use crate::nodes::{eventually, fails, succeeds};
 use crate::support::Served;
 
 fn file(name: &str) -> String {
-    fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("../deploy/database").join(name)).unwrap()
+    fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("../tools/deploy/database").join(name)).unwrap()
 }
 
 /// Returns when the server is ready.

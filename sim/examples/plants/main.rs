@@ -1,8 +1,8 @@
 //! Measures how the simulator finds planted bugs: how many seeds and how much CPU time it needs, which checker fails,
 //! how small the failing run becomes, and whether the report names the function that has the bug.
 //!
-//! `plants/run` builds this with all plants and runs it. Each bug is searched for in a process of its own ([`mod@hunt`]),
-//! because the environment variable `PLANT` switches a bug on. The figures go to `plants/results.tsv` ([`results`]).
+//! `tools/plants/run` builds this with all plants and runs it. Each bug is searched for in a process of its own ([`mod@hunt`]),
+//! because the environment variable `PLANT` switches a bug on. The figures go to `tools/plants/results.tsv` ([`results`]).
 
 #![expect(clippy::print_stdout, clippy::disallowed_methods, reason = "a program that prints figures and reads patches")]
 
@@ -26,7 +26,7 @@ use crate::results::{Method, Results, Row};
 /// Measures how the simulator finds planted bugs.
 #[derive(Parser)]
 struct Arguments {
-    /// The names of the plants. Without any, all in `plants/` are tried.
+    /// The names of the plants. Without any, all in `tools/plants/` are tried.
     names: Vec<String>,
     /// How many searches there are for each plant, each with seeds of its own.
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u64).range(1..))]
@@ -58,7 +58,7 @@ struct Arguments {
     /// Play universes of this many operations only.
     #[arg(long)]
     ops: Option<usize>,
-    /// Play universes of the system `servers` only. The bugs in plants/server need that.
+    /// Play universes of the system `servers` only. The bugs in tools/plants/server need that.
     #[arg(long, conflicts_with_all = ["corpus", "nodes"])]
     servers: bool,
     /// Compare with the results in this file, and write the new ones there.
@@ -105,10 +105,10 @@ fn main() -> anyhow::Result<()> {
         println!("{}", serde_json::to_string(&hunt(&arguments)?)?);
         return Ok(());
     }
-    let mut plants = patches(Path::new("plants"))?;
+    let mut plants = patches(Path::new("tools/plants"))?;
     for name in &arguments.names {
         if !plants.contains_key(name) {
-            bail!("there is no plant {name} in plants/series");
+            bail!("there is no plant {name} in tools/plants/series");
         }
     }
     plants.retain(|name, _| arguments.names.is_empty() || arguments.names.contains(name));

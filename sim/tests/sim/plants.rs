@@ -1,5 +1,5 @@
-//! Checks the folder `plants/`: that its patches fit the source and stay out of it, that its lists and tables agree, and
-//! that `plants/carry` refits patches. Whether each patch compiles and is a bug is up to `plants/prove`.
+//! Checks the folder `tools/plants/`: that its patches fit the source and stay out of it, that its lists and tables agree, and
+//! that `tools/plants/carry` refits patches. Whether each patch compiles and is a bug is up to `tools/plants/prove`.
 
 #![expect(clippy::disallowed_methods, reason = "reads files of the repository")]
 
@@ -17,7 +17,7 @@ fn root() -> PathBuf {
 fn read(path: impl AsRef<Path>) -> String {
     let path = root().join(path);
     fs::read_to_string(&path)
-        .unwrap_or_else(|error| panic!("{}: {error}; has it moved? Run plants/carry", path.display()))
+        .unwrap_or_else(|error| panic!("{}: {error}; has it moved? Run tools/plants/carry", path.display()))
 }
 
 /// All files with this extension in a folder and below it.
@@ -38,8 +38,8 @@ fn files(folder: &Path, extension: &str) -> Vec<PathBuf> {
 #[test]
 fn every_patch_fits_one_place_of_the_source() {
     let mut sources: BTreeMap<String, String> = BTreeMap::new();
-    for name in read("plants/series").lines() {
-        for changed in read(format!("plants/{name}.patch")).split("\ndiff --git ").skip(1) {
+    for name in read("tools/plants/series").lines() {
+        for changed in read(format!("tools/plants/{name}.patch")).split("\ndiff --git ").skip(1) {
             let (old, changed) = changed.split_once("\n+++ b/").expect("a patch names its file");
             let (file, changed) = changed.split_once('\n').unwrap();
             // Each text begins with a line break, so that only whole lines match.
@@ -54,7 +54,10 @@ fn every_patch_fits_one_place_of_the_source() {
                 };
                 let (before, after) = (side('+'), side('-'));
                 let places = unpatched.matches(&before).count();
-                assert_eq!(places, 1, "plants/{name}.patch must fit one place of {file}. Run plants/carry.{before}");
+                assert_eq!(
+                    places, 1,
+                    "tools/plants/{name}.patch must fit one place of {file}. Run tools/plants/carry.{before}"
+                );
                 *source = source.replacen(&before, &after, 1);
             }
         }
@@ -74,29 +77,32 @@ fn the_engine_has_no_planted_bug() {
 
 #[test]
 fn every_bug_is_in_the_series_and_has_a_header_a_switch_and_results() {
-    let folder = root().join("plants");
+    let folder = root().join("tools/plants");
     let name_of = |path: &Path| path.strip_prefix(&folder).unwrap().with_extension("").to_str().unwrap().to_string();
-    let series = read("plants/series");
+    let series = read("tools/plants/series");
     let patches: BTreeSet<String> = files(&folder, "patch").iter().map(|path| name_of(path)).collect();
-    assert_eq!(patches, series.lines().map(str::to_string).collect(), "the files, and plants/series");
+    assert_eq!(patches, series.lines().map(str::to_string).collect(), "the files, and tools/plants/series");
 
     let mut bugs = BTreeSet::new();
     for (layer, name) in series.lines().filter_map(|line| line.split_once('/')) {
-        let patch = read(format!("plants/{layer}/{name}.patch"));
+        let patch = read(format!("tools/plants/{layer}/{name}.patch"));
         assert!(patch.starts_with(&format!("{name}\n")), "{name} must begin with its name");
         for needed in ["\nDifficulty: D", "\nTest: ", &format!("planted!(\"{name}\"")] {
             assert!(patch.contains(needed), "{name} lacks {needed:?}");
         }
         assert!(bugs.insert(name), "two bugs are named {name}");
     }
-    let results = read("plants/results.tsv");
+    let results = read("tools/plants/results.tsv");
     let measured: BTreeSet<&str> = results.lines().skip(1).filter_map(|line| line.split('\t').next()).collect();
-    assert_eq!(bugs, measured, "the bugs, and those of plants/results.tsv; plants/run NAME measures a new bug");
+    assert_eq!(
+        bugs, measured,
+        "the bugs, and those of tools/plants/results.tsv; tools/plants/run NAME measures a new bug"
+    );
 }
 
 #[test]
 fn the_tables_of_the_readme_are_made_from_the_results() {
-    let (code, output) = shell(&root(), "plants/table --check");
+    let (code, output) = shell(&root(), "tools/plants/table --check");
     assert_eq!(code, 0, "{output}");
 }
 
@@ -136,12 +142,15 @@ diff --git a/votes.rs b/votes.rs
 
     fn new() -> Self {
         let project = Self(TempDir::new().unwrap());
-        project.run(0, "git init -q; mkdir -p plants/raft; echo /target >.gitignore; echo raft/half >plants/series");
+        project.run(
+            0,
+            "git init -q; mkdir -p tools/plants/raft; echo /target >.gitignore; echo raft/half >tools/plants/series",
+        );
         for script in ["carry", "tree", "common.sh"] {
-            project.run(0, &format!("cp '{}/plants/{script}' plants", root().display()));
+            project.run(0, &format!("cp '{}/tools/plants/{script}' tools/plants", root().display()));
         }
         project.write("votes.rs", Self::SOURCE);
-        project.write("plants/raft/half.patch", &[Self::HEADER, Self::DIFF].concat());
+        project.write("tools/plants/raft/half.patch", &[Self::HEADER, Self::DIFF].concat());
         project.run(0, Self::COMMIT);
         project
     }
@@ -158,12 +167,12 @@ diff --git a/votes.rs b/votes.rs
     }
 
     fn patch(&self) -> String {
-        read(self.0.path().join("plants/raft/half.patch"))
+        read(self.0.path().join("tools/plants/raft/half.patch"))
     }
 
-    /// A file as `plants/tree` makes it.
+    /// A file as `tools/plants/tree` makes it.
     fn planted(&self, file: &str) -> String {
-        read(Path::new(self.run(0, "plants/tree").trim()).join(file))
+        read(Path::new(self.run(0, "tools/plants/tree").trim()).join(file))
     }
 }
 
@@ -178,14 +187,14 @@ fn carry_follows_a_file_that_is_renamed_and_changed() {
     project.run(0, "git mv votes.rs quorum.rs");
     project.write("quorum.rs", &source);
     project.run(0, Project::COMMIT);
-    assert!(project.run(1, "plants/tree").contains("run plants/carry"));
+    assert!(project.run(1, "tools/plants/tree").contains("run tools/plants/carry"));
 
-    project.run(0, "plants/carry");
+    project.run(0, "tools/plants/carry");
     assert!(project.patch().starts_with(Project::HEADER));
     assert_eq!(project.planted("quorum.rs"), with_bug(&source));
 
     // Twice more without a commit, so that the patch comes to fit no revision at all.
-    project.run(0, "mv quorum.rs a.rs; plants/carry; mv a.rs b.rs; plants/carry");
+    project.run(0, "mv quorum.rs a.rs; tools/plants/carry; mv a.rs b.rs; tools/plants/carry");
     assert_eq!(project.planted("b.rs"), with_bug(&source));
 }
 
@@ -194,29 +203,29 @@ fn carry_stops_at_a_conflict_until_the_bug_is_planted_again() {
     let project = Project::new();
     let (patch, source) = (project.patch(), Project::SOURCE.replace("votes > half", "votes >= 1 + half"));
     project.write("votes.rs", &source);
-    let stop = project.run(1, "plants/carry");
-    assert!(stop.contains("plants/raft/half.patch") && stop.contains("target/plants/carry/votes.rs"), "{stop}");
-    assert!(project.run(2, "plants/carry").contains("--continue or --abort"));
-    project.run(0, "plants/carry --abort");
+    let stop = project.run(1, "tools/plants/carry");
+    assert!(stop.contains("tools/plants/raft/half.patch") && stop.contains("target/plants/carry/votes.rs"), "{stop}");
+    assert!(project.run(2, "tools/plants/carry").contains("--continue or --abort"));
+    project.run(0, "tools/plants/carry --abort");
     assert_eq!(project.patch(), patch);
 
-    project.run(1, "plants/carry");
-    assert!(project.run(2, "plants/carry --continue").contains("not resolved"));
+    project.run(1, "tools/plants/carry");
+    assert!(project.run(2, "tools/plants/carry --continue").contains("not resolved"));
     project.write("target/plants/carry/votes.rs", &source);
-    assert!(project.run(2, "plants/carry --continue").contains("Plant the bug"));
+    assert!(project.run(2, "tools/plants/carry --continue").contains("Plant the bug"));
     project.write("target/plants/carry/votes.rs", &with_bug(&source));
-    project.run(0, "plants/carry --continue");
+    project.run(0, "tools/plants/carry --continue");
     assert_eq!(project.planted("votes.rs"), with_bug(&source));
 }
 
 #[test]
 fn carry_lets_a_patch_be_edited() {
     let project = Project::new();
-    assert!(project.run(2, "plants/carry --edit other").contains("no planted bug other"));
-    project.run(1, "plants/carry --edit half");
+    assert!(project.run(2, "tools/plants/carry --edit other").contains("no planted bug other"));
+    project.run(1, "tools/plants/carry --edit half");
     let edited = with_bug(Project::SOURCE).replace("|| planted", "|| votes == half && planted");
     project.write("target/plants/carry/votes.rs", &edited);
-    project.run(0, "plants/carry --continue");
+    project.run(0, "tools/plants/carry --continue");
     assert_eq!(project.planted("votes.rs"), edited);
 }
 
@@ -225,7 +234,7 @@ fn carry_adds_context_to_a_hunk_that_fits_two_places() {
     let project = Project::new();
     let twin = format!("\n{}\n", Project::SOURCE.replace("is_majority", "has_won"));
     project.write("votes.rs", &[Project::SOURCE, &twin].concat());
-    project.run(0, "plants/carry");
+    project.run(0, "tools/plants/carry");
     assert!(project.patch().contains("\n fn is_majority("), "{}", project.patch());
     assert_eq!(project.planted("votes.rs"), with_bug(Project::SOURCE) + &twin);
 }

@@ -6,7 +6,7 @@
 //!
 //! A search that chooses its scenarios in another way, such as a guided one, sums them up with a [`Tally`].
 //!
-//! This module does not distribute shards to machines or collect their results. `deploy/` has examples for that.
+//! This module does not distribute shards to machines or collect their results. `tools/deploy/` has examples for that.
 
 mod figures;
 mod github;

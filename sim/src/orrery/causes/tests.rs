@@ -1,4 +1,4 @@
-//! The models alone. The planted bugs of `plants/` show that the checker finds mistakes of the engine.
+//! The models alone. The planted bugs of `tools/plants/` show that the checker finds mistakes of the engine.
 
 use std::ops::Bound;
 

@@ -19,7 +19,7 @@ struct Place(TempDir);
 impl Place {
     fn new() -> Self {
         let place = Self(tempfile::tempdir().unwrap());
-        for folder in ["../../examples/programs", "tests/programs"] {
+        for folder in ["examples", "tests/programs"] {
             // While this process writes a program, the child of another test could keep it open, and it could not run.
             let from = Path::new(env!("CARGO_MANIFEST_DIR")).join(folder).join(".");
             assert!(Command::new("cp").arg("-Rp").arg(from).arg(place.0.path()).status().unwrap().success());

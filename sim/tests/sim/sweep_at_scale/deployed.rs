@@ -1,4 +1,4 @@
-//! Tests the files in `deploy/` without their services. `kubectl` and `sbatch` are mocks.
+//! Tests the files in `tools/deploy/` without their services. `kubectl` and `sbatch` are mocks.
 
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
@@ -16,7 +16,7 @@ fn install(place: &Place, universes: [&str; 4]) {
     std::fs::set_permissions(place.0.join("sim"), std::fs::Permissions::from_mode(0o755)).unwrap();
 }
 
-/// Runs a shell script of a file in `deploy/`. `variables` are those that the service sets.
+/// Runs a shell script of a file in `tools/deploy/`. `variables` are those that the service sets.
 fn run_script(place: &Place, script: &str, variables: &[(&str, &str)]) -> Output {
     // Some scripts expect the program in the working directory, and others in the path.
     if !place.0.join("sim").exists() {
@@ -28,7 +28,7 @@ fn run_script(place: &Place, script: &str, variables: &[(&str, &str)]) -> Output
 }
 
 fn deployed(name: &str) -> Value {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../deploy").join(name);
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tools/deploy").join(name);
     serde_saphyr::from_str(&std::fs::read_to_string(path).unwrap()).unwrap()
 }
 
@@ -165,7 +165,7 @@ fn the_kubernetes_script_tells_the_verdict_of_the_new_sweep() {
     place.write("kubectl", KUBECTL);
     place.write("sleep", "#!/bin/sh\n");
     run_script(&place, "chmod +x kubectl sleep", &[]);
-    let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../deploy/kubernetes.sh");
+    let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tools/deploy/kubernetes.sh");
     for (merge, code) in [(1, "0"), (2, "5"), (3, "0")] {
         place.write("code", code);
         let output = run_script(&place, &format!("{} --namespace=sweeps", script.display()), &[]);
@@ -181,7 +181,7 @@ fn the_kubernetes_script_tells_the_verdict_of_the_new_sweep() {
     assert!(text(&output.stderr).contains("kubectl describe job/sweep-merge"));
 }
 
-/// The mock of `sbatch` runs all tasks immediately. `deploy/test-slurm` tests with a real Slurm.
+/// The mock of `sbatch` runs all tasks immediately. `tools/deploy/test-slurm` tests with a real Slurm.
 #[test]
 fn the_slurm_script_sweeps_and_merges() {
     let place = Place::new("slurm");
@@ -201,7 +201,7 @@ exit "${code:-0}"
 "#,
     );
     run_script(&place, "chmod +x sbatch", &[]);
-    let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../deploy/slurm.sh");
+    let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tools/deploy/slurm.sh");
     let output = run_script(&place, &format!("{} 0..20 4 results", script.display()), &[]);
     let shown = text(&output.stdout);
     assert_eq!(output.status.code(), Some(0), "{shown} {}", text(&output.stderr));
