@@ -101,7 +101,7 @@ fn every_bug_is_in_the_series_and_has_a_header_a_switch_and_results() {
 }
 
 #[test]
-fn the_tables_of_the_readme_are_made_from_the_results() {
+fn the_summary_in_the_readme_is_made_from_the_results() {
     let (code, output) = shell(&root(), "tools/plants/table --check");
     assert_eq!(code, 0, "{output}");
 }
