@@ -5,6 +5,7 @@
 
 use engine::sql::types::Value;
 use engine::sql::{self, Output};
+use engine_postgres::driver::TextResult;
 use serde::Serialize;
 
 /// What a right clock says when [`Client::now`] is 0, in milliseconds since 1970.
@@ -94,6 +95,12 @@ pub struct Rows {
     pub rows: Vec<Vec<Option<String>>>,
     /// What PostgreSQL says of a complete statement, like `UPDATE 1`.
     pub tag: String,
+}
+
+impl From<TextResult> for Rows {
+    fn from(TextResult { columns, rows, tag, .. }: TextResult) -> Self {
+        Self { columns, rows, tag }
+    }
 }
 
 impl Rows {

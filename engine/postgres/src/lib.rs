@@ -13,6 +13,7 @@
 //! | session | `session`, `stream`, `rows`, `client` | implicit transactions, results in parts, and the numbers of requests |
 //! | observation | [`monitor`] | what sessions do, for views, logs and metrics |
 //! | bytes | [`message`], `wire`, `value`, `binary`, `encoding` | messages, values and character sets |
+//! | the other end | [`driver`] | what clients share: URLs, the login, and the reader of replies |
 //!
 //! The protocol is version 3.0, as the chapter "Frontend/Backend Protocol" of PostgreSQL's manual describes it.
 
@@ -28,6 +29,7 @@ mod connection;
 mod conversation;
 mod copy;
 mod cursor;
+pub mod driver;
 mod embedded;
 mod encoding;
 mod extended;

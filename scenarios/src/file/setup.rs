@@ -16,6 +16,7 @@ use engine::sql::client::{Scanner, begins_with, is_empty, takes_data};
 use engine::sql::executor::Settings;
 use engine::sql::{self, Options};
 use engine::storage::{AnyStorage, Batch, Memory, Storage};
+use engine_postgres::driver::{Reply, encode};
 use engine_postgres::message::{Backend, Frontend, Status};
 use engine_postgres::{Admission, Connection, Effect, Response};
 
@@ -136,32 +137,23 @@ impl Host {
             return Err((sql::Error::new(sql::SqlState::SYNTAX_ERROR, "SQL cannot contain a zero byte"), Some(at)));
         }
         self.send(&[Frontend::Query(Bytes::copy_from_slice(sql.as_bytes()))]);
-        loop {
+        let mut reply = Reply::of_texts();
+        while !reply.is_whole() {
             match Backend::decode(&mut self.received).map_err(|error| broken(error.to_string()))? {
                 Some(Backend::CopyIn { .. }) => {
                     self.send(&[Frontend::CopyData(Bytes::copy_from_slice(data.as_bytes())), Frontend::CopyDone]);
                 }
-                Some(Backend::Error(fields)) => {
-                    let character = fields.get(b'P').and_then(|number| number.parse::<usize>().ok()?.checked_sub(1));
-                    let at = character.map(|character| sql.chars().take(character).map(char::len_utf8).sum());
-                    return Err((fields.to_error().expect("an error has a state"), at));
-                }
-                Some(Backend::ReadyForQuery(status)) => {
-                    self.status = status;
-                    return Ok(());
-                }
-                Some(_) => {}
+                Some(message) => reply.take(message).map_err(broken)?,
                 None => return Err(broken("the session has ended".to_owned())),
             }
         }
+        self.status = reply.status.unwrap_or(Status::Failed);
+        let byte_of = |position: usize| sql.chars().take(position.saturating_sub(1)).map(char::len_utf8).sum();
+        reply.error.map_or(Ok(()), |error| Err((error, reply.error_position.map(byte_of))))
     }
 
     fn send(&mut self, messages: &[Frontend]) {
-        let mut bytes = BytesMut::new();
-        for message in messages {
-            message.encode(&mut bytes);
-        }
-        self.connection.receive(&bytes);
+        self.connection.receive(&encode(messages));
         self.serve();
     }
 

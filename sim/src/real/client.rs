@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use engine::sql::types::Value;
 use engine::sql::{Error, Output, SqlState};
+use engine_postgres::driver::Reply as Collected;
 use engine_postgres::message::Status;
 use scenarios::file::IsolationLevel;
 use scenarios::{Answer, Client, Executed, Failure};
@@ -17,7 +18,6 @@ use sim_clients::postgres::{Address, Broken, Connection, is_in_doubt, set_isolat
 
 use super::{PATIENCE, UNPOISONED};
 use crate::host::WallClock;
-use crate::orrery::postgres::Answer as Collected;
 
 /// The name under which a server lists these clients.
 pub(super) const APPLICATION: &str = "sim real";

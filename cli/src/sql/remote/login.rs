@@ -2,12 +2,10 @@
 
 use std::io::{self, IsTerminal};
 
-use anyhow::{Context, bail, ensure};
+use anyhow::{Context, bail};
 use bytes::BytesMut;
+use engine_postgres::driver::{Login, LoginError, LoginStep};
 use engine_postgres::message::Greeting;
-use postgres_protocol::authentication::sasl::{ChannelBinding, SCRAM_SHA_256, ScramSha256};
-use postgres_protocol::message::backend::Message;
-use postgres_protocol::message::frontend::{sasl_initial_response, sasl_response};
 use rustls::pki_types::ServerName;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpStream, UnixStream};
@@ -19,11 +17,6 @@ use super::{Stream, Wire, fatal, tls};
 /// The longest message before a session begins. A longer one comes from something that is no database.
 const MAX_MESSAGE: usize = 64 << 10;
 
-/// The server wants a password, and there is none yet.
-#[derive(Debug, thiserror::Error)]
-#[error("the server wants a password: put it into the URL, or into the variable PGPASSWORD")]
-struct NoPassword;
-
 /// Connects to the first server that takes the user. Asks a person for the password if one is missing.
 pub async fn connect(mut url: Url) -> anyhow::Result<Wire> {
     let tls = tls::connector(&url)?;
@@ -31,8 +24,9 @@ pub async fn connect(mut url: Url) -> anyhow::Result<Wire> {
     for address in std::mem::take(&mut url.addresses) {
         let mut wire = attempt(&address, &url, tls.as_ref()).await;
         let has_person = io::stderr().is_terminal();
+        let lacks_password = |error: &anyhow::Error| matches!(error.downcast_ref(), Some(LoginError::NoPassword));
         // The first connection is closed by now, so no timeout of the server hurries the person.
-        if has_person && wire.as_ref().is_err_and(anyhow::Error::is::<NoPassword>) {
+        if has_person && wire.as_ref().is_err_and(lacks_password) {
             let terminal = console::Term::stderr();
             terminal.write_str(&format!("Password for user {}: ", url.user()))?;
             url.password = Some(terminal.read_secure_line()?);
@@ -50,7 +44,7 @@ async fn attempt(address: &Address, url: &Url, tls: Option<&TlsConnector>) -> an
     let log_in = async {
         let mut wire = Wire::new(open(address, url.ssl_mode, tls).await?);
         wire.send(&encoded(&Greeting::Startup { minor: 0, settings: url.settings.clone() })).await?;
-        authenticate(&mut wire, url.password.as_deref()).await?;
+        authenticate(&mut wire, url).await?;
         while wire.event().await?.is_some() {}
         Ok(wire)
     };
@@ -78,34 +72,18 @@ async fn open(address: &Address, mode: SslMode, tls: Option<&TlsConnector>) -> a
     }
 }
 
-async fn authenticate(wire: &mut Wire, password: Option<&str>) -> anyhow::Result<()> {
-    match request(wire).await? {
-        Message::AuthenticationOk => return Ok(()),
-        Message::AuthenticationSasl(_) => {}
-        _ => bail!("the server wants another method than {SCRAM_SHA_256}, which is the only supported one"),
-    }
-    let mut scram = ScramSha256::new(password.ok_or(NoPassword)?.as_bytes(), ChannelBinding::unsupported());
-    let mut bytes = BytesMut::new();
-    sasl_initial_response(SCRAM_SHA_256, scram.message(), &mut bytes)?;
-    wire.send(&bytes.split()).await?;
-    let Message::AuthenticationSaslContinue(challenge) = request(wire).await? else { bail!(UNPROVEN) };
-    scram.update(challenge.data()).context(UNPROVEN)?;
-    sasl_response(scram.message(), &mut bytes)?;
-    wire.send(&bytes).await?;
-    let Message::AuthenticationSaslFinal(proof) = request(wire).await? else { bail!(UNPROVEN) };
-    scram.finish(proof.data()).context(UNPROVEN)?;
-    ensure!(matches!(request(wire).await?, Message::AuthenticationOk), UNPROVEN);
-    Ok(())
-}
-
-const UNPROVEN: &str = "the server does not prove that it knows the password";
-
-/// The next message of the authentication.
-async fn request(wire: &mut Wire) -> anyhow::Result<Message> {
-    let mut frame = wire.frame(MAX_MESSAGE).await?;
-    match frame[0] {
-        b'R' => Message::parse(&mut frame)?.context("a frame is a whole message"),
-        _ => Err(fatal(&wire.decode(frame)?)),
+async fn authenticate(wire: &mut Wire, url: &Url) -> anyhow::Result<()> {
+    let mut login = Login::new(url.user(), url.password.as_deref());
+    loop {
+        let mut frame = wire.frame(MAX_MESSAGE).await?;
+        if frame[0] != b'R' {
+            return Err(fatal(&wire.decode(frame)?));
+        }
+        match login.take(&mut frame)? {
+            LoginStep::Receive => unreachable!("a frame is a whole message"),
+            LoginStep::Send(answer) => wire.send(&answer).await?,
+            LoginStep::Done => return Ok(()),
+        }
     }
 }
 

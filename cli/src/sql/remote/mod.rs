@@ -8,6 +8,7 @@ use std::borrow::Cow;
 
 use anyhow::{Context, anyhow, bail, ensure};
 use bytes::{BufMut, Bytes, BytesMut};
+use engine_postgres::driver::encode;
 use engine_postgres::message::{Backend, Frontend, Status};
 use server::Event;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
@@ -34,15 +35,13 @@ impl Remote {
         Ok(Self { wire: runtime.block_on(login::connect(url))?, data: BytesMut::new(), runtime })
     }
 
-    fn send(&mut self, message: &Frontend) -> anyhow::Result<()> {
-        let mut bytes = BytesMut::new();
-        message.encode(&mut bytes);
-        self.runtime.block_on(self.wire.send(&bytes))
+    fn send(&mut self, message: Frontend) -> anyhow::Result<()> {
+        self.runtime.block_on(self.wire.send(&encode(&[message])))
     }
 
     fn send_data(&mut self) -> anyhow::Result<()> {
         let data = self.data.split().freeze();
-        data.chunks(BUFFER).try_for_each(|piece| self.send(&Frontend::CopyData(data.slice_ref(piece))))
+        data.chunks(BUFFER).try_for_each(|piece| self.send(Frontend::CopyData(data.slice_ref(piece))))
     }
 }
 
@@ -53,7 +52,7 @@ impl Database for Remote {
 
     fn query(&mut self, sql: &[u8]) -> anyhow::Result<()> {
         ensure!(!sql.contains(&0), "a statement contains a zero byte");
-        self.send(&Frontend::Query(Bytes::copy_from_slice(sql)))
+        self.send(Frontend::Query(Bytes::copy_from_slice(sql)))
     }
 
     fn copy(&mut self, data: &[u8]) -> anyhow::Result<()> {
@@ -63,7 +62,7 @@ impl Database for Remote {
 
     fn end_copy(&mut self) -> anyhow::Result<()> {
         self.send_data()?;
-        self.send(&Frontend::CopyDone)
+        self.send(Frontend::CopyDone)
     }
 
     fn event(&mut self) -> anyhow::Result<Option<Event>> {
@@ -74,7 +73,7 @@ impl Database for Remote {
 impl Drop for Remote {
     fn drop(&mut self) {
         // A server that is gone needs no farewell.
-        let _ = self.send(&Frontend::Terminate);
+        let _ = self.send(Frontend::Terminate);
     }
 }
 
@@ -127,9 +126,7 @@ impl Wire {
                 Backend::ParameterStatus { name, value } if name == "client_encoding" => {
                     self.encoding.clone_from(value);
                 }
-                Backend::Error(fields) if matches!(fields.get(b'V').or(fields.get(b'S')), Some("FATAL" | "PANIC")) => {
-                    return Err(fatal(&message));
-                }
+                Backend::Error(fields) if fields.is_fatal() => return Err(fatal(&message)),
                 _ => {}
             }
             if let Some(event) = Event::of(message)? {

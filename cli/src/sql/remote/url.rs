@@ -9,10 +9,9 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::{Context, bail, ensure};
-use percent_encoding::percent_decode_str;
+use engine_postgres::driver::url;
+pub use engine_postgres::driver::url::after_scheme;
 
-/// PostgreSQL's, so that a URL means the same to all programs.
-const DEFAULT_PORT: u16 = 5432;
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The parameters, each with its variable.
@@ -56,15 +55,10 @@ pub enum SslMode {
     VerifyFull,
 }
 
-/// What follows the scheme, if the text is a URL.
-pub fn after_scheme(text: &str) -> Option<&str> {
-    text.strip_prefix("postgres://").or_else(|| text.strip_prefix("postgresql://"))
-}
-
 impl Url {
     /// Reads what follows the scheme.
     pub fn parse(text: &str, variable: impl Fn(&str) -> Option<String>) -> anyhow::Result<Self> {
-        let mut parameters = parameters(text)?;
+        let mut parameters = url::parameters(text, &PARAMETERS.map(|(name, _)| name)).map_err(anyhow::Error::msg)?;
         for (name, variable_name) in PARAMETERS {
             if let Some(value) = variable(variable_name).filter(|value| !value.is_empty()) {
                 parameters.entry(name).or_insert(value);
@@ -107,41 +101,6 @@ impl Url {
     }
 }
 
-/// The parameters that the URL itself has. Several hosts or ports are separated by commas.
-fn parameters(text: &str) -> anyhow::Result<BTreeMap<&'static str, String>> {
-    let (text, query) = text.split_once('?').unwrap_or((text, ""));
-    let (authority, database) = text.split_once('/').unwrap_or((text, ""));
-    // The rest of a password would be taken for a host, and shown in errors.
-    let is_cut = !authority.contains('@')
-        && (database.contains('@') || query.split('=').next().is_some_and(|name| name.contains('@')));
-    ensure!(!is_cut, "a user or password must have %2F for / and %3F for ?");
-    let (login, servers) = authority.rsplit_once('@').unwrap_or(("", authority));
-    let (user, password) = login.split_once(':').unwrap_or((login, ""));
-    let (hosts, ports): (Vec<_>, Vec<_>) = servers.split(',').map(host_and_port).collect::<anyhow::Result<_>>()?;
-    let (hosts, ports) = (hosts.join(","), ports.join(","));
-    let mut parts =
-        vec![("user", user), ("password", password), ("host", &hosts), ("port", &ports), ("dbname", database)];
-    for pair in query.split('&').filter(|pair| !pair.is_empty()) {
-        let (name, value) = pair.split_once('=').context("a parameter after ? is not of the form name=value")?;
-        let known = PARAMETERS.map(|(name, _)| name);
-        let Some(name) = known.into_iter().find(|known| *known == name) else {
-            bail!("the parameter {name:?} is not supported: use {}", known.join(", "));
-        };
-        parts.push((name, value));
-    }
-    let decode = |(name, value)| {
-        let value = percent_decode_str(value).decode_utf8().ok().filter(|value| !value.contains('\0'));
-        Ok((name, value.with_context(|| format!("{name} is not UTF-8, or has a zero byte"))?.into_owned()))
-    };
-    parts.into_iter().filter(|(_, value)| !value.is_empty()).map(decode).collect()
-}
-
-fn host_and_port(server: &str) -> anyhow::Result<(&str, &str)> {
-    let Some(bracketed) = server.strip_prefix('[') else { return Ok(server.split_once(':').unwrap_or((server, ""))) };
-    let parts = bracketed.split_once("]:").or_else(|| Some((bracketed.strip_suffix(']')?, "")));
-    parts.context("an IPv6 address is not of the form [ADDRESS]:PORT")
-}
-
 fn addresses(hosts: &str, ports: &str) -> anyhow::Result<Vec<Address>> {
     let (hosts, ports): (Vec<_>, Vec<_>) = (hosts.split(',').collect(), ports.split(',').collect());
     ensure!(
@@ -151,8 +110,7 @@ fn addresses(hosts: &str, ports: &str) -> anyhow::Result<Vec<Address>> {
         hosts.len()
     );
     let address = |(host, port): (&str, &&str)| {
-        let port =
-            if port.is_empty() { DEFAULT_PORT } else { port.parse().context("a port is no number up to 65535")? };
+        let port = url::port(port).map_err(anyhow::Error::msg)?;
         Ok(match host {
             "" => Address::Tcp { host: "localhost".into(), port },
             _ if host.starts_with('/') => Address::Socket(PathBuf::from(host).join(format!(".s.PGSQL.{port}"))),

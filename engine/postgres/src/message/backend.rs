@@ -108,6 +108,12 @@ impl Fields {
         self.0.iter().find(|(name, _)| *name == letter).map(|(_, text)| text.as_str())
     }
 
+    /// Whether the error ends the connection.
+    pub fn is_fatal(&self) -> bool {
+        // Unlike `S`, the field `V` is never translated.
+        matches!(self.get(b'V').or(self.get(b'S')), Some("FATAL" | "PANIC"))
+    }
+
     fn decode(body: &mut Body) -> Result<Self, Malformed> {
         let mut fields = Vec::new();
         while let letter @ 1.. = body.0.try_get_u8()? {

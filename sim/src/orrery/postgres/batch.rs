@@ -8,6 +8,7 @@ use std::fmt::Write as _;
 
 use bytes::{BufMut as _, Bytes, BytesMut};
 use engine::sql::types::{DataType, Value};
+use engine_postgres::driver::encode;
 use engine_postgres::message::{Bind, Frontend, Target, encode_value};
 use scenarios::Style;
 
@@ -135,21 +136,13 @@ impl<'b> Batch<'b> {
         if !matches!(self.messages.last(), Some(Frontend::Query(_) | Frontend::CopyDone | Frontend::CopyFail(_))) {
             self.messages.push(Frontend::Sync);
         }
-        (self.bytes(), End::ReadyForQuery)
+        (encode(&self.messages).freeze(), End::ReadyForQuery)
     }
 
     /// Ends the batch so that its implicit transaction stays open.
     pub fn flush(mut self) -> (Bytes, End) {
         self.messages.push(Frontend::Flush);
-        (self.bytes(), End::Flushed(self.completions))
-    }
-
-    fn bytes(&self) -> Bytes {
-        let mut bytes = BytesMut::new();
-        for message in &self.messages {
-            message.encode(&mut bytes);
-        }
-        bytes.freeze()
+        (encode(&self.messages).freeze(), End::Flushed(self.completions))
     }
 
     fn query(&mut self, sql: &str) {

@@ -11,11 +11,11 @@ use bytes::{Bytes, BytesMut};
 use engine::probe;
 use engine::sql::types::Value;
 use engine::sql::{Error, Field, Kind, Limits, Output, SqlState};
+use engine_postgres::driver::Reply;
 use engine_postgres::message::{CancelKey, Greeting, Status};
 use scenarios::{Client, Executed, Failure, Protocol, Style};
 
 use super::super::{Orrery, Sort};
-use super::answer::Answer;
 use super::batch::{Batch, End, Prepared, Statement};
 use super::socket::{Dialer, Silence, Slowness, Socket};
 use crate::hardware::draw::{Dice, below, chance};
@@ -133,12 +133,12 @@ impl PostgresClient {
         let mut socket = self.dialer.dial(&self.universe, self.gateway);
         socket.write(&greeting(&Greeting::Startup { minor: 0, settings }));
         match read(&mut socket, End::ReadyForQuery, u64::MAX).await {
-            Ok(Answer { key: Some(key), status: Some(Status::Idle), .. }) => {
+            Ok(Reply { key: Some(key), status: Some(Status::Idle), .. }) => {
                 self.session =
                     Some(Session { socket, key, prepared: Prepared::default(), may_be_cancelled: timeout_ms > 0 });
                 Ok(())
             }
-            Ok(Answer { is_fatal: true, .. }) | Err(Trouble::NoEffect | Trouble::InDoubt) => {
+            Ok(Reply { is_fatal: true, .. }) | Err(Trouble::NoEffect | Trouble::InDoubt) => {
                 socket.abort();
                 self.next_gateway();
                 Err(Trouble::NoEffect)
@@ -163,7 +163,7 @@ impl PostgresClient {
     }
 
     /// Sends a batch and reads its answer, with the mishaps that the dice choose.
-    async fn exchange(&mut self, (bytes, end): (Bytes, End)) -> Result<Answer, Trouble> {
+    async fn exchange(&mut self, (bytes, end): (Bytes, End)) -> Result<Reply, Trouble> {
         let mut session = self.session.take().ok_or(Trouble::NoEffect)?;
         let (habits, dice) = (&self.habits, &mut self.dice);
         let longest_pause_ns = u64::from(self.universe.scenario.client_timeout_ms) * 1_000_000 / 32;
@@ -199,13 +199,13 @@ impl PostgresClient {
         }
         self.session = Some(session);
         let trouble = match answer {
-            Ok(Answer { error: Some(error), is_fatal: true, .. }) => match error.state {
+            Ok(Reply { error: Some(error), is_fatal: true, .. }) => match error.state {
                 SqlState::CANNOT_CONNECT_NOW => Trouble::NoEffect,
                 SqlState::CONNECTION_FAILURE => Trouble::InDoubt,
                 _ => Trouble::Violation(format!("the connection ends with the error {error}")),
             },
             // A change of the schema has outdated a prepared statement. Like most drivers, this one starts over.
-            Ok(Answer { error: Some(error), .. }) if error.field(Field::Routine) == Some("RevalidateCachedQuery") => {
+            Ok(Reply { error: Some(error), .. }) if error.field(Field::Routine) == Some("RevalidateCachedQuery") => {
                 Trouble::NoEffect
             }
             Ok(answer) => return Ok(answer),
@@ -217,7 +217,7 @@ impl PostgresClient {
     }
 
     /// Sends a statement in a style of its own. With `fails`, an error follows it in its implicit transaction.
-    async fn send(&mut self, statement: &Statement<'_>, fails: bool) -> Result<Answer, Trouble> {
+    async fn send(&mut self, statement: &Statement<'_>, fails: bool) -> Result<Reply, Trouble> {
         let is_pipelined = self.transaction == Transaction::Pipeline;
         // A Query would commit the pipeline.
         let style = self.draw_style().filter(|&style| !is_pipelined || style == Style::Named);
@@ -232,7 +232,7 @@ impl PostgresClient {
     }
 
     /// Ends a pipeline.
-    async fn sync(&mut self) -> Result<Answer, Trouble> {
+    async fn sync(&mut self) -> Result<Reply, Trouble> {
         let batch = Batch::new(&mut self.dice).sync();
         self.exchange(batch).await
     }
@@ -356,7 +356,7 @@ impl PostgresClient {
     }
 
     /// What a whole answer says. If it has the state of the transaction, that must be `expected`.
-    fn result(&self, mut answer: Answer, expected: Status) -> Result<Result<Executed, Error>, Trouble> {
+    fn result(&self, mut answer: Reply, expected: Status) -> Result<Result<Executed, Error>, Trouble> {
         if let Some(status) = answer.status.filter(|&status| status != expected) {
             return Err(Trouble::Violation(format!("the transaction is {status:?}, and not {expected:?}")));
         }
@@ -380,9 +380,11 @@ fn greeting(message: &Greeting) -> BytesMut {
 }
 
 /// Reads an answer. Gives up once the socket has received `limit` bytes.
-async fn read(socket: &mut Socket, end: End, limit: u64) -> Result<Answer, Trouble> {
-    let mut answer = Answer::default();
-    while !answer.is_whole(end) {
+async fn read(socket: &mut Socket, end: End, limit: u64) -> Result<Reply, Trouble> {
+    let mut answer = Reply::default();
+    let is_flushed =
+        |answer: &Reply| matches!(end, End::Flushed(count) if answer.completions == count || answer.error.is_some());
+    while !answer.is_whole() && !is_flushed(&answer) {
         if socket.received() >= limit {
             return Err(Trouble::InDoubt);
         }

@@ -5,12 +5,13 @@
 
 use std::rc::Rc;
 
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use engine::sql::types::Value;
 use engine::sql::{Error, SqlState};
-use engine_postgres::message::{Backend, Frontend, Greeting, Status};
+use engine_postgres::driver::{Reply, encode, startup};
+use engine_postgres::message::{Backend, Frontend, Status};
 use scenarios::file::IsolationLevel;
-use scenarios::{Answer, Client, Executed, Failure, Rows};
+use scenarios::{Answer, Client, Executed, Failure};
 
 use super::super::Orrery;
 use super::socket::{Dialer, Silence, Socket};
@@ -57,49 +58,26 @@ impl Driver {
 
 /// Reads the answer to a query or to the startup message. `None` if the connection ends before.
 async fn read(socket: &mut Socket) -> Option<Answer> {
-    let (mut results, mut rows, mut error) = (Vec::new(), Rows::default(), None);
-    loop {
-        let message = match socket.read().await {
-            Ok(message) => message,
+    let mut reply = Reply::of_texts();
+    while !reply.is_whole() {
+        match socket.read().await {
+            Ok(Backend::CopyIn { .. }) => {
+                socket.write(&encode(&[Frontend::CopyFail("a script has no data for COPY".to_owned())]));
+            }
+            Ok(message) => reply.take(message).expect("the server follows the protocol"),
             Err(Silence::Lost) => return None,
             Err(Silence::Malformed(error)) => panic!("the server breaks the protocol: {error}"),
-        };
-        match message {
-            Backend::RowDescription(columns) => rows.columns = columns.into_iter().map(|column| column.name).collect(),
-            Backend::DataRow(row) => {
-                let values = row.into_values().expect("the server sends whole rows").into_iter();
-                rows.rows.push(values.map(|value| Some(String::from_utf8_lossy(&value?).into_owned())).collect());
-            }
-            Backend::CommandComplete(tag) => {
-                rows.tag = tag;
-                results.push(std::mem::take(&mut rows));
-            }
-            Backend::CopyIn { .. } => {
-                socket.write(&encode(&Frontend::CopyFail("a script has no data for COPY".to_owned())));
-            }
-            Backend::Error(fields) => {
-                let told = fields.to_error().expect("an error has a state");
-                if fields.get(b'S') == Some("FATAL") || told.state == SqlState::STATEMENT_COMPLETION_UNKNOWN {
-                    return None;
-                }
-                error = Some(Failure::Failed(told));
-            }
-            Backend::ReadyForQuery(status) => {
-                let mut answer = Answer::new(error.map_or(Ok(results), Err));
-                answer.is_in_transaction = Some(status != Status::Idle);
-                (answer.snapshot, answer.committed) = (socket.positions.snapshot, socket.positions.committed);
-                return Some(answer);
-            }
-            // Notices, settings and the data of COPY TO mean nothing to a script.
-            _ => {}
+        }
+        if reply.error.as_ref().is_some_and(|error| error.state == SqlState::STATEMENT_COMPLETION_UNKNOWN) {
+            return None;
         }
     }
-}
-
-fn encode(message: &Frontend) -> BytesMut {
-    let mut bytes = BytesMut::new();
-    message.encode(&mut bytes);
-    bytes
+    // No status follows a fatal error.
+    let status = reply.status?;
+    let mut answer = Answer::new(reply.into_texts().map_err(Failure::Failed));
+    answer.is_in_transaction = Some(status != Status::Idle);
+    (answer.snapshot, answer.committed) = (socket.positions.snapshot, socket.positions.committed);
+    Some(answer)
 }
 
 impl Client for Driver {
@@ -126,12 +104,8 @@ impl Client for Driver {
                 None => (self.dialer.dial(&self.universe, self.gateway), true),
             };
             if is_new {
-                let settings =
-                    [("user", "orrery".to_owned()), ("default_transaction_isolation", self.isolation.to_string())];
-                let mut bytes = BytesMut::new();
-                Greeting::Startup { minor: 0, settings: settings.map(|(name, value)| (name.to_owned(), value)).into() }
-                    .encode(&mut bytes);
-                socket.write(&bytes);
+                let isolation = self.isolation.to_string();
+                socket.write(&startup(&[("user", "orrery"), ("default_transaction_isolation", &isolation)]));
             }
             if if is_new { read(&mut socket).await.is_some() } else { !socket.has_ended().await } {
                 return self.socket.insert(socket).session();
@@ -152,7 +126,7 @@ impl Client for Driver {
             || Answer::new(Err(Failure::Unknown { reason: "the connection has ended without an answer".to_owned() }));
         let Some(mut socket) = self.socket.take() else { return lost() };
         socket.begin_statement(None);
-        socket.write(&encode(&Frontend::Query(Bytes::copy_from_slice(sql.as_bytes()))));
+        socket.write(&encode(&[Frontend::Query(Bytes::copy_from_slice(sql.as_bytes()))]));
         let scenario = &self.universe.scenario;
         let answer = if chance(&mut self.dice, scenario.protocol().map_or(0, |habits| habits.disconnect_ppm)) {
             // The statement may be anywhere by then: on its way, running, or committed.

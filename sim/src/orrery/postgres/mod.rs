@@ -5,11 +5,10 @@
 //! ```
 //!
 //! [`client`] takes the statements of any workload. [`batch`] turns each one into messages, in a [style](scenarios::Style) that
-//! the seed draws, and [`answer`] turns the server's messages back into an output. So the checkers judge the sessions as they
+//! the seed draws, and a `Reply` turns the server's messages back into an output. So the checkers judge the sessions as they
 //! judge the node. [`socket`] and [`host`] are the two ends of a [`tcp`] connection. The scripts of scenario files have a plain
-//! [`driver`] in place of the first three.
+//! [`driver`] in place of the first two.
 
-mod answer;
 mod batch;
 mod client;
 mod driver;
@@ -17,7 +16,6 @@ mod host;
 mod socket;
 mod tcp;
 
-pub(crate) use answer::Answer;
 pub use client::PostgresClient;
 pub use driver::Driver;
 pub(super) use host::{Host, Order, Parts, client_of};

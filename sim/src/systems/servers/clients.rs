@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use checkers::history::{History, Micro, Outcome, Transaction};
 use checkers::transactions::{self, Level};
+use engine::sql::SqlState;
 use madsim::time::sleep;
 
 use super::machines::{Machine, World};
@@ -17,9 +18,17 @@ use super::network::elapsed;
 use super::sql::{Connection, Failure};
 use crate::run::verdict::{Finding, Verdict};
 
-/// The errors that faults and other clients can cause. In order: a conflict, a deadlock, a commit that was found aborted, one in
-/// doubt, a snapshot that is too old, no quorum, a server that ends, and a session that its node has ended.
-const EXPECTED: [&str; 8] = ["40001", "40P01", "40000", "40003", "72000", "57P03", "57P01", "08006"];
+/// The errors that faults and other clients can cause.
+const EXPECTED: [SqlState; 8] = [
+    SqlState::SERIALIZATION_FAILURE,
+    SqlState::DEADLOCK_DETECTED,
+    SqlState::TRANSACTION_ROLLBACK,
+    SqlState::STATEMENT_COMPLETION_UNKNOWN,
+    SqlState::SNAPSHOT_TOO_OLD,
+    SqlState::CANNOT_CONNECT_NOW,
+    SqlState::ADMIN_SHUTDOWN,
+    SqlState::CONNECTION_FAILURE,
+];
 
 pub struct Clients<'w> {
     world: &'w World,
@@ -91,7 +100,7 @@ impl<'w> Clients<'w> {
         self.world.record.compared("errors", 1);
         if let Some(state) = failure.state().filter(|state| !EXPECTED.contains(state)) {
             let message = format!("c{client} has got an error that no fault explains: {failure}");
-            self.world.record.fail(self.world.violation(Verdict::Safety, "errors", state, message));
+            self.world.record.fail(self.world.violation(Verdict::Safety, "errors", state.code(), message));
         }
     }
 
@@ -183,7 +192,7 @@ impl<'w> Clients<'w> {
         self.world.record.note(format!("c{}: T{id} is {outcome:?}: {}", transaction.client, steps.join("; ")));
         (transaction.complete, transaction.outcome) = (Some(elapsed().as_nanos() as u64), outcome);
         transaction.operations = operations;
-        let counts = &mut *self.world.record.counts.borrow_mut();
+        let counts = &mut *self.world.record.counts();
         if outcome == Outcome::Ok && transaction.writes() {
             counts.committed += 1;
             counts.committed_under_fault += u64::from(self.world.active_faults.get() > 0);

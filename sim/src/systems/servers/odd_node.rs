@@ -158,8 +158,7 @@ pub(super) async fn wrong_clock(world: &Rc<World>, odd: &Machine) -> Result<(), 
 async fn require_past(world: &World, as_of: AsOf, expected: &str, may_refuse: bool) -> Result<(), Broken> {
     for machine in world.members() {
         let answer = query(world, &machine, &format!("SELECT v FROM trials AS OF SYSTEM TIME {as_of}")).await;
-        let fails_with =
-            |state: SqlState| answer.as_ref().is_err_and(|failure| failure.state() == Some(&state.to_string()));
+        let fails_with = |state: SqlState| answer.as_ref().is_err_and(|failure| failure.state() == Some(state));
         let is_right = answer.as_ref().is_ok_and(|value| value == expected)
             || may_refuse && fails_with(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE)
             || world.scenario.retention < 1_000 && fails_with(SqlState::SNAPSHOT_TOO_OLD);

@@ -4,7 +4,9 @@ use std::fmt;
 use std::time::Duration;
 
 use bytes::BytesMut;
-use engine_postgres::message::{Backend, Frontend, Greeting};
+use engine::sql::{Error, SqlState};
+use engine_postgres::driver::{Reply, TextResult, encode, startup};
+use engine_postgres::message::{Backend, Frontend};
 use server::hosting::Socket;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
@@ -25,19 +27,20 @@ pub struct Connection<'w> {
 #[derive(Debug)]
 pub enum Failure {
     /// The connection goes on, unless the error is fatal.
-    Error { state: String, message: String, is_fatal: bool },
+    Error { state: SqlState, message: String, is_fatal: bool },
     /// The connection has ended without an error, or the client has given up.
     Lost,
 }
 
 impl Failure {
-    pub fn state(&self) -> Option<&str> {
-        if let Self::Error { state, .. } = self { Some(state) } else { None }
+    pub fn state(&self) -> Option<SqlState> {
+        if let Self::Error { state, .. } = self { Some(*state) } else { None }
     }
 
     /// Whether a commit that has ended so may have taken effect.
     pub fn is_in_doubt(&self) -> bool {
-        matches!(self.state(), None | Some("40003" | "08006" | "57P01"))
+        let in_doubt = [SqlState::STATEMENT_COMPLETION_UNKNOWN, SqlState::CONNECTION_FAILURE, SqlState::ADMIN_SHUTDOWN];
+        self.state().is_none_or(|state| in_doubt.contains(&state))
     }
 
     pub fn ends_connection(&self) -> bool {
@@ -59,16 +62,12 @@ impl<'w> Connection<'w> {
         let connect = world.runtime.connect(&machine.sql_address().to_string());
         let socket = world.runtime.timeout(PATIENCE, connect).await.and_then(Result::ok).ok_or(Failure::Lost)?;
         let mut connection = Self { world, socket, input: BytesMut::new(), notifications: Vec::new() };
-        let mut greeting = BytesMut::new();
-        Greeting::Startup { minor: 0, settings: [("user".into(), "orrery".into())].into() }.encode(&mut greeting);
-        connection.exchange(&greeting).await.map(|_| connection)
+        connection.exchange(&startup(&[("user", "orrery")])).await.map(|_| connection)
     }
 
     /// Returns the first value of each row.
     pub async fn query(&mut self, sql: &str) -> Result<Vec<String>, Failure> {
-        let mut message = BytesMut::new();
-        Frontend::Query(sql.to_owned().into()).encode(&mut message);
-        self.exchange(&message).await
+        self.exchange(&encode(&[Frontend::Query(sql.to_owned().into())])).await
     }
 
     async fn exchange(&mut self, message: &[u8]) -> Result<Vec<String>, Failure> {
@@ -81,29 +80,15 @@ impl<'w> Connection<'w> {
     }
 
     async fn answer(&mut self) -> Result<Vec<String>, Failure> {
-        let mut answer = Ok(Vec::new());
-        loop {
-            match self.receive().await? {
-                Backend::DataRow(row) => {
-                    let first =
-                        row.into_values().expect("a server sends whole rows").swap_remove(0).unwrap_or_default();
-                    if let Ok(rows) = &mut answer {
-                        rows.push(String::from_utf8_lossy(&first).into());
-                    }
-                }
-                Backend::Error(fields) => {
-                    let [state, message, severity] =
-                        [b'C', b'M', b'S'].map(|field| fields.get(field).unwrap_or_default());
-                    let is_fatal = severity == "FATAL";
-                    answer = Err(Failure::Error { state: state.into(), message: message.into(), is_fatal });
-                    if is_fatal {
-                        return answer;
-                    }
-                }
-                Backend::ReadyForQuery(_) => return answer,
-                _ => {}
-            }
+        let mut reply = Reply::of_texts();
+        while !reply.is_whole() {
+            reply.take(self.receive().await?).expect("the server follows the protocol");
         }
+        let is_fatal = reply.is_fatal;
+        let results = reply.into_texts::<TextResult>();
+        let results = results.map_err(|Error { state, message, .. }| Failure::Error { state, message, is_fatal })?;
+        let rows = results.into_iter().flat_map(|result| result.rows);
+        Ok(rows.map(|mut row| row.swap_remove(0).unwrap_or_default()).collect())
     }
 
     /// Waits for the next message. A notification is noted too.

@@ -10,6 +10,7 @@ use engine::disk::{Disk, File};
 use engine::mvcc::Store;
 use engine::node::BackupReader;
 use engine::node::protocol::next_transaction;
+use engine::sql::SqlState;
 
 use futures_util::future::join;
 use madsim::time::sleep;
@@ -170,9 +171,12 @@ async fn no_quorum(world: &World, machine: &Rc<Machine>) -> Result<(), Broken> {
     let (inside, outside): (Vec<_>, Vec<_>) = world.members().into_iter().partition(|other| Rc::ptr_eq(other, machine));
     cut(world, &inside, &outside, true);
     let (read, commit) = join(reader.query("TABLE trials"), writer.query("COMMIT")).await;
-    [("a read", read, "57P03"), ("a commit", commit, "40003")].into_iter().try_for_each(|(what, answer, state)| {
+    let expected =
+        [("a read", read, SqlState::CANNOT_CONNECT_NOW), ("a commit", commit, SqlState::STATEMENT_COMPLETION_UNKNOWN)];
+    expected.into_iter().try_for_each(|(what, answer, state)| {
+        let is_right = answer.as_ref().is_err_and(|failure| failure.state() == Some(state));
         let said = answer.map_or_else(|failure| failure.to_string(), |_| "success".into());
-        require(said.starts_with(state), || format!("without a quorum, {what} has got {said} instead of {state}"))
+        require(is_right, || format!("without a quorum, {what} has got {said} instead of {state}"))
     })
 }
 
@@ -261,7 +265,7 @@ async fn oversized(world: &World, machine: &Machine) -> Result<(), Broken> {
     // In two values, because no function makes a text of more than 16 MiB.
     let insert = "CREATE TABLE oversized AS SELECT repeat('x', 9 << 20) AS a, repeat('y', 8 << 20) AS b";
     let answer = Connection::open(world, machine).await?.query(insert).await;
-    let is_refused = answer.as_ref().is_err_and(|failure| failure.state() == Some("54000"));
+    let is_refused = answer.as_ref().is_err_and(|failure| failure.state() == Some(SqlState::PROGRAM_LIMIT_EXCEEDED));
     require(is_refused, || format!("a row of 17 MiB has got {answer:?} instead of 54000"))
 }
 

@@ -4,9 +4,7 @@ use std::fmt;
 use std::net::SocketAddr;
 use std::str::FromStr;
 
-use percent_encoding::percent_decode_str;
-
-const DEFAULT_PORT: u16 = 5432;
+use engine_postgres::driver::url;
 
 /// It has no `Debug`, so that its password reaches no log.
 #[derive(Clone)]
@@ -30,39 +28,22 @@ impl Address {
 impl FromStr for Address {
     type Err = String;
 
-    fn from_str(url: &str) -> Result<Self, String> {
+    fn from_str(text: &str) -> Result<Self, String> {
         let form = |what: &str| format!("{what}: write postgres://USER[:PASSWORD]@HOST[:PORT][/DATABASE]");
-        let decode = |text| match percent_decode_str(text).decode_utf8() {
-            Ok(text) if !text.contains('\0') => Ok(text.into_owned()),
-            _ => Err(form("the URL has an escape that is no text")),
-        };
-        let rest = url.strip_prefix("postgres://").or(url.strip_prefix("postgresql://"));
-        let rest = rest.ok_or_else(|| form("this is no URL of PostgreSQL"))?;
+        let rest = url::after_scheme(text).ok_or_else(|| form("this is no URL of PostgreSQL"))?;
+        // No parameter that is known here has an @, so a password needs no escapes.
         let (login, rest) = rest.rsplit_once('@').unwrap_or(("", rest));
-        let (rest, query) = rest.split_once('?').unwrap_or((rest, ""));
-        for parameter in query.split_terminator('&') {
-            match parameter.split_once('=').unwrap_or((parameter, "")) {
-                ("sslmode", "disable" | "allow" | "prefer") => {}
-                ("sslmode", _) => return Err("TLS is not supported: leave out sslmode, or use a tunnel".to_owned()),
-                (name, _) => return Err(format!("the parameter {name} is not supported: leave it out")),
-            }
+        let escaped = format!("{}@{rest}", login.replace('/', "%2F").replace('?', "%3F"));
+        let mut parameters = url::parameters(&escaped, &["sslmode"])?;
+        let mut take = |name| parameters.remove(name);
+        if !matches!(take("sslmode").as_deref(), None | Some("disable" | "allow" | "prefer")) {
+            return Err("TLS is not supported: leave out sslmode, or use a tunnel".to_owned());
         }
-        let (server, database) = rest.split_once('/').unwrap_or((rest, ""));
-        let (host, port) = match server.rsplit_once(':').filter(|_| !server.ends_with(']')) {
-            Some((host, port)) => (host, port.parse().map_err(|_| form("the port is no number up to 65535"))?),
-            None => (server, DEFAULT_PORT),
-        };
-        let (user, password) = login.split_once(':').map_or((login, None), |(user, password)| (user, Some(password)));
-        if user.is_empty() || host.is_empty() || host.contains(',') {
-            return Err(form("the URL needs a user and one host"));
-        }
-        Ok(Self {
-            host: host.trim_matches(['[', ']']).to_owned(),
-            port,
-            user: decode(user)?,
-            password: password.map(decode).transpose()?,
-            database: decode(if database.is_empty() { user } else { database })?,
-        })
+        let host = take("host").filter(|host| !host.contains(','));
+        let (user, host) = take("user").zip(host).ok_or_else(|| form("the URL needs a user and one host"))?;
+        let port = url::port(&take("port").unwrap_or_default()).map_err(form)?;
+        let database = take("dbname").unwrap_or_else(|| user.clone());
+        Ok(Self { host, port, user, password: take("password"), database })
     }
 }
 
@@ -83,13 +64,14 @@ mod tests {
         let full = ("[::1]:7".into(), "ann".into(), Some("p@ss/".into()), "shop".into());
         assert_eq!(parts("postgresql://ann:p%40ss%2F@[::1]:7/shop?sslmode=disable"), Ok(full));
         assert_eq!(parts("postgres://ann@db"), Ok(("db:5432".into(), "ann".into(), None, "ann".into())));
+        assert_eq!(parts("postgres://ann:p@s/s?@db").unwrap().2.unwrap(), "p@s/s?");
         for (url, words) in [
             ("mysql://ann:secret@db", "no URL"),
             ("postgres://db/shop", "needs a user"),
             ("postgres://ann:secret@db:99999", "port"),
             ("postgres://ann:secret@db?sslmode=require", "TLS"),
-            ("postgres://ann@db?password=secret", "parameter password"),
-            ("postgres://ann:secret%00@db", "escape"),
+            ("postgres://ann@db?password=secret", "parameter \"password\""),
+            ("postgres://ann:secret%00@db", "zero byte"),
         ] {
             let error = parts(url).unwrap_err();
             assert!(error.contains(words) && !error.contains("secret"), "{error}");
