@@ -81,9 +81,9 @@ mod ways {
     use std::hint::black_box;
     use std::os::unix::fs::FileExt as _;
 
+    use bench::cpu_seconds;
     use memmap2::Mmap;
     use rustix::fs::{Advice, Mode, OFlags};
-    use rustix::time::{ClockId, clock_gettime};
 
     use super::{Instant, Numbers, Path, Result, TURNS, median};
 
@@ -98,11 +98,6 @@ mod ways {
         Pread,
         Mapped,
         Direct,
-    }
-
-    fn cpu_seconds() -> f64 {
-        let time = clock_gettime(ClockId::ThreadCPUTime);
-        time.tv_sec as f64 + time.tv_nsec as f64 * 1e-9
     }
 
     /// The microseconds for each page, by the clock and of CPU time.

@@ -14,28 +14,18 @@
 
 use std::ops::ControlFlow;
 
-use bench::Numbers;
+use bench::{Numbers, clock_seconds, cpu_seconds};
 use engine::database::{Database, DatabaseOptions, Prepared, Session};
 use engine::sql::types::Value;
 use engine::sql::{Failure, Options};
 use engine::storage::Memory;
 use mimalloc::MiMalloc;
 use rusqlite::Connection;
-use rustix::time::{ClockId, clock_gettime};
+use rustix::time::ClockId;
 
 /// As in the command `orrery`.
 #[global_allocator]
 static ALLOCATOR: MiMalloc = MiMalloc;
-
-fn time(clock: ClockId) -> f64 {
-    let time = clock_gettime(clock);
-    time.tv_sec as f64 + time.tv_nsec as f64 * 1e-9
-}
-
-/// The CPU time of this thread.
-fn seconds() -> f64 {
-    time(ClockId::ThreadCPUTime)
-}
 
 /// The same tables in the engine and in SQLite.
 struct Both {
@@ -191,13 +181,13 @@ fn compare(both: &mut Both, name: &str, rows: u64, sql: &str) -> Result<()> {
     let query = both.session.prepare(sql)?;
     let mut statement = both.sqlite.prepare(sql)?;
     let (mut ours, mut theirs) = (f64::MAX, f64::MAX);
-    let (begin, mut runs) = (seconds(), 0);
-    while runs < 3 || seconds() - begin < ENOUGH {
-        let start = seconds();
+    let (begin, mut runs) = (cpu_seconds(), 0);
+    while runs < 3 || cpu_seconds() - begin < ENOUGH {
+        let start = cpu_seconds();
         let given = run(&mut both.session, &query, &[])?;
-        let middle = seconds();
+        let middle = cpu_seconds();
         let expected = run_sqlite(&mut statement, [])?;
-        let end = seconds();
+        let end = cpu_seconds();
         assert_eq!(given, expected, "{name}");
         // On a busy virtual machine, the clock of a thread can stand still.
         if start < middle && middle < end {
@@ -222,16 +212,16 @@ fn point_select(both: &mut Both, rows: u64) -> Result<()> {
     let mut numbers = Numbers(7);
     let ids: Vec<i64> = (0..COUNT).map(|_| numbers.below(rows) as i64).collect();
     let (mut a, mut b) = (0i64, 0i64);
-    let start = seconds();
+    let start = cpu_seconds();
     for &id in &ids {
         a = a.wrapping_add(run(&mut both.session, &query, &[Value::Integer(id)])?.1);
     }
-    let ours = seconds() - start;
-    let start = seconds();
+    let ours = cpu_seconds() - start;
+    let start = cpu_seconds();
     for &id in &ids {
         b = b.wrapping_add(run_sqlite(&mut statement, [id])?.1);
     }
-    let theirs = seconds() - start;
+    let theirs = cpu_seconds() - start;
     assert_eq!(a, b);
     report(POINT_SELECT, rows, (ours / COUNT as f64, theirs / COUNT as f64), (1e6, "us"));
     Ok(())
@@ -245,16 +235,16 @@ fn point_insert(both: &mut Both, rows: u64) -> Result<()> {
     let (mut ours, mut theirs) = (0.0, 0.0);
     // In turns, so that a change in the speed of the machine meets both.
     for ids in (0..10).map(|turn| turn * COUNT / 10..(turn + 1) * COUNT / 10) {
-        let start = seconds();
+        let start = cpu_seconds();
         for id in ids.clone() {
             let [id, customer, product, amount] = [new(id), 1, 2, 3].map(Value::Integer);
             both.session.run(&insert, &[id, customer, product, amount, Value::from("note")])?;
         }
-        let middle = seconds();
+        let middle = cpu_seconds();
         for id in ids {
             statement.execute((new(id), 1, 2, 3, "note"))?;
         }
-        (ours, theirs) = (ours + middle - start, theirs + seconds() - middle);
+        (ours, theirs) = (ours + middle - start, theirs + cpu_seconds() - middle);
     }
     report(POINT_INSERT, rows, (ours / COUNT as f64, theirs / COUNT as f64), (1e6, "us"));
     Ok(())
@@ -270,7 +260,7 @@ fn transactions(both: &mut Both, rows: u64, name: &str, begin: &str) -> Result<(
     }
     let mut times = [0.0; 2];
     for turn in 0..200 {
-        let (start, mut numbers) = (seconds(), Numbers(turn / 2));
+        let (start, mut numbers) = (cpu_seconds(), Numbers(turn / 2));
         for _ in 0..COUNT / 100 {
             for (ours, theirs) in &mut statements {
                 let id = (theirs.parameter_count() > 0).then(|| numbers.below(rows) as i64);
@@ -281,7 +271,7 @@ fn transactions(both: &mut Both, rows: u64, name: &str, begin: &str) -> Result<(
                 }
             }
         }
-        times[turn as usize % 2] += (seconds() - start) / COUNT as f64;
+        times[turn as usize % 2] += (cpu_seconds() - start) / COUNT as f64;
     }
     report(name, rows, times.into(), (1e6, "us"));
     Ok(())
@@ -291,14 +281,14 @@ fn transactions(both: &mut Both, rows: u64, name: &str, begin: &str) -> Result<(
 fn rate(database: &Database<Memory>, rows: u64, sql: &str, seed: u64) -> std::result::Result<f64, Failure> {
     let (mut session, mut numbers) = (database.session(), Numbers(seed));
     let (query, params) = (session.prepare(sql)?, usize::from(sql.contains("$1")));
-    let (start, mut runs, mut elapsed) = (time(ClockId::Monotonic), 0, 0.0);
+    let (start, mut runs, mut elapsed) = (clock_seconds(ClockId::Monotonic), 0, 0.0);
     while elapsed < ENOUGH {
         // The clock is read less often as the runs add up.
         for _ in 0..=runs / 16 {
             run(&mut session, &query, &[Value::Integer(numbers.below(rows) as i64)][..params])?;
             runs += 1;
         }
-        elapsed = time(ClockId::Monotonic) - start;
+        elapsed = clock_seconds(ClockId::Monotonic) - start;
     }
     Ok(f64::from(runs) / elapsed)
 }

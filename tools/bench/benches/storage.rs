@@ -16,12 +16,12 @@ use std::cell::Cell;
 use std::ops::Bound;
 use std::path::{Path, PathBuf};
 
-use bench::Numbers;
+use bench::{Numbers, clock_seconds};
 use engine::disk::{EncryptedDisk, EncryptionKey, OsDisk};
 use engine::storage::{BTree, BTreeOptions, Batch, BitCask, BitCaskOptions, Lsm, LsmOptions, Storage};
 use mimalloc::MiMalloc;
 use redb::{Durability, ReadableDatabase, ReadableTable, TableDefinition};
-use rustix::time::{ClockId, clock_gettime};
+use rustix::time::ClockId;
 
 /// As in the command `orrery`.
 #[global_allocator]
@@ -316,8 +316,7 @@ impl Task {
 
 /// The CPU time of the process in seconds.
 fn seconds() -> f64 {
-    let time = clock_gettime(ClockId::ProcessCPUTime);
-    time.tv_sec as f64 + time.tv_nsec as f64 * 1e-9
+    clock_seconds(ClockId::ProcessCPUTime)
 }
 
 /// Like [`seconds`], once the background threads are idle. Their work would count for the next store.

@@ -6,10 +6,10 @@
 
 #![expect(clippy::print_stdout, clippy::disallowed_methods, reason = "a program that reports times")]
 
+use bench::cpu_seconds;
 use engine::Database;
 use engine::sql::Output;
 use mimalloc::MiMalloc;
-use rustix::time::{ClockId, clock_gettime};
 use tokio_postgres::{Client, NoTls, SimpleQueryMessage};
 
 #[global_allocator]
@@ -40,11 +40,6 @@ const QUERIES: [(&str, &str); 8] = [
     ),
 ];
 
-fn milliseconds() -> f64 {
-    let time = clock_gettime(ClockId::ThreadCPUTime);
-    time.tv_sec as f64 * 1e3 + time.tv_nsec as f64 * 1e-6
-}
-
 async fn value(client: &Client, sql: &str) -> Result<String> {
     let messages = client.simple_query(sql).await?;
     let value =
@@ -71,9 +66,9 @@ async fn main() -> Result<()> {
     for (name, sql) in QUERIES {
         let (mut ours, mut theirs) = (f64::MAX, f64::MAX);
         for _ in 0..5 {
-            let start = milliseconds();
+            let start = cpu_seconds();
             let Some(Output::Select { rows, .. }) = session.execute(sql)?.pop() else { unreachable!("it is a query") };
-            ours = ours.min(milliseconds() - start);
+            ours = ours.min((cpu_seconds() - start) * 1e3);
             let start = their_milliseconds(&client).await?;
             assert_eq!(rows[0][0].to_string(), value(&client, sql).await?, "{name}");
             theirs = theirs.min(their_milliseconds(&client).await? - start);

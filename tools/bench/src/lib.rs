@@ -1,5 +1,17 @@
 //! Benchmarks whose dependencies the engine's own crate should not have: `cargo bench -p bench`. The library has what they share.
 
+use rustix::time::{ClockId, clock_gettime};
+
+pub fn clock_seconds(clock: ClockId) -> f64 {
+    let time = clock_gettime(clock);
+    time.tv_sec as f64 + time.tv_nsec as f64 * 1e-9
+}
+
+/// The CPU time of this thread.
+pub fn cpu_seconds() -> f64 {
+    clock_seconds(ClockId::ThreadCPUTime)
+}
+
 /// Pseudorandom numbers by a linear congruential generator (Knuth's constants for MMIX).
 pub struct Numbers(pub u64);
 
