@@ -40,7 +40,7 @@ pub use faults::{
 pub use judge::{CheckResult, Verdict, judge};
 pub use layout::Layout;
 pub use protocol::{Protocol, ProtocolKind, Style};
-pub use recorder::{FailedStatement, Recorder, Stats, Told};
+pub use recorder::{FailedStatement, Observation, Recorder, Stats, Told};
 pub use scenario::{
     ClientProgram, Clock, DiskOptions, EngineOptions, FaultsMode, Latency, Mode, NetworkOptions, Scenario, Step, Upkeep,
 };

@@ -78,6 +78,13 @@ pub struct Told {
     pub commit: Option<u64>,
 }
 
+/// Who saw something, and when. A line of evidence about it begins with this, as text.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Observation {
+    pub client: u64,
+    pub at_ns: u64,
+}
+
 /// An answer that no correct database gives.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Surprise {
@@ -232,6 +239,19 @@ impl Recorder {
             Told { id, client, name: attempt.name, invoke, complete, outcome, text, snapshot, commit }
         });
         told.collect()
+    }
+
+    /// Returns the ids of the operations that read an earlier state on purpose.
+    pub fn past_reads(&self) -> BTreeSet<u64> {
+        self.by_name().filter(|(_, attempt)| attempt.transaction.historic).map(|(id, _)| id).collect()
+    }
+
+    /// Returns all observations that evidence can be about.
+    pub fn observations(&self) -> Vec<Observation> {
+        let surprises = self.surprises.iter().map(|surprise| (surprise.client, surprise.at));
+        let findings = self.findings.iter().map(|finding| (finding.client, finding.at));
+        let scripts = self.scripts.iter().map(|script| (script.client, script.at));
+        surprises.chain(findings).chain(scripts).map(|(client, at_ns)| Observation { client, at_ns }).collect()
     }
 
     /// Returns the transactions on shared tables, with their ids in the history.
@@ -395,10 +415,17 @@ impl Stats {
     }
 }
 
+impl fmt::Display for Observation {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { client, at_ns } = self;
+        write!(f, "client {client} at {}.{:03} ms", at_ns / 1_000_000, at_ns / 1_000 % 1_000)
+    }
+}
+
 impl fmt::Display for Finding {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { anomaly: _, client, at, what } = self;
-        write!(f, "client {client} at {}.{:03} ms: {what}", at / 1_000_000, at / 1_000 % 1_000)
+        write!(f, "{}: {what}", Observation { client: *client, at_ns: *at })
     }
 }
 
@@ -414,7 +441,7 @@ impl fmt::Display for FailedStatement {
 impl fmt::Display for Surprise {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { client, at, sql, what } = self;
-        write!(f, "client {client} at {}.{:03} ms: {sql}: {what}", at / 1_000_000, at / 1_000 % 1_000)
+        write!(f, "{}: {sql}: {what}", Observation { client: *client, at_ns: *at })
     }
 }
 

@@ -10,6 +10,9 @@ use super::trial::{self, Found};
 use super::{Decision, Frontier, Illegal, Operation, Options, Prunings, Verdict, Violation};
 use crate::budget::Budget;
 
+/// Begins the line of evidence about the one operation that makes a history illegal.
+pub const UNPLACED: &str = "cannot be placed: ";
+
 /// The maximum number of operations shown before the one that cannot be placed.
 const SHOWN: usize = 12;
 /// The maximum number of states in the frontier.
@@ -170,7 +173,7 @@ fn violation<M: Model + Hints<M>>(operations: &[Operation<M::Op, M::Ret>], illeg
     }
     let shown = &prefix[prefix.len().saturating_sub(SHOWN)..];
     evidence.extend(shown.iter().map(|at| show(&operations[*at])));
-    evidence.push(format!("cannot be placed: {}", show(&operations[*stuck])));
+    evidence.push(format!("{UNPLACED}{}", show(&operations[*stuck])));
     let mut answers: Vec<String> = Vec::new();
     for Frontier { answer, .. } in frontier {
         let answer = M::ret_text(answer);

@@ -5,27 +5,20 @@
 //!
 //! A finding lists its operations. The rest are heuristics on the texts of the film, which do not influence the verdict.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
 use checkers::history::Outcome;
+use checkers::linearizability::UNPLACED;
 use scenarios::Told;
 use serde::Serialize;
 
 use crate::explain::last_steps::last_steps;
 use crate::explain::names::{entries, mentions};
 use crate::explain::narrate::{moment, sentence};
+use crate::orrery::places;
 use crate::run::film::{Event, What};
 use crate::run::verdict::Finding;
-
-/// The beginning of a line of evidence that names the one operation which makes the history illegal.
-const STUCK: &str = "cannot be placed: ";
-
-/// The beginning of the reason why an operation was stale.
-const STALE: &str = "it read at";
-
-/// The beginning of the reason why an operation is blamed for a wrong decision.
-const WRONG: &str = "entry ";
 
 /// How many wrongly decided operations are blamed if none of them is related to the evidence.
 const FEW_WRONG: usize = 3;
@@ -40,11 +33,28 @@ pub struct Decisive {
     pub text: String,
 }
 
+/// Why an operation is blamed.
+#[derive(Default)]
+pub struct Reasons {
+    is_evidence: bool,
+    wrong_decision: Option<String>,
+    stale_read: Option<String>,
+}
+
+impl Reasons {
+    pub fn text(&self) -> String {
+        let evidence = self.is_evidence.then_some("part of the evidence");
+        let reasons = [evidence, self.wrong_decision.as_deref(), self.stale_read.as_deref()];
+        reasons.into_iter().flatten().collect::<Vec<_>>().join("; ")
+    }
+}
+
 /// Returns the ids of the operations to blame, with the reasons: those that the finding lists, which include the writers
-/// of the values in question, and operations that the state machine decided wrongly.
-pub fn blame(film: &[Event], told: &[Told], finding: &Finding) -> BTreeMap<u64, String> {
+/// of the values in question, and operations that the state machine decided wrongly. `past_reads` are stale on purpose.
+pub fn blame(film: &[Event], told: &[Told], finding: &Finding, past_reads: &BTreeSet<u64>) -> BTreeMap<u64, Reasons> {
     let listed = told.iter().filter(|told| finding.operations.contains(&told.id));
-    let mut blamed: BTreeMap<u64, String> = listed.map(|told| (told.id, "part of the evidence".to_string())).collect();
+    let mut blamed: BTreeMap<u64, Reasons> =
+        listed.map(|told| (told.id, Reasons { is_evidence: true, ..Reasons::default() })).collect();
     // All nodes apply the same entries, so only the first wrong decision about each operation counts.
     let mut wrong: Vec<(&Told, String)> = Vec::new();
     for event in film {
@@ -52,7 +62,7 @@ pub fn blame(film: &[Event], told: &[Told], finding: &Finding) -> BTreeMap<u64, 
             && let Some(of) = told.iter().find(|told| mentions(entry, told.id))
             && wrong.iter().all(|(known, _)| known.id != of.id)
         {
-            wrong.push((of, format!("{WRONG}{index}: {ruling}")));
+            wrong.push((of, format!("entry {index}: {ruling}")));
         }
     }
     let related = |told: &Told| blamed.contains_key(&told.id);
@@ -61,16 +71,11 @@ pub fn blame(film: &[Event], told: &[Told], finding: &Finding) -> BTreeMap<u64, 
         some => some,
     };
     for (told, ruling) in chosen {
-        let why = blamed.entry(told.id).or_default();
-        let and = if why.is_empty() { "" } else { "; " };
-        // Writing to a string does not fail.
-        let _ = write!(why, "{and}{ruling}");
+        blamed.entry(told.id).or_default().wrong_decision = Some(ruling.clone());
     }
-    for operation in told {
-        if let Some(why) = blamed.get_mut(&operation.id)
-            && let Some(stale) = stale(film, operation)
-        {
-            let _ = write!(why, "; {stale}");
+    for operation in told.iter().filter(|told| !past_reads.contains(&told.id)) {
+        if let Some(reasons) = blamed.get_mut(&operation.id) {
+            reasons.stale_read = stale(film, operation);
         }
     }
     blamed
@@ -79,15 +84,15 @@ pub fn blame(film: &[Event], told: &[Told], finding: &Finding) -> BTreeMap<u64, 
 /// Returns the lines that tell what the finding is about: its message, and the operation that makes the history
 /// illegal.
 pub fn core(finding: &Finding) -> impl Iterator<Item = &String> {
-    finding.evidence.iter().filter(|line| line.starts_with(STUCK)).chain([&finding.message])
+    finding.evidence.iter().filter(|line| line.starts_with(UNPLACED)).chain([&finding.message])
 }
 
 /// Explains how an operation was stale: it read at a log position before one that was committed when it began. `None`
-/// if it was not stale, or if it was a read as of an earlier time, which is stale on purpose.
+/// if it was not stale.
 fn stale(film: &[Event], operation: &Told) -> Option<String> {
-    let Told { name, invoke, complete, outcome, snapshot, .. } = operation;
+    let Told { invoke, complete, outcome, snapshot, .. } = operation;
     let (snapshot, complete) = ((*snapshot)?, (*complete)?);
-    if *outcome != Outcome::Ok || name.contains("as of") {
+    if *outcome != Outcome::Ok {
         return None;
     }
     let before = film.iter().take_while(|event| event.at_ns <= *invoke);
@@ -98,7 +103,7 @@ fn stale(film: &[Event], operation: &Told) -> Option<String> {
     // The first node that had committed the highest position.
     let (commit, event) = committed.reduce(|most, next| if next.0 > most.0 { next } else { most })?;
     let mut text = format!(
-        "{STALE} {snapshot}, though n{} had committed {commit} at {}, before it began",
+        "it read at {snapshot}, though n{} had committed {commit} at {}, before it began",
         event.node?,
         moment(event.at_ns)
     );
@@ -124,7 +129,7 @@ fn stale(film: &[Event], operation: &Told) -> Option<String> {
 }
 
 /// Finds the decisive moment. `blamed` is the result of [`blame()`].
-pub fn decide(film: &[Event], told: &[Told], finding: &Finding, blamed: &BTreeMap<u64, String>) -> Decisive {
+pub fn decide(film: &[Event], told: &[Told], finding: &Finding, blamed: &BTreeMap<u64, Reasons>) -> Decisive {
     let violation = film.iter().find(|event| matches!(event.what, What::Violation { .. }));
     // A mistake after the violation, or after the last answer in question, cannot have caused the finding.
     let answered = || told.iter().filter(|told| blamed.contains_key(&told.id)).filter_map(|told| told.complete);
@@ -139,19 +144,18 @@ pub fn decide(film: &[Event], told: &[Told], finding: &Finding, blamed: &BTreeMa
         let before = before.filter(|text| !text.is_empty()).map_or(String::new(), |text| format!("; {text}"));
         return Decisive { at_ns: event.at_ns, event: event.n, text: format!("{}{before}", finding.message) };
     }
-    let stuck = finding.evidence.iter().find(|line| line.starts_with(STUCK));
+    let stuck = finding.evidence.iter().find(|line| line.starts_with(UNPLACED));
     let evidence = told.iter().filter(|told| blamed.contains_key(&told.id));
     let answered = evidence.filter(|told| stuck.is_none_or(|line| mentions(line, told.id)));
     // A stale answer is wrong by itself. Otherwise, the evidence is complete only with the last answer.
     let answered = answered.filter_map(|told| Some((told.complete?, told)));
-    let last = answered.max_by_key(|(complete, told)| (blamed[&told.id].contains(STALE), *complete));
+    let last = answered.max_by_key(|(complete, told)| (blamed[&told.id].stale_read.is_some(), *complete));
     let Some((at_ns, Told { id, client, name, outcome, text, .. })) = last else {
         let (at_ns, event) = (finding.time_us * 1_000, finding.event);
         return Decisive { at_ns, event, text: finding.message.clone() };
     };
     let outcome = format!("{outcome:?}").to_lowercase();
-    let stale = blamed[id].find(STALE).map_or("", |at| &blamed[id][at..]);
-    let why = if stale.is_empty() { String::new() } else { format!(" ({stale})") };
+    let why = blamed[id].stale_read.as_ref().map_or(String::new(), |stale| format!(" ({stale})"));
     let text = format!("client {client} has the answer to T{id}, {name}, {outcome}: {text}{why}");
     Decisive { at_ns, event: event_at(film, at_ns), text }
 }
@@ -170,12 +174,12 @@ pub fn blame_decisive(blamed: &mut BTreeMap<u64, String>, told: &[Told], decisiv
 /// 3. the first about a log entry that the finding names
 /// 4. the last of the node that the finding is about
 /// 5. the first of all, since a correct engine makes none
-fn mistake<'a>(film: &'a [Event], finding: &Finding, blamed: &BTreeMap<u64, String>, until: u64) -> Option<&'a Event> {
+fn mistake<'a>(film: &'a [Event], finding: &Finding, blamed: &BTreeMap<u64, Reasons>, until: u64) -> Option<&'a Event> {
     let indexes = entries(&finding.message);
     let close = |event: &Event| {
         let What::Mistake { text, .. } = &event.what else { return 0 };
         // An operation that is blamed only for a wrong decision says nothing about the finding.
-        let related = || blamed.iter().filter(|(_, why)| !why.starts_with(WRONG)).map(|(id, _)| id);
+        let related = || blamed.iter().filter(|(_, why)| why.is_evidence).map(|(id, _)| id);
         let named = || related().filter(|id| mentions(text, **id));
         match () {
             () if named().any(|id| core(finding).any(|line| mentions(line, *id))) => 4,
@@ -198,7 +202,7 @@ fn mistake<'a>(film: &'a [Event], finding: &Finding, blamed: &BTreeMap<u64, Stri
 /// machine remembers one transaction of each client, so a wrong decision can lead to others.
 fn first_of_client<'a>(film: &'a [Event], told: &[Told], mistake: &'a Event) -> &'a Event {
     let client = |event: &Event| match &event.what {
-        What::Mistake { text, place } if place.contains("engine/src/node/machine.rs") => {
+        What::Mistake { text, place } if place.contains(places::COMMIT.file) => {
             told.iter().find(|told| mentions(text, told.id)).map(|told| told.client)
         }
         _ => None,
@@ -239,7 +243,7 @@ mod tests {
 
     fn judged(film: &[Event], finding: &Finding) -> (Vec<u64>, Decisive) {
         let told = [told(1, "0 is 7"), told(2, "0 := 7"), told(3, "1 := 8")];
-        let blamed = blame(film, &told, finding);
+        let blamed = blame(film, &told, finding, &BTreeSet::new());
         (blamed.keys().copied().collect(), decide(film, &told, finding, &blamed))
     }
 
@@ -286,7 +290,7 @@ mod tests {
         let told = [told(1, "0 is 7"), Told { client: 1, ..told(2, "0 := 7") }, told(3, "1 := 8")];
         let finding = finding("T1 is lost", &[]);
         // T2 is of the same client, and T3 is not.
-        assert_eq!(decide(&film, &told, &finding, &blame(&film, &told, &finding)).at_ns, 20);
+        assert_eq!(decide(&film, &told, &finding, &blame(&film, &told, &finding, &BTreeSet::new())).at_ns, 20);
     }
 
     #[test]
@@ -328,9 +332,9 @@ mod tests {
                      meanwhile each of n1 (term 1) and n2 (term 2) believed that it led";
         assert_eq!(stale(&film, &read(4)).as_deref(), Some(words));
         assert_eq!(stale(&film, &read(5)), None);
-        assert_eq!(stale(&film, &Told { name: "read all as of", ..read(4) }), None);
         let (told, finding) = ([read(4), told(2, "0 := 8")], finding("T1 and T2", &[]));
-        let decisive = decide(&film, &told, &finding, &blame(&film, &told, &finding));
+        assert_eq!(blame(&film, &told, &finding, &[1].into())[&1].stale_read, None);
+        let decisive = decide(&film, &told, &finding, &blame(&film, &told, &finding, &BTreeSet::new()));
         assert!(decisive.at_ns == 150 && decisive.text.contains(words), "{decisive:?}");
     }
 }

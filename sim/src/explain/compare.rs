@@ -14,7 +14,9 @@ use scenarios::Told;
 use similar::{Algorithm, ChangeTag, DiffOp, capture_diff_slices};
 
 use crate::explain::html::{Comparison, Fate};
+use crate::explain::names::operations;
 use crate::explain::narrate::{Account, moment, sentence};
+use crate::orrery::caption::{COMMITS, Caption};
 use crate::run::film::{Event, What};
 
 /// How many beats are shown before each difference.
@@ -136,9 +138,9 @@ fn beats<'a>(run: &'a Account, failing: &Account) -> Vec<Beat<'a>> {
     let mut applied = BTreeSet::new();
     let beat = |event: &'a Event| {
         let (key, about) = match &event.what {
-            What::Message { kind, text, fate, .. } if names_one(text) => {
+            What::Message { kind, text, fate, .. } if operation_of(kind, text).is_some() => {
                 // A request that arrived at the first attempt says nothing by itself. Its answer is a beat.
-                let again = text.contains(", tried again");
+                let again = Caption::parse(text).is_some_and(|caption| caption.is_retry);
                 match (kind.as_str(), fate.as_str()) {
                     ("reply", "delivered") => (format!("answer {}", plain(text)), text),
                     ("request", "delivered") if again => (format!("again {}", plain(text)), text),
@@ -172,9 +174,10 @@ fn beats<'a>(run: &'a Account, failing: &Account) -> Vec<Beat<'a>> {
     run.film.iter().filter_map(beat).collect()
 }
 
-/// Whether a message is about an operation.
-fn names_one(text: &str) -> bool {
-    text.starts_with('T') || text.contains(" of T") || text.contains("whether T")
+/// The id of the operation that a message is about.
+fn operation_of(kind: &str, text: &str) -> Option<u64> {
+    let subject = if kind == "propose" { text } else { Caption::parse(text)?.transaction };
+    operations(subject).next()
 }
 
 /// Removes the numbers that any delay changes: log positions, request numbers and terms.
@@ -194,7 +197,7 @@ fn plain(text: &str) -> String {
 fn fates(failing: &Account, passing: &Account) -> Vec<Fate> {
     let fate = |run: &Account, id: u64| {
         let told = run.told.iter().find(|told| told.id == id)?;
-        let commits = format!("T{id} commits");
+        let commits = format!("T{id} {COMMITS}");
         let entries: BTreeSet<u64> = run
             .film
             .iter()

@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::ops::Range;
 
-use scenarios::Told;
+use scenarios::{Observation, Told};
 
 use crate::explain::narrate::moment;
 use crate::run::film::{Event, What};
@@ -87,24 +87,24 @@ impl Names {
 }
 
 /// Rewrites a finding for people: with the names of operations, what they did, and times in seconds.
-pub fn finding(finding: &Finding, told: &[Told]) -> Finding {
-    let mut evidence: Vec<String> = finding.evidence.iter().map(|line| tell(line, told)).collect();
-    let message = tell(&finding.message, told);
+pub fn finding(finding: &Finding, told: &[Told], observations: &[Observation]) -> Finding {
+    let mut evidence: Vec<String> = finding.evidence.iter().map(|line| tell(line, told, observations)).collect();
+    let message = tell(&finding.message, told, observations);
     // Lines about the same operation can be equal after that.
     evidence.dedup();
     Finding { message, evidence, ..finding.clone() }
 }
 
 /// Rewrites a line of a checker. Each case fits the wording of one checker.
-fn tell(line: &str, told: &[Told]) -> String {
+fn tell(line: &str, told: &[Told], observations: &[Observation]) -> String {
     let mut line = line.to_string();
-    if let Some((client, at_ns, rest)) = observation(&line) {
+    let observed = observations.iter().find_map(|seen| Some((*seen, line.strip_prefix(&seen.to_string())?)));
+    if let Some((Observation { client, at_ns }, rest)) = observed {
         let during = |told: &&Told| {
-            // The line's time is cut to microseconds, so the operation can begin up to one microsecond after it.
-            told.client == client && told.invoke < at_ns + 1_000 && told.complete.is_none_or(|end| at_ns <= end)
+            told.client == client && told.invoke <= at_ns && told.complete.is_none_or(|end| at_ns <= end)
         };
         let name = told.iter().rfind(during).map_or(String::new(), |told| format!("T{}, ", told.id));
-        line = format!("{name}client {client} at {}: {rest}", moment(at_ns));
+        line = format!("{name}client {client} at {}{rest}", moment(at_ns));
     }
     for operation in told {
         let Told { id, client, invoke, .. } = operation;
@@ -121,14 +121,6 @@ fn tell(line: &str, told: &[Told]) -> String {
     // All other numbers that equal the time of an operation are times, unless they are small.
     let times: BTreeSet<u64> = told.iter().flat_map(|told| [Some(told.invoke), told.complete]).flatten().collect();
     replace_numbers(&line, |number| (number >= 1_000 && times.contains(&number)).then(|| moment(number)))
-}
-
-/// Parses a line like `client 3 at 1200.750 ms: ...`. Returns the client, the time in nanoseconds and the rest.
-fn observation(line: &str) -> Option<(u64, u64, &str)> {
-    let (client, rest) = line.strip_prefix("client ")?.split_once(" at ")?;
-    let (time, rest) = rest.split_once(" ms: ")?;
-    let (ms, us) = time.split_once('.')?;
-    Some((client.parse().ok()?, ms.parse::<u64>().ok()? * 1_000_000 + us.parse::<u64>().ok()? * 1_000, rest))
 }
 
 /// Describes an operation in one line.
@@ -183,12 +175,12 @@ pub fn entries(text: &str) -> BTreeSet<u64> {
 
 /// Whether a text names the operation `T` and this id.
 pub fn mentions(text: &str, id: u64) -> bool {
-    let name = format!("T{id}");
-    text.match_indices(&name).any(|(at, _)| {
-        let next = text[at + name.len()..].chars().next();
-        let before = text[..at].chars().next_back();
-        !next.is_some_and(|c| c.is_ascii_digit()) && !before.is_some_and(char::is_alphanumeric)
-    })
+    operations(text).any(|named| named == id)
+}
+
+/// Returns the ids of the operations that a text names.
+pub fn operations(text: &str) -> impl Iterator<Item = u64> {
+    text.split(|c: char| !c.is_alphanumeric()).filter_map(|word| word.strip_prefix('T')?.parse().ok())
 }
 
 #[cfg(test)]
@@ -219,7 +211,7 @@ mod tests {
     #[test]
     fn lines_of_checkers_get_names_and_seconds() {
         let told = [told(1, 3, 1_500_000_000, 2_000_001_000), told(12, 3, 2_500_000_000, 2_600_000_000)];
-        let line = |text: &str| tell(text, &told);
+        let line = |text: &str| tell(text, &told, &[Observation { client: 3, at_ns: 2_550_125_007 }]);
         assert_eq!(
             line("cannot be placed: client 3 [1500000000, 2000001000] Read -> 9"),
             "cannot be placed: T1 of client 3 [1.500000 s, 2.000001 s] write, ok, read at 3, committed at 4: 0 := 7"

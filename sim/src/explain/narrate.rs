@@ -8,7 +8,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use checkers::history::Outcome;
-use scenarios::Told;
+use scenarios::{Recorder, Told};
 use serde::Serialize;
 pub use sim_core::report::moment;
 
@@ -59,14 +59,21 @@ pub struct Account {
 
 impl Account {
     /// `told` must be in the order of invocation.
-    pub fn new(film: &[Event], mut told: Vec<Told>, finding: Option<&Finding>) -> Self {
+    pub fn new(film: &[Event], told: Vec<Told>, finding: Option<&Finding>) -> Self {
+        Self::with_record(film, told, finding, &Recorder::new())
+    }
+
+    /// The `record` knows what `told` does not: which operations read the past, and when clients saw the evidence.
+    fn with_record(film: &[Event], mut told: Vec<Told>, finding: Option<&Finding>, record: &Recorder) -> Self {
         // The order matters: blame is found by names, so all texts need these first.
         let names = Names::new(film, &told);
         let film: Vec<Event> = film.iter().map(|event| names.event(event)).collect();
         statements::fill(&mut told, &film);
-        let finding = finding.map(|finding| names::finding(finding, &told));
-        let mut blamed = finding.as_ref().map_or_else(BTreeMap::new, |finding| blame(&film, &told, finding));
-        let decisive = finding.as_ref().map(|finding| decide(&film, &told, finding, &blamed));
+        let finding = finding.map(|finding| names::finding(finding, &told, &record.observations()));
+        let past_reads = record.past_reads();
+        let reasons = finding.as_ref().map_or_else(BTreeMap::new, |finding| blame(&film, &told, finding, &past_reads));
+        let decisive = finding.as_ref().map(|finding| decide(&film, &told, finding, &reasons));
+        let mut blamed = reasons.iter().map(|(id, reasons)| (*id, reasons.text())).collect();
         if let Some(decisive) = &decisive {
             blame_decisive(&mut blamed, &told, decisive);
         }
@@ -78,7 +85,7 @@ impl Account {
     /// The account of a filmed run.
     pub(crate) fn of(footage: &Footage, outcome: &Verdict) -> Self {
         let Verdict::Rule(finding) = outcome else {
-            return Self::new(&footage.film, footage.record.told(), outcome.finding());
+            return Self::with_record(&footage.film, footage.record.told(), outcome.finding(), &footage.record);
         };
         // The engine has done nothing wrong, and the finding says itself what is to blame.
         let decisive = Decisive { at_ns: finding.time_us * 1_000, event: finding.event, text: finding.message.clone() };

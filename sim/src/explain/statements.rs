@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 
 use scenarios::Told;
 
+use crate::explain::names::operations;
+use crate::orrery::caption::Caption;
 use crate::run::film::{Event, What};
 
 /// Fills in the text of operations that have none. In the film, operations must have their names already.
@@ -13,7 +15,8 @@ pub fn fill(told: &mut [Told], film: &[Event]) {
         told.iter().filter(|told| told.text.is_empty()).map(|told| (told.id, BTreeMap::new())).collect();
     for event in film {
         let What::Message { kind, text, .. } = &event.what else { continue };
-        let Some((id, request, words)) = parts(text) else { continue };
+        let Some(Caption { transaction, request, text: words, .. }) = Caption::parse(text) else { continue };
+        let Some(id) = operations(transaction).next() else { continue };
         let Some(statements) = asked.get_mut(&id) else { continue };
         match kind.as_str() {
             "request" => {
@@ -32,15 +35,6 @@ pub fn fill(told: &mut [Told], film: &[Event]) {
         let lines = statements.values().map(|(sql, answer)| format!("{sql} → {}", answer.unwrap_or("no answer")));
         operation.text = lines.collect::<Vec<_>>().join("; ");
     }
-}
-
-/// Parses a text like `T5, request 12: SELECT 1`. Returns the operation, the request and the rest.
-fn parts(text: &str) -> Option<(u64, u64, &str)> {
-    let (id, rest) = text.strip_prefix('T')?.split_once(", request ")?;
-    let (request, words) = rest.split_once(": ")?;
-    // A retry has further words after the number.
-    let request = request.split_once(',').map_or(request, |(request, _)| request);
-    Some((id.parse().ok()?, request.parse().ok()?, words))
 }
 
 #[cfg(test)]

@@ -70,10 +70,7 @@ pub fn read(
     }
     if options.earlier_files {
         let (table, rows) = earlier::TABLE;
-        let found = contents::lines(&store, store.applied())?
-            .iter()
-            .filter(|line| line.starts_with("row") && line.ends_with(table))
-            .count();
+        let found = contents::count_rows(&store, store.applied(), table)?;
         gauges.push(gauge("changed-earlier-rows", found.abs_diff(rows) as u64, 0));
     }
     if let Some(retention) = options.retention.filter(|_| !may_be_held) {

@@ -5,8 +5,7 @@
 //! change of leader another entry can have the same index.
 //!
 //! The texts call a transaction `c3.5`, for the fifth transaction of client 3. Whoever knows the operations of the
-//! clients replaces that by the name of the operation (`explain/names.rs`). `explain/compare.rs` also
-//! looks for some of the words, such as "of", "whether" and "tried again".
+//! clients replaces that by the name of the operation (`explain/names.rs`).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
@@ -17,6 +16,8 @@ use engine::node::protocol::{Body, Reply, ReplyBody, Request};
 use engine::raft::{Entry, Index, Payload, Term};
 use engine::sql::types::Value;
 use engine::sql::{Output, Write};
+
+use super::caption::Caption;
 
 /// How many entries of a message are described one by one. The rest is only counted.
 const TOLD: usize = 8;
@@ -122,15 +123,13 @@ impl Ledger {
             Body::Execute { sql, params, transaction, retry, .. } => {
                 self.requests.insert((*client, *request), *transaction);
                 let with = if params.is_empty() { String::new() } else { format!(" with {}", list(params)) };
-                let again = if *retry { ", tried again" } else { "" };
-                format!("c{client}.{transaction}, request {request}{again}: {sql}{with}")
+                let transaction = &format!("c{client}.{transaction}");
+                Caption { transaction, request: *request, is_retry: *retry, text: &format!("{sql}{with}") }.to_string()
             }
         }
     }
 
     pub fn reply(&self, Reply { client, request, body }: &Reply) -> String {
-        let transaction = self.requests.get(&(*client, *request));
-        let about = transaction.map_or(String::new(), |transaction| format!("c{client}.{transaction}, "));
         let answer = match body {
             ReplyBody::Connected(_) => "connected".to_string(),
             ReplyBody::NotConnected => "not connected here; connect again".to_string(),
@@ -148,7 +147,11 @@ impl Ledger {
             }
             ReplyBody::Failed(error) => format!("failed: {error}"),
         };
-        format!("{about}request {request}: {answer}")
+        let Some(transaction) = self.requests.get(&(*client, *request)) else {
+            return format!("request {request}: {answer}");
+        };
+        let transaction = &format!("c{client}.{transaction}");
+        Caption { transaction, request: *request, is_retry: false, text: &answer }.to_string()
     }
 }
 

@@ -2,6 +2,7 @@
 
 mod any_client;
 mod audit;
+pub(crate) mod caption;
 mod causes;
 mod client;
 mod consistency;
@@ -37,6 +38,7 @@ use scenarios::{Activity, Scenario, StorageOptions, Target};
 use crate::hardware::disk::{Kind, SimDisk};
 use crate::universe::{Death, Played, System, Universe, Watch, run_on, wreck_of};
 use any_client::AnyClient;
+pub(crate) use audit::places;
 use causes::Causes;
 use client::{SimClient, Sort, State};
 pub(crate) use disk::NodeDisk;

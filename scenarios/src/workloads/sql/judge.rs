@@ -15,7 +15,7 @@ use engine::sql::types::Value;
 use super::compare::{Answer, fits, heading, rows_fit};
 use super::inputs::may_vary;
 use super::reference::Reference;
-use crate::recorder::{Recorder, Script};
+use crate::recorder::{Observation, Recorder, Script};
 use crate::shown::Shown as _;
 use crate::workloads::FinalRead;
 
@@ -123,9 +123,8 @@ impl Case<'_> {
             if worlds.is_empty() {
                 let at = script.at;
                 let message = format!(
-                    "client {client} at {}.{:03} ms: a script got other answers than from a database in a single process",
-                    at / 1_000_000,
-                    at / 1_000 % 1_000
+                    "{}: a script got other answers than from a database in a single process",
+                    Observation { client, at_ns: at }
                 );
                 return Err(violation(
                     "other-answer",

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use engine::node::protocol::{Body, Reply, ReplyBody, Request};
-use engine::sql::SqlState;
+use engine::sql::{SqlState, locking};
 
 use super::replica::Replica;
 use super::{Mistake, places};
@@ -37,7 +37,7 @@ impl Commits {
         let ReplyBody::Failed(error) = body else { return None };
         // A transaction that knows of lost locks proposes no commit.
         if !ABORTED.contains(&error.state)
-            || error.message.contains("lost its locks") && replica.fate(*client, transaction).is_none()
+            || error.message == locking::lost().message && replica.fate(*client, transaction).is_none()
         {
             return None;
         }

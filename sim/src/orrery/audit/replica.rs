@@ -13,6 +13,7 @@ use super::collection::is_collected_at;
 use super::tables::Tables;
 use super::unlisted::explain;
 use super::{Mistake, Place, places};
+use crate::orrery::caption::COMMITS;
 use crate::orrery::stages::Stages;
 
 /// The index at which a transaction committed, or why it was aborted.
@@ -389,7 +390,7 @@ fn correct(name: &str, entry: &Entry, settled: Option<Index>, fate: &Fate, right
     match (fate, right, settled) {
         // A Resolve command must leave a record, so that a later commit of the transaction is refused.
         (Ok(_), Err(Abort::Resolved), Some(before)) => {
-            (format!("{name} commits AGAIN, though entry {before} had aborted it for good"), places::RESOLVE)
+            (format!("{name} {COMMITS} AGAIN, though entry {before} had aborted it for good"), places::RESOLVE)
         }
         // All transactions of a client before its last one are over.
         (_, Err(Abort::Superseded), Some(before)) => {
@@ -404,7 +405,7 @@ fn correct(name: &str, entry: &Entry, settled: Option<Index>, fate: &Fate, right
         }
         (Ok(version), _, Some(before)) if *version == index => {
             let first = if right.is_ok() { "committed" } else { "aborted" };
-            (format!("{name} commits AGAIN, though entry {before} had {first} it already"), by)
+            (format!("{name} {COMMITS} AGAIN, though entry {before} had {first} it already"), by)
         }
         (_, _, Some(before)) => {
             let first = if right.is_ok() { "committed" } else { "aborted" };
@@ -413,14 +414,14 @@ fn correct(name: &str, entry: &Entry, settled: Option<Index>, fate: &Fate, right
         (Ok(_), Err(Abort::Conflict { version, written }), None) => {
             let what = if *written { "wrote" } else { "read" };
             let text = format!(
-                "{name} commits, THOUGH entry {version} had changed what it {what}, after its snapshot: it must be \
+                "{name} {COMMITS}, THOUGH entry {version} had changed what it {what}, after its snapshot: it must be \
                  aborted"
             );
             (text, places::VALIDATE)
         }
         (Ok(_), Err(Abort::TooOld { watermark }), None) => {
             let text =
-                format!("{name} commits, THOUGH its snapshot is older than {watermark}, the oldest that is kept");
+                format!("{name} {COMMITS}, THOUGH its snapshot is older than {watermark}, the oldest that is kept");
             (text, places::VALIDATE)
         }
         (Err(Abort::Conflict { .. } | Abort::TooOld { .. }), Ok(_), None) => {
@@ -433,7 +434,7 @@ fn correct(name: &str, entry: &Entry, settled: Option<Index>, fate: &Fate, right
 /// The fate of a transaction in words.
 fn told(name: &str, fate: &Fate) -> String {
     match fate {
-        Ok(_) => format!("{name} commits"),
+        Ok(_) => format!("{name} {COMMITS}"),
         Err(Abort::Conflict { version, written: true }) => {
             format!("{name} is aborted: entry {version} has changed what it wrote, after its snapshot")
         }
