@@ -30,7 +30,7 @@ mod write_jsonl;
 
 use serde::Serialize;
 
-pub use models::{Decided, Judged, Stuck, judge, judge_until};
+pub use models::{Decided, Judged, Stuck, judge, judge_until, registers};
 pub use objects::{Call, Kind, ModelName, Objects};
 pub(crate) use reading::key_text;
 pub use reading::{Pairs, ReadOptions, Reading};

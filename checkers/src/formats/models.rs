@@ -125,6 +125,28 @@ pub fn judge_until(
     Ok(Judged { model, decided, explored })
 }
 
+/// The initial state of a register, and the calls on it.
+type RegisterHistory = (cas_register::CasRegister, Vec<Operation<cas_register::Op, cas_register::Ret>>);
+
+/// The history of each key, as [`judge`] gives it to the search. Empty if the objects are no registers.
+///
+/// # Errors
+/// As [`judge`].
+pub fn registers(objects: &Objects, model: Option<ModelName>) -> Result<Vec<RegisterHistory>, HistoryError> {
+    if !matches!(objects.model(model)?, ModelName::Register | ModelName::CasRegister) {
+        return Ok(Vec::new());
+    }
+    let stop = &mut || false;
+    let mut task = Task { objects, options: Options::default(), explain: false, stop, interner: Interner::default() };
+    let first = task.optional(objects.initial.as_ref().unwrap_or(&Value::Null)).map_err(start)?;
+    let Asked { operations, places } = task.operations(Task::register_op, Task::register_ret)?;
+    let mut by_key: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for (operation, place) in operations.into_iter().zip(places) {
+        by_key.entry(objects.calls[place].key).or_default().push(operation);
+    }
+    Ok(by_key.into_values().map(|history| (cas_register::CasRegister(first), history)).collect())
+}
+
 fn decide(
     objects: &Objects,
     (model, initial): (ModelName, &Value),
@@ -184,19 +206,27 @@ impl Task<'_> {
         }
     }
 
-    fn register(&mut self, initial: &Value) -> Found {
-        use cas_register::{CasRegister, Op, Ret};
-        let first = self.optional(initial).map_err(start)?;
-        let op = |task: &mut Self, call: &Call| match (call.kind, call.value.as_array().map(Vec::as_slice)) {
-            (Kind::Write, _) => task.value(&call.value).map(Op::Write),
-            (Kind::Cas, Some([from, to])) => Ok(Op::CompareAndSet { from: task.value(from)?, to: task.value(to)? }),
+    fn register_op(&mut self, call: &Call) -> Result<cas_register::Op, String> {
+        use cas_register::Op;
+        match (call.kind, call.value.as_array().map(Vec::as_slice)) {
+            (Kind::Write, _) => self.value(&call.value).map(Op::Write),
+            (Kind::Cas, Some([from, to])) => Ok(Op::CompareAndSet { from: self.value(from)?, to: self.value(to)? }),
             _ => Ok(Op::Read),
-        };
-        let ret = |task: &mut Self, call: &Call| match call.kind {
+        }
+    }
+
+    fn register_ret(&mut self, call: &Call) -> Result<cas_register::Ret, String> {
+        use cas_register::Ret;
+        match call.kind {
             Kind::Write => Ok(Ret::Written),
             Kind::Cas => Ok(Ret::Compared(call.output == Value::Bool(true))),
-            _ => task.optional(&call.output).map(Ret::Value),
-        };
+            _ => self.optional(&call.output).map(Ret::Value),
+        }
+    }
+
+    fn register(&mut self, initial: &Value) -> Found {
+        use cas_register::{CasRegister, Ret};
+        let first = self.optional(initial).map_err(start)?;
         let shown = Shown::<CasRegister> {
             state: |state, names| optional(state.0, names),
             answer: |ret, names| match ret {
@@ -205,7 +235,7 @@ impl Task<'_> {
                 Ret::Compared(held) => held.to_string(),
             },
         };
-        self.decide(CasRegister(first), op, ret, &shown)
+        self.decide(CasRegister(first), Self::register_op, Self::register_ret, &shown)
     }
 
     fn set(&mut self, initial: &Value) -> Found {
@@ -221,12 +251,12 @@ impl Task<'_> {
             Value::Bool(was) => Ok(Some(Ret::Was(*was))),
             Value::Array(elements) => {
                 let values = task.values(&call.output)?;
-                let set: BTreeSet<i64> = values.iter().copied().collect();
-                if set.len() == elements.len() {
-                    Ok(Some(Ret::Elements(set)))
-                } else {
-                    Err("an element occurs twice in a set".to_owned())
+                let mut set: BTreeSet<i64> = values.iter().copied().collect();
+                if set.len() < elements.len() {
+                    // No set has an element twice. The model cannot express that, so it gets an element that nobody has added.
+                    set.insert(task.value(&serde_json::json!({ "with duplicates": elements }))?);
                 }
+                Ok(Some(Ret::Elements(set)))
             }
             // Some histories record `ok` for an add or remove, which does not say whether the set changed.
             _ => Ok(None),
@@ -331,11 +361,11 @@ impl Task<'_> {
         };
         let shown = Shown::<KeyValue> {
             state: |state, _| {
-                let entries = state.0.iter().map(|(key, value)| format!("{key} = {value:?}"));
+                let entries = state.0.iter().map(|(key, value)| format!("{key} = {}", Value::from(value.as_str())));
                 entries.collect::<Vec<_>>().join(", ")
             },
             answer: |ret, _| match ret {
-                Ret::Value(value) => format!("{value:?}"),
+                Ret::Value(value) => Value::from(value.as_str()).to_string(),
                 Ret::Done => "ok".into(),
             },
         };

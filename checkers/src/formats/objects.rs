@@ -219,10 +219,6 @@ impl Objects {
             Some(model) => model,
             None => self.guess()?,
         };
-        let writes_lists = self.calls.iter().any(|call| match call.kind {
-            Kind::Cas => call.value[1].is_array(),
-            kind => kind == Kind::Write && call.value.is_array(),
-        });
         for call in &self.calls {
             if !model.kinds().contains(&call.kind) {
                 let has: Vec<&str> = model.kinds().iter().map(|kind| kind.name()).collect();
@@ -230,7 +226,7 @@ impl Objects {
                     format!("`{}` is not an operation of a {model}, which has {}", call.kind.name(), has.join(", "));
                 return wrong(call.line, reason);
             }
-            if let Some(reason) = misfit(model, call, writes_lists) {
+            if let Some(reason) = misfit(model, call) {
                 return wrong(call.line, reason);
             }
         }
@@ -271,13 +267,10 @@ impl Objects {
 }
 
 /// Why the model can neither be called nor answer like this, in any state.
-fn misfit(model: ModelName, call: &Call, writes_lists: bool) -> Option<String> {
+fn misfit(model: ModelName, call: &Call) -> Option<String> {
     let (value, output) = (&call.value, &call.output);
     let answered = call.outcome == Outcome::Ok;
     match (model, call.kind) {
-        (ModelName::Register | ModelName::CasRegister, Kind::Read) => {
-            (output.is_array() && !writes_lists).then(|| "a register has one value, but the answer is an array".into())
-        }
         (ModelName::Kv, Kind::Put | Kind::Append) => {
             (!value.is_string()).then(|| format!("a kv store has strings, but the value is {value}"))
         }
