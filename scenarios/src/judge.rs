@@ -7,6 +7,7 @@ use crate::scenario::Scenario;
 use crate::workloads::{FinalRead, first_value};
 use checkers::history::{History, Micro, Operation, Outcome, Transaction};
 use checkers::linearizability::register::{Op, Register, Ret};
+use checkers::linearizability::second_opinion;
 use checkers::transactions::{Level, Options};
 use checkers::{
     OperationRef, Violation, bank, durability, linearizability, queue, tables, timestamps, transactions, versions,
@@ -147,9 +148,14 @@ fn check_aborted(transactions: &[Transaction], options: versions::Options) -> Op
 }
 
 impl Run<'_> {
-    /// Checks that the operations on each row are linearizable.
-    pub(crate) fn linearizability(&self) -> CheckResult {
-        CheckResult::new("linearizability", linearizable(self.recorder))
+    /// Checks that the operations on each row are linearizable. The second opinion comes first, because a disagreement puts
+    /// the verdict of the search in doubt.
+    pub(crate) fn linearizability(&self) -> Vec<CheckResult> {
+        let verdict = linearizable(self.recorder);
+        let rows = self.recorder.registers().into_iter().map(|(key, calls)| (Register(Some(first_value(key))), calls));
+        let opinion = second_opinion::check(rows, verdict.is_pass(), second_opinion::MAX_CALLS);
+        let opinion = opinion.map(|opinion| CheckResult::new(second_opinion::NAME, opinion));
+        opinion.into_iter().chain([CheckResult::new("linearizability", verdict)]).collect()
     }
 
     /// Checks that every read of all rows gives this sum.

@@ -160,7 +160,7 @@ impl Definition for Register {
     }
 
     fn judge(&self, run: &Run<'_>) -> Vec<CheckResult> {
-        vec![run.linearizability()]
+        run.linearizability()
     }
 }
 

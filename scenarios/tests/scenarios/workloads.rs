@@ -208,3 +208,11 @@ fn bugs_below_the_sql_are_found() {
         }
     }
 }
+
+#[test]
+fn stateright_judges_registers_too() {
+    let scenario = scenario(0, WorkloadKind::Register);
+    let run = run(&scenario, Database::new(None), 5, u64::MAX).unwrap();
+    let results = judge(&scenario, &run.recorder, None);
+    assert!(results.iter().any(|it| it.checker == "stateright" && it.verdict == Verdict::Pass), "{results:?}");
+}

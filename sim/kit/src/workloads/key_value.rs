@@ -2,11 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use checkers::linearizability::{Hints, check};
+use checkers::history::Operation;
+use checkers::linearizability::{Hints, check, second_opinion};
 use serde::{Deserialize, Serialize};
 use stateright::semantics::SequentialSpec;
 
-use super::{Call, SEARCH_BUDGET, Verdict, Workload};
+use super::{Call, SEARCH_BUDGET, SECOND_OPINION_CALLS, Verdict, Workload};
 
 /// Keys are below this. They are few, so that requests meet.
 const KEYS: u64 = 4;
@@ -72,23 +73,30 @@ impl Workload for KeyValue {
     }
 
     fn judge(&self, calls: &[Call<Self>]) -> Verdict {
-        let mut seen: BTreeSet<i64> = BTreeSet::new();
-        for call in calls {
-            match &call.response {
-                Some(Response::Value(value)) => seen.extend(value),
-                Some(Response::Pairs(pairs)) => seen.extend(pairs.iter().map(|(_, value)| value)),
-                Some(Response::Written) | None => {}
-            }
-        }
-        // An open put that nobody has seen explains nothing, and would only widen the search.
-        let matters = |call: &&Call<Self>| match (call.request, call.end_us) {
-            (Request::Put { value, .. }, None) => seen.contains(&value),
-            _ => !call.is_refused(),
-        };
-        let operations: Vec<_> =
-            calls.iter().filter(matters).map(|call| call.operation(call.request, call.response.clone())).collect();
-        check(&Map::default(), &operations, SEARCH_BUDGET)
+        check(&Map::default(), &operations(calls), SEARCH_BUDGET)
     }
+
+    fn second_opinion(&self, calls: &[Call<Self>], has_passed: bool) -> Option<Verdict> {
+        second_opinion::check([(Map::default(), operations(calls))], has_passed, SECOND_OPINION_CALLS)
+    }
+}
+
+fn operations(calls: &[Call<KeyValue>]) -> Vec<Operation<Request, Response>> {
+    let mut seen: BTreeSet<i64> = BTreeSet::new();
+    for call in calls {
+        match &call.response {
+            Some(Response::Value(value)) => seen.extend(value),
+            Some(Response::Pairs(pairs)) => seen.extend(pairs.iter().map(|(_, value)| value)),
+            Some(Response::Written) | None => {}
+        }
+    }
+    // An open put that nobody has seen explains nothing, and would only widen the search.
+    let matters = |call: &&Call<KeyValue>| match (call.request, call.end_us) {
+        (Request::Put { value, .. }, None) => seen.contains(&value),
+        _ => !call.is_refused(),
+    };
+
+    calls.iter().filter(matters).map(|call| call.operation(call.request, call.response.clone())).collect()
 }
 
 /// The model for the checker, whose own map has no scans.

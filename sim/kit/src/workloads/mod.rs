@@ -18,6 +18,9 @@ pub use checkers::{Verdict, Violation};
 /// How many configurations a search for a linearization may explore.
 const SEARCH_BUDGET: u64 = 2_000_000;
 
+/// How many calls stateright judges. They are fewer than usual, because the run of a small engine is cheap.
+const SECOND_OPINION_CALLS: usize = 12;
+
 /// Implement this for requests or promises that the three workloads of this module do not have.
 pub trait Workload: Sized + 'static {
     /// Names the workload and its checker in reports.
@@ -39,6 +42,13 @@ pub trait Workload: Sized + 'static {
 
     /// Judges all calls of a run, which are in the order of their beginnings.
     fn judge(&self, calls: &[Call<Self>]) -> Verdict;
+
+    /// Lets [stateright](checkers::linearizability::second_opinion::check) judge the same calls, if they must be linearizable.
+    /// `has_passed` says whether [`judge`](Self::judge) has passed them.
+    fn second_opinion(&self, calls: &[Call<Self>], has_passed: bool) -> Option<Verdict> {
+        let _ = (calls, has_passed);
+        None
+    }
 }
 
 /// A request, and what came of it.

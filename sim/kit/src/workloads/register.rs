@@ -1,10 +1,11 @@
 //! One value that clients read and write. The answers must be linearizable.
 
+use checkers::history::Operation;
 use checkers::linearizability::cas_register::{CasRegister, Op, Ret};
-use checkers::linearizability::check;
+use checkers::linearizability::{check, second_opinion};
 use serde::{Deserialize, Serialize};
 
-use super::{Call, SEARCH_BUDGET, Verdict, Workload};
+use super::{Call, SEARCH_BUDGET, SECOND_OPINION_CALLS, Verdict, Workload};
 
 #[derive(Clone, Copy, Debug)]
 pub struct Register;
@@ -46,18 +47,25 @@ impl Workload for Register {
     }
 
     fn judge(&self, calls: &[Call<Self>]) -> Verdict {
-        let operation = |call: &Call<Self>| {
-            let input = match call.request {
-                Request::Read => Op::Read,
-                Request::Write(value) => Op::Write(value),
-            };
-            let output = call.response.map(|response| match response {
-                Response::Value(value) => Ret::Value(Some(value)),
-                Response::Written => Ret::Written,
-            });
-            call.operation(input, output)
-        };
-        let operations: Vec<_> = calls.iter().filter(|call| !call.is_refused()).map(operation).collect();
-        check(&CasRegister(Some(0)), &operations, SEARCH_BUDGET)
+        check(&CasRegister(Some(0)), &operations(calls), SEARCH_BUDGET)
     }
+
+    fn second_opinion(&self, calls: &[Call<Self>], has_passed: bool) -> Option<Verdict> {
+        second_opinion::check([(CasRegister(Some(0)), operations(calls))], has_passed, SECOND_OPINION_CALLS)
+    }
+}
+
+fn operations(calls: &[Call<Register>]) -> Vec<Operation<Op, Ret>> {
+    let operation = |call: &Call<Register>| {
+        let input = match call.request {
+            Request::Read => Op::Read,
+            Request::Write(value) => Op::Write(value),
+        };
+        let output = call.response.map(|response| match response {
+            Response::Value(value) => Ret::Value(Some(value)),
+            Response::Written => Ret::Written,
+        });
+        call.operation(input, output)
+    };
+    calls.iter().filter(|call| !call.is_refused()).map(operation).collect()
 }
