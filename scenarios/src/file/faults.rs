@@ -11,7 +11,7 @@ use std::ops::RangeInclusive;
 
 use toml::de::DeTable;
 
-use super::source::{Flaw, Mistake, Source};
+use super::source::{Flaw, Mistake, Source, quoted};
 use super::table::{Item, Table, syntax_error};
 use crate::faults::{Aim, Fault, FaultKind, Partition, Side, Target, Us, When};
 use crate::scenario::Scenario;
@@ -168,25 +168,28 @@ pub fn parse_fault(origin: &str, line: &str, scenario: &Scenario) -> Result<Faul
     parse().map_err(|flaw| source.mistake(Flaw { at: flaw.at.saturating_sub(OPENING.len()), ..flaw }))
 }
 
-/// Reads a time like `2s` or `1.5 ms`, and returns its microseconds. An error says what to write.
+/// Reads a time like `2s`, `1.5 ms` or `1h 30min`, and returns its microseconds. An error says what to write.
 pub fn parse_duration(text: &str, range: RangeInclusive<u64>) -> Result<u64, String> {
-    let (number, unit) = text.trim().split_at(text.trim().find(char::is_alphabetic).unwrap_or(0));
-    let unit_us = match unit {
-        "us" | "µs" => 1.0,
-        "ms" => 1e3,
-        "s" | "sec" => 1e6,
-        "m" | "min" => 6e7,
-        _ => f64::NAN,
-    };
-    let us = (number.trim().parse().unwrap_or(f64::NAN) * unit_us).round();
-    if (*range.start() as f64..=*range.end() as f64).contains(&us) {
+    if let Some(us) = microseconds(text.trim()).map(f64::round)
+        && (*range.start() as f64..=*range.end() as f64).contains(&us)
+    {
         return Ok(us as u64);
     }
     Err(format!(
-        "write a time from {} to {} with its unit (us, ms, s or min), like 2s",
+        "write a time from {} to {} with its unit (us, ms, s, min or h), like 2s",
         Us(*range.start()),
         Us(*range.end())
     ))
+}
+
+fn microseconds(text: &str) -> Option<f64> {
+    let parse = |text: &str| humantime::parse_duration(text).ok().map(|time| time.as_nanos() as f64 / 1e3);
+    let (number, unit) = text.split_at(text.find(char::is_alphabetic)?);
+    match number.trim().parse::<f64>() {
+        // `humantime` refuses numbers like `.5`, and fractions that need rounding.
+        Ok(number) if unit.chars().all(char::is_alphabetic) => Some(number * parse(&format!("1{unit}"))?),
+        _ => parse(text),
+    }
 }
 
 pub(super) fn read(table: &Table<'_>, bounds: &Bounds) -> Result<Fault, Flaw> {
@@ -228,7 +231,7 @@ fn event(item: Item<'_>, bounds: &Bounds) -> Result<When, Flaw> {
     let text = item.text()?.to_lowercase();
     let wrong = || {
         let forms = "write \"commit 3\", \"election 2\", \"n1 leads\", \"n1 votes 2\" or \"n1 syncs 40\"";
-        item.flaw(format!("there is no event {text:?}"), forms)
+        item.flaw(format!("there is no event {}", quoted(&text)), forms)
     };
     let mut words: Vec<&str> = text.split_whitespace().collect();
     let count = match words.pop_if(|word| word.bytes().all(|byte| byte.is_ascii_digit())) {
