@@ -7,11 +7,11 @@
 
 use std::collections::BTreeSet;
 
-use engine::sql::client::begins_with;
 use engine::sql::{self, Kind, Output, Prepared, SqlState};
 
 use super::replica::{Logged, Replica};
 use super::rules::Attempt;
+use super::source::quoted;
 use super::transcript::{Ending, Sent};
 use crate::client::Rows;
 
@@ -212,7 +212,7 @@ impl<'a> History<'a> {
         let (mut heads, mut steps) = (Vec::new(), Vec::new());
         for attempt @ Attempt { id, client, name, transcript, .. } in attempts {
             let retry = if transcript.attempt > 0 { format!(", retry {}", transcript.attempt) } else { String::new() };
-            heads.push(format!("  T{id} is {name:?} of client {client} (serial {}{retry})", transcript.serial));
+            heads.push(format!("  T{id} is {} of client {client} (serial {}{retry})", quoted(name), transcript.serial));
             steps.extend(transcript.statements.iter().map(|sent| (sent.at, *id, sent.to_string())));
             let is_unseen =
                 |logged: &&Logged| transcript.statements.iter().all(|it| it.committed != Some(logged.entry.index));
@@ -228,12 +228,9 @@ impl<'a> History<'a> {
     }
 }
 
-/// The statements of a text that answer from their snapshot.
+/// The statements of a text whose answers can depend on a concurrent commit. Writes count too: they can have conditions.
 fn queries_in(sent: &Sent) -> Vec<Prepared> {
     let statements = sql::parse_all(&sent.sql).unwrap_or_default();
-    // An INSERT can have a condition. Other writes, and ON CONFLICT, wait for a lock and then read again.
-    let is_insert =
-        statements.len() == 1 && begins_with(&sent.sql, "INSERT") && !sent.sql.to_lowercase().contains("conflict");
-    let queries = statements.into_iter().filter(|it| is_insert || it.kind() == Kind::Query && it.as_of().is_none());
+    let queries = statements.into_iter().filter(|it| it.kind() == Kind::Query && it.as_of().is_none());
     queries.map(Prepared::new).collect()
 }

@@ -8,9 +8,9 @@ use std::sync::OnceLock;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::script::{self, DEFAULT_SEED, Script, Value, Variables};
+use super::script::{self, Command, DEFAULT_SEED, Script, Value, Variables};
 use super::setup::{self, Image};
-use super::source::{Mistake, Source, suggest};
+use super::source::{Mistake, Source, quoted, suggest};
 
 /// The most steps of one statement of a script, and of one invariant. A step is a row that an operator looks at.
 pub const MAX_STATEMENT_STEPS: u64 = 10_000_000;
@@ -93,6 +93,8 @@ pub(super) struct Loaded {
     pub scripts: Vec<Script>,
     /// The same. The names of operations are static, so these few bytes are never freed.
     pub names: Vec<&'static str>,
+    /// The lines of the scripts that plainly write, like `shop.toml:12`.
+    pub writes: Vec<String>,
     pub image: Image,
 }
 
@@ -120,13 +122,15 @@ impl Application {
         let scripts = sources().map(parse).collect::<Result<Vec<_>, _>>()?;
         let mut given = self.first_variables();
         given.extend(OF_ATTEMPT.map(|name| (name.to_owned(), Value::Int(1))));
+        let mut writes = Vec::new();
         for (script, source) in scripts.iter().zip(sources()) {
             script::check(script, &scripts, &given).map_err(|flaw| source.mistake(flaw))?;
+            writes.extend(script::writes(script).map(|at| source.name_line(at)));
         }
         let image = setup::run(&self.setup)?;
         super::rules::check(self, &image)?;
         let names = self.transactions.iter().map(|transaction| &*transaction.name.clone().leak()).collect();
-        Ok(Loaded { scripts, names, image })
+        Ok(Loaded { scripts, names, writes, image })
     }
 
     pub(super) fn loaded(&self) -> &Loaded {
@@ -138,6 +142,12 @@ impl Application {
         let usual = [("scale", 1), ("default_seed", DEFAULT_SEED), ("random_seed", DEFAULT_SEED)];
         let usual = usual.into_iter().map(|(name, value)| (name.to_owned(), Value::Int(value)));
         usual.chain(self.variables.iter().map(|(name, text)| (name.clone(), Value::Text(text.clone())))).collect()
+    }
+
+    /// Whether it has an invariant or an assertion.
+    pub(super) fn has_rules(&self) -> bool {
+        let mut commands = self.loaded().scripts.iter().flat_map(|script| &script.commands);
+        !self.invariants.is_empty() || commands.any(|(command, _)| matches!(command, Command::Assert(_)))
     }
 
     pub(super) fn position_of(&self, name: &str) -> Option<usize> {
@@ -172,16 +182,16 @@ impl Application {
 
     /// Checks an operation from a trace. An error holds the reason.
     pub(crate) fn accepts(&self, name: &str, values: &[i64]) -> Result<(), String> {
-        let position = self.position_of(name).ok_or_else(|| format!("there is no transaction {name:?}"))?;
+        let position = self.position_of(name).ok_or_else(|| format!("there is no transaction {}", quoted(name)))?;
         match self.loaded().scripts[position].randoms {
             wanted if wanted == values.len() => Ok(()),
-            wanted => Err(format!("{name:?} draws {wanted} values, and not {}", values.len())),
+            wanted => Err(format!("{} draws {wanted} values, and not {}", quoted(name), values.len())),
         }
     }
 
     pub(crate) fn describe(&self, isolation: IsolationLevel) -> String {
         let names: Vec<&str> = self.transactions.iter().map(|transaction| transaction.name.as_str()).collect();
-        let rules: Vec<String> = self.invariants.iter().map(|invariant| format!("{:?}", invariant.name)).collect();
+        let rules: Vec<String> = self.invariants.iter().map(|invariant| quoted(&invariant.name)).collect();
         let causes: Vec<String> = self.retry.iter().map(|cause| format!("{cause:?}").to_lowercase()).collect();
         let retry = match causes.join(", ") {
             causes if causes.is_empty() || self.retries == 0 => "no retries".to_owned(),

@@ -12,6 +12,7 @@
 //! | `draw` | draws the values and the pauses of the clients |
 //! | `run`, `transcript` | run a script as a client, and keep what the client saw |
 //! | `replica`, `rules`, `anomaly` | evaluate the invariants on the committed log, and explain a broken one |
+//! | `coverage` | tells which lines, writes and rules a run has reached |
 //! | [`real`] | runs the setup and the invariants on a real database |
 //!
 //! The rules are judged after the run, and after the engine's own checkers. So they change no run, and a bug of the engine is
@@ -19,6 +20,7 @@
 
 mod anomaly;
 mod application;
+mod coverage;
 pub(crate) mod draw;
 mod faults;
 mod read;
@@ -35,10 +37,11 @@ pub(crate) mod transcript;
 use serde::{Deserialize, Serialize};
 
 pub use self::application::{Application, IsolationLevel, MAX_STATEMENT_STEPS};
+pub use self::coverage::Coverage;
 pub use self::faults::{actions, parse_duration, parse_fault};
 pub use self::replica::{Logged, Replica};
-pub use self::rules::{Objection, ObjectionKind, judge};
-pub use self::source::{Mistake, suggest};
+pub use self::rules::{Objection, ObjectionKind, judge, judge_and_count};
+pub use self::source::{Mistake, quoted, suggest};
 use crate::faults::{Fault, FaultChoice};
 
 /// What the clock of a node without skew says when a run begins, in milliseconds since 1970.
@@ -67,6 +70,16 @@ pub struct ScenarioFile {
 impl ScenarioFile {
     pub fn path(&self) -> &str {
         &self.path
+    }
+
+    /// Whether the file has an invariant or an assertion.
+    pub fn has_rules(&self) -> bool {
+        self.application.has_rules()
+    }
+
+    /// The lines of the scripts that are meant to change rows, like `shop.toml:12`.
+    pub fn writes(&self) -> &[String] {
+        &self.application.loaded().writes
     }
 
     pub(crate) fn application(&self) -> &std::sync::Arc<Application> {

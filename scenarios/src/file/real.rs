@@ -8,7 +8,7 @@ use super::ScenarioFile;
 use super::application::{Application, Invariant, IsolationLevel};
 use super::rules::{self, CREATE_TOLD, FILL_TOLD, NOTHING_DONE, Objection, ObjectionKind};
 use super::setup::next_statement;
-use super::source::{Flaw, Mistake, Source};
+use super::source::{Flaw, Mistake, Source, quoted};
 use super::transcript::Ending;
 use crate::client::{Client, Failure, Rows};
 use crate::recorder::Recorder;
@@ -135,7 +135,7 @@ pub fn judge_scripts(recorder: &Recorder) -> Result<u64, Objection> {
         return Err(Objection {
             kind: ObjectionKind::Assertion,
             name: rules::slug(attempt.name),
-            message: format!("an assertion of {:?} fails in T{}", attempt.name, attempt.id),
+            message: format!("an assertion of {} fails in T{}", quoted(attempt.name), attempt.id),
             evidence: [format!("{place}: {condition}{with}")].into_iter().chain(statements).collect(),
             at_ns: attempt.complete,
             operations: vec![attempt.id],

@@ -12,7 +12,7 @@ use super::anomaly::{self, History, Suspect};
 use super::application::{Application, Invariant, MAX_STATEMENT_STEPS};
 use super::replica::{Logged, Replica};
 use super::setup::Image;
-use super::source::{Flaw, Mistake};
+use super::source::{Flaw, Mistake, quoted};
 use super::transcript::{Ending, Transcript};
 use crate::client::Rows;
 use crate::recorder::Recorder;
@@ -77,19 +77,31 @@ pub(super) fn check(application: &Application, image: &Image) -> Result<(), Mist
 /// Judges a run of a scenario file by the merged record of its clients and by its committed log. `is_at_rest` says whether the
 /// cluster has recovered in the end. Returns how often a rule was checked, which is 0 for any other scenario.
 pub fn judge(scenario: &Scenario, recorder: &Recorder, log: &[Logged], is_at_rest: bool) -> Result<u64, Objection> {
-    let Some(application) = scenario.application() else { return Ok(0) };
+    let mut comparisons = 0;
+    judge_and_count(scenario, recorder, log, is_at_rest, &mut comparisons).map(|()| comparisons)
+}
+
+/// Like [`judge`], but adds to `comparisons` how often a rule was checked, also if one is broken.
+pub fn judge_and_count(
+    scenario: &Scenario,
+    recorder: &Recorder,
+    log: &[Logged],
+    is_at_rest: bool,
+    comparisons: &mut u64,
+) -> Result<(), Objection> {
+    let Some(application) = scenario.application() else { return Ok(()) };
     let attempts = attempts(recorder);
     let is_refuted = |attempt: &&Attempt<'_>| matches!(attempt.transcript.ending, Some(Ending::Assertion { .. }));
     let refuted = attempts.iter().filter(is_refuted).min_by_key(|attempt| attempt.complete);
-    let mut comparisons = recorder.compared;
+    *comparisons += recorder.compared + u64::from(refuted.is_some());
     if application.invariants.is_empty() && refuted.is_none() {
-        return check_vacuity(&attempts).map(|()| comparisons);
+        return check_vacuity(&attempts);
     }
     let mut history = History { replica: Replica::of(scenario), attempts: &attempts, commits: Vec::new() };
     let mut check = |history: &History<'_>, at_ns: Option<u64>| {
         let time = at_ns.or(log.last().map(|last| last.at_ns + 1)).unwrap_or(0);
         for invariant in application.invariants.iter().filter(|it| !it.is_final || at_ns.is_none()) {
-            comparisons += 1;
+            *comparisons += 1;
             match evaluate(&history.replica, invariant, &attempts, time) {
                 Ok(rows) if rows.rows.is_empty() => {}
                 result => return Err(broken(history, invariant, result, at_ns)),
@@ -111,7 +123,7 @@ pub fn judge(scenario: &Scenario, recorder: &Recorder, log: &[Logged], is_at_res
     if is_at_rest && !vacuity.as_ref().is_err_and(|objection| objection.name != NOTHING_DONE) {
         check(&history, None)?;
     }
-    vacuity.map(|()| comparisons)
+    vacuity
 }
 
 pub(super) fn attempts(recorder: &Recorder) -> Vec<Attempt<'_>> {
@@ -194,7 +206,7 @@ fn broken(
 
 /// Says what the query of an invariant has returned, but not why.
 pub(super) fn objection_to(invariant: &Invariant, result: &Result<Rows, sql::Error>, at_ns: Option<u64>) -> Objection {
-    let (rule, place) = (format!("the invariant {:?}", invariant.name), invariant.query.name_line(0));
+    let (rule, place) = (format!("the invariant {}", quoted(&invariant.name)), invariant.query.name_line(0));
     let name = slug(&invariant.name);
     let (name, message, evidence) = match result {
         // With a name of its own, shrinking cannot take it for a broken rule.
@@ -221,7 +233,7 @@ fn refutation(history: &History<'_>, attempt: &Attempt<'_>) -> Objection {
     Objection {
         kind: ObjectionKind::Assertion,
         name: slug(attempt.name),
-        message: format!("an assertion of {:?} fails in T{}{}", attempt.name, attempt.id, explanation.cause),
+        message: format!("an assertion of {} fails in T{}{}", quoted(attempt.name), attempt.id, explanation.cause),
         evidence: [vec![format!("{place}: {condition}{with}")], explanation.lines].concat(),
         at_ns: attempt.complete,
         operations: explanation.operations,
@@ -277,7 +289,7 @@ pub(super) fn check_vacuity(attempts: &[Attempt<'_>]) -> Result<(), Objection> {
         if (own.iter().any(is_wrong) || aborted >= MANY_ABORTS) && !own.contains(&&Ending::Ok) {
             return vacuous(
                 "failed-statements",
-                format!("the transaction {name:?} has a wrong statement or command, and never succeeded"),
+                format!("the transaction {} has a wrong statement or command, and never succeeded", quoted(name)),
             );
         }
     }

@@ -51,6 +51,7 @@ pub(crate) async fn perform<C: Client>(
             attempt,
             session: id,
             statements,
+            commands: Vec::new(),
             ending,
             is_retried,
             variables: json,
@@ -100,6 +101,7 @@ impl<C: Client> Run<'_, '_, C> {
     async fn script(&mut self, script: &Script) -> Ending {
         let (mut next, source) = (0, self.source);
         while let Some((command, bytes)) = script.commands.get(next) {
+            self.transcript().commands.push(next);
             next += 1;
             let place = || source.name_line(bytes.start);
             let done = match command {

@@ -18,6 +18,8 @@ pub(crate) struct Transcript {
     /// The id under which the nodes know the client's session.
     pub session: u64,
     pub statements: Vec<Sent>,
+    /// The indexes of the script's commands that have begun.
+    pub commands: Vec<usize>,
     /// `None` if the client was stopped before the end.
     pub ending: Option<Ending>,
     /// Whether the client runs the script again.

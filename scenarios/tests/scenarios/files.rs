@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use scenarios::file::{EXAMPLE, Mistake, Replica, ScenarioFile};
+use scenarios::file::{EXAMPLE, Mistake, Replica, ScenarioFile, parse_duration, quoted};
 use scenarios::{Operation, Overrides, Scenario};
 
 const SETUP: &str = "setup = 'CREATE TABLE seats (id int PRIMARY KEY)'\n";
@@ -132,4 +132,32 @@ fn no_change_of_the_example_makes_the_reader_panic() {
             draw(file, number as u64).validate().unwrap();
         }
     }
+}
+
+#[test]
+fn a_time_has_many_spellings() {
+    let parse = |text| parse_duration(text, 0..=1 << 40).ok();
+    for text in ["30s", " 30 sec ", ".5m", "+0.5min", "30000.ms", "30000000µs", "29999999.9999us", "29s 1000ms"] {
+        assert_eq!(parse(text), Some(30_000_000), "{text}");
+    }
+    assert_eq!(["1h", "2h30m"].map(parse), [Some(3_600_000_000), Some(9_000_000_000)]);
+    assert_eq!(["", "0", "s", "-1s", "1 parsec", "99years"].map(parse), [None; 6]);
+}
+
+#[test]
+fn a_name_is_quoted_as_typed_but_cannot_control_a_terminal() {
+    for name in ["ที่นั่ง", "cafe\u{301}", "👩\u{200d}🔬", "it's"] {
+        assert_eq!(quoted(name), format!("\"{name}\""));
+    }
+    assert_eq!(quoted("\"\u{1b}\n"), r#""\"\u{1b}\n""#);
+}
+
+#[test]
+fn a_file_knows_its_rules_and_its_writes() {
+    let reader = read(TRANSACTION, b"").unwrap();
+    assert!(!reader.has_rules() && reader.writes().is_empty());
+    let script = "'''\nDELETE FROM seats WHERE id = :serial;\n\\assert true'''";
+    let writer = read(format!("{SETUP}[[transaction]]\nname = 'go'\nscript = {script}"), b"").unwrap();
+    assert!(writer.has_rules());
+    assert_eq!(writer.writes(), ["a.toml:5"]);
 }

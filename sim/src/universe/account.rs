@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use scenarios::file::Coverage;
 use scenarios::{Recorder, Scenario};
 use sim_core::report::disk_faults;
 
@@ -38,7 +39,14 @@ impl<S: System> Universe<S> {
             fired.into_iter().chain(disk_faults(&disks)).filter(|(_, n)| *n > 0).map(|(kind, n)| (kind.to_string(), n)),
         );
         let monitor = self.monitor.borrow();
+        let coverage = self.scenario.application().map(|it| Coverage::of(it, &record.all)).unwrap_or_default();
+        // These come after the verdict: a count of 0 makes only a whole sweep vacuous.
+        record.checks.extend(coverage.writes.map(|count| (Coverage::WRITES.to_owned(), count)));
+        if coverage.misses_all_rules && outcome.is_pass() {
+            record.checks.push((Coverage::RULES.to_owned(), 0));
+        }
         let remarks = Remarks {
+            lines_not_run: if outcome.is_pass() { coverage.lines_not_run } else { Vec::new() },
             faults_not_fired: self.faults_not_fired(),
             faults_ended_us: self.peace.get().map(|ns| ns / 1_000),
             failed_statements: record.all.failed_statements(),

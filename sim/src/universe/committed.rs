@@ -2,7 +2,7 @@
 
 use std::cell::{Cell, RefCell};
 
-use scenarios::file::{self, Logged, Objection, ObjectionKind};
+use scenarios::file::{self, Coverage, Logged, Objection, ObjectionKind};
 use scenarios::{Recorder, Scenario, When};
 
 use super::system::{Node as _, System};
@@ -81,14 +81,12 @@ impl<S: System> Universe<S> {
             let message = format!("entry {} was compacted before the simulator saw it", known + 1);
             return Verdict::GaveUp(self.finding("invariant", "incomplete-log", message, Vec::new()));
         }
-        let Objection { kind, name, message, evidence, at_ns, operations, .. } =
-            match file::judge(&self.scenario, recorder, &log, is_at_rest) {
-                Ok(comparisons) => {
-                    checks.extend((comparisons > 0).then(|| ("your rules".to_owned(), comparisons)));
-                    return Verdict::Pass;
-                }
-                Err(objection) => objection,
-            };
+        let mut comparisons = 0;
+        let judged = file::judge_and_count(&self.scenario, recorder, &log, is_at_rest, &mut comparisons);
+        checks.extend((comparisons > 0).then(|| (Coverage::RULES.to_owned(), comparisons)));
+        let Err(Objection { kind, name, message, evidence, at_ns, operations, .. }) = judged else {
+            return Verdict::Pass;
+        };
         let mut finding = Finding { operations, ..self.finding("", &name, message, evidence) };
         if let Some(at_ns) = at_ns {
             let before = log.iter().rfind(|logged| logged.at_ns <= at_ns);

@@ -191,6 +191,18 @@ fn values_of_a_wide_range_are_not_shared() {
 }
 
 #[test]
+fn a_pass_names_the_lines_that_never_ran() {
+    let folder = file(CALM, "SELECT 1;\n\\if :serial > 6\nINSERT INTO t VALUES (:serial);\n\\assert true\n\\endif", "");
+    for (ops, count, lines) in [(6, 0, json!(["a.toml:11", "a.toml:12"])), (7, 1, Value::Null)] {
+        let report = folder.json(&format!("--scenario a.toml --seed 1 --ops {ops}"), 0);
+        assert_eq!(report["remarks"]["lines_not_run"], lines);
+        for check in ["your writes", "your rules"] {
+            assert!(report["checks"].as_array().unwrap().contains(&json!([check, count])), "{}", report["checks"]);
+        }
+    }
+}
+
+#[test]
 fn a_run_that_tests_nothing_is_vacuous() {
     let rule = invariant("finally", "SELECT 1 FROM t HAVING count(*) = 0");
     for (script, words) in [

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use engine::sql::client::{begins_with, statements};
-use engine::sql::{SqlState, parse};
+use engine::sql::{Category, SqlState, parse, parse_all};
 
 use super::sql::{is_code, references, substitute};
 use super::{Command, Script, Value, Variables, is_name};
@@ -75,9 +75,7 @@ fn check_syntax(sql: &str, at: usize, given: &Variables) -> Result<(), Flaw> {
         return Ok(());
     }
     let parse_with = |letter: &str| {
-        // The stand-ins are as long as the references, so that an error has the right column.
-        let stand_in = |name: &str| (name.to_owned(), Value::Text(letter.repeat(name.len() + 1)));
-        let sql = substitute(sql, &references(sql).map(|used| stand_in(used.name)).collect());
+        let sql = with_stand_ins(sql, letter);
         let mut end = 0;
         for statement in statements(&sql) {
             let start = end + sql[end..].find(statement).expect("a statement is a part of its text");
@@ -96,4 +94,19 @@ fn check_syntax(sql: &str, at: usize, given: &Variables) -> Result<(), Flaw> {
         Ok(())
     };
     parse_with("1").or_else(|flaw| parse_with("x").map_err(|_| flaw))
+}
+
+/// The stand-ins are as long as the references, so that an error has the right column.
+fn with_stand_ins(sql: &str, letter: &str) -> String {
+    let stand_in = |name: &str| (name.to_owned(), Value::Text(letter.repeat(name.len() + 1)));
+    substitute(sql, &references(sql).map(|used| stand_in(used.name)).collect())
+}
+
+/// The offsets of the statements that are meant to change rows. A query can still write through a function.
+pub(crate) fn writes(script: &Script) -> impl Iterator<Item = usize> {
+    script.commands.iter().filter_map(|(command, bytes)| {
+        let Command::Sql(sql, _) = command else { return None };
+        let parsed = ["1", "x"].into_iter().find_map(|letter| parse_all(&with_stand_ins(sql, letter)).ok())?;
+        parsed.iter().any(|statement| statement.category() == Category::Write).then_some(bytes.start)
+    })
 }

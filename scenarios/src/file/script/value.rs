@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use crate::file::source::quoted;
+
 /// By name, without the colon.
 pub(crate) type Variables = BTreeMap<String, Value>;
 
@@ -36,7 +38,7 @@ impl Value {
             Self::Bool(value) => Ok(*value),
             Self::Int(number) => Ok(*number != 0),
             Self::Double(number) => Ok(*number != 0.0),
-            Self::Text(text) => Err(format!("{text:?} is neither true nor false")),
+            Self::Text(text) => Err(format!("{} is neither true nor false", quoted(text))),
         }
     }
 
