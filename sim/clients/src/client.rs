@@ -150,6 +150,21 @@ impl Client {
         client
     }
 
+    /// The same client at this level, if it runs a scenario file and neither file names a level.
+    pub fn with_drawn_isolation(&self, level: IsolationLevel) -> Option<Self> {
+        if self.options.isolation.or(self.scenario.as_ref()?.isolation()).is_some() {
+            return None;
+        }
+        let mut client = self.clone();
+        client.options.isolation = Some(level);
+        Some(client)
+    }
+
+    /// The level of the sessions, if the protocol has levels.
+    pub fn isolation_level(&self) -> Option<IsolationLevel> {
+        (self.options.protocol == Protocol::Postgres).then(|| self.isolation())
+    }
+
     pub(crate) fn rate(&self) -> u32 {
         self.options.rate.unwrap_or(DEFAULT_RATE)
     }

@@ -71,6 +71,9 @@ impl Scenario {
             ),
             ("clients".into(), format!("work for {}; the faults count from their start", seconds(self.duration_us))),
         ];
+        if let Client::BuiltIn(client) = &cluster.client {
+            rows.extend(client.isolation_level().map(|level| ("isolation".into(), level.to_string())));
+        }
         rows.extend(self.faults.iter().map(|fault| {
             let [at, duration] = [fault.at, fault.duration].map(|time| seconds(micros(time)));
             (format!("at {at} for {duration}"), self.about(fault).text)

@@ -45,7 +45,7 @@ impl Site {
     pub fn of(cluster: &Cluster) -> Result<Arc<Self>, Error> {
         static KNOWN: Mutex<Vec<(Cluster, Arc<Site>)>> = Mutex::new(Vec::new());
         let mut known = KNOWN.lock().expect("a panic ends the program");
-        if let Some((_, site)) = known.iter().find(|(other, _)| other == cluster) {
+        if let Some((_, site)) = known.iter().find(|(other, _)| have_same_site(other, cluster)) {
             return Ok(Arc::clone(site));
         }
         let _progress = Progress::new(1, "clusters set up", None);
@@ -60,6 +60,12 @@ impl Site {
         let changed = self.hashes.iter().filter(|(name, hash)| hashes.get(*name) != Some(hash));
         changed.map(|(name, _)| printable(name)).collect()
     }
+}
+
+/// The options of a client do not matter for the setup, and the seed may draw them.
+fn have_same_site(one: &Cluster, other: &Cluster) -> bool {
+    let is_built_in = |cluster: &Cluster| matches!(cluster.client, Client::BuiltIn(_));
+    is_built_in(one) == is_built_in(other) && *one == Cluster { client: one.client.clone(), ..other.clone() }
 }
 
 fn find(cluster: &Cluster) -> Result<(Paths, Hashes), Error> {

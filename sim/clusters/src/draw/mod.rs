@@ -10,11 +10,12 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use scenarios::file::IsolationLevel;
 use sim_core::hardware::draw::{Dice, Draw as _, MILLION, below, chance};
 use sim_core::hardware::streams::stream;
 use sim_supervisor::cluster::{Action, DiskCall, DiskFailure, Fault, FaultKind};
 
-use crate::cluster::{Cluster, Failover, shell};
+use crate::cluster::{Client, Cluster, Failover, shell};
 use crate::faults::Kind;
 use crate::scenario::{Scenario, fine_timer_slack_us};
 use crate::site::Hashes;
@@ -32,7 +33,7 @@ pub(crate) fn draw(seed: u64, cluster: &Arc<Cluster>, hashes: &Hashes) -> Scenar
     let mut hardware = draft("hardware");
     Scenario {
         seed,
-        cluster: Arc::clone(cluster),
+        cluster: with_isolation(cluster, draft("isolation").choose(IsolationLevel::ALL)),
         hashes: hashes.clone(),
         duration_us: cluster.duration_us,
         latency_us: hardware.choose(&[100, 500, 3_000]),
@@ -41,6 +42,17 @@ pub(crate) fn draw(seed: u64, cluster: &Arc<Cluster>, hashes: &Hashes) -> Scenar
         timer_slack_us: hardware.choose(&[fine_timer_slack_us(), 4_000, 10_000]),
         faults,
     }
+}
+
+/// Writes the level into the cluster, if its files leave it open. So a trace names its level, and an older trace that names none
+/// still runs as SERIALIZABLE.
+fn with_isolation(cluster: &Arc<Cluster>, level: IsolationLevel) -> Arc<Cluster> {
+    if let Client::BuiltIn(client) = &cluster.client
+        && let Some(client) = client.with_drawn_isolation(level)
+    {
+        return Arc::new(Cluster { client: Client::BuiltIn(Box::new(client)), ..Cluster::clone(cluster) });
+    }
+    Arc::clone(cluster)
 }
 
 /// Makes a kill or a power loss from its node, the call for which it waits, and how many of those it lets pass.
