@@ -6,7 +6,7 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use checkers::transactions::Level;
-use scenarios::file::{IsolationLevel, suggest};
+use scenarios::file::{IsolationLevel, quoted, suggest};
 use serde::{Deserialize, Serialize};
 
 /// The table `[client]`. `docs/simulator/clients.md` has the defaults.
@@ -158,7 +158,7 @@ impl TryFrom<String> for Promise {
     type Error = String;
 
     fn try_from(word: String) -> Result<Self, String> {
-        word.parse().map_err(|suggestion| format!("there is no promise {word:?}: {suggestion}"))
+        word.parse().map_err(|suggestion| format!("there is no promise {}: {suggestion}", quoted(&word)))
     }
 }
 

@@ -28,6 +28,9 @@ use crate::session::Session;
 /// The scripts of a run are drawn at its start, and their records stay in memory.
 const MAX_SCRIPTS: u64 = 100_000;
 
+/// The session that evaluates the invariants during the work. The clients of a scenario count from 1.
+pub(crate) const WATCHER: u32 = 0;
+
 /// Reads a scenario file, and the files that it names.
 pub fn read_scenario(path: &Path) -> Result<Arc<ScenarioFile>, Error> {
     let open = |name: &str| {
@@ -100,10 +103,9 @@ fn work(job: &Job, pace: &Pace, scenario: &Scenario, application: &Application) 
             let turn = |_| turns.next().map(|()| 0);
             complete(scenarios::real::run_client(scenario, program, &mut driver(program.id), &mut recorder, turn));
         } else {
-            // The clients of a scenario count from 1.
-            let mut watcher = driver(0);
+            let mut watcher = driver(WATCHER);
             let answers = pace.bursts(0).map_while(|()| complete(real::watch(application, &mut watcher)));
-            report(answers.sum(), Some(0));
+            report(answers.sum(), Some(WATCHER));
         }
         recorder
     })?;

@@ -4,6 +4,7 @@ use std::cell::RefCell;
 
 use checkers::history::Outcome as Answer;
 use serde::Serialize;
+use sim_clients::Judgement;
 use sim_core::host::thread_cpu_us;
 use sim_core::isolation;
 use sim_core::report::{Counts, Report, Undone};
@@ -71,7 +72,7 @@ impl Run {
             outcome: verdict::of(&outcome.ending, &judgement, &timeline),
             digest: format!("{:016x}", outcome.digest),
             counts: count(scenario, &outcome, &timeline),
-            checks: judgement.iter().map(|it| (it.checker.to_owned(), it.comparisons)).collect(),
+            checks: judgement.as_ref().map(checks).unwrap_or_default(),
             remarks: Remarks {
                 changed_programs: site.changed(&scenario.hashes),
                 left_out: judgement.map(|it| it.left_out).unwrap_or_default(),
@@ -81,6 +82,11 @@ impl Run {
         };
         Ok(Self { report, timeline })
     }
+}
+
+fn checks(judgement: &Judgement) -> Vec<(String, u64)> {
+    let first = [(judgement.checker, judgement.comparisons)];
+    first.iter().chain(&judgement.other_checks).map(|&(name, count)| (name.to_owned(), count)).collect()
 }
 
 fn count(scenario: &Scenario, outcome: &Outcome, timeline: &Timeline) -> Counts {

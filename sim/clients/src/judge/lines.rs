@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 
 use checkers::formats;
 use checkers::history::{HistoryError, Outcome};
+use scenarios::file::quoted;
 use serde::{Deserialize as _, Serialize};
 use serde_json::Value;
 
@@ -32,9 +33,12 @@ pub struct Operation {
     /// What was asked and answered.
     pub text: String,
     pub(super) is_final: bool,
-    /// Whether it may change something. Each statement of a scenario file counts as such.
+    /// Whether it may change something. Of a scenario file, only the statement that commits a write counts.
     pub writes: bool,
     pub(super) observes: bool,
+    /// What a session of a scenario file has sent. Empty for other operations.
+    #[serde(skip)]
+    pub(super) sql: String,
 }
 
 #[derive(Default)]
@@ -49,7 +53,7 @@ impl Lines {
         // The operation that each client has begun.
         let mut open: BTreeMap<String, usize> = BTreeMap::new();
         for (line, text) in formats::values(history)? {
-            let wrong = |what: &str| HistoryError { line, reason: format!("{:?} {what}", shortened(&text)) };
+            let wrong = |what: &str| HistoryError { line, reason: format!("{} {what}", quoted(&shortened(&text))) };
             let Ok(fields @ Value::Object(_)) = serde_json::from_str(&text) else {
                 return Err(wrong("is no JSON object: print all but the history to standard error"));
             };
@@ -121,13 +125,14 @@ impl Operation {
             text: parts.into_iter().flatten().collect::<Vec<_>>().join(" ").replace(char::is_control, " "),
             is_final: fields["final?"] == true,
             writes,
+            sql: value.filter(|_| function == "sql").map(plain).unwrap_or_default(),
             observes: steps.iter().any(|step| !BLIND_WRITES.contains(step)),
         }
     }
 
     fn complete(&mut self, end: Self) {
         let (node, is_final) = (end.node.or(self.node), end.is_final || self.is_final);
-        *self = Self { first_line: self.first_line, node, is_final, ..end };
+        *self = Self { first_line: self.first_line, node, is_final, sql: std::mem::take(&mut self.sql), ..end };
     }
 
     /// As a line of evidence.

@@ -14,7 +14,7 @@ use checkers::formats::{self, Format, ModelName, Pairs, ReadOptions, Reading};
 use checkers::history::{HistoryError, Outcome};
 use checkers::transactions::Level;
 use checkers::workloads::{Anomaly, Options as Rules, Workload as Counted};
-use scenarios::file::suggest;
+use scenarios::file::{Coverage, quoted, suggest};
 use serde::Serialize;
 
 use self::lines::Lines;
@@ -39,8 +39,10 @@ enum Checker {
     Linearizability(Option<ModelName>),
     Isolation(Level),
     Workload(Counted, Rules),
-    /// Those of a scenario file.
-    Rules,
+    /// Those of a scenario file, with the lines of its scripts that write.
+    Rules {
+        writing_lines: Vec<String>,
+    },
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -52,6 +54,8 @@ pub struct Judgement {
     pub checker: &'static str,
     /// How many observations could have shown a violation.
     pub comparisons: u64,
+    /// What was counted beside the checker, such as the verdicts of stateright.
+    pub other_checks: Vec<(&'static str, u64)>,
     /// What a pass does not tell, in one sentence each.
     pub left_out: Vec<String>,
 }
@@ -91,7 +95,7 @@ impl Judge {
         let workloads: Vec<&str> = Counted::ALL.iter().map(|workload| workload.name()).collect();
         if let (Some(model), None, None) = (model, object, workload) {
             let suggestion = suggest(model, objects.into_iter().chain(workloads));
-            return refuse("model", format!("there is no model {model:?}: {suggestion}"));
+            return refuse("model", format!("there is no model {}: {suggestion}", quoted(model)));
         }
         let needs = |what: String| refuse("model", format!("the promise {promise} needs {what}"));
         let checker = match (promise, workload) {
@@ -130,7 +134,9 @@ impl Judge {
                 Checker::Workload(Counted::Set, rules)
             }
             (Workload::Set, _) => return instead("durable or linearizable"),
-            (Workload::Sql, Promise::Invariants) => Checker::Rules,
+            (Workload::Sql, Promise::Invariants) => Checker::Rules {
+                writing_lines: client.scenario.iter().flat_map(|file| file.writes()).cloned().collect(),
+            },
             (Workload::Sql, _) => return instead("invariants, and choose the level with `isolation`"),
         });
         let keys = client.scenario.iter().flat_map(|file| file.simulated_keys());
@@ -150,7 +156,9 @@ impl Judge {
                 Some("stale reads: the promise allows them")
             }
             Checker::Workload(Counted::Set, _) => Some("the order of concurrent additions: only stale reads are found"),
-            Checker::Rules => Some("states between two queries of an invariant: a client cannot see each commit"),
+            Checker::Rules { .. } => {
+                Some("states between two queries of an invariant: a client cannot see each commit")
+            }
             _ => None,
         };
         Self { checker, left_out: left_out.into_iter().map(String::from).collect() }
@@ -161,28 +169,49 @@ impl Judge {
     /// # Errors
     /// The first line that is malformed, or that does not fit the promise.
     pub fn check(&self, history: &[u8]) -> Result<Judgement, Error> {
-        let lines = Lines::read(history)?;
+        let mut lines = Lines::read(history)?;
+        let mut other_checks = Vec::new();
         let mut left_out = self.left_out.clone();
         let (verdict, comparisons) = match &self.checker {
             _ if lines.operations.is_empty() => (Verdict::Vacuous("the history has no operation".to_owned()), 0),
-            Checker::Linearizability(model) => objects::check(read(history, None)?, *model, &lines)?,
+            Checker::Linearizability(model) => objects::check(read(history, None)?, *model, &lines, &mut other_checks)?,
             Checker::Isolation(level) => transactions::check(read(history, None)?, *level, &lines)?,
             Checker::Workload(workload, rules) => workloads::check(read(history, Some(*workload))?, rules, &lines)?,
-            Checker::Rules => rules::check(&lines),
+            Checker::Rules { .. } => {
+                rules::mark_commits(&mut lines.operations);
+                rules::check(&lines)
+            }
         };
         let acknowledged = || lines.operations.iter().filter(|operation| operation.outcome == Outcome::Ok);
         if !acknowledged().any(|operation| operation.is_final && operation.observes) {
             left_out.push("lost writes that no later read contradicts: the history has no final read".to_owned());
         }
         let writes = acknowledged().filter(|operation| operation.writes && !operation.is_final).count();
+        if let Checker::Rules { writing_lines } = &self.checker
+            && !writing_lines.is_empty()
+        {
+            other_checks.push((Coverage::WRITES, writes as u64));
+            if writes == 0 {
+                left_out.push(format!("the writes at {}: none has committed", writing_lines.join(", ")));
+            }
+        }
+        // The writes of a scenario file can be in a rare branch, so only a whole sweep needs one.
+        let needs_writes = !matches!(self.checker, Checker::Rules { .. });
         let verdict = match verdict {
-            Verdict::Pass if writes < MIN_WRITES => too_few("acknowledged writes", writes, &lines),
+            Verdict::Pass if needs_writes && writes < MIN_WRITES => too_few("acknowledged writes", writes, &lines),
             Verdict::Pass if comparisons == 0 || !acknowledged().any(|operation| operation.observes) => {
                 Verdict::Vacuous("nothing was read that could show a violation".to_owned())
             }
             verdict => verdict,
         };
-        Ok(Judgement { verdict, operations: lines.operations, checker: self.checker.name(), comparisons, left_out })
+        Ok(Judgement {
+            verdict,
+            operations: lines.operations,
+            checker: self.checker.name(),
+            comparisons,
+            other_checks,
+            left_out,
+        })
     }
 }
 
@@ -192,7 +221,7 @@ impl Checker {
             Self::Linearizability(_) => objects::NAME,
             Self::Isolation(_) => transactions::NAME,
             Self::Workload(workload, _) => workload.name(),
-            Self::Rules => "invariants",
+            Self::Rules { .. } => "invariants",
         }
     }
 }

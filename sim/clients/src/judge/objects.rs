@@ -1,8 +1,9 @@
 //! Linearizability of registers and other single objects.
 
+use checkers::Violation;
 use checkers::evidence::operation_text;
-use checkers::formats::{self, Decided, ModelName, Reading, Recorded};
-use checkers::linearizability::Options;
+use checkers::formats::{self, Decided, ModelName, Objects, Reading, Recorded};
+use checkers::linearizability::{Options, second_opinion};
 
 use super::{Checked, Lines, Symptom, Verdict, misfit};
 
@@ -14,10 +15,30 @@ const MAX_BYTES: usize = 256 << 20;
 /// How many of the possible answers the evidence shows.
 const SHOWN_ANSWERS: usize = 5;
 
-pub(super) fn check(reading: Reading, model: Option<ModelName>, lines: &Lines) -> Checked {
+/// Adds the count of stateright's verdicts to `other_checks`.
+pub(super) fn check(
+    reading: Reading,
+    model: Option<ModelName>,
+    lines: &Lines,
+    other_checks: &mut Vec<(&'static str, u64)>,
+) -> Checked {
     let Reading::Recorded(Recorded::Objects(objects), _) = reading else { return Err(misfit(&reading)) };
+    let (mut verdict, comparisons) = search(&objects, model, lines)?;
+    let registers = formats::registers(&objects, model)?;
+    match second_opinion::check(registers, verdict == Verdict::Pass, second_opinion::MAX_CALLS) {
+        Some(checkers::Verdict::Pass { comparisons }) => other_checks.push((second_opinion::NAME, comparisons)),
+        Some(checkers::Verdict::Fail(Violation { checker, anomaly, message, evidence, .. })) => {
+            other_checks.push((checker, 1));
+            verdict = Verdict::Violated(Symptom { checker, kind: anomaly, message, evidence, operations: Vec::new() });
+        }
+        Some(checkers::Verdict::GaveUp { .. }) | None => {}
+    }
+    Ok((verdict, comparisons))
+}
+
+fn search(objects: &Objects, model: Option<ModelName>, lines: &Lines) -> Checked {
     let options = Options { configurations: MAX_CONFIGURATIONS, bytes: MAX_BYTES, ..Options::default() };
-    let stuck = match formats::judge(&objects, model, None, &options, true)?.decided {
+    let stuck = match formats::judge(objects, model, None, &options, true)?.decided {
         Decided::Linearizable { order } => return Ok((Verdict::Pass, order.len() as u64)),
         Decided::Unknown { why } => return Ok((Verdict::Undecided(why), 0)),
         Decided::Illegal(stuck) => stuck,

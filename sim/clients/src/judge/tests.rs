@@ -54,6 +54,7 @@ fn registers_are_judged() {
         ("info write 4; ok read 3; ok read 4", "pass"),
         ("fail write 4; ok read 4", "not-linearizable [4]"),
         ("ok read \"junk\"", "not-linearizable [3]"),
+        ("ok read [\"row\",3]", "not-linearizable [3]"),
         ("ok read 2", "not-linearizable [1, 2, 3]"),
         ("ok read null", "not-linearizable [2, 3]"),
     ];
@@ -142,4 +143,67 @@ fn what_makes_no_sense_is_refused_by_name() {
     }
     assert!(Judge::new(Promise::Linearizable, Some("bank")).unwrap_err().to_string().contains("cas-register"));
     assert!(Judge::new(Promise::Invariants, Some("bnak")).unwrap_err().to_string().contains("bank"));
+}
+
+#[test]
+fn stateright_judges_registers_too() {
+    let judge = Judge::new(Promise::Linearizable, None).unwrap();
+    for calls in ["ok write 1; ok read 1", "ok write 1; ok read 2"] {
+        let judgement = judge.check(events(calls).as_bytes()).unwrap();
+        assert_eq!(judgement.other_checks, [("stateright", 1)]);
+        assert!(!matches!(judgement.verdict, Verdict::Violated(Symptom { checker: "stateright", .. })));
+    }
+}
+
+#[test]
+fn a_set_that_returns_an_element_twice_is_not_linearizable() {
+    let judge = Judge::new(Promise::Linearizable, Some("set")).unwrap();
+    let history = r#"{"client":1,"kind":"add","value":1,"call_ts":0,"return_ts":1,"output":true}
+                     {"client":1,"kind":"read","call_ts":2,"return_ts":3,"output":[1,1]}"#;
+    assert!(verdict(&judge, history).starts_with("not-linearizable"));
+}
+
+/// Judges the statements of one session, which all succeed, and then the rulings.
+fn judge_sql(process: u32, script: &str, rulings: &[Value]) -> Judgement {
+    let call =
+        |sql| ["invoke", "ok"].map(|phase| json!({ "type": phase, "process": process, "f": "sql", "value": sql }));
+    let rulings = rulings.iter().map(|ruling| json!({ "ruling": ruling }));
+    let lines: Vec<String> = script.split("; ").flat_map(call).chain(rulings).map(|line| line.to_string()).collect();
+    let judge = Judge::with(Checker::Rules { writing_lines: vec!["a.toml:9".to_owned()] });
+    judge.check(lines.join("\n").as_bytes()).unwrap()
+}
+
+#[test]
+fn only_committed_writes_of_scripts_count() {
+    for (script, writes) in [
+        ("BEGIN; SELECT count(*) FROM t; SELECT n FROM t FOR UPDATE; COMMIT", 0),
+        ("BEGIN; DELETE FROM t; ROLLBACK; SELECT 1", 0),
+        ("BEGIN; DELETE FROM t; DELETE FROM u; COMMIT; SELECT 1", 1),
+        ("DELETE FROM t; SELECT book(1)", 2),
+    ] {
+        let judgement = judge_sql(1, script, &[json!({ "completed": 3 }), json!({ "held": 1 })]);
+        assert_eq!(judgement.verdict, Verdict::Pass, "{script}");
+        assert_eq!(judgement.other_checks, [("your writes", writes)], "{script}");
+        assert_eq!(judgement.left_out.concat().contains("a.toml:9"), writes == 0, "{script}");
+    }
+}
+
+#[test]
+fn the_evaluations_of_a_broken_invariant_count() {
+    let broken = json!({ "broken": { "process": 0, "name": "a", "message": "", "evidence": [] } });
+    assert_eq!(judge_sql(0, "SELECT 1; SELECT 1", &[broken, json!({ "held": 5 })]).comparisons, 7);
+}
+
+#[test]
+fn a_level_is_drawn_only_for_a_scenario_file_that_names_none() {
+    use scenarios::file::IsolationLevel::{ReadCommitted, Serializable, Snapshot};
+    let mut client = client("postgres", "bank", "invariants", json!({})).unwrap();
+    assert_eq!(client.with_drawn_isolation(Snapshot), None);
+    let text = b"[[transaction]]\nname = 'go'\nscript = 'SELECT 1'";
+    client.scenario =
+        Some(scenarios::file::ScenarioFile::read("a.toml", text, &|_| Err(String::new())).unwrap().into());
+    assert_eq!(client.isolation_level(), Some(Serializable), "as in old traces");
+    let drawn = client.with_drawn_isolation(Snapshot).unwrap();
+    assert_eq!(drawn.isolation_level(), Some(Snapshot));
+    assert_eq!(drawn.with_drawn_isolation(ReadCommitted), None);
 }
