@@ -18,6 +18,8 @@ pub struct Camera<S: System> {
     flying: BTreeMap<u64, usize>,
     /// The indexes in `events` of faults that last for a while.
     lasting: Vec<usize>,
+    /// The faults that keep a node down: the node, the place of the event, and the time of the planned start.
+    downtimes: Vec<(u8, usize, u64)>,
     /// By node id: the last filmed state of the log.
     logs: Vec<[u64; 4]>,
     /// By node id: the last filmed role and term.
@@ -36,6 +38,7 @@ impl<S: System> Camera<S> {
             steps: Vec::new(),
             flying: BTreeMap::new(),
             lasting: Vec::new(),
+            downtimes: Vec::new(),
             logs: vec![[0; 4]; places],
             roles: vec![("", 0); places],
             probes: BTreeMap::new(),
@@ -135,12 +138,29 @@ impl<S: System> Universe<S> {
         }
     }
 
+    /// The last filmed fault keeps a node down for this long, unless another fault starts the node earlier.
+    pub(super) fn film_downtime(&self, node: u8, down_us: u64) {
+        if let Some(camera) = &mut *self.camera.borrow_mut()
+            && let Some(&place) = camera.lasting.last()
+        {
+            camera.downtimes.push((node, place, tasks::now_ns() + down_us * 1_000));
+        }
+    }
+
     /// A process starts. Its role and log are unknown until it has recovered.
     pub fn film_life(&self, node: u8) {
         if let Some(camera) = &mut *self.camera.borrow_mut() {
             let place = usize::from(node);
             (camera.roles[place], camera.logs[place]) = (("", 0), [0; 4]);
             camera.witness.begins(node);
+            let now = tasks::now_ns();
+            for (_, fault, planned_ns) in camera.downtimes.extract_if(.., |(down, ..)| *down == node) {
+                if let What::Fault { until_ns: Some(until), .. } = &mut camera.events[fault].what
+                    && now < planned_ns
+                {
+                    *until = now.min(*until);
+                }
+            }
         }
     }
 

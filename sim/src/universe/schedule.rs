@@ -121,6 +121,12 @@ impl<S: System> Universe<S> {
     /// Lets a fault happen now.
     pub fn inject(&self, kind: &FaultKind) {
         self.record(&Occurrence::Fault { kind });
+        if let FaultKind::CrashLoop { node, down_us, times: 1, .. }
+        | FaultKind::Wipe { node, down_us }
+        | FaultKind::RestoreImage { node, down_us } = *kind
+        {
+            self.film_downtime(node, down_us);
+        }
         kind.strike(self);
         // If the fault names one node, the probes that it passed belong to that node.
         self.film_probes(if let [node] = kind.nodes()[..] { Some(node) } else { None });

@@ -79,7 +79,8 @@ impl Server {
         }
         // A form of another page cannot have this type, also in a browser that names no origin.
         let is_json = header("Content-Type") == Some("application/json");
-        match (request.method(), request.url()) {
+        let path = request.url().split_once('?').map_or(request.url(), |(path, _)| path);
+        match (request.method(), path) {
             (Method::Get, "/") => Ok(Asked::View),
             (Method::Get, "/live.json") => Ok(Asked::Trace),
             (Method::Post, "/wish") if !is_json => Err((415, "the body must be application/json".to_owned())),

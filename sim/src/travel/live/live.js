@@ -139,6 +139,8 @@ function listenToVisitor() {
     event.preventDefault();
     peek();
   });
+  // Without that listener, the browser would submit the form itself, and leave the page.
+  document.getElementById('peek')?.removeAttribute('disabled');
   element('speed').addEventListener('change', () => travel(cursor.t));
   document.addEventListener('keydown', (event) => {
     if (event.key !== ' ' || /^(INPUT|SELECT|BUTTON)$/.test(/** @type {Element} */ (event.target).tagName)) return;

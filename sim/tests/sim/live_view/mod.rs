@@ -50,6 +50,7 @@ fn only_the_own_page_is_answered() {
     let (host, json, undo) = (format!("Host: {}", live.address), "Content-Type: application/json", r#"{"do": "undo"}"#);
     for (line, headers, status) in [
         ("GET /", host.clone(), 200),
+        ("GET /?", host.clone(), 200),
         ("GET /", "Host: other.invalid".to_owned(), 403),
         ("GET /live.json", format!("{host}\r\nSec-Fetch-Site: cross-site"), 403),
         ("POST /wish", format!("{host}\r\n{json}\r\nOrigin: http://other.invalid"), 403),
