@@ -15,7 +15,8 @@
 //! The decision is exact unless the budget runs out; then it is [`Decision::Unknown`]. For an illegal history it
 //! includes the longest prefix that has an order, and the operation that cannot be placed. [`minimal`] reduces such a
 //! history to its core, and [`partial`] finds for every operation the longest order with it. [`tester`] offers the same
-//! decisions behind stateright's interface, and [`online`] decides while a history is made.
+//! decisions behind stateright's interface, and [`online`] decides while a history is made. [`second_opinion`] checks
+//! decisions against stateright's own tester.
 //!
 //! Code that is generic over the model sorts with `sort_by_cached_key`. That sort is compiled once for each type of key,
 //! whereas `sort_by_key` is compiled again for each call and each model.
@@ -37,6 +38,7 @@ pub mod online;
 pub mod partial;
 mod plan;
 mod search;
+pub mod second_opinion;
 mod sources;
 mod space;
 mod table;
@@ -46,6 +48,7 @@ mod unique;
 mod window;
 
 pub use decide::{decide, decide_until};
+pub use evidence::UNPLACED;
 pub use model::{Hints, Model, Role};
 pub use models::*;
 pub(crate) use plan::Call;

@@ -8,10 +8,9 @@ use std::rc::Rc;
 use scenarios::file::Logged;
 use scenarios::{Fate, Recorder, Scenario};
 use sim_core::isolation;
-pub use sim_core::isolation::resume_caught_panic;
 
 use crate::host::{stacks, thread_cpu_us};
-use crate::orrery::Orrery;
+use crate::orrery::{self, Orrery};
 use crate::run::film::Event;
 use crate::run::report::Report;
 use crate::universe::{self, Direction, Played, Universe, Watch};
@@ -76,7 +75,7 @@ fn play_here(scenario: &Scenario, watch: Watch, direction: Direction<'_, Orrery>
     let start = thread_cpu_us();
     let shared = Rc::new(scenario.clone());
     let played = isolation::catch(|| universe::run_directed(shared, watch, direction))
-        .unwrap_or_else(|panic| Some(universe::wreck(panic)))?;
+        .unwrap_or_else(|panic| Some(orrery::wreck(panic)))?;
     let Played {
         outcome,
         digest,
@@ -115,6 +114,7 @@ fn play_here(scenario: &Scenario, watch: Watch, direction: Direction<'_, Orrery>
 mod tests {
     use engine::sql::functions::Scalar;
     use engine::sql::types::DataType;
+    use sim_core::isolation::resume_caught_panic;
 
     use super::*;
 

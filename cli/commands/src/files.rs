@@ -4,13 +4,13 @@
 //! pipes and standard output are written to directly. Symbolic links are followed, never replaced. [`check_writable`]
 //! finds most errors before a long run.
 
-#![expect(clippy::disallowed_methods, clippy::disallowed_types, reason = "files of the host, outside of any universe")]
-
+use std::collections::BTreeSet;
 use std::fs::{self, Permissions};
 use std::io::{self, ErrorKind, Write};
 use std::os::fd::{AsFd, BorrowedFd};
 use std::os::unix::fs::{FileTypeExt, MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
+use std::sync::{Mutex, PoisonError};
 
 use rustix::fs::Access;
 use tempfile::{Builder, NamedTempFile};
@@ -134,6 +134,14 @@ pub fn remove(path: &Path) -> Result<(), Error> {
     }
 }
 
+/// What [`read`] was asked for. An input can name further ones, as a scenario file names its schema.
+static INPUTS: Mutex<BTreeSet<PathBuf>> = Mutex::new(BTreeSet::new());
+
+/// Whether this process has [`read`] a file, under any name.
+pub fn is_input(path: &Path) -> bool {
+    INPUTS.lock().unwrap_or_else(PoisonError::into_inner).iter().any(|input| are_same(input, path))
+}
+
 /// Whether two paths lead to the same regular file, so that writing one replaces the other.
 pub fn are_same(one: &Path, other: &Path) -> bool {
     matches!((Place::of(one), Place::of(other)), (Ok(Place::File(one)), Ok(Place::File(other))) if one == other)
@@ -153,6 +161,7 @@ pub fn list(directory: &Path) -> Result<Vec<PathBuf>, Error> {
 }
 
 pub fn read(path: &Path) -> Result<Vec<u8>, Error> {
+    INPUTS.lock().unwrap_or_else(PoisonError::into_inner).insert(path.to_owned());
     fs::read(path).map_err(unreadable(path))
 }
 

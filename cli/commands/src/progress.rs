@@ -60,6 +60,12 @@ impl Progress {
         self.tell();
     }
 
+    /// Adds completed units and sets the message at once, so that no line has one without the other.
+    pub fn advance_and_say(&self, by: u64, message: impl Into<String>) {
+        self.bar.inc(by);
+        self.say(message);
+    }
+
     pub fn done(&self) -> u64 {
         self.bar.position()
     }

@@ -10,7 +10,7 @@ use super::script::is_name;
 use super::source::{Flaw, Mistake, Source};
 use super::table::{Item, Table, syntax_error};
 use super::{ScenarioFile, faults};
-use crate::faults::{FaultChoice, FaultClass};
+use crate::faults::FaultChoice;
 use crate::validate::{MAX_CLIENTS, MAX_NODES, MAX_STEPS_PER_CLIENT};
 
 const KEYS: [&str; 17] = [
@@ -200,15 +200,6 @@ fn sqlstate(item: Item<'_>) -> Result<String, Flaw> {
 }
 
 fn random_faults(item: Item<'_>) -> Result<FaultChoice, Flaw> {
-    if item.value.get_ref().is_array() {
-        let class = |item: Item<'_>| {
-            let name = item.text()?;
-            FaultClass::named(name).ok_or_else(|| item.unknown("class of faults", name, FaultClass::names()))
-        };
-        return item.list().into_iter().map(class).collect::<Result<_, _>>().map(FaultChoice::of);
-    }
-    let text = item
-        .text()
-        .map_err(|_| item.needs("\"none\", \"light\", \"full\" or a list of classes; a single fault is a [[fault]]"))?;
-    text.parse().map_err(|suggestion: String| item.flaw(format!("`faults` cannot be {text:?}"), suggestion))
+    FaultChoice::of(&item.faults()?)
+        .map_err(|error| item.flaw("Orrery's cluster cannot play these faults", error.to_string()))
 }

@@ -9,6 +9,7 @@ use encoding_rs::{Encoding, WINDOWS_1252};
 use engine::sql;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+pub use sim_hardware::spelling::suggest;
 
 /// How many characters of a long line a mistake shows on either side of its column.
 const AROUND: usize = 60;
@@ -72,15 +73,17 @@ impl Flaw {
     }
 }
 
-/// What to write instead of a name that does not exist.
-pub fn suggest<'a>(name: &str, known: impl IntoIterator<Item = &'a str>) -> String {
-    let known: Vec<&str> = known.into_iter().collect();
-    let lower = name.to_lowercase();
-    let distances = known.iter().map(|other| (strsim::osa_distance(&lower, &other.to_lowercase()), other));
-    match distances.min().filter(|(distance, _)| *distance <= name.chars().count().div_ceil(3)) {
-        Some((_, nearest)) => format!("did you mean `{nearest}`?"),
-        None => format!("choose one of: {}", known.join(", ")),
+/// A user's text in quotes, as it was typed. `{:?}` would also escape combining marks, which scripts like Thai need.
+pub fn quoted(text: &str) -> String {
+    let mut quoted = String::from('"');
+    for character in text.chars() {
+        if character.is_control() || matches!(character, '"' | '\\') {
+            quoted.extend(character.escape_debug());
+        } else {
+            quoted.push(character);
+        }
     }
+    quoted + "\""
 }
 
 /// The offset of the first line that is neither empty nor a comment.

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::ops::{Range, RangeInclusive};
 
+use sim_hardware::faults::{Error as FaultError, Selection};
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
@@ -105,6 +106,22 @@ impl<'a> Item<'a> {
         Flaw::unknown(self.span().start, what, name, known)
     }
 
+    /// Reads the value of the key `faults`: a list of names, or a text like that of `--faults`.
+    pub fn faults(self) -> Result<Selection, Flaw> {
+        let flaw = |item: Self, error| match error {
+            FaultError::Unknown { word, advice } => item.flaw(format!("there is no fault `{word}`"), advice),
+            other => item.flaw("this is no list of faults", other.to_string()),
+        };
+        if self.value.get_ref().is_array() {
+            let name = |item: Self| item.text()?.parse().map_err(|error| flaw(item, error));
+            return self.list().into_iter().map(name).collect::<Result<_, _>>().map(Selection::Named);
+        }
+        let text = self.text().map_err(|_| {
+            self.needs("\"none\", \"light\", \"full\" or a list of names; a single fault is a [[fault]]")
+        })?;
+        text.parse().map_err(|error| flaw(self, error))
+    }
+
     pub fn needs(self, wanted: &str) -> Flaw {
         self.flaw(format!("`{}` cannot have this value", self.key), format!("write {wanted}"))
     }
@@ -127,7 +144,7 @@ impl<'a> Item<'a> {
     pub fn duration(self, range: RangeInclusive<u64>) -> Result<u64, Flaw> {
         let text = self.text().map_err(|_| self.needs("a time in quotes, like \"2s\" or \"150ms\""))?;
         faults::parse_duration(text, range)
-            .map_err(|wanted| self.flaw(format!("`{}` cannot be {text:?}", self.key), wanted))
+            .map_err(|wanted| self.flaw(format!("`{}` cannot be {}", self.key, super::quoted(text)), wanted))
     }
 
     /// A single value counts as a list of one.

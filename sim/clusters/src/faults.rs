@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
+use sim_core::hardware::faults::FaultName;
 use sim_supervisor::cluster::{Action, DiskCall, DiskFailure, FaultKind};
 
 use crate::cluster::name;
@@ -26,20 +27,20 @@ pub(crate) enum Kind {
 }
 
 /// In the order of the declaration.
-const NAMES: [(Kind, &str); 13] = [
-    (Kind::Kill, "kill"),
-    (Kind::PowerLoss, "power-loss"),
-    (Kind::Pause, "pause"),
-    (Kind::Partition, "partition"),
-    (Kind::SlowNetwork, "slow-network"),
-    (Kind::Reset, "reset"),
-    (Kind::SlowDisk, "slow-disk"),
-    (Kind::DiskErrors, "disk-errors"),
-    (Kind::FullDisk, "full-disk"),
-    (Kind::Clock, "clock"),
-    (Kind::Starve, "starve"),
-    (Kind::DroppedPages, "dropped-pages"),
-    (Kind::Failover, "failover"),
+pub(crate) const NAMES: [(Kind, FaultName); 13] = [
+    (Kind::Kill, FaultName::Kill),
+    (Kind::PowerLoss, FaultName::PowerLoss),
+    (Kind::Pause, FaultName::Pause),
+    (Kind::Partition, FaultName::Partition),
+    (Kind::SlowNetwork, FaultName::SlowNetwork),
+    (Kind::Reset, FaultName::Reset),
+    (Kind::SlowDisk, FaultName::SlowDisk),
+    (Kind::DiskErrors, FaultName::DiskErrors),
+    (Kind::FullDisk, FaultName::FullDisk),
+    (Kind::Clock, FaultName::Clock),
+    (Kind::Starve, FaultName::Starve),
+    (Kind::DroppedPages, FaultName::DroppedPages),
+    (Kind::Failover, FaultName::Failover),
 ];
 
 impl Kind {
@@ -48,11 +49,7 @@ impl Kind {
     }
 
     pub fn name(self) -> &'static str {
-        NAMES[self as usize].1
-    }
-
-    pub fn named(name: &str) -> Option<Self> {
-        Self::all().find(|kind| kind.name() == name)
+        NAMES[self as usize].1.word()
     }
 
     /// Whether it can destroy data that a sync has saved, or seemed to save.
@@ -61,11 +58,7 @@ impl Kind {
     }
 
     pub fn list(kinds: &BTreeSet<Self>) -> String {
-        if kinds.is_empty() {
-            "none".into()
-        } else {
-            kinds.iter().map(|kind| kind.name()).collect::<Vec<_>>().join(",")
-        }
+        FaultName::list(kinds.iter().map(|kind| NAMES[*kind as usize].1))
     }
 }
 

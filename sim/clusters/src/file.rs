@@ -9,10 +9,11 @@ use std::time::Duration;
 use scenarios::file::Mistake;
 use scenarios::file::table::{self, Flaw, Item, Table};
 use sim_clients::{Judge, Options};
+
 use sim_supervisor::cluster::Names;
 
 use crate::cluster::{Client, Cluster, DURATIONS_US, Failover, MAX_CLIENTS, MAX_NODES, Node, Ready};
-use crate::faults::Kind;
+use crate::faults::{Kind, NAMES};
 use crate::plan;
 
 const REQUIRED: [&str; 4] = ["programs", "promise", "node", "client"];
@@ -46,7 +47,6 @@ pub(crate) fn read(file: &str, folder: &Path, content: &[u8]) -> Result<Cluster,
         let client = client(top.one_of("file", &["client"])?, promise, folder)?;
         let nodes = nodes(top.one_of("file", &["node"])?, &client)?;
         let failover = top.get("failover", |item| failover(item, nodes.len()))?;
-        let by_default = |kind: &Kind| !kind.is_destructive() || *kind == Kind::Failover && failover.is_some();
         let faults = top.get("faults", |item| faults(item, failover.is_some()))?;
         Ok(Cluster {
             file: file.to_owned(),
@@ -55,7 +55,7 @@ pub(crate) fn read(file: &str, folder: &Path, content: &[u8]) -> Result<Cluster,
             path: top.get("path", texts)?.unwrap_or_default(),
             install: top.get("install", text)?,
             environment: top.get("environment", environment)?.unwrap_or_default(),
-            faults: faults.unwrap_or_else(|| Kind::all().filter(by_default).collect()),
+            faults: faults.unwrap_or_else(|| default_faults(failover.is_some())),
             names: top.get("names", names)?.unwrap_or(Names::Ordered),
             duration_us: top.get("duration", |item| item.duration(DURATIONS_US))?.unwrap_or(5_000_000),
             patience_us: top.get("patience", |item| item.duration(DURATIONS_US))?.unwrap_or(60_000_000),
@@ -197,12 +197,16 @@ fn failover(item: Item<'_>, nodes: usize) -> Result<Failover, Flaw> {
     Ok(Failover { lose, on, command: text(table.one_of("failover", &["command"])?)? })
 }
 
+fn default_faults(has_failover: bool) -> BTreeSet<Kind> {
+    Kind::all().filter(|kind| !kind.is_destructive() || *kind == Kind::Failover && has_failover).collect()
+}
+
 fn faults(list: Item<'_>, has_failover: bool) -> Result<BTreeSet<Kind>, Flaw> {
-    let kind = |item: Item<'_>| {
-        let name = item.text()?;
-        Kind::named(name).ok_or_else(|| item.unknown("kind of fault", name, Kind::all().map(Kind::name)))
-    };
-    let kinds: BTreeSet<Kind> = list.list().into_iter().map(kind).collect::<Result<_, _>>()?;
+    let selection = list.faults()?;
+    let kinds = selection
+        .among_promised(&NAMES, |kind| default_faults(has_failover).contains(&kind))
+        .map_err(|error| list.flaw("a cluster of programs cannot play these faults", error.to_string()))?;
+    let kinds = BTreeSet::from_iter(kinds);
     match (kinds.contains(&Kind::Failover), has_failover) {
         (true, false) => Err(list.flaw("the fault `failover` has no command", "add a table [failover]")),
         (false, true) => Err(list.flaw("the [failover] would never happen", "add \"failover\" to this list")),

@@ -37,7 +37,7 @@ mod verdict;
 mod why;
 mod worker;
 
-pub use cli::{is_meant, main};
+pub use cli::{adapter, is_meant, main, run_as_helper};
 
 /// The name of the system in traces and in the results of sweeps.
 pub const NAME: &str = "programs";

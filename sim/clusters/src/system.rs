@@ -38,6 +38,7 @@ impl fmt::Display for Overrides {
 
 impl System for Programs {
     const NAME: &'static str = crate::NAME;
+    const CONFIRMS_FAILURES: bool = true;
 
     type Scenario = Scenario;
     type Overrides = Overrides;

@@ -1,22 +1,13 @@
-//! Calls the supervisor in a new process.
-//!
-//! The supervisor forks, which only a process with one thread can do safely, and a sweep has several. So this program starts
-//! itself again for each run. The worker reads a plan and perhaps disks on standard input, and answers on standard output.
+//! Plays a cluster in a [worker](sim_supervisor::worker), whose request is a plan and perhaps disks.
 
-use std::io::{self, Read as _, Write as _};
-use std::os::unix::process::CommandExt as _;
-use std::process::{Command, Stdio};
+use std::io::{self, Write as _};
 
-use nix::sys::resource::{UsageWho, getrusage};
-use nix::sys::signal::Signal;
-use nix::sys::time::TimeValLike as _;
 use sim_supervisor::cluster::{self, Outcome, Plan};
+pub(crate) use sim_supervisor::worker::OWN;
+use sim_supervisor::worker::{cpu_us, exchange, receive};
 
 use crate::cli::WORKER_COMMAND;
 use crate::error::Error;
-
-/// The file of this program.
-pub(crate) const OWN: &str = "/proc/self/exe";
 
 /// The disks after the setups. They are large, so only workers decode them.
 pub(crate) struct Disks(Vec<u8>);
@@ -35,31 +26,14 @@ pub(crate) fn play(plan: &Plan, disks: &Disks) -> Result<(Outcome, u64), Error> 
 }
 
 fn ask(plan: &Plan, disks: &[u8]) -> Result<(Vec<u8>, u64), Error> {
-    let answer = exchange(&[&encode(plan), disks]).map_err(Error::Worker)?;
+    let answer = exchange(WORKER_COMMAND, &[&encode(plan), disks]).map_err(Error::Worker)?;
     let (header, rest) = postcard::take_from_bytes::<Header>(&answer).expect("the worker is this program");
     Ok((rest.to_vec(), header?))
 }
 
-fn exchange(request: &[&[u8]]) -> io::Result<Vec<u8>> {
-    let mut command = Command::new(OWN);
-    // Ctrl-C goes to a whole group, and a sweep that it ends still finishes its runs.
-    let mut worker =
-        command.arg(WORKER_COMMAND).process_group(0).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
-    let input = worker.stdin.as_mut().expect("it is a pipe");
-    let sent = request.iter().try_for_each(|part| input.write_all(part));
-    let output = worker.wait_with_output()?;
-    if output.status.success() {
-        sent.map(|()| output.stdout)
-    } else {
-        Err(io::Error::other(output.status.to_string()))
-    }
-}
-
 /// The side of the worker.
 pub(crate) fn serve() -> io::Result<()> {
-    nix::sys::prctl::set_pdeathsig(Signal::SIGKILL)?;
-    let mut request = Vec::new();
-    io::stdin().read_to_end(&mut request)?;
+    let request = receive()?;
     let (plan, disks) = postcard::take_from_bytes::<Plan>(&request).map_err(io::Error::other)?;
     let result = if disks.is_empty() {
         cluster::prepare(&plan).map(|disks| encode(&disks))
@@ -68,9 +42,8 @@ pub(crate) fn serve() -> io::Result<()> {
         drop(request);
         cluster::play(&plan, &disks).map(|outcome| encode(&outcome))
     };
-    let cpu_us = |who| getrusage(who).map(|usage| (usage.user_time() + usage.system_time()).num_microseconds() as u64);
     let (header, rest): (Header, _) = match result {
-        Ok(bytes) => (Ok(cpu_us(UsageWho::RUSAGE_SELF)? + cpu_us(UsageWho::RUSAGE_CHILDREN)?), bytes),
+        Ok(bytes) => (Ok(cpu_us()?), bytes),
         Err(error) => (Err(error), Vec::new()),
     };
     let mut output = io::stdout();

@@ -13,7 +13,7 @@
 //! | [`sweep`] | plays many seeds in parallel, and sums them up |
 //! | [`shrink`] | makes a failing scenario small |
 //! | [`odds`] | finds the moment from which a failure was certain |
-//! | [`command`] | prints all of this for a command line |
+//! | [`command`] | the command line of all programs that are built on the core |
 //!
 //! This crate knows neither SQL nor Raft, and needs no compiler flag. Of Orrery it uses only `engine-base`, for the
 //! trait `Disk` and for probes.
@@ -21,6 +21,7 @@
 //! Generic code is compiled again for each system. So the loops of sweeps and of shrinking, and all formatting, work on
 //! data without a type parameter.
 
+mod brief;
 pub mod command;
 pub mod digest;
 pub mod host;
@@ -29,6 +30,8 @@ pub mod machine;
 pub mod odds;
 pub mod pace;
 pub mod program;
+#[doc(hidden)]
+pub mod record;
 pub mod report;
 pub mod saved;
 pub mod shrink;
@@ -44,4 +47,4 @@ pub mod verdict;
 
 pub use sim_hardware as hardware;
 pub use system::{Description, Note, Played, Purpose, System};
-pub use universe::Universe;
+pub use universe::{Remarks, Universe};

@@ -12,6 +12,7 @@
 //! assert_eq!(program::this().revision, "4a0f594");
 //! ```
 
+use std::path::Path;
 #[derive(Debug)]
 pub struct Program {
     /// The revision of the source code.
@@ -28,4 +29,21 @@ pub static DECLARED: [Program];
 pub fn this() -> &'static Program {
     assert!(DECLARED.len() <= 1, "a program is declared once: {:?}", &DECLARED[..]);
     DECLARED.first().unwrap_or(&Program { revision: "unknown", command: "sim" })
+}
+
+/// What to type before the arguments to start this program again: `cargo run` with the same profile if Cargo has started it,
+/// and otherwise the name under which it was called.
+pub fn command() -> String {
+    let declared = this().command;
+    let (Some(options), Some(called)) = (declared.strip_prefix("cargo run "), std::env::args_os().next()) else {
+        return declared.into();
+    };
+    let called = Path::new(&called);
+    if std::env::var_os("CARGO_PKG_NAME").is_none() {
+        called.display().to_string()
+    } else if called.parent().is_some_and(|folder| folder.ends_with("release")) {
+        format!("cargo run --release {options}")
+    } else {
+        declared.into()
+    }
 }

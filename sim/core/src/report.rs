@@ -11,6 +11,9 @@ use crate::story::{LEGEND, Moment, lanes};
 use crate::verdict::{Finding, Verdict};
 use crate::{Description, System};
 
+/// The width of a line, in characters.
+pub(crate) const WIDTH: usize = 100;
+
 /// The width of a node's lane, in characters.
 const LANE: usize = 60;
 
@@ -158,7 +161,7 @@ pub fn draw<S: System>(scenario: &S::Scenario) -> String {
     described(S::seed(scenario), &S::describe(scenario))
 }
 
-fn described(seed: u64, description: &Description) -> String {
+pub(crate) fn described(seed: u64, description: &Description) -> String {
     let mut text = format!("universe {seed}: scenario {}\n", description.name);
     rows(&mut text, "drawn", description.rows.iter().map(|(label, value)| (label.as_str(), value.as_str())));
     text
@@ -193,24 +196,14 @@ impl<R: Undone> Report<R> {
 impl<R> Report<R> {
     /// The part that is the same for all systems.
     pub fn without_remarks(self) -> Report {
+        self.with_remarks(())
+    }
+
+    pub(crate) fn with_remarks<T>(self, remarks: T) -> Report<T> {
         let Self {
             seed, scenario, outcome, digest, counts, pace, checks, nodes, story, probes, states, cpu_us, ..
         } = self;
-        Report {
-            seed,
-            scenario,
-            outcome,
-            digest,
-            counts,
-            pace,
-            remarks: (),
-            checks,
-            nodes,
-            story,
-            probes,
-            states,
-            cpu_us,
-        }
+        Report { seed, scenario, outcome, digest, counts, pace, remarks, checks, nodes, story, probes, states, cpu_us }
     }
 }
 
@@ -252,7 +245,7 @@ impl Report {
     }
 
     /// The lanes of the nodes, below their legend and the axis of time.
-    fn lanes(&self) -> Vec<(String, String)> {
+    pub(crate) fn lanes(&self) -> Vec<(String, String)> {
         let lanes = lanes(&self.story, self.nodes, self.counts.virtual_us, LANE);
         let lanes = (1..).zip(lanes).map(|(node, lane)| (format!("node {node}"), lane));
         let end = seconds(self.counts.virtual_us);
@@ -314,8 +307,6 @@ fn rows<'a>(text: &mut String, title: &str, rows: impl Iterator<Item = (&'a str,
 
 /// Writes a value after its label. A long value continues in the next lines, aligned with its start.
 pub fn row(text: &mut String, label: &str, value: &str) {
-    /// In characters.
-    const WIDTH: usize = 100;
     let indent = label.chars().count();
     let mut line = label.to_string();
     let mut column = indent;

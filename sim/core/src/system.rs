@@ -20,6 +20,12 @@ pub trait System: Copy + Debug + Default + Eq + Send + Sync + 'static {
     /// names its system.
     const FORMAT: u32 = 4;
 
+    /// Whether `--seed` with [`System::options`] draws a scenario again. If not, summaries name only its trace.
+    const HAS_SEED_COMMAND: bool = true;
+
+    /// Whether [`System::play`] plays each failure a second time, and reports the CPU time of both runs.
+    const CONFIRMS_FAILURES: bool = false;
+
     /// Everything that decides how a run goes, as plain data: options, operations, faults, and the seed of the random
     /// choices that are made during the run.
     type Scenario: Clone + Debug + PartialEq + Serialize + DeserializeOwned + Send + Sync;
@@ -84,6 +90,11 @@ pub struct Description {
     pub name: &'static str,
     /// Labels, each with a text.
     pub rows: Vec<(String, String)>,
+}
+
+impl Description {
+    /// The label of a row with internal settings, which only the full report has.
+    pub const KNOBS: &str = "knobs";
 }
 
 /// Why a scenario is played. A system can skip work that the purpose does not need.

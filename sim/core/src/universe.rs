@@ -3,11 +3,12 @@
 use std::path::Path;
 
 use commands::files;
+use serde::Serialize;
 
-use crate::report::Report;
+use crate::report::{Counts, Report, Undone};
 use crate::trace::Trace;
 use crate::verdict::Verdict;
-use crate::{Purpose, System};
+use crate::{Description, Played, Purpose, System};
 
 pub struct Universe(Box<dyn Erased>);
 
@@ -20,14 +21,48 @@ impl Universe {
         self.0.play()
     }
 
+    /// Like [`Universe::play`], but keeps the remarks, and what the purpose asks for.
+    pub fn play_for(&self, purpose: Purpose) -> Played<Remarks> {
+        self.0.play_for(purpose)
+    }
+
+    pub fn seed(&self) -> u64 {
+        self.0.seed()
+    }
+
+    pub fn describe(&self) -> Description {
+        self.0.describe()
+    }
+
     /// Saves the trace of a run that has ended with this digest and this verdict.
     pub(crate) fn save(&self, digest: String, outcome: Verdict, path: &Path) -> Result<(), files::Error> {
         files::write(path, &self.0.trace(digest, outcome))
     }
 }
 
+/// The remarks of any system.
+#[derive(Clone, Debug, Default, Serialize)]
+#[serde(transparent)]
+pub struct Remarks {
+    json: serde_json::Value,
+    #[serde(skip)]
+    lines: Vec<(&'static str, String)>,
+}
+
+impl Undone for Remarks {
+    fn lines(&self, _: &Counts) -> Vec<(&'static str, String)> {
+        self.lines.clone()
+    }
+}
+
 trait Erased {
     fn play(&self) -> Report;
+
+    fn play_for(&self, purpose: Purpose) -> Played<Remarks>;
+
+    fn seed(&self) -> u64;
+
+    fn describe(&self) -> Description;
 
     fn trace(&self, digest: String, outcome: Verdict) -> Vec<u8>;
 }
@@ -37,6 +72,21 @@ struct Typed<S: System>(S::Scenario);
 impl<S: System> Erased for Typed<S> {
     fn play(&self) -> Report {
         S::play(&self.0, Purpose::Verdict).report.without_remarks()
+    }
+
+    fn play_for(&self, purpose: Purpose) -> Played<Remarks> {
+        let Played { report, idle, story } = S::play(&self.0, purpose);
+        let json = serde_json::to_value(&report.remarks).expect("remarks are valid JSON");
+        let lines = report.remarks.lines(&report.counts);
+        Played { report: report.with_remarks(Remarks { json, lines }), idle, story }
+    }
+
+    fn seed(&self) -> u64 {
+        S::seed(&self.0)
+    }
+
+    fn describe(&self) -> Description {
+        S::describe(&self.0)
     }
 
     fn trace(&self, digest: String, outcome: Verdict) -> Vec<u8> {

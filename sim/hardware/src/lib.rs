@@ -6,5 +6,7 @@
 pub mod clock;
 pub mod disk;
 pub mod draw;
+pub mod faults;
 pub mod network;
+pub mod spelling;
 pub mod streams;

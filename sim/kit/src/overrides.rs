@@ -2,30 +2,45 @@
 
 use std::fmt;
 
-use clap::{Args, ValueEnum};
+use clap::ValueEnum;
 use serde::{Deserialize, Serialize};
+use sim_core::command::{Choices, Flag};
 use sim_core::hardware::draw::chance;
+use sim_core::hardware::faults::{FaultName, Selection};
 use sim_core::hardware::streams::stream;
 
-pub(crate) trait FaultKind: ValueEnum + Copy + Send + Sync + 'static {}
+pub(crate) trait FaultKind: ValueEnum + Copy + Eq + Send + Sync + 'static {
+    fn shared_name(self) -> FaultName {
+        name(self).parse().expect("each kind of fault has one of the shared names")
+    }
 
-impl<F: ValueEnum + Copy + Send + Sync + 'static> FaultKind for F {}
+    fn named() -> Vec<(Self, FaultName)> {
+        Self::value_variants().iter().map(|kind| (*kind, kind.shared_name())).collect()
+    }
+}
 
-#[derive(Args, Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+impl<F: ValueEnum + Copy + Eq + Send + Sync + 'static> FaultKind for F {}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Overrides<F: FaultKind> {
-    /// Number of operations [default: the seed decides]
-    #[arg(long, value_parser = clap::value_parser!(u16).range(1..=5_000))]
     pub ops: Option<u16>,
-    /// The faults that can happen, separated by commas [default: the constant FAULTS of the adapter]
-    #[arg(long, value_enum, value_delimiter = ',')]
+    /// Empty for those that the adapter promises to survive.
     faults: Vec<F>,
-    /// Let no fault happen
-    #[arg(long, conflicts_with = "faults")]
     no_faults: bool,
 }
 
 impl<F: FaultKind> Overrides<F> {
+    /// Only a name can ask for a fault beyond the `promised` ones.
+    pub fn of(choices: &Choices, promised: &[F]) -> anyhow::Result<Self> {
+        let selection = choices.faults()?.unwrap_or(Selection::Full);
+        let faults = match selection {
+            Selection::Full => Vec::new(),
+            _ => selection.among_promised(&F::named(), |fault| promised.contains(&fault))?,
+        };
+        Ok(Self { ops: choices.count(Flag::Ops, 5_000)?, faults, no_faults: selection == Selection::None })
+    }
+
     /// The kinds of faults that can happen. `promised` are those that the adapter names.
     pub fn allowed<'a>(&'a self, promised: &'a [F]) -> &'a [F] {
         if self.no_faults || !self.faults.is_empty() { &self.faults } else { promised }

@@ -6,7 +6,7 @@ pub(crate) mod compare;
 #[cfg(test)]
 mod examples;
 pub mod html;
-pub mod inspect;
+
 mod last_steps;
 pub(crate) mod names;
 pub mod narrate;
@@ -17,3 +17,6 @@ pub(crate) mod post_mortem;
 pub(crate) mod recording;
 mod statements;
 mod suspects;
+pub(crate) mod text;
+
+pub use crate::inspect;

@@ -20,33 +20,31 @@ pub(crate) struct Run {
     /// The text of the report, with the remarks of the system.
     happened: String,
     story: Vec<Note>,
+    /// The places at which similar runs differ if they fail.
+    suspects: Vec<String>,
 }
 
 impl Run {
     pub(crate) fn of<S: System>(scenario: &S::Scenario) -> Self {
         let Played { report, story, .. } = S::play(scenario, Purpose::Story);
         let (rows, drawn) = (S::describe(scenario).rows, report::draw::<S>(scenario));
-        Self { rows, drawn, happened: report.text(), report: report.without_remarks(), story }
-    }
-
-    /// Plays similar runs, and ranks the places at which the failing ones differ.
-    pub(crate) fn suspects<S: System>(&self, scenario: &S::Scenario) -> Vec<String> {
-        suspects::of_system::<S>(scenario, &self.report)
-    }
-
-    fn events(&self) -> Vec<Event> {
-        let event = |note: &Note| Event {
-            n: note.event,
-            at_ns: note.at_ns,
-            node: None,
-            what: What::Note { text: note.text.clone() },
-        };
-        self.story.iter().map(event).collect()
+        let (happened, report) = (report.text(), report.without_remarks());
+        Self { suspects: suspects::of_system::<S>(scenario, &report), rows, drawn, happened, report, story }
     }
 }
 
+pub(crate) fn events(story: &[Note]) -> Vec<Event> {
+    let event = |note: &Note| Event {
+        n: note.event,
+        at_ns: note.at_ns,
+        node: None,
+        what: What::Note { text: note.text.clone() },
+    };
+    story.iter().map(event).collect()
+}
+
 /// Tells what was found and what came last before it, and then the scenario and the whole story.
-pub(crate) fn show(Run { drawn, report, happened, story, .. }: &Run, suspects: &[String]) -> (String, Verdict) {
+pub(crate) fn show(Run { drawn, report, happened, story, suspects, .. }: &Run) -> (String, Verdict) {
     let mut text = String::new();
     if let Some(Finding { checker, anomaly, message, evidence, .. }) = report.outcome.finding() {
         text = format!("found by {checker}: {anomaly}\n");
@@ -71,11 +69,7 @@ fn tell(text: &mut String, notes: &[Note]) {
     }
 }
 
-pub(crate) fn film(run: &Run) -> (String, Vec<Event>) {
-    (run.report.digest.clone(), run.events())
-}
-
-pub(crate) fn page(run: &Run, suspects: &[String], replay: &str) -> (String, Verdict) {
+pub(crate) fn page(run: &Run, replay: &str) -> (String, Verdict) {
     let Report { seed, outcome, counts, .. } = &run.report;
     let found = outcome.finding().cloned().unwrap_or_else(Finding::nothing);
     let sentence =
@@ -93,14 +87,14 @@ pub(crate) fn page(run: &Run, suspects: &[String], replay: &str) -> (String, Ver
         checker: found.checker,
         anomaly: found.anomaly,
         message: found.message,
-        evidence: suspects::after(found.evidence, suspects),
+        evidence: suspects::after(found.evidence, &run.suspects),
         found_event: found.event,
         found_ns: found.time_us * 1_000,
         decisive: outcome.finding().map(decisive),
         drawn: run.rows.clone(),
         story: run.story.iter().map(sentence).collect(),
         end_ns: run.story.last().map_or(0, |note| note.at_ns).max(counts.virtual_us * 1_000),
-        events: run.events(),
+        events: events(&run.story),
         ..html::Report::default()
     };
     (html::render(&page), outcome.clone())

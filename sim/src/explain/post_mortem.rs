@@ -1,15 +1,12 @@
 //! Writes the post-mortem of a run as an HTML page: what happened, what is to blame, and how a similar run passes.
 
-use std::path::Path;
 use std::time::Duration;
 
 use checkers::history::Outcome;
-use commands::{Progress, files};
+use commands::Progress;
 use scenarios::{Scenario, Told};
 use sim_core::host::cores;
 use sim_core::report::Undone as _;
-use sim_core::saved::Saved;
-use sim_core::trace::Trace;
 
 use crate::explain::compare::{compare, same_names};
 use crate::explain::html::{self, Edge, Operation};
@@ -22,7 +19,6 @@ use crate::host::{WallClock, interrupt};
 use crate::play::{play, watch};
 use crate::run::film::{Event, What};
 use crate::run::verdict::{Finding, REVISION, Verdict};
-use crate::systems::Offered;
 use crate::universe::Watch;
 
 /// About how many events all branches for the plot of the odds may have together. That takes a few seconds.
@@ -30,19 +26,6 @@ const ODDS_EVENTS: u64 = 3_000_000;
 
 /// The time limit of the search for a run that passes, and that of the plot.
 const SEARCH: Duration = Duration::from_secs(10);
-
-/// Plays a scenario and writes its post-mortem to a file. `replay` is the command that plays it again.
-pub fn write<S: Offered>(scenario: &S::Scenario, replay: &str, out: &Path) -> anyhow::Result<Verdict> {
-    let (page, outcome) = S::page(scenario, replay);
-    files::write(out, page.as_bytes())?;
-    Ok(outcome)
-}
-
-pub fn report<S: Offered>(file: &Saved, out: &Path) -> anyhow::Result<Verdict> {
-    let trace = Trace::<S>::parse(file)?;
-    files::check_writable(out)?;
-    write::<S>(&trace.scenario, &format!("cargo run -p sim -- replay {}", file.path().display()), out)
-}
 
 /// Plays a scenario of the cluster and returns its page.
 pub fn page(scenario: &Scenario, replay: &str) -> (String, Verdict) {

@@ -7,12 +7,12 @@ use anyhow::{Context as _, ensure};
 use clap::Args;
 use commands::files;
 use serde::{Deserialize, Serialize};
+use sim_core::command::{print, print_json};
 use sim_core::saved::Saved;
 use stateright::{Checker as _, HasDiscoveries, Model as _};
 
 use super::rules::{self, Rule};
 use super::{Action, Bounds, COMPLETE, Cluster, SAFE};
-use crate::cli::{print, print_json};
 use crate::host::{WallClock, interrupt};
 
 const FORMAT: u32 = 1;
@@ -73,7 +73,7 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<u8> {
         let (rate, verb) = (*states as f64 / seconds, if trace.is_some() { "FAIL " } else { "" });
         tell(format!("{name:<20} {nodes:>5} {states:>9} {depth:>5} {seconds:>7.1} {rate:>8.0}  {verb}{result}"))?;
         if let Some(trace) = trace {
-            tell(format!("{}\nreplay: cargo run -p sim -- replay {}", steps.join("\n"), trace.display()))?;
+            tell(format!("{}\nreplay: {} replay {}", steps.join("\n"), sim_core::program::command(), trace.display()))?;
         }
         let was_interrupted = checked.result == INTERRUPTED;
         all.push(checked);

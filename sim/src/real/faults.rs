@@ -6,8 +6,8 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use clap::ValueEnum;
 use sim_hardware::draw::{Dice, below};
+use sim_hardware::faults::{self, FaultName, Selection};
 
 use super::Halt;
 use super::cluster::{Cluster, Cut};
@@ -17,18 +17,6 @@ use super::report::Report;
 
 /// Tells the dice of this module from others of the same seed.
 const DICE: u64 = u64::from_be_bytes(*b"realness");
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(super) enum Class {
-    None,
-    Full,
-    Kill,
-    Terminate,
-    Pause,
-    Partition,
-    Transfer,
-    Members,
-}
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Fault {
@@ -45,35 +33,37 @@ enum Fault {
 }
 
 /// Each with its class, its name, and the size of the smallest cluster that can have it.
-const FAULTS: [(Fault, Class, &str, usize); 9] = [
-    (Fault::KillLeader, Class::Kill, "kill-leader", 3),
-    (Fault::Kill, Class::Kill, "kill", 1),
-    (Fault::Terminate, Class::Terminate, "terminate", 1),
-    (Fault::Pause, Class::Pause, "pause", 1),
-    (Fault::BlackHole, Class::Partition, "black-hole", 2),
-    (Fault::Reset, Class::Partition, "reset", 2),
-    (Fault::Transfer, Class::Transfer, "transfer", 2),
-    (Fault::Add, Class::Members, "add-member", 2),
-    (Fault::Remove, Class::Members, "remove-member", 2),
+const FAULTS: [(Fault, FaultName, &str, usize); 9] = [
+    (Fault::KillLeader, FaultName::Kill, "kill-leader", 3),
+    (Fault::Kill, FaultName::Kill, "kill", 1),
+    (Fault::Terminate, FaultName::Terminate, "terminate", 1),
+    (Fault::Pause, FaultName::Pause, "pause", 1),
+    (Fault::BlackHole, FaultName::Partition, "black-hole", 2),
+    (Fault::Reset, FaultName::Partition, "reset", 2),
+    (Fault::Transfer, FaultName::Transfer, "transfer", 2),
+    (Fault::Add, FaultName::Members, "add-member", 2),
+    (Fault::Remove, FaultName::Members, "remove-member", 2),
 ];
+
+pub(crate) fn fault_names() -> Vec<FaultName> {
+    FAULTS.iter().map(|(_, name, ..)| *name).collect()
+}
 
 /// The kinds of faults that a run can have.
 pub(super) struct Deck(Vec<Fault>);
 
 impl Deck {
-    /// An error says why the classes do not fit.
-    pub fn new(classes: &[Class], nodes: usize) -> Result<Self, String> {
-        if classes.len() > 1 && classes.contains(&Class::None) {
-            return Err("--faults none cannot be in a list".to_owned());
+    pub fn new(selections: &[Selection], nodes: usize) -> Result<Self, faults::Error> {
+        if selections.len() > 1 && selections.contains(&Selection::None) {
+            return Err(faults::Error::AmountInList("none".into()));
         }
-        let possible = || FAULTS.iter().filter(|(.., least)| nodes >= *least);
-        for class in classes.iter().filter(|class| !matches!(class, Class::None | Class::Full)) {
-            if !possible().any(|(_, of, ..)| of == class) {
-                return Err(format!("--faults {} needs two nodes: raise --nodes", format!("{class:?}").to_lowercase()));
-            }
+        let possible: Vec<_> =
+            FAULTS.iter().filter(|(.., least)| nodes >= *least).map(|(fault, name, ..)| (*fault, *name)).collect();
+        let mut chosen = Vec::new();
+        for selection in selections {
+            chosen.extend(selection.among(&possible)?);
         }
-        let chosen = possible().filter(|(_, class, ..)| classes.contains(class) || classes.contains(&Class::Full));
-        Ok(Self(chosen.map(|(fault, ..)| *fault).collect()))
+        Ok(Self(possible.into_iter().map(|(fault, _)| fault).filter(|fault| chosen.contains(fault)).collect()))
     }
 
     pub fn is_empty(&self) -> bool {

@@ -32,16 +32,19 @@ use clap::Args;
 use commands::Progress;
 use scenarios::file::{IsolationLevel, parse_duration};
 use sim_clients::postgres::{Address, Connection};
+use sim_core::command::{print, print_json};
 use sim_core::verdict::{Finding, Verdict};
+use sim_hardware::faults::Selection;
 
 use self::client::Database;
 use self::cluster::Cluster;
 use self::counter::Counter;
-use self::faults::{Class, Deck, Faults};
+pub(crate) use self::faults::fault_names;
+use self::faults::{Deck, Faults};
 use self::plan::Plan;
 use self::report::Report;
-use crate::cli::{Chosen, chosen, print, print_json};
 use crate::host::{WallClock, interrupt};
+use crate::systems::{Chosen, chosen};
 
 /// How long a database without faults may take for anything that is asked of it.
 const PATIENCE: Duration = Duration::from_mins(1);
@@ -62,8 +65,8 @@ pub(crate) struct Arguments {
     #[arg(long, value_name = "PATH", conflicts_with = "url")]
     program: Option<PathBuf>,
     /// What happens to the nodes: none, full, or a list like kill,partition
-    #[arg(long, value_name = "CLASSES", value_delimiter = ',', default_value = "full", conflicts_with = "url")]
-    faults: Vec<Class>,
+    #[arg(long, value_name = "NAMES", value_delimiter = ',', default_value = "full", conflicts_with = "url")]
+    faults: Vec<Selection>,
     /// Use a database that runs, like `postgres://ann:secret@localhost:5432/test`; repeat it for each of its servers
     #[arg(long)]
     url: Vec<String>,
@@ -126,7 +129,8 @@ fn finding(checker: &str, anomaly: &str, message: String) -> Finding {
 /// Returns the exit code.
 pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<u8> {
     let nodes = arguments.nodes.map_or(0, usize::from);
-    let deck = Deck::new(&arguments.faults, nodes).map_err(|why| anyhow!(why))?;
+    let deck = Deck::new(&arguments.faults, nodes)
+        .with_context(|| format!("--faults does not fit a real cluster with --nodes {nodes}"))?;
     let program = arguments.nodes.map(|_| find_program(arguments.program.as_deref())).transpose()?;
     let (database, servers) = match &program {
         Some(program) => {

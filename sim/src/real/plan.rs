@@ -14,8 +14,7 @@ use super::client::{Database, LONG_TIMEOUT, Session};
 use super::faults::shuffle;
 use super::report::LeftOut;
 use super::round::Round;
-use crate::cli::Chosen;
-use crate::own;
+use crate::systems::Chosen;
 
 /// Tells the dice of this module from others of the same seed.
 const DICE: u64 = u64::from_be_bytes(*b"rotation");
@@ -54,7 +53,7 @@ impl<'a> Plan<'a> {
                 },
                 Chosen::File(path) => {
                     ensure!(arguments.expect.is_none(), "a scenario file has its own rules: leave out --expect");
-                    let file = own::load(path)?;
+                    let file = sim_clients::read_scenario(path)?;
                     file.check_stays_in_schema()?;
                     let why = "for a real run, the options of the command decide";
                     left_out.keys.extend(file.simulated_keys().into_iter().map(|key| (key, why)));

@@ -9,3 +9,7 @@ pub mod trace;
 pub mod verdict;
 
 pub use sim_core::{digest, pace, story};
+
+/// Nodes with Raft and SQL, their clients, and a network between them.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Cluster;

@@ -3,8 +3,8 @@
 use scenarios::{FaultKind, Scenario};
 pub use sim_core::report::{Counts, faults, number, row, seconds};
 
+use crate::run::Cluster;
 use crate::run::remarks::Remarks;
-use crate::systems::Cluster;
 
 /// The result of one run.
 pub type Report = sim_core::report::Report<Remarks>;

@@ -1,6 +1,6 @@
 //! The traces of the cluster. [`sim_core::trace`] reads and writes them.
 
-use crate::systems::Cluster;
+use crate::run::Cluster;
 
 /// The newest format that this version can read. It writes the same.
 pub const FORMAT: u32 = 3;

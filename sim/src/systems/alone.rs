@@ -2,25 +2,25 @@
 
 use std::fmt;
 
-use anyhow::ensure;
 use engine::node::Freshness;
 use engine::storage::{self, AnyStorage};
 use scenarios::knobs::{self, Knobs};
 use scenarios::streams::stream;
-use scenarios::{FaultsMode, Layout, Replacement, StorageOptions};
+use scenarios::{FaultChoice, FaultsMode, Layout, Replacement, StorageOptions};
 use serde::{Deserialize, Serialize};
-use sim_core::System;
-use sim_core::machine::{Class, Drive, Invalid, Plan, scaled};
+use sim_core::command::{Adapter, Branching, Choices, Flag};
+use sim_core::machine::{Class, Drive, Invalid, Plan, expected_counts, scaled};
 use sim_core::shrink::{Dimension, Shrinker};
+use sim_core::{Description, System};
+use sim_hardware::faults::{FaultName, Selection};
 
+use crate::explain::plain;
 use crate::hardware::disk::SimDisk;
 use crate::hardware::draw::{below, chance};
 use crate::orrery::{NodeDisk, encryption};
 
 /// How many other seeds shrinking tries, once a scenario is small.
 const OTHER_SEEDS: usize = 24;
-/// The manual quotes the earlier seeds.
-const FIRST_VARIED_SEED: u64 = 30;
 
 /// What the command line can fix.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -31,32 +31,62 @@ pub struct Overrides {
     pub ops: Option<usize>,
     /// [`FaultsMode::Full`] if not given. [`FaultsMode::Light`] has only kills and power losses.
     pub faults: Option<FaultsMode>,
+    /// The only faults that can happen.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) named_faults: Option<Vec<FaultName>>,
 }
 
-/// The options that mean something only to the cluster.
-fn of_the_cluster(options: &scenarios::Overrides) -> scenarios::Overrides {
-    scenarios::Overrides { ops: None, faults: None, ..options.clone() }
+/// Makes a subject of a system with these faults. Its story explains its runs.
+pub(super) fn adapter<S: System<Overrides = Overrides>>(
+    about: &'static str,
+    faults: Vec<FaultName>,
+    branching: Branching<S>,
+) -> Adapter<S> {
+    let mut adapter = Adapter::new(about, &[Flag::Ops], faults, Overrides::of, branching);
+    adapter.show = |scenario| plain::show(&plain::Run::of::<S>(scenario));
+    adapter.page = |scenario, replay| plain::page(&plain::Run::of::<S>(scenario), replay);
+    adapter.instrumented()
+}
+
+/// The names of the faults of one machine with these destructive classes.
+pub(super) fn machine_faults(destructive: &[Class]) -> Vec<FaultName> {
+    let has = |class: &Class| Class::SURVIVABLE.contains(class) || destructive.contains(class);
+    FaultName::all().filter(|name| Class::named(*name).iter().any(has)).collect()
 }
 
 impl Overrides {
-    /// Whether all options of the command line are among these.
-    pub(super) fn has_all(options: &scenarios::Overrides) -> bool {
-        of_the_cluster(options) == scenarios::Overrides::default()
+    fn of(choices: &Choices) -> anyhow::Result<Self> {
+        let (faults, named_faults) = match choices.faults()? {
+            Some(Selection::Named(names)) => (None, Some(names.into_iter().collect())),
+            Some(amount) => (Some(FaultChoice::of(&amount)?.mode), None),
+            None => (None, None),
+        };
+        Ok(Self { ops: choices.count(Flag::Ops, scenarios::MAX_STEPS)?, faults, named_faults })
     }
 
-    /// Takes the options of the command line, and refuses those of the cluster.
-    pub(super) fn of(options: &scenarios::Overrides, system: &str) -> anyhow::Result<Self> {
-        ensure!(
-            Self::has_all(options),
-            "the system `{system}` takes only --ops and --faults: leave out{}",
-            of_the_cluster(options)
-        );
-        Ok(Self { ops: options.ops, faults: options.faults })
+    /// The named faults, and the members of the named groups.
+    pub(super) fn only(&self) -> Option<Vec<FaultName>> {
+        let named = self.named_faults.as_ref()?;
+        Some(FaultName::all().filter(|other| named.iter().any(|name| name.covers(*other))).collect())
+    }
+
+    /// Removes the kind of crash that was not named.
+    pub(super) fn restrict<Options: Clone, Operation: Clone>(
+        &self,
+        mut plan: Plan<Options, Operation>,
+    ) -> Plan<Options, Operation> {
+        if let Some(names) = self.only() {
+            plan.keep_crashes(&names);
+        }
+        plan
     }
 
     /// Draws the classes of faults. Each seed turns some of them off, so that the others can act for longer.
     pub(super) fn classes(&self, seed: u64, destructive: &[Class]) -> Vec<Class> {
         let random = &mut stream(seed, "classes", 0);
+        if let Some(names) = self.only() {
+            return Class::draw(&names, random);
+        }
         match self.faults.unwrap_or_default() {
             FaultsMode::None => Vec::new(),
             FaultsMode::Light => vec![Class::Crashes],
@@ -71,6 +101,9 @@ impl Overrides {
     }
 
     pub(super) fn expected_faults(&self, destructive: &[Class]) -> Vec<&'static str> {
+        if let Some(names) = self.only() {
+            return names.into_iter().flat_map(expected_counts).collect();
+        }
         let classes = match self.faults.unwrap_or_default() {
             FaultsMode::None => Vec::new(),
             FaultsMode::Light => vec![Class::Crashes],
@@ -82,7 +115,8 @@ impl Overrides {
 
 impl fmt::Display for Overrides {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        scenarios::Overrides { ops: self.ops, faults: self.faults, ..scenarios::Overrides::default() }.fmt(f)
+        scenarios::Overrides { ops: self.ops, faults: self.faults, ..scenarios::Overrides::default() }.fmt(f)?;
+        self.named_faults.iter().try_for_each(|names| write!(f, " --faults {}", FaultName::list(names.iter().copied())))
     }
 }
 
@@ -122,10 +156,9 @@ impl Engine {
         };
         let mut knobs = knobs::draw(seed);
         knobs.retain(|name, _| has_knob(name));
-        let encrypted = seed >= FIRST_VARIED_SEED && chance(&mut stream(seed, "encrypted", 0), 250_000);
-        let has_layout = seed >= FIRST_VARIED_SEED
-            && matches!(storage, StorageOptions::BTree { .. })
-            && chance(&mut stream(seed, "layouts", 0), 600_000);
+        let encrypted = chance(&mut stream(seed, "encrypted", 0), 250_000);
+        let has_layout =
+            matches!(storage, StorageOptions::BTree { .. }) && chance(&mut stream(seed, "layouts", 0), 600_000);
         Self { storage, knobs, encrypted, layout: if has_layout { Layout::draw(seed, 0) } else { Layout::default() } }
     }
 
@@ -156,7 +189,7 @@ impl Engine {
         let knobs = if knobs.is_empty() { "all as by default".into() } else { knobs.join(", ") };
         let encrypted = if self.encrypted { "; encrypted" } else { "" };
         let layout = if self.layout.is_plain() { String::new() } else { format!("; {}", self.layout) };
-        [("storage".into(), format!("{}{layout}{encrypted}", self.storage)), ("knobs".into(), knobs)]
+        [("storage".into(), format!("{}{layout}{encrypted}", self.storage)), (Description::KNOBS.into(), knobs)]
     }
 
     /// Encryption and a layout count like knobs, so that a plan without them is smaller.

@@ -4,27 +4,18 @@
 
 use std::collections::BTreeSet;
 
-use clap::ValueEnum;
 use scenarios::{FaultsMode, Overrides, Recorder, Scenario};
 use sim_core::shrink::{Shrinker, Size};
-use sim_core::sweep::{Options, Summary};
+
 use sim_core::{Description, Note, Played, Purpose, System, saved};
 
-use super::{Kind, Offered};
 use crate::explain::narrate::{Account, Sentence};
-use crate::explain::{inspect, post_mortem};
 use crate::play::watch;
-use crate::run::film::Event;
 use crate::run::remarks::Remarks;
 use crate::run::report::{self, Report};
-use crate::run::verdict::Verdict;
-use crate::run::{migrate, trace};
-use crate::search::{shrink, sweep};
+use crate::run::{Cluster, migrate, trace};
+use crate::search::shrink;
 use crate::universe::Watch;
-
-/// Nodes with Raft and SQL, their clients, and a network between them.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Cluster;
 
 impl System for Cluster {
     const NAME: &'static str = saved::UNNAMED;
@@ -79,8 +70,8 @@ impl System for Cluster {
 
     fn options(seed: u64, name: &str, overrides: &Overrides) -> String {
         // A sweep of the cluster can have universes of the other systems, whose scenarios have the names of their systems.
-        let played = Kind::from_str(name, false).unwrap_or(Kind::Cluster);
-        let system = if played == Kind::drawn(seed, overrides) { "" } else { " --system cluster" };
+        let is_drawn = super::drawn(seed, overrides).is_none_or(|(other, _)| other == name);
+        let system = if is_drawn { "" } else { " --system cluster" };
         format!("{system}{overrides}")
     }
 
@@ -101,27 +92,4 @@ impl System for Cluster {
 fn idle(scenario: &Scenario, record: &Recorder) -> BTreeSet<&'static str> {
     let checks = scenarios::judge(scenario, record, None);
     checks.into_iter().filter(|check| check.comparisons == 0).map(|check| check.checker).collect()
-}
-
-impl Offered for Cluster {
-    fn overrides(options: Overrides) -> anyhow::Result<Overrides> {
-        Ok(options)
-    }
-
-    fn sweep_guided(options: &Options<Self>) -> anyhow::Result<Summary<Self>> {
-        Ok(sweep::sweep_guided(options)?)
-    }
-
-    fn show(scenario: &Scenario) -> (String, Verdict) {
-        inspect::show_cluster(scenario)
-    }
-
-    fn film(scenario: &Scenario) -> (String, Vec<Event>) {
-        let (report, footage) = watch(scenario, Watch { film: true, ..Watch::default() });
-        (report.digest, footage.film)
-    }
-
-    fn page(scenario: &Scenario, replay: &str) -> (String, Verdict) {
-        post_mortem::page(scenario, replay)
-    }
 }

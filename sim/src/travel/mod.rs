@@ -4,7 +4,6 @@
 //! | --- | --- |
 //! | [`debug`] | goes to any moment, and looks at the nodes |
 //! | [`whatif`] | plays the run without a fault, or with another one |
-//! | [`why`] | finds the moment from which its failure was certain |
 //! | [`live`] | shows it in a browser, whose visitor adds faults |
 //!
 //! All of them rest on one fact: a run repeats exactly. So none saves a state. Each plays the run again.
@@ -12,17 +11,17 @@
 mod debug;
 mod live;
 mod whatif;
-mod why;
 
 use std::path::Path;
 
 use anyhow::ensure;
 use clap::Subcommand;
 use scenarios::Scenario;
+use sim_core::System as _;
 use sim_core::saved::Saved;
 use sim_core::trace::Trace;
 
-use crate::systems::{Cluster, Kind};
+use crate::systems::{self, Cluster};
 
 #[derive(Subcommand)]
 pub(crate) enum Travel {
@@ -30,10 +29,8 @@ pub(crate) enum Travel {
     Debug(debug::Arguments),
     /// Play a trace without a fault or with another one, and tell the first difference that matters
     Whatif(whatif::Arguments),
-    /// Plot the probability of a trace's failure over time, and find the moment from which it was certain
-    Why(why::Arguments),
     /// Serve a page that plays a universe, in which you crash nodes, cut links and type SQL
-    Live(live::Arguments),
+    Live(Box<live::Arguments>),
 }
 
 impl Travel {
@@ -42,7 +39,6 @@ impl Travel {
         match self {
             Self::Debug(arguments) => debug::run(&arguments),
             Self::Whatif(arguments) => whatif::run(&arguments),
-            Self::Why(arguments) => why::run(&arguments),
             Self::Live(arguments) => live::run(&arguments),
         }
     }
@@ -51,10 +47,10 @@ impl Travel {
 /// The scenario of a trace, which must be of the cluster.
 fn load(path: &Path) -> anyhow::Result<Scenario> {
     let file = Saved::read(path)?;
-    let (name, system) = (path.display(), file.system());
+    let (name, system) = (path.display(), systems::subjects().name_of(&file)?);
     ensure!(
-        Kind::of(&file)? == Kind::Cluster,
-        "{name} is of the system `{system}`, and this command needs a cluster: try `sim show`"
+        system == Cluster::NAME,
+        "{name} is of the system `{system}`, and this command needs a cluster of Orrery's simulated nodes: try `sim show`"
     );
     Ok(Trace::<Cluster>::parse(&file)?.scenario)
 }

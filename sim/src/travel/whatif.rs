@@ -12,9 +12,9 @@ use commands::files;
 use scenarios::file::parse_fault;
 use scenarios::{Scenario, Told};
 use serde::Serialize;
+use sim_core::command::{print, print_json};
 use sim_core::trace::Trace;
 
-use crate::cli::{print, print_json};
 use crate::explain::compare::{compare, same_names};
 use crate::explain::html::Comparison;
 use crate::explain::narrate::{Account, moment};

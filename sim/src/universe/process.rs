@@ -4,13 +4,13 @@ use std::cell::RefCell;
 use std::convert::Infallible;
 use std::rc::Rc;
 
+use sim_core::isolation::resume_caught_panic;
 use tracing::Instrument;
 
 use super::system::{Input, Node as _, Output, System};
 use super::{Death, Universe, tasks};
 use crate::hardware::disk::SimDisk;
 use crate::hardware::network::Address;
-use crate::play::resume_caught_panic;
 
 /// Runs one process of a node: recovery, and then turns until the process is killed or ends itself.
 pub async fn live<S: System>(universe: Rc<Universe<S>>, id: u8) {

@@ -13,6 +13,7 @@
 //! | `sandbox` | starts the tracer in namespaces of its own |
 //! | `crash` | makes the images that a power loss could leave of a recording, and judges and shrinks them |
 //! | [`cluster`] | plays several servers and their clients under the faults of a plan |
+//! | `worker` | plays a run in a new process, for callers with threads |
 //! | `cli` | `sim exec` and `sim crash` |
 //!
 //! On other systems than Linux on x86-64, this crate is empty.
@@ -35,7 +36,9 @@ mod run;
 mod sandbox;
 mod tracer;
 mod tree;
+#[doc(hidden)]
+pub mod worker;
 
-pub use cli::{Command, main};
+pub use cli::{Command, add_subjects, main, run_as_worker};
 pub use error::Error;
 pub use film::{diff, is_film};

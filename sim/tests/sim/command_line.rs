@@ -46,7 +46,7 @@ fn saved_trace(name: &str) -> String {
 
 #[test]
 fn a_run_tells_what_was_drawn_happened_and_checked() {
-    let output = sim(&["--seed", "3", "--scenario", "bank"]);
+    let output = sim(&["--seed", "3", "--scenario", "bank", "-v"]);
     let shown = text(&output.stdout);
     assert_eq!(output.status.code(), Some(0), "{shown}");
     for words in ["universe 3: scenario bank", "drawn", "happened", "checked", "\nPASS seed=3 rev="] {
@@ -231,14 +231,14 @@ fn a_signal_ends_a_sweep_like_a_time_limit() {
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 fn the_content_of_a_file_chooses_a_cluster_of_programs() {
     let etcd = crate::program::example("etcd");
-    refused(&["--seed", "1", "--scenario", &etcd, "--nodes", "3"], &["unexpected argument '--nodes'"]);
+    refused(&["--seed", "1", "--scenario", &etcd, "--nodes", "3"], &["`programs`", "leave out --nodes 3"]);
     refused(&["sweep", "--seeds", "0..1", &format!("--scenario={etcd}"), "--faults", "failover"], &["does not allow"]);
     let trace = include_str!("../../clusters/tests/format-4.json").replace("\"sleep\"", "\"no-such-server\"");
     let trace = write("programs.json", trace);
     for command in ["replay", "show", "shrink", "why"] {
         refused(&[command, &trace], &["cannot find the program"]);
     }
-    refused(&["debug", &trace], &["cluster of other programs"]);
+    refused(&["debug", &trace], &["of the system `programs`"]);
 }
 
 #[test]

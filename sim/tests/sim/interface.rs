@@ -48,7 +48,7 @@ fn add_keys(path: &str, value: &Value, found: &mut BTreeSet<String>) {
 
 fn flags(folder: &Folder) -> BTreeSet<String> {
     let overview = folder.sim("--help", 0);
-    let listed = overview.lines().skip_while(|line| *line != "Commands:").take_while(|line| !line.is_empty());
+    let listed = overview.lines().take_while(|line| *line != "Play one universe:");
     let commands = listed.filter_map(|line| line.strip_prefix("  ")?.split(' ').next());
     let mut found = BTreeSet::new();
     for command in commands.chain([""]).collect::<BTreeSet<_>>() {

@@ -21,6 +21,7 @@ mod reports;
 mod scenario_files;
 mod shrinking;
 mod sql_scripts;
+mod subjects;
 mod sweep_at_scale;
 mod systems;
 mod trace_formats;

@@ -40,6 +40,11 @@ impl Folder {
         Self(Self::new().0, env!("CARGO_BIN_EXE_sim").into())
     }
 
+    /// For another program of the workspace, which `cargo test` builds unless `-p` leaves it out.
+    pub fn with_program(name: &str) -> Self {
+        Self(Self::new().0, Path::new(env!("CARGO_BIN_EXE_sim")).with_file_name(name))
+    }
+
     pub fn path(&self, name: &str) -> PathBuf {
         self.0.path().join(name)
     }
@@ -53,7 +58,7 @@ impl Folder {
     }
 
     /// `line` has the arguments as a shell splits them.
-    fn command(&self, line: &str) -> Command {
+    pub fn command(&self, line: &str) -> Command {
         let mut command = Command::new(&self.1);
         command.args(shlex::split(line).unwrap()).current_dir(self.0.path());
         command

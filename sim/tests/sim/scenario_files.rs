@@ -203,6 +203,15 @@ fn a_pass_names_the_lines_that_never_ran() {
 }
 
 #[test]
+fn a_sweep_needs_a_write_but_not_in_each_universe() {
+    let script = |condition| format!("SELECT 1;\n\\if {condition}\nINSERT INTO t VALUES (:serial);\n\\endif");
+    let never = file(CALM, &script("false"), &invariant("never", "SELECT 1 FROM t"));
+    assert_has(&never.sim("sweep --scenario a.toml --seeds 0..2", 5), &["no write of your scripts"]);
+    assert_has(&never.sim("levels a.toml --seeds 0..1", 5), &["no write of your scripts"]);
+    file(CALM, &script("random(1, 10) = 1"), "").sim("sweep --scenario a.toml --seeds 0..10", 0);
+}
+
+#[test]
 fn a_run_that_tests_nothing_is_vacuous() {
     let rule = invariant("finally", "SELECT 1 FROM t HAVING count(*) = 0");
     for (script, words) in [

@@ -2,14 +2,16 @@
 
 use std::collections::BTreeSet;
 use std::ops::Range;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
 use clap::Args;
 use commands::files;
 
-use super::{Output, merge_system, print, print_json, refuse_same, seeds, shrink_trace};
+use super::sweeps::merged;
+use super::{Output, print, print_json, refuse_same, seeds, shrink_trace};
+use crate::brief::Detail;
 use crate::host::{cores, interrupt};
 use crate::odds::{self, Odds};
 use crate::saved::Saved;
@@ -55,21 +57,36 @@ pub struct Sweep {
     #[arg(long, conflicts_with = "recheck")]
     twice: bool,
     #[command(flatten)]
-    output: Output,
+    pub(super) output: Output,
 }
 
 impl Sweep {
     /// A process sweeps only one shard, so the others are not missing.
-    const PARTIAL: bool = true;
+    pub(super) const PARTIAL: bool = true;
 
     /// Checks the arguments, and catches Ctrl-C from now on.
     pub fn begin<S: System>(&self, overrides: S::Overrides) -> anyhow::Result<sweep::Options<S>> {
-        let Self { seeds, shard, jobs, time_limit, failures, recheck, twice, output } = self;
-        ensure!(shard.count(seeds) > 0, "shard {shard} of {seeds:?} holds no seed: use fewer shards");
-        // A sweep can take hours, so files that cannot be written must fail before it.
-        output.check(&[])?;
-        files::check_writable(&failures.join("writable"))?;
+        let options = self.options(overrides)?;
+        self.check_outputs()?;
         interrupt::listen()?;
+        Ok(options)
+    }
+
+    /// The paths that the sweep writes to, each after its option.
+    pub fn outputs(&self) -> impl Iterator<Item = (&'static str, &Path)> {
+        self.output.files().chain([("--failures", self.failures.as_path())])
+    }
+
+    /// A sweep can take hours, so files that cannot be written must fail before it.
+    pub fn check_outputs(&self) -> anyhow::Result<()> {
+        self.output.check(&[])?;
+        Ok(files::check_writable(&self.failures.join("writable"))?)
+    }
+
+    /// Like [`Sweep::begin`], but touches no file and catches no signal.
+    pub fn options<S: System>(&self, overrides: S::Overrides) -> anyhow::Result<sweep::Options<S>> {
+        let Self { seeds, shard, jobs, time_limit, failures, recheck, twice, output: _ } = self;
+        ensure!(shard.count(seeds) > 0, "shard {shard} of {seeds:?} holds no seed: use fewer shards");
         Ok(sweep::Options {
             seeds: seeds.clone(),
             shard: *shard,
@@ -89,13 +106,23 @@ impl Sweep {
         summary: &Summary<S>,
         explain: &dyn Fn(&[Failure]) -> anyhow::Result<()>,
     ) -> anyhow::Result<u8> {
-        // The files come first: explanations take time, and a scheduler kills soon after its SIGTERM.
+        self.save(summary)?;
+        explain(&summary.failures)?;
+        self.output.show(summary, Self::PARTIAL)
+    }
+
+    /// Like [`Sweep::end`], for a command that prints a summary of its own.
+    pub fn publish<S: System>(&self, summary: &Summary<S>) -> anyhow::Result<()> {
+        self.save(summary)?;
+        if self.output.github { print(&summary.github_commands(Self::PARTIAL)) } else { Ok(()) }
+    }
+
+    /// Call this before explanations: they take time, and a scheduler kills soon after its SIGTERM.
+    pub(super) fn save<S: System>(&self, summary: &Summary<S>) -> anyhow::Result<()> {
         if self.output.wants_results() {
             self.output.save(&Results::new(summary.clone())?)?;
         }
-        self.output.write(summary, Self::PARTIAL)?;
-        explain(&summary.failures)?;
-        self.output.show(summary, Self::PARTIAL)
+        self.output.write(summary, Self::PARTIAL)
     }
 }
 
@@ -144,7 +171,7 @@ impl Reports {
             }
         }
         let out = file.path().with_extension("html");
-        let (html, _) = page(&trace.scenario, &format!("{} replay {}", program::this().command, path.display()));
+        let (html, _) = page(&trace.scenario, &format!("{} replay {}", program::command(), path.display()));
         files::write(&out, html.as_bytes())?;
         eprintln!("seed {seed}: report: {}", out.display());
         Ok(())
@@ -176,7 +203,13 @@ impl Merge {
     }
 
     pub fn run<S: System>(&self, files: &[Saved]) -> anyhow::Result<u8> {
-        merge_system::<S>(files, self.mixed_revisions, self.partial, &self.failures, &self.output)
+        self.run_in::<S>(files, Detail::Full)
+    }
+
+    pub(super) fn run_in<S: System>(&self, files: &[Saved], detail: Detail) -> anyhow::Result<u8> {
+        let summary = merged::<S>(files, self.mixed_revisions, self.partial, &self.failures, &self.output)?;
+        self.output.show_failures(&summary)?;
+        self.output.show_table(&summary, self.partial, detail)
     }
 }
 
@@ -207,6 +240,14 @@ impl Shrink {
 
     pub fn read(&self) -> anyhow::Result<Saved> {
         refuse_same(&self.path, &self.out())?;
+        if let Some(steps) = &self.steps {
+            let is_step = |path: &PathBuf| {
+                path.file_stem().is_some_and(|stem| stem.as_encoded_bytes().iter().all(u8::is_ascii_digit))
+            };
+            let is_in_danger = steps.is_dir()
+                && files::list(steps)?.iter().any(|path| is_step(path) && files::are_same(path, &self.path));
+            ensure!(!is_in_danger, "a step could overwrite {}: choose another folder for --steps", self.path.display());
+        }
         Ok(Saved::read(&self.path)?)
     }
 

@@ -1,18 +1,32 @@
-//! The commands that all programs on the core share, so that they print and exit alike.
+//! The one command line of all programs on the core, so that they take the same flags, and print and exit alike.
 //!
-//! A program parses its own arguments, chooses its system, and calls these functions. Each command returns its exit code.
-//! Errors are only shown to the user, so they have no types of their own.
+//! An [`Adapter`] makes a [`System`](crate::System) a *subject* of the commands. A program is a [`CommandLine`] with its
+//! [`Subjects`], and perhaps subcommands of its own. A command learns its subject from `--system` or from its file, and returns its
+//! exit code. Errors are only shown to the user, so they have no types of their own.
 
+mod adapter;
 mod arguments;
+mod choices;
+mod file_kind;
+mod help;
+mod line;
 mod runs;
+mod story;
+mod subjects;
 mod sweeps;
 
 use std::io::Write;
+use std::path::Path;
 
 use anyhow::Context;
 
+pub use adapter::{Adapter, Branching};
 pub use arguments::{Merge, Reports, Shrink, Sweep, Why};
+pub use choices::{Choices, Flag};
+pub use help::Task;
+pub use line::CommandLine;
 pub use runs::{play_seed, refuse_same, replay, show, shrink_trace};
+pub use subjects::Subjects;
 pub use sweeps::{Output, merge_system, seeds};
 
 pub fn print(text: &str) -> anyhow::Result<()> {
@@ -25,4 +39,14 @@ pub fn print(text: &str) -> anyhow::Result<()> {
 
 pub fn print_json(value: &impl serde::Serialize) -> anyhow::Result<()> {
     print(&(serde_json::to_string_pretty(value)? + "\n"))
+}
+
+/// Refuses an output that would replace a file which the command has read.
+pub fn spare_input(output: &Path) -> anyhow::Result<()> {
+    anyhow::ensure!(
+        !commands::files::is_input(output),
+        "{} is an input of this command: write to another file",
+        output.display()
+    );
+    Ok(())
 }

@@ -6,11 +6,12 @@ use anyhow::{Context, bail};
 use commands::files;
 
 use super::{print, print_json};
+use crate::brief::Detail;
 use crate::host::interrupt;
 use crate::saved::Saved;
 use crate::trace::Trace;
 use crate::verdict::Verdict;
-use crate::{Purpose, System, digest, isolation, program, report, shrink};
+use crate::{Purpose, System, Universe, digest, isolation, program, report, shrink};
 
 /// Plays a seed, prints its report, and saves it as `trace`.
 pub fn play_seed<S: System>(
@@ -20,29 +21,43 @@ pub fn play_seed<S: System>(
     twice: bool,
     json: bool,
 ) -> anyhow::Result<u8> {
-    let scenario = S::draw(seed, overrides);
+    let universe = Universe::of::<S>(S::draw(seed, overrides));
+    let options = S::options(seed, universe.describe().name, overrides);
+    play_universe(&universe, &options, trace, twice, json, Detail::Full)
+}
+
+/// `options` are those with which `--seed` draws this universe again.
+pub(super) fn play_universe(
+    universe: &Universe,
+    options: &str,
+    trace: Option<&Path>,
+    twice: bool,
+    json: bool,
+    detail: Detail,
+) -> anyhow::Result<u8> {
+    let seed = universe.seed();
     if !json {
-        print(&report::draw::<S>(&scenario))?;
+        print(&detail.scenario(seed, &universe.describe()))?;
     }
-    let play = || S::play(&scenario, Purpose::Verdict).report;
+    let play = || universe.play_for(Purpose::Verdict).report;
     let report = if twice { isolation::twice(play) } else { play() };
     let outcome = report.outcome.clone();
     if let Some(path) = trace {
-        Trace::<S>::new(scenario, report.digest.clone(), outcome.clone()).save(path)?;
+        universe.save(report.digest.clone(), outcome.clone(), path)?;
     }
     if json {
         print_json(&report)?;
     } else {
-        print(&report.text())?;
+        print(&detail.result(&report))?;
         let again = match trace {
             Some(path) => format!("replay {}", path.display()),
-            None => format!("--seed {seed}{}", S::options(seed, &report.scenario, overrides)),
+            None => format!("--seed {seed}{options}"),
         };
         let line = outcome.line(seed);
         if outcome.is_pass() {
             print(&format!("{line} digest={}\n", report.digest))?;
         } else {
-            print(&format!("{line} digest={} | replay: {} {again}\n", report.digest, program::this().command))?;
+            print(&format!("{line} digest={} | replay: {} {again}\n", report.digest, program::command()))?;
         }
     }
     Ok(outcome.exit_code())
@@ -50,10 +65,15 @@ pub fn play_seed<S: System>(
 
 /// Plays a trace, and tells whether its verdict and its digest are the same.
 pub fn replay<S: System>(trace: &Trace<S>, json: bool) -> anyhow::Result<u8> {
+    replay_in(trace, json, Detail::Full)
+}
+
+pub(super) fn replay_in<S: System>(trace: &Trace<S>, json: bool, detail: Detail) -> anyhow::Result<u8> {
+    let universe = Universe::of::<S>(trace.scenario.clone());
     if !json {
-        print(&report::draw::<S>(&trace.scenario))?;
+        print(&detail.scenario(universe.seed(), &universe.describe()))?;
     }
-    let report = S::play(&trace.scenario, Purpose::Verdict).report;
+    let report = universe.play_for(Purpose::Verdict).report;
     // The event and the time of a failure can change with the source, so only the signatures are compared.
     let same_verdict = report.outcome.signature() == trace.outcome.signature();
     let incomparable = digest::why_incomparable(trace.digest_version);
@@ -68,7 +88,7 @@ pub fn replay<S: System>(trace: &Trace<S>, json: bool) -> anyhow::Result<u8> {
         });
         print_json(&result)?;
     } else {
-        print(&report.text())?;
+        print(&detail.result(&report))?;
         print(&format!("{} digest={}\n", report.outcome.line(report.seed), report.digest))?;
         print(&format!(
             "verdict: {}; digest: {} (the trace is of revision {})\n",
@@ -112,20 +132,14 @@ pub fn shrink_trace<S: System>(file: &Saved, out: &Path, options: &shrink::Optio
             print(&report::evidence(finding))?;
         }
         let line = shrunk.report.outcome.line(shrunk.report.seed);
-        print(&format!("{line} | replay: {} replay {}\n", program::this().command, out.display()))?;
+        print(&format!("{line} | replay: {} replay {}\n", program::command(), out.display()))?;
     }
     Ok(0)
 }
 
 /// Plays a scenario, and tells its whole story.
 pub fn show<S: System>(scenario: &S::Scenario) -> anyhow::Result<u8> {
-    let played = S::play(scenario, Purpose::Story);
-    let mut text = report::draw::<S>(scenario) + "\nwhat happens\n";
-    for note in &played.story {
-        let us = note.at_ns / 1_000;
-        report::row(&mut text, &format!("  {:>2}.{:06} s  ", us / 1_000_000, us % 1_000_000), &note.text);
-    }
-    let run = played.report;
-    print(&format!("{text}\n{}{}\n", run.text(), run.outcome.line(run.seed)))?;
-    Ok(run.outcome.exit_code())
+    let (text, outcome) = super::story::text::<S>(scenario);
+    print(&text)?;
+    Ok(outcome.exit_code())
 }

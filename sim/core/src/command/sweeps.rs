@@ -7,18 +7,19 @@ use anyhow::{Context, bail};
 use clap::Args;
 use commands::files;
 
-use super::{print, print_json};
+use super::{print, print_json, spare_input};
 use crate::System;
+use crate::brief::Detail;
 use crate::saved::Saved;
 use crate::sweep::results::Error;
-use crate::sweep::{Results, Summary, merge};
+use crate::sweep::{Results, Summary, merge, trace_name};
 
 /// Where to write the summary, and in which formats
 #[derive(Args)]
 pub struct Output {
     /// Print the summary as JSON
     #[arg(long)]
-    json: bool,
+    pub(super) json: bool,
     /// Write the results as JSON, for `merge`
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
@@ -27,7 +28,7 @@ pub struct Output {
     junit: Option<PathBuf>,
     /// Also print failures as workflow commands of GitHub Actions
     #[arg(long, conflicts_with = "json")]
-    github: bool,
+    pub(super) github: bool,
     /// Append the summary to this file as Markdown, for the job summary of GitHub Actions
     #[arg(long, value_name = "FILE")]
     github_summary: Option<PathBuf>,
@@ -52,23 +53,44 @@ pub fn merge_system<S: System>(
     failures: &Path,
     output: &Output,
 ) -> anyhow::Result<u8> {
+    output.show(&merged::<S>(files, mixed_revisions, partial, failures, output)?, partial)
+}
+
+/// Merges results, and writes all files.
+pub(super) fn merged<S: System>(
+    files: &[Saved],
+    mixed_revisions: bool,
+    partial: bool,
+    failures: &Path,
+    output: &Output,
+) -> anyhow::Result<Summary<S>> {
     let parse = |file: &Saved| Results::<S>::parse(file).map(|results| (file.path().to_path_buf(), results));
     let results = files.iter().map(parse).collect::<Result<Vec<_>, _>>()?;
     let mut results = merge(results, mixed_revisions)?.context("there is nothing to merge")?;
+    for failure in &results.summary.failures {
+        let trace = failures.join(trace_name(S::NAME, failure.seed, failure.guided));
+        if files.iter().any(|file| files::are_same(file.path(), &trace)) {
+            bail!("a trace would overwrite the input {}: choose another folder with --failures", trace.display());
+        }
+    }
     results.unpack(failures)?;
     output.save(&results)?;
     output.write(&results.summary, partial)?;
-    output.show(&results.summary, partial)
+    Ok(results.summary)
 }
 
 impl Output {
-    /// Checks that all files can be written, and that none of them is used twice.
-    pub fn check(&self, inputs: &[PathBuf]) -> anyhow::Result<()> {
+    /// The files to write, each after its option.
+    pub(super) fn files(&self) -> impl Iterator<Item = (&'static str, &Path)> {
         let Self { json: _, out, junit, github: _, github_summary } = self;
         let outputs = [("--out", out), ("--junit", junit), ("--github-summary", github_summary)];
+        outputs.into_iter().filter_map(|(option, path)| Some((option, path.as_deref()?)))
+    }
+
+    /// Checks that all files can be written, and that none of them is used twice.
+    pub fn check(&self, inputs: &[PathBuf]) -> anyhow::Result<()> {
         let mut used: Vec<(&str, &Path)> = inputs.iter().map(|path| ("an input", path.as_path())).collect();
-        for (option, path) in outputs {
-            let Some(path) = path else { continue };
+        for (option, path) in self.files() {
             // The summary is appended, so an empty append tests it without a change of its content.
             let written =
                 if option == "--github-summary" { files::append(path, b"") } else { files::check_writable(path) };
@@ -79,6 +101,11 @@ impl Output {
             used.push((option, path));
         }
         Ok(())
+    }
+
+    /// Refuses to overwrite a file that the command has read.
+    pub(super) fn spare_inputs(&self) -> anyhow::Result<()> {
+        self.files().try_for_each(|(_, path)| spare_input(path))
     }
 
     /// Whether [`Output::save`] writes a file.
@@ -108,10 +135,27 @@ impl Output {
 
     /// Prints a summary. Returns the exit code.
     pub fn show<S: System>(&self, summary: &Summary<S>, partial: bool) -> anyhow::Result<u8> {
+        self.show_failures(summary)?;
+        self.show_table(summary, partial, Detail::Full)
+    }
+
+    pub(super) fn show_failures<S: System>(&self, summary: &Summary<S>) -> anyhow::Result<()> {
+        if self.json {
+            return Ok(());
+        }
+        summary.failures.iter().try_for_each(|failure| print(&(failure.line() + "\n")))
+    }
+
+    pub(super) fn show_table<S: System>(
+        &self,
+        summary: &Summary<S>,
+        partial: bool,
+        detail: Detail,
+    ) -> anyhow::Result<u8> {
         if self.json {
             print_json(summary)?;
         } else {
-            print(&summary.text(partial))?;
+            print(&summary.table(partial, detail))?;
             if self.github {
                 print(&summary.github_commands(partial))?;
             }

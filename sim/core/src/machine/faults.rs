@@ -6,6 +6,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::hardware::disk::{DeviceOptions, DiskOptions};
 use crate::hardware::draw::{Draw, MILLION, below, chance};
+use crate::hardware::faults::FaultName;
+use crate::odds::Fork;
 
 /// The disk of a machine. Its rates of errors, wrong reads and power losses apply only with [`Fault::Unreliable`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -36,6 +38,8 @@ pub enum Fault {
     PowerLoss,
     /// After the end, durable data is destroyed. `file` counts through the files in the order of their names, again and again.
     Damage { how: Damage, file: u32, permille: u32 },
+    /// The disk and the tasks go on with other random choices, in whichever life the event comes.
+    Fork(Fork),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -64,6 +68,7 @@ impl fmt::Display for Fault {
             Self::Unreliable => f.write_str("the disk is unreliable"),
             Self::PowerAfter { operations } => write!(f, "the power fails after {operations} disk operations"),
             Self::Full { free } => write!(f, "{free} bytes are free"),
+            Self::Fork(fork) => write!(f, "other random choices after event {}", fork.event),
             Self::Kill => f.write_str("ends by a kill"),
             Self::PowerLoss => f.write_str("ends by a power loss"),
             Self::Damage { how, .. } => write!(f, "{} afterwards", how.name()),
@@ -98,6 +103,26 @@ impl Class {
     pub const DESTRUCTIVE: [Self; 3] =
         [Self::Damage(Damage::Rot), Self::Damage(Damage::LostSector), Self::Damage(Damage::MisdirectedWrite)];
 
+    /// The classes for the name of a fault, of which a seed draws one. Empty if a single machine does not have it.
+    pub fn named(name: FaultName) -> &'static [Self] {
+        match name {
+            FaultName::Kill | FaultName::PowerLoss => &[Self::Crashes],
+            FaultName::DiskErrors => &[Self::Errors],
+            FaultName::DroppedPages => &[Self::DroppedPages],
+            FaultName::FullDisk => &[Self::FullDisk],
+            FaultName::WrongReads => &[Self::WrongReads],
+            FaultName::OldBlocks => &[Self::OldBlocks],
+            FaultName::Damage => &Self::DESTRUCTIVE,
+            _ => &[],
+        }
+    }
+
+    /// Draws a class for each name that has one.
+    pub fn draw(names: &[FaultName], random: &mut impl Draw) -> Vec<Self> {
+        let choices = names.iter().copied().map(Self::named).filter(|classes| !classes.is_empty());
+        choices.map(|classes| classes[below(random, classes.len() as u64) as usize]).collect()
+    }
+
     /// The names under which its faults are counted.
     pub fn counted_as(self) -> Vec<&'static str> {
         match self {
@@ -116,6 +141,15 @@ impl Class {
             Self::OldBlocks => vec!["old block shown"],
             Self::Damage(how) => vec![how.name()],
         }
+    }
+}
+
+/// The counts of faults that a long sweep with this one should have.
+pub fn expected_counts(name: FaultName) -> Vec<&'static str> {
+    match name {
+        FaultName::Kill => vec!["process crash"],
+        FaultName::PowerLoss => vec!["power loss", "write lost", "write torn"],
+        _ => Class::named(name).iter().copied().flat_map(Class::counted_as).collect(),
     }
 }
 

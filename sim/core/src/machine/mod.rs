@@ -13,13 +13,15 @@ use std::rc::Rc;
 
 use crate::digest::Digest;
 use crate::hardware::disk::{Counters, SimDisk};
+use crate::hardware::draw::{Dice, Draw as _};
 use crate::hardware::streams::stream;
 use crate::host::thread_cpu_us;
+use crate::odds::Fork;
 use crate::report::{Counts, Report, disk_faults};
 use crate::verdict::{Finding, Verdict};
 use crate::{Note, Played, Purpose, isolation, tasks};
 
-pub use faults::{Class, Damage, Drive, Fault, scaled};
+pub use faults::{Class, Damage, Drive, Fault, expected_counts, scaled};
 pub use plan::{Invalid, Life, Plan};
 
 /// What [`play`] needs to know about a system.
@@ -66,6 +68,9 @@ pub struct Machine {
     hits_before: Cell<u64>,
     is_short_of_space: Cell<bool>,
     damage: Cell<Option<Damage>>,
+    fork: Cell<Option<Fork>>,
+    /// After a fork, these decide which later faults happen.
+    dice: RefCell<Option<Dice>>,
     digest: RefCell<Digest>,
     counts: RefCell<Counts>,
     /// In the order of [`Subject::checkers`].
@@ -87,6 +92,8 @@ impl Machine {
             hits_before: Cell::new(0),
             is_short_of_space: Cell::new(false),
             damage: Cell::new(None),
+            fork: Cell::new(None),
+            dice: RefCell::new(None),
             digest: RefCell::default(),
             counts: RefCell::default(),
             comparisons: RefCell::new(vec![0; subject.checkers.len()]),
@@ -98,6 +105,7 @@ impl Machine {
     pub fn begin_life(&self, faults: &[Fault]) -> SimDisk {
         self.lives.set(self.lives.get() + 1);
         self.record(format!("life {} begins", self.lives.get()));
+        let faults = &self.happening(faults);
         self.disk.restart();
         self.hits_before.set(hits(&self.disk.counters()));
         let is_unreliable = faults.contains(&Fault::Unreliable);
@@ -108,6 +116,7 @@ impl Machine {
         self.is_short_of_space.set(false);
         for fault in faults {
             match *fault {
+                Fault::Fork(fork) => self.fork.set(Some(fork)),
                 Fault::PowerAfter { operations } => self.disk.crash_after(operations),
                 Fault::Full { free } => {
                     self.disk.set_capacity(Some(self.disk.used().saturating_add(free)));
@@ -123,6 +132,7 @@ impl Machine {
 
     /// Ends the process. `shut_down` must drop what the system holds. If a fault ends the process, the disk is gone by then.
     pub fn end_life(&self, faults: &[Fault], shut_down: impl FnOnce()) {
+        let faults = &self.happening(faults);
         if faults.contains(&Fault::PowerLoss) {
             self.disk.power_loss();
             self.record("the power is off".into());
@@ -140,6 +150,12 @@ impl Machine {
                 self.destroy(how, file as usize, permille);
             }
         }
+    }
+
+    /// All these faults, or most of them after a fork.
+    fn happening(&self, faults: &[Fault]) -> Vec<Fault> {
+        let mut dice = self.dice.borrow_mut();
+        faults.iter().copied().filter(|_| dice.as_mut().is_none_or(Fork::keeps_fault)).collect()
     }
 
     fn destroy(&self, how: Damage, file: usize, permille: u32) {
@@ -188,6 +204,11 @@ impl Machine {
         let mut digest = self.digest.borrow_mut();
         digest.event(0, &[at_ns, disk.operations, disk.bytes_written]);
         digest.bytes(text.as_bytes());
+        if let Some(mut dice) = Fork::take_if_due(&self.fork, digest.events()) {
+            tasks::reseed(dice.draw());
+            self.disk.reseed(dice.draw());
+            self.dice.replace(Some(dice));
+        }
         tracing::info!("{text}");
         if let Some(story) = &self.story {
             story.borrow_mut().push(Note { at_ns, event: digest.events(), text });

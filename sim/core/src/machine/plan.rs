@@ -5,7 +5,9 @@ use serde::{Deserialize, Serialize};
 use super::faults::{self, Class, Drive, Fault};
 use crate::System;
 use crate::hardware::draw::{MILLION, below};
+use crate::hardware::faults::FaultName;
 use crate::hardware::streams::stream;
+use crate::odds::Fork;
 use crate::report::number;
 use crate::shrink::{Dimension, Shrinker, Size};
 
@@ -72,6 +74,30 @@ impl<Options: Clone, Operation: Clone> Plan<Options, Operation> {
             drive,
             lives: faults::draw(random, classes, count).into_iter().map(life).collect(),
         }
+    }
+
+    /// Removes the kills or the power losses unless they are named. [`Class::Crashes`] draws both.
+    pub fn keep_crashes(&mut self, names: &[FaultName]) {
+        let loses_power = names.contains(&FaultName::PowerLoss);
+        if !loses_power {
+            self.drive.device.crash_in_flight_ppm = 0;
+        }
+        for life in &mut self.lives {
+            life.faults.retain(|fault| match fault {
+                Fault::Kill => names.contains(&FaultName::Kill),
+                Fault::PowerLoss | Fault::PowerAfter { .. } => loses_power,
+                _ => true,
+            });
+        }
+    }
+
+    #[must_use]
+    pub fn forked(&self, fork: Fork) -> Self {
+        let mut plan = self.clone();
+        if let Some(life) = plan.lives.first_mut() {
+            life.faults.push(Fault::Fork(fork));
+        }
+        plan
     }
 
     pub fn operations(&self) -> impl Iterator<Item = &Operation> {

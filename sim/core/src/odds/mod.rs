@@ -5,6 +5,7 @@
 //! is 1 from the moment at which the failure is certain. The moments are spread over the run first. Bisection then narrows the two
 //! intervals that matter to one step of the simulator. Antithesis calls such a plot a causality analysis.
 
+mod fork;
 mod text;
 
 use std::collections::BTreeMap;
@@ -14,6 +15,8 @@ use std::time::Duration;
 use commands::Progress;
 use serde::Serialize;
 
+pub use self::fork::Fork;
+pub(crate) use self::fork::of_story;
 use crate::host::{WallClock, interrupt, stacks};
 use crate::verdict::Verdict;
 

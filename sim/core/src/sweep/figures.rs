@@ -10,6 +10,10 @@ use crate::report::Counts;
 /// The exit code of a sweep that tested nothing. It equals that of a vacuous run.
 const VACUOUS: u8 = 5;
 
+/// The checks that count what a scenario file is about. One run may miss a rare branch, but a sweep needs each that it lists.
+const NEEDED_CHECKS: [(&str, &str); 2] =
+    [("your writes", "no write of your scripts has committed"), ("your rules", "none of your rules was reached")];
+
 /// The largest number that a summary may contain. Many readers of JSON round larger ones.
 const LARGEST: u64 = 1 << 53;
 
@@ -18,7 +22,7 @@ const LARGEST: u64 = 1 << 53;
 pub(super) struct Figures<'a> {
     pub parts: &'a [Part],
     /// The options of the command line with which `--seed` plays a failure again.
-    pub options: Box<dyn Fn(&Failure) -> String + 'a>,
+    pub options: Box<dyn Fn(&Failure) -> Option<String> + 'a>,
     pub expected_faults: Vec<&'static str>,
     pub played: u64,
     pub twice: u64,
@@ -83,12 +87,23 @@ impl<'a> Figures<'a> {
         self.probes.iter().filter(|(_, passes)| **passes == 0).map(|(probe, _)| probe.as_str()).collect()
     }
 
+    /// What no universe has tested, although all have passed.
+    fn untested(&self, partial: bool) -> Vec<&'static str> {
+        if !self.failures.is_empty() || partial_probes(partial, self.parts) {
+            return Vec::new();
+        }
+        NEEDED_CHECKS.iter().filter(|(name, _)| self.checks.get(*name) == Some(&0)).map(|(_, why)| *why).collect()
+    }
+
     pub fn problems(&self, partial: bool) -> Vec<String> {
         /// How many missing shards are listed.
         const LISTED: usize = 20;
         let mut problems = Vec::new();
         if self.played == 0 {
             problems.push("vacuous: no universe was played".to_string());
+        }
+        for why in self.untested(partial) {
+            problems.push(format!("vacuous: {why}; a single seed names the lines that never ran"));
         }
         let silent = self.silent_probes();
         if self.require_probes && !partial_probes(partial, self.parts) && !silent.is_empty() {
@@ -112,7 +127,7 @@ impl<'a> Figures<'a> {
     pub fn exit_code(&self, partial: bool) -> u8 {
         let mut codes: BTreeSet<u8> = self.failures.iter().map(|failure| failure.outcome.exit_code()).collect();
         let silent = self.require_probes && !partial_probes(partial, self.parts) && !self.silent_probes().is_empty();
-        if self.played == 0 || silent {
+        if self.played == 0 || silent || !self.untested(partial).is_empty() {
             codes.insert(VACUOUS);
         }
         if !partial && !self.missing().is_empty() {

@@ -65,8 +65,10 @@ impl Figures<'_> {
             lines.extend(finding.evidence.iter().map(|line| format!("  {line}")));
         }
         lines.push(format!("replay: {}", failure.replay()));
-        if !failure.guided {
-            let command = failure.command(&(self.options)(failure));
+        if !failure.guided
+            && let Some(options) = (self.options)(failure)
+        {
+            let command = failure.command(&options);
             lines.push(format!("or, at revision {}: {command}", failure.revision));
         }
         lines.join("\n")

@@ -70,8 +70,15 @@ pub fn sweep_of<S: System>(
     options: &Options<S>,
     draw: &(dyn Fn(u64) -> Universe + Sync),
 ) -> Result<Summary<S>, trace::Error<S>> {
+    sweep_into(options, Tally::new(options), draw)
+}
+
+pub(crate) fn sweep_into<S: System>(
+    options: &Options<S>,
+    mut tally: Tally<'_, S>,
+    draw: &(dyn Fn(u64) -> Universe + Sync),
+) -> Result<Summary<S>, trace::Error<S>> {
     let Options { seeds, shard, jobs, time_limit, recheck, .. } = options;
-    let mut tally = Tally::new(options);
     let play = |seed| {
         let universe = draw(seed);
         if is_rechecked(seed, *recheck) { twice(|| universe.play()) } else { universe.play() }
@@ -131,13 +138,13 @@ fn is_over(clock: &WallClock, time_limit: Option<Duration>) -> bool {
 
 /// Whether to play a seed twice, if this percentage of all seeds is. A hash of the seed decides, so each shard has the
 /// same share.
-fn is_rechecked(seed: u64, percent: u8) -> bool {
+pub fn is_rechecked(seed: u64, percent: u8) -> bool {
     xxh3_64(&seed.to_le_bytes()) % 100 < u64::from(percent)
 }
 
 /// Returns the name of the file for a failure's trace, like `store-7.json`. The number of a guided run is no seed, so its
 /// name says so.
-fn trace_name(system: &str, number: u64, guided: bool) -> String {
+pub(crate) fn trace_name(system: &str, number: u64, guided: bool) -> String {
     let system = if system == UNNAMED { String::new() } else { format!("{system}-") };
     format!("{system}{}{number}.json", if guided { "guided-" } else { "" })
 }

@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::figures::Figures;
 use super::{Histogram, Shard};
 use crate::System;
+use crate::brief::Detail;
 use crate::report::{Counts, Report};
 use crate::verdict::Verdict;
 
@@ -184,7 +185,9 @@ impl<S: System> Summary<S> {
     pub(super) fn figures(&self) -> Figures<'_> {
         Figures {
             parts: &self.parts,
-            options: Box::new(|failure| S::options(failure.seed, &failure.scenario, &self.overrides)),
+            options: Box::new(|failure| {
+                S::HAS_SEED_COMMAND.then(|| S::options(failure.seed, &failure.scenario, &self.overrides))
+            }),
             expected_faults: S::expected_faults(&self.overrides),
             played: self.played,
             twice: self.twice,
@@ -237,6 +240,11 @@ impl<S: System> Summary<S> {
     /// Returns the summary with all failures. For `partial`, see [`Summary::problems`].
     pub fn text(&self, partial: bool) -> String {
         self.figures().text(partial)
+    }
+
+    /// Returns the summary without the single failures.
+    pub(crate) fn table(&self, partial: bool, detail: Detail) -> String {
+        self.figures().rows(partial, detail)
     }
 
     /// Returns the verdict of the whole sweep in one line.

@@ -25,6 +25,7 @@ pub struct Tally<'a, S: System> {
     summary: Summary<S>,
     clock: WallClock,
     progress: Progress,
+    announce: fn(&Failure),
 }
 
 impl<'a, S: System> Tally<'a, S> {
@@ -38,7 +39,19 @@ impl<'a, S: System> Tally<'a, S> {
             Progress::silent()
         };
         progress.say("0 failed");
-        Self { options, summary, clock: WallClock::start(), progress }
+        Self {
+            options,
+            summary,
+            clock: WallClock::start(),
+            progress,
+            announce: |failure| eprintln!("{}", failure.line()),
+        }
+    }
+
+    /// Hands each failure to this function when it is found, instead of printing it to standard error.
+    #[must_use]
+    pub fn announcing(self, announce: fn(&Failure)) -> Self {
+        Self { announce, ..self }
     }
 
     /// What was added so far.
@@ -63,19 +76,21 @@ impl<'a, S: System> Tally<'a, S> {
         origin: Origin,
         universe: impl FnOnce() -> Universe,
     ) -> Result<(), trace::Error<S>> {
-        self.summary.add(&report, origin == Origin::SeedPlayedTwice);
-        if !report.outcome.is_pass() {
+        let is_confirmed = S::CONFIRMS_FAILURES && !report.outcome.is_pass();
+        self.summary.add(&report, is_confirmed || origin == Origin::SeedPlayedTwice);
+        if report.outcome.is_pass() {
+            self.progress.advance(1);
+        } else {
             let Report { seed, scenario: name, outcome, digest, .. } = report;
             let guided = origin == Origin::Search;
             let path = self.options.failures.join(trace_name(S::NAME, seed, guided));
             universe().save(digest, outcome.clone(), &path)?;
             let revision = program::this().revision.to_string();
             let failure = Failure { seed, scenario: name, revision, outcome, trace: path, guided };
-            self.progress.aside(|| eprintln!("{}", failure.line()));
+            self.progress.aside(|| (self.announce)(&failure));
             self.summary.failures.push(failure);
-            self.progress.say(format!("{} failed", self.summary.failures.len()));
+            self.progress.advance_and_say(1, format!("{} failed", self.summary.failures.len()));
         }
-        self.progress.advance(1);
         Ok(())
     }
 

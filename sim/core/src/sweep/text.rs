@@ -7,8 +7,9 @@ use std::ops::Range;
 use super::Failure;
 use super::figures::Figures;
 use super::statistics::{Round, percent, rule_of_three, wilson};
+use crate::brief::Detail;
 use crate::program;
-use crate::report::{self, faults, number, seconds};
+use crate::report::{faults, number, seconds};
 
 impl Failure {
     /// Returns the verdict and the command that replays the failure.
@@ -18,7 +19,7 @@ impl Failure {
 
     /// Returns the command that replays the trace.
     pub fn replay(&self) -> String {
-        format!("{} replay {}", program::this().command, self.trace.display())
+        format!("{} replay {}", program::command(), self.trace.display())
     }
 
     /// Returns the command that plays the failure again: its seed, which needs no trace, or the trace if no seed draws
@@ -27,55 +28,69 @@ impl Failure {
         if self.guided {
             return self.replay();
         }
-        format!("{} --seed {}{options}", program::this().command, self.seed)
+        format!("{} --seed {}{options}", program::command(), self.seed)
     }
 }
 
 impl Figures<'_> {
     /// Returns the summary without the single failures.
     pub(super) fn table(&self, partial: bool) -> String {
+        self.rows(partial, Detail::Full)
+    }
+
+    /// Each row says how many lines it has in the short form.
+    pub(super) fn rows(&self, partial: bool, detail: Detail) -> String {
         let mut text = String::new();
-        let mut row = |label: &str, value: String| report::row(&mut text, &format!("  {label:<11} "), &value);
-        row("sweep", self.swept());
-        row("universes", format!("{} played, {} failed", number(self.played), number(self.failures.len() as u64)));
+        let mut row = |lines, label: &str, value: String| detail.row(&mut text, label, &value, lines);
+        row(1, "sweep", self.swept());
+        row(1, "universes", format!("{} played, {} failed", number(self.played), number(self.failures.len() as u64)));
         if self.skipped > 0 {
             let why = if self.interrupted { "the sweep was interrupted" } else { "the time limit came first" };
-            row("", format!("{} not played: {why}", number(self.skipped)));
+            row(1, "", format!("{} not played: {why}", number(self.skipped)));
         }
         for problem in self.problems(partial) {
-            row("", problem);
+            row(8, "", problem);
         }
-        row("scenarios", by_name(self.scenarios));
-        for (label, value) in ["speed", "", ""].into_iter().zip(self.speed()) {
-            row(label, value);
+        row(1, "scenarios", by_name(self.scenarios));
+        for ((label, lines), value) in [("speed", 1), ("", 0), ("", 0)].into_iter().zip(self.speed()) {
+            row(lines, label, value);
         }
         let counts = self.counts;
         row(
+            0,
             "operations",
             format!("{} ok, {} failed, {} unknown", number(counts.ok), number(counts.failed), number(counts.unknown)),
         );
         if counts.operations_not_run > 0 {
-            row("", format!("{} did not run, because their universes ended before", number(counts.operations_not_run)));
+            row(
+                0,
+                "",
+                format!("{} did not run, because their universes ended before", number(counts.operations_not_run)),
+            );
         }
-        row("faults", faults(&counts.faults));
+        row(1, "faults", faults(&counts.faults));
         if counts.faults_not_fired > 0 {
-            row("", format!("{} were scheduled and never happened", number(counts.faults_not_fired)));
+            row(0, "", format!("{} were scheduled and never happened", number(counts.faults_not_fired)));
         }
         let missing: Vec<&str> =
             self.expected_faults.iter().copied().filter(|kind| !counts.faults.contains_key(*kind)).collect();
         if !missing.is_empty() {
-            row("", format!("never fired: {}", missing.join(", ")));
+            row(1, "", format!("never fired: {}", missing.join(", ")));
         }
         let under = number(counts.committed_under_fault);
-        row("", format!("{} writes committed, {under} of them while something was wrong", number(counts.committed)));
-        row("checked", by_name(self.checks));
+        row(0, "", format!("{} writes committed, {under} of them while something was wrong", number(counts.committed)));
+        row(4, "checked", by_name(self.checks));
         let silent = self.silent_probes();
         let never = if silent.is_empty() { String::new() } else { format!("; never: {}", silent.join(", ")) };
         let reached = self.probes.len() - silent.len();
-        row("probes", format!("{reached} of {} passed{never}", self.probes.len()));
-        row("determinism", self.determinism());
+        row(
+            usize::from(!self.probes.is_empty()),
+            "probes",
+            format!("{reached} of {} passed{never}", self.probes.len()),
+        );
+        row(1, "determinism", self.determinism());
         if self.played > 0 {
-            row("confidence", self.confidence());
+            row(2, "confidence", self.confidence());
         }
         text
     }

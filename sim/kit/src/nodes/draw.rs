@@ -24,7 +24,7 @@ pub(super) fn draw<N: Node>(seed: u64, overrides: &Overrides<Fault>) -> Scenario
     };
     let requests = (1..=count).map(request).collect();
     let mut scenario =
-        Scenario { seed, nodes, message_faults_ppm: 0, clocks: Vec::new(), faults: Vec::new(), requests };
+        Scenario { seed, nodes, message_faults_ppm: 0, clocks: Vec::new(), faults: Vec::new(), requests, fork: None };
     for fault in overrides.draw_faults(seed, N::FAULTS) {
         add_faults(&mut scenario, fault, &mut stream(seed, "faults", fault as u64));
     }

@@ -12,7 +12,6 @@ mod clients;
 mod draw;
 mod faults;
 mod host;
-mod record;
 mod run;
 mod scenario;
 mod system;
@@ -24,7 +23,9 @@ use std::process::ExitCode;
 
 use clap::ValueEnum;
 use serde::{Deserialize, Serialize};
+use sim_core::command::Branching;
 
+use crate::overrides::Overrides;
 use crate::workloads::Workload;
 use crate::{Failure, Result, cli, testing};
 pub use host::Host;
@@ -99,7 +100,10 @@ pub enum Fault {
 
 /// The whole command line. Return its result from your own `main`.
 pub fn main<N: Node>() -> ExitCode {
-    cli::main::<Nodes<N>, Fault>()
+    cli::main::<Nodes<N>, Fault>(
+        |choices| Overrides::of(choices, N::FAULTS),
+        Branching::Forks(scenario::Scenario::forked),
+    )
 }
 
 /// Plays these seeds, and panics with the report of the first one that fails.

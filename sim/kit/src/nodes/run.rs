@@ -2,12 +2,13 @@
 
 use std::ops::Range;
 
+use checkers::linearizability::second_opinion;
 use sim_core::host::thread_cpu_us;
+use sim_core::record::Record;
 use sim_core::report::{Report, disk_faults};
 use sim_core::verdict::{Finding, Verdict};
 use sim_core::{Played, Purpose, isolation};
 
-use super::record::Record;
 use super::scenario::Scenario;
 use super::world::{Timer, World};
 use super::{Node, Request};
@@ -22,25 +23,28 @@ const FIRST_FINAL_NUMBER: u32 = 1_000_000;
 
 pub(super) fn play<N: Node>(scenario: &Scenario<Request<N>>, purpose: Purpose) -> Played<()> {
     let start_us = thread_cpu_us();
-    let record = Record { story: (purpose == Purpose::Story).then(Vec::new), ..Record::default() };
-    let mut world = World::<N>::new(scenario, record);
+    let mut world = World::<N>::new(scenario, Record::new(purpose, scenario.fork));
+    let mut second_opinions = None;
     // The panics of nodes are caught where they are called. This is for a user's own workload.
     let judged = isolation::catch(|| {
         let result = phases(&mut world, scenario);
-        judge(&world, result)
+        let mut checked = N::WORKLOAD.judge(&world.clients.calls);
+        match N::WORKLOAD.second_opinion(&world.clients.calls, checked.is_pass()) {
+            Some(workloads::Verdict::Pass { comparisons }) => second_opinions = Some(comparisons),
+            Some(disagreement @ workloads::Verdict::Fail(_)) => checked = disagreement,
+            Some(workloads::Verdict::GaveUp { .. }) | None => {}
+        }
+        judge(&world, checked, result)
     });
     let (outcome, comparisons) =
         judged.unwrap_or_else(|message| (Verdict::Panic(world.record.finding("workload", "panic", message)), 0));
-    let Record { digest, counts, story, .. } = finish(world);
-    let mut played = Played::from(Report {
+    let mut played = finish(world).sum_up(Report {
         outcome,
-        digest: digest.to_string(),
-        counts,
         checks: vec![(N::Workload::NAME.into(), comparisons)],
         cpu_us: thread_cpu_us() - start_us,
         ..Report::new(scenario.seed, N::Workload::NAME)
     });
-    played.story = story.unwrap_or_default();
+    played.report.checks.extend(second_opinions.map(|count| (second_opinion::NAME.into(), count)));
     // Without a request, a shrunk trace would be vacuous once its bug is fixed.
     played.idle.extend(scenario.requests.is_empty().then_some(N::Workload::NAME));
     played
@@ -94,10 +98,14 @@ fn ask_until_answered<N: Node>(
 
 /// Returns the verdict and the number of comparisons. A wrong answer comes first, because it precedes whatever has ended
 /// the run.
-fn judge<N: Node>(world: &World<N>, result: Result<Range<usize>, Verdict>) -> (Verdict, u64) {
+fn judge<N: Node>(
+    world: &World<N>,
+    checked: workloads::Verdict,
+    result: Result<Range<usize>, Verdict>,
+) -> (Verdict, u64) {
     let World { record, clients, .. } = world;
     let vacuous = |anomaly, message: &str| Verdict::Vacuous(record.finding("vacuity", anomaly, message.into()));
-    match (N::WORKLOAD.judge(&clients.calls), result) {
+    match (checked, result) {
         (workloads::Verdict::Fail(Violation { checker, anomaly, message, evidence, at, .. }), _) => {
             let finding = record.finding(checker, &anomaly, message);
             (Verdict::Safety(Finding { evidence, time_us: at.unwrap_or(finding.time_us), ..finding }), record.counts.ok)
@@ -138,7 +146,5 @@ fn finish<N: Node>(mut world: World<N>) -> Record {
     record.count_fault("message delayed", network.reordered);
     record.counts.messages = network.delivered;
     record.counts.unknown = world.clients.calls.len() as u64 - record.counts.ok - record.counts.failed;
-    record.counts.events = record.digest.events();
-    record.counts.virtual_us = record.now_ns / 1_000;
     record
 }

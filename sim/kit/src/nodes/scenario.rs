@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::hardware::clock::NodeClock;
 use sim_core::hardware::draw::MILLION;
 use sim_core::machine::Invalid;
+use sim_core::odds::Fork;
 use sim_core::report::seconds;
 
 use super::NodeId;
@@ -26,6 +27,8 @@ pub(super) struct Scenario<R> {
     pub clocks: Vec<(NodeId, NodeClock)>,
     pub faults: Vec<Episode>,
     pub requests: Vec<Planned<R>>,
+    #[serde(skip)]
+    pub fork: Option<Fork>,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -93,6 +96,13 @@ impl fmt::Display for Episode {
 }
 
 impl<R> Scenario<R> {
+    pub fn forked(&self, fork: Fork) -> Self
+    where
+        R: Clone,
+    {
+        Self { fork: Some(fork), ..self.clone() }
+    }
+
     /// When the last request is sent, or the last fault ends.
     pub fn end_us(&self) -> u64 {
         let faults = self.faults.iter().map(|episode| episode.at_us + episode.for_us);

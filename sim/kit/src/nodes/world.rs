@@ -5,14 +5,14 @@ use std::time::Duration;
 
 use sim_core::hardware::clock::NodeClock;
 use sim_core::hardware::disk::{DiskOptions, SimDisk};
-use sim_core::hardware::draw::Dice;
+use sim_core::hardware::draw::{Dice, Draw as _};
 use sim_core::hardware::network::{Address, Delivery, Network, NetworkOptions, PartitionId};
 use sim_core::hardware::streams::stream;
+use sim_core::record::Record;
 use sim_core::verdict::{Finding, Verdict};
 
 use super::clients::Clients;
 use super::host::{Effect, Host};
-use super::record::Record;
 use super::scenario::{Episode, Scenario};
 use super::{Node, NodeId, Request, RequestId, Response};
 use crate::disk::{Death, Process};
@@ -134,6 +134,11 @@ impl<N: Node> World<N> {
     pub fn run_for(&mut self, ns: u64) -> Result<(), Verdict> {
         let end_ns = self.record.now_ns + ns;
         loop {
+            if let Some(dice) = self.record.fork_if_due() {
+                self.seed = dice.draw();
+                self.network.reseed(dice.draw());
+                self.machines.iter().for_each(|machine| machine.disk.reseed(dice.draw()));
+            }
             let timer = self.timers.first_entry().expect("each node has a next tick");
             let next_ns = timer.key().0.min(self.network.next_due().unwrap_or(u64::MAX));
             self.record.now_ns = next_ns.min(end_ns);
@@ -174,7 +179,9 @@ impl<N: Node> World<N> {
                 self.hand_in(node, Input::Request(id, request))
             }
             Timer::Begin(episode) => {
-                self.begin_fault(episode);
+                if self.record.keeps_fault() {
+                    self.begin_fault(episode);
+                }
                 Ok(())
             }
             Timer::End(episode, partition) => self.end_fault(&episode, partition),

@@ -14,7 +14,9 @@ use std::process::ExitCode;
 
 use clap::ValueEnum;
 use serde::{Deserialize, Serialize};
+use sim_core::command::Branching;
 
+use crate::overrides::Overrides;
 use crate::{Disk, Failure, Result, cli, testing};
 use system::Storage;
 
@@ -76,7 +78,10 @@ pub enum Fault {
 
 /// The whole command line. Return its result from your own `main`.
 pub fn main<E: Engine>() -> ExitCode {
-    cli::main::<Storage<E>, Fault>()
+    cli::main::<Storage<E>, Fault>(
+        |choices| Overrides::of(choices, E::FAULTS),
+        Branching::Forks(sim_core::machine::Plan::forked),
+    )
 }
 
 /// Plays these seeds, and panics with the report of the first one that fails.

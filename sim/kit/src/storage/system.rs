@@ -10,7 +10,7 @@ use sim_core::{Description, Played, Purpose, System};
 
 use super::operation::{self, Change, Operation};
 use super::{Engine, Fault, run};
-use crate::overrides::Overrides;
+use crate::overrides::{FaultKind as _, Overrides};
 use crate::simulated::{OTHER_SEEDS, STACK_BYTES, system_type};
 
 type Scenario = Plan<(), Operation>;
@@ -81,12 +81,7 @@ impl<E: Engine> System for Storage<E> {
     }
 
     fn expected_faults(overrides: &Self::Overrides) -> Vec<&'static str> {
-        let names = |fault: &Fault| match fault {
-            Fault::Kill => vec!["process crash"],
-            Fault::PowerLoss => vec!["power loss", "write lost", "write torn"],
-            _ => classes(*fault).iter().copied().flat_map(Class::counted_as).collect(),
-        };
-        overrides.allowed(E::FAULTS).iter().flat_map(names).collect()
+        overrides.allowed(E::FAULTS).iter().flat_map(|fault| machine::expected_counts(fault.shared_name())).collect()
     }
 
     fn has_probe(_: &Probe) -> bool {
@@ -94,35 +89,13 @@ impl<E: Engine> System for Storage<E> {
     }
 }
 
-/// The classes of the core for a kind of faults. A seed draws one of them.
-fn classes(fault: Fault) -> &'static [Class] {
-    match fault {
-        Fault::Kill | Fault::PowerLoss => &[Class::Crashes],
-        Fault::DiskErrors => &[Class::Errors],
-        Fault::DroppedPages => &[Class::DroppedPages],
-        Fault::FullDisk => &[Class::FullDisk],
-        Fault::WrongReads => &[Class::WrongReads],
-        Fault::OldBlocks => &[Class::OldBlocks],
-        Fault::Damage => &Class::DESTRUCTIVE,
-    }
-}
-
 fn draw(seed: u64, faults: &[Fault], operations: &[Operation]) -> Scenario {
     let random = &mut stream(seed, "faults", 0);
-    let choose = |classes: &[Class]| classes[below(random, classes.len() as u64) as usize];
-    let chosen: Vec<Class> = faults.iter().copied().map(classes).map(choose).collect();
-    let mut plan = Plan::draw(seed, &chosen, |_| (), operations);
-    // The core has one class for kills and power losses, but some engines promise to survive only kills.
+    let names: Vec<_> = faults.iter().map(|fault| fault.shared_name()).collect();
+    let mut plan = Plan::draw(seed, &Class::draw(&names, random), |_| (), operations);
+    plan.keep_crashes(&names);
     let loses_power = faults.contains(&Fault::PowerLoss);
-    if !loses_power {
-        plan.drive.device.crash_in_flight_ppm = 0;
-    }
     for (index, life) in plan.lives.iter_mut().enumerate() {
-        life.faults.retain(|fault| match fault {
-            machine::Fault::Kill => faults.contains(&Fault::Kill),
-            machine::Fault::PowerLoss | machine::Fault::PowerAfter { .. } => loses_power,
-            _ => true,
-        });
         if loses_power && index > 0 && chance(random, 700_000) {
             let place = below(random, life.operations.len() as u64 + 1) as usize;
             life.operations.insert(place, Operation::CutPower { after_syncs: scaled(random, 3) as u8 });

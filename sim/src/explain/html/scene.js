@@ -486,6 +486,16 @@ function visibleOperations(client) {
   );
 }
 
+/** The bar of an unknown operation is too thin to carry a label, so that label gets a ground of its own. */
+function drawOperationLabel(pen, operation, text, left, y, h) {
+  if (operation.outcome === 'unknown' && text) {
+    pen.fillStyle = colour.paper;
+    pen.fillRect(left - 1, y, pen.measureText(text).width + 2, h);
+    pen.fillStyle = colour.muted;
+  }
+  pen.fillText(text, left, y + h / 2 + 0.5);
+}
+
 function drawOperations(pen, client) {
   let drawn = -9;
   let drawnOutcome = '';
@@ -503,7 +513,7 @@ function drawOperations(pen, client) {
     const text = fitted(pen, `T${operation.id} ${operation.text || operation.name}`, 9, end - left - 3);
     pen.font = `9px ${MONO}`;
     pen.fillStyle = operation.outcome === 'failed' ? colour.muted : colour.paper;
-    pen.fillText(text, left, y + h / 2 + 0.5);
+    drawOperationLabel(pen, operation, text, left, y, h);
   }
 }
 
@@ -526,7 +536,7 @@ function drawBlamed(pen) {
     const text = fitted(pen, `T${operation.id} ${operation.text || operation.name}`, 10, end - left - 4);
     pen.font = `600 10px ${MONO}`;
     pen.fillStyle = colour['on-bad'];
-    pen.fillText(text, left, y + h / 2 + 0.5);
+    drawOperationLabel(pen, operation, text, left, y, h);
   }
 }
 

@@ -24,8 +24,8 @@ use serde::Serialize;
 use sim_core::shrink::Gain;
 pub use sim_core::shrink::{OTHER_DICE, Options};
 
+use crate::run::Cluster;
 use crate::run::report::Report;
-use crate::systems::Cluster;
 
 pub use size::Size;
 

@@ -4,7 +4,7 @@ use scenarios::Scenario;
 use sim_core::shrink::with_other_seeds;
 
 use super::{SEEDS, Shrinker};
-use crate::systems::Cluster;
+use crate::run::Cluster;
 
 /// Removes nodes. A larger cluster is reduced to three at once, if possible. Some bugs need an even number of nodes, so
 /// two are tried even if three are too few.

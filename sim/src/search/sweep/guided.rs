@@ -11,10 +11,10 @@ use sim_core::sweep::{Origin, Tally};
 
 use super::{Options, Shard, Summary};
 use crate::host::{interrupt, stacks};
+use crate::run::Cluster;
 use crate::run::report::Report;
 use crate::run::trace;
 use crate::search::guided::{self, Input, Search, corpus};
-use crate::systems::Cluster;
 
 /// How many inputs the search makes before it learns from their runs.
 const BATCH: usize = 16;
@@ -29,9 +29,12 @@ pub enum Error {
 
 /// Plays as many universes as the range has seeds. The first seed and the corpus decide which ones.
 pub fn sweep_guided(options: &Options) -> Result<Summary, Error> {
-    let total = options.seeds.end - options.seeds.start;
     let whole = Options { shard: Shard::WHOLE, ..options.clone() };
-    let mut tally = Tally::new(&whole);
+    guided_into(&whole, Tally::new(&whole))
+}
+
+pub(crate) fn guided_into(options: &Options, mut tally: Tally<'_, Cluster>) -> Result<Summary, Error> {
+    let total = options.seeds.end - options.seeds.start;
     let mut search = Search::new(options.seeds.start, options.overrides.clone(), true);
     if let Some(directory) = &options.corpus {
         corpus::load(directory, &mut search)?;

@@ -1,7 +1,6 @@
 //! Sweeps of the cluster: plays many universes in parallel, and sums up the results. [`sim_core::sweep`] does the work
 //! for all systems. Only the cluster has [guided sweeps](sweep_guided).
 
-pub(crate) mod cli;
 mod guided;
 
 use std::path::PathBuf;
@@ -9,9 +8,10 @@ use std::path::PathBuf;
 use sim_core::sweep::results;
 pub use sim_core::sweep::{Failure, Histogram, Part, Shard};
 
+pub(crate) use self::guided::guided_into;
 pub use self::guided::sweep_guided;
+use crate::run::Cluster;
 use crate::run::trace;
-use crate::systems::Cluster;
 
 pub type Options = sim_core::sweep::Options<Cluster>;
 

@@ -12,13 +12,13 @@ mod run;
 use engine::probe::Probe;
 use scenarios::streams::stream;
 use serde::{Deserialize, Serialize};
+use sim_core::command::{Adapter, Branching};
 use sim_core::machine::{self, Drive, Invalid, Plan, Subject, scaled};
 use sim_core::report::{Report, number};
 use sim_core::shrink::{Dimension, Shrinker, Size};
 use sim_core::{Description, Played, Purpose, System};
 
-use super::Offered;
-use super::alone::{Engine, Overrides, shrink_plan};
+use super::alone::{self, Engine, Overrides, shrink_plan};
 use crate::hardware::draw::{below, chance};
 use crate::host::stacks;
 
@@ -81,7 +81,7 @@ impl System for Embedded {
             result_cache_bytes,
         };
         let operations = operation::draw(random, overrides.ops.unwrap_or(count), threads, accounts);
-        Plan::draw(seed, &overrides.classes(seed, &[]), options, &operations)
+        overrides.restrict(Plan::draw(seed, &overrides.classes(seed, &[]), options, &operations))
     }
 
     fn validate(scenario: &Scenario) -> Result<(), Invalid> {
@@ -149,10 +149,12 @@ impl AsMut<Engine> for Options {
     }
 }
 
-impl Offered for Embedded {
-    fn overrides(options: scenarios::Overrides) -> anyhow::Result<Overrides> {
-        Overrides::of(&options, Self::NAME)
-    }
+pub(super) fn adapter() -> Adapter<Embedded> {
+    alone::adapter(
+        "the database as a library, with several threads",
+        alone::machine_faults(&[]),
+        Branching::Forks(Plan::forked),
+    )
 }
 
 /// The highest number of a thread.

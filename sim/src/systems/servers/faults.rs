@@ -9,11 +9,13 @@ use madsim::time::sleep;
 use scenarios::FaultsMode;
 use serde::{Deserialize, Serialize};
 use sim_core::machine::scaled;
+use sim_hardware::faults::FaultName;
 
 use super::machines::{Machine, World};
 use super::network::ip_of;
 use super::scenario::MAX_MACHINES;
 use crate::hardware::draw::{Draw, below};
+use crate::systems::Overrides;
 
 /// A fault with its time and its target.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -55,17 +57,29 @@ pub enum Fault {
     Remove,
 }
 
+pub(super) const NAMES: [(Fault, FaultName); 12] = [
+    (Fault::Kill, FaultName::Kill),
+    (Fault::Stop, FaultName::Terminate),
+    (Fault::PowerLoss, FaultName::PowerLoss),
+    (Fault::Move, FaultName::Members),
+    (Fault::Pause, FaultName::Pause),
+    (Fault::Partition, FaultName::Partition),
+    (Fault::Deafness, FaultName::Partition),
+    (Fault::Stall, FaultName::SlowNetwork),
+    (Fault::Reset, FaultName::Reset),
+    (Fault::Transfer, FaultName::Transfer),
+    (Fault::Join, FaultName::Members),
+    (Fault::Remove, FaultName::Members),
+];
+
 impl Fault {
-    /// All faults of a mode.
-    pub(super) fn examples(mode: FaultsMode) -> Vec<Self> {
-        use Fault::{Deafness, Join, Kill, Move, Partition, Pause, PowerLoss, Remove, Reset, Stall, Stop, Transfer};
-        match mode {
-            FaultsMode::None => Vec::new(),
-            FaultsMode::Light => vec![Kill, Stop, PowerLoss],
-            FaultsMode::Full => {
-                vec![Kill, Stop, PowerLoss, Move, Pause, Partition, Deafness, Stall, Reset, Transfer, Join, Remove]
-            }
-        }
+    pub(super) fn allowed(overrides: &Overrides) -> Vec<Self> {
+        let is_allowed = |name| match overrides.faults.unwrap_or_default() {
+            FaultsMode::None => false,
+            FaultsMode::Light => FaultName::Crash.covers(name),
+            FaultsMode::Full => overrides.only().is_none_or(|names| names.contains(&name)),
+        };
+        NAMES.into_iter().filter(|(_, name)| is_allowed(*name)).map(|(fault, _)| fault).collect()
     }
 
     pub(super) fn name(self) -> &'static str {

@@ -171,7 +171,7 @@ impl World {
     pub fn end(&self) {
         let machines = self.machines.borrow();
         machines.iter().for_each(|machine| machine.kill());
-        let counts = &mut *self.record.counts.borrow_mut();
+        let counts = &mut *self.record.counts();
         counts.syncs = machines.iter().map(|machine| machine.disk.counters().syncs).sum();
         counts.messages = self.network.reads();
     }

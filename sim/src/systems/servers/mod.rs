@@ -21,14 +21,14 @@ mod stores;
 mod trials;
 
 use engine::probe::Probe;
-use scenarios::FaultsMode;
+use sim_core::command::{Adapter, Branching};
 use sim_core::machine::Invalid;
 use sim_core::report::Report;
 use sim_core::shrink::{Dimension, Shrinker, Size};
 use sim_core::{Description, Played, Purpose, System};
+use sim_hardware::faults::names;
 
-use super::Offered;
-use super::alone::Overrides;
+use super::alone::{self, Overrides};
 
 pub use faults::{Fault, Step};
 pub use scenario::Scenario;
@@ -93,7 +93,7 @@ impl System for Servers {
     }
 
     fn expected_faults(overrides: &Overrides) -> Vec<&'static str> {
-        Fault::examples(overrides.faults.unwrap_or(FaultsMode::Full)).into_iter().map(Fault::name).collect()
+        Fault::allowed(overrides).into_iter().map(Fault::name).collect()
     }
 
     /// The probes are in the engine, whose corners the other systems reach.
@@ -102,10 +102,12 @@ impl System for Servers {
     }
 }
 
-impl Offered for Servers {
-    fn overrides(options: scenarios::Overrides) -> anyhow::Result<Overrides> {
-        Overrides::of(&options, Self::NAME)
-    }
+pub(super) fn adapter() -> Adapter<Servers> {
+    alone::adapter(
+        "the processes of a real cluster, on simulated TCP",
+        names(&faults::NAMES),
+        Branching::Forks(Scenario::forked),
+    )
 }
 
 fn remove_parts(shrinker: &mut Shrinker<'_, Servers>) {

@@ -1,11 +1,12 @@
 //! What has happened in a run: its digest, its counts, its story, and the first violation.
 
-use std::cell::{Cell, RefCell};
+use std::cell::{RefCell, RefMut};
 use std::collections::BTreeMap;
 
-use sim_core::digest::Digest;
+use sim_core::odds::Fork;
 use sim_core::report::{Counts, Report};
-use sim_core::{Note, Played, Purpose};
+use sim_core::{Played, Purpose};
+use sim_hardware::draw::below;
 use tokio::sync::Notify;
 
 use super::network::elapsed;
@@ -13,46 +14,49 @@ use super::{Servers, System as _};
 use crate::run::verdict::{Finding, Verdict};
 
 pub struct Record {
-    digest: RefCell<Digest>,
-    pub counts: RefCell<Counts>,
+    /// Its time is that of the last event, which is also known after a panic has ended the runtime.
+    events: RefCell<sim_core::record::Record>,
     /// How many comparisons each checker has made.
     checks: RefCell<BTreeMap<&'static str, u64>>,
-    /// `None` if nobody has asked for the story.
-    story: Option<RefCell<Vec<Note>>>,
-    /// The time of the last event, which is also known after a panic has ended the runtime.
-    last_ns: Cell<u64>,
     violation: RefCell<Option<Verdict>>,
     has_violation: Notify,
 }
 
 impl Record {
-    pub fn new(purpose: Purpose) -> Self {
+    pub fn new(purpose: Purpose, fork: Option<Fork>) -> Self {
         Self {
-            digest: RefCell::default(),
-            counts: RefCell::default(),
+            events: RefCell::new(sim_core::record::Record::new(purpose, fork)),
             checks: RefCell::default(),
-            story: (purpose == Purpose::Story).then(RefCell::default),
-            last_ns: Cell::new(0),
             violation: RefCell::default(),
             has_violation: Notify::new(),
         }
     }
 
     /// Adds an event to the digest and to the story.
+    #[expect(clippy::needless_pass_by_value, reason = "callers build the text for this call")]
     pub fn note(&self, text: String) {
-        let at_ns = elapsed().as_nanos() as u64;
-        self.last_ns.set(at_ns);
-        let mut digest = self.digest.borrow_mut();
-        digest.event(0, &[at_ns]);
-        digest.bytes(text.as_bytes());
+        let mut events = self.events.borrow_mut();
+        events.now_ns = elapsed().as_nanos() as u64;
+        events.event(format_args!("{text}"));
         tracing::info!("{text}");
-        if let Some(story) = &self.story {
-            story.borrow_mut().push(Note { at_ns, event: digest.events(), text });
+        if let Some(dice) = events.fork_if_due() {
+            // The generator of madsim takes no new seed, but skipping some numbers changes all later latencies and schedules.
+            for _ in 0..=below(dice, 10_000) {
+                madsim::rand::random::<u64>();
+            }
         }
     }
 
+    pub fn keeps_fault(&self) -> bool {
+        self.events.borrow_mut().keeps_fault()
+    }
+
+    pub fn counts(&self) -> RefMut<'_, Counts> {
+        RefMut::map(self.events.borrow_mut(), |events| &mut events.counts)
+    }
+
     pub fn count_fault(&self, name: &str) {
-        *self.counts.borrow_mut().faults.entry(name.into()).or_default() += 1;
+        self.events.borrow_mut().count_fault(name, 1);
     }
 
     pub fn compared(&self, checker: &'static str, count: u64) {
@@ -61,8 +65,7 @@ impl Record {
 
     /// A finding that is made now.
     pub fn finding(&self, checker: &str, anomaly: &str, message: String) -> Finding {
-        let (event, time_us) = (self.digest.borrow().events(), self.last_ns.get() / 1_000);
-        Finding { checker: checker.into(), anomaly: anomaly.into(), message, event, time_us, ..Finding::nothing() }
+        self.events.borrow().finding(checker, anomaly, message)
     }
 
     /// Ends the run from a task in the background, unless an earlier violation has.
@@ -78,18 +81,11 @@ impl Record {
     }
 
     pub fn sum_up(&self, seed: u64, outcome: Verdict) -> Played<()> {
-        let (mut counts, digest) = (self.counts.take(), self.digest.borrow().clone());
-        (counts.events, counts.virtual_us) = (digest.events(), self.last_ns.get() / 1_000);
-        let report = Report {
+        self.events.borrow_mut().sum_up(Report {
             outcome,
-            digest: digest.to_string(),
-            counts,
             checks: self.checks.take().into_iter().map(|(checker, count)| (checker.into(), count)).collect(),
             probes: engine::probe::counts().into_iter().map(|(name, hits)| (name.to_string(), hits)).collect(),
             ..Report::new(seed, Servers::NAME)
-        };
-        let mut played = Played::from(report);
-        played.story = self.story.as_ref().map(RefCell::take).unwrap_or_default();
-        played
+        })
     }
 }

@@ -24,7 +24,7 @@ const SETTLE_SECONDS: u64 = 45;
 
 pub fn play(scenario: &Scenario, purpose: Purpose) -> Played<()> {
     isolation::on_new_thread(stacks::ANY_STATEMENT, || {
-        let (start_us, record) = (thread_cpu_us(), Rc::new(Record::new(purpose)));
+        let (start_us, record) = (thread_cpu_us(), Rc::new(Record::new(purpose, scenario.fork)));
         let outcome = isolation::catch(|| simulate(scenario, &record))
             .unwrap_or_else(|panic| Verdict::Panic(record.finding("engine", "panic", panic)));
         let mut played = record.sum_up(scenario.seed, outcome);
@@ -88,7 +88,9 @@ async fn disturb(world: &Rc<World>, clients: &Clients<'_>) {
         let mut begun = Vec::new();
         for step in steps {
             sleep(Duration::from_millis(step.after_ms.into())).await;
-            begun.push(madsim::task::spawn_local(step.happen(Rc::clone(world))));
+            if world.record.keeps_fault() {
+                begun.push(madsim::task::spawn_local(step.happen(Rc::clone(world))));
+            }
         }
         // An order can wait for a server that no fault starts again.
         for fault in begun {

@@ -1,9 +1,9 @@
 //! What a seed decides about a cluster of servers.
 
-use scenarios::FaultsMode;
 use scenarios::streams::stream;
 use serde::{Deserialize, Serialize};
 use sim_core::machine::{Invalid, scaled};
+use sim_core::odds::Fork;
 
 use super::super::alone::Overrides;
 use super::faults::{Fault, Step};
@@ -41,14 +41,16 @@ pub struct Scenario {
     /// The machines get these stores in turn. Without any, each has a plain B+ tree.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) stores: Vec<Store>,
+    #[serde(skip)]
+    pub(super) fork: Option<Fork>,
 }
 
 impl Scenario {
     pub(super) fn draw(seed: u64, overrides: &Overrides) -> Self {
         let random = &mut stream(seed, "servers", 0);
         // Each seed turns some kinds of faults off, so that the others come more often.
-        let mut kinds = Fault::examples(overrides.faults.unwrap_or(FaultsMode::Full));
-        kinds.retain(|_| chance(random, 600_000));
+        let mut kinds = Fault::allowed(overrides);
+        kinds.retain(|_| overrides.named_faults.is_some() || chance(random, 600_000));
         let count = if kinds.is_empty() { 0 } else { 2 + below(random, 12) };
         let steps = (0..count).map(|_| Step::draw(&kinds, random)).collect();
         Self {
@@ -66,7 +68,12 @@ impl Scenario {
             steps,
             trials: Trial::draw(random),
             stores: Store::draw(seed),
+            fork: None,
         }
+    }
+
+    pub(super) fn forked(&self, fork: Fork) -> Self {
+        Self { fork: Some(fork), ..self.clone() }
     }
 
     pub(super) fn store_of(&self, machine: u8) -> Store {

@@ -16,14 +16,15 @@ use engine::probe::Probe;
 use scenarios::FaultsMode;
 use scenarios::streams::stream;
 use serde::{Deserialize, Serialize};
+use sim_core::command::{Adapter, Branching};
 use sim_core::machine::{self, Drive, Ending, Invalid, Life, Machine, Plan, Subject};
 use sim_core::report::Report;
 use sim_core::shrink::{Dimension, Shrinker, Size};
 use sim_core::{Description, Played, Purpose, System};
+use sim_hardware::faults::FaultName;
 
 use self::scene::Scene;
-use super::Offered;
-use super::alone::{Engine, Overrides, shrink_plan};
+use super::alone::{self, Engine, Overrides, shrink_plan};
 use crate::hardware::draw::{Dice, Draw as _, MILLION, below};
 use crate::host::stacks;
 use crate::run::verdict::Verdict;
@@ -140,10 +141,12 @@ impl System for Sessions {
     }
 }
 
-impl Offered for Sessions {
-    fn overrides(options: scenarios::Overrides) -> anyhow::Result<Overrides> {
-        Overrides::of(&options, Self::NAME)
-    }
+pub(super) fn adapter() -> Adapter<Sessions> {
+    alone::adapter(
+        "dialogues in PostgreSQL's protocol with the embedded database",
+        vec![FaultName::SlowNetwork],
+        Branching::Forks(Plan::forked),
+    )
 }
 
 impl AsMut<Engine> for Options {

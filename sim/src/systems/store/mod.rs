@@ -14,13 +14,13 @@ use engine::probe::Probe;
 use engine::storage::{self, AnyStorage, PluginEngine, PluginStorage, Storage};
 use scenarios::streams::stream;
 use serde::{Deserialize, Serialize};
+use sim_core::command::{Adapter, Branching};
 use sim_core::machine::{self, Class, Drive, Invalid, Plan, Subject, scaled};
 use sim_core::report::Report;
 use sim_core::shrink::{Dimension, Shrinker, Size};
 use sim_core::{Description, Played, Purpose, System};
 
-use super::Offered;
-use super::alone::{Engine, Overrides, shrink_plan};
+use super::alone::{self, Engine, Overrides, shrink_plan};
 use crate::hardware::disk::SimDisk;
 use crate::hardware::draw::{below, chance};
 use crate::host::stacks;
@@ -107,7 +107,7 @@ impl System for Store {
     type Remarks = ();
 
     fn draw(seed: u64, overrides: &Overrides) -> Scenario {
-        Self::draw_with(seed, &overrides.classes(seed, &Class::DESTRUCTIVE), overrides.ops)
+        overrides.restrict(Self::draw_with(seed, &overrides.classes(seed, &Class::DESTRUCTIVE), overrides.ops))
     }
 
     fn validate(scenario: &Scenario) -> Result<(), Invalid> {
@@ -164,10 +164,12 @@ impl AsMut<Engine> for Options {
     }
 }
 
-impl Offered for Store {
-    fn overrides(options: scenarios::Overrides) -> anyhow::Result<Overrides> {
-        Overrides::of(&options, Self::NAME)
-    }
+pub(super) fn adapter() -> Adapter<Store> {
+    alone::adapter(
+        "a storage engine alone on its disk",
+        alone::machine_faults(&Class::DESTRUCTIVE),
+        Branching::Forks(Plan::forked),
+    )
 }
 
 /// Lets a store check what no read shows, such as its free pages and the depths of its hash buckets.

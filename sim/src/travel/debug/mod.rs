@@ -13,10 +13,10 @@ use std::path::PathBuf;
 use anyhow::{Context, bail};
 use clap::Args;
 use commands::files;
+use sim_core::command::print;
 
 use self::command::Command;
 use self::session::{Reply, Session};
-use crate::cli::print;
 use crate::explain::recording::Recording;
 use crate::host::stacks;
 use crate::table;

@@ -14,26 +14,27 @@ use scenarios::file::parse_fault;
 use scenarios::{Fault, FaultKind, Scenario, When};
 use serde::Deserialize;
 use serde_json::json;
+use sim_core::command::{Choices, print};
 use sim_core::trace::Trace;
+use sim_core::{System as _, program};
 
 use self::http::{Asked, Page, Server};
-use crate::cli::{Fixed, print};
 use crate::explain::narrate::moment;
 use crate::explain::recording::Recording;
 use crate::explain::{html, post_mortem};
 use crate::host::stacks;
-use crate::systems::{Cluster, Kind};
+use crate::systems::{Cluster, cluster_overrides};
 
 #[derive(Args)]
 pub(crate) struct Arguments {
     /// A trace to play, instead of a seed
-    #[arg(conflicts_with_all = ["seed", "Fixed"])]
+    #[arg(conflicts_with_all = ["seed", "Choices"])]
     trace: Option<PathBuf>,
     /// The seed of the universe [default: 1]
     #[arg(long, value_name = "N")]
     seed: Option<u64>,
     #[command(flatten)]
-    overrides: Fixed,
+    overrides: Choices,
     /// The port on 127.0.0.1 [default: any free one]
     #[arg(long)]
     port: Option<u16>,
@@ -71,12 +72,12 @@ struct Visit {
 
 pub(super) fn run(Arguments { trace, seed, overrides, port }: &Arguments) -> anyhow::Result<u8> {
     ensure!(
-        overrides.system.is_none_or(|kind| kind == Kind::Cluster),
+        overrides.system.as_ref().is_none_or(|name| name == Cluster::NAME),
         "the live view shows a cluster: leave out --system"
     );
     let scenario = match trace {
         Some(path) => super::load(path)?,
-        None => Scenario::draw(seed.unwrap_or(1), overrides.options()?),
+        None => Scenario::draw(seed.unwrap_or(1), &cluster_overrides(overrides)?),
     };
     let server = Server::bind(port.unwrap_or(0))?;
     let mut visit = Visit { recording: Recording::of(scenario), added: 0 };
@@ -101,7 +102,7 @@ impl Visit {
                 let data = post_mortem::data(
                     &self.recording,
                     self.recording.account(),
-                    "cargo run -p sim -- replay live.json",
+                    &format!("{} replay live.json", program::command()),
                 );
                 Ok(Page::Html(html::render_live(
                     &data,

@@ -1,14 +1,21 @@
 //! `sim crash`: searches the images of a program, and prints and saves the findings.
 
-use std::ffi::OsString;
 use std::fs::DirBuilder;
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 
-use clap::Args;
+use clap::{Args, ValueEnum as _};
+use commands::Progress;
+use serde::{Deserialize, Serialize};
 use serde_json::json;
+use sim_core::report::Counts;
+use sim_core::verdict;
+use sim_hardware::faults::{FaultName, Selection};
 
-use super::{LIMIT, Program, Verdict, indented, print, resolve};
+use super::job::{Job, Program, Word};
+use super::sweep::Seeds;
+use super::system::{Answer, Crash};
+use super::{LIMIT, Verdict, indented, print, resolve};
 use crate::crash::{Check, Fate, Finding, Kind, Plan, Report, Search, Stop};
 use crate::error::{Context, Error};
 use crate::recording::{Fault, Names};
@@ -22,44 +29,84 @@ end means that the database does not start.\n\nExit codes: 0 pass, 1 an image fa
 /// How many calls of a power loss the text shows.
 const CALLS: usize = 12;
 
+/// The later runs of a search take the next seeds. So the searches of a sweep begin this far apart, or they would share their runs.
+pub(super) const SEEDS_OF_SEARCH: u64 = 1_000_000;
+
+/// The power fails in each search, so that name adds no fault.
+pub(super) const FAULTS: [(Option<Fault>, FaultName); 5] = [
+    (None, FaultName::PowerLoss),
+    (Some(Fault::Write), FaultName::DiskErrors),
+    (Some(Fault::Sync), FaultName::DiskErrors),
+    (Some(Fault::Drop), FaultName::DroppedPages),
+    (Some(Fault::Full), FaultName::FullDisk),
+];
+
 #[derive(Args)]
 #[command(after_help = AFTER_HELP)]
 pub struct Arguments {
     /// The directory of the program's files. Each run gets a copy, so it is never changed, and it need not exist
     #[arg(long, value_name = "DIR")]
     data: PathBuf,
+    #[command(flatten)]
+    options: Options,
+    /// Save the image and the lines of each finding in this new directory
+    #[arg(long, value_name = "DIR", conflicts_with = "seeds")]
+    save: Option<PathBuf>,
+    #[command(flatten)]
+    program: Program,
+    #[command(flatten)]
+    seeds: Seeds,
+}
+
+#[derive(Args, Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Options {
     /// The shell command that judges an image, which it finds in the same directory
     #[arg(long, value_name = "COMMAND")]
-    check: OsString,
+    pub(super) check: Word,
     /// How many different images to check
     #[arg(long, value_name = "N", default_value_t = 500, value_parser = clap::value_parser!(u32).range(1..))]
-    images: u32,
+    pub(super) images: u32,
     /// When creations, renames and removals become durable
     #[arg(long, value_name = "MODEL", default_value = "ordered")]
     names: Names,
-    /// Let the disk fail before the power does: a list like write,sync,drop,full
-    #[arg(long, value_delimiter = ',')]
-    faults: Vec<Fault>,
+    /// Let the disk fail before the power does: disk, disk-errors (write, sync), dropped-pages (drop), full-disk (full)
+    #[arg(long, value_delimiter = ',', value_parser = faults)]
+    faults: Vec<Faults>,
     /// The kinds of failures that the program does not promise to avoid
     #[arg(long, value_name = "KINDS", value_delimiter = ',')]
     allow: Vec<Kind>,
     /// Let nothing fail until the program has printed so many lines, for example while it creates its database
     #[arg(long, value_name = "N", default_value_t = 0)]
     after_lines: usize,
-    /// Save the image and the lines of each finding in this new directory
-    #[arg(long, value_name = "DIR")]
-    save: Option<PathBuf>,
-    #[command(flatten)]
-    program: Program,
+}
+
+/// What one word of `--faults` stands for.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+struct Faults(Vec<Fault>);
+
+fn faults(word: &str) -> Result<Faults, String> {
+    // The command's own words come first, so `full` is a full disk here.
+    if let Ok(fault) = Fault::from_str(word, false) {
+        return Ok(Faults(vec![fault]));
+    }
+    match word.parse().and_then(|selection: Selection| selection.among(&FAULTS)) {
+        Ok(selected) if selected.is_empty() => Err("the power always fails: write power-loss, or use `exec`".into()),
+        Ok(selected) => Ok(Faults(selected.into_iter().flatten().collect())),
+        Err(error) => Err(error.to_string()),
+    }
 }
 
 impl Arguments {
     pub(super) fn run(&self) -> Result<Verdict, Error> {
-        let inputs = self.program.inputs(Some(&self.data))?;
-        let (run, shell) = (self.program.run(&inputs), ["/bin/sh".into(), "-c".into(), self.check.clone()]);
-        let data = run.data.expect("the option is required").path;
+        let sweep = self.seeds.sweep()?;
+        let job = Job::new(&self.program, Some(self.data.clone()), Some(self.options.clone()))?;
+        if let Some(sweep) = sweep {
+            return self.seeds.play::<Crash>(sweep, job);
+        }
+        let inputs = job.inputs()?;
         if let Some(save) = &self.save
-            && (resolve(save)?.starts_with(data)
+            && (resolve(save)?.starts_with(resolve(&self.data)?)
                 || save.exists() && !save.read_dir().is_ok_and(|mut all| all.next().is_none()))
         {
             return Err(Error::Usage(format!(
@@ -67,20 +114,58 @@ impl Arguments {
                 save.display()
             )));
         }
+        let Seeds { seed, twice, json, .. } = self.seeds;
+        let progress = Progress::new(u64::from(self.options.images) * if twice { 2 } else { 1 }, "images", None);
+        let searched = self.options.search(&job, job.run(seed, &inputs), twice, &progress)?;
+        drop(progress);
+        let folder = self.save.as_deref();
+        print(&if json { format!("{:#}\n", json!(searched)) } else { searched.text(&self.options, folder) })?;
+        for (number, finding) in searched.report.findings.iter().enumerate() {
+            if let Some(place) = place(folder, number, finding) {
+                save(finding, &place).doing(format_args!("save an image in {}", place.display()))?;
+            }
+        }
+        Ok(searched.verdict)
+    }
+}
+
+/// The result of a search, with the keys of `--json`.
+#[derive(Serialize)]
+pub(super) struct Searched {
+    verdict: Verdict,
+    seed: u64,
+    stopped: Option<String>,
+    report: Report,
+}
+
+impl Options {
+    pub(super) fn search(&self, job: &Job, run: Run<'_>, twice: bool, progress: &Progress) -> Result<Searched, Error> {
+        let shell = ["/bin/sh".into(), "-c".into(), self.check.0.clone().into()];
+        let data = run.data.expect("the option is required").path;
+        let faults: Vec<Fault> = self.faults.iter().flat_map(|Faults(faults)| faults).copied().collect();
         let plan = Plan {
             run,
-            may_go_on: self.program.duration.is_some(),
+            may_go_on: job.program.duration.is_some(),
             check: Check { run: Run { command: &shell, limit: LIMIT, ..run }, data },
             images: self.images.into(),
             names: self.names,
-            faults: &self.faults,
+            faults: &faults,
             after_lines: self.after_lines,
             allowed: &self.allow,
         };
-        let (result, report) = {
-            let mut search = Search::new(&plan);
+        let search = || {
+            let mut search = Search::new(&plan, progress);
             (search.run(), search.report)
         };
+        let (mut result, report) = search();
+        if twice && result.is_ok() {
+            result = match search() {
+                (Ok(()), second) if second.digest != report.digest => {
+                    Err(Stop::DoesNotRepeat("two searches differ".into()))
+                }
+                (result, _) => result,
+            };
+        }
         let (verdict, reason) = match result {
             Ok(()) => (Verdict::Pass, None),
             Err(Stop::GaveUp(reason)) => (Verdict::GaveUp, Some(reason)),
@@ -90,31 +175,43 @@ impl Arguments {
             Err(Stop::Error(error)) => (Verdict::Fail, Some(error.to_string())),
         };
         let verdict = if report.findings.is_empty() { verdict } else { Verdict::Fail };
-        if self.program.json {
-            print(&format!(
-                "{:#}\n",
-                json!({ "verdict": verdict, "seed": run.seed, "stopped": reason, "report": report })
-            ))?;
-        } else {
-            let reason = reason.map(|reason| format!(" | {reason}")).unwrap_or_default();
-            let failed: u64 = report.findings.iter().map(|finding| finding.images).sum();
-            let line =
-                format!("{} seed={} images={} failed={failed}{reason}\n", verdict.heading(), run.seed, report.images);
-            print(&(self.text(&report) + &line))?;
-        }
-        for (number, finding) in report.findings.iter().enumerate() {
-            if let Some(place) = self.place(number, finding) {
-                save(finding, &place).doing(format_args!("save an image in {}", place.display()))?;
-            }
-        }
-        Ok(verdict)
+        Ok(Searched { verdict, seed: run.seed, stopped: reason, report })
+    }
+}
+
+fn place(folder: Option<&Path>, number: usize, finding: &Finding) -> Option<PathBuf> {
+    Some(folder?.join(format!("{}-{}", number + 1, finding.kind)))
+}
+
+impl Searched {
+    fn failed_images(&self) -> u64 {
+        self.report.findings.iter().map(|finding| finding.images).sum()
     }
 
-    fn place(&self, number: usize, finding: &Finding) -> Option<PathBuf> {
-        Some(self.save.as_ref()?.join(format!("{}-{}", number + 1, finding.kind)))
+    pub(super) fn answer(&self, options: &Options) -> Answer {
+        let Report { images, runs_with_faults, digest, calls, time, .. } = self.report;
+        let failed = self.failed_images();
+        let text = self.text(options, None);
+        let finding = verdict::Finding {
+            anomaly: self.report.findings.first().map_or_else(|| "stopped".into(), |first| first.kind.to_string()),
+            message: self.stopped.clone().unwrap_or_else(|| format!("{failed} of {images} images fail the check")),
+            evidence: text.lines().map(String::from).collect(),
+            ..verdict::Finding::nothing()
+        };
+        let counts = Counts {
+            events: calls,
+            virtual_us: time.as_micros() as u64,
+            ok: images - failed,
+            failed,
+            faults: [("power loss".into(), images), ("disk fault".into(), runs_with_faults)].into(),
+            ..Counts::default()
+        };
+        Answer { verdict: self.verdict, text, json: format!("{}\n", json!(self)), finding, digest, counts }
     }
 
-    fn text(&self, report: &Report) -> String {
+    /// `folder` is that of `--save`.
+    fn text(&self, options: &Options, folder: Option<&Path>) -> String {
+        let Self { verdict, seed, stopped, report } = self;
         let Report { runs, runs_with_faults, images, images_during_recovery, allowed_images, .. } = report;
         let mut lines = Vec::new();
         for (number, finding) in report.findings.iter().enumerate() {
@@ -143,7 +240,7 @@ impl Arguments {
                 lines.push(format!("    the power fails after call {}", loss.after_call));
             }
             lines.extend((finding.needs_names == Names::Strict).then(|| "  this image needs --names strict".into()));
-            lines.extend(self.place(number, finding).map(|place| format!("  the image is in {}", place.display())));
+            lines.extend(place(folder, number, finding).map(|place| format!("  the image is in {}", place.display())));
             lines.push(format!("  the check says:\n{}", indented(&finding.check_output)));
         }
         lines.push(format!("runs      {runs}, of them {runs_with_faults} with a fault of the disk"));
@@ -151,10 +248,16 @@ impl Arguments {
             "images    {images}, of them {images_during_recovery} with a second power loss during recovery"
         ));
         lines.extend(
-            (!self.allow.is_empty())
+            (!options.allow.is_empty())
                 .then(|| format!("allowed   {allowed_images} images fail in a way that is allowed")),
         );
         lines.extend(report.warnings.iter().map(|warning| format!("warning   {warning}")));
+        let reason = stopped.as_ref().map(|reason| format!(" | {reason}")).unwrap_or_default();
+        lines.push(format!(
+            "{} seed={seed} images={images} failed={}{reason}",
+            verdict.heading(),
+            self.failed_images()
+        ));
         lines.join("\n") + "\n"
     }
 }
@@ -163,4 +266,19 @@ fn save(finding: &Finding, place: &Path) -> std::io::Result<()> {
     DirBuilder::new().recursive(true).mode(0o700).create(place.join("data"))?;
     finding.image.write(&place.join("data"))?;
     std::fs::write(place.join("lines"), &finding.acknowledged)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn faults_have_shared_names_and_keep_their_own() {
+        assert_eq!(faults("full").unwrap().0, [Fault::Full]);
+        assert_eq!(faults("disk-errors").unwrap().0, [Fault::Write, Fault::Sync]);
+        assert_eq!(faults("disk").unwrap().0, Fault::value_variants());
+        assert_eq!(faults("power-loss").unwrap().0, []);
+        assert!(faults("partition").unwrap_err().contains("no fault `partition`"));
+        assert!(faults("none").unwrap_err().contains("the power always fails"));
+    }
 }

@@ -3,11 +3,15 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use commands::Progress;
 use commands::files;
 use serde_json::json;
+use sim_core::report::Counts;
+use sim_core::verdict::Finding;
 
-use super::{Program, Verdict, indented, print};
+use super::job::{Job, Program};
+use super::sweep::Seeds;
+use super::system::{Answer, Exec};
+use super::{Verdict, indented, print};
 use crate::error::{Context, Error};
 use crate::run::{Ending, Outcome, Run};
 use crate::{film, sandbox, tracer};
@@ -20,14 +24,10 @@ differ, 6 the supervisor gave up.\n\nExamples:\n  sim exec --seed 1 -- python3 r
 pub struct Arguments {
     #[command(flatten)]
     program: Program,
-    /// Play these seeds, as first..end, and show only the runs that fail
-    #[arg(long, value_name = "A..B", value_parser = sim_core::command::seeds, conflicts_with_all = ["seed", "film"])]
-    seeds: Option<std::ops::Range<u64>>,
-    /// Play each run twice, and fail if the two differ. A run that fails is always played twice
-    #[arg(long)]
-    twice: bool,
+    #[command(flatten)]
+    seeds: Seeds,
     /// Save a line for each system call, for `diff`
-    #[arg(long, value_name = "PATH")]
+    #[arg(long, value_name = "PATH", conflicts_with = "seeds")]
     film: Option<PathBuf>,
     /// Give each run a copy of this directory that it can change. It need not exist
     #[arg(long, value_name = "DIR")]
@@ -43,73 +43,81 @@ impl Arguments {
             let lines = tracer::treatments().flat_map(|(call, treatment)| [treatment, "\t", call, "\n"]);
             return print(&lines.collect::<String>()).map(|()| Verdict::Pass);
         }
-        self.film.as_deref().map_or(Ok(()), files::check_writable).doing("save the film")?;
-        let inputs = self.program.inputs(self.data.as_deref())?;
-        let run = Run { is_filmed: self.twice || self.film.is_some(), ..self.program.run(&inputs) };
-        let Some(seeds) = self.seeds.clone() else {
-            return self.play(&Run { is_heard: !self.program.json, ..run }, &Progress::silent());
-        };
-        let (progress, mut failed) = (Progress::new(seeds.end - seeds.start, "runs", None), Vec::new());
-        for seed in seeds.clone() {
-            failed
-                .extend(Some(self.play(&Run { seed, ..run }, &progress)?).filter(|verdict| *verdict != Verdict::Pass));
-            progress.advance(1);
+        let sweep = self.seeds.sweep()?;
+        let job = Job::new(&self.program, self.data.clone(), None)?;
+        if let Some(sweep) = sweep {
+            return self.seeds.play::<Exec>(sweep, job);
         }
-        drop(progress);
-        let verdict = failed.iter().min().copied().unwrap_or(Verdict::Pass);
-        if !self.program.json {
-            print(&format!(
-                "{} seeds={seeds:?} passed={}\n",
-                verdict.heading(),
-                seeds.end - seeds.start - failed.len() as u64
-            ))?;
-        }
-        Ok(verdict)
-    }
-
-    fn play(&self, run: &Run<'_>, progress: &Progress) -> Result<Verdict, Error> {
-        let Outcome { ending, digest, calls, time, last_output, film, .. } = sandbox::play(run)?;
-        let mut verdict = match ending {
-            Ending::Exited(0) => Verdict::Pass,
-            Ending::TimeIsUp | Ending::Stuck(_) if self.program.duration.is_some() => Verdict::Pass,
-            Ending::Exited(_) | Ending::Killed(_) => Verdict::Fail,
-            Ending::TimeIsUp | Ending::Stuck(_) => Verdict::Liveness,
-            Ending::Spins(_) | Ending::Unsupported(_) => Verdict::GaveUp,
-        };
-        let mut reason = ending.to_string();
-        if verdict != Verdict::GaveUp && (self.twice || verdict != Verdict::Pass) {
-            let second = sandbox::play(&Run { is_heard: false, ..*run })?;
-            if second.digest != digest {
-                verdict = Verdict::Determinism;
-                reason = match (&film, &second.film) {
-                    (Some(first), Some(second)) => film::compare(first, second).0.trim_end().into(),
-                    _ => format!("{ending}, but a second run differs; --twice shows where"),
-                };
+        if let Some(path) = &self.film {
+            if path.exists() && !crate::is_film(path) {
+                job.spare_inputs("--film", path)?;
             }
+            files::check_writable(path).doing("save the film")?;
         }
+        let Seeds { seed, twice, json, .. } = self.seeds;
+        let inputs = job.inputs()?;
+        let run = Run { is_filmed: twice || self.film.is_some(), is_heard: !json, ..job.run(seed, &inputs) };
+        let (answer, film) = play(&job, &run, twice)?;
         // Only now, because the second run could see the new file.
         if let (Some(path), Some(film)) = (&self.film, &film) {
             files::write(path, film.as_bytes()).doing("save the film")?;
         }
-        let (seed, digest) = (run.seed, format!("{digest:016x}"));
-        let line = format!(
-            "{} seed={seed} time={:.3}s calls={calls} digest={digest} | {reason}",
-            verdict.heading(),
-            time.as_secs_f64()
-        );
-        if self.program.json {
-            let result = json!({
-                "verdict": verdict, "seed": seed, "ending": ending, "reason": reason, "digest": digest, "calls": calls,
-                "time_us": time.as_micros() as u64, "last_output": last_output,
-            });
-            progress.aside(|| print(&format!("{result}\n")))?;
-        } else if run.is_heard {
+        if json {
+            print(&answer.json)?;
+        } else {
             // Standard output belongs to the program.
-            eprintln!("{line}");
-        } else if verdict != Verdict::Pass {
-            progress
-                .aside(|| print(&format!("{line}\n{}", indented(last_output.lines().last().unwrap_or_default()))))?;
+            eprint!("{}", answer.text);
         }
-        Ok(verdict)
+        Ok(answer.verdict)
     }
+}
+
+/// Also returns the film, if the run has one.
+pub(super) fn play(job: &Job, run: &Run<'_>, twice: bool) -> Result<(Answer, Option<String>), Error> {
+    let Outcome { ending, digest, calls, time, last_output, film, .. } = sandbox::play(run)?;
+    let mut verdict = match ending {
+        Ending::Exited(0) => Verdict::Pass,
+        Ending::TimeIsUp | Ending::Stuck(_) if job.program.duration.is_some() => Verdict::Pass,
+        Ending::Exited(_) | Ending::Killed(_) => Verdict::Fail,
+        Ending::TimeIsUp | Ending::Stuck(_) => Verdict::Liveness,
+        Ending::Spins(_) | Ending::Unsupported(_) => Verdict::GaveUp,
+    };
+    let mut reason = ending.to_string();
+    if verdict != Verdict::GaveUp && (twice || verdict != Verdict::Pass) {
+        let second = sandbox::play(&Run { is_heard: false, ..*run })?;
+        if second.digest != digest {
+            verdict = Verdict::Determinism;
+            reason = match (&film, &second.film) {
+                (Some(first), Some(second)) => film::compare(first, second).0.trim_end().into(),
+                _ => format!("{ending}, but a second run differs; --twice shows where"),
+            };
+        }
+    }
+    let (seed, time_us) = (run.seed, time.as_micros() as u64);
+    let mut text = format!(
+        "{} seed={seed} time={:.3}s calls={calls} digest={digest:016x} | {reason}\n",
+        verdict.heading(),
+        time.as_secs_f64()
+    );
+    if !run.is_heard {
+        text += &indented(last_output.lines().last().unwrap_or_default());
+    }
+    let json = json!({
+        "verdict": verdict, "seed": seed, "ending": ending, "reason": reason, "digest": format!("{digest:016x}"),
+        "calls": calls, "time_us": time_us, "last_output": last_output,
+    });
+    let anomaly = match ending {
+        _ if verdict == Verdict::Determinism => "divergence",
+        Ending::Exited(_) => "exited",
+        Ending::Killed(_) => "killed",
+        Ending::TimeIsUp => "time-is-up",
+        Ending::Stuck(_) => "stuck",
+        Ending::Spins(_) => "spins",
+        Ending::Unsupported(_) => "unsupported",
+    };
+    let evidence = last_output.lines().map(String::from).collect();
+    let finding = Finding { anomaly: anomaly.into(), message: reason, evidence, ..Finding::nothing() };
+    let ok = u64::from(verdict == Verdict::Pass);
+    let counts = Counts { events: calls, virtual_us: time_us, ok, failed: 1 - ok, ..Counts::default() };
+    Ok((Answer { verdict, text, json: format!("{json}\n"), finding, digest, counts }, film))
 }

@@ -1,23 +1,22 @@
-//! The commands, and the options that they share.
+//! The commands, and their verdicts.
 
 mod crash;
 mod exec;
+mod job;
+mod sweep;
+mod system;
 
-use std::collections::BTreeMap;
-use std::ffi::OsString;
-use std::io::{ErrorKind, Read as _, Write as _};
+use std::io::{ErrorKind, Write as _};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 
-use clap::{Args, Parser, Subcommand};
-use serde::Serialize;
+use clap::{Parser, Subcommand};
+use serde::{Deserialize, Serialize};
 
+pub use self::system::{add_subjects, run_as_worker};
 use crate::cluster;
 use crate::error::{Context, Error};
-use crate::recording::Boot;
-use crate::run::{Data, Run, Surroundings};
-use crate::tree::Tree;
 
 /// The virtual time after which a program or a check counts as hanging.
 const LIMIT: Duration = Duration::from_mins(10);
@@ -32,7 +31,8 @@ pub enum Command {
 }
 
 impl Command {
-    /// Returns the exit code.
+    /// Returns the exit code. Unless the program has called [`run_as_worker`], `--seeds` plays one seed at a time in this process,
+    /// and the other flags of sweeps are refused.
     ///
     /// # Panics
     /// If the process has several threads, because each run forks it.
@@ -60,6 +60,9 @@ enum Alone {
 
 /// The program `sim-supervisor`.
 pub fn main() -> ExitCode {
+    if let Some(code) = run_as_worker() {
+        return code;
+    }
     let result = match Alone::parse() {
         Alone::Shared(command) => command.run(),
         Alone::Play => play_plans().map(|()| 0),
@@ -67,6 +70,10 @@ pub fn main() -> ExitCode {
             print(&text).map(|()| if same { Verdict::Pass } else { Verdict::Determinism } as u8)
         }),
     };
+    exit_code(result)
+}
+
+fn exit_code(result: Result<u8, Error>) -> ExitCode {
     ExitCode::from(result.unwrap_or_else(|error| {
         eprintln!("error: {error}");
         2
@@ -85,7 +92,7 @@ fn play_plans() -> Result<(), Error> {
 }
 
 /// With the exit codes that all commands of `sim` have.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 enum Verdict {
     Pass = 0,
@@ -105,106 +112,6 @@ impl Verdict {
             Self::Determinism => "UNDECIDED determinism",
             Self::Vacuous => "UNDECIDED vacuous",
             Self::GaveUp => "UNDECIDED gave-up",
-        }
-    }
-}
-
-#[derive(Args)]
-struct Program {
-    /// The seed, which decides the order of threads and all random numbers
-    #[arg(long, value_name = "N", default_value_t = 0)]
-    seed: u64,
-    /// End the program after so much virtual time, like 30s. Without this, one that runs for ten minutes fails
-    #[arg(long, value_name = "TIME", value_parser = duration)]
-    duration: Option<Duration>,
-    /// The standard input of the program; - reads a pipe to its end [default: the file behind <, or nothing]
-    #[arg(long, value_name = "FILE")]
-    stdin: Option<PathBuf>,
-    /// Set a variable, or pass one on. The program gets only PATH, HOME, LANG and TZ besides
-    #[arg(long = "env", value_name = "NAME[=VALUE]")]
-    environment: Vec<String>,
-    /// Keep a file or directory visible that is below /tmp, /var/tmp or /run, which each run gets new
-    #[arg(long, value_name = "PATH")]
-    read: Vec<PathBuf>,
-    /// Give up if a thread takes so much CPU time without a system call
-    #[arg(long, value_name = "TIME", value_parser = duration, default_value = "10s")]
-    spin_limit: Duration,
-    /// Print the result as JSON
-    #[arg(long)]
-    json: bool,
-    /// The program and its arguments
-    #[arg(last = true, required = true, value_name = "PROGRAM")]
-    command: Vec<OsString>,
-}
-
-fn duration(text: &str) -> Result<Duration, String> {
-    match humantime::parse_duration(text) {
-        Ok(time) if time.is_zero() || time > Duration::from_hours(24 * 365) => {
-            Err("it must be above 0, and at most a year".into())
-        }
-        result => result.map_err(|error| error.to_string()),
-    }
-}
-
-/// What the options lead to, read once for all runs.
-struct Inputs {
-    surroundings: Surroundings,
-    input: Vec<u8>,
-    data: Option<(PathBuf, Tree)>,
-}
-
-impl Program {
-    fn inputs(&self, data: Option<&Path>) -> Result<Inputs, Error> {
-        let working_directory = std::env::current_dir().doing("find the working directory")?;
-        let real = |path: &PathBuf| path.canonicalize().doing(format_args!("find {}", path.display()));
-        let mut shown = self.read.iter().map(real).collect::<Result<Vec<_>, _>>()?;
-        if self.command[0].as_encoded_bytes().contains(&b'/') {
-            shown.push(real(&PathBuf::from(&self.command[0]))?);
-        }
-        let data = data.map(|path| {
-            let real = resolve(path)?;
-            let contents = if real.exists() { Tree::read(&real) } else { Ok(Tree::default()) };
-            Ok((real, contents.doing(format_args!("read the data directory {}", path.display()))?))
-        });
-        let surroundings =
-            Surroundings { environment: self.variables()?, working_directory, shown, spin_limit: self.spin_limit };
-        Ok(Inputs { surroundings, input: self.input()?, data: data.transpose()? })
-    }
-
-    /// The environment decides the addresses of the stack, so the user's own would make each shell give other runs.
-    fn variables(&self) -> Result<Vec<OsString>, Error> {
-        let mut all: BTreeMap<&str, OsString> =
-            [("HOME", "/tmp".into()), ("LANG", "C.UTF-8".into()), ("TZ", "UTC".into())].into();
-        all.extend(std::env::var_os("PATH").map(|path| ("PATH", path)));
-        for text in &self.environment {
-            let given = text.split_once('=').map(|(name, value)| (name, value.into()));
-            let missing = || Error::Usage(format!("--env {text}: this variable is not set; write {text}=VALUE"));
-            all.extend([given.or_else(|| Some((text, std::env::var_os(text)?))).ok_or_else(missing)?]);
-        }
-        Ok(all.into_iter().map(|(name, value)| [name.into(), value].join("=".as_ref())).collect())
-    }
-
-    fn input(&self) -> Result<Vec<u8>, Error> {
-        let mut bytes = Vec::new();
-        match &self.stdin {
-            Some(path) if path != "-" => std::fs::read(path).doing(format_args!("read {}", path.display())),
-            // A pipe or a terminal may never end.
-            None if !Path::new("/proc/self/fd/0").is_file() => Ok(bytes),
-            _ => std::io::stdin().read_to_end(&mut bytes).doing("read standard input").map(|_| bytes),
-        }
-    }
-
-    fn run<'a>(&'a self, Inputs { surroundings, input, data }: &'a Inputs) -> Run<'a> {
-        Run {
-            seed: self.seed,
-            boot: Boot::default(),
-            command: &self.command,
-            surroundings,
-            input,
-            data: data.as_ref().map(|(path, contents)| Data { path, contents, is_recorded: false, injection: None }),
-            limit: self.duration.unwrap_or(LIMIT),
-            is_filmed: false,
-            is_heard: false,
         }
     }
 }

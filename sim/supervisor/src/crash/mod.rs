@@ -10,11 +10,12 @@ mod shrink;
 
 use std::collections::BTreeSet;
 use std::hash::{Hash as _, Hasher as _};
+use std::time::Duration;
 
 use commands::Progress;
 use serde::Serialize;
 use sim_hardware::draw::Dice;
-use xxhash_rust::xxh3::Xxh3;
+use xxhash_rust::xxh3::{Xxh3, xxh3_64_with_seed};
 
 use self::check::Failure;
 pub use self::check::{Check, Kind};
@@ -65,6 +66,21 @@ pub struct Report {
     pub allowed_images: u64,
     pub findings: Vec<Finding>,
     pub warnings: BTreeSet<String>,
+    /// The rest covers all recorded runs, and the first check of each image.
+    #[serde(skip)]
+    pub digest: u64,
+    #[serde(skip)]
+    pub calls: u64,
+    #[serde(skip)]
+    pub time: Duration,
+}
+
+impl Report {
+    fn count(&mut self, outcome: &Outcome) {
+        self.digest = xxh3_64_with_seed(&outcome.digest.to_le_bytes(), self.digest);
+        self.calls += outcome.calls;
+        self.time += outcome.time;
+    }
 }
 
 #[derive(Serialize)]
@@ -108,7 +124,7 @@ struct Loss<'a> {
 pub struct Search<'a> {
     plan: &'a Plan<'a>,
     pub report: Report,
-    progress: Progress,
+    progress: &'a Progress,
     /// The hashes of the images so far.
     seen: BTreeSet<u64>,
     /// The faults that have hit a call.
@@ -118,8 +134,7 @@ pub struct Search<'a> {
 }
 
 impl<'a> Search<'a> {
-    pub fn new(plan: &'a Plan<'a>) -> Self {
-        let progress = Progress::new(plan.images, "images", None);
+    pub fn new(plan: &'a Plan<'a>, progress: &'a Progress) -> Self {
         Self { plan, report: Report::default(), progress, seen: BTreeSet::new(), met: Vec::new(), run: (plan.run, 0) }
     }
 
@@ -164,7 +179,9 @@ impl<'a> Search<'a> {
     fn record(&mut self, injection: Option<Injection>) -> Result<Recording, Stop> {
         let (first, seed) = (self.plan.run, self.plan.run.seed.wrapping_add(self.report.runs));
         let run = Run { seed, data: first.data.map(|data| Data { is_recorded: true, injection, ..data }), ..first };
-        let Outcome { ending, digest, last_output, recording, .. } = sandbox::play(&run)?;
+        let outcome = sandbox::play(&run)?;
+        self.report.count(&outcome);
+        let Outcome { ending, digest, last_output, recording, .. } = outcome;
         let recording = recording.expect("the run is recorded");
         let has_fault = draw::first_fault(&recording).is_some();
         self.report.runs += 1;
@@ -259,6 +276,7 @@ impl<'a> Search<'a> {
         let nth = self.report.images - self.report.images_during_recovery;
         let is_recorded = earlier.is_none() && (nth < RECOVERY_EVERY || nth.is_multiple_of(RECOVERY_EVERY));
         let outcome = self.plan.check.play(loss.disk.recording().next_boot, &image, lines, is_recorded)?;
+        self.report.count(&outcome);
         let Some(failure) = Failure::of(&outcome) else { return Ok(outcome.recording) };
         let is_same = |finding: &&mut Finding| (finding.kind, &finding.symptom) == (failure.kind, &failure.symptom);
         if self.plan.allowed.contains(&failure.kind) {

@@ -7,6 +7,7 @@
 mod cluster;
 mod crash;
 mod exec;
+mod sweep;
 
 use std::path::{Path, PathBuf};
 use std::process::Command;

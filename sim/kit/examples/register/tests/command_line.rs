@@ -33,6 +33,11 @@ fn the_tutorial_finds_shrinks_and_shows_the_mistake() {
     }
     let replay = json(&run(&directory, "replay failures/register-33.min.json --json", 1));
     assert_eq!(replay["same_digest"], true);
+    assert!(fs::read_to_string(directory.path().join("failures/register-33.html")).unwrap().contains("found by"));
+    // The failure is a race, so most branches from the start pass. It is certain before the wrong answer comes.
+    let odds = json(&run(&directory, "why failures/register-33.min.json --json", 0));
+    assert!(odds["points"][0]["failed"].as_u64().unwrap() < 8, "{odds}");
+    assert!((1..391_547_000).contains(&odds["certain"]["at_ns"].as_u64().unwrap()), "{odds}");
 }
 
 #[test]

@@ -1,29 +1,30 @@
-//! The commands around scenario files: `new` writes one, `levels` sweeps one, and `faults` and `workloads` list what exists.
+//! The commands around scenario files: `new` writes one, and `levels` sweeps one.
 
 use std::fmt::Write as _;
 use std::ops::Range;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::ensure;
 use clap::{Args, Subcommand};
 use commands::{Progress, files};
-use scenarios::file::{self, IsolationLevel, ScenarioFile};
-use scenarios::{FaultClass, Overrides, WorkloadKind};
+use scenarios::Overrides;
+use scenarios::file::{self, IsolationLevel};
 use serde::Serialize;
-use serde_json::json;
+use sim_core::command::{print, print_json, seeds};
+use sim_core::program;
+
 use sim_core::host::{cores, interrupt};
 use sim_core::sweep::{Failure, Options, Shard, sweep};
 
-use crate::cli::{print, print_json};
 use crate::run::report::{number, row};
 use crate::run::verdict::Verdict;
-use crate::search::sweep::cli::seeds;
+
 use crate::systems::Cluster;
 
 #[derive(Subcommand)]
-pub(crate) enum Own {
+pub(crate) enum Command {
     /// Write a commented example of a scenario file: your own tables, transactions and rules
     New {
         /// The file to write, which must not exist
@@ -32,18 +33,6 @@ pub(crate) enum Own {
     },
     /// Sweep a scenario file at each isolation level, and tell at which ones its rules hold
     Levels(Levels),
-    /// List the classes of random faults, and the faults that a scenario file can schedule
-    Faults {
-        /// Print the list as JSON
-        #[arg(long)]
-        json: bool,
-    },
-    /// List the built-in workloads
-    Workloads {
-        /// Print the list as JSON
-        #[arg(long)]
-        json: bool,
-    },
 }
 
 #[derive(Args)]
@@ -75,14 +64,12 @@ struct Level {
     /// Whether universes were played, and all of them have passed.
     holds: bool,
     failures: Vec<Failure>,
+    /// Why the sweep is vacuous, although its universes have passed.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    problems: Vec<String>,
 }
 
-/// Reads a scenario file, and the files that it names.
-pub(crate) fn load(path: &Path) -> anyhow::Result<Arc<ScenarioFile>> {
-    Ok(sim_clients::read_scenario(path)?)
-}
-
-impl Own {
+impl Command {
     /// Returns the exit code.
     pub(crate) fn run(self) -> anyhow::Result<u8> {
         match self {
@@ -90,11 +77,9 @@ impl Own {
                 let name = path.display();
                 ensure!(!path.exists(), "{name} exists already: name another file");
                 files::write(&path, file::EXAMPLE.replace("THIS-FILE", &name.to_string()).as_bytes())?;
-                print(&format!("wrote {name}; try it: cargo run --release -p sim -- levels {name}\n"))?;
+                print(&format!("wrote {name}; try it: {} levels {name}\n", program::command()))?;
             }
             Self::Levels(levels) => return levels.run(),
-            Self::Faults { json } => faults(json)?,
-            Self::Workloads { json } => workloads(json)?,
         }
         Ok(0)
     }
@@ -103,7 +88,12 @@ impl Own {
 impl Levels {
     /// The exit code is 0 if the rules hold at some level, and 1 if they hold at none. Any other failure gives its own.
     fn run(self) -> anyhow::Result<u8> {
-        let file = load(&self.path)?;
+        let file = sim_clients::read_scenario(&self.path)?;
+        ensure!(
+            file.has_rules(),
+            "{} has no rule that a level could break: add an [[invariant]], or an assertion to a transaction",
+            self.path.display()
+        );
         files::check_writable(&self.failures.join("writable"))?;
         interrupt::listen()?;
         let (mut levels, progress) =
@@ -124,8 +114,10 @@ impl Levels {
                 recheck: 0,
                 progress: false,
             })?;
+            let problems = if summary.played > 0 { summary.problems(true) } else { Vec::new() };
             let (played, failures) = (summary.played, summary.failures);
-            levels.push(Level { isolation, played, holds: played > 0 && failures.is_empty(), failures });
+            let holds = played > 0 && failures.is_empty() && problems.is_empty();
+            levels.push(Level { isolation, played, holds, failures, problems });
             progress.advance(1);
             if !self.json {
                 progress.aside(|| print(&levels[levels.len() - 1].text()))?;
@@ -143,9 +135,13 @@ impl Levels {
         }
         let others =
             levels.iter().flat_map(|level| &level.failures).filter(|it| !matches!(it.outcome, Verdict::Rule(_)));
-        Ok(others.map(|failure| failure.outcome.exit_code()).min().unwrap_or(held.is_empty().into()))
+        let vacuous = levels.iter().any(|level| !level.problems.is_empty()).then_some(VACUOUS);
+        Ok(others.map(|failure| failure.outcome.exit_code()).chain(vacuous).min().unwrap_or(held.is_empty().into()))
     }
 }
+
+/// The exit code of a run that has tested nothing.
+const VACUOUS: u8 = 5;
 
 impl Level {
     fn text(&self) -> String {
@@ -155,6 +151,7 @@ impl Level {
             0 if vacuous > 0 => {
                 format!("{isolation:<16}breaks no rule, but {vacuous} of {played} universes test too little\n")
             }
+            0 if !self.problems.is_empty() => format!("{isolation:<16}{}\n", self.problems.join("; ")),
             0 if *holds => format!("{isolation:<16}holds in all {played} universes\n"),
             0 => format!("{isolation:<16}was not played\n"),
             count => format!("{isolation:<16}fails in {count} of {played} universes\n"),
@@ -163,42 +160,8 @@ impl Level {
         for Failure { outcome, trace, .. } in failures.iter().filter(|it| signatures.insert(it.outcome.signature())) {
             let message = outcome.finding().map_or("", |finding| &finding.message);
             row(&mut text, &" ".repeat(16), &format!("{}: {message}", outcome.class()));
-            let _ = writeln!(text, "{:16}make it small: cargo run -p sim -- shrink {}", "", trace.display());
+            let _ = writeln!(text, "{:16}make it small: {} shrink {}", "", program::command(), trace.display());
         }
         text
     }
-}
-
-fn faults(json: bool) -> anyhow::Result<()> {
-    let classes = FaultClass::ALL.iter().map(|(_, name, about)| ((*name).to_owned(), *about));
-    if json {
-        let list = |items: &mut dyn Iterator<Item = (String, &str)>| -> Vec<_> {
-            items.map(|(name, about)| json!({"name": name, "about": about})).collect()
-        };
-        return print_json(&json!({"classes": list(&mut { classes }), "actions": list(&mut file::actions())}));
-    }
-    let mut text = "Classes of random faults, for --faults crash,disk or faults = [\"crash\", \"disk\"]:\n".to_owned();
-    classes.for_each(|(name, about)| row(&mut text, &format!("  {name:<12}"), about));
-    text.push_str("\nWhat a [[fault]] of a scenario file can do:\n");
-    file::actions().for_each(|(name, about)| row(&mut text, &format!("  {name:<28}"), about));
-    text.push_str(
-        "\nNODE is a number, \"leader\", \"follower\" or \"gateway of client 1\".\n\
-         A fault happens at = \"2s\", or on = \"commit 3\", \"election 2\", \"n1 leads\", \"n1 votes\" or \"n1 syncs 40\".\n\
-         after = \"5ms\" delays it. It lasts for = \"1s\", or else until all faults end.\n",
-    );
-    print(&text)
-}
-
-fn workloads(json: bool) -> anyhow::Result<()> {
-    // The schema of traces has the description of each workload, in the same order.
-    let schema = schemars::schema_for!(WorkloadKind).to_value();
-    let about =
-        |place: usize| schema["oneOf"][place]["description"].as_str().expect("it has a comment").replace('\n', " ");
-    let all = WorkloadKind::ALL.into_iter().enumerate().map(|(place, kind)| (kind.name(), about(place)));
-    if json {
-        return print_json(&all.map(|(name, about)| json!({"name": name, "about": about})).collect::<Vec<_>>());
-    }
-    let mut text = "Workloads, for --scenario NAME:\n".to_owned();
-    all.for_each(|(name, about)| row(&mut text, &format!("  {name:<15}"), &about));
-    print(&(text + "\n--scenario FILE.toml plays your own; `sim new` writes an example.\n"))
 }

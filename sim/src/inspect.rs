@@ -1,10 +1,8 @@
 //! Inspects runs for the subcommands `show`, `film`, `diff` and `probes`.
 
-pub(crate) mod cli;
-
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
-use std::fs;
+
 use std::path::Path;
 
 use anyhow::{Context, bail};
@@ -14,18 +12,17 @@ use scenarios::{Overrides, Scenario};
 use serde::{Deserialize, Serialize};
 use sim_core::saved::Saved;
 use sim_core::trace::Trace;
-use sim_core::{System, Universe};
+use sim_core::{Purpose, System, Universe};
 
-use crate::explain::names::describe;
-use crate::explain::narrate::{Account, Decisive, Sentence, moment};
-use crate::explain::suspects;
+use crate::explain::narrate::moment;
+use crate::explain::plain;
 use crate::host::interrupt;
 use crate::play::watch;
 use crate::run::digest;
 use crate::run::film::{self, Event};
-use crate::run::report::{self, number};
-use crate::run::verdict::{REVISION, Verdict};
-use crate::systems::{Cluster, Kind, Offered, with_system};
+use crate::run::report::number;
+use crate::run::verdict::REVISION;
+use crate::systems::{self, Cluster};
 use crate::universe::Watch;
 
 const FILM: Watch = Watch { film: true, decisions: false, states: false };
@@ -47,96 +44,50 @@ struct Header {
 /// Plays a trace and tells what was found, what the trace contains, and what happened. Returns the text and the exit
 /// code.
 pub fn show(path: &Path) -> anyhow::Result<(String, u8)> {
-    let file = Saved::read(path)?;
-    let (text, outcome) = with_system!(Kind::of(&file)?, S => S::show(&Trace::<S>::parse(&file)?.scenario));
+    let (text, outcome) = systems::subjects().show(&Saved::read(path)?)?;
     Ok((text, outcome.exit_code()))
-}
-
-/// Plays a scenario of the cluster, and returns the text of [`show`].
-pub(crate) fn show_cluster(scenario: &Scenario) -> (String, Verdict) {
-    let (report, footage) = watch(scenario, FILM);
-    let account = Account::of(&footage, &report.outcome);
-    let mut text = match &report.outcome {
-        Verdict::Rule(finding) => sim_core::report::evidence(finding).trim_start().to_owned(),
-        _ => found(&account, &suspects::of_cluster(scenario, &report, &footage.film)),
-    };
-    text.push_str(&report::draw(scenario));
-    if !scenario.faults.is_empty() || !scenario.fates.is_empty() {
-        text.push_str("\nwhat goes wrong\n");
-        let faults = scenario.faults.iter().map(|fault| format!("{}: {}", fault.when, fault.kind));
-        let fates = scenario.fates.iter().map(ToString::to_string);
-        lines(&mut text, faults.chain(fates));
-    }
-    text.push_str("\nwhat the clients do\n");
-    let programs = scenario.clients.iter().map(|client| {
-        let steps: Vec<String> = client.steps.iter().map(|step| step.operation.to_string()).collect();
-        format!("client {}: {}", client.id, steps.join("; "))
-    });
-    lines(&mut text, programs);
-    text.push_str("\nwhat happens\n");
-    lines(&mut text, account.story().iter().map(told));
-    text.push('\n');
-    text.push_str(&report.text());
-    text.push_str(&report.outcome.line(report.seed));
-    text.push('\n');
-    (text, report.outcome)
-}
-
-fn told(sentence: &Sentence) -> String {
-    format!("{}  {}", moment(sentence.at_ns), sentence.text)
-}
-
-/// Tells what was found and what led to it. Returns an empty text if the run passed.
-fn found(account: &Account, suspects: &[String]) -> String {
-    let (Some(finding), Some(decisive)) = (&account.finding, &account.decisive) else { return String::new() };
-    let mut text = format!("found by {}: {}\n", finding.checker, finding.anomaly);
-    lines(&mut text, [finding.message.clone()].into_iter());
-    text.push_str("\nthe decisive moment\n");
-    let Decisive { at_ns, text: what, .. } = decisive;
-    lines(&mut text, [format!("{}  {what}", moment(*at_ns))].into_iter());
-    text.push('\n');
-    text.push_str(&suspects::section(suspects));
-    let before = account.before();
-    if !before.is_empty() {
-        text.push_str("before it\n");
-        lines(&mut text, before.iter().map(told));
-        text.push('\n');
-    }
-    if !account.blamed.is_empty() {
-        text.push_str("operations to blame (\"0 is 7\" reads 7 from row 0, and \"0 := 7\" writes it)\n");
-        let of = |(id, why): (&u64, &String)| {
-            let operation = account.told.iter().find(|told| told.id == *id)?;
-            Some(format!("{} ({why})", describe(operation)))
-        };
-        lines(&mut text, account.blamed.iter().filter_map(of));
-        text.push('\n');
-    }
-    text
-}
-
-fn lines(text: &mut String, lines: impl Iterator<Item = String>) {
-    for line in lines {
-        report::row(text, "  ", &line);
-    }
 }
 
 /// Plays a scenario and writes every event to a film file. Returns the number of events.
 pub fn film(scenario: &Scenario, out: &Path) -> anyhow::Result<u64> {
-    film_of::<Cluster>(scenario, out)
-}
-
-/// Like [`film()`], for any system.
-pub(crate) fn film_of<S: Offered>(scenario: &S::Scenario, out: &Path) -> anyhow::Result<u64> {
     files::check_writable(out)?;
-    let (digest, events) = S::film(scenario);
-    write_film(S::seed(scenario), digest, &events, out)
+    write_film(Film::of_cluster(scenario), out)
 }
 
-fn write_film(seed: u64, digest: String, events: &[Event], out: &Path) -> anyhow::Result<u64> {
+/// Like [`film()`], for the trace of any system.
+pub(crate) fn film_trace(trace: &Saved, out: &Path) -> anyhow::Result<u64> {
+    files::check_writable(out)?;
+    write_film(Film::of_trace(trace)?, out)
+}
+
+struct Film {
+    seed: u64,
+    digest: String,
+    events: Vec<Event>,
+}
+
+impl Film {
+    fn of_cluster(scenario: &Scenario) -> Self {
+        let (report, footage) = watch(scenario, FILM);
+        Self { seed: report.seed, digest: report.digest, events: footage.film }
+    }
+
+    /// The events of all other systems are the notes of their stories.
+    fn of_trace(trace: &Saved) -> anyhow::Result<Self> {
+        let subjects = systems::subjects();
+        if subjects.name_of(trace)? == Cluster::NAME {
+            return Ok(Self::of_cluster(&Trace::<Cluster>::parse(trace)?.scenario));
+        }
+        let played = subjects.load(trace)?.play_for(Purpose::Story);
+        Ok(Self { seed: played.report.seed, digest: played.report.digest, events: plain::events(&played.story) })
+    }
+}
+
+fn write_film(Film { seed, digest, events }: Film, out: &Path) -> anyhow::Result<u64> {
     let header =
         Header { film: film::FORMAT, seed, revision: REVISION.to_string(), digest, digest_version: digest::VERSION };
     let mut text = serde_json::to_string(&header)? + "\n";
-    for event in events {
+    for event in &events {
         text.push_str(&serde_json::to_string(event)?);
         text.push('\n');
     }
@@ -154,17 +105,15 @@ struct Run {
 }
 
 impl Run {
-    #[expect(clippy::disallowed_methods, reason = "a film is a file of the host")]
     fn load(path: &Path) -> anyhow::Result<Self> {
         let name = path.display().to_string();
-        let text = fs::read_to_string(path).with_context(|| format!("cannot read {}", path.display()))?;
+        let file = Saved::read(path)?;
+        let text = str::from_utf8(file.json()).with_context(|| format!("cannot read {name}"))?;
         // A film begins with a header. Any other file should be a trace.
         let first = text.lines().next().unwrap_or_default();
         let Ok(header) = serde_json::from_slice::<Header>(first.as_bytes()) else {
-            let file = Saved::read(path)?;
-            let (digest, events) = with_system!(Kind::of(&file)?, S => {
-                S::film(&Trace::<S>::parse(&file).context("it is neither a film nor a trace")?.scenario)
-            });
+            let Film { digest, events, .. } =
+                Film::of_trace(&file).context("it is neither a film nor a trace that can be played")?;
             let revision = REVISION.to_string();
             return Ok(Self { name, revision, digest, digest_version: digest::VERSION, events });
         };
@@ -235,25 +184,16 @@ fn line(text: &mut String, indent: &str, event: &Event) {
 
 /// Plays some seeds and counts how often they passed each probe. The result includes probes that were never passed.
 pub fn probes(seeds: std::ops::Range<u64>, overrides: &Overrides) -> BTreeMap<&'static str, u64> {
-    probes_of::<Cluster>(seeds, overrides)
+    count_probes(seeds, &engine::probe::all(), &|seed| Universe::of::<Cluster>(Scenario::draw(seed, overrides)))
 }
 
-/// Like [`probes`], for any system.
-pub(crate) fn probes_of<S: System>(
+pub(crate) fn count_probes(
     seeds: std::ops::Range<u64>,
-    overrides: &S::Overrides,
-) -> BTreeMap<&'static str, u64> {
-    count_probes(seeds, S::has_probe, &|seed| Universe::of::<S>(S::draw(seed, overrides)))
-}
-
-fn count_probes(
-    seeds: std::ops::Range<u64>,
-    has_probe: fn(&Probe) -> bool,
+    probes: &[&Probe],
     draw: &dyn Fn(u64) -> Universe,
 ) -> BTreeMap<&'static str, u64> {
     // Begin with all probes of the system, so that the result lists those that no run passes.
-    let own = engine::probe::all().into_iter().filter(|probe| has_probe(probe));
-    let mut counts: BTreeMap<&'static str, u64> = own.map(|probe| (probe.name, 0)).collect();
+    let mut counts: BTreeMap<&'static str, u64> = probes.iter().map(|probe| (probe.name, 0)).collect();
     let progress = Progress::new(seeds.end.saturating_sub(seeds.start), "universes", None);
     for seed in seeds.take_while(|_| !interrupt::has_come()) {
         add_probes(&mut counts, &draw(seed).play().probes);

@@ -1,0 +1,252 @@
+//! Makes a [`System`] a subject of all commands. This is the only code of the command line that knows the system's types.
+
+use std::path::Path;
+
+use anyhow::{Context, bail};
+use commands::files;
+use engine_base::probe::Probe;
+
+use super::line::{Command, SweepCommand};
+use super::{Choices, Flag, Reports, Subjects, Sweep, Why, print, runs, story};
+use crate::brief::Detail;
+use crate::hardware::faults::FaultName;
+use crate::odds::{self, Fork};
+use crate::saved::Saved;
+use crate::sweep::{Options, Summary, Tally, sweep_into};
+use crate::trace::Trace;
+use crate::verdict::Verdict;
+use crate::{Purpose, System, Universe, program};
+
+/// What the commands need beyond [`System`]. All public fields have defaults.
+pub struct Adapter<S: System> {
+    offer: Offer,
+    overrides: fn(&Choices) -> anyhow::Result<S::Overrides>,
+    branching: Branching<S>,
+    /// Checks that this machine can play a trace, so that a missing program is an error and no verdict.
+    pub prepare: fn(&S::Scenario) -> anyhow::Result<()>,
+    /// The universe of a seed without `--system`, which may be of another system.
+    pub draw_any: Draw<S>,
+    /// `None` refuses `--guided`.
+    pub sweep_guided: Option<Search<S>>,
+    /// Plays a scenario, and returns its text for `show`.
+    pub show: fn(&S::Scenario) -> (String, Verdict),
+    /// Plays a scenario, and returns its HTML for `report`. It also gets the command that replays the run.
+    pub page: fn(&S::Scenario, &str) -> (String, Verdict),
+}
+
+type Draw<S> = fn(u64, &<S as System>::Overrides) -> Universe;
+type Search<S> = fn(&Options<S>, Tally<'_, S>) -> anyhow::Result<Summary<S>>;
+
+/// How `why` lets a run go another way.
+#[non_exhaustive]
+pub enum Branching<S: System> {
+    /// Puts a fork into a scenario.
+    Forks(fn(&S::Scenario, Fork) -> S::Scenario),
+    /// The system has steps of its own, and calls [`Why::run`].
+    Own(fn(&S::Scenario, &Why) -> anyhow::Result<u8>),
+}
+
+/// What a subject offers to the user.
+pub(super) struct Offer {
+    pub name: &'static str,
+    pub about: &'static str,
+    pub flags: &'static [Flag],
+    pub faults: Vec<FaultName>,
+    pub has_probe: fn(&Probe) -> bool,
+    pub is_instrumented: bool,
+    /// Only a subject with [its own subcommand](Adapter::of_subcommand) has it.
+    pub subcommand_advice: Option<&'static str>,
+    pub is_its_file: Option<fn(&[u8]) -> bool>,
+}
+
+fn draw<S: System>(seed: u64, overrides: &S::Overrides) -> Universe {
+    Universe::of::<S>(S::draw(seed, overrides))
+}
+
+impl<S: System> Adapter<S> {
+    /// `overrides` gets only choices among these flags and faults. All others are refused by name.
+    pub fn new(
+        about: &'static str,
+        flags: &'static [Flag],
+        faults: Vec<FaultName>,
+        overrides: fn(&Choices) -> anyhow::Result<S::Overrides>,
+        branching: Branching<S>,
+    ) -> Self {
+        Self {
+            offer: Offer {
+                name: S::NAME,
+                about,
+                flags,
+                faults,
+                has_probe: S::has_probe,
+                is_instrumented: false,
+                subcommand_advice: None,
+                is_its_file: None,
+            },
+            overrides,
+            branching,
+            prepare: |_| Ok(()),
+            draw_any: draw::<S>,
+            sweep_guided: None,
+            show: story::text::<S>,
+            page: story::page::<S>,
+        }
+    }
+
+    /// For a system whose scenarios come only from the subcommand of its name. The shared commands merge its results and play its
+    /// traces. They refuse it as `--system`, and `shrink` and `why` answer with `advice`.
+    pub fn of_subcommand(advice: &'static str, faults: Vec<FaultName>) -> Self {
+        let branching = Branching::Own(|_, _| unreachable!("`why` is refused"));
+        let mut adapter = Self::new("", &[], faults, |_| unreachable!("--system is refused"), branching);
+        adapter.offer.subcommand_advice = Some(advice);
+        adapter
+    }
+
+    /// Says that the code under test has probes and a log. Otherwise `--require-probes` and `-vv` are refused.
+    #[must_use]
+    pub fn instrumented(mut self) -> Self {
+        self.offer.is_instrumented = true;
+        self
+    }
+
+    /// Lets the content of a scenario file choose this subject.
+    #[must_use]
+    pub fn for_files(mut self, is_its_file: fn(&[u8]) -> bool) -> Self {
+        self.offer.is_its_file = Some(is_its_file);
+        self
+    }
+
+    fn open(&self, file: &Saved) -> anyhow::Result<Trace<S>> {
+        let trace = Trace::<S>::parse(file)?;
+        (self.prepare)(&trace.scenario)?;
+        Ok(trace)
+    }
+
+    fn draw_for(&self, choices: &Choices) -> Draw<S> {
+        if choices.system.is_some() { draw::<S> } else { self.draw_any }
+    }
+
+    fn report(&self, file: &Saved, out: &Path) -> anyhow::Result<u8> {
+        let scenario = self.open(file)?.scenario;
+        files::check_writable(out)?;
+        let (html, outcome) =
+            (self.page)(&scenario, &format!("{} replay {}", program::command(), file.path().display()));
+        files::write(out, html.as_bytes())?;
+        print(&format!("{}: {}\n", out.display(), outcome.signature()))?;
+        Ok(outcome.exit_code())
+    }
+
+    fn why(&self, scenario: &S::Scenario, why: &Why) -> anyhow::Result<u8> {
+        let forked = match self.branching {
+            Branching::Own(run) => return run(scenario, why),
+            Branching::Forks(forked) => forked,
+        };
+        let played = S::play(scenario, Purpose::Story);
+        let outcome = &played.report.outcome;
+        let play = |fork| S::play(&forked(scenario, fork), Purpose::Verdict).report.outcome;
+        let look = |_| format!("{} show {}", program::command(), why.path.display());
+        why.run(played.report.seed, outcome, &|options| odds::of_story(&played.story, outcome, &play, options), &look)
+    }
+
+    fn sweep(&self, command: &SweepCommand, all: &Subjects) -> anyhow::Result<u8> {
+        let SweepCommand { common, guided, corpus, reports, require_probes, choices, verbose } = command;
+        let refusal = || format!("the system `{}` has no guided sweeps: leave out --guided", S::NAME);
+        let search = guided.then(|| self.sweep_guided.with_context(refusal)).transpose()?;
+        if *require_probes && !self.offer.is_instrumented {
+            bail!("the system `{}` has no probes: leave out --require-probes", S::NAME);
+        }
+        let overrides = (self.overrides)(choices)?;
+        common.output.spare_inputs()?;
+        let options = Options { corpus: corpus.clone(), ..common.begin::<S>(overrides)? };
+        let mut tally = Tally::new(&options);
+        if !common.output.json {
+            // If standard output is broken, the summary reports that, after the files are written.
+            tally = tally.announcing(|failure| _ = print(&(failure.line() + "\n")));
+        }
+        let draw = self.draw_for(choices);
+        let mut summary = match search {
+            Some(search) => search(&options, tally)?,
+            None => sweep_into(&options, tally, &|seed| draw(seed, &options.overrides))?,
+        };
+        summary.require_probes = *require_probes;
+        common.save(&summary)?;
+        for failure in reports.choose(&summary.failures) {
+            // One sweep can have failures of several systems.
+            let file = Saved::read(&failure.trace)?;
+            all.of_file(&file)?.explain(reports, failure.seed, &file, options.jobs)?;
+        }
+        common.output.show_table(&summary, Sweep::PARTIAL, Detail::of(*verbose))
+    }
+}
+
+/// Returns the universe of a seed, and the options with which `--seed` draws it again.
+pub(super) type Universes = Box<dyn Fn(u64) -> (Universe, String)>;
+
+/// An [`Adapter`] without the types of its system.
+pub(super) trait Subject {
+    fn offer(&self) -> &Offer;
+
+    fn universes(&self, choices: &Choices) -> anyhow::Result<Universes>;
+
+    fn load(&self, file: &Saved) -> anyhow::Result<Universe>;
+
+    fn show(&self, file: &Saved) -> anyhow::Result<(String, Verdict)>;
+
+    /// Writes the report of a sweep's failure.
+    fn explain(&self, reports: &Reports, seed: u64, file: &Saved, jobs: usize) -> anyhow::Result<()>;
+
+    /// `files` are the inputs of the command.
+    fn run(&self, command: &Command, files: &[Saved], all: &Subjects) -> anyhow::Result<u8>;
+}
+
+impl<S: System> Subject for Adapter<S> {
+    fn offer(&self) -> &Offer {
+        &self.offer
+    }
+
+    fn universes(&self, choices: &Choices) -> anyhow::Result<Universes> {
+        let (overrides, draw) = ((self.overrides)(choices)?, self.draw_for(choices));
+        Ok(Box::new(move |seed| {
+            let universe = draw(seed, &overrides);
+            let options = S::options(seed, universe.describe().name, &overrides);
+            (universe, options)
+        }))
+    }
+
+    fn load(&self, file: &Saved) -> anyhow::Result<Universe> {
+        Ok(Universe::of::<S>(self.open(file)?.scenario))
+    }
+
+    fn show(&self, file: &Saved) -> anyhow::Result<(String, Verdict)> {
+        Ok((self.show)(&self.open(file)?.scenario))
+    }
+
+    fn explain(&self, reports: &Reports, seed: u64, file: &Saved, jobs: usize) -> anyhow::Result<()> {
+        reports.write::<S>(seed, file, jobs, self.page)
+    }
+
+    fn run(&self, command: &Command, files: &[Saved], all: &Subjects) -> anyhow::Result<u8> {
+        if let (Command::Shrink(_) | Command::Why(_), Some(advice)) = (command, self.offer.subcommand_advice) {
+            bail!("`shrink` and `why` cannot vary a trace of `{}`: {advice}", S::NAME);
+        }
+        match command {
+            Command::Sweep(sweep) => self.sweep(sweep, all),
+            Command::Merge { merge, verbose } => merge.run_in::<S>(files, Detail::of(*verbose)),
+            Command::Replay { json, log, .. } => {
+                let detail = log.detail(&self.offer)?;
+                runs::replay_in(&self.open(&files[0])?, *json, detail)
+            }
+            Command::Shrink(shrink) => {
+                self.open(&files[0])?;
+                shrink.run::<S>(&files[0])
+            }
+            Command::Show { .. } => {
+                let (text, outcome) = self.show(&files[0])?;
+                print(&text)?;
+                Ok(outcome.exit_code())
+            }
+            Command::Report { out, .. } => self.report(&files[0], out),
+            Command::Why(why) => self.why(&self.open(&files[0])?.scenario, why),
+        }
+    }
+}

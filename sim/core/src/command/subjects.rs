@@ -1,0 +1,147 @@
+//! The subjects of a program, and how options or a file choose one of them.
+
+use std::path::Path;
+
+use anyhow::{Context, bail};
+use engine_base::probe::{self, Probe};
+
+use super::adapter::{Offer, Subject};
+use super::file_kind::FileKind;
+use super::{Adapter, Choices, Flag};
+use crate::hardware::faults::{FaultName, Selection};
+use crate::hardware::spelling::suggest;
+use crate::saved::{Saved, UNNAMED};
+use crate::verdict::Verdict;
+use crate::{System, Universe};
+
+pub struct Subjects(Vec<Box<dyn Subject>>);
+
+impl Subjects {
+    /// The first subject is played unless `--system` or a file chooses another one.
+    pub fn new<S: System>(first: Adapter<S>) -> Self {
+        Self(vec![Box::new(first)])
+    }
+
+    pub fn add<S: System>(&mut self, adapter: Adapter<S>) {
+        assert!(self.named(S::NAME).is_none(), "each subject has a name of its own: {}", S::NAME);
+        self.0.push(Box::new(adapter));
+    }
+
+    /// The name of each subject that takes `--faults`, with its faults.
+    pub fn faults(&self) -> impl Iterator<Item = (&'static str, Vec<FaultName>)> {
+        let takers = self.offers().filter(|offer| offer.subcommand_advice.is_none() || !offer.faults.is_empty());
+        takers.map(|offer| (offer.name, offer.faults.clone()))
+    }
+
+    /// Returns what draws the universe of a seed.
+    pub fn universes(&self, choices: &Choices) -> anyhow::Result<impl Fn(u64) -> Universe + use<>> {
+        let draw = self.choose(choices)?.universes(choices)?;
+        Ok(move |seed| draw(seed).0)
+    }
+
+    /// The probes that these universes can pass.
+    pub fn probes(&self, choices: &Choices) -> anyhow::Result<Vec<&'static Probe>> {
+        let offer = self.choose(choices)?.offer();
+        if !offer.is_instrumented {
+            bail!("the system `{}` has no probes", offer.name);
+        }
+        Ok(probe::all().into_iter().filter(|probe| (offer.has_probe)(probe)).collect())
+    }
+
+    /// The name of the subject of a trace.
+    pub fn name_of(&self, trace: &Saved) -> anyhow::Result<&'static str> {
+        Ok(self.of_trace(trace)?.offer().name)
+    }
+
+    pub fn load(&self, trace: &Saved) -> anyhow::Result<Universe> {
+        self.of_trace(trace)?.load(trace)
+    }
+
+    /// Plays a trace, and returns the text of the command `show`.
+    pub fn show(&self, trace: &Saved) -> anyhow::Result<(String, Verdict)> {
+        self.of_trace(trace)?.show(trace)
+    }
+
+    pub(super) fn offers(&self) -> impl Iterator<Item = &Offer> {
+        self.0.iter().map(|subject| subject.offer())
+    }
+
+    /// The subjects that `--system` takes.
+    pub(super) fn systems(&self) -> impl Iterator<Item = &Offer> {
+        self.offers().filter(|offer| offer.subcommand_advice.is_none())
+    }
+
+    fn named(&self, name: &str) -> Option<&dyn Subject> {
+        self.0.iter().find(|subject| subject.offer().name == name).map(Box::as_ref)
+    }
+
+    pub(super) fn of_trace(&self, file: &Saved) -> anyhow::Result<&dyn Subject> {
+        FileKind::Trace.require(file)?;
+        self.of_file(file)
+    }
+
+    /// The subject that a trace or the results of a sweep name.
+    pub(super) fn of_file(&self, file: &Saved) -> anyhow::Result<&dyn Subject> {
+        let (path, name) = (file.path().display(), file.system());
+        match self.named(&name) {
+            Some(subject) => Ok(subject),
+            // A malformed file names no system either, and parsing it tells what is wrong.
+            None if name == UNNAMED => Ok(&*self.0[0]),
+            None => bail!(
+                "{path} is of the system `{name}`, which this version does not have: use a newer version, or the program that wrote it"
+            ),
+        }
+    }
+
+    /// Returns the subject that the options name, and refuses those that it does not take.
+    pub(super) fn choose(&self, choices: &Choices) -> anyhow::Result<&dyn Subject> {
+        let of_file = self.of_scenario(choices)?;
+        let subject = match &choices.system {
+            Some(name) => self.named(name).with_context(|| {
+                format!(
+                    "invalid value '{name}' for --system: {}",
+                    suggest(name, self.systems().map(|offer| offer.name))
+                )
+            })?,
+            None => of_file.unwrap_or(&*self.0[0]),
+        };
+        subject.offer().check(choices)?;
+        Ok(subject)
+    }
+
+    fn of_scenario(&self, choices: &Choices) -> anyhow::Result<Option<&dyn Subject>> {
+        // A pipe can be read only once, so it is left to the subject.
+        let Some(path) = choices.text(Flag::Scenario).map(Path::new).filter(|path| path.is_file()) else {
+            return Ok(None);
+        };
+        let file = Saved::read(path)?;
+        FileKind::Scenario.require(&file)?;
+        let mut subjects = self.0.iter().map(Box::as_ref);
+        Ok(subjects.find(|subject| subject.offer().is_its_file.is_some_and(|is_its_file| is_its_file(file.json()))))
+    }
+}
+
+impl Offer {
+    fn check(&self, choices: &Choices) -> anyhow::Result<()> {
+        let name = self.name;
+        if self.subcommand_advice.is_some() {
+            bail!("--system {name} has a command of its own: see `{} {name} --help`", crate::program::command());
+        }
+        for &flag in Flag::ALL.iter().filter(|flag| !self.flags.contains(flag)) {
+            if let Some(value) = choices.text(flag) {
+                let taken: Vec<String> = self.flags.iter().map(|flag| format!("--{}", flag.name())).collect();
+                let instead = if self.is_its_file.is_some() { ", and set it in the scenario file" } else { "" };
+                bail!(
+                    "the system `{name}` takes only {} and --faults: leave out --{} {value}{instead}",
+                    taken.join(", "),
+                    flag.name()
+                );
+            }
+        }
+        if let Some(selection @ Selection::Named(_)) = choices.faults()? {
+            let offered: Vec<_> = self.faults.iter().map(|name| ((), *name)).collect();
+            selection.among(&offered).with_context(|| format!("--faults does not fit the system `{name}`"))?;
+        }
+        Ok(())
+    }
+}

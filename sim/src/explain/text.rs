@@ -1,0 +1,78 @@
+//! The text of `show` for the cluster: what was found, what the trace contains, and what happened.
+
+use scenarios::Scenario;
+
+use crate::explain::names::describe;
+use crate::explain::narrate::{Account, Decisive, Sentence, moment};
+use crate::explain::suspects;
+use crate::play::watch;
+use crate::run::report;
+use crate::run::verdict::Verdict;
+use crate::universe::Watch;
+
+pub(crate) fn show(scenario: &Scenario) -> (String, Verdict) {
+    let (report, footage) = watch(scenario, Watch { film: true, ..Watch::default() });
+    let account = Account::of(&footage, &report.outcome);
+    let mut text = match &report.outcome {
+        Verdict::Rule(finding) => sim_core::report::evidence(finding).trim_start().to_owned(),
+        _ => found(&account, &suspects::of_cluster(scenario, &report, &footage.film)),
+    };
+    text.push_str(&report::draw(scenario));
+    if !scenario.faults.is_empty() || !scenario.fates.is_empty() {
+        text.push_str("\nwhat goes wrong\n");
+        let faults = scenario.faults.iter().map(|fault| format!("{}: {}", fault.when, fault.kind));
+        let fates = scenario.fates.iter().map(ToString::to_string);
+        lines(&mut text, faults.chain(fates));
+    }
+    text.push_str("\nwhat the clients do\n");
+    let programs = scenario.clients.iter().map(|client| {
+        let steps: Vec<String> = client.steps.iter().map(|step| step.operation.to_string()).collect();
+        format!("client {}: {}", client.id, steps.join("; "))
+    });
+    lines(&mut text, programs);
+    text.push_str("\nwhat happens\n");
+    lines(&mut text, account.story().iter().map(told));
+    text.push('\n');
+    text.push_str(&report.text());
+    text.push_str(&report.outcome.line(report.seed));
+    text.push('\n');
+    (text, report.outcome)
+}
+
+fn told(sentence: &Sentence) -> String {
+    format!("{}  {}", moment(sentence.at_ns), sentence.text)
+}
+
+/// Tells what was found and what led to it. Returns an empty text if the run passed.
+fn found(account: &Account, suspects: &[String]) -> String {
+    let (Some(finding), Some(decisive)) = (&account.finding, &account.decisive) else { return String::new() };
+    let mut text = format!("found by {}: {}\n", finding.checker, finding.anomaly);
+    lines(&mut text, [finding.message.clone()].into_iter());
+    text.push_str("\nthe decisive moment\n");
+    let Decisive { at_ns, text: what, .. } = decisive;
+    lines(&mut text, [format!("{}  {what}", moment(*at_ns))].into_iter());
+    text.push('\n');
+    text.push_str(&suspects::section(suspects));
+    let before = account.before();
+    if !before.is_empty() {
+        text.push_str("before it\n");
+        lines(&mut text, before.iter().map(told));
+        text.push('\n');
+    }
+    if !account.blamed.is_empty() {
+        text.push_str("operations to blame (\"0 is 7\" reads 7 from row 0, and \"0 := 7\" writes it)\n");
+        let of = |(id, why): (&u64, &String)| {
+            let operation = account.told.iter().find(|told| told.id == *id)?;
+            Some(format!("{} ({why})", describe(operation)))
+        };
+        lines(&mut text, account.blamed.iter().filter_map(of));
+        text.push('\n');
+    }
+    text
+}
+
+fn lines(text: &mut String, lines: impl Iterator<Item = String>) {
+    for line in lines {
+        report::row(text, "  ", &line);
+    }
+}
