@@ -6,6 +6,7 @@
 pub mod damage;
 pub mod faulty;
 pub mod golden;
+pub mod layers;
 
 use engine_base::knob::{PRESETS, Preset};
 

@@ -1,17 +1,6 @@
-//! Keeps the modules of this crate in layers. The compiler allows cycles between modules, so this test reads the source.
-//!
-//! Code could depend on a higher layer in three ways:
-//!
-//! 1. By a path, in a `use` or anywhere else: `crate::binder::Scope`, or `super::super::binder::Scope`.
-//! 2. By a name that the root of the crate exports, such as `crate::Plan`. No layer may use these.
-//! 3. By a method that a higher layer adds to a type of a lower one. A call of it needs no import.
-//!
-//! Tests may use any layer.
+//! Keeps the modules of this crate in layers.
 
-#![expect(clippy::disallowed_methods, reason = "reads the crate's source")]
-
-use std::collections::BTreeSet;
-use std::path::{Path, PathBuf};
+use engine_testing::layers::{assert_layered, violations_in};
 
 /// The top-level modules, the lowest first. Each may use only those before it. The root of the crate says what they do.
 const LAYERS: &[&str] = &[
@@ -37,199 +26,10 @@ const LAYERS: &[&str] = &[
     "session",
 ];
 
-fn layer_named(name: &str) -> Option<usize> {
-    LAYERS.iter().position(|layer| *layer == name)
-}
-
-/// A file without its comments, strings and tests.
-struct Source {
-    /// From `src` on.
-    path: PathBuf,
-    layer: usize,
-    /// Words, `::`, and other single characters.
-    tokens: Vec<String>,
-    /// The line of each token.
-    lines: Vec<usize>,
-}
-
-impl Source {
-    fn new(path: &Path, text: &str) -> Self {
-        let module = path.iter().next().unwrap().to_str().unwrap().trim_end_matches(".rs");
-        let layer = layer_named(module).unwrap_or_else(|| panic!("{module} is no layer: move it, or add it to LAYERS"));
-        let mut source = Self { path: path.into(), layer, tokens: Vec::new(), lines: Vec::new() };
-        let mut rest = text.split("#[cfg(test)]\nmod tests {").next().unwrap();
-        let mut line = 1;
-        while !rest.is_empty() {
-            let token;
-            (token, rest) = rest.split_at(token_length(rest));
-            if !token.starts_with(char::is_whitespace) && !token.starts_with("//") && !token.contains('"') {
-                source.tokens.push(token.into());
-                source.lines.push(line);
-            }
-            line += token.matches('\n').count();
-        }
-        source
-    }
-
-    /// Empty beyond the end.
-    fn token(&self, at: usize) -> &str {
-        self.tokens.get(at).map_or("", String::as_str)
-    }
-
-    fn has_at(&self, at: usize, tokens: &[&str]) -> bool {
-        tokens.iter().zip(at..).all(|(token, at)| self.token(at) == *token)
-    }
-
-    fn find(&self, tokens: &[&str]) -> impl Iterator<Item = usize> {
-        (0..self.tokens.len()).filter(move |&at| self.has_at(at, tokens))
-    }
-
-    fn place(&self, at: usize) -> String {
-        format!("{}:{}", self.path.display(), self.lines[at])
-    }
-
-    /// The tokens between a `{` and its `}`, without those in further braces.
-    fn within_braces(&self, open: usize) -> Vec<usize> {
-        let mut depth = 0;
-        let mut inner = Vec::new();
-        for at in open..self.tokens.len() {
-            match self.token(at) {
-                "{" => depth += 1,
-                "}" if depth == 1 => break,
-                "}" => depth -= 1,
-                _ if depth == 1 => inner.push(at),
-                _ => {}
-            }
-        }
-        inner
-    }
-
-    /// Where paths name an item of the crate's root: `a` and `c` in `crate::{a::b, c}`.
-    fn names_in_root(&self) -> Vec<usize> {
-        let depth = self.path.iter().filter(|part| *part != "mod.rs").count();
-        let supers = ["super", "::"].repeat(depth);
-        let after_crate = self.find(&["crate", "::"]).map(|at| at + 2);
-        let after_supers = self.find(&supers).map(|at| at + supers.len());
-        let mut names = Vec::new();
-        for at in after_crate.chain(after_supers) {
-            if self.token(at) == "{" {
-                names.extend(self.within_braces(at).into_iter().filter(|at| matches!(self.token(at - 1), "{" | ",")));
-            } else {
-                names.push(at);
-            }
-        }
-        names
-    }
-
-    /// The functions in blocks `impl Type { … }` that are not private, each after its type.
-    fn methods(&self) -> Vec<(&str, &str)> {
-        let mut methods = Vec::new();
-        for start in self.find(&["impl"]).filter(|&at| at == 0 || self.lines[at - 1] < self.lines[at]) {
-            let open = (start..self.tokens.len()).find(|&at| self.token(at) == "{").unwrap();
-            let mut depth = 0;
-            let mut outside_generics = (start..open).map(|at| self.token(at)).filter(|&token| {
-                depth += i32::from(token == "<") - i32::from(token == ">");
-                depth == 0 && token != ">"
-            });
-            let (Some(owner), None) = (outside_generics.nth(1), outside_generics.next()) else { continue };
-            let functions = self.within_braces(open).into_iter().filter(|&at| self.token(at) == "fn");
-            let visible = functions.filter(|&at| matches!(self.token(at - 1), "pub" | ")" | "const"));
-            methods.extend(visible.map(|at| (owner, self.token(at + 1))));
-        }
-        methods
-    }
-}
-
-/// The length of the word, comment, literal or other token at the start of a text.
-fn token_length(text: &str) -> usize {
-    let through = |end: &str, from: usize| text[from..].find(end).map_or(text.len(), |at| from + at + end.len());
-    let word = text.find(|c: char| !c.is_alphanumeric() && c != '_').unwrap_or(text.len());
-    let hashes = text[word..].bytes().take_while(|&byte| byte == b'#').count();
-    let mut chars = text.chars();
-    match (chars.next().unwrap(), chars.next(), chars.next()) {
-        _ if matches!(&text[..word], "r" | "br") && text[word + hashes..].starts_with('"') => {
-            through(&format!("\"{}", "#".repeat(hashes)), word + hashes + 1)
-        }
-        _ if word > 0 => word,
-        ('/', Some('/'), _) => through("\n", 0),
-        (':', Some(':'), _) => 2,
-        ('\'', Some('\\'), _) => through("'", 3),
-        ('\'', Some(c), Some('\'')) => c.len_utf8() + 2,
-        ('"', ..) => {
-            let mut end = 1;
-            while text.as_bytes()[end] != b'"' {
-                end += if text.as_bytes()[end] == b'\\' { 2 } else { 1 };
-            }
-            end + 1
-        }
-        (c, ..) => c.len_utf8(),
-    }
-}
-
-fn upward_paths(source: &Source) -> Vec<String> {
-    let objection = |at: usize| match (source.token(at), layer_named(source.token(at))) {
-        // The only item that the root defines itself.
-        ("VERSION", _) => None,
-        (name, None) => Some(format!("{}: take {name} from the module that defines it", source.place(at))),
-        (name, Some(layer)) => {
-            (layer > source.layer).then(|| format!("{}: {name} is above {}", source.place(at), LAYERS[source.layer]))
-        }
-    };
-    source.names_in_root().into_iter().filter_map(objection).collect()
-}
-
-/// Without types, `.method(` is only conclusive if no lower layer has a function of the same name.
-fn upward_calls(source: &Source, all: &[Source]) -> Vec<String> {
-    let below = || all.iter().filter(|other| other.layer < source.layer);
-    let defines = |file: &Source, keyword: &str, name: &str| file.find(&[keyword, name]).next().is_some();
-    let mut found = Vec::new();
-    let methods = source.methods();
-    for owner in methods.iter().map(|(owner, _)| *owner).collect::<BTreeSet<_>>() {
-        let has_owner = |file: &&Source| defines(file, "struct", owner) || defines(file, "enum", owner);
-        if all.iter().filter(|other| other.layer == source.layer).any(|file| has_owner(&file)) {
-            continue;
-        }
-        let Some(home) = below().filter(has_owner).map(|file| file.layer).max() else { continue };
-        for (_, method) in methods.iter().filter(|(other, _)| *other == owner) {
-            let is_unique = !below().any(|file| defines(file, "fn", method));
-            for file in below().filter(|file| file.layer >= home) {
-                let (by_path, by_dot) = ([owner, "::", method], [".", method, "("]);
-                for at in file.find(&by_path).chain(file.find(&by_dot).filter(|_| is_unique)) {
-                    found.push(format!("{}: {owner}::{method} is in {}", file.place(at), source.path.display()));
-                }
-            }
-        }
-    }
-    found
-}
-
-fn violations(sources: &[Source]) -> Vec<String> {
-    sources.iter().flat_map(|source| [upward_paths(source), upward_calls(source, sources)]).flatten().collect()
-}
-
-fn read(root: &Path, directory: &Path, sources: &mut Vec<Source>) {
-    for entry in std::fs::read_dir(directory).unwrap() {
-        let path = entry.unwrap().path();
-        if path.file_stem().is_some_and(|name| name == "tests" || name == "lib") {
-            continue;
-        }
-        if path.is_dir() {
-            read(root, &path, sources);
-        } else if path.extension().is_some_and(|extension| extension == "rs") {
-            sources.push(Source::new(path.strip_prefix(root).unwrap(), &std::fs::read_to_string(&path).unwrap()));
-        }
-    }
-}
-
 #[test]
 fn modules_use_only_lower_layers() {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("src");
-    let mut sources = Vec::new();
-    read(&root, &root, &mut sources);
-    let present: BTreeSet<&str> = sources.iter().map(|source| LAYERS[source.layer]).collect();
-    assert_eq!(present, LAYERS.iter().copied().collect(), "LAYERS has a module that is gone");
-    let found = violations(&sources);
-    assert!(found.is_empty(), "move what is shared down, or hand it down through a trait:\n{}", found.join("\n"));
+    // The version is the only item that the root defines itself.
+    assert_layered(env!("CARGO_MANIFEST_DIR"), LAYERS, &["crate::VERSION"]);
 }
 
 #[test]
@@ -240,7 +40,7 @@ fn each_way_upward_is_found() {
         fn f<'a>(table: &'a Table) -> super::super::plan::Plan { super::g(crate::Output) }
         fn g(table: Table) { table.lock(); Table::load() }"##;
     let higher = "impl<'a> Table<'a> { pub fn lock(self) {} pub(crate) fn load() {} }";
-    let sources = [Source::new("schema/keys.rs".as_ref(), lower), Source::new("ddl/mod.rs".as_ref(), higher)];
+    let sources = [("schema/keys.rs".into(), lower.into()), ("ddl/mod.rs".into(), higher.into())];
     let expected = [
         "schema/keys.rs:2: binder is above schema",
         "schema/keys.rs:4: take Output from the module that defines it",
@@ -248,5 +48,5 @@ fn each_way_upward_is_found() {
         "schema/keys.rs:5: Table::lock is in ddl/mod.rs",
         "schema/keys.rs:5: Table::load is in ddl/mod.rs",
     ];
-    assert_eq!(violations(&sources), expected);
+    assert_eq!(violations_in(LAYERS, &sources), expected);
 }

@@ -1,0 +1,30 @@
+//! Keeps the modules of `sim` in layers. This is a program of its own, because `engine_testing` changes the knobs of any that links it.
+
+/// The top-level modules, the lowest first. Each may use only those before it. The root of the crate says what they do.
+const LAYERS: &[&str] = &[
+    "allocator",
+    "host",
+    "table",
+    "run",
+    "universe",
+    "logging",
+    "orrery",
+    "play",
+    "search",
+    "explain",
+    "systems",
+    "inspect",
+    "travel",
+    "real",
+    "model",
+    "cli",
+];
+
+/// Another crate, and two released paths.
+const EXCEPTIONS: [&str; 3] =
+    ["crate::hardware", "pub use crate::inspect;", "pub use crate::orrery::{Packet, run, wreck};"];
+
+#[test]
+fn modules_use_only_lower_layers() {
+    engine_testing::layers::assert_layered(env!("CARGO_MANIFEST_DIR"), LAYERS, &EXCEPTIONS);
+}
