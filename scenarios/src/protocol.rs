@@ -5,20 +5,18 @@ use std::fmt;
 use std::num::NonZeroU32;
 use std::str::FromStr;
 
-use rand_core::Rng as _;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::draw::Record;
 use crate::faults::FaultKind;
 use crate::scenario::{FaultsMode, Scenario};
-use crate::streams::stream;
 use crate::summary::percent;
 use crate::validate::{Error, error};
 use crate::workloads::WorkloadKind;
 
-/// How many seeds draw the protocol, from [`FIRST_SEED`] on. The manual quotes the earlier ones.
-const PERCENT: u32 = 20;
-const FIRST_SEED: u64 = 30;
+/// How many seeds draw the protocol.
+const PERCENT: u64 = 20;
 
 /// Client 21 would write values from 2,100,000,001 on, and an INTEGER of PostgreSQL has only 32 bits.
 const MAX_CLIENT: u32 = 20;
@@ -128,17 +126,16 @@ impl Protocol {
 
 impl Scenario {
     /// Lets some scenarios speak the protocol. `wanted` overrides the seed.
-    pub(crate) fn draw_protocol(&mut self, wanted: Option<ProtocolKind>) {
-        let mut random = stream(self.seed, "protocol", 0);
+    pub(crate) fn draw_protocol(&mut self, wanted: Option<ProtocolKind>, record: &mut Record<64>) {
         let has_faults = self.faults_mode != FaultsMode::None;
-        let is_drawn = random.next_u32() % 100 < PERCENT && has_faults && self.seed >= FIRST_SEED;
+        let is_drawn = record.percent(PERCENT) && has_faults;
         if !wanted.map_or(is_drawn, |kind| kind == ProtocolKind::Postgres) || self.obstacle_to_protocol().is_some() {
             self.knobs.retain(|name, _| !name.starts_with("postgres."));
             return;
         }
-        let styles = Style::ALL.into_iter().filter(|_| !random.next_u32().is_multiple_of(3)).collect();
+        let styles = Style::ALL.into_iter().filter(|_| record.below(3) > 0).collect();
         // A third of the seeds turns each mishap off.
-        let mut rate = |most: u32| random.next_u32() % 3 * (random.next_u32() % (most / 2));
+        let mut rate = |most: u32| (record.below(3) * record.below((most / 2).into())) as u32;
         let habits = Protocol {
             styles,
             split_ppm: rate(500_000),

@@ -5,14 +5,9 @@ use crate::scenario::Scenario;
 
 /// The shares of the seeds with encryption on all nodes, on some, and on none.
 const SHARES: [u64; 3] = [7, 5, 88];
-/// The manual quotes the earlier seeds.
-const FIRST_SEED: u64 = 30;
 
-pub(super) fn add(scenario: &mut Scenario) {
-    if scenario.seed < FIRST_SEED {
-        return;
-    }
-    let mut record: Record<64> = Region::of_seed(scenario.seed, "encryption", 0).record();
+pub(super) fn add(scenario: &mut Scenario, mut region: Region<'_>) {
+    let mut record: Record<64> = region.record();
     let nodes = 1..=scenario.nodes;
     scenario.engine.encrypted = match record.weighted(&SHARES) {
         0 => nodes.collect(),

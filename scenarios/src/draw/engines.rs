@@ -8,18 +8,15 @@ use crate::storage::StorageOptions;
 
 /// The shares of the seeds with an LSM tree on all nodes, on some, and on none.
 const SHARES: [u64; 3] = [15, 10, 75];
-/// The manual quotes the earlier seeds.
-const FIRST_SEED: u64 = 30;
 /// Writing a memtable syncs several times. Doing that for each batch would take longer than an election.
 const LEAST_MEMTABLE: u64 = 2 << 10;
 
-pub(super) fn add(scenario: &mut Scenario) {
+pub(super) fn add(scenario: &mut Scenario, mut region: Region<'_>) {
     let engine = &mut scenario.engine;
     // No earlier revision has written an LSM tree.
-    if engine.storage == StorageOptions::Memory || engine.earlier_files || scenario.seed < FIRST_SEED {
+    if engine.storage == StorageOptions::Memory || engine.earlier_files {
         return;
     }
-    let mut region = Region::of_seed(scenario.seed, "engines", 0);
     let mut record: Record<64> = region.record();
     let mut draw = || StorageOptions::draw_lsm(&mut region.record::<64>(), LEAST_MEMTABLE);
     match record.weighted(&SHARES) {

@@ -11,8 +11,8 @@ use crate::scenario::{FaultsMode, Scenario};
 /// The share of the seeds, if their clusters can grow.
 const PERCENT: u64 = 12;
 
-pub(super) fn add(scenario: &mut Scenario, size: &Size) {
-    let mut record: Record<160> = Region::of_seed(scenario.seed, "growth", 0).record();
+pub(super) fn add(scenario: &mut Scenario, size: &Size, mut region: Region<'_>) {
+    let mut record: Record<160> = region.record();
     let can_grow = scenario.faults_mode == FaultsMode::Full && size.nodes > 1 && !scenario.starts_with_files();
     if !record.percent(PERCENT) || !can_grow {
         return;

@@ -7,15 +7,11 @@ use crate::storage::StorageOptions;
 
 /// The shares of the seeds with one layout on all nodes, with several, and with plain data.
 const SHARES: [u64; 3] = [15, 15, 70];
-/// The manual quotes the earlier seeds.
-const FIRST_SEED: u64 = 30;
 
-pub(super) fn add(scenario: &mut Scenario) {
-    let (seed, nodes) = (scenario.seed, 1..=scenario.nodes);
-    if seed < FIRST_SEED {
-        return;
-    }
-    let mut record: Record<64> = Region::of_seed(seed, "layouts", 0).record();
+pub(super) fn add(scenario: &mut Scenario, mut region: Region<'_>) {
+    let nodes = 1..=scenario.nodes;
+    let mut record: Record<64> = region.record();
+    let seed = region.record::<4>().range(0, u32::MAX.into());
     let drawn: Vec<(u8, Layout)> = match record.weighted(&SHARES) {
         0 => nodes.map(|id| (id, Layout::draw(seed, 0))).collect(),
         1 => nodes.filter(|_| record.percent(60)).map(|id| (id, Layout::draw(seed, id))).collect(),

@@ -1,7 +1,7 @@
 //! Draws scenarios from bytes.
 //!
 //! For a seed, its named streams give the bytes ([`expand`]). A fuzzer gives its own. Each component (options, network,
-//! disk, clocks, workload, faults, each client) reads its own region of the bytes. So an override, for example of the
+//! disk, clocks, workload, faults, each client, each optional feature) reads its own region of the bytes. So an override, for example of the
 //! number of operations, does not change what the other components draw.
 //!
 //! This is swarm testing (Groce et al., 2012): each seed draws its own rates and sizes, and turns some classes of
@@ -32,7 +32,7 @@ pub(crate) use clients::{Choices, DrawnData};
 pub(crate) use environment::class;
 use rand_core::Rng as _;
 pub use region::regions;
-use region::{CLIENT, CLIENT_REGION, CLIENT_REGIONS, REGIONS};
+
 pub(crate) use region::{Record, Region};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -104,19 +104,16 @@ impl Overrides {
 /// [`Scenario::draw`] from the seed, so a fuzzer can start from them.
 pub fn expand(seed: u64) -> Vec<u8> {
     let mut bytes = seed.to_le_bytes().to_vec();
-    let clients = (1..=u64::from(CLIENT_REGIONS)).map(|id| (CLIENT, id, CLIENT_REGION));
-    for (name, index, size) in REGIONS.into_iter().map(|(name, size)| (name, 0, size)).chain(clients) {
+    for (name, index, size) in region::layout() {
+        if name == region::CONTINUATION {
+            bytes.extend(seed.to_le_bytes());
+            continue;
+        }
         let start = bytes.len();
         bytes.resize(start + size, 0);
         stream(seed, name, index).fill_bytes(&mut bytes[start..]);
     }
     bytes
-}
-
-/// One seed in six does. The choice has a stream of its own, so the other seeds keep their workloads. So do the first 30,
-/// which the manual quotes.
-fn draws_generated_sql(seed: u64) -> bool {
-    seed >= 30 && stream(seed, "generated sql", 0).next_u64().is_multiple_of(6)
 }
 
 impl Scenario {
@@ -127,7 +124,8 @@ impl Scenario {
     /// Draws a scenario from the bytes in `u`. If they end early, the seed's own bytes continue them. The seed also
     /// decides the random choices during the run.
     pub fn arbitrary_with(u: &mut Unstructured<'_>, seed: u64, overrides: &Overrides) -> arbitrary::Result<Self> {
-        Ok(Self::read(u.bytes(u.len())?, seed, overrides))
+        let input = u.bytes(u.len())?;
+        Ok(Self { seed, ..Self::read(input, region::continuation(input, seed), overrides) })
     }
 
     fn read(input: &[u8], seed: u64, overrides: &Overrides) -> Self {
@@ -168,7 +166,8 @@ impl Scenario {
         let mut knobs = if changed { knobs::draw(of_knobs) } else { Knobs::new() };
         environment::slow_readers(&mut options, &mut engine, &mut knobs);
 
-        let kind = overrides.scenario.or(draws_generated_sql(seed).then_some(WorkloadKind::Generated));
+        let has_generated_sql = region("generated sql").record::<2>().below(6) == 0;
+        let kind = overrides.scenario.or(has_generated_sql.then_some(WorkloadKind::Generated));
         let plan = clients::Plan::draw(
             &mut region("workload").record(),
             &size,
@@ -218,22 +217,24 @@ impl Scenario {
             conflict_retries,
             clients,
         };
-        overlap::add(&mut scenario, &size);
-        growth::add(&mut scenario, &size);
-        spill::add(&mut scenario);
+        overlap::add(&mut scenario, &size, region("overlap"));
+        growth::add(&mut scenario, &size, region("growth"));
+        spill::add(&mut scenario, region("spill"));
         if let Some(file) = file {
             file.complete(&mut scenario, overrides, size.horizon_us);
         } else {
-            upkeep::add(&mut scenario, &size);
-            engines::add(&mut scenario);
-            encryption::add(&mut scenario);
-            layouts::add(&mut scenario);
-            scenario.draw_protocol(overrides.protocol);
+            upkeep::add(&mut scenario, &size, region("upkeep"));
+            engines::add(&mut scenario, region("engines"));
+            encryption::add(&mut scenario, region("encryption"));
+            layouts::add(&mut scenario, region("layouts"));
+            scenario.draw_protocol(overrides.protocol, &mut region("protocol").record());
         }
         if let Some(classes) = &overrides.fault_classes {
             scenario.choose_faults(classes, &size);
         }
-        file.inspect(|file| file.add_faults(&mut scenario));
+        if let Some(file) = file {
+            file.add_faults(&mut scenario);
+        }
         scenario
     }
 }
@@ -243,7 +244,7 @@ impl Scenario {
     fn choose_faults(&mut self, classes: &BTreeSet<FaultClass>, size: &Size) {
         const ENOUGH: usize = 4;
         const MOST_SCHEDULES: u64 = 16;
-        let is_chosen = |fault: &crate::Fault| fault.kind.class().is_some_and(|class| classes.contains(&class));
+        let is_chosen = |fault: &crate::Fault| fault.kind.is_among(classes);
         for number in 0..MOST_SCHEDULES {
             if self.faults.iter().filter(|fault| is_chosen(fault)).count() < ENOUGH {
                 let region = &mut Region::of_seed(self.seed, "more faults", number);

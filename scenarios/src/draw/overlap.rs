@@ -13,11 +13,8 @@ use crate::storage::StorageOptions;
 
 /// The share of the seeds. Those with a store in memory stay as they are, because their logs are never compacted.
 const PERCENT: u64 = 30;
-/// The first index of the stream that chooses none of the seeds which the manual quotes.
-const STREAM: u64 = 30;
 
-pub(super) fn add(scenario: &mut Scenario, size: &Size) {
-    let mut region = Region::of_seed(scenario.seed, "overlap", STREAM);
+pub(super) fn add(scenario: &mut Scenario, size: &Size, mut region: Region<'_>) {
     let mut record: Record<64> = region.record();
     // A scenario file has its own data.
     if !record.percent(PERCENT) || scenario.engine.storage == StorageOptions::Memory || scenario.application().is_some()

@@ -17,6 +17,23 @@ pub(super) const CLIENT_REGIONS: u32 = 16;
 pub(super) const REGIONS: [(&str, usize); 6] =
     [("options", 192), ("network", 128), ("disk", 160), ("clocks", 144), ("workload", 64), ("faults", 2_400)];
 
+/// The regions after those of the clients. A new one goes to the end, so that the inputs of a corpus keep their meaning.
+const LATER_REGIONS: [(&str, usize); 10] = [
+    (CONTINUATION, 8),
+    ("generated sql", 2),
+    ("overlap", 448),
+    ("growth", 160),
+    ("spill", 8),
+    ("upkeep", 128),
+    ("engines", 1_024),
+    ("encryption", 64),
+    ("layouts", 68),
+    ("protocol", 64),
+];
+
+/// Holds the seed of the streams that continue the regions, for a run with more operations or faults than fit into them.
+pub(super) const CONTINUATION: &str = "continuation";
+
 pub(super) const CLIENT: &str = "client";
 pub(super) const CLIENT_REGION: usize = 1_536;
 
@@ -26,14 +43,12 @@ pub(crate) struct Region<'a> {
 }
 
 impl<'a> Region<'a> {
-    /// Finds the region called `name`, which must be one of [`REGIONS`].
+    /// Finds the region called `name`, which must be one of [`regions`].
     pub(super) fn new(input: &'a [u8], seed: u64, name: &str) -> Self {
-        let before: usize = REGIONS.iter().take_while(|(other, _)| *other != name).map(|(_, size)| size).sum();
-        let (_, size) = REGIONS.iter().find(|(other, _)| *other == name).expect("a region of the list");
-        Self { input: part(input, before, *size), stream: stream(seed, name, 0) }
+        Self { input: named_part(input, name), stream: stream(seed, name, 0) }
     }
 
-    /// Bytes that have no place in the input, so only the seed decides them.
+    /// Bytes that have no place in the input, so only the [continuation](CONTINUATION) decides them.
     pub(super) fn of_seed(seed: u64, name: &str, index: u64) -> Self {
         Self { input: &[], stream: stream(seed, name, index) }
     }
@@ -65,14 +80,31 @@ impl<'a> Region<'a> {
 
 /// Returns the name and place of each region in the bytes that `expand` returns. The first 8 of these are the seed.
 pub fn regions() -> Vec<(&'static str, Range<usize>)> {
-    let clients = (0..CLIENT_REGIONS).map(|_| (CLIENT, CLIENT_REGION));
     let mut start = 8;
-    let place = |(name, size): (&'static str, usize)| {
+    let place = |(name, _, size): (&'static str, u64, usize)| {
         let range = start..start + size;
         start = range.end;
         (name, range)
     };
-    REGIONS.into_iter().chain(clients).map(place).collect()
+    layout().map(place).collect()
+}
+
+/// The name, the index of the stream and the size of each region, in the order of the input.
+pub(super) fn layout() -> impl Iterator<Item = (&'static str, u64, usize)> {
+    let single = |(name, size)| (name, 0, size);
+    let clients = (1..=u64::from(CLIENT_REGIONS)).map(|id| (CLIENT, id, CLIENT_REGION));
+    REGIONS.map(single).into_iter().chain(clients).chain(LATER_REGIONS.map(single))
+}
+
+/// The seed in the region [`CONTINUATION`]. An input that ends before it is continued by the seed of the run.
+pub(super) fn continuation(input: &[u8], seed: u64) -> u64 {
+    named_part(input, CONTINUATION).try_into().map_or(seed, u64::from_le_bytes)
+}
+
+fn named_part<'a>(input: &'a [u8], name: &str) -> &'a [u8] {
+    let before = layout().take_while(|(other, ..)| *other != name).map(|(.., size)| size).sum();
+    let (.., size) = layout().find(|(other, ..)| *other == name).expect("a region of the list");
+    part(input, before, size)
 }
 
 fn part(input: &[u8], start: usize, size: usize) -> &[u8] {

@@ -9,11 +9,9 @@ use crate::scenario::Scenario;
 const KNOB: &str = "spill.memory";
 /// The share of the seeds.
 const PERCENT: u64 = 25;
-/// The first index of the stream that chooses none of the seeds which the manual quotes.
-const STREAM: u64 = 117;
 
-pub(super) fn add(scenario: &mut Scenario) {
-    let mut record: Record<8> = Region::of_seed(scenario.seed, "spill", STREAM).record();
+pub(super) fn add(scenario: &mut Scenario, mut region: Region<'_>) {
+    let mut record: Record<8> = region.record();
     scenario.knobs.remove(KNOB);
     if record.percent(PERCENT) {
         // With 0, each row goes to a file. With more, a part stays in memory.

@@ -1,3 +1,4 @@
+use super::region::{CLIENT_REGION, REGIONS};
 use super::*;
 use crate::faults::{FaultKind, Partition, When};
 use crate::scenario::Step;
@@ -49,6 +50,33 @@ fn the_bytes_of_a_seed_draw_the_same_as_the_seed() {
             assert_eq!(Scenario::arbitrary(&mut Unstructured::new(&bytes[..length])).unwrap(), draw(seed));
         }
     }
+}
+
+#[test]
+fn the_bytes_decide_everything_but_the_choices_during_the_run() {
+    for seed in 0..12 {
+        let mut bytes = expand(seed);
+        bytes[..8].copy_from_slice(&1_000_u64.to_le_bytes());
+        assert_eq!(
+            Scenario::arbitrary(&mut Unstructured::new(&bytes)).unwrap(),
+            Scenario { seed: 1_000, ..draw(seed) }
+        );
+    }
+}
+
+#[test]
+fn the_first_seeds_have_all_features() {
+    let scenarios: Vec<Scenario> = (0..30).map(draw).collect();
+    frequencies(
+        &scenarios,
+        [
+            ("generated SQL", |s| s.workload.kind() == WorkloadKind::Generated),
+            ("the protocol", |s| s.protocol().is_some()),
+            ("upkeep", |s| s.engine.upkeep.is_some()),
+            ("encryption", |s| !s.engine.encrypted.is_empty()),
+            ("layouts", |s| !s.engine.layouts.is_empty()),
+        ],
+    );
 }
 
 #[test]

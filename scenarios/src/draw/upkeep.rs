@@ -7,16 +7,15 @@ use crate::faults::{Fault, FaultKind, When};
 use crate::scenario::{FaultsMode, Scenario, Upkeep};
 use crate::workloads::WorkloadKind;
 
-/// The share of the seeds that collect garbage, from [`FIRST_SEED`] on. The manual quotes the earlier ones.
+/// The share of the seeds that collect garbage.
 const PERCENT: u64 = 40;
-const FIRST_SEED: u64 = 30;
 
-pub(super) fn add(scenario: &mut Scenario, size: &Size) {
-    let mut record: Record<96> = Region::of_seed(scenario.seed, "upkeep", 0).record();
-    if !record.percent(PERCENT) || scenario.engine.retention.is_none() || scenario.seed < FIRST_SEED {
+pub(super) fn add(scenario: &mut Scenario, size: &Size, mut region: Region<'_>) {
+    let mut record: Record<96> = region.record();
+    if !record.percent(PERCENT) || scenario.engine.retention.is_none() {
         return;
     }
-    let mut tuning: Record<32> = Region::of_seed(scenario.seed, "tuning", 0).record();
+    let mut tuning: Record<32> = region.record();
     // These search by columns without an index. Others compare the schema with a model, or look up keys only.
     let lacks_indexes = matches!(scenario.workload.kind(), WorkloadKind::Ddl | WorkloadKind::ForeignKey);
     if lacks_indexes {

@@ -14,8 +14,6 @@ use crate::program::Folder;
 
 /// The systems, and how many seeds of each are kept.
 const SYSTEMS: [(&str, u64); 5] = [("cluster", 28), ("store", 4), ("embedded", 4), ("sessions", 2), ("servers", 2)];
-/// Earlier seeds lack some features.
-const FIRST_SEED: u64 = 30;
 
 #[test]
 fn the_digests_are_those_that_were_kept() {
@@ -26,7 +24,7 @@ fn the_digests_are_those_that_were_kept() {
         // A build with planted bugs gives other digests for this system, even if they are switched off.
         let folder = if system == "embedded" { Folder::with_own_program() } else { Folder::new() };
         let seeds = if renews { seeds } else { effort::scaled(seeds).min(seeds) };
-        for seed in FIRST_SEED..FIRST_SEED + seeds {
+        for seed in 0..seeds {
             let report = folder.json(&format!("--system {system} --seed {seed}"), 0);
             found.push(format!(
                 "{system} {seed} {} {}",
@@ -48,7 +46,7 @@ fn the_digests_are_those_that_were_kept() {
 
 #[test]
 fn the_kept_clusters_have_each_feature() {
-    let seeds = FIRST_SEED..FIRST_SEED + SYSTEMS[0].1;
+    let seeds = 0..SYSTEMS[0].1;
     let scenarios: Vec<Scenario> = seeds.map(|seed| Scenario::draw(seed, &Overrides::default())).collect();
     let require = |feature: &str, has: fn(&Scenario) -> bool| assert!(scenarios.iter().any(has), "none has {feature}");
     require("a store in memory", |it| matches!(it.engine.storage_of(1), StorageOptions::Memory));

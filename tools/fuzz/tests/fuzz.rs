@@ -31,7 +31,7 @@ fn plays(bytes: &[u8]) {
 /// versa. A failure is saved as a trace.
 #[test]
 fn universe() {
-    bolero::check!().with_iterations(effort::scaled(60)).for_each(plays);
+    bolero::check!().with_iterations(effort::scaled(60)).with_max_len(scenarios::expand(0).len()).for_each(plays);
 }
 
 /// Random SQL: any bytes define a schema with rows and statements, and all judges must agree.

@@ -282,21 +282,25 @@ pub fn play(input: &[u8], overrides: &Overrides) -> (Scenario, Report) {
 /// Mutates an input. `other` is an input from which parts can be taken.
 fn mutate(dice: &mut Dice, input: &mut Vec<u8>, other: &[u8]) {
     let regions = regions();
-    input.resize(input.len().max(regions.last().map_or(8, |(_, range)| range.end)), 0);
+    // A short input means what its seed would add to it.
+    input.resize(input.len().max(8), 0);
+    let seed = u64::from_le_bytes(*input.first_chunk().expect("it has 8 bytes"));
+    input.extend(expand(seed).into_iter().skip(input.len()));
+    let (_, faults) = regions.iter().find(|(name, _)| *name == "faults").expect("scenarios have faults");
     let pick = below(dice, regions.len() as u64) as usize;
     match below(dice, 20) {
         // Another seed: the scenario stays the same, and only the random choices during the run change.
         0..14 => input[..8].copy_from_slice(&dice.draw().to_le_bytes()),
         // A whole region of the other input. If a client was picked, it is the faults, so these are copied most often.
         14..17 => {
-            let (_, range) = regions[pick.min(REGIONS_OF_THE_WORLD)].clone();
+            let (name, range) = &regions[pick];
+            let range = if *name == "client" { faults } else { range }.clone();
             if let Some(bytes) = other.get(range.clone()) {
                 input[range].copy_from_slice(bytes);
             }
         }
         // A single fault of the other input, at any place.
         17..19 => {
-            let faults = regions.iter().find(|(name, _)| *name == "faults").expect("scenarios have faults").1.clone();
             let count = (faults.len() - FAULTS_HEADER) / FAULT;
             // Most runs have few faults, so changes of later places would often have no effect.
             let place = |dice: &mut Dice| below(dice, count as u64 / 2) as usize;
@@ -316,9 +320,6 @@ fn mutate(dice: &mut Dice, input: &mut Vec<u8>, other: &[u8]) {
         }
     }
 }
-
-/// The index of the last region before those of the clients.
-const REGIONS_OF_THE_WORLD: usize = 5;
 
 #[cfg(test)]
 mod tests {

@@ -149,6 +149,15 @@ fn line_matches(quoted: &str, printed: &str) -> bool {
         .is_some_and(|tail| (0..=tail.len()).filter_map(|at| tail.get(at..)).any(|end| line_matches(rest, end)))
 }
 
+/// A new directory with a copy of one file of the repository.
+fn directory_with(file: &str) -> tempfile::TempDir {
+    let directory = tempfile::tempdir().unwrap();
+    let copy = directory.path().join(file);
+    std::fs::create_dir_all(copy.parent().unwrap()).unwrap();
+    std::fs::write(copy, read(file)).unwrap();
+    directory
+}
+
 /// A running `orrery serve`, which ends with the test.
 struct Server(Child);
 
@@ -178,10 +187,7 @@ impl Drop for Server {
 
 #[test]
 fn the_readme_s_simulator_prints_what_is_quoted() {
-    let directory = tempfile::tempdir().unwrap();
-    let example = directory.path().join(EXAMPLE);
-    std::fs::create_dir_all(example.parent().unwrap()).unwrap();
-    std::fs::write(example, read(EXAMPLE)).unwrap();
+    let directory = directory_with(EXAMPLE);
     let mut compared = 0;
     for step in Step::all_of_page("README.md") {
         match step {
@@ -218,7 +224,7 @@ fn the_readme_s_server_answers_psql() {
 #[ignore = "needs SIM_WITH_PLANTS, the path of a simulator with all planted bugs; .ci/run runs it"]
 fn the_tutorial_finds_its_bug() {
     let sim = PathBuf::from(std::env::var_os("SIM_WITH_PLANTS").expect("SIM_WITH_PLANTS is set: see CONTRIBUTING.md"));
-    let directory = tempfile::tempdir().unwrap();
+    let directory = directory_with("traces/tutorial.json");
     let (mut edited, mut runs_with_bug) = (None, 0);
     for step in Step::all_of_page("docs/tutorial.md") {
         match step {
