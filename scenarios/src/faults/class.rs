@@ -214,6 +214,9 @@ pub struct FaultChoice {
 impl FaultChoice {
     pub fn of(selection: &Selection) -> Result<Self, faults::Error> {
         let all: BTreeSet<FaultClass> = selection.among(FaultClass::NAMES)?.into_iter().collect();
+        if all.contains(&FaultClass::OldBlocks) && !all.contains(&FaultClass::PowerLoss) {
+            return Err(faults::Error::Needs { name: FaultName::OldBlocks, needed: FaultName::PowerLoss });
+        }
         let (mode, classes) = match selection {
             _ if all.is_empty() => (FaultsMode::None, None),
             Selection::Light => (FaultsMode::Light, None),

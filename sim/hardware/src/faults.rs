@@ -129,6 +129,8 @@ pub enum Error {
     Unknown { word: String, advice: String },
     #[error("`{0}` cannot be in a list of faults: write it alone")]
     AmountInList(String),
+    #[error("the fault `{name}` shows only after `{needed}`: name that too")]
+    Needs { name: FaultName, needed: FaultName },
     #[error("it has no fault `{}`: choose among {}", .name.word(), FaultName::list(.offered.iter().copied()))]
     NotOffered { name: FaultName, offered: Vec<FaultName> },
 }

@@ -56,10 +56,11 @@ pub(super) fn machine_faults(destructive: &[Class]) -> Vec<FaultName> {
 
 impl Overrides {
     fn of(choices: &Choices) -> anyhow::Result<Self> {
-        let (faults, named_faults) = match choices.faults()? {
+        let selection = choices.faults()?;
+        let choice = selection.as_ref().map(FaultChoice::of).transpose()?;
+        let (faults, named_faults) = match selection {
             Some(Selection::Named(names)) => (None, Some(names.into_iter().collect())),
-            Some(amount) => (Some(FaultChoice::of(&amount)?.mode), None),
-            None => (None, None),
+            _ => (choice.map(|choice| choice.mode), None),
         };
         Ok(Self { ops: choices.count(Flag::Ops, scenarios::MAX_STEPS)?, faults, named_faults })
     }
