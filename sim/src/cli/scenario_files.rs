@@ -89,11 +89,6 @@ impl Levels {
     /// The exit code is 0 if the rules hold at some level, and 1 if they hold at none. Any other failure gives its own.
     fn run(self) -> anyhow::Result<u8> {
         let file = sim_clients::read_scenario(&self.path)?;
-        ensure!(
-            file.has_rules(),
-            "{} has no rule that a level could break: add an [[invariant]], or an assertion to a transaction",
-            self.path.display()
-        );
         files::check_writable(&self.failures.join("writable"))?;
         interrupt::listen()?;
         let (mut levels, progress) =
@@ -128,6 +123,8 @@ impl Levels {
             levels.iter().filter(|level| level.holds).map(|level| level.isolation.to_string()).collect();
         if self.json {
             print_json(&levels)?;
+        } else if !file.has_rules() {
+            print("\nthis file has no rule, so nothing was checked but the database: add an [[invariant]]\n")?;
         } else if held.is_empty() {
             print("\nno level has passed all its universes\n")?;
         } else {
