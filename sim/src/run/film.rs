@@ -11,6 +11,9 @@ use serde::{Deserialize, Serialize};
 /// The version of the film format.
 pub const FORMAT: u32 = 2;
 
+/// The note that ends the phase of faults. [`What`] is a released type, so it cannot get a variant for that.
+pub(crate) const FAULTS_STOPPED: &str = "the faults have stopped";
+
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Event {
     /// How many events the digest had covered when this one happened. Several events can have the same number.

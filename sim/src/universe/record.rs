@@ -11,7 +11,7 @@ use super::system::System;
 use super::{Universe, tasks};
 use crate::hardware::network::{Address, Sent};
 use crate::run::digest::Digest;
-use crate::run::film::What;
+use crate::run::film::{FAULTS_STOPPED, What};
 use crate::run::story::{Change, Moment};
 
 pub enum Occurrence<'a> {
@@ -155,7 +155,7 @@ impl Occurrence<'_> {
                 note(format!("a fault of n{node} is held back, because the cluster might not survive it"))
             }
             // The explanation of a run looks for this text in the film.
-            Self::Peace => note("the faults have stopped".to_string()),
+            Self::Peace => note(FAULTS_STOPPED.to_string()),
             Self::Violation { text, .. } => Some(What::Violation { text: (*text).to_string() }),
             Self::Leads { .. } | Self::Applies { .. } | Self::Over | Self::Counted { .. } => None,
         }
