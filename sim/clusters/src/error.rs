@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
-    #[error("cannot find the program {name:?}: install it, and add its directory to PATH.{hint}")]
+    #[error("cannot find the program {}: install it, and add its directory to PATH.{hint}", scenarios::file::quoted(.name))]
     Missing { name: String, hint: String },
     #[error("cannot read {path:?}: {cause}")]
     Unreadable { path: PathBuf, cause: io::Error },

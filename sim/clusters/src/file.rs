@@ -7,6 +7,7 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use scenarios::file::Mistake;
+use scenarios::file::quoted;
 use scenarios::file::table::{self, Flaw, Item, Table};
 use sim_clients::{Judge, Options};
 
@@ -97,7 +98,7 @@ fn refused(table: &Table<'_>, promise: Item<'_>, error: &sim_clients::Error) -> 
 
 fn word<T: FromStr<Err = String>>(item: Item<'_>) -> Result<T, Flaw> {
     let word = item.text()?;
-    word.parse().map_err(|suggestion| item.flaw(format!("`{}` cannot be {word:?}", item.key), suggestion))
+    word.parse().map_err(|suggestion| item.flaw(format!("`{}` cannot be {}", item.key, quoted(word)), suggestion))
 }
 
 fn names(item: Item<'_>) -> Result<Names, Flaw> {
@@ -108,7 +109,7 @@ fn environment(item: Item<'_>) -> Result<BTreeMap<String, String>, Flaw> {
     let variable = |item: Item<'_>| {
         if item.key.is_empty() || item.key.contains(['=', '\0']) || plan::sets(item.key) {
             let remedy = if item.key == "PATH" { "use the keys `programs` and `path`" } else { "choose another name" };
-            return Err(item.flaw(format!("a file cannot set the variable {:?}", item.key), remedy));
+            return Err(item.flaw(format!("a file cannot set the variable {}", quoted(item.key)), remedy));
         }
         Ok((item.key.to_owned(), item.text()?.to_owned()))
     };

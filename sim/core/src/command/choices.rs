@@ -117,6 +117,6 @@ impl Choices {
         if self.faults.is_empty() {
             return Ok(self.no_faults.then_some(Selection::None));
         }
-        self.faults.join(",").parse().map(Some).context("invalid value for --faults")
+        self.faults.join(",").parse().map(Some).context("--faults takes none, light, full, or a list of names")
     }
 }

@@ -17,12 +17,14 @@ const NEEDED_CHECKS: [(&str, &str); 2] =
 /// The largest number that a summary may contain. Many readers of JSON round larger ones.
 const LARGEST: u64 = 1 << 53;
 
+type SeedOptions<'a> = Box<dyn Fn(&Failure) -> Option<String> + 'a>;
+
 /// The fields of a [`Summary`](super::Summary), without the type of its system. So the code that reads and formats them is
 /// compiled once.
 pub(super) struct Figures<'a> {
     pub parts: &'a [Part],
     /// The options of the command line with which `--seed` plays a failure again.
-    pub options: Box<dyn Fn(&Failure) -> Option<String> + 'a>,
+    pub options: SeedOptions<'a>,
     pub expected_faults: Vec<&'static str>,
     pub played: u64,
     pub twice: u64,
