@@ -41,7 +41,7 @@ fn a_mistake_in_the_file_has_its_place_and_a_suggestion() {
         ("isolation = §serializable", "", "quotes"),
         ("isolation = §'serialzable'", "no isolation level", "`serializable`"),
         ("retry = ['conflict', §'unkown']", "no cause", "`unknown`"),
-        ("faults = ['crash', §'dsk']", "no class", "`disk`"),
+        ("faults = ['crash', §'dsk']", "no fault", "`disk`"),
         ("expect = [§23505]", "`expect`", "in quotes"),
         ("setup = '§CREATE SCHEMA sim'", "schema `sim`", "reserved"),
         ("duration = §10", "`duration`", "\"2s\""),

@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use std::process::{Command, Output, Stdio};
 
 fn sim(arguments: &[&str]) -> Output {
-    Command::new(env!("CARGO_BIN_EXE_sim")).args(arguments).current_dir(directory()).output().unwrap()
+    Command::new(crate::program::program()).args(arguments).current_dir(directory()).output().unwrap()
 }
 
 fn directory() -> PathBuf {
@@ -152,7 +152,7 @@ fn unwritable_paths_are_refused_before_the_run() {
 
 #[test]
 fn a_broken_filter_is_refused() {
-    let output = Command::new(env!("CARGO_BIN_EXE_sim")).args(["--seed", "1"]).env("RUST_LOG", "sim=loud").output();
+    let output = Command::new(crate::program::program()).args(["--seed", "1"]).env("RUST_LOG", "sim=loud").output();
     let output = output.unwrap();
     assert_eq!(output.status.code(), Some(2));
     assert!(text(&output.stderr).contains("RUST_LOG"), "{}", text(&output.stderr));
@@ -204,7 +204,7 @@ fn a_signal_ends_a_sweep_like_a_time_limit() {
         for name in [&out, &junit] {
             write(name, "");
         }
-        let mut sweep = Command::new(env!("CARGO_BIN_EXE_sim"))
+        let mut sweep = Command::new(crate::program::program())
             .args(["sweep", "--seeds=0..100000000", "--ops=1", "--clients=1", "--jobs=1", kind])
             .args(["--out", &out, "--junit", &junit, "--failures", "signalled"])
             .env("RUST_LOG", "engine=info")

@@ -20,7 +20,7 @@ fn place(name: &str) -> PathBuf {
 
 fn sim(place: &Path, arguments: &[&str]) -> (i32, String, String) {
     let Output { status, stdout, stderr } =
-        Command::new(env!("CARGO_BIN_EXE_sim")).args(arguments).current_dir(place).output().unwrap();
+        Command::new(crate::program::program()).args(arguments).current_dir(place).output().unwrap();
     let text = |bytes| String::from_utf8(bytes).unwrap();
     (status.code().unwrap(), text(stdout), text(stderr))
 }

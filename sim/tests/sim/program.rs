@@ -22,7 +22,7 @@ impl Drop for Running {
 }
 
 /// Long searches set `SIM_PROGRAM` to the path of an optimised program.
-fn program() -> PathBuf {
+pub fn program() -> PathBuf {
     std::env::var_os("SIM_PROGRAM").unwrap_or_else(|| env!("CARGO_BIN_EXE_sim").into()).into()
 }
 

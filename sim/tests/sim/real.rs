@@ -167,7 +167,7 @@ fn what_cannot_run_is_refused_before_anything_starts() {
     for (options, words) in [
         ("", "--nodes"),
         ("--nodes 3 --program missing", "cargo build -p cli"),
-        ("--nodes 1 --faults partition", "needs two nodes"),
+        ("--nodes 1 --faults partition", "with --nodes 1: it has no fault `partition`"),
         ("--nodes 3 --program program --scenario time-travel", "needs log positions"),
         ("--nodes 3 --program program --scenario bank --isolation read-committed", "needs snapshot isolation"),
         ("--nodes 3 --program program --scenario dump.toml", "dump.toml:1:23: a real run works in a schema of its own"),

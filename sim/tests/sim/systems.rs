@@ -23,7 +23,7 @@ fn directory() -> PathBuf {
 
 /// Runs the program, and returns all that it has printed.
 fn sim(arguments: &str, code: i32) -> String {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_sim"));
+    let mut command = Command::new(crate::program::program());
     let output = command.args(arguments.split(' ')).current_dir(directory()).output().unwrap();
     let printed = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
     assert_eq!(output.status.code(), Some(code), "sim {arguments}:\n{printed}");

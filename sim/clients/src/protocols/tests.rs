@@ -41,7 +41,10 @@ fn a_transaction_of_postgres_is_in_doubt_only_in_its_commit() {
     let ready = message('Z', "I");
     let done = |tag: &str| message('C', &format!("{tag}\0")) + &ready;
     let error = |severity: &str, code: &str| message('E', &format!("S{severity}\0C{code}\0Mno\0\0")) + &ready;
-    let login = |row: &str| message('R', "\0\0\0\0") + &ready + &message('D', row) + &done("SELECT 1") + &done("SET");
+    let one_column = message('T', &format!("\0\x01a\0{}", "\0".repeat(18)));
+    let login = |row: &str| {
+        message('R', "\0\0\0\0") + &ready + &one_column + &message('D', row) + &done("SELECT 1") + &done("SET")
+    };
     assert_eq!(against(Protocol::Postgres, &login("\0\x01\0\0\0\x01t"), put), None);
     let idle = login("\0\x01\0\0\0\x01f");
     let begun = idle.clone() + &done("BEGIN");

@@ -67,7 +67,7 @@ impl Place {
 fn wrong_options_and_missing_programs_are_explained() {
     let place = Place::with(&REDIS.replace("programs = [", "install = 'make it'\nprograms = ['no-such-server', "));
     for (options, part) in [
-        ("--nodes 3", "'--nodes'"),
+        ("--nodes 3", "leave out --nodes 3"),
         ("--faults kil", "did you mean `kill`?"),
         ("--faults dropped-pages", "does not allow"),
         ("--twice", "make it"),

@@ -192,7 +192,7 @@ fn the_readme_s_simulator_prints_what_is_quoted() {
     for step in Step::all_of_page("README.md") {
         match step {
             Step::Sim(call) => {
-                call.run(Command::new(SIM).current_dir(&directory));
+                call.run(Command::new(crate::program::program()).current_dir(&directory));
                 compared += usize::from(call.quoted.is_some());
             }
             // The next test runs the server.

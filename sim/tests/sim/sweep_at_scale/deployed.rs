@@ -11,7 +11,7 @@ use super::{Place, QUIET, SMALL, field, some_vacuous, text};
 
 /// Puts a `sim` into a place whose sweeps play small universes.
 fn install(place: &Place, universes: [&str; 4]) {
-    let (program, options) = (env!("CARGO_BIN_EXE_sim"), universes.join(" "));
+    let (program, options) = (crate::program::program().display().to_string(), universes.join(" "));
     place.write("sim", format!("#!/bin/sh\n[ \"$1\" != sweep ] || set -- \"$@\" {options}\nexec '{program}' \"$@\"\n"));
     std::fs::set_permissions(place.0.join("sim"), std::fs::Permissions::from_mode(0o755)).unwrap();
 }

@@ -56,7 +56,7 @@ impl Place {
     }
 
     fn sim(&self, arguments: &[&str]) -> Output {
-        Command::new(env!("CARGO_BIN_EXE_sim")).args(arguments).current_dir(&self.0).output().unwrap()
+        Command::new(crate::program::program()).args(arguments).current_dir(&self.0).output().unwrap()
     }
 
     /// Sweeps, and asserts the exit code.
@@ -210,7 +210,7 @@ fn a_sweep_that_found_vacuous_universes_only_is_vacuous() {
 #[test]
 fn a_summary_says_what_its_numbers_are_worth() {
     let place = Place::new("numbers");
-    let shown = place.sweep(5, SMALL, &["--seeds", "0..40", "--jobs", "1"]);
+    let shown = place.sweep(5, SMALL, &["--seeds", "0..40", "--jobs", "1", "-v"]);
     for words in [
         " seeds/s on 1 core; ",
         " seeds/s a core; ",
@@ -241,7 +241,7 @@ fn results_hold_the_traces_of_failures() {
     place.shards(2, &[]);
     std::fs::remove_dir_all(place.0.join("failures")).unwrap();
     let shown = place.merge(5, &["1.json", "2.json", "--failures", "unpacked"]);
-    let (_, line) = shown.split_once("cargo run -p sim -- ").unwrap();
+    let (_, line) = shown.split_once(" -p sim -- ").unwrap();
     let arguments: Vec<&str> = line.lines().next().unwrap().split(' ').collect();
     let output = place.sim(&arguments);
     assert!(arguments[1].starts_with("unpacked/"), "{arguments:?}");
@@ -404,7 +404,7 @@ fn malformed_results_are_refused_with_the_place() {
     place.refused(&["merge", "deep.json"], &["deep.json", "column"]);
     place.refused(&["merge", "absent.json"], &["absent.json", "cannot read"]);
     place.refused(&["merge", "failures"], &["failures", "cannot read"]);
-    place.refused(&["merge", &trace], &[&trace, "does not hold the results", "line"]);
+    place.refused(&["merge", &trace], &[&trace, "is a trace", "replay"]);
     place.write("field.json", good.replacen("\"played\"", "\"plaid\"", 1));
     place.refused(&["merge", "field.json"], &["field.json", "plaid", "column"]);
     place.write("newer.json", good.replacen("\"format\":2", "\"format\":3", 1));
