@@ -21,8 +21,7 @@ fn the_digests_are_those_that_were_kept() {
     let renews = std::env::var("UPDATE_GOLDENFILES").is_ok();
     let mut found = Vec::new();
     for (system, seeds) in SYSTEMS {
-        // A build with planted bugs gives other digests for this system, even if they are switched off.
-        let folder = if system == "embedded" { Folder::with_own_program() } else { Folder::new() };
+        let folder = Folder::new();
         let seeds = if renews { seeds } else { effort::scaled(seeds).min(seeds) };
         for seed in 0..seeds {
             let report = folder.json(&format!("--system {system} --seed {seed}"), 0);

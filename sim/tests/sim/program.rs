@@ -35,11 +35,6 @@ impl Folder {
         Self(TempDir::new_in(env!("CARGO_TARGET_TMPDIR")).unwrap(), program())
     }
 
-    /// Ignores `SIM_PROGRAM`.
-    pub fn with_own_program() -> Self {
-        Self(Self::new().0, env!("CARGO_BIN_EXE_sim").into())
-    }
-
     /// For another program of the workspace, which `cargo test` builds unless `-p` leaves it out.
     pub fn with_program(name: &str) -> Self {
         Self(Self::new().0, Path::new(env!("CARGO_BIN_EXE_sim")).with_file_name(name))
