@@ -4,7 +4,7 @@ use std::path::Path;
 
 use anyhow::{Context, bail};
 use commands::files;
-use engine_base::probe::Probe;
+use engine_base::probe::{self, Probe};
 
 use super::line::{Command, SweepCommand};
 use super::{Choices, Flag, Reports, Subjects, Sweep, Why, print, runs, story};
@@ -57,6 +57,12 @@ pub(super) struct Offer {
     /// Only a subject with [its own subcommand](Adapter::of_subcommand) has it.
     pub subcommand_advice: Option<&'static str>,
     pub is_its_file: Option<fn(&[u8]) -> bool>,
+}
+
+impl Offer {
+    pub fn probes(&self) -> Vec<&'static Probe> {
+        probe::all().into_iter().filter(|probe| self.is_instrumented && (self.has_probe)(probe)).collect()
+    }
 }
 
 fn draw<S: System>(seed: u64, overrides: &S::Overrides) -> Universe {
@@ -152,7 +158,7 @@ impl<S: System> Adapter<S> {
         let SweepCommand { common, guided, corpus, reports, require_probes, choices, verbose } = command;
         let refusal = || format!("the system `{}` has no guided sweeps: leave out --guided", S::NAME);
         let search = guided.then(|| self.sweep_guided.with_context(refusal)).transpose()?;
-        if *require_probes && !self.offer.is_instrumented {
+        if *require_probes && self.offer.probes().is_empty() {
             bail!("the system `{}` has no probes: leave out --require-probes", S::NAME);
         }
         let overrides = (self.overrides)(choices)?;

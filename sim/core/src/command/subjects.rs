@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use anyhow::{Context, bail};
-use engine_base::probe::{self, Probe};
+use engine_base::probe::Probe;
 
 use super::adapter::{Offer, Subject};
 use super::file_kind::FileKind;
@@ -42,10 +42,11 @@ impl Subjects {
     /// The probes that these universes can pass.
     pub fn probes(&self, choices: &Choices) -> anyhow::Result<Vec<&'static Probe>> {
         let offer = self.choose(choices)?.offer();
-        if !offer.is_instrumented {
+        let probes = offer.probes();
+        if probes.is_empty() {
             bail!("the system `{}` has no probes", offer.name);
         }
-        Ok(probe::all().into_iter().filter(|probe| (offer.has_probe)(probe)).collect())
+        Ok(probes)
     }
 
     /// The name of the subject of a trace.
