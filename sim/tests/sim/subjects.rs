@@ -72,6 +72,22 @@ fn a_cluster_of_programs_has_each_command() {
 }
 
 #[test]
+#[ignore = "needs the rights of the supervisor; .ci/run runs it"]
+fn stored_traces_of_exec_and_crash_fail_as_they_did() {
+    for (subject, signature) in [("exec", "safety/exec/exited"), ("crash", "safety/crash/lost")] {
+        let trace = format!("{}/supervisor/tests/traces/{subject}-format-4.json", env!("CARGO_MANIFEST_DIR"));
+        // `replay` would also compare the digest, which depends on the programs of the machine.
+        assert_has(&Folder::new().sim(&format!("show '{trace}'"), 1), &[signature]);
+    }
+}
+
+#[test]
+fn a_subject_without_probes_cannot_require_them() {
+    let refusal = Folder::with_program("example-register").sim("sweep --seeds 0..1 --require-probes", 2);
+    assert_has(&refusal, &["has no probes: leave out --require-probes"]);
+}
+
+#[test]
 fn a_named_fault_is_the_only_one() {
     let folder = Folder::new();
     for subject in ["--system store", "--scenario register --nodes 3 --ops 20 --duration 2s"] {

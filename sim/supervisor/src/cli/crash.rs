@@ -29,9 +29,6 @@ end means that the database does not start.\n\nExit codes: 0 pass, 1 an image fa
 /// How many calls of a power loss the text shows.
 const CALLS: usize = 12;
 
-/// The later runs of a search take the next seeds. So the searches of a sweep begin this far apart, or they would share their runs.
-pub(super) const SEEDS_OF_SEARCH: u64 = 1_000_000;
-
 /// The power fails in each search, so that name adds no fault.
 pub(super) const FAULTS: [(Option<Fault>, FaultName); 5] = [
     (None, FaultName::PowerLoss),

@@ -59,10 +59,7 @@ impl Scenario {
         let run = job.run(*seed, &inputs);
         match &job.crash {
             None => Ok(exec::play(job, &Run { is_filmed: *twice, ..run }, *twice)?.0),
-            Some(options) => {
-                let run = Run { seed: seed.wrapping_mul(crash::SEEDS_OF_SEARCH), ..run };
-                Ok(options.search(job, run, *twice, &Progress::silent())?.answer(options))
-            }
+            Some(options) => Ok(options.search(job, run, *twice, &Progress::silent())?.answer(options)),
         }
     }
 
@@ -199,4 +196,24 @@ pub fn add_subjects(subjects: &mut Subjects) {
     ));
     subjects
         .add(Crash::adapter("`show` explains each finding by an image that is already shrunk", names(&crash::FAULTS)));
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+
+    use sim_core::trace::Trace;
+
+    use super::*;
+
+    fn stored<S: System<Scenario = Scenario>>() -> Arc<Job> {
+        let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("tests/traces/{}-format-4.json", S::NAME));
+        Trace::<S>::load(&path).unwrap().scenario.job
+    }
+
+    #[test]
+    fn stored_traces_still_load() {
+        assert_eq!(stored::<Exec>().to_string(), " grep -q yes");
+        assert_eq!(stored::<Crash>().crash.as_ref().unwrap().images, 3);
+    }
 }

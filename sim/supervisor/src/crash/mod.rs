@@ -41,8 +41,11 @@ const BARREN_RUNS: u32 = 20;
 /// The search ends with so many findings of one kind, because each takes many checks to shrink.
 const MOST_FINDINGS: usize = 8;
 
+/// The later runs of neighbouring searches have seeds this far apart, or a sweep would play them again and again.
+const SEEDS_OF_SEARCH: u64 = 1_000_000;
+
 pub struct Plan<'a> {
-    /// The first run. The later ones have the next seeds.
+    /// The first run. The seeds of the later ones follow from its seed.
     pub run: Run<'a>,
     /// Whether the program may still run at the limit of time, as a server does.
     pub may_go_on: bool,
@@ -177,7 +180,11 @@ impl<'a> Search<'a> {
     }
 
     fn record(&mut self, injection: Option<Injection>) -> Result<Recording, Stop> {
-        let (first, seed) = (self.plan.run, self.plan.run.seed.wrapping_add(self.report.runs));
+        let first = self.plan.run;
+        let seed = match self.report.runs {
+            0 => first.seed,
+            runs => first.seed.wrapping_mul(SEEDS_OF_SEARCH).wrapping_add(runs),
+        };
         let run = Run { seed, data: first.data.map(|data| Data { is_recorded: true, injection, ..data }), ..first };
         let outcome = sandbox::play(&run)?;
         self.report.count(&outcome);
