@@ -1,3 +1,10 @@
+use std::io::{BufRead as _, BufReader};
+use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
+use std::process::{Command, ExitStatus, Stdio};
+
+use nix::sys::signal::{Signal, killpg};
+use nix::unistd::Pid;
+
 use crate::Place;
 
 #[test]
@@ -33,15 +40,43 @@ fn the_files_of_a_sweep_keep_no_passed_on_value() {
 
 #[test]
 #[ignore = "needs the supervisor's rights"]
-fn the_searches_of_a_sweep_begin_far_apart() {
+fn a_seed_repeats_its_search_of_a_sweep() {
     let place = Place::new();
     let search = "--data db --check './counter.sh check' --images 4 --faults disk --allow corrupt,lost --json";
     place.run(0, "mkdir db; echo 0 >db/counter");
-    let [single, swept] = ["--seed 1000000", "--seeds 1..2 --twice"].map(|seeds| {
+    let [single, swept] = ["--seed 1", "--seeds 1..2 --twice"].map(|seeds| {
         let text = place.run(0, &format!("sim crash {seeds} {search} -- ./counter.sh write sync 2>/dev/null"));
         serde_json::from_str::<serde_json::Value>(&text).unwrap()
     });
     assert_eq!(single, swept);
+}
+
+/// Signals a sweep after its first result. Like a terminal, it signals the whole process group. Also counts the printed results.
+fn interrupt(place: &Place, flags: &[&str], signal: Signal) -> (ExitStatus, usize) {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_sim-supervisor"));
+    command.args(["exec", "--seeds", "0..5000", "--json"]).args(flags).args(["--", "true"]);
+    command.current_dir(place.path(".")).process_group(0).stdin(Stdio::null()).stdout(Stdio::piped());
+    let mut sweep = command.spawn().unwrap();
+    let mut results = BufReader::new(sweep.stdout.take().unwrap()).lines().map(Result::unwrap);
+    results.next().unwrap();
+    killpg(Pid::from_raw(sweep.id().try_into().unwrap()), signal).unwrap();
+    let printed = 1 + results.count();
+    (sweep.wait().unwrap(), printed)
+}
+
+#[test]
+#[ignore = "needs the supervisor's rights"]
+fn an_interrupted_sweep_saves_what_it_has_played() {
+    let place = Place::new();
+    let (status, printed) = interrupt(&place, &["--out", "results.json"], Signal::SIGINT);
+    assert!(status.success(), "{status}");
+    assert!(printed < 5_000);
+    let results: serde_json::Value = serde_json::from_str(&place.run(0, "cat results.json")).unwrap();
+    assert_eq!(results["summary"]["played"], printed);
+
+    // Not SIGINT, which a test in the background of a shell inherits as ignored.
+    let (status, _) = interrupt(&place, &[], Signal::SIGTERM);
+    assert_eq!(status.signal(), Some(Signal::SIGTERM as i32));
 }
 
 #[test]
