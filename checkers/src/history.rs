@@ -170,12 +170,37 @@ impl Transaction {
         let Self { id, client, invoke, complete, outcome, snapshot, commit, .. } = self;
         let number = |number: &Option<u64>| number.map_or("?".into(), |number| number.to_string());
         let outcome = format!("{outcome:?}").to_lowercase();
+        let start = Invocation { client: *client, time: *invoke }.span_start();
         format!(
-            "T{id} of client {client} [{invoke}, {}] {outcome}, snapshot {}, commit {}",
+            "T{id} of {start}{}] {outcome}, snapshot {}, commit {}",
             number(complete),
             number(snapshot),
             number(commit)
         )
+    }
+}
+
+/// The words by which evidence refers to a call. Evidence is stored as text, so reports find the call by the same words.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug)]
+pub struct Invocation {
+    pub client: u64,
+    pub time: u64,
+}
+
+impl Invocation {
+    /// Begins a description of the call. The time of its completion follows.
+    pub fn span_start(self) -> String {
+        format!("client {} [{}, ", self.client, self.time)
+    }
+
+    /// For a sentence about the call, together with [`Self::when`].
+    pub fn whose(self) -> String {
+        format!("client {}'s", self.client)
+    }
+
+    pub fn when(self) -> String {
+        format!("invoked at {},", self.time)
     }
 }
 

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use crate::recorder::{Recorder, call};
 use crate::scenario::Scenario;
 use crate::workloads::{FinalRead, first_value};
-use checkers::history::{History, Micro, Operation, Outcome, Transaction};
+use checkers::history::{History, Invocation, Micro, Operation, Outcome, Transaction};
 use checkers::linearizability::register::{Op, Register, Ret};
 use checkers::linearizability::second_opinion;
 use checkers::transactions::{Level, Options};
@@ -239,9 +239,12 @@ fn suspects(recorder: &Recorder, row: u64, initial: &Register, operations: Vec<O
     let lies = all[seen..].iter().take(SHOWN);
     lies.map(|lie @ Operation { client, invoke, input, .. }| {
         let call = call(row, input, None);
+        let invocation = Invocation { client: *client, time: *invoke };
         let line = format!(
-            "all answers would be legal if client {client}'s call ({call}), invoked at {invoke}, had taken effect, \
-             but the client was told that it failed"
+            "all answers would be legal if {} call ({call}), {} had taken effect, \
+             but the client was told that it failed",
+            invocation.whose(),
+            invocation.when()
         );
         (lie.reference(), line)
     })
@@ -260,8 +263,12 @@ fn authors(operations: &[Operation<Op, Ret>], at: Option<u64>) -> Vec<Named> {
     let seen: Vec<i64> = seen.collect();
     let authors = operations.iter().filter_map(|author @ Operation { client, invoke, input, .. }| match input {
         Op::Write(to) | Op::Insert(to) | Op::CompareAndSet { to, .. } if seen.contains(to) => {
-            let line =
-                format!("{to} comes from client {client}'s call, which was invoked at {invoke}, and did not fail");
+            let invocation = Invocation { client: *client, time: *invoke };
+            let line = format!(
+                "{to} comes from {} call, which was {} and did not fail",
+                invocation.whose(),
+                invocation.when()
+            );
             Some((author.reference(), line))
         }
         _ => None,

@@ -78,6 +78,17 @@ pub struct Told {
     pub commit: Option<u64>,
 }
 
+impl Told {
+    pub(crate) const PAST_ACCOUNTS: &str = "read all as of";
+    pub(crate) const PAST_ROWS: &str = "rows as of";
+
+    /// Whether all operations of this name read an earlier state. [`Recorder::past_reads`] knows of further ones.
+    #[doc(hidden)]
+    pub fn reads_past(&self) -> bool {
+        [Self::PAST_ACCOUNTS, Self::PAST_ROWS].contains(&self.name)
+    }
+}
+
 /// Who saw something, and when. A line of evidence about it begins with this, as text.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Observation {
@@ -412,6 +423,17 @@ impl Stats {
                 *count += more;
             }
         }
+    }
+}
+
+impl Observation {
+    /// Reads the start of a line of evidence, for those who have no [`Recorder`]. The time is cut to microseconds.
+    #[doc(hidden)]
+    pub fn parse(line: &str) -> Option<Self> {
+        let (client, rest) = line.strip_prefix("client ")?.split_once(" at ")?;
+        let (time, _) = rest.split_once(" ms")?;
+        let micros: u64 = time.replace('.', "").parse().ok()?;
+        Some(Self { client: client.parse().ok()?, at_ns: micros.checked_mul(1_000)? })
     }
 }
 

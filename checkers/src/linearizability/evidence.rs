@@ -9,6 +9,7 @@ use super::search::Progress;
 use super::trial::{self, Found};
 use super::{Decision, Frontier, Illegal, Operation, Options, Prunings, Verdict, Violation};
 use crate::budget::Budget;
+use crate::history::Invocation;
 
 /// Begins the line of evidence about the one operation that makes a history illegal.
 pub const UNPLACED: &str = "cannot be placed: ";
@@ -165,7 +166,8 @@ fn violation<M: Model + Hints<M>>(operations: &[Operation<M::Op, M::Ret>], illeg
         let output = output.map_or("unknown".into(), M::ret_text);
         let complete = operation.complete.map_or("?".into(), |time| time.to_string());
         let Operation { client, invoke, input, .. } = operation;
-        format!("client {client} [{invoke}, {complete}] {} -> {output}", M::op_text(input))
+        let start = Invocation { client: *client, time: *invoke }.span_start();
+        format!("{start}{complete}] {} -> {output}", M::op_text(input))
     };
     let mut evidence = Vec::new();
     if prefix.len() > SHOWN {

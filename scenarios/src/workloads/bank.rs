@@ -118,7 +118,7 @@ impl Definition for Bank {
             Operation::Close { .. } => "close",
             Operation::Open { .. } => "open",
             Operation::ReadAccounts { back: None } => "read all",
-            Operation::ReadAccounts { back: Some(_) } => "read all as of",
+            Operation::ReadAccounts { back: Some(_) } => crate::Told::PAST_ACCOUNTS,
             other => undeclared(other),
         }
     }

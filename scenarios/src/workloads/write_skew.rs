@@ -81,7 +81,7 @@ impl Definition for WriteSkew {
     fn name(operation: &Operation) -> &'static str {
         match operation {
             Operation::OnRows { back: None, .. } => "rows",
-            Operation::OnRows { back: Some(_), .. } => "rows as of",
+            Operation::OnRows { back: Some(_), .. } => crate::Told::PAST_ROWS,
             other => undeclared(other),
         }
     }

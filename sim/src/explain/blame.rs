@@ -14,8 +14,9 @@ use scenarios::Told;
 use serde::Serialize;
 
 use crate::explain::last_steps::last_steps;
-use crate::explain::names::{entries, mentions};
+use crate::explain::names::mentions;
 use crate::explain::narrate::{moment, sentence};
+use crate::orrery::caption::entries;
 use crate::orrery::places;
 use crate::run::film::{Event, What};
 use crate::run::verdict::Finding;

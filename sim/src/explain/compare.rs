@@ -16,7 +16,7 @@ use similar::{Algorithm, ChangeTag, DiffOp, capture_diff_slices};
 use crate::explain::html::{Comparison, Fate};
 use crate::explain::names::operations;
 use crate::explain::narrate::{Account, moment, sentence};
-use crate::orrery::caption::{COMMITS, Caption};
+use crate::orrery::caption::{COMMITS, Caption, plain};
 use crate::run::film::{Event, What};
 
 /// How many beats are shown before each difference.
@@ -180,19 +180,6 @@ fn operation_of(kind: &str, text: &str) -> Option<u64> {
     operations(subject).next()
 }
 
-/// Removes the numbers that any delay changes: log positions, request numbers and terms.
-fn plain(text: &str) -> String {
-    const BEFORE: [&str; 8] =
-        ["request ", "entry ", "read at ", "committed at ", "position ", "older than ", "of term ", "watermark "];
-    let mut plain = text.to_string();
-    for before in BEFORE {
-        let parts: Vec<&str> = plain.split(before).collect();
-        let rest = parts.iter().skip(1).map(|part| part.trim_start_matches(|c: char| c.is_ascii_digit()));
-        plain = std::iter::once(parts[0]).chain(rest).collect::<Vec<_>>().join(before);
-    }
-    plain
-}
-
 /// Compares how the operations to blame ended in the two runs. Returns only those that ended differently.
 fn fates(failing: &Account, passing: &Account) -> Vec<Fate> {
     let fate = |run: &Account, id: u64| {
@@ -296,11 +283,5 @@ mod tests {
         let ids = |told: Vec<Told>| told.iter().map(|told| told.id).collect::<Vec<u64>>();
         assert_eq!(ids(same_names(&here, there.clone(), None)), [1, 2, 3, 5]);
         assert_eq!(ids(same_names(&here, there, Some((1, 0)))), [3, 2, 4, 5]);
-    }
-
-    #[test]
-    fn positions_do_not_make_texts_differ() {
-        assert_eq!(plain("T1, request 12: read at 7, committed at 8"), "T1, request : read at , committed at ");
-        assert_eq!(plain("T1, request 2: (7) (8)"), "T1, request : (7) (8)");
     }
 }

@@ -8,11 +8,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
-use std::ops::Range;
 
+use checkers::history::Invocation;
 use scenarios::{Observation, Told};
 
 use crate::explain::narrate::moment;
+use crate::orrery::caption::transactions;
 use crate::run::film::{Event, What};
 use crate::run::verdict::Finding;
 
@@ -95,7 +96,18 @@ pub fn finding(finding: &Finding, told: &[Told], observations: &[Observation]) -
     Finding { message, evidence, ..finding.clone() }
 }
 
-/// Rewrites a line of a checker. Each case fits the wording of one checker.
+/// Recovers the observations from a finding that comes without the recorder of its run.
+pub fn observations(finding: &Finding, told: &[Told]) -> Vec<Observation> {
+    // A line has whole microseconds, so its operation can have begun up to one microsecond after that time.
+    let refine = |Observation { client, at_ns }| {
+        let begun = told.iter().rfind(|told| told.client == client && told.invoke / 1_000 == at_ns / 1_000);
+        Observation { client, at_ns: begun.map_or(at_ns, |told| told.invoke) }
+    };
+    let lines = finding.evidence.iter().chain([&finding.message]);
+    lines.filter_map(|line| Observation::parse(line)).map(refine).collect()
+}
+
+/// Rewrites a line of a checker.
 fn tell(line: &str, told: &[Told], observations: &[Observation]) -> String {
     let mut line = line.to_string();
     let observed = observations.iter().find_map(|seen| Some((*seen, line.strip_prefix(&seen.to_string())?)));
@@ -108,14 +120,15 @@ fn tell(line: &str, told: &[Told], observations: &[Observation]) -> String {
     }
     for operation in told {
         let Told { id, client, invoke, .. } = operation;
-        // `span` comes from the history checkers. `call` names the writer of a value, whose call may have failed.
-        let (span, call) = (format!("client {client} [{invoke}, "), format!("client {client}'s "));
-        if let Some((before, _)) = line.split_once(&span) {
+        let invocation = Invocation { client: *client, time: *invoke };
+        if let Some((before, _)) = line.split_once(&invocation.span_start()) {
             // The rest of the line describes the same operation in the words of the checker.
             return format!("{}{}", before.trim_end_matches(&format!("T{id} of ")), describe(operation));
         }
-        if line.contains(&call) && line.contains(&format!("invoked at {invoke},")) {
-            line = line.replace(&call, &format!("T{id}, {call}"));
+        // Such a line names the writer of a value, whose call may have failed.
+        let whose = invocation.whose();
+        if line.contains(&whose) && line.contains(&invocation.when()) {
+            line = line.replace(&whose, &format!("T{id}, {whose}"));
         }
     }
     // All other numbers that equal the time of an operation are times, unless they are small.
@@ -149,28 +162,6 @@ fn replace_numbers(text: &str, by: impl Fn(u64) -> Option<String>) -> String {
     }
     out.push_str(rest);
     out
-}
-
-/// Finds transactions like `c3.5` in a text. Returns their places, clients and numbers.
-fn transactions(text: &str) -> impl Iterator<Item = (Range<usize>, (u64, u64))> {
-    text.match_indices('c').filter_map(|(start, _)| {
-        if text[..start].chars().next_back().is_some_and(char::is_alphanumeric) {
-            return None;
-        }
-        let digits = |from: usize| {
-            let length = text[from..].find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len() - from);
-            text[from..from + length].parse::<u64>().ok().map(|number| (number, from + length))
-        };
-        let (client, dot) = digits(start + 1)?;
-        let (transaction, end) = digits(dot + text[dot..].strip_prefix('.').map(|_| 1)?)?;
-        Some((start..end, (client, transaction)))
-    })
-}
-
-/// Returns the indexes of the log entries that a text names.
-pub fn entries(text: &str) -> BTreeSet<u64> {
-    let after = ["entry ", "index "].into_iter().flat_map(|word| text.split(word).skip(1));
-    after.filter_map(|rest| rest.split(|c: char| !c.is_ascii_digit()).next()?.parse().ok()).collect()
 }
 
 /// Whether a text names the operation `T` and this id.

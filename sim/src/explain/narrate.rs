@@ -8,7 +8,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use checkers::history::Outcome;
-use scenarios::{Recorder, Told};
+use scenarios::{Observation, Told};
 use serde::Serialize;
 pub use sim_core::report::moment;
 
@@ -60,18 +60,25 @@ pub struct Account {
 impl Account {
     /// `told` must be in the order of invocation.
     pub fn new(film: &[Event], told: Vec<Told>, finding: Option<&Finding>) -> Self {
-        Self::with_record(film, told, finding, &Recorder::new())
+        let observations = finding.map_or_else(Vec::new, |finding| names::observations(finding, &told));
+        let past_reads = told.iter().filter(|told| told.reads_past()).map(|told| told.id).collect();
+        Self::with_reads(film, told, finding, &observations, &past_reads)
     }
 
-    /// The `record` knows what `told` does not: which operations read the past, and when clients saw the evidence.
-    fn with_record(film: &[Event], mut told: Vec<Told>, finding: Option<&Finding>, record: &Recorder) -> Self {
+    /// `observations` say when clients saw the evidence. `past_reads` are the operations that are stale on purpose.
+    fn with_reads(
+        film: &[Event],
+        mut told: Vec<Told>,
+        finding: Option<&Finding>,
+        observations: &[Observation],
+        past_reads: &BTreeSet<u64>,
+    ) -> Self {
         // The order matters: blame is found by names, so all texts need these first.
         let names = Names::new(film, &told);
         let film: Vec<Event> = film.iter().map(|event| names.event(event)).collect();
         statements::fill(&mut told, &film);
-        let finding = finding.map(|finding| names::finding(finding, &told, &record.observations()));
-        let past_reads = record.past_reads();
-        let reasons = finding.as_ref().map_or_else(BTreeMap::new, |finding| blame(&film, &told, finding, &past_reads));
+        let finding = finding.map(|finding| names::finding(finding, &told, observations));
+        let reasons = finding.as_ref().map_or_else(BTreeMap::new, |finding| blame(&film, &told, finding, past_reads));
         let decisive = finding.as_ref().map(|finding| decide(&film, &told, finding, &reasons));
         let mut blamed = reasons.iter().map(|(id, reasons)| (*id, reasons.text())).collect();
         if let Some(decisive) = &decisive {
@@ -85,7 +92,14 @@ impl Account {
     /// The account of a filmed run.
     pub(crate) fn of(footage: &Footage, outcome: &Verdict) -> Self {
         let Verdict::Rule(finding) = outcome else {
-            return Self::with_record(&footage.film, footage.record.told(), outcome.finding(), &footage.record);
+            let Footage { film, record, .. } = footage;
+            return Self::with_reads(
+                film,
+                record.told(),
+                outcome.finding(),
+                &record.observations(),
+                &record.past_reads(),
+            );
         };
         // The engine has done nothing wrong, and the finding says itself what is to blame.
         let decisive = Decisive { at_ns: finding.time_us * 1_000, event: finding.event, text: finding.message.clone() };
@@ -302,6 +316,20 @@ mod tests {
     fn applies(at_ns: u64, index: u64, id: u64) -> Event {
         let (entry, ruling) = (format!("commit of T{id}"), format!("T{id} commits"));
         event(at_ns, 1, What::Applies { index, entry, ruling, wrong: false, decided: 0 })
+    }
+
+    #[test]
+    fn an_account_without_a_recorder_names_observations_and_knows_past_reads() {
+        let film = [event(10, 1, What::Log { last: 5, commit: 5, applied: 5, term: 1 })];
+        let message = format!("{}: row 7", Observation { client: 1, at_ns: 2_005_700 });
+        let finding = Finding { message, operations: vec![1], ..Finding::nothing() };
+        let account = |name| {
+            let read = Told { name, invoke: 2_005_300, complete: Some(2_005_700), snapshot: Some(4), ..told(1, "") };
+            Account::new(&film, vec![read], Some(&finding))
+        };
+        assert_eq!(account("read").finding.unwrap().message, "T1, client 1 at 0.002005 s: row 7");
+        assert!(account("read").blamed[&1].contains("it read at 4"));
+        assert_eq!(account("read all as of").blamed[&1], "part of the evidence");
     }
 
     #[test]

@@ -17,7 +17,7 @@ use engine::raft::{Entry, Index, Payload, Term};
 use engine::sql::types::Value;
 use engine::sql::{Output, Write};
 
-use super::caption::Caption;
+use super::caption::{COMMITTED_AT, Caption, OF_TERM, OLDER_THAN, READ_AT, transaction_name};
 
 /// How many entries of a message are described one by one. The rest is only counted.
 const TOLD: usize = 8;
@@ -101,7 +101,7 @@ impl Ledger {
     pub fn proposal(&self, command: &[u8]) -> String {
         let places = transaction(command).and_then(|transaction| self.places.get(&transaction)?.last().copied());
         let known = places.map_or(String::new(), |(index, term)| {
-            format!(", which a log has already as entry {index} of term {term}")
+            format!(", which a log has already as entry {index} {OF_TERM}{term}")
         });
         format!("{}{known}", words(command))
     }
@@ -109,7 +109,7 @@ impl Ledger {
     /// The names of the transactions that requests belong to.
     pub fn transactions(&self, requests: &[(u64, u64)]) -> String {
         let names = requests.iter().map(|(client, request)| match self.requests.get(&(*client, *request)) {
-            Some(transaction) => format!("c{client}.{transaction}"),
+            Some(transaction) => transaction_name(*client, *transaction),
             None => format!("request {request} of client {client}"),
         });
         names.collect::<Vec<_>>().join(", ")
@@ -123,7 +123,7 @@ impl Ledger {
             Body::Execute { sql, params, transaction, retry, .. } => {
                 self.requests.insert((*client, *request), *transaction);
                 let with = if params.is_empty() { String::new() } else { format!(" with {}", list(params)) };
-                let transaction = &format!("c{client}.{transaction}");
+                let transaction = &transaction_name(*client, *transaction);
                 Caption { transaction, request: *request, is_retry: *retry, text: &format!("{sql}{with}") }.to_string()
             }
         }
@@ -134,8 +134,8 @@ impl Ledger {
             ReplyBody::Connected(_) => "connected".to_string(),
             ReplyBody::NotConnected => "not connected here; connect again".to_string(),
             ReplyBody::Executed { output: result, snapshot, committed } => {
-                let read = snapshot.map_or(String::new(), |snapshot| format!(", read at {snapshot}"));
-                let wrote = committed.map_or(String::new(), |committed| format!(", committed at {committed}"));
+                let read = snapshot.map_or(String::new(), |snapshot| format!(", {READ_AT}{snapshot}"));
+                let wrote = committed.map_or(String::new(), |committed| format!(", {COMMITTED_AT}{committed}"));
                 format!("{}{read}{wrote}", output(result))
             }
             ReplyBody::Redirected(routes) => {
@@ -150,7 +150,7 @@ impl Ledger {
         let Some(transaction) = self.requests.get(&(*client, *request)) else {
             return format!("request {request}: {answer}");
         };
-        let transaction = &format!("c{client}.{transaction}");
+        let transaction = &transaction_name(*client, *transaction);
         Caption { transaction, request: *request, is_retry: false, text: &answer }.to_string()
     }
 }
@@ -186,7 +186,7 @@ fn transaction(command: &[u8]) -> Option<Transaction> {
 /// Describes an entry without its index.
 pub fn label(entry: &Entry) -> String {
     match &entry.payload {
-        Payload::Empty => format!("the empty first entry of term {}", entry.term),
+        Payload::Empty => format!("the empty first entry {OF_TERM}{}", entry.term),
         Payload::Reinstate { node, .. } => format!("reinstatement of n{node}, which may vote again"),
         Payload::Members(members) => format!("the configuration with {members}"),
         Payload::Base(_) => "the base of a compacted log".to_string(),
@@ -201,7 +201,8 @@ fn words(command: &[u8]) -> String {
         }
         Ok(Command::Abandon { stage }) => format!("end of stage {:x}, which gets no more parts", stage.0),
         Ok(Command::CommitExtended { client, transaction, commit, stage: Some(stage), .. }) => {
-            format!("commit of c{client}.{transaction} (stage {:x}, read at {})", stage.0, commit.snapshot)
+            let name = transaction_name(client, transaction);
+            format!("commit of {name} (stage {:x}, {READ_AT}{})", stage.0, commit.snapshot)
         }
         Ok(
             Command::Commit { client, transaction, commit, .. }
@@ -210,13 +211,16 @@ fn words(command: &[u8]) -> String {
             | Command::CommitExtended { client, transaction, commit, .. },
         ) => {
             let writes = counted(commit.writes.len(), "write");
-            format!("commit of c{client}.{transaction} ({writes}, read at {})", commit.snapshot)
+            let name = transaction_name(client, transaction);
+            format!("commit of {name} ({writes}, {READ_AT}{})", commit.snapshot)
         }
         Ok(Command::CommitStep { client, transaction, commit, .. }) => {
-            format!("step of c{client}.{transaction} (read at {})", commit.snapshot)
+            let name = transaction_name(client, transaction);
+            format!("step of {name} ({READ_AT}{})", commit.snapshot)
         }
         Ok(Command::Resolve { client, transaction }) => {
-            format!("check whether c{client}.{transaction} has committed, which aborts it if not")
+            let name = transaction_name(client, transaction);
+            format!("check whether {name} has committed, which aborts it if not")
         }
         Ok(Command::Sequence(_)) => "reservation of values of a sequence".to_string(),
         Ok(Command::Upgrade { version }) => format!("upgrade to version {version}"),
@@ -225,9 +229,9 @@ fn words(command: &[u8]) -> String {
         Ok(Command::Advance { time }) => format!("the time {time}"),
         Ok(Command::Estimate { .. }) => "new statistics of a table".to_string(),
         Ok(Command::Vacuum { watermark, vacuum }) => {
-            format!("VACUUM{} of versions older than {watermark}", if vacuum.is_full { " FULL" } else { "" })
+            format!("VACUUM{} of versions {OLDER_THAN}{watermark}", if vacuum.is_full { " FULL" } else { "" })
         }
-        Ok(Command::Collect { watermark }) => format!("removal of versions older than {watermark}"),
+        Ok(Command::Collect { watermark }) => format!("removal of versions {OLDER_THAN}{watermark}"),
         Err(_) => format!("a command of {} bytes that does not decode", command.len()),
     }
 }
