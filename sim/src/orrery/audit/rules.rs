@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use engine::node::protocol::{Body, Reply, ReplyBody, Request};
 use engine::raft::{Append, Entry, Envelope, Index, Message, NodeId, Term};
-use engine::sql::Output;
+use engine::sql::{self, Kind, Output};
 
 use super::elections::who_miscounts;
 use super::reign::Reign;
@@ -297,11 +297,8 @@ impl Rules {
 
     /// A client's request has arrived.
     pub fn is_asked(&mut self, now: u64, id: NodeId, Request { client, request, body, .. }: &Request) {
-        // Reads of the past need no read position. Within a transaction, all statements read at the position of its
-        // BEGIN.
         if let Body::Execute { sql, begun, transaction, retry, .. } = body
-            && !sql.contains("AS OF SYSTEM TIME")
-            && (!begun || sql.starts_with("BEGIN"))
+            && needs_read_position(sql, *begun)
         {
             let asking = Asking { transaction: *transaction, ..self.asking(now) };
             if *retry {
@@ -342,6 +339,15 @@ impl Rules {
                 Some(Mistake { text: format!("reads at {snapshot} for {name}{why}"), place })
             }
         }
+    }
+}
+
+/// Reads of the past need no read position. Within a transaction, all statements read at the position of its BEGIN.
+fn needs_read_position(text: &str, has_begun: bool) -> bool {
+    let Ok(statement) = sql::parse(text) else { return !has_begun };
+    match statement.kind() {
+        Kind::Begin { as_of, .. } => as_of.is_none(),
+        _ => !has_begun && statement.as_of().is_none(),
     }
 }
 
