@@ -5,24 +5,25 @@ mod audit;
 pub(crate) mod caption;
 mod causes;
 mod client;
-mod consistency;
+pub(crate) mod consistency;
 mod contents;
+mod decisions;
 mod disk;
 mod earlier;
 pub(crate) mod encryption;
-mod gauges;
+pub(crate) mod gauges;
 mod ledger;
-mod locks;
-mod node;
+pub(crate) mod locks;
+pub(crate) mod node;
 mod packet;
 pub(crate) mod postgres;
 mod rescue;
-mod running;
+pub(crate) mod running;
 mod stages;
 pub(crate) mod still;
 mod temporary;
 mod witness;
-mod workers;
+pub(crate) mod workers;
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -49,7 +50,7 @@ pub use postgres::Segment;
 use witness::OrreryWitness;
 
 /// The path of a node's log.
-const LOG: &str = "raft/log";
+pub(crate) const LOG: &str = "raft/log";
 const SNAPSHOT: &str = "raft/snapshot";
 
 pub struct Orrery {

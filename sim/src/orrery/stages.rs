@@ -1,6 +1,6 @@
-//! Puts the parts of staged commits together again, for the models of the state machine.
+//! Puts the parts of staged commits together again, for the model of the state machine.
 //!
-//! The engine validates each part as it comes, and each later commit against the parts. A model does neither: it judges the whole
+//! The engine validates each part as it comes, and each later commit against the parts. The model does neither: it judges the whole
 //! transaction at its last entry. So the two agree only if staging has changed no outcome.
 
 use std::collections::BTreeMap;

@@ -1,23 +1,20 @@
-//! A second implementation of the state machine, which follows the log in the simplest way. It knows what each entry
-//! decides and which versions each key has, and the nodes are compared with it.
+//! Adds the values of all keys to the model of the state machine, compares the nodes with it, and blames a function
+//! for each difference.
 
 use std::collections::BTreeMap;
-use std::ops::{Bound, RangeBounds as _};
+use std::ops::Bound;
 
 use engine::mvcc::{Commit, Store, space};
 use engine::node::{Abort, Command, Decided};
-use engine::raft::{Entry, Index, Payload, Term};
-use engine::storage::{KeyRange, Memory, Storage};
+use engine::raft::{Entry, Index, Term};
+use engine::storage::{Memory, Storage};
 
 use super::collection::is_collected_at;
 use super::tables::Tables;
 use super::unlisted::explain;
 use super::{Mistake, Place, places};
-use crate::orrery::caption::COMMITS;
-use crate::orrery::stages::Stages;
-
-/// The index at which a transaction committed, or why it was aborted.
-pub type Fate = Result<Index, Abort>;
+use crate::orrery::caption::{COMMITS, OLDER_THAN, transaction_name};
+use crate::orrery::decisions::{Decision, Decisions, Fate};
 
 /// The value of a key since the commit at this index. `None` is a removed key.
 pub type Version = (Index, Option<Vec<u8>>);
@@ -31,7 +28,7 @@ pub struct Ruling {
 }
 
 /// What an entry must decide.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 struct Outcome {
     term: Term,
     /// `None` if the entry is about no transaction.
@@ -50,15 +47,9 @@ struct Outcome {
 pub struct Replica {
     /// By index - 1.
     outcomes: Vec<Outcome>,
-    /// Snapshots below this index cannot be read any more.
-    watermark: Index,
-    /// Transactions with lower numbers have expired, by the entry at this index.
-    horizon: (u64, Index),
-    /// By client: its last finished transaction, with the fate and the entry that decided it.
-    clients: BTreeMap<u64, (u64, Fate, Index)>,
+    decisions: Decisions,
     /// By key: its versions in ascending order.
     versions: BTreeMap<Vec<u8>, Vec<Version>>,
-    stages: Stages,
     tables: Tables,
     /// By commit: the keys that it wrote.
     written: BTreeMap<Index, Vec<Vec<u8>>>,
@@ -77,148 +68,36 @@ impl Replica {
     fn apply(&mut self, entry: &Entry) {
         let index = entry.index;
         assert_eq!(index, self.outcomes.len() as Index + 1, "entries are applied in order");
-        let (mut decided, mut settled, mut collects, mut broken) = (None, None, false, None);
-        let mut stage = None;
-        if let Payload::Command(command) = &entry.payload {
-            let command = Command::decode(command);
-            if let Ok(Command::CommitExtended { stage: staged, .. } | Command::CommitStep { stage: staged, .. }) =
-                &command
-            {
-                stage = *staged;
-            }
-            let is_step = matches!(command, Ok(Command::CommitStep { .. }));
-            let (existing, is_attempt) = match &command {
-                Ok(
-                    Command::CommitLocked { existing, is_attempt, .. }
-                    | Command::CommitExtended { existing, is_attempt, .. },
-                ) => (existing.clone(), *is_attempt),
-                Ok(Command::CommitStep { existing, .. }) => (existing.clone(), true),
-                _ => (Vec::new(), false),
-            };
-            match command {
-                Ok(
-                    Command::Commit { client, transaction, commit, .. }
-                    | Command::CommitAt { client, transaction, commit, .. }
-                    | Command::CommitLocked { client, transaction, commit, .. }
-                    | Command::CommitExtended { client, transaction, commit, .. }
-                    | Command::CommitStep { client, transaction, commit, .. },
-                ) => {
-                    let known = self.known(client, transaction);
-                    // A client sends its transaction again if an answer is lost. So several entries can be about the
-                    // same one, and only the first one counts.
-                    settled = known.as_ref().map(|(_, by)| *by);
-                    let mut commit = commit;
-                    let fate = match known {
-                        Some((fate, _)) => fate,
-                        None if !self.stages.complete(stage, &mut commit) => {
-                            self.decide(index, &commit, &existing).and(Err(Abort::Resolved))
-                        }
-                        None => self.commit(index, commit, &existing, &mut broken),
-                    };
-                    // After a conflict, the gateway makes another attempt under the same number. So it does after a step.
-                    if settled.is_none() && !is_step && (fate.is_ok() || !is_attempt) {
-                        self.clients.insert(client, (transaction, fate.clone(), index));
-                    }
-                    decided = Some(Decided { client, transaction, fate });
-                }
-                Ok(Command::Resolve { client, transaction }) => {
-                    let known = self.known(client, transaction);
-                    settled = known.as_ref().map(|(_, by)| *by);
-                    // If the transaction has not committed yet, it never will.
-                    let fate = known.map_or(Err(Abort::Resolved), |(fate, _)| fate);
-                    if settled.is_none() {
-                        self.clients.insert(client, (transaction, fate.clone(), index));
-                    }
-                    decided = Some(Decided { client, transaction, fate });
-                }
-                Ok(Command::Stage(part)) => self.stages.add(part),
-                Ok(Command::Abandon { stage }) => {
-                    if self.stages.commit(stage).is_some_and(|commit| self.validate(commit).is_ok()) {
-                        self.stages.abandon(stage);
-                    }
-                }
-                Ok(Command::Collect { watermark } | Command::Vacuum { watermark, .. }) => {
-                    collects = watermark > self.watermark && watermark < index;
-                    self.watermark = if collects { watermark } else { self.watermark };
-                }
-                Ok(Command::Estimate { key, value }) => self.versions.entry(key).or_default().push((index, value)),
-                Ok(Command::Expire { horizon, .. }) => self.horizon = self.horizon.max((horizon, index)),
-                Ok(
-                    Command::Advance { .. } | Command::Sequence(_) | Command::Upgrade { .. } | Command::Roster { .. },
-                )
-                | Err(_) => {}
-            }
+        let command = entry.payload.command().and_then(|bytes| Command::decode(bytes).ok());
+        if let Some(Command::Estimate { key, value }) = &command {
+            self.versions.entry(key.clone()).or_default().push((index, value.clone()));
         }
-        self.outcomes.push(Outcome {
-            term: entry.term,
-            decided,
-            settled,
-            is_staged: stage.is_some(),
-            collects,
-            broken,
-        });
+        let decision = command.and_then(|command| self.decisions.apply(index, command));
+        let collects = self.decisions.collected_at == index;
+        let mut outcome = Outcome { term: entry.term, collects, ..Outcome::default() };
+        if let Some(Decision { decided, settled, terms, commit }) = decision {
+            outcome.decided = Some(decided);
+            outcome.settled = settled;
+            outcome.is_staged = terms.stage.is_some();
+            outcome.broken = commit.and_then(|commit| self.write(index, commit));
+        }
+        self.outcomes.push(outcome);
     }
 
     /// The fate of a transaction. `None` if no entry has decided it.
     pub fn fate(&self, client: u64, transaction: u64) -> Option<Fate> {
-        self.known(client, transaction).map(|(fate, _)| fate)
+        self.decisions.outcome((client, transaction)).map(|(fate, _)| fate)
     }
 
-    /// The fate of a transaction that is already decided, and the entry that decided it.
-    fn known(&self, client: u64, transaction: u64) -> Option<(Fate, Index)> {
-        if transaction < self.horizon.0 {
-            return Some((Err(Abort::Expired), self.horizon.1));
+    /// Stores the values of a commit. Returns the first problem that they cause in the tables.
+    fn write(&mut self, index: Index, commit: Commit) -> Option<Mistake> {
+        let problem = self.tables.commit(&commit.writes);
+        let broken = problem.map(|problem| explain(problem, &self.versions, &commit, index));
+        self.written.insert(index, commit.writes.iter().map(|(key, _)| key.clone()).collect());
+        for (key, value) in commit.writes {
+            self.versions.entry(key).or_default().push((index, value));
         }
-        let (last, fate, by) = self.clients.get(&client)?;
-        match last.cmp(&transaction) {
-            std::cmp::Ordering::Less => None,
-            std::cmp::Ordering::Equal => Some((fate.clone(), *by)),
-            // The client has given up this transaction and finished a later one.
-            std::cmp::Ordering::Greater => Some((Err(Abort::Superseded), *by)),
-        }
-    }
-
-    fn decide(&self, index: Index, commit: &Commit, existing: &[Vec<u8>]) -> Fate {
-        let removed =
-            existing.iter().find_map(|key| self.versions.get(key)?.last().filter(|(_, value)| value.is_none()));
-        let removed = removed.map(|&(version, _)| Abort::Conflict { version, written: false });
-        self.validate(commit).and(removed.map_or(Ok(index), Err))
-    }
-
-    fn commit(&mut self, index: Index, commit: Commit, existing: &[Vec<u8>], broken: &mut Option<Mistake>) -> Fate {
-        let fate = self.decide(index, &commit, existing);
-        if fate.is_ok() {
-            let problem = self.tables.commit(&commit.writes);
-            *broken = problem.map(|problem| explain(problem, &self.versions, &commit, index));
-            self.written.insert(index, commit.writes.iter().map(|(key, _)| key.clone()).collect());
-            for (key, value) in commit.writes {
-                self.versions.entry(key).or_default().push((index, value));
-            }
-        }
-        fate
-    }
-
-    /// The first committer wins: checks that nobody has changed what the transaction wrote or read since its snapshot.
-    fn validate(&self, commit: &Commit) -> Result<(), Abort> {
-        let Commit { snapshot, writes, read_keys, read_ranges } = commit;
-        if *snapshot < self.watermark {
-            return Err(Abort::TooOld { watermark: self.watermark });
-        }
-        let newer = |key: &Vec<u8>| {
-            let (version, _) = self.versions.get(key)?.last()?;
-            (version > snapshot).then_some(*version)
-        };
-        if let Some(version) = writes.iter().find_map(|(key, _)| newer(key)) {
-            return Err(Abort::Conflict { version, written: true });
-        }
-        let changed = |range: &KeyRange| {
-            let mut versions = self.versions.iter().filter(|(key, _)| range.contains(*key)).flat_map(|(_, all)| all);
-            versions.find(|(version, _)| version > snapshot).map(|(version, _)| *version)
-        };
-        match read_keys.iter().find_map(newer).or_else(|| read_ranges.iter().find_map(changed)) {
-            Some(version) => Err(Abort::Conflict { version, written: false }),
-            None => Ok(()),
-        }
+        broken
     }
 
     /// Whether a log begins like the one that this replica has followed. If not, another node has applied other entries,
@@ -241,7 +120,7 @@ impl Replica {
             };
             return Ruling { text: text.to_string(), wrong: None };
         };
-        let name = format!("c{client}.{transaction}");
+        let name = transaction_name(*client, *transaction);
         let expected = outcome.decided.as_ref().filter(|_| self.has_followed(log));
         let is_conflict = |fate: &Fate| outcome.is_staged && matches!(fate, Err(Abort::Conflict { .. }));
         let wrong = expected
@@ -310,9 +189,10 @@ impl Replica {
         };
         let (at, reverse) = positions.flat_map(|at| [(at, false), (at, true)]).find(wrong)?;
         let Decided { client, transaction, .. } = self.outcomes.get(index as usize - 1)?.decided.as_ref()?;
+        let name = transaction_name(*client, *transaction);
         let way = if reverse { "backward" } else { "forward" };
         let text = format!(
-            "has applied entry {index} (c{client}.{transaction}), but a scan {way} at position {at} does not find \
+            "has applied entry {index} ({name}), but a scan {way} at position {at} does not find \
              the value of a key that the entry wrote"
         );
         Some(Mistake { text, place: places::VISIBLE })
@@ -372,11 +252,8 @@ impl Replica {
             };
             let who = self.outcomes.get(index.checked_sub(1)? as usize)?.decided.as_ref()?;
             let wrote = if value.is_none() { "removed" } else { "wrote" };
-            let Decided { client, transaction, .. } = who;
-            Some(format!(
-                "has a store that, at position {at}, lacks what entry {index} (c{client}.{transaction}) {wrote}: \
-                 {found}"
-            ))
+            let name = transaction_name(who.client, who.transaction);
+            Some(format!("has a store that, at position {at}, lacks what entry {index} ({name}) {wrote}: {found}"))
         })
     }
 }
@@ -421,7 +298,7 @@ fn correct(name: &str, entry: &Entry, settled: Option<Index>, fate: &Fate, right
         }
         (Ok(_), Err(Abort::TooOld { watermark }), None) => {
             let text =
-                format!("{name} {COMMITS}, THOUGH its snapshot is older than {watermark}, the oldest that is kept");
+                format!("{name} {COMMITS}, THOUGH its snapshot is {OLDER_THAN}{watermark}, the oldest that is kept");
             (text, places::VALIDATE)
         }
         (Err(Abort::Conflict { .. } | Abort::TooOld { .. }), Ok(_), None) => {
@@ -442,7 +319,7 @@ fn told(name: &str, fate: &Fate) -> String {
             format!("{name} is aborted: entry {version} has changed what it read, after its snapshot")
         }
         Err(Abort::TooOld { watermark }) => {
-            format!("{name} is aborted: its snapshot is older than {watermark}, the oldest that is kept")
+            format!("{name} is aborted: its snapshot is {OLDER_THAN}{watermark}, the oldest that is kept")
         }
         Err(Abort::Resolved) => format!("{name} is aborted for good, since it has not committed so far"),
         Err(Abort::Expired) => format!("nothing changes: {name} has expired"),
@@ -452,10 +329,12 @@ fn told(name: &str, fate: &Fate) -> String {
 
 #[cfg(test)]
 mod tests {
+    use engine::raft::Payload;
     use engine::sql::Output;
     use engine::storage::Memory;
 
     use super::*;
+    use crate::orrery::caption::{entries, plain};
 
     /// An entry with a client's transaction that writes one key.
     fn entry(index: Index, client: u64, transaction: u64, snapshot: Index, key: &str) -> Entry {
@@ -510,6 +389,15 @@ mod tests {
         // The same index in another term is another entry.
         let other = Entry { term: 2, ..entry(1, 9, 9, 0, "a") };
         assert_eq!(rule(replica, &other, 9, 9, Ok(1)).1, None);
+    }
+
+    #[test]
+    fn reports_find_the_positions_in_a_ruling() {
+        for written in [false, true] {
+            let ruling = |version| told("T1", &Err(Abort::Conflict { version, written }));
+            assert_eq!(entries(&ruling(7)), [7].into());
+            assert_eq!(plain(&ruling(7)), plain(&ruling(8)));
+        }
     }
 
     #[test]

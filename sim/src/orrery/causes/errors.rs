@@ -150,8 +150,8 @@ impl Case<'_> {
         let is_locked = |key| locks.asked_since(self.transaction.lock_steps, self.client).any(|lock| lock.covers(key));
         // Only the store knows the keys that have spilled.
         let may_be_used = |key| !space::is_data(key) || is_locked(key) || txn.spill_id().is_some();
-        history.conflicts(&txn.clone().into_commit(), &txn.existing())
-            || history.changed_since(txn.snapshot()).any(may_be_used)
+        history.decisions.conflict(&txn.clone().into_commit(), &txn.existing()).is_some()
+            || history.decisions.changed_since(txn.snapshot()).any(may_be_used)
     }
 
     fn has_waited_long_enough(&self) -> bool {

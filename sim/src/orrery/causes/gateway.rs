@@ -144,7 +144,7 @@ impl Gateway {
     /// A new watermark must not pass a transaction that is within its time. The leader knows those of its own gateway. It knows
     /// all others too, unless reports can get lost.
     pub fn check_readers(&mut self, node: &Node, Cluster { scenario, history, .. }: &Cluster) -> Result<(), Breach> {
-        let (index, raft) = (history.collected_at, node.raft());
+        let (index, raft) = (history.decisions.collected_at, node.raft());
         let Some(upkeep) = scenario.engine.upkeep.filter(|_| index <= node.machine().applied()) else { return Ok(()) };
         let has_decided = raft.role() == Role::Leader && raft.term_at(index) == Some(raft.term());
         let is_heard = has_decided || scenario.faults_mode == FaultsMode::None && scenario.faults.is_empty();
