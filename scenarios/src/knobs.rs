@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use engine::knob;
-use rand_core::Rng as _;
+use rand_core::Rng;
 
 use crate::streams::stream;
 use crate::validate::{Error, error};
@@ -16,9 +16,14 @@ pub type Knobs = BTreeMap<String, usize>;
 
 /// Draws values down to the smallest. Each knob has a random stream of its own, so a new one changes no other.
 pub fn draw(seed: u64) -> Knobs {
+    draw_from(|name| stream(seed, name, 0))
+}
+
+/// Like [`draw`], with the caller's stream for the name of each knob.
+pub fn draw_from<R: Rng>(stream_of: impl Fn(&str) -> R) -> Knobs {
     let mut knobs = Knobs::new();
     for knob in knob::all() {
-        let mut random = stream(seed, knob.name, 0);
+        let mut random = stream_of(knob.name);
         let value = match random.next_u32() % 4 {
             0 => knob.least,
             // Every number of bits has the same chance, because small values expose more than large ones.

@@ -1,7 +1,7 @@
 //! How a node lays out new data on its disk. Whatever it wrote before stays readable, so the layout can change with each start.
 
 use engine::storage::Compression;
-use rand_core::Rng as _;
+use rand_core::Rng;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -20,7 +20,12 @@ pub struct Layout {
 impl Layout {
     /// Draws a layout with compression, a heap, or both.
     pub fn draw(seed: u64, node: u8) -> Self {
-        let bits = 1 + stream(seed, "layout", node.into()).next_u32() % 3;
+        Self::draw_from(&mut stream(seed, "layout", node.into()))
+    }
+
+    /// Like [`Layout::draw`], from the caller's stream.
+    pub fn draw_from(random: &mut impl Rng) -> Self {
+        let bits = 1 + random.next_u32() % 3;
         Self { compressed: bits & 1 != 0, heap: bits & 2 != 0 }
     }
 

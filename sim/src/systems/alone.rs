@@ -5,7 +5,6 @@ use std::fmt;
 use engine::node::Freshness;
 use engine::storage::{self, AnyStorage};
 use scenarios::knobs::{self, Knobs};
-use scenarios::streams::stream;
 use scenarios::{FaultChoice, FaultsMode, Layout, Replacement, StorageOptions};
 use serde::{Deserialize, Serialize};
 use sim_core::command::{Adapter, Branching, Choices, Flag};
@@ -14,6 +13,7 @@ use sim_core::shrink::{Dimension, Shrinker};
 use sim_core::{Description, System};
 use sim_hardware::faults::{FaultName, Selection};
 
+use super::source::Source;
 use crate::explain::plain;
 use crate::hardware::disk::SimDisk;
 use crate::hardware::draw::{below, chance};
@@ -83,8 +83,8 @@ impl Overrides {
     }
 
     /// Draws the classes of faults. Each seed turns some of them off, so that the others can act for longer.
-    pub(super) fn classes(&self, seed: u64, destructive: &[Class]) -> Vec<Class> {
-        let random = &mut stream(seed, "classes", 0);
+    pub(super) fn classes(&self, source: &Source, destructive: &[Class]) -> Vec<Class> {
+        let random = &mut source.stream("classes", 0);
         if let Some(names) = self.only() {
             return Class::draw(&names, random);
         }
@@ -140,9 +140,9 @@ pub struct Engine {
 
 impl Engine {
     /// Draws a store, and those knobs whose names `has_knob` accepts.
-    pub(super) fn draw(seed: u64, drive: &Drive, has_knob: impl Fn(&str) -> bool) -> Self {
-        let random = &mut stream(seed, "storage", 0);
-        let storage = if let Some(lsm) = draw_lsm(seed) {
+    pub(super) fn draw(source: &Source, drive: &Drive, has_knob: impl Fn(&str) -> bool) -> Self {
+        let random = &mut source.stream("storage", 0);
+        let storage = if let Some(lsm) = draw_lsm(source) {
             lsm
         } else if chance(random, 300_000) {
             let compact_garbage_percent = 10 + below(random, 50) as u8;
@@ -155,12 +155,13 @@ impl Engine {
             let log_bytes = (16 + scaled(random, 240)) * u64::from(page_size);
             StorageOptions::BTree { page_size, pages: 4 + scaled(random, 252) as u32, replacement, log_bytes }
         };
-        let mut knobs = knobs::draw(seed);
+        let mut knobs = knobs::draw_from(|name| source.stream(name, 0));
         knobs.retain(|name, _| has_knob(name));
-        let encrypted = chance(&mut stream(seed, "encrypted", 0), 250_000);
+        let encrypted = chance(&mut source.stream("encrypted", 0), 250_000);
         let has_layout =
-            matches!(storage, StorageOptions::BTree { .. }) && chance(&mut stream(seed, "layouts", 0), 600_000);
-        Self { storage, knobs, encrypted, layout: if has_layout { Layout::draw(seed, 0) } else { Layout::default() } }
+            matches!(storage, StorageOptions::BTree { .. }) && chance(&mut source.stream("layouts", 0), 600_000);
+        let layout = if has_layout { Layout::draw_from(&mut source.stream("layout", 0)) } else { Layout::default() };
+        Self { storage, knobs, encrypted, layout }
     }
 
     pub(super) fn validate(&self) -> Result<(), Invalid> {
@@ -206,8 +207,8 @@ fn process_on(disk: &SimDisk) -> u64 {
 }
 
 /// A third of the seeds have an LSM tree, which is so small that a few batches fill a level.
-fn draw_lsm(seed: u64) -> Option<StorageOptions> {
-    let random = &mut stream(seed, "lsm", 0);
+fn draw_lsm(source: &Source) -> Option<StorageOptions> {
+    let random = &mut source.stream("lsm", 0);
     chance(random, 333_333).then(|| StorageOptions::Lsm {
         memtable_bytes: 256 + scaled(random, 16 << 10) as u32,
         block_bytes: 64 + scaled(random, 4 << 10) as u32,

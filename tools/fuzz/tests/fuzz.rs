@@ -10,17 +10,31 @@ use differential::run::play;
 use engine::sql::{self, SqlState, Statement};
 use scenarios::Overrides;
 use sim::guided;
-use sim::trace::Trace;
-use sim::verdict::Verdict;
+use sim::systems::{self, Cluster, Embedded, FromBytes, Servers, Sessions, Store};
+use sim_core::report::Report;
+use sim_core::trace::Trace;
+use sim_core::verdict::Verdict;
+use sim_core::{Purpose, System};
 
-/// Plays the universe that the bytes define, which must pass. A vacuous universe is no failure, since a fuzzer may find
-/// scenarios without any work.
+/// Plays the universe that the bytes define, which must pass.
 fn plays(bytes: &[u8]) {
     let overrides = Overrides { ops: Some(60), ..Overrides::default() };
     let (scenario, report) = guided::play(bytes, &overrides);
+    assert_passed::<Cluster>(scenario, report);
+}
+
+/// Like [`plays`], for a system beside the cluster.
+fn plays_system<S: FromBytes>(bytes: &[u8]) {
+    let scenario = S::from_bytes(bytes, &systems::Overrides::default());
+    let report = S::play(&scenario, Purpose::Verdict).report;
+    assert_passed::<S>(scenario, report);
+}
+
+/// Saves a failure as a trace. A vacuous universe is no failure, since a fuzzer may find scenarios without any work.
+fn assert_passed<S: System>(scenario: S::Scenario, report: Report<S::Remarks>) {
     if !matches!(report.outcome, Verdict::Pass | Verdict::Vacuous(_)) {
         let path = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("fuzz-{}.json", report.digest));
-        Trace::new(scenario, report.digest, report.outcome.clone()).save(&path).unwrap();
+        Trace::<S>::new(scenario, report.digest, report.outcome.clone()).save(&path).unwrap();
         panic!("{} | replay: cargo run -p sim -- replay {}", report.outcome.line(report.seed), path.display());
     }
 }
@@ -32,6 +46,29 @@ fn plays(bytes: &[u8]) {
 #[test]
 fn universe() {
     bolero::check!().with_iterations(effort::scaled(60)).with_max_len(scenarios::expand(0).len()).for_each(plays);
+}
+
+/// The longest input for a system beside the cluster. Each byte stands for one choice.
+const MAX_CHOICES: usize = 16_384;
+
+#[test]
+fn store() {
+    bolero::check!().with_iterations(effort::scaled(8)).with_max_len(MAX_CHOICES).for_each(plays_system::<Store>);
+}
+
+#[test]
+fn embedded() {
+    bolero::check!().with_iterations(effort::scaled(4)).with_max_len(MAX_CHOICES).for_each(plays_system::<Embedded>);
+}
+
+#[test]
+fn sessions() {
+    bolero::check!().with_iterations(effort::scaled(4)).with_max_len(MAX_CHOICES).for_each(plays_system::<Sessions>);
+}
+
+#[test]
+fn servers() {
+    bolero::check!().with_iterations(effort::scaled(2)).with_max_len(MAX_CHOICES).for_each(plays_system::<Servers>);
 }
 
 /// Random SQL: any bytes define a schema with rows and statements, and all judges must agree.

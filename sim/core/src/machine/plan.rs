@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::faults::{self, Class, Drive, Fault};
 use crate::System;
-use crate::hardware::draw::{MILLION, below};
+use crate::hardware::draw::{Draw, MILLION, below};
 use crate::hardware::faults::FaultName;
 use crate::hardware::streams::stream;
 use crate::odds::Fork;
@@ -63,8 +63,19 @@ impl<Options: Clone, Operation: Clone> Plan<Options, Operation> {
         options: impl FnOnce(&Drive) -> Options,
         operations: &[Operation],
     ) -> Self {
-        let drive = Drive::draw(&mut stream(seed, "drive", 0), classes);
-        let random = &mut stream(seed, "lives", 0);
+        Self::draw_from(seed, |name| stream(seed, name, 0), classes, options, operations)
+    }
+
+    /// Like [`Plan::draw`], with the caller's stream for the name of each component. `seed` only becomes that of the run.
+    pub fn draw_from<R: Draw>(
+        seed: u64,
+        stream_of: impl Fn(&str) -> R,
+        classes: &[Class],
+        options: impl FnOnce(&Drive) -> Options,
+        operations: &[Operation],
+    ) -> Self {
+        let drive = Drive::draw(&mut stream_of("drive"), classes);
+        let random = &mut stream_of("lives");
         let count = 2 + below(random, DRAWN_LIVES - 1) as usize;
         let mut shares = operations.chunks(operations.len().div_ceil(count).max(1));
         let life = |faults| Life { faults, operations: shares.next().unwrap_or_default().to_vec() };

@@ -10,7 +10,6 @@ mod operation;
 mod run;
 
 use engine::probe::Probe;
-use scenarios::streams::stream;
 use serde::{Deserialize, Serialize};
 use sim_core::command::{Adapter, Branching};
 use sim_core::machine::{self, Drive, Invalid, Plan, Subject, scaled};
@@ -19,6 +18,7 @@ use sim_core::shrink::{Dimension, Shrinker, Size};
 use sim_core::{Description, Played, Purpose, System};
 
 use super::alone::{self, Engine, Overrides, shrink_plan};
+use super::source::Source;
 use crate::hardware::draw::{below, chance};
 use crate::host::stacks;
 
@@ -63,25 +63,7 @@ impl System for Embedded {
     type Remarks = ();
 
     fn draw(seed: u64, overrides: &Overrides) -> Scenario {
-        let random = &mut stream(seed, "embedded", 0);
-        let (count, threads, accounts) =
-            (15 + below(random, 60) as usize, 1 + below(random, 4), 2 + scaled(random, 60));
-        let history = scaled(random, 30) as u32;
-        let memory = if chance(random, 600_000) { LEAST_MEMORY as u32 } else { 64 << 20 };
-        let cache = &mut stream(seed, "result cache", 0);
-        let result_cache_bytes = chance(cache, 300_000).then(|| 4_000 + scaled(cache, 1 << 20) as u32);
-        let has_knob = |name: &str| {
-            !["node.", "postgres.", "raft.", "snapshot.", "memory."].iter().any(|layer| name.starts_with(layer))
-        };
-        let options = |drive: &Drive| Options {
-            engine: Engine::draw(seed, drive, has_knob),
-            accounts: accounts as u16,
-            history,
-            memory,
-            result_cache_bytes,
-        };
-        let operations = operation::draw(random, overrides.ops.unwrap_or(count), threads, accounts);
-        overrides.restrict(Plan::draw(seed, &overrides.classes(seed, &[]), options, &operations))
+        draw(&Source::of_seed(seed), overrides)
     }
 
     fn validate(scenario: &Scenario) -> Result<(), Invalid> {
@@ -147,6 +129,33 @@ impl AsMut<Engine> for Options {
     fn as_mut(&mut self) -> &mut Engine {
         &mut self.engine
     }
+}
+
+pub(super) fn draw(source: &Source, overrides: &Overrides) -> Scenario {
+    let random = &mut source.stream("embedded", 0);
+    let (count, threads, accounts) = (15 + below(random, 60) as usize, 1 + below(random, 4), 2 + scaled(random, 60));
+    let history = scaled(random, 30) as u32;
+    let memory = if chance(random, 600_000) { LEAST_MEMORY as u32 } else { 64 << 20 };
+    let cache = &mut source.stream("result cache", 0);
+    let result_cache_bytes = chance(cache, 300_000).then(|| 4_000 + scaled(cache, 1 << 20) as u32);
+    let has_knob = |name: &str| {
+        !["node.", "postgres.", "raft.", "snapshot.", "memory."].iter().any(|layer| name.starts_with(layer))
+    };
+    let options = |drive: &Drive| Options {
+        engine: Engine::draw(source, drive, has_knob),
+        accounts: accounts as u16,
+        history,
+        memory,
+        result_cache_bytes,
+    };
+    let operations = operation::draw(random, overrides.ops.unwrap_or(count), threads, accounts);
+    overrides.restrict(Plan::draw_from(
+        source.seed(),
+        |name| source.stream(name, 0),
+        &overrides.classes(source, &[]),
+        options,
+        &operations,
+    ))
 }
 
 pub(super) fn adapter() -> Adapter<Embedded> {

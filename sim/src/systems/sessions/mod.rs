@@ -14,7 +14,6 @@ use std::rc::Rc;
 use engine::database::DatabaseOptions;
 use engine::probe::Probe;
 use scenarios::FaultsMode;
-use scenarios::streams::stream;
 use serde::{Deserialize, Serialize};
 use sim_core::command::{Adapter, Branching};
 use sim_core::machine::{self, Drive, Ending, Invalid, Life, Machine, Plan, Subject};
@@ -25,6 +24,7 @@ use sim_hardware::faults::FaultName;
 
 use self::scene::Scene;
 use super::alone::{self, Engine, Overrides, shrink_plan};
+use super::source::Source;
 use crate::hardware::draw::{Dice, Draw as _, MILLION, below};
 use crate::host::stacks;
 use crate::run::verdict::Verdict;
@@ -77,20 +77,7 @@ impl System for Sessions {
     type Remarks = ();
 
     fn draw(seed: u64, overrides: &Overrides) -> Scenario {
-        let random = &mut stream(seed, "sessions", 0);
-        let (count, split_ppm) = (8 + below(random, 8) as usize, below(random, 800_000) as u32);
-        let split_ppm = if overrides.faults == Some(FaultsMode::None) { 0 } else { split_ppm };
-        let dialogue = |_| Dialogue {
-            topic: Topic::ALL[below(random, Topic::ALL.len() as u64) as usize],
-            seed: random.draw() as u32,
-            steps: 1 + below(random, DRAWN_STEPS) as u8,
-        };
-        let dialogues: Vec<Dialogue> = (0..overrides.ops.unwrap_or(count)).map(dialogue).collect();
-        let has_knob = |name: &str| {
-            !["node.", "raft.", "snapshot.", "memory.", "locks."].iter().any(|layer| name.starts_with(layer))
-        };
-        let options = |drive: &Drive| Options { engine: Engine::draw(seed, drive, has_knob), split_ppm };
-        Plan::draw(seed, &[], options, &dialogues)
+        draw(&Source::of_seed(seed), overrides)
     }
 
     fn validate(scenario: &Scenario) -> Result<(), Invalid> {
@@ -139,6 +126,22 @@ impl System for Sessions {
     fn has_probe(probe: &Probe) -> bool {
         probe.file.starts_with("engine/postgres")
     }
+}
+
+pub(super) fn draw(source: &Source, overrides: &Overrides) -> Scenario {
+    let random = &mut source.stream("sessions", 0);
+    let (count, split_ppm) = (8 + below(random, 8) as usize, below(random, 800_000) as u32);
+    let split_ppm = if overrides.faults == Some(FaultsMode::None) { 0 } else { split_ppm };
+    let dialogue = |_| Dialogue {
+        topic: Topic::ALL[below(random, Topic::ALL.len() as u64) as usize],
+        seed: random.draw() as u32,
+        steps: 1 + below(random, DRAWN_STEPS) as u8,
+    };
+    let dialogues: Vec<Dialogue> = (0..overrides.ops.unwrap_or(count)).map(dialogue).collect();
+    let has_knob =
+        |name: &str| !["node.", "raft.", "snapshot.", "memory.", "locks."].iter().any(|layer| name.starts_with(layer));
+    let options = |drive: &Drive| Options { engine: Engine::draw(source, drive, has_knob), split_ppm };
+    Plan::draw_from(source.seed(), |name| source.stream(name, 0), &[], options, &dialogues)
 }
 
 pub(super) fn adapter() -> Adapter<Sessions> {

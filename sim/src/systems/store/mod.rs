@@ -12,7 +12,6 @@ use std::num::NonZeroU16;
 use engine::disk::Disk;
 use engine::probe::Probe;
 use engine::storage::{self, AnyStorage, PluginEngine, PluginStorage, Storage};
-use scenarios::streams::stream;
 use serde::{Deserialize, Serialize};
 use sim_core::command::{Adapter, Branching};
 use sim_core::machine::{self, Class, Drive, Invalid, Plan, Subject, scaled};
@@ -21,6 +20,7 @@ use sim_core::shrink::{Dimension, Shrinker, Size};
 use sim_core::{Description, Played, Purpose, System};
 
 use super::alone::{self, Engine, Overrides, shrink_plan};
+use super::source::Source;
 use crate::hardware::disk::SimDisk;
 use crate::hardware::draw::{below, chance};
 use crate::host::stacks;
@@ -60,19 +60,7 @@ const VERSION_PADDING: u16 = storage::VERSION_BYTES as u16 - 1;
 impl Store {
     /// Draws a scenario with faults of these classes. Without `operations`, the seed decides their number.
     pub fn draw_with(seed: u64, classes: &[Class], operations: Option<usize>) -> Scenario {
-        let random = &mut stream(seed, "store", 0);
-        let (count, keys) = (20 + below(random, 140) as usize, 8 << below(random, 9));
-        let versioned = chance(&mut stream(seed, "versions", 0), 250_000);
-        let key_padding = scaled(random, 600) as u16;
-        let key_padding = if versioned { VERSION_PADDING } else { key_padding };
-        let groups = &mut stream(seed, "groups", 0);
-        let group_keys = NonZeroU16::new(1 << below(groups, 6)).filter(|_| chance(groups, 333_333));
-        let has_knob = |name: &str| ["btree.", "bitcask.", "lsm."].iter().any(|layer| name.starts_with(layer));
-        let options =
-            |drive: &Drive| Options { engine: Engine::draw(seed, drive, has_knob), key_padding, group_keys, versioned };
-        let mut operations = operation::draw(random, operations.unwrap_or(count), keys);
-        operation::draw_repeats(&mut stream(seed, "repeats", 0), &mut operations);
-        Plan::draw(seed, classes, options, &operations)
+        draw_with(&Source::of_seed(seed), classes, operations)
     }
 
     /// Plays a scenario on any store, instead of the one that the scenario names.
@@ -107,7 +95,7 @@ impl System for Store {
     type Remarks = ();
 
     fn draw(seed: u64, overrides: &Overrides) -> Scenario {
-        overrides.restrict(Self::draw_with(seed, &overrides.classes(seed, &Class::DESTRUCTIVE), overrides.ops))
+        draw(&Source::of_seed(seed), overrides)
     }
 
     fn validate(scenario: &Scenario) -> Result<(), Invalid> {
@@ -162,6 +150,26 @@ impl AsMut<Engine> for Options {
     fn as_mut(&mut self) -> &mut Engine {
         &mut self.engine
     }
+}
+
+pub(super) fn draw(source: &Source, overrides: &Overrides) -> Scenario {
+    overrides.restrict(draw_with(source, &overrides.classes(source, &Class::DESTRUCTIVE), overrides.ops))
+}
+
+fn draw_with(source: &Source, classes: &[Class], operations: Option<usize>) -> Scenario {
+    let random = &mut source.stream("store", 0);
+    let (count, keys) = (20 + below(random, 140) as usize, 8 << below(random, 9));
+    let versioned = chance(&mut source.stream("versions", 0), 250_000);
+    let key_padding = scaled(random, 600) as u16;
+    let key_padding = if versioned { VERSION_PADDING } else { key_padding };
+    let groups = &mut source.stream("groups", 0);
+    let group_keys = NonZeroU16::new(1 << below(groups, 6)).filter(|_| chance(groups, 333_333));
+    let has_knob = |name: &str| ["btree.", "bitcask.", "lsm."].iter().any(|layer| name.starts_with(layer));
+    let options =
+        |drive: &Drive| Options { engine: Engine::draw(source, drive, has_knob), key_padding, group_keys, versioned };
+    let mut operations = operation::draw(random, operations.unwrap_or(count), keys);
+    operation::draw_repeats(&mut source.stream("repeats", 0), &mut operations);
+    Plan::draw_from(source.seed(), |name| source.stream(name, 0), classes, options, &operations)
 }
 
 pub(super) fn adapter() -> Adapter<Store> {
