@@ -147,6 +147,6 @@ mod tests {
             assert_eq!(changed.len(), place + 1);
         }
         changed.sort_unstable();
-        assert_eq!(changed, Vec::from_iter(0..plain.len()));
+        assert_eq!(changed, (0..plain.len()).collect::<Vec<_>>());
     }
 }
