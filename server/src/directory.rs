@@ -236,10 +236,9 @@ pub(crate) fn start_dry(
 ) -> Result<(crate::host::HostNode<Files>, Option<disk::OsLock>), crate::Error> {
     let place = Place { disk: DeferringDisk::dry_run(files(path, key)?), path: path.into() };
     let lock = lock(path, &place.disk)?;
-    Ok((
-        crate::host::start(&place.read()?, &Settings::default(), plugins, &place.disk, real::runtime().random()?)?,
-        lock,
-    ))
+    let seed = real::runtime().random()?;
+    let node = crate::host::start(&place.read()?, &Settings::default(), plugins, &place.disk, seed, &mut ())?;
+    Ok((node, lock))
 }
 
 /// Completes the new disk `to` as a node, which `path` names in errors. `store` is its store, a copy of the one on `from`. It

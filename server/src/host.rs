@@ -23,6 +23,7 @@ use crate::failure::Error;
 use crate::hub::{Hub, Message, Waiter};
 use crate::job::Job;
 use crate::observe::{Figures, Turns, node_facts};
+use crate::observer::Observer;
 use crate::runtime::Runtime;
 use crate::settings::{Settings, SharedSettings};
 
@@ -49,8 +50,9 @@ const MAX_COMMIT_BYTES_WITH_PEERS: usize = 16 << 20;
 
 pub type HostNode<D> = Node<DeferringDisk<D>, AnyStorage<DeferringDisk<D>>>;
 
-pub struct Host<D: Disk> {
+pub struct Host<D: Disk, O> {
     node: HostNode<D>,
+    observer: O,
     files: TemporaryFiles<D>,
     ready: Ready,
     runtime: Arc<dyn Runtime>,
@@ -78,7 +80,7 @@ pub enum Ending {
     Removed,
 }
 
-impl<D: Disk> Host<D> {
+impl<D: Disk, O: Observer<D>> Host<D, O> {
     /// Opens the node that `description` describes. It takes the messages of `hub`.
     pub fn open(
         disk: &D,
@@ -87,10 +89,11 @@ impl<D: Disk> Host<D> {
         hub: &Hub,
         messages: UnboundedReceiver<Message>,
         plugins: &Plugins,
+        mut observer: O,
     ) -> Result<Self, Error> {
         let files = TemporaryFiles::open(disk.clone()).map_err(node::Error::from)?;
-        let mut node =
-            start(description, &hub.settings.get(), plugins, &DeferringDisk::new(disk.clone()), hub.runtime.random()?)?;
+        let disk = DeferringDisk::new(disk.clone());
+        let mut node = start(description, &hub.settings.get(), plugins, &disk, hub.runtime.random()?, &mut observer)?;
         if cluster.is_none() && !is_alone(&node) {
             return Err(Error::Member(description.id.get()));
         }
@@ -104,6 +107,7 @@ impl<D: Disk> Host<D> {
         }
         Ok(Self {
             node,
+            observer,
             files,
             ready: Ready::default(),
             runtime: Arc::clone(&hub.runtime),
@@ -148,7 +152,7 @@ impl<D: Disk> Host<D> {
             while let Ok(message) = self.messages.try_recv() {
                 self.take(message)?;
             }
-            has_work = self.turn(&start_job)?;
+            has_work = self.turn(&start_job).await?;
             self.turns.end_one();
             let is_removed = self.cluster.as_ref().is_some_and(Cluster::is_removed);
             if (self.is_stopping || is_removed) && self.shut_down() {
@@ -220,10 +224,11 @@ impl<D: Disk> Host<D> {
 
     /// Ends a turn: makes everything durable in one sync, and then passes the messages, the replies and the jobs on. Returns
     /// whether the next turn has work already.
-    fn turn(&mut self, start_job: impl Fn(Job<D>)) -> Result<bool, Error> {
+    async fn turn(&mut self, start_job: impl Fn(Job<D>)) -> Result<bool, Error> {
         let released = self.cluster.as_mut().map(|cluster| cluster.handover.release(self.node.raft()));
         released.into_iter().flatten().try_for_each(|call| self.submit(call))?;
-        let has_work = self.node.ready(&mut self.ready)?;
+        let has_work = sync(&mut self.node, &mut self.ready, &mut self.observer)?;
+        self.observer.wait_for_disk().await;
         if let Some(cluster) = &mut self.cluster {
             cluster.send(self.node.take_signals(), &self.ready.messages)?;
         }
@@ -253,6 +258,14 @@ impl<D: Disk> Host<D> {
     }
 }
 
+/// [`Node::ready`] in view of an observer.
+fn sync<D: Disk>(node: &mut HostNode<D>, ready: &mut Ready, observer: &mut impl Observer<D>) -> Result<bool, Error> {
+    observer.before_sync(node);
+    let has_work = node.ready(ready)?;
+    observer.after_sync(node, ready);
+    Ok(has_work)
+}
+
 fn is_alone<D: Disk>(node: &HostNode<D>) -> bool {
     node.raft().members().others(node.id()).next().is_none()
 }
@@ -264,6 +277,7 @@ pub(crate) fn start<D: Disk>(
     plugins: &Plugins,
     disk: &DeferringDisk<D>,
     seed: u64,
+    observer: &mut impl Observer<D>,
 ) -> Result<HostNode<D>, Error> {
     let store = |freshness| settings.open_store(disk, freshness, plugins);
     let mut node = Node::open(config(description, settings), disk.clone(), seed, store)?;
@@ -273,9 +287,10 @@ pub(crate) fn start<D: Disk>(
     if description.allows_compression() {
         node.compress(settings.compression.unwrap_or_default());
     }
+    observer.opened(&node);
     // Nobody else can vote, so the node leads at once, or as soon as it has installed a snapshot that it had begun with.
     while is_alone(&node) {
-        while node.ready(&mut Ready::default())? {}
+        while sync(&mut node, &mut Ready::default(), observer)? {}
         if node.raft().role() == Role::Leader {
             break;
         }

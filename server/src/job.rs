@@ -29,14 +29,27 @@ impl<D: Disk> Job<D> {
 
     /// Runs the statement, and passes its rows on as they come. It blocks its thread while the client does not take them.
     pub(crate) fn stream(self, workers: Option<StoreWorkers<'_, AnyStorage<DeferringDisk<D>>>>) {
+        self.run_on(workers, &|| {}, |parts, part| {
+            parts.blocking_send(part).map_or(ControlFlow::Break(()), ControlFlow::Continue)
+        });
+    }
+
+    /// Runs the statement, and calls `pause` between its steps. `send` waits until the client has room for a part of the rows,
+    /// and breaks if the client is gone.
+    pub fn run_on(
+        self,
+        workers: Option<StoreWorkers<'_, AnyStorage<DeferringDisk<D>>>>,
+        pause: &dyn Fn(),
+        send: impl Fn(&Sender<Output>, Output) -> ControlFlow<()>,
+    ) {
         let Self { statement, replica, files, parts, inbox } = self;
         let done = match parts {
             Some(parts) => {
-                let mut take = |part| parts.blocking_send(part).map_or(ControlFlow::Break(()), ControlFlow::Continue);
-                statement.run_on(workers, &replica, Some(&files), &|| {}, Some(&mut take))
+                statement.run_on(workers, &replica, Some(&files), pause, Some(&mut |part| send(&parts, part)))
             }
-            None => statement.run_on(workers, &replica, Some(&files), &|| {}, None),
+            None => statement.run_on(workers, &replica, Some(&files), pause, None),
         };
+        pause();
         if let Some(inbox) = inbox.upgrade() {
             // A node that has stopped needs no results.
             let _ = inbox.send(Message::Done(Box::new(done)));

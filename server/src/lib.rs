@@ -22,6 +22,7 @@ pub mod keys;
 mod link;
 mod local;
 mod observe;
+mod observer;
 mod orphans;
 mod passwords;
 mod process;
@@ -45,8 +46,9 @@ pub use settings::{Settings, SharedSettings};
 #[doc(hidden)]
 pub mod hosting {
     pub use crate::cluster::Remote;
-    pub use crate::host::Ending;
+    pub use crate::host::{Ending, HostNode};
     pub use crate::job::Job;
+    pub use crate::observer::Observer;
     pub use crate::process::{Listeners, Process};
     pub use crate::runtime::{Listener, Origin, Runtime, Socket, Task};
 }

@@ -22,6 +22,7 @@ use crate::host::{Ending, Host, TICK};
 use crate::hub::{Hub, Message};
 use crate::job::Job;
 use crate::link::Link;
+use crate::observer::Observer;
 use crate::orphans;
 use crate::passwords::FirstPassword;
 use crate::runtime::{self, Listener, Origin, Runtime, Socket};
@@ -31,8 +32,8 @@ use crate::settings::SharedSettings;
 const FAREWELL: Duration = Duration::from_secs(2);
 
 /// A node that is open, and does not run yet.
-pub struct Process<D: Disk> {
-    host: Box<Host<D>>,
+pub struct Process<D: Disk, O = ()> {
+    host: Box<Host<D, O>>,
     hub: Hub,
     reception: Reception,
     gate: Gate,
@@ -60,6 +61,21 @@ impl<D: Disk> Process<D> {
         peer: Option<SocketAddr>,
         plugins: &Plugins,
     ) -> Result<Self, Error> {
+        Self::open_observed(runtime, disk, settings, sql, peer, plugins, ()).await
+    }
+}
+
+impl<D: Disk, O: Observer<D>> Process<D, O> {
+    /// Like [`Process::open`], with an observer of the node's turns.
+    pub async fn open_observed(
+        runtime: Arc<dyn Runtime>,
+        disk: D,
+        settings: SharedSettings,
+        sql: SocketAddr,
+        peer: Option<SocketAddr>,
+        plugins: &Plugins,
+        observer: O,
+    ) -> Result<Self, Error> {
         let fixed = settings.get();
         let addresses = Addresses::of(&fixed, sql, peer)?;
         let (gate, password) = (Gate::new(settings.clone())?, FirstPassword::read(&fixed)?);
@@ -80,7 +96,7 @@ impl<D: Disk> Process<D> {
         let start = |addresses| Cluster::start(place, description.clone(), addresses, &network, &hub, departed);
         let cluster = addresses.map(start).transpose()?;
         let reception = Reception::new(network, cluster.as_ref(), hub.clone());
-        let mut host = Host::open(&disk, &description, cluster, &hub, messages, plugins)?;
+        let mut host = Host::open(&disk, &description, cluster, &hub, messages, plugins, observer)?;
         host.offer_settings(&hub.settings);
         Ok(Self { host: Box::new(host), hub, reception, gate, password, departures })
     }

@@ -1,0 +1,26 @@
+//! Lets the simulator look at a node in each turn, and give its disk time. A real server has the observer `()`, which does nothing.
+
+use engine::disk::Disk;
+use engine::node::Ready;
+
+use crate::host::HostNode;
+
+pub trait Observer<D: Disk> {
+    /// The node has recovered from its disk, and has had no turn yet.
+    fn opened(&mut self, _node: &HostNode<D>) {}
+
+    /// The node has taken the inputs of a turn, and is about to write.
+    fn before_sync(&mut self, _node: &HostNode<D>) {}
+
+    /// The turn is durable. Nothing of it has left the node yet.
+    fn after_sync(&mut self, _node: &HostNode<D>, _ready: &Ready) {}
+
+    /// The calls of a simulated disk return at once. Their time passes here, before the messages and replies leave.
+    fn wait_for_disk(&mut self) -> impl Future<Output = ()>;
+}
+
+impl<D: Disk> Observer<D> for () {
+    fn wait_for_disk(&mut self) -> impl Future<Output = ()> {
+        std::future::ready(())
+    }
+}
