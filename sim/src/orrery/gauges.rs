@@ -2,11 +2,12 @@
 //!
 //! Each bound follows from how the engine works.
 
-use engine::disk::is_file_of_keyring;
+use engine::disk::{Disk, is_file_of_keyring};
 use engine::mvcc;
+use engine::node::Node;
 use engine::node::protocol::next_transaction;
 use engine::raft::Role;
-use engine::storage::{AnyStorage, Status, Storage as _, Survey, closed};
+use engine::storage::{AnyStorage, Status, Storage, Survey, closed};
 use scenarios::{EngineOptions, StorageOptions};
 
 use super::node::OrreryNode;
@@ -20,23 +21,11 @@ const FILES: u64 = 8;
 /// Only a batch begins a checkpoint. So a log of pages can keep what the batches during the last checkpoint wrote.
 const LAST_BATCHES: u64 = 4 << 20;
 
-/// Reads a node's gauges. `clients` may be connected.
-pub fn read(
-    OrreryNode { node, disk, checks_all_data, .. }: &OrreryNode,
-    options: &EngineOptions,
-    clients: u64,
-) -> Result<Vec<Gauge>, mvcc::Error> {
-    let records = options.outcome_retention.map(|_| node.machine().records(0, usize::MAX)).transpose()?;
-    let (raft, store, backlog) = (node.raft(), node.machine().store(), node.backlog());
+/// What a node holds for its clients, whatever its options are. `clients` may be connected.
+pub fn of_requests<D: Disk, S: Storage>(node: &Node<D, S>, clients: u64) -> Vec<Gauge> {
+    let (store, backlog) = (node.machine().store(), node.backlog());
     let gauge = |name, value, bound| Gauge { name, value, bound };
-    // An LSM tree has as many tables as its manifest names, and it sets all of its files aside.
-    let tables: u64 = store.storage().lsm_levels().iter().map(|level| level.tables).sum();
-    let is_lsm = matches!(store.storage(), AnyStorage::Lsm(_));
-    let is_aside = |path: &str| is_lsm && path.starts_with("store/") && path.ends_with(".damaged");
-    let is_marker = |path: &str| path.rsplit('/').next().and_then(closed::label).is_some();
-    let is_counted = |path: &str| !is_aside(path) && !is_file_of_keyring(path) && !is_marker(path);
-    let files = disk.files().iter().filter(|(path, _)| is_counted(path)).count() as u64;
-    let mut gauges = vec![
+    vec![
         gauge("sessions", node.connections() as u64, clients),
         // The gateway sends a lost proposal or read again until the log or the leader has answered it.
         gauge("unanswered-requests", backlog.unanswered as u64, 0),
@@ -46,8 +35,27 @@ pub fn read(
         // The leader abandons a stage without a gateway, and spilled writes end with their transaction.
         gauge("open-stages", store.open_stages().count() as u64, 0),
         gauge("ended-spills", u64::from(store.has_leftovers()), 0),
-        gauge("files", files, FILES + tables),
-    ];
+    ]
+}
+
+/// Reads a node's gauges. `clients` may be connected.
+pub fn read(
+    OrreryNode { node, disk, checks_all_data, .. }: &OrreryNode,
+    options: &EngineOptions,
+    clients: u64,
+) -> Result<Vec<Gauge>, mvcc::Error> {
+    let records = options.outcome_retention.map(|_| node.machine().records(0, usize::MAX)).transpose()?;
+    let mut gauges = of_requests(node, clients);
+    let (raft, store) = (node.raft(), node.machine().store());
+    let gauge = |name, value, bound| Gauge { name, value, bound };
+    // An LSM tree has as many tables as its manifest names, and it sets all of its files aside.
+    let tables: u64 = store.storage().lsm_levels().iter().map(|level| level.tables).sum();
+    let is_lsm = matches!(store.storage(), AnyStorage::Lsm(_));
+    let is_aside = |path: &str| is_lsm && path.starts_with("store/") && path.ends_with(".damaged");
+    let is_marker = |path: &str| path.rsplit('/').next().and_then(closed::label).is_some();
+    let is_counted = |path: &str| !is_aside(path) && !is_file_of_keyring(path) && !is_marker(path);
+    let files = disk.files().iter().filter(|(path, _)| is_counted(path)).count() as u64;
+    gauges.push(gauge("files", files, FILES + tables));
     if *checks_all_data {
         gauges.push(gauge("uncollected-versions", store.uncollected()? as u64, 0));
     }

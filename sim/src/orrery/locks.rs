@@ -2,11 +2,12 @@
 
 use checkers::Violation;
 use checkers::locks::{self, Lock};
+use engine::disk::Disk;
 use engine::locks::Entry;
+use engine::node::Node;
+use engine::storage::Storage;
 
-use super::node::OrreryNode;
-
-pub fn check(OrreryNode { node, .. }: &OrreryNode) -> Result<(), Violation> {
+pub fn check<D: Disk, S: Storage>(node: &Node<D, S>) -> Result<(), Violation> {
     let entries = node.locks();
     // Only the leader's own gateway releases locks without delay. The others are checked when the cluster is at rest.
     let is_gone = |Entry { owner, .. }: &&Entry| {

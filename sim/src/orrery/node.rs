@@ -245,7 +245,7 @@ fn death(error: Error) -> Death {
 }
 
 /// The term of a log entry, and a hash of its content.
-fn content(entry: &Entry) -> (u64, u64) {
+pub(crate) fn content(entry: &Entry) -> (u64, u64) {
     let hash = match &entry.payload {
         Payload::Empty => 0,
         Payload::Command(command) => xxh3_64(command),
@@ -255,7 +255,11 @@ fn content(entry: &Entry) -> (u64, u64) {
     (entry.term, hash)
 }
 
-fn voters(members: &Members) -> Voters {
+pub(crate) fn hard_state(raft::HardState { term, vote, recovering }: raft::HardState) -> HardState {
+    HardState { term, vote: vote.map(usize::from), recovering: recovering.is_some() }
+}
+
+pub(crate) fn voters(members: &Members) -> Voters {
     let sets = [&members.voters, &members.outgoing].into_iter().filter(|set| !set.is_empty());
     sets.map(|set| set.iter().map(|&id| usize::from(id)).collect()).collect()
 }
@@ -328,11 +332,7 @@ impl Node for OrreryNode {
         output.applied.clear();
         let applied = self.ready.applied.iter();
         output.applied.extend(applied.map(|(index, decided)| (*index, Decided::digest(decided.as_ref()))));
-        output.hard_state = self.ready.hard_state.map(|raft::HardState { term, vote, recovering }| HardState {
-            term,
-            vote: vote.map(usize::from),
-            recovering: recovering.is_some(),
-        });
+        output.hard_state = self.ready.hard_state.map(hard_state);
         output.asked = self.ready.asked;
         output.answered.clone_from(&self.ready.answered);
         Ok(more)
@@ -482,7 +482,7 @@ impl Node for OrreryNode {
         // Most turns do not change the table.
         let steps = self.node.lock_steps();
         if self.lock_steps.replace(steps) != steps {
-            locks::check(self)?;
+            locks::check(&self.node)?;
         }
         self.watch.check()
     }

@@ -32,7 +32,7 @@ thread_local! {
     static STACKS: RefCell<Vec<DefaultStack>> = const { RefCell::new(Vec::new()) };
 }
 
-pub(super) fn take_stack(bytes: usize) -> DefaultStack {
+pub(crate) fn take_stack(bytes: usize) -> DefaultStack {
     STACKS.with_borrow_mut(Vec::pop).unwrap_or_else(|| stacks::for_coroutine(bytes))
 }
 
@@ -126,14 +126,19 @@ impl Running {
     }
 }
 
-/// The engine catches panics in statements, so the stack cannot be unwound from outside. The statement ends by itself: its
-/// node is gone, which has cancelled it.
 impl Drop for Running {
     fn drop(&mut self) {
-        let Some(mut coroutine) = self.coroutine.take() else { return };
-        while !coroutine.done() {
-            coroutine.resume(());
+        if let Some(coroutine) = self.coroutine.take() {
+            finish(coroutine);
         }
-        keep_stack(coroutine.into_stack());
     }
+}
+
+/// The engine catches panics in statements, so the stack cannot be unwound from outside. The statement ends by itself: its
+/// node is gone, which has cancelled it.
+pub(crate) fn finish<Yield, Return>(mut coroutine: Coroutine<(), Yield, Return>) {
+    while !coroutine.done() {
+        coroutine.resume(());
+    }
+    keep_stack(coroutine.into_stack());
 }

@@ -14,7 +14,7 @@ use crate::hardware::draw::{Dice, below};
 /// Each has a stack. More workers would only take fewer parts each.
 const MAX_WORKERS: usize = 4;
 
-pub(super) struct Interleaved<'a> {
+pub(crate) struct Interleaved<'a> {
     pub dice: RefCell<Dice>,
     pub stack_bytes: usize,
     /// Stops the statement.

@@ -5,17 +5,28 @@ use std::fmt;
 use std::rc::Rc;
 use std::time::Duration;
 
+use engine::sql::SqlState;
 use madsim::time::sleep;
 use scenarios::FaultsMode;
 use serde::{Deserialize, Serialize};
 use sim_core::machine::scaled;
 use sim_hardware::faults::FaultName;
+use tokio::sync::oneshot;
 
+use super::damage;
 use super::machines::{Machine, World};
 use super::network::ip_of;
 use super::scenario::MAX_MACHINES;
-use crate::hardware::draw::{Draw, below};
+use super::triggers::Trigger;
+use crate::hardware::draw::{Draw, below, chance};
 use crate::systems::Overrides;
+use crate::systems::source::Source;
+
+/// If no probe has triggered a fault by then, it hits its own target.
+const PROBE_PATIENCE: Duration = Duration::from_secs(2);
+
+/// For so many seconds, damage waits for a moment at which the cluster can survive it.
+const DAMAGE_PATIENCE: u64 = 2;
 
 /// A fault with its time and its target.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -29,6 +40,8 @@ pub struct Step {
     pub target: u8,
     /// How long it lasts.
     pub for_ms: u16,
+    #[serde(default)]
+    trigger: Trigger,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -55,9 +68,22 @@ pub enum Fault {
     Transfer,
     Join,
     Remove,
+    /// The jobs of the target stand still, while its node goes on.
+    HoldJobs,
+    /// No call of the disk returns.
+    DiskStall,
+    /// Some reads, writes or syncs fail.
+    DiskErrors,
+    FullDisk,
+    /// The power fails, and a sector of the log or of the store is damaged.
+    Damage,
+    /// The power fails, and the log, the store or both are lost.
+    Wipe,
+    /// The time of day jumps by up to an hour, and back at the end.
+    ClockJump,
 }
 
-pub(super) const NAMES: [(Fault, FaultName); 12] = [
+const NAMES: [(Fault, FaultName); 19] = [
     (Fault::Kill, FaultName::Kill),
     (Fault::Stop, FaultName::Terminate),
     (Fault::PowerLoss, FaultName::PowerLoss),
@@ -70,7 +96,41 @@ pub(super) const NAMES: [(Fault, FaultName); 12] = [
     (Fault::Transfer, FaultName::Transfer),
     (Fault::Join, FaultName::Members),
     (Fault::Remove, FaultName::Members),
+    (Fault::HoldJobs, FaultName::Starve),
+    (Fault::DiskStall, FaultName::SlowDisk),
+    (Fault::DiskErrors, FaultName::DiskErrors),
+    (Fault::FullDisk, FaultName::FullDisk),
+    (Fault::Damage, FaultName::Damage),
+    (Fault::Wipe, FaultName::Damage),
+    (Fault::ClockJump, FaultName::Clock),
 ];
+
+pub(super) fn names() -> Vec<FaultName> {
+    sim_hardware::faults::names(&NAMES)
+}
+
+pub(super) fn draw(source: &Source, overrides: &Overrides) -> Vec<Step> {
+    let random = &mut source.stream("faults", 0);
+    // Each seed turns some kinds of faults off, so that the others come more often.
+    let mut kinds = Fault::allowed(overrides);
+    kinds.retain(|_| overrides.named_faults.is_some() || chance(random, 600_000));
+    let aimed: Vec<Fault> = kinds.iter().flat_map(|&fault| std::iter::repeat_n(fault, fault.aimed_weight())).collect();
+    let count = if kinds.is_empty() { 0 } else { 2 + below(random, 12) };
+    let mut steps: Vec<Step> = Vec::new();
+    for _ in 0..count {
+        let step = match (below(random, 4), steps.last_mut()) {
+            (0, _) if !aimed.is_empty() => Step::draw(&aimed, Trigger::Probe, random),
+            (1, Some(previous)) if !aimed.is_empty() => {
+                // The clients work until the time of the last step, so a chain must not fall behind its times.
+                previous.for_ms %= 1_500;
+                Step { after_ms: previous.for_ms / 2, ..Step::draw(&aimed, Trigger::Chain, random) }
+            }
+            _ => Step::draw(&kinds, Trigger::Time, random),
+        };
+        steps.push(step);
+    }
+    steps
+}
 
 impl Fault {
     pub(super) fn allowed(overrides: &Overrides) -> Vec<Self> {
@@ -96,35 +156,118 @@ impl Fault {
             Self::Transfer => "transfer",
             Self::Join => "join",
             Self::Remove => "removal",
+            Self::HoldJobs => "held jobs",
+            Self::DiskStall => "disk stall",
+            Self::DiskErrors => "disk errors",
+            Self::FullDisk => "full disk",
+            Self::Damage => "damaged sector",
+            Self::Wipe => "lost files",
+            Self::ClockJump => "clock jump",
+        }
+    }
+
+    /// The name under which its overlaps with the workload are counted.
+    pub(super) fn class(self) -> &'static str {
+        match self {
+            Self::Kill | Self::Stop | Self::PowerLoss | Self::Move => "crash",
+            Self::Pause | Self::HoldJobs => "pause",
+            Self::Partition | Self::Deafness | Self::Stall | Self::Reset => "network",
+            Self::DiskStall | Self::DiskErrors | Self::FullDisk => "disk",
+            Self::Damage | Self::Wipe => "damage",
+            Self::ClockJump => "clock",
+            Self::Transfer | Self::Join | Self::Remove => "members-fault",
+        }
+    }
+
+    /// Its share of the faults that wait for an event on one machine. Crashes depend most on their moment.
+    fn aimed_weight(self) -> usize {
+        match self {
+            Self::PowerLoss => 6,
+            Self::Kill | Self::DiskErrors => 3,
+            Self::Stall | Self::Reset | Self::Join => 0,
+            _ => 1,
         }
     }
 }
 
 impl Step {
-    pub(super) fn draw(kinds: &[Fault], random: &mut impl Draw) -> Self {
+    fn draw(kinds: &[Fault], trigger: Trigger, random: &mut impl Draw) -> Self {
         Self {
             after_ms: below(random, 1_200) as u16,
             fault: kinds[below(random, kinds.len() as u64) as usize],
             target: below(random, 8).saturating_sub(2) as u8,
             // Some last longer than each timeout of the server.
             for_ms: if below(random, 2) == 0 { below(random, 7_000) } else { scaled(random, 2_000) } as u16,
+            trigger,
         }
     }
 
     /// Begins the fault, and ends it after its time.
     pub(super) async fn happen(self, world: Rc<World>) {
-        let machine = self.machine(&world).await;
-        world.record.note(format!("fault: {} at m{}", self.fault.name(), machine.number));
-        world.record.count_fault(self.fault.name());
-        world.active_faults.update(|count| count + 1);
-        self.act(&world, &machine).await;
-        world.active_faults.update(|count| count - 1);
+        world.is_disturbed.set(true);
+        let (ended, end) = oneshot::channel();
+        let previous = world.triggers.link(end);
+        let machine = match self.wait_for_trigger(&world, previous).await {
+            Some(machine) => machine,
+            None => self.machine(&world).await,
+        };
+        if self.is_possible(&world, &machine).await {
+            world.record.note(format!("fault: {} at m{}", self.fault.name(), machine.number));
+            world.record.count_fault(self.fault.name());
+            let _active = world.record.overlaps.begin(self.fault.class());
+            world.active_faults.update(|count| count + 1);
+            self.act(&world, &machine).await;
+            world.active_faults.update(|count| count - 1);
+        } else {
+            world.record.note(format!("held back: {} at m{}", self.fault.name(), machine.number));
+        }
+        // Only a chain waits for it.
+        drop(ended.send(machine));
+    }
+
+    /// Returns the machine of the event, if there was one.
+    async fn wait_for_trigger(
+        self,
+        world: &World,
+        previous: Option<oneshot::Receiver<Rc<Machine>>>,
+    ) -> Option<Rc<Machine>> {
+        match self.trigger {
+            Trigger::Time => None,
+            Trigger::Probe => {
+                let (machine, probe) =
+                    world.runtime.timeout(PROBE_PATIENCE, world.triggers.next_probe()).await?.ok()?;
+                world.record.note(format!("on m{}, {probe}", machine.number));
+                Some(machine)
+            }
+            Trigger::Chain => {
+                let machine = previous?.await.ok()?;
+                // A server reads its disk at once, and then takes a while to catch up.
+                if world.below(2) == 0 {
+                    sleep(Duration::from_millis(world.below(400) as u64)).await;
+                }
+                Some(machine)
+            }
+        }
+    }
+
+    async fn is_possible(self, world: &World, machine: &Machine) -> bool {
+        match self.fault {
+            Fault::Damage | Fault::Wipe => {
+                world.within(DAMAGE_PATIENCE, async || damage::is_survivable(world, machine)).await
+            }
+            Fault::Join => world.machines().iter().filter(|other| !other.is_guest).count() < MAX_MACHINES.into(),
+            // A damaged node needs a quorum of others.
+            Fault::Remove => world.members().iter().all(|member| member.health.is_intact()),
+            _ => true,
+        }
     }
 
     async fn act(self, world: &Rc<World>, machine: &Rc<Machine>) {
         let duration = Duration::from_millis(self.for_ms.into());
         match self.fault {
-            Fault::Kill | Fault::Stop | Fault::PowerLoss | Fault::Move => self.restart(world, machine).await,
+            Fault::Kill | Fault::Stop | Fault::PowerLoss | Fault::Move | Fault::Damage | Fault::Wipe => {
+                self.restart(world, machine).await;
+            }
             Fault::Pause => {
                 machine.pause();
                 sleep(duration).await;
@@ -148,12 +291,41 @@ impl Step {
                 let result = world.remote(&world.any_member()).transfer(to).await;
                 world.record.note(format!("the transfer to {to:?}: {}", said(result)));
             }
-            Fault::Join if world.machine_count() < MAX_MACHINES.into() => world.start(&world.add_machine(false)),
-            Fault::Join => {}
+            Fault::Join => world.start(&world.add_machine(false)),
             Fault::Remove => {
                 let Some(id) = machine.id.get() else { return };
+                machine.health.may_leave.set(true);
                 let result = world.remote(&world.any_member()).remove(id).await;
                 world.record.note(format!("the removal of node {id}: {}", said(result)));
+            }
+            Fault::HoldJobs => {
+                machine.jobs_held.extend(duration);
+                sleep(duration).await;
+            }
+            Fault::DiskStall => {
+                machine.disk_stalled.extend(duration);
+                sleep(duration).await;
+            }
+            Fault::DiskErrors => {
+                // The engine tries a read eight times before it takes the data for lost. At this rate, that never happens.
+                let rates = [(30_000, 0, 0), (0, 30_000, 0), (0, 0, 200_000), (5_000, 5_000, 30_000)];
+                let (read_ppm, write_ppm, sync_ppm) = rates[world.below(rates.len())];
+                machine.disk.set_more_errors(read_ppm, write_ppm, sync_ppm);
+                sleep(duration).await;
+                machine.disk.set_more_errors(0, 0, 0);
+            }
+            Fault::FullDisk => {
+                let free = scaled(&mut world.new_dice(), 4 << 20);
+                machine.was_full.set(true);
+                machine.disk.set_capacity(Some(machine.disk.used() + free));
+                sleep(duration).await;
+                machine.disk.set_capacity(None);
+            }
+            Fault::ClockJump => {
+                let distance_ms = 100 + scaled(&mut world.new_dice(), 3_600_000) as i64;
+                world.network.jump_clock(ip_of(machine.number), [-distance_ms, distance_ms][world.below(2)]);
+                sleep(duration).await;
+                world.network.jump_clock(ip_of(machine.number), 0);
             }
         }
     }
@@ -168,13 +340,20 @@ impl Step {
         match self.fault {
             Fault::Stop => machine.ask_to_end(),
             Fault::PowerLoss => {
-                machine.disk.crash_after(world.below(8) as u32);
+                // What follows an event, such as a recovery or a checkpoint, has more operations than a commit.
+                let operations = if self.trigger == Trigger::Time { 8 } else { 8 << world.below(5) };
+                machine.disk.crash_after(world.below(operations) as u32);
                 // An idle disk has no next operation.
                 sleep(Duration::from_millis(300)).await;
-                machine.disk.call_off_crash();
-                machine.disk.power_loss();
-                world.network.power_off(ip_of(machine.number));
-                machine.kill();
+                world.cut_power(machine);
+            }
+            Fault::Damage => {
+                world.cut_power(machine);
+                damage::damage_sector(world, machine);
+            }
+            Fault::Wipe => {
+                world.cut_power(machine);
+                damage::wipe(world, machine);
             }
             _ => machine.kill(),
         }
@@ -183,6 +362,33 @@ impl Step {
         }
         sleep(Duration::from_millis(self.for_ms.into())).await;
         world.start(machine);
+    }
+}
+
+impl World {
+    /// Ends the faults of the network, the disks and the clocks. Servers can be down afterwards.
+    pub(super) fn heal(&self) {
+        self.is_disturbed.set(false);
+        self.network.cut(BTreeSet::new());
+        self.network.end_stalls();
+        for machine in self.members() {
+            self.network.jump_clock(ip_of(machine.number), 0);
+            machine.disk.call_off_crash();
+            machine.disk.set_more_errors(0, 0, 0);
+            machine.disk.set_capacity(None);
+            machine.disk_stalled.release();
+            machine.jobs_held.release();
+            damage::replace_damaged_store(self, &machine);
+        }
+    }
+
+    /// Whether a fault of a disk in this run explains that a client has got this error.
+    pub(super) fn excuses(&self, state: SqlState) -> bool {
+        match state {
+            SqlState::DISK_FULL => self.machines().iter().any(|machine| machine.was_full.get()),
+            SqlState::IO_ERROR => self.machines().iter().any(|machine| machine.disk_errors() > 0),
+            _ => false,
+        }
     }
 }
 
@@ -199,10 +405,12 @@ fn said(result: Result<(), server::OperatorError>) -> String {
 
 impl fmt::Display for Step {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { after_ms, fault, target, for_ms } = *self;
+        let Self { after_ms, fault, target, for_ms, trigger } = *self;
         write!(f, "after {after_ms} ms: {}", fault.name())?;
         match (fault, target) {
             (Fault::Stall | Fault::Reset | Fault::Join, _) => {}
+            _ if trigger == Trigger::Probe => f.write_str(" where a probe is passed")?,
+            _ if trigger == Trigger::Chain => f.write_str(" where the fault before ends")?,
             (_, 0) => f.write_str(" at the leader")?,
             _ => write!(f, " at member {target}")?,
         }

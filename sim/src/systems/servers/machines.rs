@@ -1,6 +1,6 @@
 //! The machines of a run, and the server processes that start and end on them.
 
-use std::cell::{Cell, RefCell};
+use std::cell::{Cell, OnceCell, RefCell};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::pin::Pin;
@@ -8,22 +8,30 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use engine::disk::DeferringDisk;
+use checkers::raft::Monitor;
+use engine::disk::{self, DeferringDisk, ErrorKind};
+use engine::node;
 use engine::plugin::Plugins;
 use engine::storage::{self, AnyStorage};
 use madsim::runtime::{Handle, NodeHandle};
 use madsim::time::sleep;
-use scenarios::streams::stream;
-use server::hosting::{Ending, Job, Listeners, Process, Remote, Runtime};
+use server::hosting::{Ending, Listeners, Process, Remote, Runtime};
 use server::{ReplicaState, Settings, SharedSettings, Status};
 use tokio::sync::oneshot;
 
 use super::Scenario;
+use super::damage::Health;
+use super::hold::Hold;
+use super::jobs::Jobs;
 use super::network::{Network, elapsed, ip_of};
+use super::observer::ProcessObserver;
 use super::record::Record;
+use super::rest::Inspection;
 use super::stores::Store;
-use crate::hardware::disk::{DiskOptions, SimDisk};
-use crate::hardware::draw::{Dice, below};
+use super::triggers::Triggers;
+use crate::hardware::disk::SimDisk;
+use crate::hardware::draw::{Dice, Draw as _, below};
+use crate::orrery::encryption::{self, Files};
 use crate::run::verdict::{Finding, Verdict};
 
 /// The number of the machine of the clients and of the operator. No fault hits it.
@@ -38,6 +46,13 @@ pub struct World {
     pub runtime: Arc<dyn Runtime>,
     /// How many faults have begun and not ended.
     pub active_faults: Cell<u32>,
+    /// Set from the first fault until [`World::heal`].
+    pub(super) is_disturbed: Cell<bool>,
+    pub(super) triggers: Triggers,
+    /// `None` after [`World::end_monitoring`].
+    pub(super) monitor: RefCell<Option<Monitor>>,
+    /// Starts the servers that their disks have stopped.
+    supervisor: OnceCell<NodeHandle>,
     dice: RefCell<Dice>,
     machines: RefCell<Vec<Rc<Machine>>>,
 }
@@ -57,6 +72,14 @@ pub struct Machine {
     pub store: Cell<Store>,
     /// Set while a trial has made its log or its data differ from those of the others.
     pub is_odd: Cell<bool>,
+    pub(super) health: Health,
+    pub(super) disk_stalled: Hold,
+    pub(super) jobs_held: Hold,
+    /// Whether a fault has ever filled its disk.
+    pub(super) was_full: Cell<bool>,
+    pub(super) inspection: RefCell<Inspection>,
+    /// For keys and nonces.
+    entropy: RefCell<Dice>,
 }
 
 enum State {
@@ -72,9 +95,34 @@ enum State {
 }
 
 impl Machine {
-    /// Opens the store while no server runs. It has the server's type of disk, because another one would compile all engines again.
-    pub fn open_store(&self) -> Result<AnyStorage<DeferringDisk<SimDisk>>, storage::Error> {
-        AnyStorage::open(DeferringDisk::new(self.disk.clone()), server::directory::STORE, self.store.get().engine())
+    /// The disk above its encryption, for one process.
+    pub fn unlock(&self) -> Result<Files, disk::Error> {
+        encryption::unlock(&self.disk, self.store.get().encrypted, self.entropy.borrow_mut().draw())
+    }
+
+    /// Opens the store while no server runs.
+    pub fn open_store(&self) -> Result<AnyStorage<DeferringDisk<Files>>, storage::Error> {
+        self.store.get().open(&self.unlock()?)
+    }
+
+    /// How many calls of its disk have failed with an I/O error.
+    pub fn disk_errors(&self) -> u64 {
+        let counters = self.disk.counters();
+        counters.eio_reads + counters.eio_writes + counters.eio_syncs
+    }
+
+    /// Whether a fault of the disk explains the end of a process, which has begun after so many errors of the disk.
+    fn disk_explains(&self, error: &server::Error, earlier_errors: u64) -> bool {
+        let cause = match error {
+            server::Error::Node(node::Error::Storage(error)) if error.is_loss() => return !self.health.is_intact(),
+            server::Error::Node(node::Error::Storage(storage::Error::Disk(cause)))
+            | server::Error::Directory(server::directory::Error::Disk { reason: cause, .. }) => cause,
+            _ => return false,
+        };
+        match cause.kind {
+            ErrorKind::NoSpace => self.was_full.get(),
+            _ => self.disk_errors() > earlier_errors || !self.health.is_intact(),
+        }
     }
 
     pub fn peer_address(&self) -> SocketAddr {
@@ -139,6 +187,10 @@ impl World {
             dice: RefCell::new(Dice::of([scenario.seed, 2, 0, 0])),
             runtime: network.runtime(ip_of(OUTSIDE), 100),
             active_faults: Cell::new(0),
+            is_disturbed: Cell::new(false),
+            triggers: Triggers::new(scenario.seed),
+            monitor: RefCell::new(Some(Monitor::new(usize::from(u8::MAX) + 1))),
+            supervisor: OnceCell::new(),
             machines: RefCell::default(),
             scenario,
             record,
@@ -150,14 +202,27 @@ impl World {
         below(&mut *self.dice.borrow_mut(), bound as u64) as usize
     }
 
+    /// A source of choices for one task.
+    pub fn new_dice(&self) -> Dice {
+        Dice::of([self.dice.borrow_mut().draw(), 0, 0, 0])
+    }
+
+    /// Turns the monitor of Raft off for the rest of the run.
+    pub fn end_monitoring(&self) {
+        if let Some(monitor) = self.monitor.take() {
+            self.record.compared("raft", monitor.comparisons());
+        }
+    }
+
     /// A violation that is found now.
     pub fn violation(&self, kind: fn(Finding) -> Verdict, checker: &str, anomaly: &str, message: String) -> Verdict {
         self.record.note(format!("found: {message}"));
         kind(self.record.finding(checker, anomaly, message))
     }
 
-    pub fn machine_count(&self) -> usize {
-        self.machines.borrow().len()
+    /// All machines so far, also guests and those that were removed.
+    pub fn machines(&self) -> Vec<Rc<Machine>> {
+        self.machines.borrow().clone()
     }
 
     /// The machines whose nodes are in the cluster, or about to join it.
@@ -169,6 +234,10 @@ impl World {
 
     /// Kills all servers, and counts what their hardware has done.
     pub fn end(&self) {
+        self.end_monitoring();
+        if let Some(supervisor) = self.supervisor.get() {
+            Handle::current().kill(supervisor.id());
+        }
         let machines = self.machines.borrow();
         machines.iter().for_each(|machine| machine.kill());
         let counts = &mut *self.record.counts();
@@ -183,10 +252,10 @@ impl World {
 
     /// A new machine with an empty disk.
     pub fn add_machine(&self, is_guest: bool) -> Rc<Machine> {
-        let number = self.machine_count() as u8 + 1;
+        let number = self.machines.borrow().len() as u8 + 1;
         let machine = Rc::new(Machine {
             number,
-            disk: SimDisk::new(DiskOptions::default(), stream(self.scenario.seed, "disk", number.into())),
+            disk: self.scenario.environment.new_disk(self.scenario.seed, number),
             node: Handle::current().create_node().ip(ip_of(number)).build(),
             port: Cell::new(7_000),
             state: RefCell::new(State::Down),
@@ -194,6 +263,12 @@ impl World {
             store: Cell::new(self.scenario.store_of(number)),
             is_guest,
             is_odd: Cell::new(false),
+            health: Health::default(),
+            disk_stalled: Hold::default(),
+            jobs_held: Hold::default(),
+            was_full: Cell::new(false),
+            inspection: RefCell::default(),
+            entropy: Dice::of([self.scenario.seed, 4, number.into(), 0]).into(),
         });
         self.machines.borrow_mut().push(Rc::clone(&machine));
         machine
@@ -219,9 +294,35 @@ impl World {
         let node = Handle::current().get_node(machine.node.id()).expect("nodes of madsim stay");
         let (world, machine) = (Rc::clone(self), Rc::clone(machine));
         spawn_on(&node, async move {
+            let earlier_errors = machine.disk_errors();
             let result = world.serve(&machine, join, ended).await;
-            world.note_end(&machine, result);
+            world.note_end(&machine, result, earlier_errors);
         });
+    }
+
+    fn restart_soon(self: &Rc<Self>, machine: &Rc<Machine>) {
+        let supervisor = self.supervisor.get_or_init(|| Handle::current().create_node().build());
+        let (world, machine) = (Rc::clone(self), Rc::clone(machine));
+        spawn_on(supervisor, async move {
+            sleep(Duration::from_millis(100 + world.below(500) as u64)).await;
+            world.start(&machine);
+        });
+    }
+
+    pub fn cut_power(&self, machine: &Machine) {
+        machine.disk.call_off_crash();
+        machine.disk.power_loss();
+        self.network.power_off(ip_of(machine.number));
+        machine.kill();
+    }
+
+    /// For a task of the machine. Never returns if the power has failed in a call of the disk, whose error need not end the node.
+    pub async fn halt_without_power(&self, machine: &Machine) {
+        if !machine.disk.is_running() {
+            self.record.note(format!("m{} has lost its power", machine.number));
+            self.cut_power(machine);
+            std::future::pending::<()>().await;
+        }
     }
 
     /// Looks at the disk, because a restart would repair the node and so hide the alarm.
@@ -246,26 +347,16 @@ impl World {
         listeners.clients.push(self.network.listen(sql).await);
         listeners.peers.push(self.network.listen(peer).await);
         let runtime = self.network.runtime(ip_of(machine.number), 90 + self.below(21) as u32);
-        let process = Process::open(
-            runtime,
-            machine.disk.clone(),
-            self.settings(machine, join),
-            sql,
-            Some(peer),
-            &Plugins::default(),
-        )
-        .await?;
+        let files = machine.unlock().map_err(node::Error::from)?;
+        let settings = self.settings(machine, join);
+        let observer = ProcessObserver::new(self, machine);
+        let jobs = Jobs::new(self, machine);
+        let process =
+            Process::open_observed(runtime, files, settings, sql, Some(peer), &Plugins::default(), observer).await?;
         let (ready, id) = oneshot::channel();
         let (world, announced) = (Rc::clone(self), Rc::clone(machine));
         madsim::task::spawn_local(async move { id.await.map(|id| world.note_ready(&announced, id)) });
-        let start_job = |job: Job<SimDisk>| {
-            let duration = Duration::from_millis(self.below(50) as u64);
-            madsim::task::spawn_local(async move {
-                sleep(duration).await;
-                job.run();
-            });
-        };
-        process.run(listeners, start_job, ready, async { drop(ended.await) }).await
+        process.run(listeners, |job| jobs.start(job), ready, async { drop(ended.await) }).await
     }
 
     fn settings(&self, machine: &Machine, join: Vec<String>) -> SharedSettings {
@@ -274,7 +365,6 @@ impl World {
         // The guards against open ports read these two, and the listeners stand for ports that are safe.
         settings.peer_listen = Some(settings.listen);
         settings.join = join;
-        settings.pool_size = 1 << 20;
         settings.flush_entries = 1 + self.below(100);
         settings.raft_log_size = self.scenario.raft_log_size as usize;
         settings.peer_queue_size = self.scenario.peer_queue_size as usize;
@@ -282,6 +372,7 @@ impl World {
         let carried = u64::from(self.scenario.window) * 100_000 / (u64::from(self.scenario.latency_us) + 4_000);
         settings.commit_part_size = settings.commit_part_size.min(carried.max(1) as usize);
         settings.retention = self.scenario.retention as usize;
+        self.scenario.environment.apply_to(&mut settings);
         machine.store.get().apply_to(&mut settings);
         SharedSettings::new(settings)
     }
@@ -301,7 +392,7 @@ impl World {
         }
     }
 
-    fn note_end(&self, machine: &Machine, result: Result<Ending, server::Error>) {
+    fn note_end(self: &Rc<Self>, machine: &Rc<Machine>, result: Result<Ending, server::Error>, earlier_errors: u64) {
         let number = machine.number;
         let state = match result {
             Ok(Ending::Removed) => {
@@ -318,9 +409,12 @@ impl World {
                     return machine.end(State::Refused(error));
                 }
                 let is_contradicted =
-                    machine.is_odd.get() && matches!(error, server::Error::Node(engine::node::Error::Forgot(_)));
+                    machine.is_odd.get() && matches!(error, server::Error::Node(node::Error::Forgot(_)));
                 // A new node gives up if its cluster has no quorum for long.
-                if machine.disk.is_running() && !is_contradicted && !matches!(error, server::Error::Join(_)) {
+                let has_given_up = matches!(error, server::Error::Join(_));
+                if machine.disk_explains(&error, earlier_errors) {
+                    self.restart_soon(machine);
+                } else if machine.disk.is_running() && !is_contradicted && !has_given_up {
                     let message = format!("the server on m{number} has ended without a reason: {error}");
                     self.record.fail(self.violation(Verdict::Safety, "members", "ended", message));
                 }

@@ -56,6 +56,8 @@ struct State {
     reads: u64,
     /// The machines whose time of day was set, and how far it is ahead of the true time.
     clocks: BTreeMap<IpAddr, i64>,
+    /// How far a fault has moved the time of day of a machine, in milliseconds.
+    jumps: BTreeMap<IpAddr, i64>,
     /// The connections that each listener has yet to accept, in the order of madsim's queue.
     backlogs: BTreeMap<SocketAddr, VecDeque<u64>>,
 }
@@ -107,6 +109,7 @@ impl Network {
             opened: 0,
             reads: 0,
             clocks: BTreeMap::new(),
+            jumps: BTreeMap::new(),
             backlogs: BTreeMap::new(),
         })))
     }
@@ -176,6 +179,11 @@ impl Network {
         self.0.write().clocks.insert(ip, ahead_ms);
     }
 
+    /// Moves the time of day of a machine, in place of an earlier jump. With 0, the clock jumps back.
+    pub fn jump_clock(&self, ip: IpAddr, ahead_ms: i64) {
+        self.0.write().jumps.insert(ip, ahead_ms);
+    }
+
     /// To be called on the machine that has the address.
     pub async fn listen(&self, address: SocketAddr) -> Box<dyn Listener> {
         let listener = TcpListener::bind(address).await.expect("the last process of the machine has ended");
@@ -215,10 +223,12 @@ impl Runtime for Madsim {
     }
 
     fn time(&self) -> u64 {
-        match self.network.0.read().clocks.get(&self.ip) {
+        let state = self.network.0.read();
+        let time = match state.clocks.get(&self.ip) {
             Some(ahead_ms) => true_time().saturating_add_signed(*ahead_ms),
             None => BEGINNING_MS + self.now().as_millis() as u64,
-        }
+        };
+        time.saturating_add_signed(state.jumps.get(&self.ip).copied().unwrap_or(0))
     }
 
     fn sleep(&self, duration: Duration) -> Task<'static> {

@@ -13,8 +13,9 @@ use super::faults::cut;
 use super::machines::{Machine, World};
 use super::network::{ip_of, true_time};
 use super::run::settle;
-use super::sql::{Connection, Failure};
+use super::sql::Connection;
 use super::trials::{Broken, require};
+use crate::systems::mixed::Failure;
 
 const DAY_MS: i64 = 86_400_000;
 
@@ -58,6 +59,8 @@ async fn stop(world: &World, machine: &Machine) -> Result<(), Broken> {
 pub(super) async fn old_image(world: &Rc<World>) -> Result<(), Broken> {
     let odd = world.leader().await.ok_or_else(|| Broken("a healthy cluster has no leader".into()))?;
     let (inside, others): (Vec<_>, Vec<_>) = world.members().into_iter().partition(|other| Rc::ptr_eq(other, &odd));
+    // A quorum is about to forget its promises, which breaks the rules of Raft.
+    world.end_monitoring();
     for other in &others {
         other.disk.save_image();
     }

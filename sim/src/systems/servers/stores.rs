@@ -2,19 +2,35 @@
 
 use std::fmt;
 
-use engine::storage::{Compression, Engine};
-use scenarios::streams::stream;
+use engine::disk::DeferringDisk;
+use engine::node::Freshness;
+use engine::plugin::Plugins;
+use engine::storage::{self, AnyStorage, Compaction, Compression, Engine};
+use scenarios::Replacement;
 use serde::{Deserialize, Serialize};
+use server::directory::STORE;
 use server::settings::Settings;
+use sim_core::machine::{Invalid, scaled};
 
-use crate::hardware::draw::{below, chance};
+use crate::hardware::draw::{Draw, below, chance};
+use crate::orrery::encryption::Files;
+use crate::systems::source::Source;
 
+/// Each kind ignores the options that it does not have. Sizes are in bytes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
+#[serde(default, deny_unknown_fields)]
 pub struct Store {
     kind: Kind,
     /// Whether the store, the Raft log and snapshots are compressed.
     compressed: bool,
+    /// Some starts of an encrypted machine rotate its key.
+    pub(super) encrypted: bool,
+    page_size: Option<u32>,
+    pool_size: Option<u32>,
+    pool_replacement: Option<Replacement>,
+    checkpoint_size: Option<u32>,
+    memtable_size: Option<u32>,
+    tiered: bool,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -24,42 +40,126 @@ enum Kind {
     BTree,
     BTreeWithHeap,
     Lsm,
+    BitCask,
 }
 
+const KINDS: [Kind; 8] = [
+    Kind::BTree,
+    Kind::BTree,
+    Kind::BTreeWithHeap,
+    Kind::BTreeWithHeap,
+    Kind::Lsm,
+    Kind::Lsm,
+    Kind::Lsm,
+    Kind::BitCask,
+];
+const PAGE_SIZES: [u32; 10] = [512, 512, 512, 512, 1_024, 1_024, 4_096, 4_096, 8_192, 32_768];
+const REPLACEMENTS: [Replacement; 4] = [Replacement::Clock, Replacement::Lru, Replacement::Lru2, Replacement::Arc];
+
+/// The least size of a pool, a checkpoint or a memtable. That is less than a server accepts, so that the data of a run exceed it.
+const LEAST_SIZE: u32 = 2 << 10;
+
 impl Store {
-    /// Draws the stores that the machines get in turn. Half of the seeds have none, and so the default settings.
-    pub(super) fn draw(seed: u64) -> Vec<Self> {
-        let random = &mut stream(seed, "stores", 0);
-        let count = [0, 0, 1, 3][below(random, 4) as usize];
-        let draw = |_| Self {
-            kind: [Kind::BTree, Kind::BTreeWithHeap, Kind::Lsm][below(random, 3) as usize],
-            compressed: chance(random, 500_000),
-        };
-        (0..count).map(draw).collect()
+    /// Draws the stores that the machines get in turn. Some seeds have none, and so the default settings.
+    pub(super) fn draw(source: &Source) -> Vec<Self> {
+        let random = &mut source.stream("stores", 0);
+        let count = choose(random, &[0, 1, 1, 3, 3, 3, 5, 5]);
+        (0..count).map(|_| Self::draw_one(random)).collect()
     }
 
-    pub(super) fn engine(self) -> Engine {
-        if self.kind == Kind::Lsm { Engine::Lsm } else { Engine::BTree }
+    fn draw_one(random: &mut impl Draw) -> Self {
+        let page_size = choose(random, &PAGE_SIZES);
+        Self {
+            kind: choose(random, &KINDS),
+            compressed: chance(random, 500_000),
+            encrypted: chance(random, 300_000),
+            page_size: Some(page_size),
+            pool_size: Some(page_size * (8 + scaled(random, 512) as u32)),
+            pool_replacement: Some(choose(random, &REPLACEMENTS)),
+            checkpoint_size: Some(page_size * (16 + scaled(random, 512) as u32)),
+            memtable_size: Some(LEAST_SIZE * (1 + scaled(random, 32) as u32)),
+            tiered: chance(random, 400_000),
+        }
+    }
+
+    pub(super) fn validate(self) -> Result<(), Invalid> {
+        let page_size = self.page_size();
+        server::settings::parse_page_size(&format!("{page_size}B"))
+            .map_err(|reason| Invalid { field: "stores.page_size".into(), reason })?;
+        let sizes = [
+            ("stores.pool_size", self.pool_size),
+            ("stores.checkpoint_size", self.checkpoint_size),
+            ("stores.memtable_size", self.memtable_size),
+        ];
+        for (field, size) in sizes {
+            Invalid::unless_within(field, size.unwrap_or(LEAST_SIZE).into(), LEAST_SIZE.into(), 1 << 30)?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn page_size(self) -> usize {
+        self.page_size.unwrap_or(4 << 10) as usize
+    }
+
+    fn pool_size(self) -> usize {
+        self.pool_size.unwrap_or(1 << 20) as usize
+    }
+
+    fn memtable_size(self) -> usize {
+        self.memtable_size.unwrap_or(64 << 10) as usize
     }
 
     pub(super) fn apply_to(self, settings: &mut Settings) {
-        settings.engine = Some(self.engine());
-        settings.heap = self.kind == Kind::BTreeWithHeap;
         settings.compression = Some(if self.compressed { Compression::Lz4 } else { Compression::None });
-        if self.kind == Kind::Lsm {
-            // So that the data of a run reach the tables.
-            settings.memtable_size = 64 << 10;
+        match self.kind {
+            Kind::BTree | Kind::BTreeWithHeap => {
+                settings.engine = Some(Engine::BTree);
+                settings.heap = self.kind == Kind::BTreeWithHeap;
+                settings.page_size = Some(self.page_size());
+                settings.pool_size = self.pool_size();
+                settings.pool_replacement = match self.pool_replacement {
+                    None | Some(Replacement::Clock) => storage::Replacement::Clock,
+                    Some(Replacement::Lru) => storage::Replacement::Lru,
+                    Some(Replacement::Lru2) => storage::Replacement::Lru2,
+                    Some(Replacement::Arc) => storage::Replacement::Arc,
+                };
+                if let Some(size) = self.checkpoint_size {
+                    settings.checkpoint_size = size as usize;
+                }
+            }
+            Kind::Lsm => {
+                settings.engine = Some(Engine::Lsm);
+                settings.pool_size = self.pool_size();
+                settings.memtable_size = self.memtable_size();
+                settings.compaction = if self.tiered { Compaction::Tiered } else { Compaction::Leveled };
+            }
+            Kind::BitCask => settings.engine = Some(Engine::BitCask),
         }
     }
+
+    /// It has the server's type of disk, because another one would compile all engines again.
+    pub(super) fn open(self, files: &Files) -> Result<AnyStorage<DeferringDisk<Files>>, storage::Error> {
+        let mut settings = Settings::default();
+        self.apply_to(&mut settings);
+        settings.open_store_in(&DeferringDisk::new(files.clone()), STORE, Freshness::Kept, &Plugins::default())
+    }
+}
+
+fn choose<T: Copy>(random: &mut impl Draw, choices: &[T]) -> T {
+    choices[below(random, choices.len() as u64) as usize]
 }
 
 impl fmt::Display for Store {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let kind = match self.kind {
-            Kind::BTree => "a B+ tree",
-            Kind::BTreeWithHeap => "a B+ tree with a heap",
-            Kind::Lsm => "an LSM tree",
-        };
-        write!(f, "{kind}{}", if self.compressed { ", compressed" } else { "" })
+        let pages = format!("pages of {} bytes in a pool of {}", self.page_size(), self.pool_size());
+        let compaction = if self.tiered { "tiered" } else { "leveled" };
+        match self.kind {
+            Kind::BTree => write!(f, "a B+ tree, {pages}")?,
+            Kind::BTreeWithHeap => write!(f, "a B+ tree with a heap, {pages}")?,
+            Kind::Lsm => write!(f, "an LSM tree, {compaction}, a memtable of {} bytes", self.memtable_size())?,
+            Kind::BitCask => f.write_str("BitCask")?,
+        }
+        f.write_str(if self.compressed { ", compressed" } else { "" })?;
+        f.write_str(if self.encrypted { ", encrypted" } else { "" })
     }
 }

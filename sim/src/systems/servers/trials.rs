@@ -8,7 +8,6 @@ use std::time::Duration;
 
 use engine::disk::{Disk, File};
 use engine::mvcc::Store;
-use engine::node::BackupReader;
 use engine::node::protocol::next_transaction;
 use engine::sql::SqlState;
 
@@ -18,14 +17,16 @@ use serde::{Deserialize, Serialize};
 use server::directory::STORE;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
+use super::backup::restore;
 use super::faults::cut;
 use super::machines::{Machine, World};
 use super::odd_node;
 use super::run::settle;
-use super::sql::{Connection, Failure};
+use super::sql::Connection;
 use crate::hardware::disk::SimDisk;
 use crate::hardware::draw::{Draw, chance};
 use crate::run::verdict::Verdict;
+use crate::systems::mixed::Failure;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -202,7 +203,10 @@ fn copy_files(from: &SimDisk, to: &SimDisk) {
         path.split_once('/').map_or(Ok(()), |(directory, _)| to.create_dir(directory))?;
         to.open(path)?.write_at(&content, 0)
     };
-    from.files().iter().try_for_each(|(path, _)| copy(path)).expect("the disks have no faults");
+    // What a node has set aside can have unreadable sectors.
+    let mut files = from.files();
+    files.retain(|(path, _)| !path.ends_with(".damaged"));
+    files.iter().try_for_each(|(path, _)| copy(path)).expect("the disks have no faults");
 }
 
 async fn stranger(world: &Rc<World>, machine: &Machine) -> Result<(), Broken> {
@@ -278,7 +282,9 @@ async fn expiry(world: &Rc<World>, machine: &Machine) -> Result<(), Broken> {
     for _ in 0..45 * world.scenario.retention {
         staying.query(update).await?;
     }
-    sleep(Duration::from_millis(200)).await;
+    // With this knob, a tick removes as few as two records.
+    let is_slow = world.scenario.environment.knobs.contains_key("node.expired_records");
+    sleep(Duration::from_millis(if is_slow { 10_000 } else { 200 })).await;
     machine.ask_to_end();
     require(world.within(10, async || !machine.is_running()).await, || "a server does not end".into())?;
     machine.disk.restart();
@@ -311,7 +317,7 @@ async fn backup(world: &Rc<World>, machine: &Machine) -> Result<(), Broken> {
         restored
     };
     let (written, restored) = join(write, take).await;
-    let restored = restored.map_err(|error| Broken(format!("a backup cannot be taken and restored: {error:#}")))?;
+    let restored = restored.map_err(|error| Broken(error.to_string()))?;
     written?;
     world.start_joining(&restored, Vec::new());
     require(world.within(5, async || restored.is_ready()).await, || "a restored node does not start".into())?;
@@ -319,19 +325,6 @@ async fn backup(world: &Rc<World>, machine: &Machine) -> Result<(), Broken> {
     let found = Connection::open(world, &restored).await?.query(count).await?;
     restored.kill();
     require(found == ["80 1"], || format!("a restored node has {found:?} rows and counts, instead of 80 and 1"))
-}
-
-/// Returns a new machine with a backup of this one.
-async fn restore(world: &World, machine: &Machine) -> anyhow::Result<Rc<Machine>> {
-    let remote = world.remote(machine);
-    let (mut socket, mut file) = (remote.begin_backup(false).await?, Vec::new());
-    while let Some(part) = remote.continue_backup(&mut socket).await? {
-        file.extend(part);
-    }
-    let restored = world.add_machine(true);
-    BackupReader::new(&file[..])?.load(restored.open_store()?, |_| {})?;
-    server::directory::rescue_on(&restored.disk, restored.disk.clone(), "restored".as_ref(), restored.open_store()?)?;
-    Ok(restored)
 }
 
 async fn blocker(world: &World, machine: &Machine) -> Result<(), Broken> {
@@ -355,7 +348,9 @@ async fn vacuum(world: &World, machine: &Machine) -> Result<(), Broken> {
     let size =
         || machine.disk.files().iter().filter(|(path, _)| path.starts_with(STORE)).map(|(_, size)| size).sum::<u64>();
     operator.query("CREATE TABLE dead (k int, v text)").await?;
-    for row in 0..16 {
+    // Files shrink by whole pages.
+    let rows = 16 * machine.store.get().page_size().div_ceil(4_096);
+    for row in 0..rows {
         // 4,000 bytes that compression does not shorten.
         let text = format!("string_agg(md5(({row} * 125 + k)::text), '') FROM generate_series(1, 125) k");
         operator.query(&format!("INSERT INTO dead SELECT 1, {text}")).await?;
@@ -365,12 +360,16 @@ async fn vacuum(world: &World, machine: &Machine) -> Result<(), Broken> {
     operator.query("DELETE FROM dead").await?;
     operator.query("VACUUM FULL").await?;
     let (found, before) = (reader.query("SELECT count(*) FROM dead").await?, size());
-    require(found == ["16"], || format!("after VACUUM FULL, an open transaction counts {found:?} rows instead of 16"))?;
+    require(found == [rows.to_string()], || {
+        format!("after VACUUM FULL, an open transaction counts {found:?} rows instead of {rows}")
+    })?;
     reader.query("COMMIT").await?;
     operator.query("DROP TABLE dead").await?;
     operator.query("VACUUM FULL").await?;
     let after = size();
-    require(after + 48_000 < before, || format!("without 64 kB of rows, the store has {after} bytes; it had {before}"))
+    require(after + 48_000 < before, || {
+        format!("without {rows} rows of 4 kB, the store has {after} bytes; it had {before}")
+    })
 }
 
 /// No write-ahead log that had the latest rows is left after CHECKPOINT.

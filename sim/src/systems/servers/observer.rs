@@ -1,0 +1,108 @@
+//! Follows the turns of one server process: calls the checkers, triggers faults, and lets the time of the disk pass.
+
+use std::rc::Rc;
+use std::time::Duration;
+
+use checkers::Violation;
+use checkers::raft::Monitor;
+use engine::node::{Ready, Repair};
+use madsim::time::sleep;
+use server::hosting::{HostNode, Observer};
+
+use super::machines::{Machine, World};
+use super::monitor;
+use super::network::elapsed;
+use crate::orrery::encryption::Files;
+use crate::orrery::locks;
+use crate::run::verdict::{Finding, Verdict};
+
+pub(super) type Node = HostNode<Files>;
+
+/// Small knobs multiply the calls of a disk, which says nothing about a real server. So a healthy disk takes at most a tenth of
+/// an election timeout for a turn. Longer waits are faults.
+const LONGEST_TURN_US: u64 = 50_000;
+
+pub(super) struct ProcessObserver {
+    world: Rc<World>,
+    machine: Rc<Machine>,
+    /// The steps of the lock table when it was checked last.
+    lock_steps: u64,
+}
+
+impl ProcessObserver {
+    pub fn new(world: &Rc<World>, machine: &Rc<Machine>) -> Self {
+        Self { world: Rc::clone(world), machine: Rc::clone(machine), lock_steps: 0 }
+    }
+
+    fn report(&self, report: impl FnOnce(&mut Monitor) -> Result<(), Violation>) {
+        if !self.machine.is_guest {
+            let result = self.world.monitor.borrow_mut().as_mut().map_or(Ok(()), report);
+            self.judge(result);
+        }
+    }
+
+    fn judge(&self, result: Result<(), Violation>) {
+        let Err(Violation { checker, anomaly, message, evidence, .. }) = result else { return };
+        // Its copies of the logs may be incomplete now.
+        self.world.end_monitoring();
+        let record = &self.world.record;
+        record.note(format!("found on m{}: {message}", self.machine.number));
+        record.fail(Verdict::Safety(Finding { evidence, ..record.finding(checker, &anomaly, message) }));
+    }
+
+    /// A log or a store must survive crashes by itself. The peers would repair it, and so hide the loss from all other checks.
+    fn check_loss(&self, repair: &Repair) {
+        let Self { world, machine, .. } = self;
+        let has_lost = match repair {
+            Repair::Nothing => false,
+            // A node that joins begins without a log.
+            Repair::LogLost(None) => machine.id.get().is_some(),
+            Repair::LogLost(Some(_)) | Repair::StoreRebuilt(_) => true,
+        };
+        world.record.compared("durability", 1);
+        if has_lost && machine.health.is_intact() && !machine.is_odd.get() {
+            let message = format!("m{} has lost data that no fault has damaged: {repair:?}", machine.number);
+            world.record.fail(world.violation(Verdict::Safety, "durability", "corruption", message));
+        }
+    }
+}
+
+impl Observer<Files> for ProcessObserver {
+    fn opened(&mut self, node: &Node) {
+        self.check_loss(node.repaired());
+        self.report(|monitor| monitor::opened(monitor, node));
+    }
+
+    fn before_sync(&mut self, node: &Node) {
+        if self.world.scenario.environment.disks.is_some() {
+            self.machine.disk.tell_time_us(elapsed().as_micros() as u64);
+        }
+        self.report(|monitor| monitor::before_sync(monitor, node.raft()));
+    }
+
+    fn after_sync(&mut self, node: &Node, ready: &Ready) {
+        self.report(|monitor| monitor::after_sync(monitor, node.raft(), ready, &self.machine.disk));
+        if self.lock_steps != node.lock_steps() {
+            self.lock_steps = node.lock_steps();
+            self.judge(locks::check(node));
+        }
+        self.machine.health.note_turn(node.raft());
+        let inspected = self.machine.inspection.borrow_mut().continue_on(node, &self.machine.disk);
+        self.judge(inspected);
+    }
+
+    async fn wait_for_disk(&mut self) {
+        let Self { world, machine, .. } = self;
+        world.halt_without_power(machine).await;
+        let busy_us = machine.disk.take_busy_us();
+        let has_triggered = world.triggers.check_probes(machine);
+        // The timers of madsim take a millisecond at least, which would be too much for a few reads.
+        let takes_time = world.scenario.environment.disks.is_some_and(|disks| busy_us >= disks.sync_us.into());
+        if has_triggered || takes_time && !machine.is_guest {
+            sleep(Duration::from_micros(busy_us.min(LONGEST_TURN_US))).await;
+        }
+        if busy_us > 0 {
+            machine.disk_stalled.wait().await;
+        }
+    }
+}
