@@ -28,6 +28,8 @@ pub mod host;
 pub mod isolation;
 pub mod machine;
 pub mod odds;
+#[doc(hidden)]
+pub mod overlaps;
 pub mod pace;
 pub mod program;
 #[doc(hidden)]

@@ -74,6 +74,11 @@ pub trait System: Copy + Debug + Default + Eq + Send + Sync + 'static {
         Vec::new()
     }
 
+    /// The features and classes of faults of which a long sweep should see each pair overlap. It lists those that never did.
+    fn activities(_overrides: &Self::Overrides) -> Vec<&'static str> {
+        Vec::new()
+    }
+
     /// Whether a probe of the program is in the code of this system. A sweep lists those that were never passed.
     fn has_probe(_probe: &Probe) -> bool {
         true

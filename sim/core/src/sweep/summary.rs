@@ -11,6 +11,7 @@ use super::figures::Figures;
 use super::{Histogram, Shard};
 use crate::System;
 use crate::brief::Detail;
+use crate::overlaps::all_pairs;
 use crate::report::{Counts, Report};
 use crate::verdict::Verdict;
 
@@ -107,6 +108,7 @@ impl<S: System> Summary<S> {
         if self.probes.is_empty() {
             let own = engine_base::probe::all().into_iter().filter(|probe| S::has_probe(probe));
             self.probes = own.map(|probe| (probe.name.to_string(), 0)).collect();
+            self.probes.extend(all_pairs(&S::activities(&self.overrides)).map(|pair| (pair, 0)));
         }
         for (probe, passes) in &report.probes {
             *self.probes.entry(probe.clone()).or_default() += passes;

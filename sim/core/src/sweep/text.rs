@@ -8,6 +8,7 @@ use super::Failure;
 use super::figures::Figures;
 use super::statistics::{Round, percent, rule_of_three, wilson};
 use crate::brief::Detail;
+use crate::overlaps::PREFIX;
 use crate::program;
 use crate::report::{faults, number, seconds};
 
@@ -30,6 +31,14 @@ impl Failure {
         }
         format!("{} --seed {}{options}", program::command(), self.seed)
     }
+}
+
+/// How many of these probes were passed, and which were not.
+fn reached(probes: &[(&String, &u64)], verb: &str) -> String {
+    let silent = probes.iter().filter(|(_, passes)| **passes == 0);
+    let silent: Vec<&str> = silent.map(|(name, _)| name.trim_start_matches(PREFIX)).collect();
+    let never = if silent.is_empty() { String::new() } else { format!("; never: {}", silent.join(", ")) };
+    format!("{} of {} {verb}{never}", probes.len() - silent.len(), probes.len())
 }
 
 impl Figures<'_> {
@@ -80,14 +89,11 @@ impl Figures<'_> {
         let under = number(counts.committed_under_fault);
         row(0, "", format!("{} writes committed, {under} of them while something was wrong", number(counts.committed)));
         row(4, "checked", by_name(self.checks));
-        let silent = self.silent_probes();
-        let never = if silent.is_empty() { String::new() } else { format!("; never: {}", silent.join(", ")) };
-        let reached = self.probes.len() - silent.len();
-        row(
-            usize::from(!self.probes.is_empty()),
-            "probes",
-            format!("{reached} of {} passed{never}", self.probes.len()),
-        );
+        let (pairs, probes): (Vec<_>, Vec<_>) = self.probes.iter().partition(|(name, _)| name.starts_with(PREFIX));
+        row(usize::from(!probes.is_empty()), "probes", reached(&probes, "passed"));
+        if !pairs.is_empty() {
+            row(1, "overlaps", reached(&pairs, "pairs met"));
+        }
         row(1, "determinism", self.determinism());
         if self.played > 0 {
             row(2, "confidence", self.confidence());

@@ -1,0 +1,71 @@
+//! Counts which features and faults were active at the same time.
+//!
+//! Many bugs need two things to come together, so a sweep that has seen each of them alone says little. Each pair is reported like a
+//! probe, as `overlap: crash + locks`. Sweeps thus sum pairs up, merge them, and require them with `--require-probes`.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+
+/// Begins the name of a pair among the probes.
+pub(crate) const PREFIX: &str = "overlap: ";
+
+#[derive(Default)]
+pub struct Overlaps {
+    /// How many instances of each activity are going on.
+    active: RefCell<BTreeMap<&'static str, u32>>,
+    pairs: RefCell<BTreeMap<(&'static str, &'static str), u64>>,
+}
+
+/// The activity ends when this is dropped.
+#[must_use]
+pub struct Active<'o> {
+    overlaps: &'o Overlaps,
+    activity: &'static str,
+}
+
+impl Overlaps {
+    pub fn begin(&self, activity: &'static str) -> Active<'_> {
+        let mut active = self.active.borrow_mut();
+        for (&other, _) in active.iter().filter(|(other, instances)| **other != activity && **instances > 0) {
+            *self.pairs.borrow_mut().entry((activity.min(other), activity.max(other))).or_default() += 1;
+        }
+        *active.entry(activity).or_default() += 1;
+        Active { overlaps: self, activity }
+    }
+
+    /// How often each pair has overlapped, for [`Report::probes`](crate::report::Report::probes).
+    pub fn counts(&self) -> BTreeMap<String, u64> {
+        self.pairs.borrow().iter().map(|((one, other), count)| (name(one, other), *count)).collect()
+    }
+}
+
+impl Drop for Active<'_> {
+    fn drop(&mut self) {
+        self.overlaps.active.borrow_mut().entry(self.activity).and_modify(|instances| *instances -= 1);
+    }
+}
+
+fn name(one: &str, other: &str) -> String {
+    format!("{PREFIX}{} + {}", one.min(other), one.max(other))
+}
+
+/// The names of all pairs of these activities.
+pub(crate) fn all_pairs<'a>(activities: &'a [&str]) -> impl Iterator<Item = String> + 'a {
+    activities.iter().flat_map(|one| activities.iter().filter(move |other| one < *other).map(|other| name(one, other)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_what_is_active_at_once_overlaps() {
+        let overlaps = Overlaps::default();
+        drop(overlaps.begin("vacuum"));
+        let _locks = overlaps.begin("locks");
+        drop(overlaps.begin("locks"));
+        drop(overlaps.begin("crash"));
+        assert_eq!(overlaps.counts(), [("overlap: crash + locks".to_owned(), 1)].into());
+        assert_eq!(all_pairs(&["locks", "crash", "locks"]).next().as_deref(), Some("overlap: crash + locks"));
+    }
+}
