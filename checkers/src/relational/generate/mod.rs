@@ -48,6 +48,11 @@ impl Generator {
         }
     }
 
+    /// Lets the next transaction fit this database, for clients that share their tables.
+    pub fn continue_from(&mut self, database: Database) {
+        self.database = database;
+    }
+
     /// Draws the statements of the next transaction, and whether it ends with COMMIT.
     pub fn transaction(&mut self, seed: u64) -> (Vec<Statement>, bool) {
         use Type::{Bool, Char, Citext, Instant, Int, Interval, Mood, Numeric, SmallInt, Tenths, Text, Varchar};

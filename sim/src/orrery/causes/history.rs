@@ -153,7 +153,7 @@ impl History {
             Command::Resolve { client, transaction } => self.check_resolve(index, (*client, *transaction))?,
             Command::Vacuum { watermark, vacuum } if vacuum.is_full && *watermark <= vacuum.position => {}
             Command::Collect { watermark } | Command::Vacuum { watermark, .. } => {
-                self.check_collection(index, *watermark)?
+                self.check_collection(index, *watermark)?;
             }
             Command::Expire { horizon, .. } => self.check_expiry(index, *horizon)?,
             Command::Upgrade { .. } => self.check_upgrade(index)?,

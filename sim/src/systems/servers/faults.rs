@@ -175,7 +175,7 @@ impl Fault {
             Self::DiskStall | Self::DiskErrors | Self::FullDisk => "disk",
             Self::Damage | Self::Wipe => "damage",
             Self::ClockJump => "clock",
-            Self::Transfer | Self::Join | Self::Remove => "members-fault",
+            Self::Transfer | Self::Join | Self::Remove => "members",
         }
     }
 

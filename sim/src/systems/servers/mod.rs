@@ -4,31 +4,40 @@
 //! madsim's tasks, timers and TCP as its [runtime](server::hosting::Runtime), and simulated disks. The nodes found and join their
 //! cluster as real ones do. A run has three phases:
 //!
-//! 1. Clients append to lists over PostgreSQL's protocol (`clients`), while the faults of the scenario happen (`faults`).
-//! 2. The faults end. The cluster must settle, and the history must be strictly serializable.
+//! 1. Clients run the mixed workload over PostgreSQL's protocol (`clients`), while the faults of the scenario happen (`faults`).
+//! 2. The faults end. The cluster must settle, and the workload judges its history and what each node has.
 //! 3. Each *trial* puts one promise to the test on the healthy cluster (`trials`).
 
+mod backup;
 mod clients;
+mod damage;
+mod environment;
 mod faults;
+mod hold;
+mod jobs;
 mod machines;
+mod monitor;
 mod network;
+mod observer;
 mod odd_node;
 mod record;
+mod rest;
 mod run;
 mod scenario;
 mod sql;
 mod stores;
 mod trials;
+mod triggers;
 
-use engine::probe::Probe;
 use sim_core::command::{Adapter, Branching};
 use sim_core::machine::Invalid;
 use sim_core::report::Report;
 use sim_core::shrink::{Dimension, Shrinker, Size};
 use sim_core::{Description, Played, Purpose, System};
-use sim_hardware::faults::names;
 
 use super::alone::{self, Overrides};
+use super::mixed::Kind;
+use super::source::Source;
 
 pub use faults::{Fault, Step};
 pub use scenario::Scenario;
@@ -50,7 +59,7 @@ impl System for Servers {
     type Remarks = ();
 
     fn draw(seed: u64, overrides: &Overrides) -> Scenario {
-        Scenario::draw(seed, overrides)
+        draw(&Source::of_seed(seed), overrides)
     }
 
     fn validate(scenario: &Scenario) -> Result<(), Invalid> {
@@ -75,12 +84,15 @@ impl System for Servers {
 
     fn size(scenario: &Scenario, _: &Report) -> Size {
         let Scenario { nodes, clients, operations, steps, trials, .. } = scenario;
+        let work = scenario.work();
         let counts = [
             ("nodes", u64::from(*nodes)),
             ("clients", u64::from(*clients)),
             ("operations", u64::from(*operations)),
             ("faults", steps.len() as u64),
             ("trials", trials.len() as u64),
+            ("steps", work.steps().len() as u64),
+            ("options", work.options() + scenario.environment.size() + scenario.stores.len() as u64),
         ];
         Size(counts.map(|(key, count)| Dimension::new(key, count)).to_vec())
     }
@@ -88,7 +100,7 @@ impl System for Servers {
     fn shrink(shrinker: &mut Shrinker<'_, Self>) {
         for seeds in [0, OTHER_SEEDS] {
             shrinker.try_other_seeds(seeds);
-            shrinker.repeat(&[remove_parts, lower_counts]);
+            shrinker.repeat(&[remove_parts, lower_counts, remove_work, simplify_options]);
         }
     }
 
@@ -96,16 +108,20 @@ impl System for Servers {
         Fault::allowed(overrides).into_iter().map(Fault::name).collect()
     }
 
-    /// The probes are in the engine, whose corners the other systems reach.
-    fn has_probe(_: &Probe) -> bool {
-        false
+    fn activities(overrides: &Overrides) -> Vec<&'static str> {
+        let faults = Fault::allowed(overrides).into_iter().map(Fault::class);
+        Kind::ALL.iter().map(|kind| kind.name()).chain(faults).collect()
     }
+}
+
+pub(super) fn draw(source: &Source, overrides: &Overrides) -> Scenario {
+    Scenario::draw(source, overrides)
 }
 
 pub(super) fn adapter() -> Adapter<Servers> {
     alone::adapter(
         "the processes of a real cluster, on simulated TCP",
-        names(&faults::NAMES),
+        faults::names(),
         Branching::Forks(Scenario::forked),
     )
 }
@@ -118,8 +134,28 @@ fn remove_parts(shrinker: &mut Shrinker<'_, Servers>) {
 fn lower_counts(shrinker: &mut Shrinker<'_, Servers>) {
     let best = shrinker.best().clone();
     shrinker.adopt(vec![
-        Scenario { operations: best.operations.div_ceil(2), ..best.clone() },
+        best.with_work(best.work().resized(best.operations.div_ceil(2))),
         Scenario { clients: (best.clients - 1).max(1), ..best.clone() },
         Scenario { nodes: (best.nodes - 1).max(1), ..best.clone() },
     ]);
+}
+
+fn remove_work(shrinker: &mut Shrinker<'_, Servers>) {
+    shrinker.reduce(
+        |scenario| scenario.work().operations,
+        |scenario, operations| scenario.with_work(scenario.work().with_operations(operations)),
+    );
+    shrinker.reduce(
+        |scenario| scenario.work().steps(),
+        |scenario, steps| scenario.with_work(scenario.work().with_steps(steps)),
+    );
+}
+
+fn simplify_options(shrinker: &mut Shrinker<'_, Servers>) {
+    shrinker.reduce(|scenario| scenario.stores.clone(), |scenario, stores| Scenario { stores, ..scenario.clone() });
+    let best = shrinker.best().clone();
+    let environments =
+        best.environment.simpler().into_iter().map(|environment| Scenario { environment, ..best.clone() });
+    let works = best.work().simpler().into_iter().map(|work| best.with_work(work));
+    shrinker.adopt(environments.chain(works).collect());
 }

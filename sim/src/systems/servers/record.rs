@@ -1,9 +1,10 @@
 //! What has happened in a run: its digest, its counts, its story, and the first violation.
 
-use std::cell::{RefCell, RefMut};
+use std::cell::{Cell, RefCell, RefMut};
 use std::collections::BTreeMap;
 
 use sim_core::odds::Fork;
+use sim_core::overlaps::Overlaps;
 use sim_core::report::{Counts, Report};
 use sim_core::{Played, Purpose};
 use sim_hardware::draw::below;
@@ -20,6 +21,9 @@ pub struct Record {
     checks: RefCell<BTreeMap<&'static str, u64>>,
     violation: RefCell<Option<Verdict>>,
     has_violation: Notify,
+    pub overlaps: Overlaps,
+    /// Whether a fault or a trial has begun.
+    is_disturbed: Cell<bool>,
 }
 
 impl Record {
@@ -29,6 +33,8 @@ impl Record {
             checks: RefCell::default(),
             violation: RefCell::default(),
             has_violation: Notify::new(),
+            overlaps: Overlaps::default(),
+            is_disturbed: Cell::new(false),
         }
     }
 
@@ -45,6 +51,14 @@ impl Record {
                 madsim::rand::random::<u64>();
             }
         }
+    }
+
+    pub fn disturb(&self) {
+        self.is_disturbed.set(true);
+    }
+
+    pub fn is_disturbed(&self) -> bool {
+        self.is_disturbed.get()
     }
 
     pub fn keeps_fault(&self) -> bool {
@@ -84,7 +98,11 @@ impl Record {
         self.events.borrow_mut().sum_up(Report {
             outcome,
             checks: self.checks.take().into_iter().map(|(checker, count)| (checker.into(), count)).collect(),
-            probes: engine::probe::counts().into_iter().map(|(name, hits)| (name.to_string(), hits)).collect(),
+            probes: engine::probe::counts()
+                .into_iter()
+                .map(|(name, hits)| (name.to_string(), hits))
+                .chain(self.overlaps.counts())
+                .collect(),
             ..Report::new(seed, Servers::NAME)
         })
     }

@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::time::Duration;
 
-use futures_util::future::join_all;
 use madsim::runtime::Runtime;
 use madsim::time::sleep;
 use server::MemberState;
@@ -12,12 +11,13 @@ use sim_core::{Played, Purpose, isolation};
 use tokio::sync::oneshot;
 
 use super::Scenario;
-use super::clients::Clients;
-use super::machines::{OUTSIDE, World, spawn_on};
+use super::machines::{Machine, OUTSIDE, World, spawn_on};
 use super::network::ip_of;
 use super::record::Record;
+use super::sql::Connection;
 use crate::host::{stacks, thread_cpu_us};
-use crate::run::verdict::Verdict;
+use crate::run::verdict::{Finding, Verdict};
+use crate::systems::mixed::{Failure, Mix};
 
 /// The time for a healthy cluster to agree on its members and its leader, in seconds. A new node may have to try twice.
 const SETTLE_SECONDS: u64 = 45;
@@ -34,6 +34,7 @@ pub fn play(scenario: &Scenario, purpose: Purpose) -> Played<()> {
 }
 
 fn simulate(scenario: &Scenario, record: &Rc<Record>) -> Verdict {
+    scenario.environment.install();
     let mut config = madsim::Config::default();
     config.net.send_latency = Duration::from_micros(50)..Duration::from_micros(scenario.latency_us.into());
     let runtime = Runtime::with_seed_and_config(scenario.seed, config);
@@ -57,38 +58,60 @@ fn simulate(scenario: &Scenario, record: &Rc<Record>) -> Verdict {
 }
 
 async fn direct(world: &Rc<World>) -> Result<(), Verdict> {
-    let clients = Clients::new(world);
+    let work = world.scenario.work();
+    let mix = Mix::new(world, &work, world.scenario.shape());
     let founder = world.add_machine(false);
     world.start(&founder);
     settle(world).await?;
-    clients.set_up(&founder).await.map_err(|failure| {
+    set_up(world, &mix, &founder).await.map_err(|failure| {
         world.violation(Verdict::Liveness, "recovery", "setup", format!("a single node takes no tables: {failure}"))
     })?;
     for _ in 1..world.scenario.nodes {
         world.start(&world.add_machine(false));
     }
     settle(world).await?;
-    disturb(world, &clients).await;
-    recover(world, &clients).await?;
-    clients.judge()?;
+    disturb(world, &mix).await;
+    recover(world, async |connection| mix.audit(Box::new(connection)).await).await?;
+    judge(world, &mix)?;
     for trial in &world.scenario.trials {
+        world.record.disturb();
         trial.hold(world).await?;
-        recover(world, &clients).await?;
+        recover(world, async |connection| mix.write_and_read(Box::new(connection)).await).await?;
     }
-    clients.judge()
+    judge(world, &mix)?;
+    world.judge_at_rest().await
+}
+
+async fn set_up(world: &World, mix: &Mix<'_>, founder: &Machine) -> Result<(), Failure> {
+    let mut connection = Connection::open(world, founder).await?;
+    connection.query("CREATE TABLE trials (k int PRIMARY KEY, v text); INSERT INTO trials VALUES (0, '')").await?;
+    mix.set_up(&mut connection).await
+}
+
+fn judge(world: &World, mix: &Mix<'_>) -> Result<(), Verdict> {
+    match mix.judge() {
+        checkers::Verdict::Pass { comparisons } => {
+            world.record.compared("lists", comparisons);
+            Ok(())
+        }
+        checkers::Verdict::Fail(violation) => {
+            let finding = world.record.finding("lists", &violation.anomaly, violation.message);
+            Err(Verdict::Safety(Finding { evidence: violation.evidence, ..finding }))
+        }
+        checkers::Verdict::GaveUp { reason, .. } => Err(world.violation(Verdict::GaveUp, "lists", "budget", reason)),
+    }
 }
 
 /// Runs the clients and the faults, until all of them have ended.
-async fn disturb(world: &Rc<World>, clients: &Clients<'_>) {
-    let Scenario { clients: count, operations, steps, .. } = &world.scenario;
+async fn disturb(world: &Rc<World>, mix: &Mix<'_>) {
+    let steps = &world.scenario.steps;
     let duration = Duration::from_millis(1_000 + steps.iter().map(|step| u64::from(step.after_ms)).sum::<u64>());
-    let share = operations.div_ceil((*count).into());
-    let work = join_all((1..=*count).map(|client| clients.run(client.into(), share, duration)));
     let faults = async {
         let mut begun = Vec::new();
         for step in steps {
             sleep(Duration::from_millis(step.after_ms.into())).await;
             if world.record.keeps_fault() {
+                world.record.disturb();
                 begun.push(madsim::task::spawn_local(step.happen(Rc::clone(world))));
             }
         }
@@ -101,21 +124,24 @@ async fn disturb(world: &Rc<World>, clients: &Clients<'_>) {
             assert!(end.await, "each fault ends");
         }
     };
-    futures_util::future::join(work, faults).await;
+    futures_util::future::join(mix.run(duration), faults).await;
 }
 
-/// Ends all faults. Then each node must take a write and a read.
-async fn recover(world: &Rc<World>, clients: &Clients<'_>) -> Result<(), Verdict> {
+/// Ends all faults. Then each node must serve this client.
+async fn recover<'w>(
+    world: &'w Rc<World>,
+    client: impl AsyncFn(Connection<'w>) -> Result<(), Failure>,
+) -> Result<(), Verdict> {
     world.record.note("the faults have ended".into());
-    world.network.cut(BTreeSet::new());
-    world.network.end_stalls();
+    world.heal();
     let mut last = String::new();
     let serves = async || {
         if settle(world).await.is_err() {
             return true;
         }
         for machine in world.members() {
-            if let Err(failure) = clients.write_and_read(&machine).await {
+            let visit = async { client(Connection::open(world, &machine).await?).await };
+            if let Err(failure) = visit.await {
                 last = format!("m{} still answers {failure}", machine.number);
                 return false;
             }

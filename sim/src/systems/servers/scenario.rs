@@ -1,15 +1,17 @@
 //! What a seed decides about a cluster of servers.
 
-use scenarios::streams::stream;
 use serde::{Deserialize, Serialize};
 use sim_core::machine::{Invalid, scaled};
 use sim_core::odds::Fork;
 
 use super::super::alone::Overrides;
-use super::faults::{Fault, Step};
+use super::environment::Environment;
+use super::faults::{self, Step};
 use super::stores::Store;
 use super::trials::Trial;
 use crate::hardware::draw::{MILLION, below, chance};
+use crate::systems::mixed::{Kind, Shape, Work};
+use crate::systems::source::Source;
 
 /// The most machines in a run, with those that join later.
 pub(super) const MAX_MACHINES: u8 = 12;
@@ -41,23 +43,24 @@ pub struct Scenario {
     /// The machines get these stores in turn. Without any, each has a plain B+ tree.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) stores: Vec<Store>,
+    #[serde(default)]
+    pub(super) environment: Environment,
+    /// What the clients do. Without it, the seed of the run decides.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) work: Option<Work>,
     #[serde(skip)]
     pub(super) fork: Option<Fork>,
 }
 
 impl Scenario {
-    pub(super) fn draw(seed: u64, overrides: &Overrides) -> Self {
-        let random = &mut stream(seed, "servers", 0);
-        // Each seed turns some kinds of faults off, so that the others come more often.
-        let mut kinds = Fault::allowed(overrides);
-        kinds.retain(|_| overrides.named_faults.is_some() || chance(random, 600_000));
-        let count = if kinds.is_empty() { 0 } else { 2 + below(random, 12) };
-        let steps = (0..count).map(|_| Step::draw(&kinds, random)).collect();
+    pub(super) fn draw(source: &Source, overrides: &Overrides) -> Self {
+        let random = &mut source.stream("servers", 0);
+        let operations = overrides.ops.map_or(40 + below(random, 120) as u32, |ops| ops.min(1_000_000) as u32);
         Self {
-            seed,
+            seed: source.seed(),
             nodes: [1, 2, 3, 3, 3, 3, 4, 5][below(random, 8) as usize],
             clients: 2 + below(random, 5) as u8,
-            operations: overrides.ops.map_or(40 + below(random, 120) as u32, |ops| ops.min(1_000_000) as u32),
+            operations,
             lists: 1 + below(random, 6) as u8,
             latency_us: 100 + scaled(random, 8_000) as u32,
             window: 1_024 + scaled(random, 256 << 10) as u32,
@@ -65,11 +68,28 @@ impl Scenario {
             raft_log_size: 1_024 + scaled(random, 1 << 20) as u32,
             peer_queue_size: 1_024 + scaled(random, 1 << 20) as u32,
             retention: if chance(random, 200_000) { 10 } else { 100_000 },
-            steps,
+            steps: faults::draw(source, overrides),
             trials: Trial::draw(random),
-            stores: Store::draw(seed),
+            stores: Store::draw(source),
+            environment: Environment::draw(source),
+            work: Some(Work::draw(source, operations)),
             fork: None,
         }
+    }
+
+    /// The operations that are played.
+    pub(super) fn work(&self) -> Work {
+        self.work
+            .as_ref()
+            .map_or_else(|| Work::implied(self.seed, self.operations), |work| work.resized(self.operations))
+    }
+
+    pub(super) fn with_work(&self, work: Work) -> Self {
+        Self { operations: work.operations.len() as u32, work: Some(work), ..self.clone() }
+    }
+
+    pub(super) fn shape(&self) -> Shape {
+        Shape { clients: self.clients, lists: self.lists }
     }
 
     pub(super) fn forked(&self, fork: Fork) -> Self {
@@ -81,6 +101,9 @@ impl Scenario {
     }
 
     pub(super) fn validate(&self) -> Result<(), Invalid> {
+        self.environment.validate()?;
+        self.stores.iter().try_for_each(|store| store.validate())?;
+        self.work.iter().try_for_each(Work::validate)?;
         let ranges = [
             ("nodes", self.nodes.into(), 1, MAX_MACHINES.into()),
             ("clients", self.clients.into(), 1, 100),
@@ -109,11 +132,17 @@ impl Scenario {
                 format!("raft_log_size {raft_log_size}, peer_queue_size {peer_queue_size}, retention {retention}"),
             ),
             ("workload", format!("{clients} clients, {operations} operations on {lists} lists")),
+            ("ingredients", self.work().kinds().map(Kind::name).collect::<Vec<_>>().join(", ")),
             ("network", format!("up to {latency_us} us, windows of {window} bytes, {split_ppm} ppm are split")),
             ("trials", if trials.is_empty() { "none".into() } else { trials.join(", ") }),
         ];
         let steps = self.steps.iter().map(|step| ("fault", step.to_string()));
         let stores = self.stores.iter().map(|store| ("store", store.to_string()));
-        rows.into_iter().chain(stores).chain(steps).map(|(label, text)| (label.into(), text)).collect()
+        rows.into_iter()
+            .chain(stores)
+            .chain(steps)
+            .map(|(label, text)| (label.into(), text))
+            .chain(self.environment.rows())
+            .collect()
     }
 }

@@ -1,76 +1,94 @@
 //! A client of PostgreSQL's protocol that sends one statement at a time.
 
-use std::fmt;
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::BytesMut;
-use engine::sql::{Error, SqlState};
+use engine::sql::Error;
 use engine_postgres::driver::{Reply, TextResult, encode, startup};
-use engine_postgres::message::{Backend, Frontend};
+use engine_postgres::message::{Backend, Bind, Frontend, Target};
+use futures_util::future::LocalBoxFuture;
 use server::hosting::Socket;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use super::machines::{Machine, World};
+use crate::systems::mixed::{Client, Failure, Request};
 
 /// A client gives up on a request after so long. That is longer than a node waits for a leader.
 const PATIENCE: Duration = Duration::from_secs(8);
+
+/// The bytes in one message of COPY. They end in the middle of a row.
+const COPY_PIECE: usize = 5_000;
 
 pub struct Connection<'w> {
     world: &'w World,
     socket: Socket,
     input: BytesMut,
+    /// The name of each prepared statement, by its text.
+    prepared: BTreeMap<String, String>,
     /// The payloads of the notifications so far.
     pub notifications: Vec<String>,
 }
 
-/// Why a statement has no result.
-#[derive(Debug)]
-pub enum Failure {
-    /// The connection goes on, unless the error is fatal.
-    Error { state: SqlState, message: String, is_fatal: bool },
-    /// The connection has ended without an error, or the client has given up.
-    Lost,
-}
-
-impl Failure {
-    pub fn state(&self) -> Option<SqlState> {
-        if let Self::Error { state, .. } = self { Some(*state) } else { None }
-    }
-
-    /// Whether a commit that has ended so may have taken effect.
-    pub fn is_in_doubt(&self) -> bool {
-        let in_doubt = [SqlState::STATEMENT_COMPLETION_UNKNOWN, SqlState::CONNECTION_FAILURE, SqlState::ADMIN_SHUTDOWN];
-        self.state().is_none_or(|state| in_doubt.contains(&state))
-    }
-
-    pub fn ends_connection(&self) -> bool {
-        !matches!(self, Self::Error { is_fatal: false, .. })
-    }
-}
-
-impl fmt::Display for Failure {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Error { state, message, .. } => write!(f, "{state} {message}"),
-            Self::Lost => f.write_str("no answer"),
-        }
-    }
-}
-
 impl<'w> Connection<'w> {
     pub async fn open(world: &'w World, machine: &Machine) -> Result<Self, Failure> {
+        Self::open_with(world, machine, &[]).await
+    }
+
+    pub async fn open_with(world: &'w World, machine: &Machine, settings: &[(&str, String)]) -> Result<Self, Failure> {
         let connect = world.runtime.connect(&machine.sql_address().to_string());
         let socket = world.runtime.timeout(PATIENCE, connect).await.and_then(Result::ok).ok_or(Failure::Lost)?;
-        let mut connection = Self { world, socket, input: BytesMut::new(), notifications: Vec::new() };
-        connection.exchange(&startup(&[("user", "orrery")])).await.map(|_| connection)
+        let mut connection =
+            Self { world, socket, input: BytesMut::new(), prepared: BTreeMap::new(), notifications: Vec::new() };
+        let mut all = vec![("user", "orrery")];
+        all.extend(settings.iter().map(|(name, value)| (*name, value.as_str())));
+        connection.exchange(&startup(&all)).await.map(|_| connection)
     }
 
     /// Returns the first value of each row.
     pub async fn query(&mut self, sql: &str) -> Result<Vec<String>, Failure> {
-        self.exchange(&encode(&[Frontend::Query(sql.to_owned().into())])).await
+        let results = self.request(Request::Query(sql)).await?;
+        let rows = results.into_iter().flat_map(|result| result.rows);
+        Ok(rows.map(|mut row| row.swap_remove(0).unwrap_or_default()).collect())
     }
 
-    async fn exchange(&mut self, message: &[u8]) -> Result<Vec<String>, Failure> {
+    async fn request(&mut self, request: Request<'_>) -> Result<Vec<TextResult>, Failure> {
+        let query = |sql: &str| Frontend::Query(sql.to_owned().into());
+        let messages = match request {
+            Request::Query(sql) => vec![query(sql)],
+            Request::Prepared(sql, parameters) => vec![
+                Frontend::Bind(Bind {
+                    portal: String::new(),
+                    statement: self.prepare(sql).await?,
+                    param_formats: Vec::new(),
+                    params: parameters.iter().map(|value| Some(value.to_string().into())).collect(),
+                    result_formats: Vec::new(),
+                }),
+                Frontend::Describe(Target::Portal(String::new())),
+                Frontend::Execute { portal: String::new(), max_rows: 0 },
+                Frontend::Sync,
+            ],
+            // A server that has refused the statement must skip the data.
+            Request::Copy(sql, data) => {
+                let pieces = data.as_bytes().chunks(COPY_PIECE).map(|piece| Frontend::CopyData(piece.to_vec().into()));
+                [query(sql)].into_iter().chain(pieces).chain([Frontend::CopyDone]).collect()
+            }
+        };
+        self.exchange(&encode(&messages)).await
+    }
+
+    /// Returns the name of the statement.
+    async fn prepare(&mut self, sql: &str) -> Result<String, Failure> {
+        if !self.prepared.contains_key(sql) {
+            let name = format!("s{}", self.prepared.len());
+            let parse = Frontend::Parse { name: name.clone(), sql: sql.to_owned().into(), oids: Vec::new() };
+            self.exchange(&encode(&[Frontend::Close(Target::Statement(name.clone())), parse, Frontend::Sync])).await?;
+            self.prepared.insert(sql.to_owned(), name);
+        }
+        Ok(self.prepared[sql].clone())
+    }
+
+    async fn exchange(&mut self, message: &[u8]) -> Result<Vec<TextResult>, Failure> {
         let runtime = &self.world.runtime;
         let exchange = async {
             self.socket.write_all(message).await.and(self.socket.flush().await).map_err(|_| Failure::Lost)?;
@@ -79,16 +97,13 @@ impl<'w> Connection<'w> {
         runtime.timeout(PATIENCE, exchange).await.unwrap_or(Err(Failure::Lost))
     }
 
-    async fn answer(&mut self) -> Result<Vec<String>, Failure> {
+    async fn answer(&mut self) -> Result<Vec<TextResult>, Failure> {
         let mut reply = Reply::of_texts();
         while !reply.is_whole() {
             reply.take(self.receive().await?).expect("the server follows the protocol");
         }
         let is_fatal = reply.is_fatal;
-        let results = reply.into_texts::<TextResult>();
-        let results = results.map_err(|Error { state, message, .. }| Failure::Error { state, message, is_fatal })?;
-        let rows = results.into_iter().flat_map(|result| result.rows);
-        Ok(rows.map(|mut row| row.swap_remove(0).unwrap_or_default()).collect())
+        reply.into_texts().map_err(|Error { state, message, .. }| Failure::Error { state, message, is_fatal })
     }
 
     /// Waits for the next message. A notification is noted too.
@@ -105,5 +120,15 @@ impl<'w> Connection<'w> {
                 return Err(Failure::Lost);
             }
         }
+    }
+}
+
+impl Client for Connection<'_> {
+    fn send<'a>(&'a mut self, request: Request<'a>) -> LocalBoxFuture<'a, Result<TextResult, Failure>> {
+        Box::pin(async move { Ok(self.request(request).await?.pop().expect("a statement has a result or an error")) })
+    }
+
+    fn notifications(&self) -> &[String] {
+        &self.notifications
     }
 }

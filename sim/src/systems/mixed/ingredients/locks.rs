@@ -1,0 +1,132 @@
+//! Explicit locks on rows, tables and numbers, and clients that cancel or end each other.
+//!
+//! What a transaction has read under a lock must be unchanged when it commits. After the faults, no lock may be left.
+
+use engine::sql::SqlState;
+use serde::{Deserialize, Serialize};
+
+use super::{Ingredient, Place};
+use crate::systems::mixed::lists::{Read, Rows, Table};
+use crate::systems::mixed::session::Session;
+use crate::systems::mixed::versions::Subject;
+use crate::systems::mixed::work::{Choices, Level};
+use crate::systems::mixed::{Failure, Mix};
+
+const ROW_LOCKS: [&str; 4] = [" FOR UPDATE", " FOR SHARE", " FOR NO KEY UPDATE", " FOR UPDATE NOWAIT"];
+
+/// Each keeps writers out.
+const TABLE_LOCKS: [&str; 4] = ["SHARE", "SHARE ROW EXCLUSIVE", "EXCLUSIVE", "ACCESS EXCLUSIVE"];
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case", deny_unknown_fields)]
+pub enum Action {
+    /// `mode` counts through [`ROW_LOCKS`].
+    Rows {
+        rows: Rows,
+        mode: u8,
+    },
+    SkipLocked(Table),
+    /// `mode` counts through [`TABLE_LOCKS`].
+    Table {
+        rows: Rows,
+        mode: u8,
+    },
+    /// Reads a list that is only written under an exclusive advisory lock.
+    Advisory {
+        is_shared: bool,
+    },
+    /// Takes an advisory lock for the rest of the session.
+    Keep,
+    /// Cancels the statements of the other clients of the node.
+    Cancel,
+    Terminate {
+        client: u8,
+    },
+    TakeAll,
+}
+
+impl Ingredient for Action {
+    type Generator = ();
+
+    const SIDE_EFFECTS: &[SqlState] = &[SqlState::QUERY_CANCELED, SqlState::ADMIN_SHUTDOWN];
+
+    fn setup(_: &Mix<'_>) -> Vec<String> {
+        vec![Subject::AdvisoryLock.setup()]
+    }
+
+    fn draw((): &mut (), choices: &mut Choices) -> Self {
+        match choices.below(20) {
+            0..8 => Self::Rows { rows: Rows::draw(choices), mode: choices.below(4) },
+            8 => Self::SkipLocked(choices.choose(&Table::ALL)),
+            9..11 => Self::Table { rows: Rows::draw(choices), mode: choices.below(4) },
+            11..16 => Self::Advisory { is_shared: choices.percent(30) },
+            16 => Self::Keep,
+            17..19 => Self::Cancel,
+            _ => Self::Terminate { client: choices.below(60) },
+        }
+    }
+
+    fn audit() -> Vec<Self> {
+        vec![Self::TakeAll]
+    }
+
+    fn place(&self) -> Place {
+        if matches!(self, Self::Keep | Self::Cancel | Self::Terminate { .. }) { Place::Anywhere } else { Place::Inside }
+    }
+
+    fn errors(&self) -> &'static [SqlState] {
+        if matches!(self, Self::Rows { .. }) { &[SqlState::LOCK_NOT_AVAILABLE] } else { &[] }
+    }
+
+    async fn perform(&self, session: &mut Session<'_, '_>) -> Result<(), Failure> {
+        // A writer without locks waits for nobody.
+        let is_respected = !session.mix.work.has_lockless_clients;
+        // At the other levels, the snapshot can be older than a lock on a table or a number.
+        let is_fresh = session.level() == Some(Level::ReadCommitted);
+        match *self {
+            Self::Rows { rows, mode } => {
+                let view = session.view();
+                let lists = Read::by_key(rows).fetch(session, ROW_LOCKS[usize::from(mode) % ROW_LOCKS.len()]).await?;
+                session.saw(&view, &lists, is_respected)?;
+            }
+            Self::SkipLocked(table) => {
+                let view = session.view();
+                let result = Read::by_key(table.whole()).send(session, " LIMIT 2 FOR UPDATE SKIP LOCKED").await?;
+                let lists = table.parse(session, &result)?;
+                session.saw(&view, &lists, is_respected)?;
+            }
+            Self::Table { rows, mode } => {
+                let mode = TABLE_LOCKS[usize::from(mode) % TABLE_LOCKS.len()];
+                session.query(&format!("LOCK TABLE {} IN {mode} MODE", rows.table.name())).await?;
+                let view = session.view();
+                let lists = Read::by_key(rows).fetch(session, "").await?;
+                session.saw(&view, &lists, is_respected && is_fresh)?;
+            }
+            Self::Advisory { is_shared } => {
+                let suffix = if is_shared { "_shared" } else { "" };
+                session.query(&format!("SELECT pg_advisory_xact_lock{suffix}(1)")).await?;
+                Subject::AdvisoryLock.read_as(session, is_fresh).await?;
+                if !is_shared {
+                    Subject::AdvisoryLock.renew(session).await?;
+                }
+            }
+            Self::Keep => _ = session.query("SELECT pg_advisory_lock_shared(2)").await?,
+            Self::Cancel => {
+                session
+                    .query("SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE pid <> pg_backend_pid()")
+                    .await?;
+            }
+            Self::Terminate { client } => {
+                let name = format!("c{}", 1 + client % session.mix.shape.clients);
+                let sql =
+                    format!("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name = '{name}'");
+                session.query(&sql).await?;
+            }
+            Self::TakeAll => {
+                session.query("LOCK TABLE lists, moving, versions").await?;
+                session.query("SELECT pg_advisory_xact_lock(1), pg_advisory_xact_lock(2)").await?;
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,196 @@
+//! The ingredients of the mixed workload. Each is one file with an `Action` that implements [`Ingredient`], and a line below.
+
+mod backups;
+mod caches;
+mod cursors;
+mod generated;
+mod large;
+mod locks;
+mod notifications;
+mod past;
+mod roles;
+mod schema;
+mod sequences;
+mod settings;
+mod transactions;
+mod vacuum;
+
+use engine::sql::SqlState;
+use serde::{Deserialize, Serialize};
+
+use super::session::Session;
+use super::work::Choices;
+use super::{Failure, Mix};
+
+/// What one feature does in a step, and how the answers are judged.
+trait Ingredient: Sized {
+    /// The errors that it can cause in any step of any client.
+    const SIDE_EFFECTS: &[SqlState] = &[];
+
+    /// How often it is drawn, compared with the others of a mix.
+    const WEIGHT: usize = 4;
+
+    /// Whether any of its steps can join the transaction of other steps.
+    const JOINS_TRANSACTIONS: bool = true;
+
+    /// What its draw remembers from one step to the next.
+    type Generator: Default;
+
+    /// The statements that create its objects.
+    fn setup(_mix: &Mix<'_>) -> Vec<String> {
+        Vec::new()
+    }
+
+    fn draw(generator: &mut Self::Generator, choices: &mut Choices) -> Self;
+
+    /// The steps that must succeed on each node after the faults.
+    fn audit() -> Vec<Self> {
+        Vec::new()
+    }
+
+    fn place(&self) -> Place;
+
+    /// The errors that this step may get without a fault or a conflict.
+    fn errors(&self) -> &'static [SqlState] {
+        &[]
+    }
+
+    /// Sends the statements, and judges their answers with [`Session::require`]. After a failure, the session returns to its last
+    /// savepoint, or rolls back.
+    async fn perform(&self, session: &mut Session<'_, '_>) -> Result<(), Failure>;
+}
+
+/// Where a step can run with regard to a transaction.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Place {
+    Inside,
+    Outside,
+    Anywhere,
+}
+
+/// What the ingredients remember for the whole run.
+#[derive(Default)]
+pub struct Shared {
+    generated: generated::Models,
+    past: past::Commits,
+    sequences: sequences::Taken,
+}
+
+/// What they remember until a client disconnects.
+#[derive(Default)]
+pub struct OfSession {
+    listener: Option<notifications::Listener>,
+}
+
+/// What they remember of a session, and a rollback undoes. The default claims nothing, as is needed after a commit in doubt.
+#[derive(Clone, Default)]
+pub struct OfTransaction {
+    cursor: Option<cursors::Cursor>,
+    settings: settings::Known,
+}
+
+impl OfTransaction {
+    /// Drops what does not outlive a transaction.
+    pub fn commit(&mut self) {
+        self.cursor.take_if(|cursor| !cursor.is_held);
+        self.settings.local.clear();
+    }
+}
+
+macro_rules! ingredients {
+    ($($kind:ident: $module:ident,)*) => {
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+        #[serde(rename_all = "kebab-case")]
+        pub enum Kind { $($kind,)* }
+
+        #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+        #[serde(rename_all = "kebab-case")]
+        pub enum Step { $($kind($module::Action),)* }
+
+        #[derive(Default)]
+        pub struct Generators { $($module: <$module::Action as Ingredient>::Generator,)* }
+
+        impl Kind {
+            pub const ALL: &[Self] = &[$(Self::$kind,)*];
+
+            pub fn name(self) -> &'static str {
+                match self { $(Self::$kind => stringify!($module),)* }
+            }
+
+            pub(super) fn side_effects(self) -> &'static [SqlState] {
+                match self { $(Self::$kind => $module::Action::SIDE_EFFECTS,)* }
+            }
+
+            pub(super) fn weight(self) -> usize {
+                match self { $(Self::$kind => $module::Action::WEIGHT,)* }
+            }
+
+            fn joins_transactions(self) -> bool {
+                match self { $(Self::$kind => $module::Action::JOINS_TRANSACTIONS,)* }
+            }
+
+            pub(super) fn setup(self, mix: &Mix<'_>) -> Vec<String> {
+                match self { $(Self::$kind => $module::Action::setup(mix),)* }
+            }
+
+            pub(super) fn draw(self, generators: &mut Generators, choices: &mut Choices) -> Step {
+                match self { $(Self::$kind => Step::$kind($module::Action::draw(&mut generators.$module, choices)),)* }
+            }
+
+            pub(super) fn audit(self) -> Vec<Step> {
+                match self { $(Self::$kind => $module::Action::audit().into_iter().map(Step::$kind).collect(),)* }
+            }
+        }
+
+        impl Step {
+            pub(super) fn kind(&self) -> Kind {
+                match self { $(Self::$kind(_) => Kind::$kind,)* }
+            }
+
+            pub(super) fn place(&self) -> Place {
+                match self { $(Self::$kind(action) => action.place(),)* }
+            }
+
+            pub(super) fn errors(&self) -> &'static [SqlState] {
+                match self { $(Self::$kind(action) => action.errors(),)* }
+            }
+
+            pub(super) async fn perform(&self, session: &mut Session<'_, '_>) -> Result<(), Failure> {
+                match self { $(Self::$kind(action) => Box::pin(action.perform(session)).await,)* }
+            }
+        }
+    };
+}
+
+// The first one creates the tables that the others use.
+ingredients! {
+    Transactions: transactions,
+    Backups: backups,
+    Caches: caches,
+    Cursors: cursors,
+    Generated: generated,
+    Large: large,
+    Locks: locks,
+    Notifications: notifications,
+    Past: past,
+    Roles: roles,
+    Schema: schema,
+    Sequences: sequences,
+    Settings: settings,
+    Vacuum: vacuum,
+}
+
+impl Kind {
+    /// Tries to draw a step for an open transaction.
+    pub(super) fn draw_inside(self, generators: &mut Generators, choices: &mut Choices) -> Option<Step> {
+        self.joins_transactions().then(|| self.draw(generators, choices)).filter(|step| step.place() != Place::Outside)
+    }
+}
+
+impl Step {
+    /// A savepoint, and a step that ends it.
+    pub(super) fn savepoint(choices: &mut Choices) -> [Self; 2] {
+        use transactions::Action::{Release, RollBackTo, Savepoint};
+        [Savepoint, if choices.percent(60) { RollBackTo } else { Release }].map(Self::Transactions)
+    }
+}

@@ -1,0 +1,357 @@
+//! A client of the mixed workload. It runs operations, judges their errors, and tracks what its open transaction has done.
+
+use std::collections::BTreeMap;
+
+use checkers::history::{Micro, Outcome};
+use engine::sql::SqlState;
+use engine_postgres::driver::TextResult;
+
+use super::history::{List, Snapshot};
+use super::ingredients::{Kind, OfSession, OfTransaction, Step};
+use super::work::{Ending, Level, Operation};
+use super::{Client, Failure, Mix, Request};
+
+/// The errors that other clients can always cause.
+const CONFLICTS: [SqlState; 2] = [SqlState::SERIALIZATION_FAILURE, SqlState::DEADLOCK_DETECTED];
+
+pub struct Session<'m, 'd> {
+    pub mix: &'m Mix<'d>,
+    /// From 1. The audit after the faults has 0.
+    pub number: u8,
+    client: Option<Box<dyn Client + 'd>>,
+    transaction: Option<Transaction>,
+    pub effects: Effects,
+    pub ingredients: OfSession,
+    /// The ingredient of the running step, which names its violations.
+    kind: Kind,
+    /// The errors that the running step expects.
+    errors: &'static [SqlState],
+    /// Whether the running operation has tried to change anything.
+    pub has_written: bool,
+}
+
+struct Transaction {
+    level: Level,
+    /// READ COMMITTED does not use it.
+    snapshot: Snapshot,
+    /// The effects at BEGIN, and at each savepoint.
+    savepoints: Vec<Effects>,
+}
+
+/// All that a rollback undoes.
+#[derive(Clone, Default)]
+pub struct Effects {
+    /// The uncommitted appends in their order, as keys and elements.
+    appends: Vec<(u64, i64)>,
+    /// The committed lists that must still be the same at the commit, with their keys.
+    protected: Vec<(u64, List)>,
+    pub ingredients: OfTransaction,
+}
+
+/// What a statement must see: a snapshot, and the appends of its own transaction so far.
+#[derive(Clone)]
+pub struct View {
+    pub snapshot: Snapshot,
+    own: BTreeMap<u64, List>,
+}
+
+impl View {
+    pub fn has_written(&self, key: u64) -> bool {
+        self.own.contains_key(&key)
+    }
+}
+
+impl<'m, 'd> Session<'m, 'd> {
+    pub fn new(mix: &'m Mix<'d>, number: u8, client: Option<Box<dyn Client + 'd>>) -> Self {
+        Self {
+            mix,
+            number,
+            client,
+            transaction: None,
+            effects: Effects::default(),
+            ingredients: OfSession::default(),
+            kind: Kind::Transactions,
+            errors: &[],
+            has_written: false,
+        }
+    }
+
+    /// `None` outside of a transaction.
+    pub fn level(&self) -> Option<Level> {
+        self.transaction.as_ref().map(|transaction| transaction.level)
+    }
+
+    pub fn notifications(&self) -> Vec<String> {
+        self.client.as_ref().map(|client| client.notifications().to_vec()).unwrap_or_default()
+    }
+
+    pub async fn perform(&mut self, operation: &Operation) -> Result<(), Failure> {
+        self.has_written = false;
+        let mut result = self.attempt(operation).await;
+        if operation.ending == Ending::Disconnect {
+            self.disconnect();
+        }
+        let mut outcome = outcome_of(&result);
+        if let Some(mut transaction) = self.transaction.take() {
+            outcome = Outcome::Failed;
+            self.return_to(transaction.savepoints.swap_remove(0));
+            result = result.and(self.insist("ROLLBACK").await);
+        }
+        self.mix.database.count(outcome, self.has_written);
+        result
+    }
+
+    /// Leaves the transaction open unless it gets to its COMMIT.
+    async fn attempt(&mut self, operation: &Operation) -> Result<(), Failure> {
+        if self.client.is_none() {
+            self.connect().await?;
+        }
+        if let Some(level) = operation.level {
+            let snapshot = self.view().snapshot;
+            self.transaction = Some(Transaction { level, snapshot, savepoints: vec![self.effects.clone()] });
+            self.query(&format!("BEGIN ISOLATION LEVEL {}", level.sql())).await?;
+        }
+        // What a step has done is at stake until its transaction ends.
+        let mut active = BTreeMap::new();
+        for step in &operation.steps {
+            active.entry(step.kind()).or_insert_with(|| self.mix.database.overlaps().begin(step.kind().name()));
+            match self.take(step).await {
+                Err(_) if self.savepoints() > 0 && self.client.is_some() => self.roll_back_to_savepoint().await?,
+                result => result?,
+            }
+        }
+        if operation.level.is_some() && operation.ending == Ending::Commit {
+            self.commit().await?;
+        }
+        Ok(())
+    }
+
+    async fn take(&mut self, step: &Step) -> Result<(), Failure> {
+        (self.kind, self.errors) = (step.kind(), step.errors());
+        let result = step.perform(self).await;
+        (self.kind, self.errors) = (Kind::Transactions, &[]);
+        result
+    }
+
+    async fn connect(&mut self) -> Result<(), Failure> {
+        *self = Self::new(self.mix, self.number, None);
+        let mut settings = vec![("application_name", format!("c{}", self.number))];
+        if self.mix.work.has_lockless_clients && self.number.is_multiple_of(2) {
+            settings.push(("implicit_locks", "off".into()));
+        }
+        // On tables so small, the optimizer would seldom choose an index.
+        if self.mix.fresh_number() % 2 == 0 {
+            settings.push(("enable_seqscan", "off".into()));
+        }
+        let client = self.mix.database.connect(self.number, settings).await;
+        self.client = Some(client.inspect_err(|failure| self.judge_failure("its login", failure))?);
+        Ok(())
+    }
+
+    pub fn disconnect(&mut self) {
+        if self.client.take().is_some() {
+            self.note("disconnects");
+        }
+    }
+
+    fn note(&self, text: &str) {
+        self.mix.database.note(format!("c{}: {text}", self.number));
+    }
+
+    /// An error that nothing explains fails the run.
+    pub async fn send(&mut self, request: Request<'_>) -> Result<TextResult, Failure> {
+        let client = self.client.as_mut().ok_or(Failure::Lost)?;
+        self.mix.database.note(format!("c{}: {request}", self.number));
+        let result = client.send(request).await;
+        match &result {
+            Ok(result) => self.note(&format!("gets {}", result.tag)),
+            Err(failure) => self.judge_failure(&request.to_string(), failure),
+        }
+        if result.as_ref().is_err_and(Failure::ends_connection) {
+            self.disconnect();
+        }
+        result
+    }
+
+    /// Returns the first value of each row, with an empty text for NULL.
+    pub async fn query(&mut self, sql: &str) -> Result<Vec<String>, Failure> {
+        self.send(Request::Query(sql)).await.map(first_column)
+    }
+
+    /// Runs a statement without which the state of the session would be unknown. So it disconnects after a failure.
+    pub async fn insist(&mut self, sql: &str) -> Result<(), Failure> {
+        self.query(sql).await.map(drop).inspect_err(|_| self.disconnect())
+    }
+
+    fn judge_failure(&self, request: &str, failure: &Failure) {
+        self.note(&format!("gets {failure}"));
+        let Some(state) = failure.state() else { return };
+        let is_explained = CONFLICTS.contains(&state)
+            || self.errors.contains(&state)
+            || self.mix.work.kinds().any(|kind| kind.side_effects().contains(&state))
+            || self.mix.database.excuses(state);
+        self.mix.database.compared("errors");
+        if !is_explained {
+            let message = format!("c{} has got an error that no fault explains: {failure}, for {request}", self.number);
+            self.mix.database.fail("errors", state.code(), message);
+        }
+    }
+
+    /// Fails the run in the name of the running step's ingredient, unless this holds.
+    pub fn require(&self, holds: bool, anomaly: &str, otherwise: impl FnOnce() -> String) -> Result<(), Failure> {
+        self.mix.database.compared(self.kind.name());
+        if holds { Ok(()) } else { Err(self.violation(anomaly, &otherwise())) }
+    }
+
+    pub fn violation(&self, anomaly: &str, message: &str) -> Failure {
+        self.mix.database.fail(self.kind.name(), anomaly, format!("c{}: {message}", self.number));
+        Failure::Lost
+    }
+
+    /// The number of savepoints.
+    pub fn savepoints(&self) -> usize {
+        self.transaction.as_ref().map_or(0, |transaction| transaction.savepoints.len() - 1)
+    }
+
+    fn saved(&mut self) -> &mut Vec<Effects> {
+        &mut self.transaction.as_mut().expect("savepoints are used inside of transactions").savepoints
+    }
+
+    /// All savepoints have one name, so the other statements mean the latest one.
+    pub async fn set_savepoint(&mut self) -> Result<(), Failure> {
+        self.query("SAVEPOINT s").await?;
+        let effects = self.effects.clone();
+        self.saved().push(effects);
+        Ok(())
+    }
+
+    pub async fn release_savepoint(&mut self) -> Result<(), Failure> {
+        self.query("RELEASE s").await?;
+        self.saved().pop();
+        Ok(())
+    }
+
+    pub async fn roll_back_to_savepoint(&mut self) -> Result<(), Failure> {
+        self.query("ROLLBACK TO s").await?;
+        let effects = self.saved().last().expect("BEGIN has saved some").clone();
+        self.return_to(effects);
+        Ok(())
+    }
+
+    /// Records the appends that are undone, so that a read of them is named as an aborted read.
+    fn return_to(&mut self, effects: Effects) {
+        let later = std::mem::replace(&mut self.effects, effects).appends;
+        let undone = later.into_iter().skip(self.effects.appends.len());
+        let operations = undone.map(|(key, element)| Micro::Append { key, element }).collect();
+        let now_ns = self.mix.database.now_ns();
+        self.mix.history.borrow_mut().add(now_ns, now_ns, Outcome::Failed, operations);
+    }
+
+    async fn commit(&mut self) -> Result<(), Failure> {
+        let begun_ns = self.mix.database.now_ns();
+        let result = self.send(Request::Query("COMMIT")).await;
+        let mut transaction = self.transaction.take().expect("BEGIN has come first");
+        let validated = match transaction.level {
+            Level::Serializable => self.mix.history.borrow().reads(transaction.snapshot).to_vec(),
+            Level::ReadCommitted | Level::RepeatableRead => Vec::new(),
+        };
+        let outcome = outcome_of(&result);
+        self.record_commit(begun_ns, outcome, validated);
+        match outcome {
+            Outcome::Ok => self.effects.ingredients.commit(),
+            Outcome::Failed => self.effects = transaction.savepoints.swap_remove(0),
+            Outcome::Unknown => self.effects = Effects::default(),
+        }
+        let tag = result?.tag;
+        self.require(tag == "COMMIT", "silent-rollback", || format!("a sound transaction has ended with {tag}"))
+    }
+
+    fn record_commit(&mut self, begun_ns: u64, outcome: Outcome, mut operations: Vec<Micro>) {
+        let protected = std::mem::take(&mut self.effects.protected);
+        if self.effects.appends.is_empty() {
+            return;
+        }
+        operations.extend(protected.into_iter().map(|(key, elements)| Micro::ReadList { key, elements }));
+        if outcome == Outcome::Failed {
+            operations.clear();
+        }
+        operations.extend(self.effects.appends.drain(..).map(|(key, element)| Micro::Append { key, element }));
+        let id = self.mix.history.borrow_mut().add(begun_ns, self.mix.database.now_ns(), outcome, operations);
+        self.note(&format!("its commit T{id} is {outcome:?}"));
+    }
+
+    /// The view of the next statement.
+    pub fn view(&self) -> View {
+        let snapshot = match &self.transaction {
+            Some(Transaction { level: Level::RepeatableRead | Level::Serializable, snapshot, .. }) => *snapshot,
+            _ => self.mix.history.borrow_mut().begin_snapshot(self.mix.database.now_ns()),
+        };
+        let mut own: BTreeMap<u64, List> = BTreeMap::new();
+        for &(key, element) in &self.effects.appends {
+            own.entry(key).or_default().push(element);
+        }
+        View { snapshot, own }
+    }
+
+    /// Records lists that a statement has returned. If they are `protected`, nobody else may change them before the commit.
+    pub fn saw(&mut self, view: &View, lists: &[(u64, List)], is_protected: bool) -> Result<(), Failure> {
+        if let [(key, list), ..] = lists {
+            let end = &list[list.len().saturating_sub(3)..];
+            self.note(&format!("in T{}, list {key} has {}, ending with {end:?}", view.snapshot.0, list.len()));
+        }
+        for (key, list) in lists {
+            let own = view.own.get(key).map_or(&[][..], Vec::as_slice);
+            self.require(list.ends_with(own), "own-write", || {
+                format!("list {key} is {list:?} after appending {own:?}")
+            })?;
+            let committed = &list[..list.len() - own.len()];
+            // Under READ COMMITTED, a written row is as old as its write, and not as the statement's snapshot.
+            if own.is_empty() {
+                self.mix.history.borrow_mut().read(view.snapshot, *key, committed, self.mix.database.now_ns());
+            }
+            if is_protected || own.first().is_some_and(|first| self.effects.appends.contains(&(*key, *first))) {
+                self.effects.protected.push((*key, committed.to_vec()));
+            }
+        }
+        Ok(())
+    }
+
+    /// Records a statement that appends `element` to the lists `keys`, and returns them.
+    pub async fn append(
+        &mut self,
+        keys: impl Iterator<Item = u64>,
+        element: i64,
+        statement: impl AsyncFnOnce(&mut Self) -> Result<Vec<(u64, List)>, Failure>,
+    ) -> Result<Vec<(u64, List)>, Failure> {
+        let view = self.view();
+        let begun_ns = self.mix.database.now_ns();
+        self.has_written = true;
+        self.effects.appends.extend(keys.map(|key| (key, element)));
+        let result = statement(self).await;
+        let mut before = result.as_ref().cloned().unwrap_or_default();
+        for (key, list) in &mut before {
+            let last = list.pop();
+            self.require(last == Some(element), "own-write", || {
+                format!("list {key} ends with {last:?}, not {element}")
+            })?;
+        }
+        self.saw(&view, &before, true)?;
+        if self.transaction.is_none() {
+            self.record_commit(begun_ns, outcome_of(&result), Vec::new());
+        }
+        result
+    }
+}
+
+pub fn first_column(result: TextResult) -> Vec<String> {
+    result.rows.into_iter().map(|row| row.into_iter().next().flatten().unwrap_or_default()).collect()
+}
+
+/// The outcome of a commit with this answer.
+pub fn outcome_of<T>(result: &Result<T, Failure>) -> Outcome {
+    match result {
+        Ok(_) => Outcome::Ok,
+        Err(failure) if failure.is_in_doubt() => Outcome::Unknown,
+        Err(_) => Outcome::Failed,
+    }
+}
