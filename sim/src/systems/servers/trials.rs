@@ -172,8 +172,11 @@ async fn no_quorum(world: &World, machine: &Rc<Machine>) -> Result<(), Broken> {
     let (inside, outside): (Vec<_>, Vec<_>) = world.members().into_iter().partition(|other| Rc::ptr_eq(other, machine));
     cut(world, &inside, &outside, true);
     let (read, commit) = join(reader.query("TABLE trials"), writer.query("COMMIT")).await;
-    let expected =
-        [("a read", read, SqlState::CANNOT_CONNECT_NOW), ("a commit", commit, SqlState::STATEMENT_COMPLETION_UNKNOWN)];
+    // This knob can stage even a small commit. It has then sent only parts, so the node knows that it has failed.
+    let is_staged = world.scenario.environment.knobs.contains_key("node.commit_part")
+        && commit.as_ref().is_err_and(|failure| !failure.is_in_doubt());
+    let of_commit = if is_staged { SqlState::CANNOT_CONNECT_NOW } else { SqlState::STATEMENT_COMPLETION_UNKNOWN };
+    let expected = [("a read", read, SqlState::CANNOT_CONNECT_NOW), ("a commit", commit, of_commit)];
     expected.into_iter().try_for_each(|(what, answer, state)| {
         let is_right = answer.as_ref().is_err_and(|failure| failure.state() == Some(state));
         let said = answer.map_or_else(|failure| failure.to_string(), |_| "success".into());
@@ -342,7 +345,10 @@ async fn blocker(world: &World, machine: &Machine) -> Result<(), Broken> {
     require(holder.query("COMMIT").await.is_err(), || "a session has committed after its end".into())
 }
 
-async fn vacuum(world: &World, machine: &Machine) -> Result<(), Broken> {
+async fn vacuum(world: &Rc<World>, machine: &Machine) -> Result<(), Broken> {
+    // The stage of a gateway that has crashed holds the watermark until the leader abandons it.
+    world.judge_at_rest().await?;
+    settle(world).await?;
     let mut operator = Connection::open(world, machine).await?;
     let mut reader = Connection::open(world, &world.any_member()).await?;
     let size =
@@ -386,7 +392,8 @@ async fn checkpoint(operator: &mut Connection<'_>, machine: &Machine) -> Result<
 async fn statistics(world: &Rc<World>, machine: &Machine) -> Result<(), Broken> {
     let (mut writer, mut observer) = (Connection::open(world, machine).await?, Connection::open(world, machine).await?);
     writer.query("CREATE TABLE loaded AS SELECT generate_series(1, 70) AS k").await?;
-    writer.query("BEGIN ISOLATION LEVEL SERIALIZABLE; DELETE FROM loaded WHERE k = 1").await?;
+    // No index serves this condition. An automatic one would change the table, which a serializable commit validates.
+    writer.query("BEGIN ISOLATION LEVEL SERIALIZABLE; DELETE FROM loaded WHERE k % 100 = 1").await?;
     let count = "SELECT reltuples::int::text FROM pg_class WHERE relname = 'loaded'";
     let is_known = async || observer.query(count).await.is_ok_and(|rows| rows == ["70"]);
     require(world.within(25, is_known).await, || "a table of 70 new rows gets no statistics".into())?;
