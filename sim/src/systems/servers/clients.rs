@@ -39,7 +39,7 @@ impl Database for Rc<World> {
         Box::pin(async move {
             match Restored::open(self).await {
                 Ok(restored) => return Ok(Box::new(restored) as Box<dyn Client>),
-                Err(error @ BackupError::NotTaken(_)) if self.record.is_disturbed() => self.note(error.to_string()),
+                Err(error @ BackupError::NotTaken(_)) if self.record.was_disturbed() => self.note(error.to_string()),
                 Err(error) => self.fail("backups", "unusable", error.to_string()),
             }
             Err(Failure::Lost)
@@ -55,7 +55,7 @@ impl Database for Rc<World> {
     }
 
     fn excuses(&self, state: SqlState) -> bool {
-        OF_FAULTS.contains(&state) && self.record.is_disturbed() || World::excuses(self, state)
+        OF_FAULTS.contains(&state) && self.record.was_disturbed() || World::excuses(self, state)
     }
 
     fn note(&self, text: String) {

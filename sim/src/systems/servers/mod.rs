@@ -29,6 +29,7 @@ mod stores;
 mod trials;
 mod triggers;
 
+use engine::probe::Probe;
 use sim_core::command::{Adapter, Branching};
 use sim_core::machine::Invalid;
 use sim_core::report::Report;
@@ -106,6 +107,13 @@ impl System for Servers {
 
     fn expected_faults(overrides: &Overrides) -> Vec<&'static str> {
         Fault::allowed(overrides).into_iter().map(Fault::name).collect()
+    }
+
+    /// All probes are counted, and can trigger faults. A sweep demands only those of these layers: the others have probes for what
+    /// only the system `cluster` does, such as buggify, or clients that repeat a commit on another node.
+    fn has_probe(probe: &Probe) -> bool {
+        let layers = ["engine/storage", "engine/mvcc", "engine/postgres"];
+        layers.iter().any(|layer| probe.file.starts_with(layer)) && !probe.file.contains("bitcask")
     }
 
     fn activities(overrides: &Overrides) -> Vec<&'static str> {

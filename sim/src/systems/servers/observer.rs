@@ -13,7 +13,7 @@ use super::machines::{Machine, World};
 use super::monitor;
 use super::network::elapsed;
 use crate::orrery::encryption::Files;
-use crate::orrery::locks;
+use crate::orrery::{gauges, locks};
 use crate::run::verdict::{Finding, Verdict};
 
 pub(super) type Node = HostNode<Files>;
@@ -86,6 +86,7 @@ impl Observer<Files> for ProcessObserver {
             self.lock_steps = node.lock_steps();
             self.judge(locks::check(node));
         }
+        tracing::trace!(at = ?elapsed(), "m{} ends a turn: {}", self.machine.number, describe(node));
         self.machine.health.note_turn(node.raft());
         let inspected = self.machine.inspection.borrow_mut().continue_on(node, &self.machine.disk);
         self.judge(inspected);
@@ -105,4 +106,14 @@ impl Observer<Files> for ProcessObserver {
             machine.disk_stalled.wait().await;
         }
     }
+}
+
+fn describe(node: &Node) -> String {
+    let raft = node.raft();
+    let (role, term, commit) = (raft.role(), raft.term(), raft.commit_index());
+    let applied = node.machine().applied();
+    let watermark = node.machine().store().watermark();
+    let gauges = gauges::of_requests(node, 0).into_iter().filter(|gauge| gauge.value > 0);
+    let gauges: Vec<_> = gauges.map(|gauge| (gauge.name, gauge.value)).collect();
+    format!("{role:?} in term {term}, committed {commit}, applied {applied}, watermark {watermark}, {gauges:?}")
 }

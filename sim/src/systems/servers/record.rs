@@ -23,7 +23,7 @@ pub struct Record {
     has_violation: Notify,
     pub overlaps: Overlaps,
     /// Whether a fault or a trial has begun.
-    is_disturbed: Cell<bool>,
+    was_disturbed: Cell<bool>,
 }
 
 impl Record {
@@ -34,7 +34,7 @@ impl Record {
             violation: RefCell::default(),
             has_violation: Notify::new(),
             overlaps: Overlaps::default(),
-            is_disturbed: Cell::new(false),
+            was_disturbed: Cell::new(false),
         }
     }
 
@@ -44,7 +44,7 @@ impl Record {
         let mut events = self.events.borrow_mut();
         events.now_ns = elapsed().as_nanos() as u64;
         events.event(format_args!("{text}"));
-        tracing::info!("{text}");
+        tracing::info!(at = ?elapsed(), "{text}");
         if let Some(dice) = events.fork_if_due() {
             // The generator of madsim takes no new seed, but skipping some numbers changes all later latencies and schedules.
             for _ in 0..=below(dice, 10_000) {
@@ -54,11 +54,11 @@ impl Record {
     }
 
     pub fn disturb(&self) {
-        self.is_disturbed.set(true);
+        self.was_disturbed.set(true);
     }
 
-    pub fn is_disturbed(&self) -> bool {
-        self.is_disturbed.get()
+    pub fn was_disturbed(&self) -> bool {
+        self.was_disturbed.get()
     }
 
     pub fn keeps_fault(&self) -> bool {
