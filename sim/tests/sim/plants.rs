@@ -87,11 +87,15 @@ fn every_bug_is_in_the_series_and_has_a_header_a_switch_and_results() {
     for (layer, name) in series.lines().filter_map(|line| line.split_once('/')) {
         let patch = read(format!("tools/plants/{layer}/{name}.patch"));
         assert!(patch.starts_with(&format!("{name}\n")), "{name} must begin with its name");
-        for needed in ["\nDifficulty: D", "\nTest: ", &format!("planted!(\"{name}\"")] {
+        // Who plants a bug blind does not know the tests, and says how it does harm instead.
+        let proof = if layer.starts_with("blind-") { "\nHarm: " } else { "\nTest: " };
+        for needed in ["\nDifficulty: D", proof, &format!("planted!(\"{name}\"")] {
             assert!(patch.contains(needed), "{name} lacks {needed:?}");
         }
         assert!(bugs.insert(name), "two bugs are named {name}");
     }
+    let blind = series.lines().filter_map(|line| line.strip_prefix("blind-")?.split_once('/'));
+    let bugs = &bugs - &blind.map(|(_, name)| name).collect();
     let results = read("tools/plants/results.tsv");
     let measured: BTreeSet<&str> = results.lines().skip(1).filter_map(|line| line.split('\t').next()).collect();
     assert_eq!(
