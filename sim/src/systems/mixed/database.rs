@@ -18,6 +18,12 @@ pub trait Database {
     /// Takes a backup, restores it elsewhere, and opens a session there. The copy ends with that session.
     fn connect_to_backup(&self) -> Connecting<'_>;
 
+    /// Whether there is a place to restore one more backup.
+    fn has_room_for_backup(&self) -> bool;
+
+    /// Whether only VACUUM FULL removes old versions in this run.
+    fn keeps_history(&self) -> bool;
+
     /// The virtual time in nanoseconds.
     fn now_ns(&self) -> u64;
 

@@ -14,6 +14,7 @@ use engine_postgres::driver::TextResult;
 use serde::{Deserialize, Serialize};
 
 use super::history::List;
+use super::ingredients::{Kind, VIOLATIONS};
 use super::session::Session;
 use super::work::Choices;
 use super::{Failure, Mix, Request};
@@ -292,6 +293,9 @@ impl Write {
         let size = usize::from(self.size) % REPEATS.len();
         let element = session.mix.fresh_number() * 100 + size as i64 * 10 + self.tag as i64;
         let sql = self.sql(session.mix, element, REPEATS[size]);
+        if self.tag != Tag::Key && session.mix.work.has(Kind::Schema) {
+            session.errors = VIOLATIONS;
+        }
         let statement = async |session: &mut Session<'_, '_>| {
             let result = session.send(Request::Query(&sql)).await?;
             table.parse_all(session, &result, ks.clone())

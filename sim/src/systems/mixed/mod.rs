@@ -75,6 +75,7 @@ impl<'d> Mix<'d> {
                 // The session has judged the failure, and the client goes on with its next operation.
                 drop(session.perform(operation).await);
             }
+            session.disconnect();
         };
         join_all((0..clients).map(run_client)).await;
     }

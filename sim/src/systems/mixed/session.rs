@@ -25,7 +25,7 @@ pub struct Session<'m, 'd> {
     /// The ingredient of the running step, which names its violations.
     kind: Kind,
     /// The errors that the running step expects.
-    errors: &'static [SqlState],
+    pub errors: &'static [SqlState],
     /// Whether the running operation has tried to change anything.
     pub has_written: bool,
 }
@@ -106,6 +106,7 @@ impl<'m, 'd> Session<'m, 'd> {
         if self.client.is_none() {
             self.connect().await?;
         }
+        self.take(&Step::CHECK_SESSION).await?;
         if let Some(level) = operation.level {
             let snapshot = self.view().snapshot;
             self.transaction = Some(Transaction { level, snapshot, savepoints: vec![self.effects.clone()] });
@@ -133,7 +134,7 @@ impl<'m, 'd> Session<'m, 'd> {
         result
     }
 
-    async fn connect(&mut self) -> Result<(), Failure> {
+    pub async fn connect(&mut self) -> Result<(), Failure> {
         *self = Self::new(self.mix, self.number, None);
         let mut settings = vec![("application_name", format!("c{}", self.number))];
         if self.mix.work.has_lockless_clients && self.number.is_multiple_of(2) {
@@ -149,7 +150,8 @@ impl<'m, 'd> Session<'m, 'd> {
     }
 
     pub fn disconnect(&mut self) {
-        if self.client.take().is_some() {
+        if let Some(client) = self.client.take() {
+            self.mix.ingredients.heard.borrow_mut().insert(client.notifications().to_vec());
             self.note("disconnects");
         }
     }

@@ -118,7 +118,11 @@ impl Work {
     }
 
     pub fn kinds(&self) -> impl Iterator<Item = Kind> {
-        Kind::ALL.iter().copied().filter(|kind| *kind == Kind::Transactions || self.ingredients.contains(kind))
+        Kind::ALL.iter().copied().filter(|kind| self.has(*kind))
+    }
+
+    pub(super) fn has(&self, kind: Kind) -> bool {
+        kind == Kind::Transactions || self.ingredients.contains(&kind)
     }
 
     /// A scenario that asks for more operations than it stores repeats them.
@@ -134,7 +138,7 @@ impl Work {
         Invalid::unless_within("work.spacing", self.spacing.into(), 1, MAX_SPACING.into())?;
         for (number, step) in self.steps() {
             let reason = match (step.place(), self.operations[number].level) {
-                _ if self.kinds().all(|kind| kind != step.kind()) => "needs its ingredient: add it to work.ingredients",
+                _ if !self.has(step.kind()) => "needs its ingredient: add it to work.ingredients",
                 (Place::Inside, None) => "needs a transaction: give the operation a level",
                 (Place::Outside, Some(_)) => "cannot run in a transaction: set the level to null",
                 _ => continue,

@@ -12,7 +12,7 @@ use super::machines::{Machine, World};
 const PATIENCE: Duration = Duration::from_secs(8);
 
 /// Machines have numbers of one byte. Those above this are kept for members and trials.
-const LAST_MACHINE: usize = 200;
+pub(super) const LAST_MACHINE: usize = 200;
 
 #[derive(Debug, thiserror::Error)]
 pub(super) enum BackupError {

@@ -26,6 +26,9 @@ const OF_FAULTS: [SqlState; 6] = [
     SqlState::CONNECTION_FAILURE,
 ];
 
+/// Operations append far fewer entries to the log on average, even if each commit has many parts.
+const ENTRIES_PER_OPERATION: u32 = 500;
+
 impl Database for Rc<World> {
     fn connect(&self, client: u8, settings: Vec<(&'static str, String)>) -> Connecting<'_> {
         Box::pin(async move {
@@ -44,6 +47,14 @@ impl Database for Rc<World> {
             }
             Err(Failure::Lost)
         })
+    }
+
+    fn has_room_for_backup(&self) -> bool {
+        self.machines().len() + usize::from(self.scenario.clients) < backup::LAST_MACHINE
+    }
+
+    fn keeps_history(&self) -> bool {
+        self.scenario.retention / ENTRIES_PER_OPERATION > self.scenario.operations
     }
 
     fn now_ns(&self) -> u64 {

@@ -27,12 +27,19 @@ impl Ingredient for Action {
         Self::Restore(Read::draw(choices).path)
     }
 
+    fn audit() -> Vec<Self> {
+        vec![Self::Restore(Path::Key)]
+    }
+
     fn place(&self) -> Place {
         Place::Outside
     }
 
     async fn perform(&self, session: &mut Session<'_, '_>) -> Result<(), Failure> {
         let Self::Restore(path) = *self;
+        if !session.mix.database.has_room_for_backup() {
+            return Ok(());
+        }
         let view = session.view();
         let client = session.mix.database.connect_to_backup().await?;
         let mut restored = Session::new(session.mix, session.number, Some(client));

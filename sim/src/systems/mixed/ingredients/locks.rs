@@ -93,6 +93,8 @@ impl Ingredient for Action {
                 let view = session.view();
                 let result = Read::by_key(table.whole()).send(session, " LIMIT 2 FOR UPDATE SKIP LOCKED").await?;
                 let lists = table.parse(session, &result)?;
+                let is_limited = lists.len() <= 2 && lists.is_sorted_by(|one, next| one.0 < next.0);
+                session.require(is_limited, "wrong-rows", || format!("SKIP LOCKED with LIMIT 2 returns {lists:?}"))?;
                 session.saw(&view, &lists, is_respected)?;
             }
             Self::Table { rows, mode } => {

@@ -22,6 +22,8 @@ use super::session::Session;
 use super::work::Choices;
 use super::{Failure, Mix};
 
+pub(super) use schema::VIOLATIONS;
+
 /// What one feature does in a step, and how the answers are judged.
 trait Ingredient: Sized {
     /// The errors that it can cause in any step of any client.
@@ -72,6 +74,7 @@ pub enum Place {
 #[derive(Default)]
 pub struct Shared {
     generated: generated::Models,
+    pub heard: notifications::Heard,
     past: past::Commits,
     sequences: sequences::Taken,
 }
@@ -188,6 +191,9 @@ impl Kind {
 }
 
 impl Step {
+    /// Checks that a session still has its settings and its temporary table. It sends nothing if there are none.
+    pub(super) const CHECK_SESSION: Self = Self::Settings(settings::Action::Check);
+
     /// A savepoint, and a step that ends it.
     pub(super) fn savepoint(choices: &mut Choices) -> [Self; 2] {
         use transactions::Action::{Release, RollBackTo, Savepoint};

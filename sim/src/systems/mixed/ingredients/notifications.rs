@@ -3,6 +3,8 @@
 //! Each payload is a version, so the list of versions has all committed notifications in their order. A listener must hear exactly the
 //! part of that list from its LISTEN on.
 
+use std::cell::RefCell;
+use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
 use serde::{Deserialize, Serialize};
@@ -21,7 +23,12 @@ pub enum Action {
     },
     /// Begins to listen. If the session listens already, judges what it has heard.
     Listen,
+    /// Judges what the closed connections have heard, up to their last moment.
+    Review,
 }
+
+/// The payloads of each closed connection.
+pub type Heard = RefCell<BTreeSet<Vec<String>>>;
 
 pub struct Listener {
     /// How many notifications can have been committed before LISTEN.
@@ -39,12 +46,20 @@ impl Ingredient for Action {
         if choices.percent(40) { Self::Notify { by_function: choices.percent(50) } } else { Self::Listen }
     }
 
+    fn audit() -> Vec<Self> {
+        vec![Self::Review]
+    }
+
     fn place(&self) -> Place {
-        if *self == Self::Listen { Place::Outside } else { Place::Inside }
+        if matches!(self, Self::Notify { .. }) { Place::Inside } else { Place::Outside }
     }
 
     async fn perform(&self, session: &mut Session<'_, '_>) -> Result<(), Failure> {
-        let Self::Notify { by_function } = *self else { return listen(session).await };
+        let by_function = match *self {
+            Self::Notify { by_function } => by_function,
+            Self::Listen => return listen(session).await,
+            Self::Review => return review(session).await,
+        };
         let version = Subject::Notifications.renew(session).await?;
         let sql = if by_function {
             // Equal notifications of one transaction count as one.
@@ -69,4 +84,14 @@ async fn listen(session: &mut Session<'_, '_>) -> Result<(), Failure> {
     session.require(missed.clone().any(fits), "misheard", || {
         format!("it has heard {heard:?} of {sent:?}; it began to listen after {missed:?} of them, and {due} are due")
     })
+}
+
+async fn review(session: &mut Session<'_, '_>) -> Result<(), Failure> {
+    let connections = session.mix.ingredients.heard.borrow().clone();
+    let sent: Vec<String> = Subject::Notifications.read(session).await?.iter().map(i64::to_string).collect();
+    for heard in connections.iter().filter(|heard| !heard.is_empty()) {
+        let is_part = sent.windows(heard.len()).any(|part| part == heard);
+        session.require(is_part, "misheard", || format!("a listener has heard {heard:?} of {sent:?}"))?;
+    }
+    Ok(())
 }

@@ -8,7 +8,7 @@ use std::cell::RefCell;
 use engine::sql::SqlState;
 use serde::{Deserialize, Serialize};
 
-use super::{Ingredient, Place};
+use super::{Ingredient, Kind, Place};
 use crate::systems::mixed::Failure;
 use crate::systems::mixed::history::List;
 use crate::systems::mixed::lists::{Path, Read, Rows, Write};
@@ -93,7 +93,12 @@ async fn compare(session: &mut Session<'_, '_>, commit: Commit, path: Path) -> R
         Ok(found) => {
             session.require(found == lists, "changed", || format!("position {position} has {found:?}, not {lists:?}"))
         }
-        Err(failure) if failure.state() == Some(SqlState::SNAPSHOT_TOO_OLD) => Ok(()),
+        Err(failure) if failure.state() == Some(SqlState::SNAPSHOT_TOO_OLD) => {
+            let may_be_collected = session.mix.work.has(Kind::Vacuum) || !session.mix.database.keeps_history();
+            session.require(may_be_collected, "collected", || {
+                format!("position {position} is within the retention, and gone")
+            })
+        }
         Err(failure) => Err(failure),
     }
 }

@@ -69,6 +69,18 @@ const OBJECTS: [Object; 10] = [
 
 const INDEXED: [Path; 3] = [Path::ByCount, Path::ByLength, Path::ByTag];
 
+/// The errors of a change, and of a write whose tag is not its key.
+pub const VIOLATIONS: &[SqlState] = ERRORS_OF_ONLINE_CHANGES.split_at(1).1;
+
+/// Another client can drop a constraint before it is validated.
+const ERRORS_OF_ONLINE_CHANGES: &[SqlState] = &[
+    SqlState::UNDEFINED_OBJECT,
+    SqlState::UNIQUE_VIOLATION,
+    SqlState::CHECK_VIOLATION,
+    SqlState::FOREIGN_KEY_VIOLATION,
+    SqlState::NOT_NULL_VIOLATION,
+];
+
 enum Definition {
     Index(&'static str),
     Constraint(&'static str),
@@ -133,13 +145,6 @@ impl Ingredient for Action {
     /// The few objects of a run, so that each comes and goes several times.
     type Generator = Vec<(Table, Object)>;
 
-    const SIDE_EFFECTS: &[SqlState] = &[
-        SqlState::UNIQUE_VIOLATION,
-        SqlState::CHECK_VIOLATION,
-        SqlState::FOREIGN_KEY_VIOLATION,
-        SqlState::NOT_NULL_VIOLATION,
-    ];
-
     fn setup(mix: &Mix<'_>) -> Vec<String> {
         vec![format!(
             "CREATE TABLE tags (id int PRIMARY KEY); INSERT INTO tags SELECT generate_series(-1, {})",
@@ -178,8 +183,11 @@ impl Ingredient for Action {
     }
 
     fn errors(&self) -> &'static [SqlState] {
-        // Another client can drop a constraint before it is validated.
-        if matches!(self, Self::Add { is_online: true, .. }) { &[SqlState::UNDEFINED_OBJECT] } else { &[] }
+        match self {
+            Self::Add { is_online: true, .. } => ERRORS_OF_ONLINE_CHANGES,
+            Self::Add { .. } | Self::ChangeType { .. } | Self::Reindex(_) | Self::Parent { .. } => VIOLATIONS,
+            Self::Drop { .. } | Self::Check(_) | Self::Scan(..) => &[],
+        }
     }
 
     async fn perform(&self, session: &mut Session<'_, '_>) -> Result<(), Failure> {

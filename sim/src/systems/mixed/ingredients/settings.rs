@@ -69,7 +69,7 @@ impl Ingredient for Action {
                 is_local: choices.percent(30),
                 by_function: choices.percent(30),
             },
-            6 => Self::TemporaryTable,
+            6..8 => Self::TemporaryTable,
             _ => Self::Check,
         }
     }

@@ -50,8 +50,9 @@ impl Ingredient for Action {
             Self::Analyze(table) => &format!("ANALYZE {}", table.name()),
             Self::Outlast(read) => {
                 read.perform(session).await?;
-                let client = session.mix.database.connect(0, Vec::new()).await?;
-                Session::new(session.mix, 0, Some(client)).query("VACUUM FULL").await?;
+                let mut other = Session::new(session.mix, 0, None);
+                other.connect().await?;
+                other.query("VACUUM FULL").await?;
                 return read.perform(session).await;
             }
         };
