@@ -35,7 +35,7 @@ mod tests;
 
 pub use database::Database;
 #[doc(hidden)]
-pub use engine_base::workers;
+pub use engine_base::{check, should_check, workers};
 #[doc(inline)]
 pub use {
     engine_base::{buggify, disk, knob, probe},

@@ -11,6 +11,10 @@ pub mod workers;
 #[macro_use]
 pub mod knob;
 
+#[doc(hidden)]
+#[macro_use]
+pub mod check;
+
 pub mod buggify;
 pub mod disk;
 pub mod latch;

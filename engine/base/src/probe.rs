@@ -38,7 +38,7 @@ pub use linkme;
 /// ```
 #[macro_export]
 macro_rules! probe {
-    ($name:literal) => {{
+    ($name:expr) => {{
         ::std::thread_local! {
             static HITS: ::std::cell::Cell<u64> = const { ::std::cell::Cell::new(0) };
         }

@@ -156,7 +156,7 @@ impl Engine {
             StorageOptions::BTree { page_size, pages: 4 + scaled(random, 252) as u32, replacement, log_bytes }
         };
         let mut knobs = knobs::draw_from(|name| source.stream(name, 0));
-        knobs.retain(|name, _| has_knob(name));
+        knobs.retain(|name, _| name.starts_with("check.") || has_knob(name));
         let encrypted = chance(&mut source.stream("encrypted", 0), 250_000);
         let has_layout =
             matches!(storage, StorageOptions::BTree { .. }) && chance(&mut source.stream("layouts", 0), 600_000);
