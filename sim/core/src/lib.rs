@@ -21,6 +21,8 @@
 //! Generic code is compiled again for each system. So the loops of sweeps and of shrinking, and all formatting, work on
 //! data without a type parameter.
 
+#[doc(hidden)]
+pub mod branch;
 mod brief;
 pub mod command;
 pub mod digest;

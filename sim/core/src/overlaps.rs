@@ -6,6 +6,8 @@
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 
+use crate::branch::probe_id;
+
 /// Begins the name of a pair among the probes.
 pub(crate) const PREFIX: &str = "overlap: ";
 
@@ -13,7 +15,8 @@ pub(crate) const PREFIX: &str = "overlap: ";
 pub struct Overlaps {
     /// How many instances of each activity are going on.
     active: RefCell<BTreeMap<&'static str, u32>>,
-    pairs: RefCell<BTreeMap<(&'static str, &'static str), u64>>,
+    /// The name and the count of each pair, by its id as a probe.
+    pairs: RefCell<BTreeMap<u32, (String, u64)>>,
 }
 
 /// The activity ends when this is dropped.
@@ -27,7 +30,8 @@ impl Overlaps {
     pub fn begin(&self, activity: &'static str) -> Active<'_> {
         let mut active = self.active.borrow_mut();
         for (&other, _) in active.iter().filter(|(other, instances)| **other != activity && **instances > 0) {
-            *self.pairs.borrow_mut().entry((activity.min(other), activity.max(other))).or_default() += 1;
+            let pair = name(activity, other);
+            self.pairs.borrow_mut().entry(probe_id(&pair)).or_insert((pair, 0)).1 += 1;
         }
         *active.entry(activity).or_default() += 1;
         Active { overlaps: self, activity }
@@ -35,7 +39,11 @@ impl Overlaps {
 
     /// How often each pair has overlapped, for [`Report::probes`](crate::report::Report::probes).
     pub fn counts(&self) -> BTreeMap<String, u64> {
-        self.pairs.borrow().iter().map(|((one, other), count)| (name(one, other), *count)).collect()
+        self.pairs.borrow().values().cloned().collect()
+    }
+
+    pub(crate) fn count_of(&self, id: u32) -> u64 {
+        self.pairs.borrow().get(&id).map_or(0, |(_, count)| *count)
     }
 }
 

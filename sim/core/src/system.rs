@@ -7,6 +7,7 @@ use engine_base::probe::Probe;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+use crate::branch::Branch;
 use crate::report::{Report, Undone};
 use crate::shrink::{Shrinker, Size};
 
@@ -25,6 +26,10 @@ pub trait System: Copy + Debug + Default + Eq + Send + Sync + 'static {
 
     /// Whether [`System::play`] plays each failure a second time, and reports the CPU time of both runs.
     const CONFIRMS_FAILURES: bool = false;
+
+    /// Whether the system implements [`System::branched`], which `sweep --guided` needs.
+    #[doc(hidden)]
+    const CAN_BRANCH: bool = false;
 
     /// Everything that decides how a run goes, as plain data: options, operations, faults, and the seed of the random
     /// choices that are made during the run.
@@ -50,6 +55,12 @@ pub trait System: Copy + Debug + Default + Eq + Send + Sync + 'static {
 
     /// Returns the same operations and faults with other random choices during the run.
     fn with_seed(scenario: Self::Scenario, seed: u64) -> Self::Scenario;
+
+    /// Puts a branch into a scenario. It may add only a kind of crash that the scenario has, so that `--faults` holds.
+    #[doc(hidden)]
+    fn branched(scenario: Self::Scenario, _branch: Branch) -> Self::Scenario {
+        scenario
+    }
 
     fn describe(scenario: &Self::Scenario) -> Description;
 

@@ -5,6 +5,7 @@ use std::path::Path;
 use commands::files;
 use serde::Serialize;
 
+use crate::branch::Branch;
 use crate::report::{Counts, Report, Undone};
 use crate::trace::Trace;
 use crate::verdict::Verdict;
@@ -32,6 +33,14 @@ impl Universe {
 
     pub fn describe(&self) -> Description {
         self.0.describe()
+    }
+
+    pub(crate) fn system(&self) -> &'static str {
+        self.0.system()
+    }
+
+    pub(crate) fn branched(self, branch: Branch) -> Self {
+        self.0.branched(branch)
     }
 
     /// Saves the trace of a run that has ended with this digest and this verdict.
@@ -62,6 +71,10 @@ trait Erased {
 
     fn seed(&self) -> u64;
 
+    fn system(&self) -> &'static str;
+
+    fn branched(self: Box<Self>, branch: Branch) -> Universe;
+
     fn describe(&self) -> Description;
 
     fn trace(&self, digest: String, outcome: Verdict) -> Vec<u8>;
@@ -83,6 +96,14 @@ impl<S: System> Erased for Typed<S> {
 
     fn seed(&self) -> u64 {
         S::seed(&self.0)
+    }
+
+    fn system(&self) -> &'static str {
+        S::NAME
+    }
+
+    fn branched(self: Box<Self>, branch: Branch) -> Universe {
+        Universe::of::<S>(S::branched(self.0, branch))
     }
 
     fn describe(&self) -> Description {

@@ -5,6 +5,7 @@
 use std::collections::BTreeSet;
 
 use scenarios::{FaultsMode, Overrides, Recorder, Scenario};
+use sim_core::branch::Branch;
 use sim_core::shrink::{Shrinker, Size};
 
 use sim_core::{Description, Note, Played, Purpose, System, saved};
@@ -20,6 +21,7 @@ use crate::universe::Watch;
 impl System for Cluster {
     const NAME: &'static str = saved::UNNAMED;
     const FORMAT: u32 = trace::FORMAT;
+    const CAN_BRANCH: bool = true;
 
     type Scenario = Scenario;
     type Overrides = Overrides;
@@ -40,6 +42,10 @@ impl System for Cluster {
 
     fn with_seed(scenario: Scenario, seed: u64) -> Scenario {
         Scenario { seed, ..scenario }
+    }
+
+    fn branched(scenario: Scenario, branch: Branch) -> Scenario {
+        crate::universe::branched(scenario, branch)
     }
 
     fn describe(scenario: &Scenario) -> Description {

@@ -63,15 +63,19 @@ impl<S: System> Universe<S> {
         self.processes[usize::from(id) - 1].borrow().upgrade().filter(|_| self.node(id).up.get())
     }
 
-    /// Nodes keep the seeds of their running processes, which choose their election timeouts.
     fn branch(&self, seed: u64) {
         let mut dice = Dice::of([seed, self.scenario.seed, 0, 0]);
+        self.reseed(&mut dice);
+        self.branch.replace(Some(dice));
+    }
+
+    /// Nodes keep the seeds of their running processes, which choose their election timeouts.
+    pub(super) fn reseed(&self, dice: &mut Dice) {
         tasks::reseed(dice.draw());
         self.network.borrow_mut().reseed(dice.draw());
         self.nodes.iter().for_each(|slot| slot.disk.reseed(dice.draw()));
         self.episodes.seed.set(dice.draw());
         self.reigns.seed.set(dice.draw());
-        self.branch.replace(Some(dice));
     }
 
     /// What a branch adds to the seed of a new process. It is 0 in any other run.

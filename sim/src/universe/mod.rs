@@ -5,6 +5,7 @@
 //! universe knows nothing else about it.
 
 mod account;
+mod branch;
 mod camera;
 mod clients;
 mod committed;
@@ -42,6 +43,7 @@ use rand_core::Rng as _;
 use scenarios::file::Logged;
 use scenarios::streams::stream;
 use scenarios::{BEGINNING_MS, Scenario};
+use sim_core::branch::PendingBranch;
 use sim_core::signal::{self, Signal};
 use sim_core::tasks;
 
@@ -64,6 +66,7 @@ use traffic::Mailbox;
 use trigger::Triggers;
 use visitors::Visitors;
 
+pub(crate) use branch::branched;
 pub(crate) use direction::Direction;
 pub use lives::{Death, Slot};
 pub(crate) use phases::{FINAL_CLIENT, run_directed};
@@ -92,6 +95,8 @@ pub struct Universe<S: System> {
     visitors: Visitors,
     /// The source of the new random choices, once the run has become a branch.
     branch: RefCell<Option<Dice>>,
+    /// The branch that the scenario itself asks for.
+    pending_branch: PendingBranch,
     /// The quorum until the members change.
     quorum: usize,
     /// By client id.
@@ -192,6 +197,7 @@ impl<S: System> Universe<S> {
             committed: Committed::new(&scenario, filmed),
             visitors: Visitors::default(),
             branch: RefCell::default(),
+            pending_branch: branch::pending(seed),
             quorum: (usize::from(scenario.nodes) - scenario.joiners().len()) / 2 + 1,
             mailboxes: RefCell::default(),
             sent: Signal::default(),

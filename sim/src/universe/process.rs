@@ -57,6 +57,7 @@ async fn run<S: System>(universe: &Rc<Universe<S>>, id: u8, life: u32) -> Result
         node.borrow_mut().work(now_ns)?;
         resume_caught_panic();
         while take_input(universe, id, &mut node.borrow_mut())? {}
+        universe.branch_if_due(id);
         let mut more = true;
         // `ready` returns before the disk is done, because disk operations take no time by themselves. Nothing may
         // leave the node before that time has passed.
@@ -102,6 +103,7 @@ fn take_input<S: System>(universe: &Universe<S>, id: u8, node: &mut S::Node) -> 
 
 /// Lets the time pass that the last disk operations took.
 async fn wait_for_disk<S: System>(universe: &Universe<S>, id: u8, disk: &SimDisk) {
+    universe.branch_if_due(id);
     universe.acting.set(None);
     let busy = disk.take_busy_us();
     if busy > 0 {

@@ -147,7 +147,11 @@ fn what_is_no_trace_is_refused_by_every_command() {
     refused(&place, &["shrink", "passes.json"], &["passes.json", "nothing to shrink"]);
     refused(&place, &["probes", "--seeds", "5..5"], &["5..5 holds no seed"]);
     refused(&place, &["shrink"], &["Usage"]);
-    refused(&place, &["sweep", "--seeds", "0..9", "--guided", "--shard", "1/2"], &["cannot be used with"]);
+    refused(
+        &place,
+        &["sweep", "--seeds", "0..9", "--guided", "--corpus", "corpus", "--shard", "1/2"],
+        &["cannot be used with"],
+    );
 }
 
 #[test]

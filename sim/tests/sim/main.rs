@@ -1,5 +1,6 @@
 //! Tests of the simulator from outside: its command line, its library, and the traces and plants of the repository.
 
+mod branching;
 mod command_line;
 mod determinism;
 mod disk_conformance;

@@ -222,5 +222,20 @@ fn results_keep_the_traces_of_other_systems() {
 #[test]
 fn options_of_the_cluster_are_refused() {
     assert!(sim("--system store --seed 1 --nodes 3", 2).contains("leave out --nodes 3"));
-    assert!(sim("sweep --system embedded --seeds 0..1 --guided", 2).contains("leave out --guided"));
+    assert!(sim("sweep --system embedded --seeds 0..1 --guided --corpus kept", 2).contains("leave out --corpus"));
+}
+
+#[test]
+fn guided_shards_keep_half_of_their_seeds_on_any_number_of_cores() {
+    let digests = |options: &str| {
+        sim(&format!("sweep --system store --seeds 0..120 --shard 1/2 --out first.results {options}"), 0);
+        Results::<Store>::load(&directory().join("first.results")).unwrap().summary.digests
+    };
+    let plain = digests("--jobs 2");
+    let guided = digests("--guided --jobs 1");
+    assert_eq!(digests("--guided --jobs 3 --twice"), guided);
+    let branches = guided.values().zip(plain.values()).filter(|(one, other)| one != other).count();
+    assert!((1..=30).contains(&branches), "{branches}");
+    sim("sweep --system store --seeds 0..120 --shard 2/2 --out second.results --guided", 0);
+    sim("merge first.results second.results", 0);
 }

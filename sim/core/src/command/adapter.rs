@@ -12,7 +12,7 @@ use crate::brief::Detail;
 use crate::hardware::faults::FaultName;
 use crate::odds::{self, Fork};
 use crate::saved::Saved;
-use crate::sweep::{Options, Summary, Tally, sweep_into};
+use crate::sweep::{Options, Shard, Summary, Tally, branching_into, sweep_into};
 use crate::trace::Trace;
 use crate::verdict::Verdict;
 use crate::{Purpose, System, Universe, program};
@@ -26,7 +26,7 @@ pub struct Adapter<S: System> {
     pub prepare: fn(&S::Scenario) -> anyhow::Result<()>,
     /// The universe of a seed without `--system`, which may be of another system.
     pub draw_any: Draw<S>,
-    /// `None` refuses `--guided`.
+    /// The system's own search: for `--guided --corpus`, and for `--guided` if it cannot branch. `None` refuses these.
     pub sweep_guided: Option<Search<S>>,
     /// Plays a scenario, and returns its text for `show`.
     pub show: fn(&S::Scenario) -> (String, Verdict),
@@ -156,14 +156,19 @@ impl<S: System> Adapter<S> {
 
     fn sweep(&self, command: &SweepCommand, all: &Subjects) -> anyhow::Result<u8> {
         let SweepCommand { common, guided, corpus, reports, require_probes, choices, verbose } = command;
-        let refusal = || format!("the system `{}` has no guided sweeps: leave out --guided", S::NAME);
-        let search = guided.then(|| self.sweep_guided.with_context(refusal)).transpose()?;
+        let lack = if S::CAN_BRANCH { "corpus: leave out --corpus" } else { "guided sweeps: leave out --guided" };
+        let refusal = || format!("the system `{}` has no {lack}", S::NAME);
+        let needs_own_search = *guided && (corpus.is_some() || !S::CAN_BRANCH);
+        let search = needs_own_search.then(|| self.sweep_guided.with_context(refusal)).transpose()?;
         if *require_probes && self.offer.probes().is_empty() {
             bail!("the system `{}` has no probes: leave out --require-probes", S::NAME);
         }
         let overrides = (self.overrides)(choices)?;
         common.output.spare_inputs()?;
         let options = Options { corpus: corpus.clone(), ..common.begin::<S>(overrides)? };
+        if needs_own_search && options.shard != Shard::WHOLE {
+            bail!("for the system `{}`, --guided cannot be used with --shard", S::NAME);
+        }
         let mut tally = Tally::new(&options);
         if !common.output.json {
             // If standard output is broken, the summary reports that, after the files are written.
@@ -172,6 +177,7 @@ impl<S: System> Adapter<S> {
         let draw = self.draw_for(choices);
         let mut summary = match search {
             Some(search) => search(&options, tally)?,
+            None if *guided => branching_into(&options, tally, &|seed| draw(seed, &options.overrides))?,
             None => sweep_into(&options, tally, &|seed| draw(seed, &options.overrides))?,
         };
         summary.require_probes = *require_probes;

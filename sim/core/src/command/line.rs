@@ -112,11 +112,11 @@ pub(super) enum Command {
 pub(super) struct SweepCommand {
     #[command(flatten)]
     pub common: Sweep,
-    /// Vary the runs that reached rare code or rare cluster states most, instead of playing only fresh seeds
-    #[arg(long, conflicts_with_all = ["shard", "recheck", "twice"])]
+    /// Replace up to half of the seeds by branches from rare moments of earlier runs
+    #[arg(long)]
     pub guided: bool,
-    /// Directory in which guided sweeps keep what they have learnt for the next one; the corpus of a fuzzer works too
-    #[arg(long, value_name = "DIR", requires = "guided")]
+    /// Mutate whole clusters instead of branching, and keep the best in this directory; the corpus of a fuzzer works too
+    #[arg(long, value_name = "DIR", requires = "guided", conflicts_with_all = ["shard", "recheck", "twice"])]
     pub corpus: Option<PathBuf>,
     #[command(flatten)]
     pub reports: Reports,

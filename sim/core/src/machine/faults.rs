@@ -4,6 +4,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
+use crate::branch::Branch;
 use crate::hardware::disk::{DeviceOptions, DiskOptions};
 use crate::hardware::draw::{Draw, MILLION, below, chance};
 use crate::hardware::faults::FaultName;
@@ -40,6 +41,9 @@ pub enum Fault {
     Damage { how: Damage, file: u32, permille: u32 },
     /// The disk and the tasks go on with other random choices, in whichever life the event comes.
     Fork(Fork),
+    /// Like a fork, but at a probe, and perhaps with a power loss there.
+    #[doc(hidden)]
+    Branch(Branch),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -69,6 +73,7 @@ impl fmt::Display for Fault {
             Self::PowerAfter { operations } => write!(f, "the power fails after {operations} disk operations"),
             Self::Full { free } => write!(f, "{free} bytes are free"),
             Self::Fork(fork) => write!(f, "other random choices after event {}", fork.event),
+            Self::Branch(branch) => write!(f, "{branch}"),
             Self::Kill => f.write_str("ends by a kill"),
             Self::PowerLoss => f.write_str("ends by a power loss"),
             Self::Damage { how, .. } => write!(f, "{} afterwards", how.name()),

@@ -11,6 +11,7 @@ mod plan;
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 
+use crate::branch::{Branch, PendingBranch};
 use crate::digest::Digest;
 use crate::hardware::disk::{Counters, SimDisk};
 use crate::hardware::draw::{Dice, Draw as _};
@@ -23,6 +24,9 @@ use crate::{Note, Played, Purpose, isolation, tasks};
 
 pub use faults::{Class, Damage, Drive, Fault, expected_counts, scaled};
 pub use plan::{Invalid, Life, Plan};
+
+/// The power loss of a branch comes after at most so many disk operations.
+const BRANCH_OPERATIONS: u64 = 31;
 
 /// What [`play`] needs to know about a system.
 #[derive(Clone, Copy, Debug)]
@@ -43,7 +47,7 @@ pub fn play<Options: Clone + Sync + 'static, Operation: Clone + Sync + 'static>(
 ) -> Played<()> {
     isolation::on_new_thread(subject.stack_bytes, || {
         let start_us = thread_cpu_us();
-        let machine = Rc::new(Machine::new(subject, plan.seed, plan.drive, purpose));
+        let machine = Rc::new(Machine::new(subject, plan.seed, plan.drive, plan.lives.len(), plan.branch(), purpose));
         let mut faults = plan.lives.iter().flat_map(|life| &life.faults);
         // Remembering the last write costs a copy of each, so it is only done for disks that need it.
         machine
@@ -71,6 +75,10 @@ pub struct Machine {
     fork: Cell<Option<Fork>>,
     /// After a fork, these decide which later faults happen.
     dice: RefCell<Option<Dice>>,
+    planned_lives: usize,
+    pending_branch: PendingBranch,
+    /// The source of the new random choices, once the run has branched.
+    branch_dice: RefCell<Option<Dice>>,
     digest: RefCell<Digest>,
     counts: RefCell<Counts>,
     /// In the order of [`Subject::checkers`].
@@ -80,7 +88,14 @@ pub struct Machine {
 }
 
 impl Machine {
-    fn new(subject: Subject, seed: u64, drive: Drive, purpose: Purpose) -> Self {
+    fn new(
+        subject: Subject,
+        seed: u64,
+        drive: Drive,
+        planned_lives: usize,
+        branch: Option<Branch>,
+        purpose: Purpose,
+    ) -> Self {
         let disk = SimDisk::on_device(drive.disk, drive.device, stream(seed, "disk", 0));
         disk.set_old_blocks(drive.old_blocks_ppm);
         Self {
@@ -94,6 +109,9 @@ impl Machine {
             damage: Cell::new(None),
             fork: Cell::new(None),
             dice: RefCell::new(None),
+            planned_lives,
+            pending_branch: PendingBranch::new(branch, seed),
+            branch_dice: RefCell::new(None),
             digest: RefCell::default(),
             counts: RefCell::default(),
             comparisons: RefCell::new(vec![0; subject.checkers.len()]),
@@ -124,7 +142,7 @@ impl Machine {
                     self.count_fault("disk full");
                     self.record(format!("only {free} bytes are free"));
                 }
-                Fault::Unreliable | Fault::Kill | Fault::PowerLoss | Fault::Damage { .. } => {}
+                Fault::Unreliable | Fault::Kill | Fault::PowerLoss | Fault::Damage { .. } | Fault::Branch(_) => {}
             }
         }
         self.disk.clone()
@@ -156,6 +174,25 @@ impl Machine {
     fn happening(&self, faults: &[Fault]) -> Vec<Fault> {
         let mut dice = self.dice.borrow_mut();
         faults.iter().copied().filter(|_| dice.as_mut().is_none_or(Fork::keeps_fault)).collect()
+    }
+
+    fn branch_if_due(&self) {
+        let Some((mut dice, crash)) = self.pending_branch.take_if_due(None) else { return };
+        tasks::reseed(dice.draw());
+        self.disk.reseed(dice.draw());
+        // The first life gives the run something to lose, and a life after the planned ones audits the disk.
+        if crash.is_some() && (2..=self.planned_lives).contains(&(self.lives.get() as usize)) {
+            self.disk.crash_after(scaled(&mut dice, BRANCH_OPERATIONS) as u32);
+        }
+        self.branch_dice.replace(Some(dice));
+    }
+
+    /// Replaces the dice of the system if the run has branched.
+    #[doc(hidden)]
+    pub fn renew_after_branch(&self, dice: &mut Dice) {
+        if let Some(source) = self.branch_dice.borrow_mut().as_mut() {
+            *dice = Dice::of([source.draw(), 0, 0, 0]);
+        }
     }
 
     fn destroy(&self, how: Damage, file: usize, permille: u32) {
@@ -193,6 +230,7 @@ impl Machine {
 
     /// The time that disk operations have taken since the last call, in nanoseconds. The caller lets it pass.
     pub fn take_busy_ns(&self) -> u64 {
+        self.branch_if_due();
         let busy_us = self.disk.take_busy_us();
         self.disk.tell_time_us(tasks::now_ns() / 1_000);
         busy_us * 1_000
@@ -200,6 +238,7 @@ impl Machine {
 
     /// Adds an event to the digest and to the story. The digest also covers the time, and how much the disk has done.
     pub fn record(&self, text: String) {
+        self.branch_if_due();
         let (at_ns, disk) = (tasks::now_ns(), self.disk.counters());
         let mut digest = self.digest.borrow_mut();
         digest.event(0, &[at_ns, disk.operations, disk.bytes_written]);

@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::faults::{self, Class, Drive, Fault};
 use crate::System;
+use crate::branch::{Branch, Crash};
 use crate::hardware::draw::{Draw, MILLION, below};
 use crate::hardware::faults::FaultName;
 use crate::hardware::streams::stream;
@@ -109,6 +110,25 @@ impl<Options: Clone, Operation: Clone> Plan<Options, Operation> {
             life.faults.push(Fault::Fork(fork));
         }
         plan
+    }
+
+    /// See [`System::branched`]. A machine is killed only at the end of a life, so the crash is a power loss.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn branched(mut self, branch: Branch) -> Self {
+        let loses_power = self.drive.device.crash_in_flight_ppm > 0;
+        let branch = branch.restricted(|crash| loses_power && crash == Crash::PowerLoss);
+        if let Some(life) = self.lives.first_mut() {
+            life.faults.push(Fault::Branch(branch));
+        }
+        self
+    }
+
+    pub(super) fn branch(&self) -> Option<Branch> {
+        self.lives.iter().flat_map(|life| &life.faults).find_map(|fault| match fault {
+            Fault::Branch(branch) => Some(*branch),
+            _ => None,
+        })
     }
 
     pub fn operations(&self) -> impl Iterator<Item = &Operation> {

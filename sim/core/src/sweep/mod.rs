@@ -8,10 +8,12 @@
 //!
 //! This module does not distribute shards to machines or collect their results. `tools/deploy/` has examples for that.
 
+mod branching;
 mod figures;
 mod github;
 mod junit;
 mod merge;
+mod rarity;
 pub mod results;
 mod shard;
 mod statistics;
@@ -27,6 +29,7 @@ use std::time::Duration;
 
 use xxhash_rust::xxh3::xxh3_64;
 
+pub(crate) use self::branching::branching_into;
 pub use self::merge::merge;
 pub use self::results::Results;
 pub use self::shard::Shard;
@@ -80,8 +83,9 @@ pub(crate) fn sweep_into<S: System>(
 ) -> Result<Summary<S>, trace::Error<S>> {
     let Options { seeds, shard, jobs, time_limit, recheck, .. } = options;
     let play = |seed| {
-        let universe = draw(seed);
-        if is_rechecked(seed, *recheck) { twice(|| universe.play()) } else { universe.play() }
+        let report = play_checked(&draw(seed), seed, *recheck);
+        assert_eq!(report.seed, seed, "a report has the seed that drew its scenario");
+        report
     };
     let mut result = Ok(());
     let mut add = |report: Report| {
@@ -95,14 +99,19 @@ pub(crate) fn sweep_into<S: System>(
     result.map(|()| tally.finish())
 }
 
+/// Plays a universe, and again if its number is among the percentage that is rechecked.
+fn play_checked(universe: &Universe, number: u64, recheck: u8) -> Report {
+    if is_rechecked(number, recheck) { twice(|| universe.play()) } else { universe.play() }
+}
+
 /// Plays seeds on several threads, and hands their reports to `add` on this one.
-fn play_all(
+fn play_all<T: Send>(
     seeds: &Range<u64>,
     shard: Shard,
     jobs: usize,
     time_limit: Option<Duration>,
-    play: &(dyn Fn(u64) -> Report + Sync),
-    add: &mut dyn FnMut(Report) -> ControlFlow<()>,
+    play: &(dyn Fn(u64) -> T + Sync),
+    add: &mut dyn FnMut(T) -> ControlFlow<()>,
 ) {
     let clock = WallClock::start();
     let next = AtomicU64::new(0);
@@ -114,9 +123,7 @@ fn play_all(
             stacks::spawn_worker(scope, move || {
                 while !is_over(clock, time_limit) && !stop.load(Ordering::Relaxed) {
                     let Some(seed) = shard.seed(seeds, next.fetch_add(1, Ordering::Relaxed)) else { return };
-                    let report = play(seed);
-                    assert_eq!(report.seed, seed, "a report has the seed that drew its scenario");
-                    if sender.send(report).is_err() {
+                    if sender.send(play(seed)).is_err() {
                         return;
                     }
                 }

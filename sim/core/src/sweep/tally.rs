@@ -17,6 +17,19 @@ pub enum Origin {
     SeedPlayedTwice,
     /// A search made it. The seed of the report is the number of the run, and only the trace replays it.
     Search,
+    /// The same, and the report has the CPU time of two runs.
+    SearchPlayedTwice,
+}
+
+impl Origin {
+    pub(super) fn of(is_searched: bool, is_played_twice: bool) -> Self {
+        match (is_searched, is_played_twice) {
+            (false, false) => Self::Seed,
+            (false, true) => Self::SeedPlayedTwice,
+            (true, false) => Self::Search,
+            (true, true) => Self::SearchPlayedTwice,
+        }
+    }
 }
 
 /// A sweep that is under way.
@@ -77,12 +90,13 @@ impl<'a, S: System> Tally<'a, S> {
         universe: impl FnOnce() -> Universe,
     ) -> Result<(), trace::Error<S>> {
         let is_confirmed = S::CONFIRMS_FAILURES && !report.outcome.is_pass();
-        self.summary.add(&report, is_confirmed || origin == Origin::SeedPlayedTwice);
+        self.summary
+            .add(&report, is_confirmed || matches!(origin, Origin::SeedPlayedTwice | Origin::SearchPlayedTwice));
         if report.outcome.is_pass() {
             self.progress.advance(1);
         } else {
             let Report { seed, scenario: name, outcome, digest, .. } = report;
-            let guided = origin == Origin::Search;
+            let guided = matches!(origin, Origin::Search | Origin::SearchPlayedTwice);
             let path = self.options.failures.join(trace_name(S::NAME, seed, guided));
             universe().save(digest, outcome.clone(), &path)?;
             let revision = program::this().revision.to_string();

@@ -1,4 +1,4 @@
-//! Guided search: a sweep that learns from its runs.
+//! The search of `sweep --guided --corpus`, which mutates whole scenarios of the cluster.
 //!
 //! Scenarios are bytes, as for a fuzzer (see [`scenarios::expand`]). Each run has *features*: how often it passed each
 //! probe relative to the number of its events, and the abstract states of the cluster (who leads or campaigns, and how

@@ -1,5 +1,5 @@
 //! Sweeps of the cluster: plays many universes in parallel, and sums up the results. [`sim_core::sweep`] does the work
-//! for all systems. Only the cluster has [guided sweeps](sweep_guided).
+//! for all systems. Only the cluster has [sweeps with a corpus](sweep_guided).
 
 mod guided;
 

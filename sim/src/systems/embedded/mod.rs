@@ -11,6 +11,7 @@ mod run;
 
 use engine::probe::Probe;
 use serde::{Deserialize, Serialize};
+use sim_core::branch::Branch;
 use sim_core::command::{Adapter, Branching};
 use sim_core::machine::{self, Drive, Invalid, Plan, Subject, scaled};
 use sim_core::report::{Report, number};
@@ -56,6 +57,7 @@ pub struct Options {
 
 impl System for Embedded {
     const NAME: &'static str = "embedded";
+    const CAN_BRANCH: bool = true;
 
     type Scenario = Scenario;
     type Overrides = Overrides;
@@ -87,6 +89,10 @@ impl System for Embedded {
 
     fn with_seed(scenario: Scenario, seed: u64) -> Scenario {
         Plan { seed, ..scenario }
+    }
+
+    fn branched(scenario: Scenario, branch: Branch) -> Scenario {
+        scenario.branched(branch)
     }
 
     fn describe(scenario: &Scenario) -> Description {

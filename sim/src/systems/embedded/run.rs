@@ -107,6 +107,7 @@ impl Run {
         let (run, mut dice) = (Rc::clone(self), Dice::of([self.seed, self.started.get(), 0, 0]));
         tasks::spawn(tasks::UNIVERSE, async move {
             let pause_ns = || {
+                run.machine.renew_after_branch(&mut dice);
                 let longest = if below(&mut dice, PAUSES) == 0 { LONG_PAUSE_NS } else { SHORT_PAUSE_NS };
                 run.machine.take_busy_ns() + 1 + below(&mut dice, longest)
             };

@@ -68,7 +68,7 @@ pub enum Fault {
     Transfer,
     Join,
     Remove,
-    /// The jobs of the target stand still, while its node goes on.
+    /// The jobs of the target and its work on the store stand still, while its node goes on.
     HoldJobs,
     /// No call of the disk returns.
     DiskStall,
@@ -202,6 +202,10 @@ impl Step {
         }
     }
 
+    pub(super) fn at_probe(fault: Fault, for_ms: u16) -> Self {
+        Self { after_ms: 0, fault, target: 0, for_ms, trigger: Trigger::Probe }
+    }
+
     /// Begins the fault, and ends it after its time.
     pub(super) async fn happen(self, world: Rc<World>) {
         world.is_disturbed.set(true);
@@ -211,18 +215,22 @@ impl Step {
             Some(machine) => machine,
             None => self.machine(&world).await,
         };
-        if self.is_possible(&world, &machine).await {
+        self.strike(&world, &machine).await;
+        // Only a chain waits for it.
+        drop(ended.send(machine));
+    }
+
+    pub(super) async fn strike(self, world: &Rc<World>, machine: &Rc<Machine>) {
+        if self.is_possible(world, machine).await {
             world.record.note(format!("fault: {} at m{}", self.fault.name(), machine.number));
             world.record.count_fault(self.fault.name());
             let _active = world.record.overlaps.begin(self.fault.class());
             world.active_faults.update(|count| count + 1);
-            self.act(&world, &machine).await;
+            self.act(world, machine).await;
             world.active_faults.update(|count| count - 1);
         } else {
             world.record.note(format!("held back: {} at m{}", self.fault.name(), machine.number));
         }
-        // Only a chain waits for it.
-        drop(ended.send(machine));
     }
 
     /// Returns the machine of the event, if there was one.

@@ -78,7 +78,7 @@ async fn drive(world: Rc<World>, machine: Rc<Machine>, job: Rc<RefCell<Running>>
         // The job has a thread of its own, so the node does not wait for its use of the disk.
         machine.disk.take_busy_us();
         world.halt_without_power(&machine).await;
-        let has_triggered = world.triggers.check_probes(&machine);
+        let has_triggered = world.check_probes(&machine);
         match stop {
             None => return,
             // The next attempt to send finds out if the client is gone.

@@ -20,11 +20,13 @@ use server::{ReplicaState, Settings, SharedSettings, Status};
 use tokio::sync::oneshot;
 
 use super::Scenario;
+use super::branch::BranchState;
 use super::damage::Health;
 use super::hold::Hold;
 use super::jobs::Jobs;
 use super::network::{Network, elapsed, ip_of};
 use super::observer::ProcessObserver;
+use super::overdue::Overdue;
 use super::record::Record;
 use super::rest::Inspection;
 use super::stores::Store;
@@ -49,11 +51,13 @@ pub struct World {
     /// Set from the first fault until [`World::heal`].
     pub(super) is_disturbed: Cell<bool>,
     pub(super) triggers: Triggers,
+    pub(super) overdue: RefCell<Vec<Overdue>>,
+    pub(super) branch: BranchState,
     /// `None` after [`World::end_monitoring`].
     pub(super) monitor: RefCell<Option<Monitor>>,
     /// Starts the servers that their disks have stopped.
     supervisor: OnceCell<NodeHandle>,
-    dice: RefCell<Dice>,
+    pub(super) dice: RefCell<Dice>,
     machines: RefCell<Vec<Rc<Machine>>>,
 }
 
@@ -77,6 +81,7 @@ pub struct Machine {
     pub(super) jobs_held: Hold,
     /// Whether a fault has ever filled its disk.
     pub(super) was_full: Cell<bool>,
+    pub(super) power_losses: Cell<u32>,
     pub(super) inspection: RefCell<Inspection>,
     /// For keys and nonces.
     entropy: RefCell<Dice>,
@@ -189,6 +194,8 @@ impl World {
             active_faults: Cell::new(0),
             is_disturbed: Cell::new(false),
             triggers: Triggers::new(scenario.seed),
+            overdue: RefCell::default(),
+            branch: BranchState::new(&scenario),
             monitor: RefCell::new(Some(Monitor::new(usize::from(u8::MAX) + 1))),
             supervisor: OnceCell::new(),
             machines: RefCell::default(),
@@ -267,6 +274,7 @@ impl World {
             disk_stalled: Hold::default(),
             jobs_held: Hold::default(),
             was_full: Cell::new(false),
+            power_losses: Cell::new(0),
             inspection: RefCell::default(),
             entropy: Dice::of([self.scenario.seed, 4, number.into(), 0]).into(),
         });
@@ -312,6 +320,7 @@ impl World {
     pub fn cut_power(&self, machine: &Machine) {
         machine.disk.call_off_crash();
         machine.disk.power_loss();
+        machine.power_losses.update(|count| count + 1);
         self.network.power_off(ip_of(machine.number));
         machine.kill();
     }

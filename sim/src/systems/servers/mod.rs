@@ -9,6 +9,7 @@
 //! 3. Each *trial* puts one promise to the test on the healthy cluster (`trials`).
 
 mod backup;
+mod branch;
 mod clients;
 mod damage;
 mod environment;
@@ -20,6 +21,7 @@ mod monitor;
 mod network;
 mod observer;
 mod odd_node;
+mod overdue;
 mod record;
 mod rest;
 mod run;
@@ -30,6 +32,7 @@ mod trials;
 mod triggers;
 
 use engine::probe::Probe;
+use sim_core::branch::Branch;
 use sim_core::command::{Adapter, Branching};
 use sim_core::machine::Invalid;
 use sim_core::report::Report;
@@ -53,6 +56,7 @@ pub struct Servers;
 
 impl System for Servers {
     const NAME: &'static str = "servers";
+    const CAN_BRANCH: bool = true;
 
     type Scenario = Scenario;
     type Overrides = Overrides;
@@ -75,6 +79,10 @@ impl System for Servers {
         Scenario { seed, ..scenario }
     }
 
+    fn branched(scenario: Scenario, branch: Branch) -> Scenario {
+        branch::branched(scenario, branch)
+    }
+
     fn describe(scenario: &Scenario) -> Description {
         Description { name: Self::NAME, rows: scenario.rows() }
     }
@@ -90,7 +98,7 @@ impl System for Servers {
             ("nodes", u64::from(*nodes)),
             ("clients", u64::from(*clients)),
             ("operations", u64::from(*operations)),
-            ("faults", steps.len() as u64),
+            ("faults", steps.len() as u64 + u64::from(scenario.branch.is_some())),
             ("trials", trials.len() as u64),
             ("steps", work.steps().len() as u64),
             ("options", work.options() + scenario.environment.size() + scenario.stores.len() as u64),
@@ -135,6 +143,10 @@ pub(super) fn adapter() -> Adapter<Servers> {
 }
 
 fn remove_parts(shrinker: &mut Shrinker<'_, Servers>) {
+    if shrinker.best().branch.is_some() {
+        let unbranched = Scenario { branch: None, ..shrinker.best().clone() };
+        shrinker.adopt(vec![unbranched]);
+    }
     shrinker.reduce(|scenario| scenario.trials.clone(), |scenario, trials| Scenario { trials, ..scenario.clone() });
     shrinker.reduce(|scenario| scenario.steps.clone(), |scenario, steps| Scenario { steps, ..scenario.clone() });
 }

@@ -8,10 +8,13 @@ use checkers::raft::Monitor;
 use engine::node::{Ready, Repair};
 use madsim::time::sleep;
 use server::hosting::{HostNode, Observer};
+use sim_core::machine::scaled;
 
+use super::hold::Hold;
 use super::machines::{Machine, World};
 use super::monitor;
 use super::network::elapsed;
+use crate::hardware::draw::{Dice, chance};
 use crate::orrery::encryption::Files;
 use crate::orrery::{gauges, locks};
 use crate::run::verdict::{Finding, Verdict};
@@ -22,16 +25,27 @@ pub(super) type Node = HostNode<Files>;
 /// an election timeout for a turn. Longer waits are faults.
 const LONGEST_TURN_US: u64 = 50_000;
 
+/// The longest pause between two steps of work on the store, unless a fault holds it.
+const LONGEST_HOLD_MS: u64 = 1_000;
+
 pub(super) struct ProcessObserver {
     world: Rc<World>,
     machine: Rc<Machine>,
     /// The steps of the lock table when it was checked last.
     lock_steps: u64,
+    chores: Hold,
+    dice: Dice,
 }
 
 impl ProcessObserver {
     pub fn new(world: &Rc<World>, machine: &Rc<Machine>) -> Self {
-        Self { world: Rc::clone(world), machine: Rc::clone(machine), lock_steps: 0 }
+        Self {
+            world: Rc::clone(world),
+            machine: Rc::clone(machine),
+            lock_steps: 0,
+            chores: Hold::default(),
+            dice: world.new_dice(),
+        }
     }
 
     fn report(&self, report: impl FnOnce(&mut Monitor) -> Result<(), Violation>) {
@@ -73,6 +87,17 @@ impl Observer<Files> for ProcessObserver {
         self.report(|monitor| monitor::opened(monitor, node));
     }
 
+    fn holds_chores(&mut self) -> bool {
+        let Some(jobs) = self.world.scenario.environment.jobs else { return false };
+        if !self.world.is_disturbed.get() || self.machine.is_guest {
+            return false;
+        }
+        if !self.chores.is_held() && chance(&mut self.dice, jobs.held_ppm) {
+            self.chores.extend(Duration::from_millis(scaled(&mut self.dice, LONGEST_HOLD_MS)));
+        }
+        self.chores.is_held() || self.machine.jobs_held.is_held()
+    }
+
     fn before_sync(&mut self, node: &Node) {
         if self.world.scenario.environment.disks.is_some() {
             self.machine.disk.tell_time_us(elapsed().as_micros() as u64);
@@ -96,7 +121,7 @@ impl Observer<Files> for ProcessObserver {
         let Self { world, machine, .. } = self;
         world.halt_without_power(machine).await;
         let busy_us = machine.disk.take_busy_us();
-        let has_triggered = world.triggers.check_probes(machine);
+        let has_triggered = world.check_probes(machine);
         // The timers of madsim take a millisecond at least, which would be too much for a few reads.
         let takes_time = world.scenario.environment.disks.is_some_and(|disks| busy_us >= disks.sync_us.into());
         if has_triggered || takes_time && !machine.is_guest {

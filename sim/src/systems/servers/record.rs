@@ -7,7 +7,7 @@ use sim_core::odds::Fork;
 use sim_core::overlaps::Overlaps;
 use sim_core::report::{Counts, Report};
 use sim_core::{Played, Purpose};
-use sim_hardware::draw::below;
+use sim_hardware::draw::{Dice, below};
 use tokio::sync::Notify;
 
 use super::network::elapsed;
@@ -24,6 +24,13 @@ pub struct Record {
     pub overlaps: Overlaps,
     /// Whether a fault or a trial has begun.
     was_disturbed: Cell<bool>,
+}
+
+/// The generator of madsim takes no new seed, but skipping some numbers changes all later latencies and schedules.
+pub(super) fn skip_random_numbers(dice: &mut Dice) {
+    for _ in 0..=below(dice, 10_000) {
+        madsim::rand::random::<u64>();
+    }
 }
 
 impl Record {
@@ -46,10 +53,7 @@ impl Record {
         events.event(format_args!("{text}"));
         tracing::info!(at = ?elapsed(), "{text}");
         if let Some(dice) = events.fork_if_due() {
-            // The generator of madsim takes no new seed, but skipping some numbers changes all later latencies and schedules.
-            for _ in 0..=below(dice, 10_000) {
-                madsim::rand::random::<u64>();
-            }
+            skip_random_numbers(dice);
         }
     }
 

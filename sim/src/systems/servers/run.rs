@@ -11,6 +11,7 @@ use sim_core::{Played, Purpose, isolation};
 use tokio::sync::oneshot;
 
 use super::Scenario;
+use super::branch::allowing_crash;
 use super::machines::{Machine, OUTSIDE, World, spawn_on};
 use super::network::ip_of;
 use super::record::Record;
@@ -70,8 +71,9 @@ async fn direct(world: &Rc<World>) -> Result<(), Verdict> {
         world.start(&world.add_machine(false));
     }
     settle(world).await?;
-    disturb(world, &mix).await;
+    allowing_crash(world, disturb(world, &mix)).await;
     recover(world, async |connection| mix.audit(Box::new(connection)).await).await?;
+    world.judge_overdue().await?;
     judge(world, &mix)?;
     for trial in &world.scenario.trials {
         world.record.disturb();

@@ -1,6 +1,7 @@
 //! What a seed decides about a cluster of servers.
 
 use serde::{Deserialize, Serialize};
+use sim_core::branch::Branch;
 use sim_core::machine::{Invalid, scaled};
 use sim_core::odds::Fork;
 
@@ -48,6 +49,8 @@ pub struct Scenario {
     /// What the clients do. Without it, the seed of the run decides.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) work: Option<Work>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) branch: Option<Branch>,
     #[serde(skip)]
     pub(super) fork: Option<Fork>,
 }
@@ -55,7 +58,7 @@ pub struct Scenario {
 impl Scenario {
     pub(super) fn draw(source: &Source, overrides: &Overrides) -> Self {
         let random = &mut source.stream("servers", 0);
-        let operations = overrides.ops.map_or(40 + below(random, 120) as u32, |ops| ops.min(1_000_000) as u32);
+        let operations = overrides.ops.map_or(60 + below(random, 160) as u32, |ops| ops.min(1_000_000) as u32);
         Self {
             seed: source.seed(),
             nodes: [1, 2, 3, 3, 3, 3, 4, 5][below(random, 8) as usize],
@@ -73,6 +76,7 @@ impl Scenario {
             stores: Store::draw(source),
             environment: Environment::draw(source),
             work: Some(Work::draw(source, operations)),
+            branch: None,
             fork: None,
         }
     }
@@ -141,6 +145,7 @@ impl Scenario {
         rows.into_iter()
             .chain(stores)
             .chain(steps)
+            .chain(self.branch.map(|branch| ("branch", branch.to_string())))
             .map(|(label, text)| (label.into(), text))
             .chain(self.environment.rows())
             .collect()

@@ -15,6 +15,7 @@ use engine::database::DatabaseOptions;
 use engine::probe::Probe;
 use scenarios::FaultsMode;
 use serde::{Deserialize, Serialize};
+use sim_core::branch::Branch;
 use sim_core::command::{Adapter, Branching};
 use sim_core::machine::{self, Drive, Ending, Invalid, Life, Machine, Plan, Subject};
 use sim_core::report::Report;
@@ -70,6 +71,7 @@ pub struct Dialogue {
 
 impl System for Sessions {
     const NAME: &'static str = "sessions";
+    const CAN_BRANCH: bool = true;
 
     type Scenario = Scenario;
     type Overrides = Overrides;
@@ -96,6 +98,10 @@ impl System for Sessions {
 
     fn with_seed(scenario: Scenario, seed: u64) -> Scenario {
         Plan { seed, ..scenario }
+    }
+
+    fn branched(scenario: Scenario, branch: Branch) -> Scenario {
+        scenario.branched(branch)
     }
 
     fn describe(scenario: &Scenario) -> Description {

@@ -29,6 +29,7 @@ pub struct Scene {
 
 impl Scene {
     pub fn below(&mut self, bound: usize) -> usize {
+        self.machine.renew_after_branch(&mut self.dice);
         below(&mut self.dice, bound as u64) as usize
     }
 

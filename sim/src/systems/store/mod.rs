@@ -13,6 +13,7 @@ use engine::disk::Disk;
 use engine::probe::Probe;
 use engine::storage::{self, AnyStorage, PluginEngine, PluginStorage, Storage};
 use serde::{Deserialize, Serialize};
+use sim_core::branch::Branch;
 use sim_core::command::{Adapter, Branching};
 use sim_core::machine::{self, Class, Drive, Invalid, Plan, Subject, scaled};
 use sim_core::report::Report;
@@ -88,6 +89,7 @@ impl Store {
 
 impl System for Store {
     const NAME: &'static str = "store";
+    const CAN_BRANCH: bool = true;
 
     type Scenario = Scenario;
     type Overrides = Overrides;
@@ -110,6 +112,10 @@ impl System for Store {
 
     fn with_seed(scenario: Scenario, seed: u64) -> Scenario {
         Plan { seed, ..scenario }
+    }
+
+    fn branched(scenario: Scenario, branch: Branch) -> Scenario {
+        scenario.branched(branch)
     }
 
     fn describe(scenario: &Scenario) -> Description {

@@ -1,0 +1,37 @@
+//! Tests that each system follows the branch of its scenario.
+
+use sim::systems::{Cluster, Embedded, Servers, Sessions, Store};
+use sim_core::branch::{Branch, Crash, probe_id};
+use sim_core::{Purpose, System};
+
+fn assert_branches<S: System>() {
+    let play = |scenario: &S::Scenario| S::play(scenario, Purpose::Verdict).report;
+    let has_diverged = (0..20).any(|seed| {
+        let scenario = S::draw(seed, &S::Overrides::default());
+        let parent = play(&scenario);
+        let Some((name, &passes)) = parent.probes.iter().max_by_key(|(_, passes)| **passes) else { return false };
+        let branched = |earlier_passes: u64| {
+            let branch = Branch::new(probe_id(name), earlier_passes as u32, 1, Some(Crash::PowerLoss));
+            S::branched(scenario.clone(), branch)
+        };
+        assert_eq!(play(&branched(passes + 1_000_000)).digest, parent.digest, "nothing differs before the moment");
+
+        let branch = branched(passes / 4);
+        let stored: S::Scenario = serde_json::from_slice(&serde_json::to_vec(&branch).unwrap()).unwrap();
+        S::validate(&stored).unwrap();
+        let report = play(&branch);
+        assert!(report.outcome.is_pass(), "{} {seed}: {:?}", S::NAME, report.outcome);
+        assert_eq!(play(&stored).digest, report.digest);
+        report.digest != parent.digest
+    });
+    assert!(has_diverged, "{}", S::NAME);
+}
+
+#[test]
+fn a_branch_leaves_its_parent_at_its_moment_and_replays() {
+    assert_branches::<Cluster>();
+    assert_branches::<Store>();
+    assert_branches::<Embedded>();
+    assert_branches::<Sessions>();
+    assert_branches::<Servers>();
+}
