@@ -37,11 +37,15 @@ impl Raft {
     /// Drops the entries up to `index`. The state machine must have applied them durably.
     pub fn compact(&mut self, index: Index) {
         assert!(0 < index && index <= self.commit_index(), "entry {index} is not committed");
+        let before = should_check!("a compaction keeps the rest of the Raft log").then(|| self.log.clone());
         self.log.rebase(self.base_at(index));
         if let State::Leader(leader) = &mut self.state {
             leader.peers.values_mut().for_each(|peer| peer.skip_to(index));
         }
         self.assert_invariants();
+        if let Some(before) = before {
+            self.check_compaction(&before);
+        }
     }
 
     /// Tells whether the state machine is behind the base. The node then votes, but does not campaign.

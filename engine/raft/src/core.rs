@@ -315,6 +315,9 @@ impl Raft {
             self.start_round();
             self.replicate();
             self.hand_over();
+            if engine_base::check::is_on() {
+                self.check_turn();
+            }
         }
         self.messages.drain(..)
     }
@@ -443,6 +446,7 @@ impl Raft {
     /// Raises the commit index to `index`. A late message does not lower it.
     pub(super) fn commit_to(&mut self, index: Index) {
         assert!(index <= self.log.last_index(), "commit {index} is past the log's end {}", self.log.last_index());
+        self.check_commit(index);
         self.commit = self.commit.max(index);
     }
 

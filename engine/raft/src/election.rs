@@ -93,6 +93,9 @@ impl Raft {
 
     /// Takes the lead of the term. Committing its first entry, which is empty, also commits what earlier leaders left.
     fn become_leader(&mut self) {
+        if should_check!("a new leader has the votes of a quorum") {
+            self.check_election();
+        }
         assert_eq!(self.vote(), Some(self.id), "a leader has voted for itself");
         if self.log.last_index() > self.known_commit() {
             probe!("a leader begins with entries that it does not know to be committed");

@@ -28,6 +28,7 @@ extern crate engine_base;
 extern crate engine_testing;
 
 mod amnesia;
+mod checks;
 mod compaction;
 mod config;
 mod contradiction;

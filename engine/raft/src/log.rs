@@ -21,6 +21,8 @@
 //!
 //! [`Log::compress`] lets the log compress its records of entries. One file can have records of both forms.
 
+mod checks;
+
 use super::config::Members;
 use super::core::Raft;
 use super::message::{Entry, HardState, Index, Nonce, Payload};
@@ -88,6 +90,9 @@ impl<D: Disk> Place<D> {
         next.write_at(records, 0)?;
         next.sync()?;
         closed::unmark(&self.disk, &self.dir)?;
+        if should_check!("a new Raft log is synced before it gets its name") {
+            assert_ne!(next.is_synced(), Some(false), "{NEXT} is not synced");
+        }
         // Sync before rename: a file with the log's name always has its first record.
         self.disk.rename(&self.path(NEXT), &self.path(FILE))?;
         self.sync()?;
@@ -131,6 +136,7 @@ pub struct Log<D: Disk> {
     base_index: Index,
     last_index: Index,
     buffer: Vec<u8>,
+    written: checks::Written,
     /// The error that ended the use of this log. It leaves the state of the file unknown.
     failed: Option<disk::Error>,
     /// The last field, so that the directory stays locked until the file is closed.
@@ -254,6 +260,7 @@ impl<D: Disk> Log<D> {
             base_index: recovered.base_index(),
             last_index: recovered.entries.last().map_or(0, |entry| entry.index),
             buffer: Vec::new(),
+            written: checks::Written::default(),
             failed: None,
             place,
         }
@@ -310,6 +317,7 @@ impl<D: Disk> Log<D> {
         self.hard_state = hard_state.unwrap_or(self.hard_state);
         self.last_index = entries.last().map_or(self.last_index, |entry| entry.index);
         self.plain_size += self.buffer.len() as u64 + saved;
+        self.written.note(entries);
         Ok(())
     }
 
@@ -352,6 +360,8 @@ impl<D: Disk> Log<D> {
         self.plain_size = self.end + saved;
         // One large commit must not keep its memory for ever.
         self.buffer = Vec::new();
+        self.written = checks::Written::default();
+        self.written.note(entries);
         Ok(())
     }
 
@@ -366,6 +376,9 @@ impl<D: Disk> Log<D> {
         assert_eq!(self.hard_state, raft.hard_state(), "the file lacks the term or the vote");
         let (stored, known) = ((self.base_index, self.last_index), (raft.base_index(), raft.last_index()));
         assert_eq!(stored, known, "the file and the memory differ in the base or the end of the log");
+        if should_check!("the Raft log is on the disk before messages leave") {
+            self.check_durable(raft);
+        }
     }
 
     /// The length of the file in bytes.

@@ -108,6 +108,9 @@ impl Raft {
     }
 
     fn reconfigure(&mut self, members: Members) {
+        if should_check!("a configuration follows a committed one by joint consensus") {
+            self.check_reconfiguration(&members);
+        }
         let index = self.append(Payload::Members(Arc::new(members)));
         self.adopt_members();
         let State::Leader(leader) = &mut self.state else { unreachable!("only a leader changes the members") };

@@ -135,5 +135,8 @@ impl Raft {
                 self.messages.push(Envelope { from: self.id, to: from, term, message });
             }
         }
+        if should_check!("a read index is of this term, and a quorum has confirmed it") {
+            self.check_confirmed(index);
+        }
     }
 }
