@@ -69,6 +69,16 @@ impl Census {
         Ok(!self.due.is_empty())
     }
 
+    /// A step check: a table that is marked without being queued would never be counted again.
+    pub fn check(&self) {
+        if should_check!("the tables that are due for a count are those in its queue", 16 * self.tables.len()) {
+            let mut queued: Vec<&Prefix> = self.due.iter().skip(usize::from(self.count.is_some())).collect();
+            queued.sort_unstable();
+            let marked = self.tables.iter().filter(|(_, table)| table.is_due).map(|(prefix, _)| prefix);
+            assert_eq!(queued, marked.collect::<Vec<_>>(), "other tables are queued than marked");
+        }
+    }
+
     /// How many counts were ever due.
     pub fn begun(&self) -> u64 {
         self.finished + self.due.len() as u64

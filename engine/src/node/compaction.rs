@@ -46,6 +46,15 @@ impl<D: Disk> Compaction<D> {
         }
     }
 
+    /// A step check: an installation has the file and the store to itself.
+    pub fn check(&self, lacks_state: bool) {
+        if self.install.is_some() {
+            assert!(lacks_state, "a node uses its store while it installs a snapshot");
+            assert!(self.download.is_none(), "a download overwrites the snapshot that is being installed");
+            assert_eq!(self.uploads.len(), 0, "a store is uploaded while it is replaced");
+        }
+    }
+
     pub fn under_way(&self) -> usize {
         self.uploads.len() + usize::from(self.download.is_some()) + usize::from(self.install.is_some())
     }
@@ -192,6 +201,9 @@ impl<D: Disk, S: Storage> Node<D, S> {
                 let error = storage::Error::Corrupt { path: snapshot::FILE.to_owned(), offset: 0, reason };
                 tracing::warn!(%error, "the node fetches another snapshot");
                 self.repair = Repair::StoreRebuilt(error);
+            }
+            if !self.raft.lacks_state() && should_check!("a snapshot brings its cluster version and its horizon") {
+                self.machine.check_copies()?;
             }
             self.remove_snapshot()?;
         }

@@ -137,6 +137,11 @@ impl Gateway {
         self.statements.share(shared);
     }
 
+    /// Whether a request waits for the log to pass a time.
+    pub(super) fn awaits_time(&self, waiter: Waiter) -> bool {
+        self.times.has(waiter)
+    }
+
     pub fn connections(&self) -> usize {
         self.sessions.len()
     }
@@ -324,6 +329,9 @@ impl Gateway {
                 return Ok(());
             }
         };
+        if should_check!("a kept statement parses within the limits of its session", 32 * sql.len()) {
+            super::checks::check_parsed(sql, limits, statement.statement());
+        }
         let (time, are_deferred, session) = (self.time, self.reads.are_deferred, self.session(client));
         if !begun {
             // The client is outside a transaction, so it has abandoned any that is still open here.

@@ -141,6 +141,10 @@ impl Canceller {
         matches!(self.timer, Timer::Until(_))
     }
 
+    pub fn is_timed(&self) -> bool {
+        matches!(self.timer, Timer::Until(_))
+    }
+
     pub fn has_timed_out(&self) -> bool {
         matches!(self.timer, Timer::Over)
     }

@@ -28,6 +28,9 @@ impl Leader {
         self.enter(raft.term());
         if self.waiting.contains(&command) {
             probe!("a copy of a proposal that waits was dropped");
+            if should_check!("a proposal is dropped only if the log of this term has it") {
+                check_copy(&command, raft);
+            }
             return;
         }
         match raft.propose(Arc::clone(&command)) {
@@ -59,6 +62,18 @@ impl Leader {
         }
     }
 
+    /// A step check: a command that is remembered without an entry would never get one.
+    pub fn check_waiting(&self, raft: &Raft, unapplied: &[Entry]) {
+        if self.term != raft.term() {
+            return;
+        }
+        for command in &self.waiting {
+            let is_logged = unapplied.iter().any(|entry| entry.payload.command() == Some(command));
+            assert!(is_logged, "no entry waits for {:?}", Command::decode(command));
+        }
+        assert!(self.collecting <= raft.last_index(), "the log lacks the collection at {}", self.collecting);
+    }
+
     /// How many commands the log holds that are not applied, if this node leads `term`.
     pub fn waiting(&self, term: Term) -> usize {
         if term == self.term { self.waiting.len() } else { 0 }
@@ -76,5 +91,13 @@ impl Leader {
         if term != self.term {
             *self = Self { term, ..Self::default() };
         }
+    }
+}
+
+fn check_copy(command: &Arc<[u8]>, raft: &Raft) {
+    if raft.leader() == Some(raft.id()) {
+        let entries = raft.entries(raft.base_index() + 1, raft.last_index());
+        let logged = entries.iter().rfind(|entry| entry.payload.command() == Some(command));
+        assert_eq!(logged.map(|entry| entry.term), Some(raft.term()), "a dropped proposal is no copy");
     }
 }

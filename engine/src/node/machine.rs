@@ -5,6 +5,8 @@
 //! happened completely or not at all. A retried commit is answered from the client's record. An entry that does not
 //! decode means a bug or corruption, and stops the node.
 
+mod checks;
+
 use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
 

@@ -18,6 +18,7 @@ mod analysis;
 mod answers;
 mod backup;
 mod census;
+mod checks;
 mod clocks;
 mod command;
 mod commits;
@@ -258,6 +259,7 @@ pub struct Node<D: Disk, S: Storage> {
     /// Whether no input has come since the last `ready`.
     is_new_turn: bool,
     activity: idle::Activity,
+    are_chores_held: bool,
     /// Collects what the next `ready` hands out.
     out: Ready,
 }
@@ -318,6 +320,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
             may_end_sessions: true,
             is_new_turn,
             activity: idle::Activity::Busy,
+            are_chores_held: false,
             out,
         };
         node.resume_install()?;
@@ -453,6 +456,9 @@ impl<D: Disk, S: Storage> Node<D, S> {
         self.advance()?;
         self.send_proposals();
         self.send_lock_messages();
+        if crate::check::is_on() {
+            self.check_turn()?;
+        }
         let has_chores = self.do_chores()?;
         self.continue_snapshot()?;
         self.end_if_behind_peers()?;
@@ -476,7 +482,11 @@ impl<D: Disk, S: Storage> Node<D, S> {
             for entry in self.raft.entries(applied + 1, commit) {
                 self.versions.require(self.machine.version())?;
                 self.leader.applied(entry);
+                let before = self.machine.note_before(entry)?;
                 let decided = self.machine.apply(entry)?;
+                if let Some(before) = before {
+                    self.machine.check_applied(&before, decided.as_ref())?;
+                }
                 if let Some(vacuum) = self.machine.take_vacuum() {
                     self.gateway.vacuum_decided(vacuum, self.machine.store().watermark());
                 }

@@ -33,6 +33,10 @@ struct Passing {
 }
 
 impl Times {
+    pub fn has(&self, waiter: Waiter) -> bool {
+        self.0.values().any(|passing| passing.waiting.contains(&waiter))
+    }
+
     pub fn under_way(&self) -> usize {
         self.0.len()
     }

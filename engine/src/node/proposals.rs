@@ -26,6 +26,11 @@ pub(super) struct Proposals {
 }
 
 impl Proposals {
+    /// The open proposals, each with whether ticks send it again.
+    pub fn list(&self) -> impl Iterator<Item = (Key, bool)> {
+        self.open.iter().map(|(key, proposal)| (*key, proposal.sent.is_some()))
+    }
+
     pub fn under_way(&self) -> usize {
         self.open.len() + self.to_send.len()
     }

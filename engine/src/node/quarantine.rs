@@ -77,6 +77,11 @@ impl<D: Disk, S: Storage> Node<D, S> {
         }
         assert_ne!(self.replica_state, ReplicaState::Outvoted, "only new data help a node that was outvoted");
         state.store(&self.disk)?;
+        if crate::check::is_on() {
+            for path in [self.replica_state.path(), state.path()] {
+                assert_ne!(self.disk.is_name_synced(&path), Some(false), "the name {path} is not synced");
+            }
+        }
         self.replica_state = state;
         if !self.is_quarantined() {
             tracing::info!("the data of this node are no longer disputed, so it serves clients again");

@@ -157,11 +157,13 @@ impl<D: Disk, S: Storage> Node<D, S> {
         if let Some(vacuum) = collector.take_vacuum(&reports) {
             let allowed = targets.iter().map(|target| target.position).max().unwrap_or(0);
             let watermark = if vacuum.is_full { readers.min(vacuum.position) } else { allowed };
+            self.check_watermark(watermark, &reports, &collector.limits);
             self.propose_collection(&Command::Vacuum { watermark, vacuum });
             collector.last_vacuum = self.raft.last_index();
         } else if let Some(watermark) =
             targets.iter().filter(|target| target.is_due).map(|target| target.position).max()
         {
+            self.check_watermark(watermark, &reports, &collector.limits);
             self.propose_collection(&Command::Collect { watermark });
         }
         Ok(())

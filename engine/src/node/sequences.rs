@@ -44,6 +44,13 @@ impl Sequences {
         Self { blocks: Arc::default(), author, proposed: BTreeMap::new(), waiting: Vec::new(), checked: 0 }
     }
 
+    /// Whether a reservation is under way whose end continues this statement.
+    pub fn will_resume(&self, waiter: Waiter) -> bool {
+        let proposers = self.proposed.values().map(|reservation| &reservation.statement);
+        let own = proposers.chain(&self.waiting).find(|(other, _)| *other == waiter);
+        own.is_some_and(|(_, wanted)| self.proposed.contains_key(&wanted.sequence.instance))
+    }
+
     pub fn under_way(&self) -> usize {
         self.proposed.len() + self.waiting.len()
     }

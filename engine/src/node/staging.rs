@@ -28,7 +28,7 @@ use super::protocol::ClientId;
 use super::session::Waiting;
 use super::{Error, Node, Ready};
 use crate::disk::Disk;
-use crate::mvcc::{Outgoing, StageId, Txn};
+use crate::mvcc::{Outgoing, StageId, Txn, Version};
 use crate::raft::{self, Entry, Role};
 use crate::sql::{self, Failure, SqlState};
 use crate::storage::{self, Storage};
@@ -61,6 +61,10 @@ impl Stages {
     pub fn new(start: u64) -> Self {
         Self { count: start, clients: BTreeMap::new() }
     }
+
+    pub fn has(&self, staging: &Staging) -> bool {
+        self.clients.get(&staging.outgoing.stage()) == Some(&staging.request.client)
+    }
 }
 
 /// A commit whose parts are on their way.
@@ -68,6 +72,12 @@ pub(super) struct Staging {
     pub request: Request,
     outgoing: Outgoing,
     pub is_cancelled: bool,
+}
+
+impl Staging {
+    pub fn snapshot(&self) -> Version {
+        self.outgoing.snapshot()
+    }
 }
 
 /// For each open stage: how many parts it has, and the tick at which the leader first saw that number.

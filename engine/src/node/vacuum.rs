@@ -53,6 +53,10 @@ enum Stage {
 }
 
 impl VacuumWait {
+    pub fn statement(&self) -> &Done {
+        &self.done
+    }
+
     /// Unlike a VACUUM, it can belong to a transaction that still needs its snapshot.
     pub fn is_checkpoint(&self) -> bool {
         matches!(self.stage, Stage::Checkpointing(_) | Stage::Checkpointed)
@@ -77,6 +81,12 @@ pub(super) struct Vacuums {
     /// The store shrinks when it is collected up to this watermark.
     shrink_after: Option<Version>,
     is_shrinking: bool,
+}
+
+impl Vacuums {
+    pub fn has(&self, client: ClientId) -> bool {
+        self.clients.contains(&client)
+    }
 }
 
 impl Gateway {

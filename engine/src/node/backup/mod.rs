@@ -133,6 +133,9 @@ impl<D: Disk, S: Storage> Node<D, S> {
                 backup.state = State::Exporting { export: store.export()?, writer };
             }
             State::Exporting { export, writer } => {
+                if crate::check::is_on() {
+                    assert!(!self.raft.lacks_state(), "a backup reads a store that a snapshot replaces");
+                }
                 let (pairs, is_last) = self.machine.store().export_part(export, PART)?;
                 writer.put(&Record::Pairs(pairs), &mut bytes).map_err(unencodable)?;
                 if is_last {

@@ -71,6 +71,22 @@ impl LockManager {
         *is_contested
     }
 
+    /// A step check, for the end of a turn. `blocks_queries` is what the node's gateway believes.
+    pub fn check(&self, raft: &Raft, blocks_queries: bool) {
+        assert_eq!((raft.role(), raft.term()), (Role::Leader, self.term), "a lock table has outlived its leader");
+        assert_eq!(blocks_queries, self.table.is_contested(&space::ALL_TABLES), "the gateway misses a change of locks");
+        if should_check!("each lock belongs to a link that can expire", 1024 + 16 * self.peers.len()) {
+            for (link, peer) in &self.peers {
+                assert!(!peer.answers.is_due, "the answers for link {link} were not sent");
+            }
+            for Entry { owner, .. } in self.list() {
+                let is_known =
+                    self.peers.get(&owner.link).is_some_and(|peer| peer.sessions.contains_key(&owner.session));
+                assert!(is_known, "no link would release the locks of {owner:?}");
+            }
+        }
+    }
+
     pub fn list(&self) -> Vec<Entry> {
         self.table.list(self.now_ms)
     }

@@ -21,7 +21,7 @@ use super::super::session::Waiting;
 use super::super::{Error, Ready, commits};
 use super::{Answered, Call, Link};
 use crate::locks::Request;
-use crate::raft::Raft;
+use crate::raft::{Index, Raft};
 use crate::sql::{self, locking};
 use crate::storage::Storage;
 use engine_base::mix::splitmix64;
@@ -36,6 +36,10 @@ pub(in crate::node) struct LockWait {
 }
 
 impl LockWait {
+    pub fn statement(&self) -> &Done {
+        &self.done
+    }
+
     /// Lets the wait end with the next tick.
     pub fn cancel(&mut self) {
         self.end_with(sql::Error::new(sql::SqlState::QUERY_CANCELED, "the statement was cancelled"));
@@ -107,6 +111,21 @@ impl Gateway {
             }
         }
         Ok(())
+    }
+
+    /// A step check, for the end of a turn.
+    pub(in crate::node) fn check_link(&self, raft: &Raft, applied: Index) {
+        let Some(link) = &self.link else {
+            let clients = self.involved();
+            assert!(clients.is_empty(), "the clients {clients:?} count on locks without a link");
+            return;
+        };
+        if let (Some(term), Some(_)) = (link.term(), raft.leader()) {
+            assert_eq!(term, raft.term(), "a link has outlived its leader");
+        }
+        if let Some(answer) = link.answers.front() {
+            assert!(answer.index > applied, "{answer:?} still waits at entry {applied}");
+        }
     }
 
     fn involved(&self) -> Vec<ClientId> {

@@ -94,6 +94,10 @@ impl<D: Disk> Download<D> {
         self.attempt = None;
         self.file.sync()?;
         disk.sync_dir(super::super::repair::DIR)?;
+        if should_check!("a snapshot is on the disk before the log relies on it") {
+            assert_ne!(self.file.is_synced(), Some(false), "{FILE} is not synced");
+            assert_ne!(disk.is_name_synced(FILE), Some(false), "the name {FILE} is not synced");
+        }
         Ok(Some((chunk.base, chunk.term)))
     }
 }
