@@ -364,10 +364,17 @@ impl<D: Disk> Place<D> {
             file.set_len(0)?;
             file.write_at(&content, 0)?;
             file.sync()?;
+            if engine::should_check!("node.json is synced before it gets its name") {
+                assert_ne!(file.is_synced(), Some(false), "{new} is not synced");
+            }
             self.disk.rename(&new, DESCRIPTION)?;
             self.disk.sync_dir("")
         };
-        write().map_err(failed(&self.path))
+        write().map_err(failed(&self.path))?;
+        if engine::should_check!("the name of node.json is synced") {
+            assert_ne!(self.disk.is_name_synced(DESCRIPTION), Some(false), "the name {DESCRIPTION} is not synced");
+        }
+        Ok(())
     }
 }
 

@@ -246,11 +246,25 @@ impl<D: Disk, O: Observer<D>> Host<D, O> {
             let (replica, files, inbox) = (self.node.replica(), self.files.clone(), self.inbox.clone());
             start_job(Job { statement, replica, files, parts, inbox });
         }
+        if engine::should_check!("each call that a connection waits for is under way", self.waiting.len()) {
+            self.check_waiters();
+        }
         if self.node.wants_facts() {
             self.node.tell_facts(&node_facts(self.status()))?;
             return Ok(true);
         }
         Ok(has_work)
+    }
+
+    /// A step check, for the end of a turn. A connection never repeats a call, so a lost reply would block it for ever.
+    fn check_waiters(&self) {
+        for (&client, Waiter { request, .. }) in &self.waiting {
+            let is_held = self.cluster.as_ref().is_some_and(|cluster| cluster.handover.will_release(client));
+            assert!(
+                is_held || self.node.wait_of(client).is_some(),
+                "nobody answers request {request} of client {client}"
+            );
+        }
     }
 
     fn status(&self) -> Status {
@@ -260,6 +274,7 @@ impl<D: Disk, O: Observer<D>> Host<D, O> {
 
 /// [`Node::ready`] in view of an observer.
 fn sync<D: Disk>(node: &mut HostNode<D>, ready: &mut Ready, observer: &mut impl Observer<D>) -> Result<bool, Error> {
+    node.hold_chores(observer.holds_chores());
     observer.before_sync(node);
     let has_work = node.ready(ready)?;
     observer.after_sync(node, ready);

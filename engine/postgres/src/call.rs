@@ -10,6 +10,8 @@ use engine::sql::monitor::Monitor;
 use engine::sql::{Description, Inbox, Notice, Reported};
 use engine::storage::Storage;
 
+use crate::checks::NodeView;
+
 /// A request, and what the node must know about it besides.
 #[derive(Debug)]
 #[non_exhaustive]
@@ -61,16 +63,20 @@ pub struct Response {
     pub(crate) may_have_temporary_tables: bool,
     /// It comes with the reply that opens the session.
     pub(crate) inbox: Option<Arc<Inbox>>,
+    /// `None` unless step checks run.
+    pub(crate) node_view: Option<Box<NodeView>>,
 }
 
 impl Response {
     /// Completes a reply that a node has handed out in its last turn.
     pub fn collect<D: Disk, S: Storage>(node: &mut Node<D, S>, reply: Arc<Reply>) -> Self {
+        let is_checked = should_check!("a connection knows the state of its transaction");
         Self {
             notices: node.take_full_notices(reply.client),
             reported: node.take_reported(reply.client),
             may_have_temporary_tables: node.has_temporary_tables(reply.client),
             inbox: matches!(reply.body, ReplyBody::Connected(_)).then(|| node.inbox(reply.client)).flatten(),
+            node_view: if is_checked { node.session_state(reply.client).map(NodeView::of) } else { None },
             reply,
         }
     }

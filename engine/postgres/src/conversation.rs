@@ -163,6 +163,9 @@ impl<'w> Conversation<'w> {
         if status == Status::Idle {
             self.portals.retain(|_, portal| portal.life == Life::Session);
         }
+        if should_check!("nothing of an ended transaction is left at ReadyForQuery", self.portals.len()) {
+            self.check_ready();
+        }
         self.wire.put(&Backend::ReadyForQuery(status))
     }
 

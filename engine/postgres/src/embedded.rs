@@ -50,6 +50,7 @@ impl<S: Storage> Embedded<S> {
             notices: self.0.take_full_notices(),
             reported: self.0.take_reported(),
             may_have_temporary_tables: true,
+            node_view: None,
         })
     }
 

@@ -23,6 +23,7 @@ extern crate engine_base;
 mod binary;
 mod call;
 mod cancel;
+mod checks;
 mod client;
 mod command;
 mod connection;

@@ -15,6 +15,7 @@ use engine::sql::{Inbox, Kind, Notice, Output, Reported, Severity, SqlState};
 
 use crate::call::{Call, NewMonitor, Response};
 use crate::cancel::Canceller;
+use crate::checks::NodeView;
 use crate::client::{Answer, Client, LIMITS, Statement};
 use crate::connection::Effect;
 use crate::encoding::Encoding;
@@ -61,6 +62,8 @@ pub struct Session {
     writes: u64,
     /// `None` without a monitor, and before the login.
     pub watch: Option<Watch>,
+    /// What came with the last reply, if step checks run.
+    node_view: Option<Box<NodeView>>,
 }
 
 impl Session {
@@ -86,6 +89,7 @@ impl Session {
             outcome: None,
             writes: 0,
             watch: None,
+            node_view: None,
         })
     }
 
@@ -230,11 +234,17 @@ impl Session {
         }
         // A rollback can bring dropped tables back.
         self.may_have_temporary_tables |= response.may_have_temporary_tables;
+        self.node_view = response.node_view;
         Ok(response.reply)
     }
 
     fn take(&mut self, kind: &Kind, reply: Arc<Reply>) -> Result<Answer, Failure> {
         let answer = self.client.executed(kind, reply);
+        if let Some(view) = self.node_view.take()
+            && matches!(answer, Ok(_) | Err(Failure::Report(_)))
+        {
+            view.check(self.status(), &self.reported, answer.is_err());
+        }
         if matches!(kind, Kind::Commit | Kind::Rollback) {
             self.outcome = Some(matches!(answer.as_deref(), Ok(Output::Commit)));
         }
@@ -324,6 +334,16 @@ impl Session {
         self.has_news = false;
         let known = std::mem::replace(&mut self.known, self.reported.settings.clone());
         self.known.iter().filter(|setting| setting.0 != ENCODING && !known.contains(setting)).cloned().collect()
+    }
+
+    /// A step check, for the end of the statements that the client has sent at once.
+    pub fn check_ready(&self) {
+        assert!(self.implicit.is_none(), "an implicit transaction stays open");
+        assert_eq!(self.outcome, None, "the portals have missed the end of a transaction");
+        assert_eq!(self.known, self.reported.settings, "the client was not told of a setting");
+        let mailbox = self.port.mailbox();
+        let has_call = mailbox.asked.is_some() || mailbox.response.is_some();
+        assert_eq!(has_call, self.unanswered.is_some(), "a call is open exactly while its rows are streamed");
     }
 
     pub fn style(&self) -> Style {

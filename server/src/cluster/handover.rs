@@ -5,7 +5,7 @@
 //! second in any case. The held transactions then begin under the new leader.
 
 use engine::disk::Disk;
-use engine::node::protocol::Body;
+use engine::node::protocol::{Body, ClientId};
 use engine::raft::{NodeId, Raft, Role, Term};
 use engine_postgres::Call;
 
@@ -55,6 +55,11 @@ impl Handover {
 
     pub fn holds_back(&self, call: &Call) -> bool {
         self.hold.is_some() && matches!(call.request.body, Body::Execute { begun: false, .. })
+    }
+
+    /// Whether a call of this client waits for the end of a handover that is still under way.
+    pub fn will_release(&self, client: ClientId) -> bool {
+        self.hold.is_some() && self.held.iter().any(|call| call.request.client == client)
     }
 
     pub fn hold(&mut self, call: Call) {
