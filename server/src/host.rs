@@ -233,10 +233,11 @@ impl<D: Disk, O: Observer<D>> Host<D, O> {
             cluster.send(self.node.take_signals(), &self.ready.messages)?;
         }
         for reply in self.ready.replies.drain(..) {
-            let response = Response::collect(&mut self.node, reply);
-            if let Entry::Occupied(waiter) = self.waiting.entry(response.reply.client)
-                && waiter.get().request == response.reply.request
+            if let Entry::Occupied(waiter) = self.waiting.entry(reply.client)
+                && waiter.get().request == reply.request
             {
+                // Only here: a reply to a client that has left would take the settings of the next session with its id.
+                let response = Response::collect(&mut self.node, reply);
                 // A client that is gone needs no reply.
                 let _ = waiter.remove().reply.send(response);
             }
